@@ -1,6 +1,6 @@
 //! Functions that send messages.
 
-use super::service::{Sender, Session};
+use super::service::Session;
 use super::types::cpg_handle_t;
 use crate::arguments::Guarantee;
 use crate::corotypes::{CsError, cs_error_t};
@@ -11,7 +11,6 @@ use quorate_client::raw::{Call, CpgOutgoing, Link, Resumable};
 use quorate_client::{CPG_ATOMIC_MAX, Cpg, cpg};
 use quorate_ffi::{Kept, cancellation_point};
 use std::slice;
-use std::sync::Arc;
 use std::time::Duration;
 
 /// The interval at which threads that send large messages check whether it is their turn.
@@ -67,13 +66,15 @@ pub unsafe extern "C-unwind" fn cpg_mcast_joined(
 
 /// A large message and its thread's turn.
 struct Sending {
-    sender: Arc<Sender>,
+    handle: cpg_handle_t,
     message: CpgOutgoing,
 }
 
 impl Drop for Sending {
     fn drop(&mut self) {
-        self.sender.leave();
+        if let Ok(session) = Session::of(self.handle) {
+            session.state.sender.leave();
+        }
     }
 }
 
@@ -93,7 +94,7 @@ fn multicast_large<'p>(
                 return Ok(link.restart(TURN)?);
             }
             sending.insert(Sending {
-                sender: session.state.sender.clone(),
+                handle,
                 message: CpgOutgoing::default(),
             });
         }

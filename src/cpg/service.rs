@@ -9,7 +9,7 @@ use quorate_client::raw::{
 use quorate_client::{Cpg, Error, Options, process};
 use quorate_ffi::Kept;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Mutex, OnceLock, PoisonError};
 
 /// The most members that the daemon sends.
 const MEMBERS_MAX: usize = 384;
@@ -31,7 +31,7 @@ pub(super) struct State {
     fragments: Mutex<CpgFragments>,
     /// The group that was joined. There is one at most.
     pub(super) group: OnceLock<cpg_name>,
-    pub(super) sender: Arc<Sender>,
+    pub(super) sender: Sender,
     /// The process that has connected.
     pub(super) generation: u32,
 }
@@ -41,7 +41,7 @@ impl Default for State {
         Self {
             fragments: Mutex::default(),
             group: OnceLock::new(),
-            sender: Arc::default(),
+            sender: Sender::default(),
             generation: process::generation(),
         }
     }

@@ -3,9 +3,7 @@
 //! With our library everything that a test checks must hold, and the process must survive, so that no
 //! outcome is worse than with the original.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::{Mutex, PoisonError};
 
 use quorate_testkit::compile::tests_in;
 use quorate_testkit::{
@@ -55,17 +53,32 @@ pub(super) fn run(suite: &mut Suite, needs: &Requirements, cluster: &SharedClust
                 });
             },
         );
+        suite.test_on(
+            cluster,
+            &format!("{service}/failed_allocations_return_no_memory"),
+            needs,
+            move |cluster| {
+                let program = for_service(service, "allocations").flag("-rdynamic");
+                let program = program.source("tests/host_programs/allocations.c").build();
+                compare(cluster, |node| node.command(&program));
+            },
+        );
     }
+}
+
+/// A program without sources that uses the service's header of `services/` and its library.
+fn for_service(service: &str, name: &str) -> CProgram {
+    CProgram::new(&format!("{service}-{name}"))
+        .flag(&format!("-DSERVICE=\"services/{service}.h\""))
+        .link(service)
 }
 
 /// A shared object that is linked with the service's library.
 fn plugin(service: &str, name: &str) -> PathBuf {
-    CProgram::new(&format!("plugin-{service}-{name}.so"))
-        .flag(&format!("-DSERVICE=\"services/{service}.h\""))
+    for_service(service, &format!("plugin-{name}.so"))
         .flag("-shared")
         .flag("-fPIC")
         .source("tests/host_programs/plugin.c")
-        .link(service)
         .build()
 }
 
@@ -86,17 +99,7 @@ fn in_overlay(node: &Node, service: &str, test: &str) -> NodeCommand {
 
 /// The program that has the tests, for this service.
 pub(super) fn program(service: &str) -> PathBuf {
-    static BUILT: Mutex<BTreeMap<String, PathBuf>> = Mutex::new(BTreeMap::new());
-    let mut built = BUILT.lock().unwrap_or_else(PoisonError::into_inner);
-    let entry = built.entry(service.to_owned());
-    entry.or_insert_with(|| build(service)).clone()
-}
-
-fn build(service: &str) -> PathBuf {
-    let program = CProgram::new(&format!("host-{service}"))
-        .flag(&format!("-DSERVICE=\"services/{service}.h\""))
-        .source("tests/host_programs/host.c")
-        .link(service);
+    let program = for_service(service, "host").source("tests/host_programs/host.c");
     let sources = SOURCES.iter();
     sources
         .fold(program, |program, (file, _)| {

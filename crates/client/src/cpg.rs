@@ -255,7 +255,7 @@ impl CpgFragments {
                 if !is_first {
                     return Ok(None);
                 }
-                if data.try_reserve_exact(total).is_err() {
+                if data.try_reserve_exact(total).is_err() || self.0.try_reserve(1).is_err() {
                     return Err(IpcError::NoMemory.into());
                 }
                 Unfinished {
@@ -798,6 +798,7 @@ fn gather<'p>(
     mut skip: usize,
     mut len: usize,
 ) -> Result<(), Error> {
+    request.try_reserve(fixed).map_err(|_| IpcError::NoMemory)?;
     request.resize(fixed, 0);
     for part in parts {
         let skipped = skip.min(part.len());
