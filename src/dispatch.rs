@@ -26,7 +26,7 @@ pub(crate) fn dispatch<S: Service>(handle: u64, dispatch_types: DispatchFlags) -
     };
     let mut buffer = ManuallyDrop::new(S::Buffer::default());
     let delivered = deliver::<S>(handle, mode, &raw mut *buffer);
-    S::release(&mut buffer);
+    S::release(handle, &mut buffer);
     match delivered {
         Ok(()) => CsError::CS_OK,
         Err(error) => error,

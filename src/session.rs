@@ -39,9 +39,9 @@ pub(crate) trait Service: Sized + 'static {
         buffer: &'a mut Self::Buffer,
     ) -> Result<Option<Self::Event<'a>>, Error>;
 
-    /// Frees what the buffer has on the heap.
+    /// Frees what the buffer has on the heap, or returns it to the session.
     #[inline(always)]
-    fn release(_buffer: &mut Self::Buffer) {}
+    fn release(_handle: u64, _buffer: &mut Self::Buffer) {}
 
     /// Runs the callback for an event.
     fn call_back(handle: u64, callbacks: &Self::Callbacks, event: Self::Event<'_>);

@@ -8,6 +8,7 @@ use quorate_client::raw::{
 };
 use quorate_client::{Cpg, Error, Options, process};
 use quorate_ffi::Kept;
+use std::mem;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, OnceLock, PoisonError};
 
@@ -29,6 +30,9 @@ pub(super) type Session = session::Session<LibCpg>;
 pub(super) struct State {
     /// Locked from taking an event until its fragment is stored, so that threads keep their order.
     fragments: Mutex<CpgFragments>,
+    /// The buffer for large events between two dispatches: the page faults of a new one take several times as long as
+    /// the copy. Never waited for, because a forked child may inherit the locked mutex.
+    spare: Mutex<CpgBuffer>,
     /// The group that was joined. There is one at most.
     pub(super) group: OnceLock<cpg_name>,
     pub(super) sender: Sender,
@@ -40,6 +44,7 @@ impl Default for State {
     fn default() -> Self {
         Self {
             fragments: Mutex::default(),
+            spare: Mutex::default(),
             group: OnceLock::new(),
             sender: Sender::default(),
             generation: process::generation(),
@@ -82,11 +87,21 @@ pub(super) struct Buffer {
     large: Kept<CpgBuffer>,
 }
 
-fn kept(large: &mut Kept<CpgBuffer>) -> Option<&mut CpgBuffer> {
-    if large.get().is_none() {
-        large.insert(CpgBuffer::new());
+impl State {
+    /// Returns a dispatch's buffer for large events; `None` if memory is out.
+    fn large_buffer<'a>(&self, large: &'a mut Kept<CpgBuffer>) -> Option<&'a mut CpgBuffer> {
+        if large.get().is_none() {
+            self.swap_spare(large.insert(CpgBuffer::new())?);
+        }
+        large.get()
     }
-    large.get()
+
+    fn swap_spare(&self, buffer: &mut CpgBuffer) {
+        if let Ok(mut spare) = self.spare.try_lock() {
+            buffer.shrink();
+            mem::swap(&mut *spare, buffer);
+        }
+    }
 }
 
 impl Service for LibCpg {
@@ -110,21 +125,29 @@ impl Service for LibCpg {
         Buffer { small, large }: &'a mut Buffer,
     ) -> Result<Option<CpgEvent<'a>>, Error> {
         let (cpg, state) = (Cpg::from(&session.connection), &session.state);
-        if state.generation == process::generation() {
-            let fragments = state.fragments.lock();
-            let mut fragments = fragments.unwrap_or_else(PoisonError::into_inner);
-            return cpg.try_next_small_event(small, || kept(large), &mut fragments);
-        }
         // A forked child may inherit the locked mutex. Its events are those that its parent does not take, so it can't
         // rely on complete messages anyway.
-        match state.fragments.try_lock() {
-            Ok(mut fragments) => cpg.try_next_small_event(small, || kept(large), &mut fragments),
-            Err(_) => cpg.try_next_small_event(small, || kept(large), &mut CpgFragments::new()),
-        }
+        let mut locked = if state.generation == process::generation() {
+            Some(
+                state
+                    .fragments
+                    .lock()
+                    .unwrap_or_else(PoisonError::into_inner),
+            )
+        } else {
+            state.fragments.try_lock().ok()
+        };
+        let mut none = CpgFragments::new();
+        let fragments = locked.as_deref_mut().unwrap_or(&mut none);
+        cpg.try_next_small_event(small, || state.large_buffer(large), fragments)
     }
 
-    fn release(buffer: &mut Buffer) {
-        buffer.large.release();
+    fn release(handle: u64, buffer: &mut Buffer) {
+        buffer.large.release_with(|large| {
+            if let Ok(session) = Session::of(handle) {
+                session.state.swap_spare(large);
+            }
+        });
     }
 
     fn call_back(handle: u64, callbacks: &cpg_model_v1_data, event: CpgEvent<'_>) {

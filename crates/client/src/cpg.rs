@@ -208,6 +208,11 @@ impl CpgBuffer {
             message: Vec::new(),
         }
     }
+
+    /// Frees the last message that was received in fragments, which can have any size. 1 MiB remains at most.
+    pub fn shrink(&mut self) {
+        self.message = Vec::new();
+    }
 }
 
 /// Bytes of a small event: a message of 8 KiB, or a change of a hundred members.

@@ -21,7 +21,7 @@ unsafe extern "C-unwind" {
 /// A value that a function keeps from one step to the next. If the thread exits or is cancelled meanwhile, it is
 /// dropped; a jump leaks it, and so does an exception until the thread exits.
 ///
-/// It has no destructor itself. Apart from [`Self::release`], its functions must be called within [`catch_panic`].
+/// It has no destructor itself. Apart from those that release it, its functions must be called within [`catch_panic`].
 #[derive(Debug)]
 pub struct Kept<T>(*mut Registered<T>);
 
@@ -83,8 +83,17 @@ impl<T> Kept<T> {
     /// [`Self::clear`] outside of [`catch_panic`], at the end of the function.
     #[inline(always)]
     pub fn release(&mut self) {
+        self.release_with(|_| {});
+    }
+
+    /// [`Self::release`] that first passes the value to `last_use`, within [`catch_panic`].
+    #[inline(always)]
+    pub fn release_with(&mut self, last_use: impl FnOnce(&mut T)) {
         if !self.0.is_null() {
-            let _ = catch_panic(|| self.clear());
+            let _ = catch_panic(|| {
+                self.get().map(last_use);
+                self.clear();
+            });
         }
     }
 }
