@@ -53,6 +53,13 @@ fn deliver<S: Service>(
         CS_DISPATCH_ONE | CS_DISPATCH_BLOCKING => LOOK_AGAIN,
         CS_DISPATCH_ALL | CS_DISPATCH_ONE_NONBLOCKING => Duration::ZERO,
     };
+    if limit.is_zero() && is_still_idle::<S>(handle) {
+        return if one {
+            Err(Failure::NoEvent.into())
+        } else {
+            Ok(())
+        };
+    }
     let (mut delivered, mut signal) = (0, None);
     loop {
         let waited = signal.take();
@@ -82,6 +89,13 @@ fn deliver<S: Service>(
     }
 }
 
+/// Whether the last step found no event, and the descriptor has none now. Programs that dispatch after each message
+/// they send mostly find nothing: this saves them the guard. Those that poll the descriptor themselves never pay for it.
+fn is_still_idle<S: Service>(handle: u64) -> bool {
+    let pause = Session::<S>::hint(handle).and_then(EventPause::from_bits);
+    pause.is_some_and(|pause| pause.wait(Duration::ZERO).is_nothing())
+}
+
 /// Takes an event, after a wait that ended with `signal`.
 fn next<'a, S: Service>(
     handle: u64,
@@ -92,6 +106,7 @@ fn next<'a, S: Service>(
     guarded(|| {
         let session = Session::<S>::of(handle)?;
         let connection = &session.connection;
+        session.set_hint(0);
         if let Some(signal) = signal {
             connection.examine(signal)?;
         }
@@ -102,6 +117,9 @@ fn next<'a, S: Service>(
         // SAFETY: the caller's buffer; the event of an earlier step is no longer used.
         let buffer = unsafe { &mut *buffer };
         let event = S::next_event(&session, buffer)?;
+        if event.is_none() {
+            session.set_hint(connection.event_pause().to_bits());
+        }
         let more = || connection.has_event() || (blocks && connection.expects_event());
         let again = event.is_some() && more();
         Ok(Next {

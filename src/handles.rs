@@ -30,6 +30,8 @@ struct Slot<T> {
     /// Upper half: the handle's check, or one of the states below; lower half: the number of [`User`]s.
     word: AtomicU64,
     value: AtomicPtr<T>,
+    /// See [`Handles::hint`].
+    hint: AtomicU64,
 }
 
 const FREE: u64 = 0;
@@ -59,6 +61,7 @@ impl<T> Handles<T> {
         let check = random_check();
         let value = Box::into_raw(value);
         slot.value.store(value, Ordering::Relaxed);
+        slot.hint.store(0, Ordering::Relaxed);
         slot.word.store(u64::from(check) << 32, Ordering::Release);
         Ok(u64::from(check) << 32 | u64::from(index))
     }
@@ -74,12 +77,16 @@ impl<T> Handles<T> {
         self.change(handle, |word| CLOSING | (word as u32 + 1) as u64)
     }
 
-    /// Whether the handle is in use. A thread can leave this function by a jump, unlike the others.
+    /// Whether the handle is in use. A thread can leave this function and [`Self::hint`] by a jump, unlike the others.
     pub(crate) fn contains(&'static self, handle: u64) -> bool {
-        self.find(handle).is_some_and(|slot| {
-            let word = slot.word.load(Ordering::Acquire);
-            word >> 32 == handle >> 32
-        })
+        self.hint(handle).is_some()
+    }
+
+    /// The last number of [`User::set_hint`], or 0, for code outside of the guard, which can't be a user.
+    pub(crate) fn hint(&'static self, handle: u64) -> Option<u64> {
+        let slot = self.find(handle)?;
+        let is_current = slot.word.load(Ordering::Acquire) >> 32 == handle >> 32;
+        is_current.then(|| slot.hint.load(Ordering::Relaxed))
     }
 
     /// [`Self::remove`] for all values that meet a condition.
@@ -201,6 +208,7 @@ impl<T> Slot<T> {
             Self {
                 word: AtomicU64::new(FREE),
                 value: AtomicPtr::new(ptr::null_mut()),
+                hint: AtomicU64::new(0),
             }
         }
     }
@@ -212,6 +220,12 @@ impl<T> Slot<T> {
             // SAFETY: it came from a box, and there is no other reference.
             drop(unsafe { Box::from_raw(value) });
         }
+    }
+}
+
+impl<T> User<T> {
+    pub(crate) fn set_hint(&self, hint: u64) {
+        self.slot.hint.store(hint, Ordering::Relaxed);
     }
 }
 
@@ -292,6 +306,17 @@ mod tests {
         assert!(again == first || HANDLES.get(first).is_err());
         assert!(HANDLES.get(second).is_err() && HANDLES.remove(second).is_err());
         assert!(HANDLES.contains(again) && !HANDLES.contains(second));
+    }
+
+    #[test]
+    fn hint_ends_with_its_handle() {
+        static HANDLES: Handles<u8> = Handles::new();
+        let handle = insert(&HANDLES, 0);
+        HANDLES.get(handle).ok().unwrap().set_hint(7);
+        assert_eq!(HANDLES.hint(handle), Some(7));
+        drop(HANDLES.remove(handle));
+        assert_eq!(HANDLES.hint(handle), None);
+        assert_eq!(HANDLES.hint(insert(&HANDLES, 0)), Some(0));
     }
 
     #[test]

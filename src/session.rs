@@ -165,6 +165,11 @@ impl<S: Service> Session<S> {
         S::sessions().handles.contains(handle)
     }
 
+    /// See [`Handles::hint`].
+    pub(crate) fn hint(handle: u64) -> Option<u64> {
+        S::sessions().handles.hint(handle)
+    }
+
     /// The session of a handle, for one step of a function.
     #[inline(always)]
     pub(crate) fn of(handle: u64) -> Result<User<Self>, Failure> {

@@ -105,6 +105,19 @@ impl EventPause {
         }
     }
 
+    /// The wait as a number for an atomic; never 0.
+    pub fn to_bits(self) -> u64 {
+        !((self.event as u64) << 32 | self.setup as u64)
+    }
+
+    /// The reverse of [`Self::to_bits`]; `None` for 0.
+    pub fn from_bits(bits: u64) -> Option<Self> {
+        (bits != 0).then_some(Self {
+            event: (!bits >> 32) as RawFd,
+            setup: !bits as RawFd,
+        })
+    }
+
     /// Waits for an event or the end of the connection, at most for `limit`. A thread can leave this like
     /// [`Pause::wait`].
     pub fn wait(self, limit: Duration) -> Signal {
