@@ -11,7 +11,7 @@ mod measure;
 mod report;
 mod scale;
 
-use quorate_testkit::{Cluster, Library, Node, Requirements, source_root};
+use quorate_testkit::{Cluster, Library, Node, Requirements, Transport, source_root};
 use std::path::Path;
 use std::process::{Child, Command};
 
@@ -48,7 +48,7 @@ fn main() {
         return;
     }
     if asked("messages") {
-        println!("{}", table(&Pair::start(node, &program).messages()));
+        println!("{}", messages(node, &program));
         return;
     }
     if asked("scale") {
@@ -72,7 +72,7 @@ fn main() {
     rows.extend(pair.memory());
     rows.extend(pair.connections());
 
-    let (threads, messages) = (pair.threads(), pair.messages());
+    let (threads, messages) = (pair.threads(), messages(node, &program));
     let many = scale::table(&Many::all(pair, node, &program));
 
     let mut text = table(&rows);
@@ -84,11 +84,25 @@ fn main() {
     text.push_str("\nOriginal, ours and the ratio:\n\n");
     text.push_str(&many);
     text.push_str("\n### Messages of libcpg\n\n");
-    text.push_str(&table(&messages));
+    text.push_str(&messages);
     println!("{text}");
     let docs = source_root().join("docs");
     document::replace(&docs.join("performance.md"), "client", &text);
     std::fs::write(docs.join("performance.svg"), chart::svg(&rows)).expect("docs can be written");
+}
+
+/// The tables of libcpg's messages. With knet, corosync has real-time threads that starve each other on one processor
+/// and preempt the client on the other, so the client can have its own one only with udpu.
+fn messages(knet: &Node, program: &Path) -> String {
+    let shared = table(&Pair::start(knet, program).messages(knet));
+    let cluster = Cluster::builder().transport(Transport::Udpu).start();
+    let udpu = cluster.node(1);
+    driver::pin(udpu, "0");
+    let separate = table(&Pair::start_on("1", udpu, program).messages(udpu));
+    format!(
+        "Client and corosync (udpu) have a processor each:\n\n{separate}\n\
+         Client and corosync (knet) compete for both processors:\n\n{shared}"
+    )
 }
 
 /// `getinfo` with client and daemon on two processors, with few calls, and on a busy machine.

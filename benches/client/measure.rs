@@ -1,6 +1,7 @@
 //! Measures both libraries alternately in one run.
 
 use std::path::Path;
+use std::time::Instant;
 
 use quorate_testkit::{Library, Node};
 
@@ -269,7 +270,8 @@ impl Pair {
 
 impl Pair {
     /// Messages of libcpg to a group that consists of the driver.
-    pub(crate) fn messages(&mut self) -> Vec<Row> {
+    pub(crate) fn messages(&mut self, node: &Node) -> Vec<Row> {
+        let daemon = node.daemon_pid().as_raw();
         let mut rows = Vec::new();
         for (bytes, burst, stream) in [
             (64, 200, 8000),
@@ -285,8 +287,10 @@ impl Pair {
                 sending.push(library, median(&of_kind(&samples, "cpg-send")));
                 receiving.push(library, median(&of_kind(&samples, "cpg-receive")));
             }
-            rows.push(sending.row(&format!("{bytes} bytes, sending"), Unit::PerSecond));
-            rows.push(receiving.row(&format!("{bytes} bytes, receiving"), Unit::PerSecond));
+            for (both, what) in [(sending, "sending"), (receiving, "receiving")] {
+                let row = both.row(&format!("{bytes} bytes, {what}"), Unit::PerSecond);
+                rows.push(row.target(Bound::AtLeast(1.0)));
+            }
             for (threads, what, bound) in [
                 (1, "one thread sends and receives", 1.0),
                 (
@@ -295,15 +299,19 @@ impl Pair {
                     1.5,
                 ),
             ] {
-                let mut both = Both::default();
-                for library in by_turns(10) {
+                let [mut both, mut load] = [(); 2].map(|()| Both::default());
+                for library in by_turns(20) {
                     let lock = i32::from(library == Library::Original);
                     let command = format!("stream {threads} {lock} {bytes} {stream}");
+                    let (start, before) = (Instant::now(), driver::processor_time(daemon));
                     let samples = self.driver(library).ask(&command);
+                    let used = driver::processor_time(daemon) - before;
+                    load.push(library, 100.0 * used / start.elapsed().as_nanos() as f64);
                     both.push(library, median(&of_kind(&samples, "cpg-stream")));
                 }
                 let row = both.row(&format!("{bytes} bytes, {what}"), Unit::PerSecond);
                 rows.push(row.target(Bound::AtLeast(bound)));
+                rows.push(load.row("corosync's processor use meanwhile", Unit::Percent));
             }
         }
         rows

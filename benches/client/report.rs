@@ -14,6 +14,7 @@ pub(crate) enum Unit {
     Kibibytes,
     Bytes,
     Number,
+    Percent,
 }
 
 impl Unit {
@@ -24,6 +25,7 @@ impl Unit {
             Self::Kibibytes => format!("{} KiB", digits(number)),
             Self::Bytes => format!("{number:.0} B"),
             Self::Number => digits(number),
+            Self::Percent => format!("{number:.0} %"),
         }
     }
 }
