@@ -143,14 +143,6 @@ static void wait_epoll_pwait(void)
 	CHECK(epoll_pwait(epoll, &event, 1, SECONDS * 1000, NULL) == 0);
 }
 
-static void wait_epoll_pwait2(void)
-{
-	struct epoll_event event;
-	int epoll = epoll_create1(0);
-
-	CHECK(epoll_pwait2(epoll, &event, 1, &length, NULL) == 0);
-}
-
 static void wait_timerfd(void)
 {
 	struct itimerspec timer = { .it_value = length };
@@ -173,6 +165,15 @@ static void wait_timerfd_until(void)
 	CHECK(read(ready.fd, &count, sizeof count) == sizeof count && count == 1);
 }
 
+#if __GLIBC_PREREQ(2, 35)
+static void wait_epoll_pwait2(void)
+{
+	struct epoll_event event;
+	int epoll = epoll_create1(0);
+
+	CHECK(epoll_pwait2(epoll, &event, 1, &length, NULL) == 0);
+}
+
 static void wait_epoll_pwait2_syscall(void)
 {
 	struct epoll_event event;
@@ -180,6 +181,7 @@ static void wait_epoll_pwait2_syscall(void)
 
 	CHECK(syscall(SYS_epoll_pwait2, epoll, &event, 1, &length, NULL, 0) == 0);
 }
+#endif
 
 /* In real time: only the kernel knows of the timeout. */
 static void wait_real_recv(void)
@@ -715,7 +717,10 @@ static const struct {
 } waits[] = {
 	WAIT(sleep), WAIT(times), WAIT(usleep), WAIT(nanosleep), WAIT(thrd_sleep), WAIT(clock_nanosleep),
 	WAIT(clock_nanosleep_until), WAIT(poll), WAIT(poll_many), WAIT(ppoll), WAIT(select), WAIT(select_pipe),
-	WAIT(pselect), WAIT(epoll_wait), WAIT(epoll_pwait), WAIT(epoll_pwait2), WAIT(epoll_pwait2_syscall),
+	WAIT(pselect), WAIT(epoll_wait), WAIT(epoll_pwait),
+#if __GLIBC_PREREQ(2, 35)
+	WAIT(epoll_pwait2), WAIT(epoll_pwait2_syscall),
+#endif
 	WAIT(timerfd), WAIT(timerfd_until),
 	WAIT(sem_timedwait), WAIT(sem_clockwait), WAIT(pthread_cond_timedwait),
 	WAIT(pthread_cond_timedwait_monotonic), WAIT(pthread_cond_clockwait), WAIT(pthread_cond_signal),

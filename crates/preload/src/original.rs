@@ -35,8 +35,7 @@ impl<F: Copy> Original<F> {
     pub(crate) fn get(&self) -> Option<F> {
         let mut address = self.address.load(Ordering::Relaxed);
         if address.is_null() {
-            // SAFETY: the name is terminated.
-            address = unsafe { libc::dlsym(libc::RTLD_NEXT, self.name.as_ptr()) };
+            address = find(self.name);
             self.address.store(address, Ordering::Relaxed);
         }
         if address.is_null() {
@@ -45,6 +44,28 @@ impl<F: Copy> Original<F> {
         // SAFETY: `F` is the type of the function of this name, a pointer by the assertion above.
         Some(unsafe { std::mem::transmute_copy::<*mut c_void, F>(&address) })
     }
+}
+
+/// Functions with an obsolete version that has other data structures, by their prefix, and their current version.
+/// Before glibc 2.36, `dlsym` with `RTLD_NEXT` returns the obsolete one (bug 14932). Newer architectures have neither.
+const VERSIONS: [(&[u8], &CStr); 2] = [
+    (b"pthread_cond_", c"GLIBC_2.3.2"),
+    (b"timer_", c"GLIBC_2.3.3"),
+];
+
+/// The address of a function in the libraries after this one, or null.
+fn find(name: &CStr) -> *mut c_void {
+    for (prefix, version) in VERSIONS {
+        if name.to_bytes().starts_with(prefix) {
+            // SAFETY: both strings are terminated.
+            let address = unsafe { libc::dlvsym(libc::RTLD_NEXT, name.as_ptr(), version.as_ptr()) };
+            if !address.is_null() {
+                return address;
+            }
+        }
+    }
+    // SAFETY: the name is terminated.
+    unsafe { libc::dlsym(libc::RTLD_NEXT, name.as_ptr()) }
 }
 
 /// Defines functions that take the place of the C library's. If the body returns `None`, the original is called
