@@ -18,18 +18,15 @@ pub fn assert_same(what: &str, one: &str, other: &str) {
     if one == other {
         return;
     }
-    let mut left = one.lines();
-    let mut right = other.lines();
-    let mut number = 0;
-    loop {
-        number += 1;
-        let (a, b) = (left.next(), right.next());
-        assert!(
-            a == b,
-            "{what}: line {number} differs\n one:   {a:?}\n other: {b:?}\n\
-             ===== all of the one:\n{one}\n===== all of the other:\n{other}"
-        );
-    }
+    let [left, right] = [one, other].map(|text| Vec::from_iter(text.split_inclusive('\n')));
+    let equal = left.iter().zip(&right).take_while(|(a, b)| a == b).count();
+    panic!(
+        "\n===== all that was expected:\n{one}\n===== all that was found:\n{other}\n\
+         ===== {what}: line {} differs\nexpected: {:?}\nfound:    {:?}",
+        equal + 1,
+        left.get(equal),
+        right.get(equal)
+    );
 }
 
 /// Whether a check panics.
