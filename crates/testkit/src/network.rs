@@ -45,33 +45,36 @@ impl Switch {
         let space = Arc::new(NodeSpace::new()?);
         let mut script = String::new();
         for part in 0..nodes.len() {
-            let _ = writeln!(script, "ip link add name br{part} type bridge");
-            let _ = writeln!(script, "ip link set br{part} up");
+            let _ = writeln!(script, "link add name br{part} type bridge");
+            let _ = writeln!(script, "link set br{part} up");
         }
-        let _ = writeln!(script, "ip link add name side type bridge");
-        let _ = writeln!(script, "ip address add {}/24 dev side", side_host_address());
-        let _ = writeln!(script, "ip link set side up");
+        let _ = writeln!(script, "link add name side type bridge");
+        let _ = writeln!(script, "address add {}/24 dev side", side_host_address());
+        let _ = writeln!(script, "link set side up");
         for (index, node) in nodes.iter().enumerate() {
             let number = index + 1;
             for (port, peer, bridge) in [("main", "eth0", "br0"), ("side", "eth1", "side")] {
                 let _ = writeln!(
                     script,
-                    "ip link add name {port}{number} type veth peer name {peer} netns {pid}\n\
-                     ip link set {port}{number} master {bridge} up",
+                    "link add name {port}{number} type veth peer name {peer} netns {pid}\n\
+                     link set {port}{number} master {bridge} up",
                     pid = node.pid(),
                 );
             }
         }
-        space.configure_network(&script);
+        ip(&space, &script);
         for (index, node) in nodes.iter().enumerate() {
             let number = index + 1;
-            node.configure_network(&format!(
-                "ip address add {}/24 dev eth0\n\
-                 ip address add {}/24 dev eth1\n\
-                 ip link set eth0 up\nip link set eth1 up\n",
-                main_address(number),
-                side_address(number),
-            ));
+            ip(
+                node,
+                &format!(
+                    "address add {}/24 dev eth0\n\
+                 address add {}/24 dev eth1\n\
+                 link set eth0 up\nlink set eth1 up\n",
+                    main_address(number),
+                    side_address(number),
+                ),
+            );
         }
         Ok(Self {
             space,
@@ -105,9 +108,9 @@ impl Switch {
                 alone += 1;
                 alone - 1
             });
-            let _ = writeln!(script, "ip link set main{} master br{part}", index + 1);
+            let _ = writeln!(script, "link set main{} master br{part}", index + 1);
         }
-        self.space.configure_network(&script);
+        ip(&self.space, &script);
     }
 
     /// Cuts one of a node's two links, or restores it.
@@ -121,8 +124,8 @@ impl Switch {
             true => format!("master {bridge}"),
             false => "nomaster".to_owned(),
         };
-        let script = format!("ip link set {port}{node} {master}\n");
-        self.space.configure_network(&script);
+        let script = format!("link set {port}{node} {master}\n");
+        ip(&self.space, &script);
     }
 
     /// Heals all partitions.
@@ -130,4 +133,9 @@ impl Switch {
         let everyone: Vec<u32> = (1..).take(self.ports).collect();
         self.partition(&[&everyone]);
     }
+}
+
+/// Runs commands of ip(8), each on its line, in one process.
+fn ip(space: &Arc<NodeSpace>, commands: &str) {
+    space.configure_network(&format!("exec ip -batch - <<END\n{commands}END"));
 }

@@ -4,12 +4,12 @@ use std::io::{BufRead as _, BufReader, Read, Write as _};
 use std::ops::{Deref, DerefMut};
 use std::process::{Child, ExitStatus, Output};
 use std::thread::{self, JoinHandle};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::wait::{LIMIT, eventually};
+use crate::wait::LIMIT;
 
 /// A child process, killed and reaped on drop. A pid namespace can't end while it contains a zombie.
 #[derive(Debug)]
@@ -45,12 +45,15 @@ impl Process {
     ///
     /// If it still runs after `limit`.
     pub fn wait_for(&mut self, limit: Duration) -> Result<ExitStatus, String> {
-        let pid = self.pid();
-        eventually(limit, || match self.child.try_wait() {
-            Ok(Some(status)) => Ok(status),
-            Ok(None) => Err(format!("process {pid} still runs")),
-            Err(why) => Err(format!("waiting for process {pid}: {why}")),
-        })
+        let (pid, start) = (self.pid(), Instant::now());
+        loop {
+            match self.child.try_wait() {
+                Ok(Some(status)) => return Ok(status),
+                Ok(None) if start.elapsed() < limit => thread::sleep(Duration::from_millis(10)),
+                Ok(None) => return Err(format!("process {pid} still runs")),
+                Err(why) => return Err(format!("waiting for process {pid}: {why}")),
+            }
+        }
     }
 
     /// Waits for the process to end and returns its piped output.

@@ -8,7 +8,10 @@ use nix::time::{ClockId, clock_gettime};
 /// Timeout of every wait. Only failing tests reach it, however busy the machine is.
 pub const LIMIT: Duration = Duration::from_secs(300);
 
-const STEP: Duration = Duration::from_millis(20);
+/// Bounds of the interval between two questions, which is half of the time waited so far. Many questions start a
+/// program that connects to corosync: at a fixed short interval, waiting tests would keep the processors busy.
+const SHORTEST_INTERVAL: Duration = Duration::from_millis(5);
+const LONGEST_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Calls `question` until it returns `Ok`. Panics with the last `Err` after [`LIMIT`].
 pub fn wait_until<T>(what: &str, question: impl FnMut() -> Result<T, String>) -> T {
@@ -27,12 +30,14 @@ pub fn eventually<T>(
     limit: Duration,
     mut question: impl FnMut() -> Result<T, String>,
 ) -> Result<T, String> {
-    let end = Instant::now() + limit;
+    let start = Instant::now();
     loop {
         match question() {
             Ok(answer) => return Ok(answer),
-            Err(last) if Instant::now() >= end => return Err(last),
-            Err(_) => thread::sleep(STEP),
+            Err(last) if start.elapsed() >= limit => return Err(last),
+            Err(_) => {
+                thread::sleep((start.elapsed() / 2).clamp(SHORTEST_INTERVAL, LONGEST_INTERVAL))
+            }
         }
     }
 }
