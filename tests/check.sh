@@ -1,34 +1,60 @@
 #!/bin/bash
 # Runs every test and adds up the results. The last line is "N passed, N failed, N skipped". Exits with 0
-# if no test failed and every test program printed its summary.
+# if no test failed and every test program printed its summary. Arguments are passed to the test programs.
 set -u
 
-log=$(mktemp)
-trap 'rm -f "$log"' EXIT
+# Cargo runs one test program after another, and the last tests of each leave the processors idle. So it gets this script
+# as its runner, which saves each program with its environment as a job. Examples in the documentation run at once.
+if [ "${1:-}" = --save-job ]; then
+    [[ $3 = */deps/* ]] || exec "${@:3}"
+    { export -p; printf 'cd %q && exec' "$PWD"; printf ' %q' "${@:3}"; } > "$2/${3##*/}.job"
+    exit
+fi
 
-# The names of the programs are counted below.
-CARGO_TERM_QUIET=false cargo test --workspace --no-fail-fast "$@" 2>&1 | tee "$log"
-status=${PIPESTATUS[0]}
+cd "$(dirname "$0")/.."
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
 
+# run NAME COMMAND...: prints the command's output in one piece, and keeps it in NAME.log, or in NAME.log.failed.
+run() {
+    local log=$work/$1.log status
+    { echo "== $1"; "${@:2}"; } > "$log" 2>&1
+    status=$?
+    grep -q '^test result: ' "$log" || { echo "$1 ended with $status and without a summary" >> "$log"; status=1; }
+    flock "$work" cat "$log"
+    [ $status = 0 ] || mv "$log" "$log.failed"
+}
+
+cargo test --workspace --no-run || exit
+SECONDS=0
+run documentation cargo test --workspace --no-fail-fast \
+    --config "target.'cfg(unix)'.runner = ['$PWD/tests/check.sh', '--save-job', '$work']" -- "$@"
+
+export work
+export -f run
+# The longest ones first.
+basename --suffix=.job "$work"/{sim-*,host_programs-*,ncssdk-*,votequorum-*,hostile-*,vqsim-*,simulation-*,packaging-*,*}.job |
+    awk '!seen[$0]++' | xargs --max-procs=2 -I{} bash -c 'run {} bash "$work/{}.job"' || exit
+cat "$work"/*.log* > "$work/all"
+
+# Rust's own harness cannot skip a test while it runs: such a test prints "skipped: REASON", and counts as passed there.
 read -r passed failed skipped < <(awk '
     /^test result: / { gsub(";", ""); p += $4; f += $6; s += $8 }
-    END { print p + 0, f + 0, s + 0 }' "$log")
+    /skipped: / { p--; s++ }
+    END { print p + 0, f + 0, s + 0 }' "$work/all")
 
-# Every program that cargo started must have left a summary.
-started=$(grep -c '^ *\(Running\|Doc-tests\) ' "$log")
-ended=$(grep -c '^test result: ' "$log")
-if [ "$started" != "$ended" ]; then
-    echo "$started test programs were started, $ended reported" >&2
-    status=1
-fi
-if [ "$passed" = 0 ]; then
-    echo "no test ran" >&2
-    status=1
-fi
-if [ "$failed" = 0 ] && [ "$status" != 0 ]; then
-    failed=1
-fi
 echo
-grep -E '^test .* \.\.\. (ignored|FAILED)' "$log" || true
+grep -aE '^test .* \.\.\. ignored|skipped: ' "$work/all"
+# The reasons once more, so that they are in the last lines. A program that crashed has no list of failures.
+shopt -s nullglob
+for log in "$work"/*.failed; do
+    sed -n '/^failures:$/,/^test result: /p' "$log" | grep -a . || tail -n 30 "$log"
+    grep -q '^test result: FAILED' "$log" || failed=$((failed + 1))
+done
+if [ "$passed" = 0 ] || { [ "$skipped" != 0 ] && [ "${QUORATE_REQUIRE_ALL:-}" = 1 ]; }; then
+    echo "no test passed, or tests were skipped although QUORATE_REQUIRE_ALL is set"
+    failed=$((failed + 1))
+fi
+echo "the tests took $SECONDS s"
 echo "$passed passed, $failed failed, $skipped skipped"
-exit "$status"
+[ "$failed" = 0 ]

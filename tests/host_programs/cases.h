@@ -4,6 +4,7 @@
 
 #include "asleep.h"
 #include "common.h"
+#include "rounds.h"
 
 #include <pthread.h>
 

@@ -235,7 +235,7 @@ pub(crate) const CASES: [Case; 89] = [
     ),
     varies(
         "forked_child_with_threads_opens_own_connection",
-        With("150 of 150 children right\n"),
+        With("0 children failed\n"),
     ),
     varies(
         "fork_in_callback_child_returns_to_dispatch",

@@ -1,12 +1,11 @@
-/* Loads the library, uses it and unloads it, 1,001 times. */
+/* Loads the library, uses it and unloads it, many times. */
 #include "resources.h"
+#include "rounds.h"
 
 #include <dlfcn.h>
 #include <stdint.h>
 #include <unistd.h>
 #include <corosync/votequorum.h>
-
-#define TIMES 1000
 
 static int use(void *library)
 {
@@ -31,7 +30,7 @@ int main(int count, char **arguments)
 	int used = 0, mapped = 0;
 
 	alarm(240);
-	for (int i = 0; i <= TIMES; i++) {
+	for (int i = 0; i <= rounds(1000); i++) {
 		void *library = dlopen(name, RTLD_NOW | RTLD_LOCAL);
 
 		if (library == NULL) {

@@ -148,14 +148,14 @@ static void forked_child_with_threads_opens_own_connection(void)
 	for (int i = 0; i < 4; i++) {
 		pthread_create(&threads[i], NULL, contend, NULL);
 	}
-	for (int i = 0; i < 150; i++) {
+	for (int i = 0; i < rounds(150); i++) {
 		right += in_child(child_threads) == 1;
 	}
 	stop_asking = 1;
 	for (int i = 0; i < 4; i++) {
 		pthread_join(threads[i], NULL);
 	}
-	printf("%d of 150 children right\n", right);
+	printf("%d children failed\n", rounds(150) - right);
 }
 
 /* A child must never wait for a lock that a thread of its parent held. */

@@ -35,6 +35,7 @@ static void (*volatile on_event)(void);
 #include "library.h"
 #include "test.h"
 #include "resources.h"
+#include "rounds.h"
 
 UNUSED static void check_result(int result, const char *what)
 {

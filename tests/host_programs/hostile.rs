@@ -1,7 +1,7 @@
 //! The C functions with a daemon that sends random faults.
 
 use std::fs::File;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use quorate_ipc::Service;
 use quorate_testkit::daemon::{FakeConnection, FakeDaemon, Fault, IpcType, serve_client};
-use quorate_testkit::{CProgram, Library, Load, Random, Suite, source_root};
+use quorate_testkit::random::rounds;
+use quorate_testkit::{CProgram, Library, Load, Random, Suite, source_root, wait, wait_until};
 
 pub(super) const SERVICES: [Service; 4] = [
     Service::VoteQuorum,
@@ -24,40 +25,30 @@ const NOTHING_LOST: &str = "some failed, lost: descriptors 0, rings 0, memory no
 pub(super) fn run(suite: &mut Suite) {
     let needs = |ipc_type: IpcType| ipc_type.needs().program("cc").ours();
     for (ipc_type, name) in IpcType::ALL {
-        let mut test = |what, of: &'static str, library: &'static str, rounds: &'static str| {
+        let mut test = |what, of: &'static str, library: &'static str, all: usize| {
             suite.test_with(&format!("{what}{name}"), &needs(ipc_type), move || {
-                ipc_type.run_in_network(|| by_chance(ipc_type, program(of, library), rounds));
+                ipc_type.run_in_network(|| by_chance(ipc_type, program(of, library), all));
             });
         };
-        test("hostile_daemon_with_", "hostile", "votequorum", "1500");
-        test("hostile_services_with_", "hostile_ncs", "ncssdk", "300");
+        test("hostile_daemon_with_", "hostile", "votequorum", 1500);
+        test("hostile_services_with_", "hostile_ncs", "ncssdk", 300);
     }
     let needs = needs(IpcType::Rings);
     suite.test_with("ring_truncated_by_daemon_does_no_harm", &needs, move || {
-        cut_short(IpcType::Rings, 150, program("hostile", "votequorum"), "500");
+        cut_short(IpcType::Rings, 150, program("hostile", "votequorum"), 500);
     });
     suite.test_with(
         "ring_truncated_by_daemon_does_ncssdk_no_harm",
         &needs,
         move || {
-            cut_short(
-                IpcType::Rings,
-                1500,
-                program("hostile_ncs", "ncssdk"),
-                "200",
-            );
+            cut_short(IpcType::Rings, 1500, program("hostile_ncs", "ncssdk"), 200);
         },
     );
     suite.test_with(
         "control_file_truncated_by_daemon_does_no_harm",
         &needs,
         move || {
-            cut_short(
-                IpcType::Sockets,
-                150,
-                program("hostile", "votequorum"),
-                "500",
-            );
+            cut_short(IpcType::Sockets, 150, program("hostile", "votequorum"), 500);
         },
     );
     suite.test_with(
@@ -88,12 +79,14 @@ pub(super) fn program(name: &str, library: &str) -> PathBuf {
         .build()
 }
 
-/// Runs the program to its end with this daemon; it may wait for an answer for 20 ms.
-fn output(daemon: &FakeDaemon, program: PathBuf, argument: &str) -> String {
+/// Runs the program to its end with this daemon, and with this timeout for replies.
+fn output(daemon: &FakeDaemon, program: &Path, argument: &str, timeout: Duration) -> String {
     let mut command = Command::new(program);
     Library::Ours.apply(&mut command, Load::Path);
     daemon.set_run_dir(&mut command);
-    command.arg(argument).env("QUORATE_TIMEOUT_MS", "20");
+    command
+        .arg(argument)
+        .env("QUORATE_TIMEOUT_MS", timeout.as_millis().to_string());
     let output = command.output().expect("the program starts");
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{}: {errors}", output.status);
@@ -102,7 +95,7 @@ fn output(daemon: &FakeDaemon, program: PathBuf, argument: &str) -> String {
 }
 
 /// A fault in every fourth message and every eighth handshake.
-fn by_chance(ipc_type: IpcType, program: PathBuf, rounds: &str) {
+fn by_chance(ipc_type: IpcType, program: PathBuf, all: usize) {
     let (committed, links) = (Arc::new(AtomicU64::new(0)), AtomicU64::new(0));
     let count = Arc::clone(&committed);
     let daemon = FakeDaemon::start(&SERVICES, ipc_type, move |service, mut connection| {
@@ -123,22 +116,26 @@ fn by_chance(ipc_type: IpcType, program: PathBuf, rounds: &str) {
             Some(Fault::any(&mut random, message, ipc_type))
         });
     });
-    // On a busy machine most rounds may be over before the daemon has said anything.
-    for attempt in 1.. {
-        let printed = output(&daemon, program.clone(), rounds);
+    survives(&daemon, &program, all, &committed);
+}
+
+/// Runs the program for `all` rounds, again and again until the daemon has injected more than 100 faults: on a busy
+/// machine many calls time out before it reacts. Every run must pass.
+fn survives(daemon: &FakeDaemon, program: &Path, all: usize, faults: &AtomicU64) {
+    wait_until("more than 100 faults", || {
+        let timeout = Duration::from_millis(20);
+        let printed = output(daemon, program, &rounds(all).to_string(), timeout);
         assert_eq!(printed, NOTHING_LOST);
-        let committed = committed.load(Ordering::Relaxed);
-        println!("    {committed} faults");
-        if committed > 100 {
-            break;
+        match faults.load(Ordering::Relaxed) {
+            101.. => Ok(()),
+            few => Err(format!("{few} faults")),
         }
-        assert!(attempt < 10, "{committed}");
-    }
+    });
 }
 
 /// The daemon has kept descriptors of all files and truncates one after the other, each within this many
 /// microseconds.
-fn cut_short(ipc_type: IpcType, within_us: usize, program: PathBuf, rounds: &str) {
+fn cut_short(ipc_type: IpcType, within_us: usize, program: PathBuf, all: usize) {
     let (cuts, links) = (Arc::new(AtomicU64::new(0)), AtomicU64::new(0));
     let count = Arc::clone(&cuts);
     let daemon = FakeDaemon::start(&SERVICES, ipc_type, move |service, mut connection| {
@@ -161,12 +158,7 @@ fn cut_short(ipc_type: IpcType, within_us: usize, program: PathBuf, rounds: &str
             over.store(true, Ordering::Release);
         });
     });
-    let printed = output(&daemon, program, rounds);
-    drop(daemon);
-    let cuts = cuts.load(Ordering::Relaxed);
-    println!("    {cuts} cuts");
-    assert_eq!(printed, NOTHING_LOST);
-    assert!(cuts > 100, "{cuts}");
+    survives(&daemon, &program, all, &cuts);
 }
 
 /// One byte of the answer is wrong, or the answer is not whole; false if that was all.
@@ -220,8 +212,9 @@ fn flood(id: Option<i32>, expected: &str, least: u64) {
     });
     let printed = output(
         &daemon,
-        program("flood", "votequorum"),
+        &program("flood", "votequorum"),
         id.map_or("", |_| "unknown"),
+        wait::LIMIT,
     );
     stop.store(true, Ordering::Release);
     drop(daemon);

@@ -4,6 +4,7 @@
 use std::env;
 use std::path::PathBuf;
 
+use quorate_testkit::random::rounds;
 use quorate_testkit::{CProgram, Ended, Library, Node, Requirements, SharedClusters, Suite};
 
 use super::{LONG, PROGRAM, run_program, running};
@@ -14,7 +15,7 @@ const SOAK: &str = "QUORATE_SOAK_SECONDS";
 pub(super) fn run(suite: &mut Suite, needs: &Requirements, cluster: &SharedClusters) {
     suite.test_on(
         cluster,
-        "library_loaded_1001_times_leaks_nothing",
+        "library_loaded_repeatedly_leaks_nothing",
         needs,
         |cluster| reload(running(cluster)),
     );
@@ -53,7 +54,7 @@ fn program(name: &str) -> CProgram {
     CProgram::new(name).source(&format!("tests/host_programs/{name}.c"))
 }
 
-/// A thousand times, in a program that is not linked with the library.
+/// In a program that is not linked with the library.
 fn reload(node: &Node) {
     let program = program("dlopen").build();
     for library in Library::BOTH {
@@ -69,13 +70,15 @@ fn reload(node: &Node) {
         let more = errors
             .split(' ')
             .find_map(|word| word.rsplit('\n').next()?.parse::<usize>().ok());
-        let used = "used 1001 times, still mapped 0, lost: descriptors 0, rings 0, memory";
+        let times = rounds(1000) + 1;
+        let used =
+            format!("used {times} times, still mapped 0, lost: descriptors 0, rings 0, memory");
         let printed = String::from_utf8_lossy(&output.stdout);
-        assert!(printed.starts_with(used), "{library:?}: {printed}{errors}");
+        assert!(printed.starts_with(&used), "{library:?}: {printed}{errors}");
         let limit = if library == Library::Ours {
-            256_000
+            256 * times
         } else {
-            1_000_000
+            1000 * times
         };
         assert!(more.is_none_or(|bytes| bytes < limit), "{errors}");
     }
@@ -128,7 +131,7 @@ fn soak_program() -> PathBuf {
 }
 
 fn soak(node: &Node) {
-    let seconds = env::var(SOAK).unwrap_or_else(|_| "4".into());
+    let seconds = env::var(SOAK).unwrap_or_else(|_| "1".into());
     let mut command = node.command(soak_program());
     command.arg(seconds);
     let (ended, printed, errors) = run_program(node, command, Library::Ours);

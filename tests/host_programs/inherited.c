@@ -180,7 +180,7 @@ TEST(child_is_killed_at_random_moments)
 
 	limit_time();
 	shared = opened();
-	for (int i = 0; i < ROUNDS; i++) {
+	for (int i = 0; i < rounds(ROUNDS); i++) {
 		pid_t child = forked(call_for_ever);
 
 		wait_at_random(i);
@@ -210,7 +210,7 @@ TEST(parent_is_killed_at_random_moments)
 	int failed = 0;
 
 	limit_time();
-	for (int i = 0; i < ROUNDS / 4; i++) {
+	for (int i = 0; i < rounds(ROUNDS / 4); i++) {
 		int result[2];
 		char outcome = 1;
 		pid_t parent;
@@ -257,7 +257,7 @@ TEST(child_of_threaded_process_calls)
 	for (int i = 0; i < 3; i++) {
 		threads[i] = thread(call_until_stopped, NULL);
 	}
-	for (int i = 0; i < ROUNDS; i++) {
+	for (int i = 0; i < rounds(ROUNDS); i++) {
 		pid_t child = fork();
 
 		if (child == 0) {

@@ -61,7 +61,7 @@ TEST(longjmp_at_random_moments)
 
 	limit_time();
 	signal(SIGALRM, jump);
-	for (volatile int i = 0; i < ROUNDS; i++) {
+	for (volatile int i = 0; i < rounds(ROUNDS); i++) {
 		struct itimerval soon = {{0, 0}, {0, 1 + below(60)}};
 
 		function = i % SERVICE_FUNCTIONS;
@@ -109,7 +109,7 @@ static void end_threads(void *(*body)(void *), void (*end)(pthread_t))
 	int failed = 0;
 
 	limit_time();
-	for (int i = 0; i < ROUNDS; i++) {
+	for (int i = 0; i < rounds(ROUNDS); i++) {
 		pthread_t caller;
 
 		function = i % SERVICE_FUNCTIONS;
@@ -177,7 +177,7 @@ static void end_connecting_threads(void *(*body)(void *), void (*end)(pthread_t)
 	struct resources before = resources_held();
 
 	limit_time();
-	for (int i = 0; i < ROUNDS; i++) {
+	for (int i = 0; i < rounds(ROUNDS); i++) {
 		pthread_t caller = thread(body, NULL);
 
 		spin(below(1000000));
@@ -257,7 +257,7 @@ TEST(call_in_signal_handler_during_call)
 	interrupted = opened();
 	signal(SIGALRM, call_nested);
 	setitimer(ITIMER_REAL, &often, NULL);
-	for (int i = 0; i < 20 * ROUNDS; i++) {
+	for (int i = 0; i < rounds(20 * ROUNDS); i++) {
 		failed += service_call(interrupted) != SERVICE_OK;
 	}
 	setitimer(ITIMER_REAL, &never, NULL);

@@ -24,7 +24,7 @@ use cases::{Case, Ends};
 
 /// A case that never ends is given this many seconds; one that ends, many more.
 const SHORT: &str = "3";
-const LONG: &str = "60";
+const LONG: &str = "300";
 
 static PROGRAM: LazyLock<PathBuf> = LazyLock::new(|| cases::program("cases").build());
 
@@ -99,6 +99,10 @@ fn run_case(cluster: &Cluster, case: &Case) {
         };
         let seconds = if expected == Ends::Never { SHORT } else { LONG };
         command.args([case.name, seconds]);
+        if library == Library::Original {
+            // Its races need time to show; such cases end with the first fault.
+            command.env("QUORATE_LONG", "1");
+        }
         if case.name.starts_with("stopped_daemon_returns_timeout") {
             command.env("QUORATE_TIMEOUT_MS", "200");
         }

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <sys/wait.h>
 #include <unistd.h>
+#include "rounds.h"
 
 struct plugin {
 	void *library;
@@ -77,7 +78,7 @@ static void load_during_dispatch(const char *path, const char *other_path)
 {
 	int right = 0;
 
-	for (int i = 0; i < 20; i++) {
+	for (int i = 0; i < rounds(20); i++) {
 		struct plugin listening = load(path);
 
 		listening.listen();
@@ -90,7 +91,7 @@ static void load_during_dispatch(const char *path, const char *other_path)
 		listening.stop();
 		dlclose(listening.library);
 	}
-	check(right == 100, "another plugin comes and goes while one dispatches");
+	check(right == 5 * rounds(20), "another plugin comes and goes while one dispatches");
 }
 
 int main(int count, char **arguments)

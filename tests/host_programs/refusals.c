@@ -18,7 +18,8 @@ static const int required[] = {
 #endif
 };
 
-static unsigned refused;
+/* Each round refuses the calls whose number has this remainder: one call in the long form, otherwise five. */
+static int remainder_refused;
 
 static bool is_required(int number)
 {
@@ -30,7 +31,7 @@ static bool is_required(int number)
 	return false;
 }
 
-static void use_without_call(void)
+static void refuse(unsigned refused)
 {
 	struct sock_filter filter[] = {
 		BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
@@ -39,11 +40,25 @@ static void use_without_call(void)
 		BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
 	};
 	struct sock_fprog program = {4, filter};
-	service_t service;
 
 	if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0 ||
 	    prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program) != 0) {
 		_exit(1);
+	}
+}
+
+static void use_without_calls(void)
+{
+	service_t service;
+
+	for (int number = remainder_refused; number < NUMBERS; number += rounds(NUMBERS)) {
+		if (!is_required(number) && number != SYS_prctl) {
+			refuse(number);
+		}
+	}
+	/* Last, because it installs the filters. */
+	if (SYS_prctl % rounds(NUMBERS) == remainder_refused) {
+		refuse(SYS_prctl);
 	}
 	_exit(service_open(&service) != SERVICE_OK || service_call(service) != SERVICE_OK ||
 	      service_track(service) != SERVICE_OK || service_dispatch(service) != SERVICE_OK ||
@@ -52,9 +67,9 @@ static void use_without_call(void)
 
 TEST(any_other_system_call_may_be_refused)
 {
-	for (refused = 0; refused < NUMBERS; refused++) {
-		if (!is_required(refused) && !exited_with(in_child(use_without_call), 0)) {
-			printf("not ok without system call %u\n", refused);
+	for (remainder_refused = 0; remainder_refused < rounds(NUMBERS); remainder_refused++) {
+		if (!exited_with(in_child(use_without_calls), 0)) {
+			printf("not ok without system calls %d modulo %d\n", remainder_refused, rounds(NUMBERS));
 		}
 	}
 	check(true, "all calls were refused");

@@ -6,6 +6,7 @@
 use std::path::PathBuf;
 
 use quorate_testkit::compile::tests_in;
+use quorate_testkit::random::is_long;
 use quorate_testkit::{
     CProgram, Cluster, Library, Node, NodeCommand, Requirements, SharedClusters, Suite,
 };
@@ -108,21 +109,22 @@ pub(super) fn program(service: &str) -> PathBuf {
         .build()
 }
 
-/// Runs a program with both libraries.
+/// Runs a program with our library. The outcome with the original decides nothing and often takes until the time limit,
+/// so it is only shown after a failure, and in the long form.
 pub(super) fn compare(cluster: &Cluster, command: impl Fn(&Node) -> NodeCommand) {
-    let [original, ours] = cluster.outcomes(|node, library| {
-        let mut command = command(node);
-        if library == Library::Original {
-            // Seconds: it blocks in some tests.
-            command.env("TIME_LIMIT", "15");
-        }
-        command
-    });
+    let ours = cluster.outcome(Library::Ours, command(cluster.node(1)));
+    if ours.is_good() && !is_long() {
+        return;
+    }
+    let mut command = command(cluster.node(1));
+    // Seconds: it blocks in some tests.
+    command.env("TIME_LIMIT", "15");
+    let original = cluster.outcome(Library::Original, command);
+    assert!(
+        ours.is_good(),
+        "with the original: {original}\nwith our library: {ours}"
+    );
     if !original.is_good() {
         println!("    with the original: {original}");
     }
-    assert!(
-        ours.is_good(),
-        "with our library: {ours}\nwith the original: {original}"
-    );
 }

@@ -173,6 +173,11 @@ static void *work(void *argument)
 	return NULL;
 }
 
+static int is_enough(void)
+{
+	return calls > 1000 && opens > THREADS * HANDLES * 2 && events > 100;
+}
+
 int main(int count, char **arguments)
 {
 	pthread_t threads[THREADS];
@@ -194,7 +199,8 @@ int main(int count, char **arguments)
 		for (int i = 0; i < THREADS; i++) {
 			pthread_create(&threads[i], NULL, work, (void *)(intptr_t)i);
 		}
-		while (now_ms() < end) {
+		/* On a busy machine it takes longer. */
+		while (now_ms() < end || (round == 1 && !is_enough() && wrong == 0)) {
 			usleep(10000);
 		}
 		atomic_store(&stop, 1);
@@ -208,7 +214,7 @@ int main(int count, char **arguments)
 	fprintf(stderr, "%lu calls, %lu CS_ERR_TRY_AGAIN, %lu handles, %lu events\n", calls, busy, opens,
 		events);
 	printf("wrong %lu, handles left %ld, enough calls %d, ", wrong, (long)(opens - closes),
-	       calls > 1000 && opens > THREADS * HANDLES * 2 && events > 100);
+	       is_enough());
 	print_lost(&before);
 	return 0;
 }

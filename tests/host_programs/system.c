@@ -20,8 +20,7 @@ static void initialize_interrupted_by_signals_succeeds(void)
 	int failed = 0;
 
 	start_ticks();
-	/* On a busy machine the original is lucky at times. */
-	for (int i = 0; i < 300 || (failed == 0 && i < 3000); i++) {
+	for (int i = 0; ticks <= 50 || (failed == 0 && i < rounds(3000)); i++) {
 		votequorum_handle_t handle;
 
 		if (votequorum_initialize(&handle, &all_callbacks) != CS_OK) {
@@ -42,7 +41,7 @@ static void calls_interrupted_by_signals_succeed(void)
 	int failed = votequorum_initialize(&handle, NULL) != CS_OK;
 
 	start_ticks();
-	for (int i = 0; i < 3000 || ticks < 300; i++) {
+	for (int i = 0; i < rounds(3000) || ticks < 300; i++) {
 		failed += !usable(handle);
 		if (i % 10 == 0) {
 			failed += votequorum_trackstart(handle, 7, CS_TRACK_CURRENT) != CS_OK;
@@ -96,7 +95,8 @@ static void initialize_without_address_space_returns_no_memory(void)
 
 	/* What is made once is made. */
 	votequorum_finalize(handle);
-	for (unsigned long spare = 0; spare < 4096; spare += 4) {
+	/* Page by page as far as our library needs, then in steps for the large rings of the original. */
+	for (unsigned long spare = 0; spare < 4096; spare += spare < 512 ? 4 : 128) {
 		int before = descriptors();
 
 		limit.rlim_cur = address_space() + spare * 1024;

@@ -9,7 +9,7 @@ static void *ask(void *argument)
 {
 	unsigned node = *(unsigned *)argument;
 
-	for (int i = 0; i < 20000; i++) {
+	for (int i = 0; i < rounds(20000) && !wrong; i++) {
 		unsigned answered;
 		cs_error_t result = info_of(shared, node, &answered);
 
@@ -32,7 +32,6 @@ static void getinfo_from_two_threads_answers_each(void)
 	for (int i = 0; i < 2; i++) {
 		pthread_join(threads[i], NULL);
 	}
-	fprintf(stderr, "wrong answers: %d of 40000\n", wrong);
 	printf("%s\n", wrong ? "wrong answers" : "right answers");
 }
 

@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::process::Stdio;
 
+use quorate_testkit::random::rounds;
 use quorate_testkit::{
     Cluster, Library, Node, NodeCommand, Requirements, SharedClusters, Suite, add_tests,
     source_root,
@@ -47,7 +48,7 @@ pub(crate) fn run(suite: &mut Suite, needs: &Requirements) {
         |cluster| {
             let script = source_root().join("tests/ncssdk/exit_after_register.py");
             let library = Library::Ours.find().expect("checked before");
-            for _ in 0..30 {
+            for _ in 0..rounds(30) {
                 let mut command = running(cluster).command("python3").with_args([&script]);
                 command.env("LD_LIBRARY_PATH", &library);
                 let status = command.status().expect("python3 starts");

@@ -106,7 +106,7 @@ static void leave_lock_by(void (*end)(pthread_t thread))
 	pthread_join(thread, NULL);
 	printf("unlock %s\n", ncs_return_name(NCS_UnLock(first, key, 3)));
 	while ((result = NCS_TryLock(first, key, 3, &holder)) == NCS_TRYLOCK_HELD) {
-		usleep(1000);
+		usleep(100000);
 	}
 	printf("free again %s, deregister", ncs_return_name(result));
 	PRINT_RESULT(NCS_Deregister(first));

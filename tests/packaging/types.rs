@@ -1,7 +1,9 @@
 //! abidiff compares types by debug information, not only names.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
+use std::sync::{Mutex, PoisonError};
 
 use quorate_testkit::{Library, Requirements, Scratch, Suite, add_tests, source_root};
 
@@ -9,7 +11,7 @@ use crate::{REPLACEMENTS, Replacement, output_of};
 
 pub(crate) fn run(suite: &mut Suite) {
     let needs = Requirements::none()
-        .ours()
+        .file(ours(REPLACEMENTS[0]))
         .program("abidiff")
         .program("cc")
         .header("corosync/votequorum.h");
@@ -22,15 +24,9 @@ pub(crate) fn run(suite: &mut Suite) {
     add_tests!(suite, &needs, "types/", [changes_are_detected]);
 }
 
-/// Our library as `make check` builds it for this: the debug information has all types.
+/// Our library as `make test-programs` builds it for this: the debug information has all types.
 fn ours(library: Replacement) -> PathBuf {
-    let path = source_root().join("build/debug/lib").join(library.soname);
-    assert!(
-        path.exists(),
-        "{} is not built: run 'make check'",
-        path.display()
-    );
-    path
+    source_root().join("build/debug/lib").join(library.soname)
 }
 
 /// A library of the original's functions with debug information; the distribution's has none.
@@ -49,9 +45,20 @@ fn declared(library: Replacement, scratch: &Scratch, include: &Path, source: &Pa
     file
 }
 
-fn abidiff(original: &Path, ours: &Path) -> Output {
+/// The types of our library as XML. Read once, because that takes seconds.
+fn our_types(library: Replacement) -> String {
+    static READ: Mutex<BTreeMap<&str, String>> = Mutex::new(BTreeMap::new());
+    let mut read = READ.lock().unwrap_or_else(PoisonError::into_inner);
+    let abidw = || output_of(Command::new("abidw").arg(ours(library)));
+    read.entry(library.soname).or_insert_with(abidw).clone()
+}
+
+fn abidiff(original: &Path, library: Replacement) -> Output {
+    let scratch = Scratch::new("abi");
+    let ours = scratch.path().join("ours.xml");
+    std::fs::write(&ours, our_types(library)).expect("writable");
     Command::new("abidiff")
-        .args([original, ours])
+        .args([original, &ours])
         .output()
         .expect("abidiff runs")
 }
@@ -63,7 +70,7 @@ fn verdict(output: &Output) -> (bool, bool, bool) {
 }
 
 fn assert_only_additions(library: Replacement, original: &Path) {
-    let output = abidiff(original, &ours(library));
+    let output = abidiff(original, library);
     let report = String::from_utf8_lossy(&output.stdout);
     let (failed, _, incompatible) = verdict(&output);
     assert!(!failed && !incompatible, "{report}");
@@ -122,7 +129,7 @@ fn changes_are_detected() {
         let source = scratch.path().join("stub.c");
         std::fs::write(&source, stub.replace(from, to)).expect("writable");
         let changed = declared(library, &scratch, &scratch.path().join("include"), &source);
-        let output = abidiff(&changed, &ours(library));
+        let output = abidiff(&changed, library);
         let report = String::from_utf8_lossy(&output.stdout);
         let summary = report.lines().next().unwrap_or_default();
         assert!(

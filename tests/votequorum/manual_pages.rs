@@ -1,7 +1,7 @@
 //! The statements of corosync's manual pages `votequorum_*(3)` hold with both libraries.
 
 use quorate_testkit::compile::tests_in;
-use quorate_testkit::{Cluster, Requirements, SharedClusters, Suite};
+use quorate_testkit::{Cluster, Library, Requirements, SharedClusters, Suite};
 
 use crate::compare::program;
 
@@ -17,8 +17,9 @@ pub(crate) fn run_all(suite: &mut Suite) {
             &needs,
             move |cluster| {
                 let program = program("manual_pages");
-                let outcomes = cluster.outcomes(|node, _| node.command(&program).with_args([name]));
-                let [original, ours] = outcomes;
+                let command = || cluster.node(1).command(&program).with_args([name]);
+                let [original, ours] =
+                    Library::BOTH.map(|library| cluster.outcome(library, command()));
                 assert!(
                     original.is_good() && ours.is_good(),
                     "original: {original}\nours: {ours}"

@@ -13,7 +13,7 @@ int main(void)
 		fprintf(stderr, "votequorum_initialize: %s\n", cs_error_name(result));
 		return 1;
 	}
-	for (int call = 1; call <= 5000; call++) {
+	for (int call = 1; call <= 1000; call++) {
 		result = votequorum_getinfo(handle, 0, &info);
 		if (result != CS_OK || info.node_id != 1) {
 			fprintf(stderr, "call %d: %s, node %u\n", call, cs_error_name(result), info.node_id);

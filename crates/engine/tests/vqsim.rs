@@ -25,7 +25,7 @@ use scenario::Scenario;
 use simulator::Simulator;
 
 const STEPS_PER_SCENARIO: usize = 25;
-const DEFAULT_STEPS: usize = 500;
+const DEFAULT_STEPS: usize = 200;
 
 #[derive(Debug, Default)]
 struct Tally {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher as _};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::Command;
 use std::sync::{Arc, OnceLock};
 use std::{env, fs};
 
@@ -148,11 +148,11 @@ pub fn output_directory() -> PathBuf {
     profile.join("c-programs")
 }
 
-/// Compiles `tests/votequorum/rust-corosync`, a program that uses the rust-corosync bindings of crates.io.
+/// Updates `tests/votequorum/rust-corosync`, a program that uses the rust-corosync bindings of crates.io.
 ///
 /// # Errors
 ///
-/// If the bindings can't be downloaded.
+/// As [`rust_program`].
 ///
 /// # Panics
 ///
@@ -164,11 +164,11 @@ pub fn bindings_program() -> Result<PathBuf, String> {
     )
 }
 
-/// Compiles the crate in this directory of the source tree, together with what the workspace shares with it.
+/// Updates a program of the crate in this directory of the source tree, which is not part of the workspace.
 ///
 /// # Errors
 ///
-/// If its dependencies can't be downloaded.
+/// If `make test-programs` has not built it: the first build downloads crates and takes longer than most suites.
 ///
 /// # Panics
 ///
@@ -177,29 +177,22 @@ pub fn rust_program(directory: &str, binary: &str) -> Result<PathBuf, String> {
     let manifest = source_root().join(directory).join("Cargo.toml");
     let output = output_directory();
     let target = output.ancestors().nth(2).expect("it is in target/PROFILE");
-    let cargo = |arguments: &[&str]| -> Output {
-        let program = env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
-        let mut command = Command::new(program);
-        command
-            .args(arguments)
-            .arg("--manifest-path")
-            .arg(&manifest);
-        command.env("CARGO_TARGET_DIR", target);
-        command.output().expect("cargo runs")
-    };
-    let fetched = cargo(&["fetch", "--locked"]);
-    if !fetched.status.success() {
-        let why = String::from_utf8_lossy(&fetched.stderr);
-        let last = why.lines().last().unwrap_or_default().trim();
-        return Err(format!("its dependencies can't be downloaded: {last}"));
+    let program = target.join("debug").join(binary);
+    if !program.exists() {
+        return Err(format!("{} is not built", program.display()));
     }
-    let built = cargo(&["build", "--locked", "--offline"]);
+    let built = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
+        .args(["build", "--locked", "--offline", "--manifest-path"])
+        .arg(manifest)
+        .env("CARGO_TARGET_DIR", target)
+        .output()
+        .expect("cargo runs");
     assert!(
         built.status.success(),
         "{}",
         String::from_utf8_lossy(&built.stderr)
     );
-    Ok(target.join("debug").join(binary))
+    Ok(program)
 }
 
 /// Runs `make` in the source tree.

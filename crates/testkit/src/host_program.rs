@@ -113,26 +113,24 @@ impl fmt::Display for ProgramOutcome {
 }
 
 impl Cluster {
-    /// Runs a program on node 1 with both libraries, the original first, on a whole cluster each time.
+    /// Runs a program on node 1 with this library, after restoring the cluster.
     /// `kill N` and `start N` are commands for the daemon of node N.
     ///
     /// # Panics
     ///
     /// As for [`ProgramOutcome::of`].
-    pub fn outcomes(&self, command: impl Fn(&Node, Library) -> NodeCommand) -> [ProgramOutcome; 2] {
-        Library::BOTH.map(|library| {
-            self.recover();
-            let node = self.node(1);
-            ProgramOutcome::with_commands(node, command(node, library), library, |line| {
-                let words = line.split_once(' ');
-                let node = words.and_then(|(_, number)| Some(self.node(number.parse().ok()?)));
-                match (words, node) {
-                    (Some(("kill", _)), Some(node)) => node.kill(),
-                    (Some(("start", _)), Some(node)) => node.launch(),
-                    _ => return false,
-                }
-                true
-            })
+    pub fn outcome(&self, library: Library, command: NodeCommand) -> ProgramOutcome {
+        self.recover();
+        let node = self.node(1);
+        ProgramOutcome::with_commands(node, command, library, |line| {
+            let words = line.split_once(' ');
+            let node = words.and_then(|(_, number)| Some(self.node(number.parse().ok()?)));
+            match (words, node) {
+                (Some(("kill", _)), Some(node)) => node.kill(),
+                (Some(("start", _)), Some(node)) => node.launch(),
+                _ => return false,
+            }
+            true
         })
     }
 }

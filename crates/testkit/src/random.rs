@@ -6,6 +6,13 @@ pub fn is_long() -> bool {
     std::env::var("QUORATE_LONG").is_ok_and(|value| value == "1")
 }
 
+/// The number of repetitions of a test's action: `all` in the long form, otherwise a fifth. `tests/include/rounds.h` has
+/// the same for C.
+#[must_use]
+pub fn rounds(all: usize) -> usize {
+    if is_long() { all } else { all.div_ceil(5) }
+}
+
 /// A small random number generator. Its seed reproduces a failure.
 #[derive(Clone, Debug)]
 pub struct Random(u64);

@@ -51,21 +51,11 @@ impl Suite {
     /// An empty suite. It understands the arguments of Rust's own test programs.
     #[must_use]
     pub fn from_arguments() -> Self {
-        Self::with_threads(PER_PROCESSOR)
-    }
-
-    /// An empty suite of tests that need a processor each.
-    #[must_use]
-    pub fn of_busy_tests() -> Self {
-        Self::with_threads(1)
-    }
-
-    fn with_threads(per_processor: usize) -> Self {
         let mut arguments = Arguments::from_args();
         let processors = thread::available_parallelism().map_or(1, usize::from);
         arguments
             .test_threads
-            .get_or_insert(per_processor * processors);
+            .get_or_insert(PER_PROCESSOR * processors);
         Self {
             arguments,
             tests: Vec::new(),

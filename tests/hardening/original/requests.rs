@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use quorate_ipc::Service;
 use quorate_proto::votequorum;
+use quorate_testkit::random::rounds;
 use quorate_testkit::{Cluster, Node, wait_until};
 use zerocopy::IntoBytes as _;
 
@@ -54,7 +55,7 @@ const CONNECTIONS: usize = 10_000;
 
 /// A third of the clients sends nothing, a third half a handshake, and a third connects.
 fn open_and_close_connections() -> Held {
-    for n in 0..CONNECTIONS {
+    for n in 0..rounds(CONNECTIONS) {
         match n % 3 {
             0 => drop(stream(Service::VoteQuorum)),
             1 => drop(stream(Service::VoteQuorum).write_all(&[0; 12])),

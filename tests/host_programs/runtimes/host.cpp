@@ -104,10 +104,10 @@ static void *exit_after_exception(void *caught)
 // Nothing of the function may be in use when the thread exits.
 static void threads_exit_after_exception_in_connect()
 {
-	const int rounds = 200;
+	const int times = rounds(200);
 	int caught = 0;
 
-	for (int i = 0; i < rounds; i++) {
+	for (int i = 0; i < times; i++) {
 		is_connecting = false;
 		pthread_t connecting = thread(exit_after_exception, &caught);
 
@@ -118,7 +118,7 @@ static void threads_exit_after_exception_in_connect()
 		pthread_kill(connecting, SIGALRM);
 		pthread_join(connecting, nullptr);
 	}
-	check(caught == rounds, "threads exit after an exception in connect");
+	check(caught == times, "threads exit after an exception in connect");
 }
 
 static std::atomic<int> closed;

@@ -15,6 +15,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use quorate_testkit::random::rounds;
 use quorate_testkit::{Requirements, Suite, source_root};
 
 mod configurations;
@@ -32,8 +33,8 @@ use real::Real;
 use simulated::Simulated;
 
 const RECORD: &str = "QUORATE_RECORD";
-/// Number of recorded histories that a run also plays live.
-const LIVE: usize = 4;
+/// Number of recorded histories that a run also plays live, in the long form.
+const LIVE: usize = 10;
 
 fn main() -> ExitCode {
     let mut suite = Suite::from_arguments();
@@ -60,12 +61,12 @@ fn live_configurations() -> Vec<Configuration> {
     if records() {
         return CONFIGURATIONS.to_vec();
     }
-    let first = usize::try_from(random::seed()).unwrap_or(0) * LIVE;
+    let first = usize::try_from(random::seed()).unwrap_or(0) * rounds(LIVE);
     let chosen = CONFIGURATIONS
         .iter()
         .cycle()
         .skip(first % CONFIGURATIONS.len());
-    chosen.take(LIVE).copied().collect()
+    chosen.take(rounds(LIVE)).copied().collect()
 }
 
 fn records() -> bool {

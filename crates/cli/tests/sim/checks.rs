@@ -5,7 +5,7 @@ use std::process::{Command, Output};
 
 use quorate_testkit::{CProgram, Requirements, Scratch, Suite};
 
-use crate::tool::{QUORATE, errors, finish, printed, quorate, spawn};
+use crate::tool::{errors, executable, finish, printed, quorate, spawn};
 
 pub(crate) fn run_all(suite: &mut Suite) {
     let needs = Requirements::none()
@@ -63,7 +63,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
 fn run(scenario: &str, script: &str) -> (Output, Scratch) {
     let scratch = Scratch::new("checks");
     fs::write(scratch.path().join("scenario.toml"), scenario).expect("a file");
-    let mut command = Command::new(QUORATE);
+    let mut command = Command::new(executable());
     command.args([
         "run",
         "--quiet",
@@ -245,7 +245,7 @@ fn search_finds_history_that_fails_check() {
     for (check, runs, expected) in [("true", "2", 0), ("corosync-quorumtool -s", "30", 123)] {
         let scratch = Scratch::new("search");
         let junit = scratch.path().join("junit");
-        let mut command = Command::new(QUORATE);
+        let mut command = Command::new(executable());
         command.args(["search", "--seed", "1", "--operations", "kill,up"]);
         command.arg("--junit").arg(&junit);
         command.args(["--runs", runs, "--check", check, "--", "sh", "-c", &script]);

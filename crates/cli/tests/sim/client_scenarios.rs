@@ -8,7 +8,7 @@ use std::process::Stdio;
 
 use quorate_testkit::{CProgram, Library, Requirements, Scratch, Suite, add_tests, source_root};
 
-use crate::tool::{QUORATE, as_nobody, config_with, errors, printed};
+use crate::tool::{as_nobody, config_with, errors, executable, printed};
 use crate::virtual_time::keep_processors_busy;
 
 pub(crate) fn run_all(suite: &mut Suite) {
@@ -57,7 +57,7 @@ fn play(
     config_with(&scratch, 2, cluster);
     let file = scratch.path().join("scenario.toml");
     fs::write(&file, steps).expect("it can be written");
-    let mut command = as_nobody(QUORATE);
+    let mut command = as_nobody(executable());
     command.current_dir(scratch.path()).stdin(Stdio::null());
     command.env("LD_LIBRARY_PATH", library.find().expect("checked before"));
     command.args(["run", "--quiet", "--stop-at-end", "--timeout", "300"]);

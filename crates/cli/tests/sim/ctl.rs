@@ -6,7 +6,7 @@ use std::process::Command;
 use quorate_testkit::{Process, Requirements, Scratch, Signal, Suite, add_tests};
 
 use crate::serve::{ServedCluster, quorate};
-use crate::tool::{QUORATE, errors, printed, spawn};
+use crate::tool::{errors, executable, printed, spawn};
 
 pub(crate) fn run_all(suite: &mut Suite) {
     let none = Requirements::none();
@@ -135,7 +135,7 @@ fn wait_connected_waits_for_program() {
     let cluster = ServedCluster::start("connected", &["--pace", "manual"]);
     let script = "sleep 0.2; exec corosync-quorumtool -m";
     let start = ["exec", "--name", &cluster.name, "--node", "2", "--"];
-    let mut command = Command::new(QUORATE);
+    let mut command = Command::new(executable());
     command.args(start).args(["sh", "-c", script]);
     let program = Process::new(spawn(&mut command));
     // The program has not connected yet.
@@ -166,7 +166,7 @@ fn closed_output_does_not_panic() {
     let cluster = ServedCluster::start("unread", &["--pace", "manual"]);
     let name = &cluster.name;
     for words in ["ctl status --json", "ctl list", "watch --once", "env"] {
-        let command = format!("{QUORATE} {words} --name {name}");
+        let command = format!("{quorate} {words} --name {name}", quorate = executable());
         for (script, expected) in [
             (
                 format!("{command} 2>&1 >&- | cat; exit ${{PIPESTATUS[0]}}"),

@@ -10,7 +10,7 @@ use quorate_testkit::{
     CProgram, Cluster, Library, Load, Node, Process, Requirements, Scratch, Suite, wait_until,
 };
 
-use crate::tool::{QUORATE, config};
+use crate::tool::{config, executable};
 
 pub(crate) fn run_all(suite: &mut Suite) {
     let needs = Requirements::cluster().program("timeout").ours();
@@ -66,7 +66,7 @@ fn compare(name: &str, calls: Calls, steps: &str) {
         library.apply(&mut command, Load::Path);
         let mut real = Client::start(&mut command, None);
         calls(&mut real, Some(node));
-        let mut command = Command::new(QUORATE);
+        let mut command = Command::new(executable());
         // In virtual time, a timeout of the program would expire while it waits for this test.
         command.args(["run", "--quiet", "--timeout", "60", "--scenario"]);
         command.arg(&scenario).arg("--").arg(&program);

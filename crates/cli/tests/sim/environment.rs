@@ -12,7 +12,7 @@ use quorate_testkit::{
 };
 
 use crate::serve::{ServedCluster, quorate};
-use crate::tool::{QUORATE, as_nobody, errors, finish, printed, spawn};
+use crate::tool::{as_nobody, errors, executable, finish, printed, spawn};
 
 pub(crate) fn run_all(suite: &mut Suite) {
     let none = Requirements::none();
@@ -69,7 +69,7 @@ fn page_sizes() {
         .build();
     for size in ["4096", "16384", "65536"] {
         for library in Library::BOTH {
-            let mut command = Command::new(QUORATE);
+            let mut command = Command::new(executable());
             command
                 .args(["run", "--quiet", "--nodes", "1", "--"])
                 .arg(&wrap)
@@ -95,7 +95,7 @@ fn unread_fifo() {
     let scratch = Scratch::new("fifo");
     let fifo = &*fifo(&scratch);
     let start = || {
-        let mut run = Command::new(QUORATE);
+        let mut run = Command::new(executable());
         run.args([
             "run", "--quiet", "--nodes", "100", "--log", fifo, "--", "sleep", "600",
         ]);
@@ -120,7 +120,7 @@ fn unread_report() {
     let scratch = Scratch::new("report");
     let fifo = fifo(&scratch);
     let begun = scratch.path().join("begun");
-    let mut run = Command::new(QUORATE);
+    let mut run = Command::new(executable());
     run.args(["run", "--quiet", "--junit", &fifo, "--", "touch"]);
     let mut run = Process::new(spawn(run.arg(&begun)));
     wait_until("the program to run", || {
@@ -134,7 +134,7 @@ fn unread_report() {
 }
 
 fn unread_stderr() {
-    let mut run = Command::new(QUORATE);
+    let mut run = Command::new(executable());
     let mut run = spawn(run.args(["run", "--nodes", "100", "--", "sleep", "600"]));
     let unread = run.stderr.take().expect("a pipe");
     fcntl(&unread, FcntlArg::F_SETPIPE_SZ(4096)).expect("a smaller pipe");
@@ -173,7 +173,7 @@ fn stopped_server() {
         &["watch", "--once"],
     ];
     let outputs = commands.map(|words| {
-        let mut command = Command::new(QUORATE);
+        let mut command = Command::new(executable());
         command.args(words).args(["--name", &cluster.name]);
         // A command that hangs is killed, so that the server is resumed in any case.
         command.env("QUORATE_TIMEOUT_MS", "200");
@@ -222,15 +222,21 @@ fn taken_name() -> Outcome {
 fn fakeroot_program() {
     let mut command = as_nobody("fakeroot");
     let words = ["run", "--quiet", "--", "corosync-quorumtool", "-s"];
-    let text = printed(&finish(spawn(command.arg(QUORATE).args(words))));
+    let text = printed(&finish(spawn(command.arg(executable()).args(words))));
     assert!(text.contains("Quorate:          Yes"), "{text}");
 }
 
 /// As libquorate starts it from a program with a limited stack.
 fn small_stack() {
     let name = format!("stack-{}", std::process::id());
-    let serve = format!("{QUORATE} serve --detach --pace manual --name {name}");
-    let script = format!("ulimit -s 64; {serve} && {QUORATE} ctl --name {name} kill 3");
+    let serve = format!(
+        "{quorate} serve --detach --pace manual --name {name}",
+        quorate = executable()
+    );
+    let script = format!(
+        "ulimit -s 64; {serve} && {quorate} ctl --name {name} kill 3",
+        quorate = executable()
+    );
     let output = Command::new("sh")
         .args(["-c", &script])
         .output()

@@ -9,7 +9,7 @@ use quorate_testkit::{Requirements, Scratch, Suite, add_tests};
 use serde_json::json;
 
 use crate::serve::{ServedCluster, quorate};
-use crate::tool::{QUORATE, errors};
+use crate::tool::{errors, executable};
 
 /// Sets the title and a color, clears the screen with a C1 control, reverses the text.
 const HOSTILE: &str = "\u{1b}]0;PWNED\u{7}\u{1b}[31m\u{9b}2J\u{7f}\u{202e}<b>&\"]]>";
@@ -123,7 +123,7 @@ fn status_escapes_control_characters() {
         &["status", "--json"],
         &["watch", "--once", "--corosync"],
     ] {
-        assert_shown(&cluster.exec("1", &[&[QUORATE], words].concat()));
+        assert_shown(&cluster.exec("1", &[&[executable()], words].concat()));
     }
 }
 

@@ -9,7 +9,7 @@ use quorate_testkit::compile::{make, rust_program};
 use quorate_testkit::{Outcome, Requirements, Scratch, Signal, Suite, add_tests, source_root};
 
 use crate::fixture::{AnyCluster, RunningProgram};
-use crate::tool::{QUORATE, config, config_with, printed, quorate};
+use crate::tool::{config, config_with, executable, printed, quorate};
 
 pub(crate) fn run_all(suite: &mut Suite) {
     let needs = Requirements::none()
@@ -335,7 +335,7 @@ fn readme_commands_succeed() {
     let path = |name: &str| scratch.path().join(name);
     symlink(examples(), path("examples")).expect("a link");
     fs::create_dir_all(path("target/release")).expect("a directory");
-    symlink(QUORATE, path("target/release/quorate")).expect("a link");
+    symlink(executable(), path("target/release/quorate")).expect("a link");
     let run = |scenario: &str| {
         fs::write(path("restart.toml"), scenario).expect("it can be written");
         let mut shell = Command::new("sh");
@@ -366,7 +366,8 @@ fn quorumd_makefile_tests_and_searches() {
             fs::copy(source, scratch.path().join(name)).expect("it can be copied");
         }
         let mut make = Command::new("make");
-        make.arg(format!("QUORATE={QUORATE}")).args(arguments);
+        make.arg(format!("QUORATE={quorate}", quorate = executable()))
+            .args(arguments);
         let output = make.current_dir(scratch.path()).output().expect("it runs");
         let report = fs::read_to_string(scratch.path().join("report.xml"));
         (output, report.unwrap_or_default())

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use quorate_testkit::{Cluster, Process, Scratch, wait_until};
 
-use crate::tool::{QUORATE, as_nobody, finish, printed, spawn};
+use crate::tool::{as_nobody, executable, finish, printed, spawn};
 
 /// A cluster. The simulated one and its programs run as the user nobody.
 pub(crate) enum AnyCluster {
@@ -27,7 +27,7 @@ impl AnyCluster {
         let number = STARTED.fetch_add(1, Ordering::Relaxed);
         let name = format!("{test}-{}-{number}", std::process::id());
         let owner = std::process::id().to_string();
-        let mut command = as_nobody(QUORATE);
+        let mut command = as_nobody(executable());
         command
             .args(["serve", "--detach", "--owner", &owner, "--name", &name])
             .args(compat.iter().flat_map(|name| ["--compat", name]))
@@ -68,7 +68,7 @@ impl AnyCluster {
             }
             Self::Simulated { name, .. } => {
                 let node = node.to_string();
-                let mut command = as_nobody(QUORATE);
+                let mut command = as_nobody(executable());
                 command.args(["exec", "--name", name, "--node", &node, "--"]);
                 finish(spawn(command.args(words)))
             }
@@ -88,7 +88,7 @@ impl AnyCluster {
             }
             Self::Simulated { name, .. } => {
                 let node = node.to_string();
-                let mut command = as_nobody(QUORATE);
+                let mut command = as_nobody(executable());
                 command
                     .args(["exec", "--name", name, "--node", &node, "--"])
                     .args(words)
@@ -103,7 +103,7 @@ impl AnyCluster {
 
     fn ctl(&self, words: &[&str]) {
         if let Self::Simulated { name, .. } = self {
-            let mut command = as_nobody(QUORATE);
+            let mut command = as_nobody(executable());
             command.args(["ctl", "--name", name]).args(words);
             printed(&finish(spawn(&mut command)));
         }
@@ -190,7 +190,7 @@ impl AnyCluster {
 impl Drop for AnyCluster {
     fn drop(&mut self) {
         if let Self::Simulated { name, .. } = self {
-            let mut command = as_nobody(QUORATE);
+            let mut command = as_nobody(executable());
             finish(spawn(command.args(["ctl", "--name", name, "stop"])));
         }
     }

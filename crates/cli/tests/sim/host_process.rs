@@ -4,9 +4,9 @@
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
-use quorate_testkit::{Library, Requirements, Scratch, Suite};
+use quorate_testkit::{Library, Requirements, Scratch, Suite, wait};
 
-use crate::tool::{QUORATE, as_nobody, config};
+use crate::tool::{as_nobody, config, executable};
 
 #[path = "../../../../tests/host_programs/cases.rs"]
 #[allow(dead_code, reason = "the original is not run here")]
@@ -66,13 +66,13 @@ pub(crate) fn run_all(suite: &mut Suite) {
 fn printed(case: &str) -> String {
     let scratch = Scratch::new("hosts");
     let path = Library::Ours.find().expect("checked before");
-    let output = as_nobody(QUORATE)
+    let output = as_nobody(executable())
         .args(["run", "--quiet", "--compat", "corosync-3.1", "--config"])
         .arg(config(&scratch, 1))
         .args(["--", "env", &library(&path)])
         .arg(&*PROGRAM)
-        // It ends itself by SIGALRM, later than the timeout of the test.
-        .args([case, "60"])
+        // The seconds after which it ends itself by SIGALRM.
+        .args([case, &wait::LIMIT.as_secs().to_string()])
         .output()
         .expect("it runs");
     let errors = String::from_utf8_lossy(&output.stderr);

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use quorate_testkit::{NodeSpace, Random, Requirements, Scratch, Suite};
 
-use crate::tool::{QUORATE, finish, printed, spawn};
+use crate::tool::{executable, finish, printed, spawn};
 use files::{ADDRESSES, HOSTS, valid, write_files};
 
 pub(crate) fn run_all(suite: &mut Suite) {
@@ -49,7 +49,7 @@ fn same_keys() {
         let text = file.text().replace("@DIR@", directory);
         fs::write(config, &text).expect("a file can be written");
         let real = configured(&printed(&shell(START, &file.hostname())));
-        let mut command = Command::new(QUORATE);
+        let mut command = Command::new(executable());
         command.args(["run", "--quiet", "--hosts", hosts, "--config", config]);
         let simulated = finish(spawn(command.args(["--", "corosync-cmapctl"])));
         let simulated = configured(&printed(&simulated));

@@ -50,7 +50,7 @@ use std::process::ExitCode;
 use quorate_testkit::Suite;
 
 fn main() -> ExitCode {
-    let mut suite = Suite::of_busy_tests();
+    let mut suite = Suite::from_arguments();
     run::run_all(&mut suite);
     processes::run_all(&mut suite);
     scenarios::run_all(&mut suite);

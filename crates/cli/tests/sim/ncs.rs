@@ -11,7 +11,7 @@ use quorate_testkit::{
 };
 
 use crate::serve::ServedCluster;
-use crate::tool::{QUORATE, config, printed, unprivileged};
+use crate::tool::{config, executable, printed, unprivileged};
 
 pub(crate) fn run_all(suite: &mut Suite) {
     let needs = Requirements::cluster()
@@ -234,7 +234,7 @@ fn calls_without_events_time_out() {
              lock NCS_SUCCESS deregister NCS_SUCCESS\n",
         ),
     ] {
-        let mut command = Command::new(QUORATE);
+        let mut command = Command::new(executable());
         command.args([
             "exec",
             "--name",

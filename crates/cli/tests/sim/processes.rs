@@ -8,7 +8,7 @@ use nix::unistd::Pid;
 use quorate_testkit::{Requirements, Scratch, Signal, Suite, wait_until};
 
 use crate::serve::ServedCluster;
-use crate::tool::{QUORATE, errors, finish, printed, quorate, quorate_command, spawn, start};
+use crate::tool::{errors, executable, finish, printed, quorate, quorate_command, spawn, start};
 
 pub(crate) fn run_all(suite: &mut Suite) {
     let needs = Requirements::none().program("sh").program("setsid");
@@ -104,7 +104,7 @@ fn daemon_ends_with_program() {
 fn daemon_ends_with_killed_quorate() {
     let cluster = ServedCluster::start("processes", &[]);
     let exec = |script: &str| {
-        spawn(std::process::Command::new(QUORATE).args([
+        spawn(std::process::Command::new(executable()).args([
             "exec",
             "--name",
             &cluster.name,
@@ -117,7 +117,7 @@ fn daemon_ends_with_killed_quorate() {
     let run = |script: &str| start(&["--quiet", "--", "sh", "-c", script]);
     let search = |script: &str| {
         spawn(
-            std::process::Command::new(QUORATE)
+            std::process::Command::new(executable())
                 .args(["search", "--runs", "1", "--", "sh", "-c", script]),
         )
     };

@@ -8,7 +8,7 @@ use quorate_testkit::{
     Process, Requirements, Scratch, Signal, Suite, add_tests, source_root, wait_until,
 };
 
-use crate::tool::{QUORATE, errors, printed, quorate, spawn};
+use crate::tool::{errors, executable, printed, quorate, spawn};
 
 pub(crate) fn run_all(suite: &mut Suite) {
     add_tests!(
@@ -47,7 +47,7 @@ fn simulated_node_is_recorded() {
         scenario,
         "--",
     ];
-    let record = [QUORATE, "record", "--log", log_name];
+    let record = [executable(), "record", "--log", log_name];
     printed(&quorate(&[&start[..], &record].concat()));
     let text = read(&log);
     let mut rest = text.as_str();
@@ -78,7 +78,7 @@ fn existing_log_is_not_overwritten() {
     let scratch = Scratch::new("record");
     let log = scratch.path().join("log.jsonl");
     fs::write(&log, "an incident").expect("it can be written");
-    let mut command = Command::new(QUORATE);
+    let mut command = Command::new(executable());
     let output = command
         .args(["record", "--log"])
         .arg(&log)
@@ -97,7 +97,7 @@ fn signal_ends_wait_for_corosync() {
     for signal in [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP] {
         let scratch = Scratch::new("record");
         let log = scratch.path().join("log.jsonl");
-        let mut command = Command::new(QUORATE);
+        let mut command = Command::new(executable());
         command
             .args(["record", "--log"])
             .arg(&log)
@@ -131,8 +131,9 @@ fn paused_daemon_is_recorded() {
     fs::write(&scenario, steps).expect("it can be written");
     // Ends after the daemon has resumed.
     let script = format!(
-        "QUORATE_TIMEOUT_MS=200 {QUORATE} record --interval 20 --log {log} & \
+        "QUORATE_TIMEOUT_MS=200 {quorate} record --interval 20 --log {log} & \
          until grep -qs resumed {log}; do sleep 0.05; done; kill -TERM $!; wait $!",
+        quorate = executable(),
         log = log.display()
     );
     let scenario = scenario.to_str().expect("text");

@@ -10,7 +10,7 @@ use quorate_testkit::{
     add_tests, source_root, wait_until,
 };
 
-use crate::tool::{QUORATE, errors, printed, quorate};
+use crate::tool::{errors, executable, printed, quorate};
 
 pub(crate) fn run_all(suite: &mut Suite) {
     let needs = Requirements::cluster().program("corosync-quorumtool");
@@ -52,7 +52,7 @@ impl Observers {
     fn start(node: &Node, program: &Path) -> Self {
         let [log, events, errors] =
             ["log.jsonl", "events", "errors"].map(|name| node.directory().join(name));
-        let mut record = node.command(QUORATE).with_args(["record", "--log"]);
+        let mut record = node.command(executable()).with_args(["record", "--log"]);
         record.arg(&log);
         let recorder = record.spawn().expect("it starts");
         let mut watch = node.command(program).with_args(["blocking"]);
@@ -206,7 +206,10 @@ fn deviation_from_recording_is_reported() {
     ] {
         let file = recording(&scratch, &[&nodes, &events(quorum), &view(votes)]);
         let file = file.to_str().expect("text");
-        let connects = format!("until {QUORATE} status; do sleep 0.01; done");
+        let connects = format!(
+            "until {quorate} status; do sleep 0.01; done",
+            quorate = executable()
+        );
         let program = ["sh", "-c", &connects];
         let options = ["--quiet", "--pace", "idle", "--replay", file, "--"];
         let output = quorate(&[&options[..], &program].concat());

@@ -7,7 +7,7 @@ use std::path::Path;
 use quorate_control::process::with_descendants;
 use quorate_testkit::{Process, Requirements, Scratch, Signal, Suite, add_tests, wait_until};
 
-use crate::tool::{QUORATE, errors, finish, printed, quorate, spawn, start, unprivileged};
+use crate::tool::{errors, executable, finish, printed, quorate, spawn, start, unprivileged};
 
 pub(crate) fn run_all(suite: &mut Suite) {
     let sh = Requirements::none().program("sh").program("setpriv");
@@ -309,7 +309,7 @@ fn invalid_arguments_are_rejected() {
 
 fn status_without_corosync_fails() {
     for words in [&["status"][..], &["watch", "--once", "--corosync"]] {
-        let mut command = std::process::Command::new(QUORATE);
+        let mut command = std::process::Command::new(executable());
         command.args(words).env("QUORATE_RUN_DIR", "/nonexistent");
         let output = finish(spawn(&mut command));
         assert_eq!(output.status.code(), Some(1), "{words:?}");
@@ -335,7 +335,7 @@ fn first_line(child: &mut std::process::Child) -> String {
 }
 
 fn status_on_node_2_shows_node_2() {
-    let output = unprivileged(&["--quiet", "--on", "2", "--", QUORATE, "status"]);
+    let output = unprivileged(&["--quiet", "--on", "2", "--", executable(), "status"]);
     let text = printed(&output);
     assert!(
         text.starts_with("cluster quorate, node 2\nQUORATE: 3 of 3 votes"),
@@ -399,7 +399,8 @@ fn killed_run_is_cleaned_up() {
 
 fn killed_client_does_not_affect_others() {
     let script = format!(
-        "corosync-quorumtool -m >/dev/null & sleep 0.1; kill -9 $!; wait; exec {QUORATE} status"
+        "corosync-quorumtool -m >/dev/null & sleep 0.1; kill -9 $!; wait; exec {quorate} status",
+        quorate = executable()
     );
     let text = printed(&unprivileged(&["--quiet", "--", "sh", "-c", &script]));
     assert!(text.contains("node 1\nQUORATE"), "{text}");

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::process::Output;
 
 use quorate_sim::scenario::{Operation, Scenario};
+use quorate_testkit::random::rounds;
 use quorate_testkit::{CProgram, Library, Requirements, Scratch, Suite, add_tests};
 
 use crate::tool::{config, errors, quorate, quorate_command};
@@ -123,10 +124,11 @@ fn faulty_example_shrinks_to_one_step() {
 fn corrected_example_passes() {
     for library in Library::BOTH {
         let words = guard(library, &["-DCORRECTED"]);
-        let options = ["--seed", "7", "--runs", "60", "--faults"];
+        let runs = rounds(60).to_string();
+        let options = ["--seed", "7", "--runs", &runs, "--faults"];
         let output = search(&with(&options, &words));
         assert_eq!(output.status.code(), Some(0), "{}", errors(&output));
-        assert!(errors(&output).contains("none of 60 runs failed"));
+        assert!(errors(&output).contains(&format!("none of {runs} runs failed")));
     }
 }
 

@@ -13,7 +13,7 @@ use quorate_testkit::{
 };
 use serde_json::Value;
 
-use crate::tool::{QUORATE, errors, finish, printed, spawn};
+use crate::tool::{errors, executable, finish, printed, spawn};
 
 pub(crate) fn run_all(suite: &mut Suite) {
     let none = Requirements::none();
@@ -103,7 +103,7 @@ pub(crate) fn directory(name: &str) -> PathBuf {
 }
 
 pub(crate) fn quorate(arguments: &[&str]) -> Output {
-    let mut command = Command::new(QUORATE);
+    let mut command = Command::new(executable());
     finish(spawn(command.args(arguments).env_remove("QUORATE_RUN_DIR")))
 }
 
@@ -115,7 +115,10 @@ fn programs_see_their_own_node() {
     // The exit status of quorumtool is 2 on a node that is not quorate.
     let alone = cluster.exec("1", &["corosync-quorumtool", "-s"]);
     assert_eq!(alone.status.code(), Some(2), "{}", errors(&alone));
-    let script = format!("eval \"$({QUORATE} env --name {name} 2)\"; corosync-quorumtool -s");
+    let script = format!(
+        "eval \"$({quorate} env --name {name} 2)\"; corosync-quorumtool -s",
+        quorate = executable()
+    );
     let output = Command::new("sh")
         .args(["-c", &script])
         .output()
@@ -124,7 +127,7 @@ fn programs_see_their_own_node() {
     assert!(text.contains("Node ID:          2\n"), "{text}");
     assert!(text.contains("Quorate:          Yes\n"), "{text}");
     // Programs on a node find their cluster by the environment.
-    let inside = cluster.exec("2", &[QUORATE, "ctl", "status"]);
+    let inside = cluster.exec("2", &[executable(), "ctl", "status"]);
     let text = printed(&inside);
     assert!(text.starts_with(&format!("cluster {name}, ")), "{text}");
 }
@@ -145,7 +148,7 @@ fn other_users_cannot_control_cluster() -> Outcome {
         "--regid",
         "65534",
         "--clear-groups",
-        QUORATE,
+        executable(),
     ]);
     let output = finish(spawn(
         command
@@ -218,14 +221,14 @@ fn scenario_failures_set_exit_status() {
         "--name",
         &name,
     ];
-    let mut server = Process::new(spawn(Command::new(QUORATE).args(server)));
+    let mut server = Process::new(spawn(Command::new(executable()).args(server)));
     ready(&mut server);
     let cluster = ServedCluster { name };
     cluster.run_ctl("advance 4s");
     assert_eq!(cluster.status()["steps_left"], 2);
     cluster.run_ctl("advance 20s");
     assert_eq!(cluster.node(1)["members"], serde_json::json!([1, 2]));
-    let asked = || cluster.exec("1", &[QUORATE, "status"]).status.code();
+    let asked = || cluster.exec("1", &[executable(), "status"]).status.code();
     cluster.run_ctl("fault busy on");
     assert_eq!(asked(), Some(1));
     cluster.run_ctl("fault busy off");
@@ -297,7 +300,7 @@ fn wait_returns_after_notifications() {
 fn signal_stops_server() {
     for signal in [Signal::SIGTERM, Signal::SIGINT, Signal::SIGHUP] {
         let name = format!("signals-{}", std::process::id());
-        let mut command = Command::new(QUORATE);
+        let mut command = Command::new(executable());
         let mut server = Process::new(spawn(command.args(["serve", "--name", &name])));
         ready(&mut server);
         let cluster = ServedCluster { name };
@@ -337,8 +340,14 @@ fn name_of_killed_server_is_reusable() {
 
 fn server_stops_with_owner() {
     let name = format!("owner-{}", std::process::id());
-    let serve = format!("{QUORATE} serve --detach --owner $$ --name {name}");
-    let script = format!("{serve} >/dev/null && {QUORATE} ctl --name {name} kill 3; kill -9 $$");
+    let serve = format!(
+        "{quorate} serve --detach --owner $$ --name {name}",
+        quorate = executable()
+    );
+    let script = format!(
+        "{serve} >/dev/null && {quorate} ctl --name {name} kill 3; kill -9 $$",
+        quorate = executable()
+    );
     let output = Command::new("sh")
         .args(["-c", &script])
         .output()

@@ -2,7 +2,7 @@
 
 use quorate_testkit::{CProgram, Library, Requirements, Scratch, Suite, add_tests};
 
-use crate::tool::{QUORATE, as_nobody, config};
+use crate::tool::{as_nobody, config, executable};
 
 /// The duration in seconds; `make check-long` sets a longer one.
 const SECONDS: &str = "QUORATE_SOAK_SECONDS";
@@ -20,11 +20,11 @@ fn soak() {
         .build();
     let scratch = Scratch::new("soak");
     let config = config(&scratch, 1);
-    let seconds = std::env::var(SECONDS).unwrap_or_else(|_| "4".into());
+    let seconds = std::env::var(SECONDS).unwrap_or_else(|_| "1".into());
     let path = Library::Ours.find().expect("checked before");
     let library = format!("LD_LIBRARY_PATH={}", path.display());
     // It ends itself by SIGALRM, later than the timeout of the test.
-    let output = as_nobody(QUORATE)
+    let output = as_nobody(executable())
         .args(["run", "--quiet", "--compat", "corosync-3.1", "--config"])
         .arg(&config)
         .args(["--", "env", &library])

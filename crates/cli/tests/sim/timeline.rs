@@ -5,7 +5,7 @@ use std::process::Command;
 
 use quorate_testkit::{Scratch, Suite, add_tests, source_root};
 
-use crate::tool::{QUORATE, errors, printed, quorate};
+use crate::tool::{errors, executable, printed, quorate};
 
 pub(crate) fn run_all(suite: &mut Suite) {
     add_tests!(
@@ -16,7 +16,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
 }
 
 fn timeline(arguments: &[&str]) -> std::process::Output {
-    let mut command = Command::new(QUORATE);
+    let mut command = Command::new(executable());
     command.arg("timeline").args(arguments);
     command
         .env_remove("LC_ALL")

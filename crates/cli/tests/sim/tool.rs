@@ -5,10 +5,16 @@ use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
+use std::sync::LazyLock;
 
 use quorate_testkit::{Process, Scratch};
 
-pub(crate) const QUORATE: &str = env!("CARGO_BIN_EXE_quorate");
+/// The command under test. `make check` names the optimized one, which is shipped, and several times as fast.
+pub(crate) fn executable() -> &'static str {
+    static NAMED: LazyLock<Option<String>> =
+        LazyLock::new(|| std::env::var("QUORATE_UNDER_TEST").ok());
+    NAMED.as_deref().unwrap_or(env!("CARGO_BIN_EXE_quorate"))
+}
 
 /// The user id of nobody: simulated clusters require no privileges.
 const NOBODY: &str = "65534";
@@ -55,7 +61,7 @@ pub(crate) fn simulated<S: AsRef<OsStr>>(config: &Path, program: &[S]) -> Output
 
 /// Runs `quorate run`, as nobody if the test runs as root.
 pub(crate) fn unprivileged<S: AsRef<OsStr>>(arguments: &[S]) -> Output {
-    finish(spawn(as_nobody(QUORATE).arg("run").args(arguments)))
+    finish(spawn(as_nobody(executable()).arg("run").args(arguments)))
 }
 
 /// A command that runs as nobody if the test runs as root.
@@ -80,12 +86,14 @@ pub(crate) fn quorate<S: AsRef<OsStr>>(arguments: &[S]) -> Output {
 
 /// Runs a command of `quorate`.
 pub(crate) fn quorate_command<S: AsRef<OsStr>>(command: &str, arguments: &[S]) -> Output {
-    finish(spawn(Command::new(QUORATE).arg(command).args(arguments)))
+    finish(spawn(
+        Command::new(executable()).arg(command).args(arguments),
+    ))
 }
 
 /// Starts `quorate run`.
 pub(crate) fn start<S: AsRef<OsStr>>(arguments: &[S]) -> Child {
-    spawn(Command::new(QUORATE).arg("run").args(arguments))
+    spawn(Command::new(executable()).arg("run").args(arguments))
 }
 
 pub(crate) fn spawn(command: &mut Command) -> Child {

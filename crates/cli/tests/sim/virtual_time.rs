@@ -9,7 +9,7 @@ use std::time::Duration;
 use quorate_testkit::{CProgram, Process, Requirements, Scratch, Suite, add_tests};
 
 use crate::tool::{
-    QUORATE, errors, finish, printed, quorate, quorate_command, spawn, unprivileged,
+    errors, executable, finish, printed, quorate, quorate_command, spawn, unprivileged,
 };
 
 /// Runs of which each must be equal to the first.
@@ -115,7 +115,7 @@ pub(crate) fn keep_processors_busy() -> Vec<Process> {
         loops.args(["-c", "while :; do :; done"]);
         Process::new(loops.stdin(Stdio::null()).spawn().expect("a shell"))
     };
-    (0..2 * processors).map(busy).collect()
+    (0..processors).map(busy).collect()
 }
 
 const POLLING_SCRIPT: &str =
@@ -150,7 +150,7 @@ fn advance_ends_waits_of_served_program() {
         "--detach", "--owner", &owner, "--name", &name, "--pace", "manual",
     ];
     printed(&quorate_command("serve", &serve));
-    let mut exec = Command::new(QUORATE);
+    let mut exec = Command::new(executable());
     exec.args(["exec", "--name", &name, "--node", "1", "--"]);
     let mut child = spawn(exec.arg(program).arg("sleep"));
     let advance = |time| printed(&quorate_command("ctl", &["--name", &name, "advance", time]));

@@ -7,7 +7,7 @@ use std::process::{Command, ExitStatus};
 use quorate_testkit::{Cluster, Requirements, Suite, add_tests, wait_until};
 
 use crate::serve::{ServedCluster, directory, quorate};
-use crate::tool::{QUORATE, errors, printed};
+use crate::tool::{errors, executable, printed};
 
 pub(crate) fn run_all(suite: &mut Suite) {
     let none = Requirements::none();
@@ -106,7 +106,7 @@ impl Drop for Terminal {
 }
 
 fn watch(arguments: &[&str]) -> Command {
-    let mut command = Command::new(QUORATE);
+    let mut command = Command::new(executable());
     command
         .arg("watch")
         .args(arguments)
@@ -225,7 +225,7 @@ fn real_node_reconnects() {
     let cluster = Cluster::builder().nodes(2).start();
     let node = cluster.node(1);
     let paper = node
-        .command(QUORATE)
+        .command(executable())
         .with_args(["watch", "--corosync"])
         .output();
     let text = printed(&paper.expect("it runs"));

@@ -8,7 +8,7 @@ use quorate_ipc::handshake::ConnectionResponse;
 use quorate_testkit::daemon::{
     BAD_WORDS, Channel, FakeConnection, FakeDaemon, IpcType, header, serve_client,
 };
-use quorate_testkit::random::is_long;
+use quorate_testkit::random::{is_long, rounds};
 use quorate_testkit::{Random, Suite, wait_until};
 use std::fs;
 use std::os::unix::ffi::OsStrExt;
@@ -160,7 +160,7 @@ fn paths(ipc_type: IpcType) {
 }
 
 fn random_faults(ipc_type: IpcType) {
-    const CONNECTIONS: usize = 1000;
+    let connections = rounds(1000);
     let (daemon, done) = spoiling(ipc_type, |number, connection| {
         let mut random = Random::new(number as u64);
         let mut bytes = connection.response.as_bytes().to_vec();
@@ -176,14 +176,14 @@ fn random_faults(ipc_type: IpcType) {
         bytes
     });
     let mut failed = 0;
-    for number in 0..CONNECTIONS {
+    for number in 0..connections {
         if let Err(error) = connect_and_ask(&daemon, LONG) {
             assert_harmless(&error, &number);
             failed += 1;
         }
         assert_eq!(done.load(Ordering::Acquire), number + 1);
     }
-    assert!(failed > CONNECTIONS / 5, "{failed} of {CONNECTIONS}");
+    assert!(failed > connections / 5, "{failed} of {connections}");
 }
 
 /// At every 16th byte in the short form.
@@ -220,15 +220,19 @@ fn never_answered() {
             matches!(error, Error::Ipc(IpcError::TimedOut)),
             "{len}: {error}"
         );
-        // The client may give up before the daemon accepts the connection.
-        wait_until("the connection", || {
-            match connections.load(Ordering::Acquire) {
-                1 => Ok(()),
-                others => Err(format!("{others} connections")),
-            }
-        });
+        wait_connections(&connections, 1);
         drop(daemon);
     }
+}
+
+/// A client may give up before the daemon accepts its connection.
+fn wait_connections(accepted: &AtomicUsize, expected: usize) {
+    wait_until(&format!("{expected} connections"), || {
+        match accepted.load(Ordering::Acquire) {
+            found if found == expected => Ok(()),
+            found => Err(format!("{found} connections")),
+        }
+    });
 }
 
 /// Replacements for a shared file.
@@ -245,7 +249,14 @@ enum Instead {
 
 fn damaged_files(ipc_type: IpcType) {
     use Instead::*;
-    let mut insteads = vec![Missing, Directory, Symlink, Pipe, Foreign, Long];
+    let mut insteads = vec![Missing, Directory, Symlink, Pipe, Long];
+    // Only root can give a file away.
+    insteads.extend(
+        quorate_testkit::Requirements::none()
+            .root()
+            .check()
+            .map(|()| Foreign),
+    );
     insteads.extend([0, 1, 23, 4095, 4096, 8192, 8207, 8243].map(Short));
     let which = if ipc_type.has_rings() { 6 } else { 1 };
     let faults: Vec<(usize, Instead)> = (0..which)
@@ -333,11 +344,12 @@ fn damaged_headers(ipc_type: IpcType) {
     });
     let mut failed = 0;
     for (number, fault) in faults.iter().enumerate() {
-        if let Err(error) = connect_and_ask(&daemon, LONG) {
+        // Some faults hide the reply, so that the call ends with its timeout.
+        if let Err(error) = connect_and_ask(&daemon, Duration::from_secs(2)) {
             assert_harmless(&error, fault);
             failed += 1;
         }
-        assert_eq!(done.load(Ordering::Acquire), number + 1);
+        wait_connections(&done, number + 1);
     }
     assert!(failed > 30, "{failed}");
 }

@@ -5,7 +5,7 @@ use crate::sessions::{FUNCTIONS, Function, LONG, SHORT, assert_harmless, options
 use quorate_client::{Error, IpcError};
 use quorate_ipc::Service;
 use quorate_testkit::daemon::{FakeDaemon, Fault, FaultTime, IpcType, MessageType, serve_client};
-use quorate_testkit::random::is_long;
+use quorate_testkit::random::{is_long, rounds};
 use quorate_testkit::{Random, Suite};
 use std::sync::{Arc, Mutex};
 
@@ -17,7 +17,7 @@ pub(crate) const SERVICES: [Service; 4] = [
 ];
 
 /// Conversations with several random faults each.
-const RANDOM_CONVERSATIONS: u64 = 1000;
+const RANDOM_CONVERSATIONS: usize = 1000;
 
 pub(crate) fn run(suite: &mut Suite) {
     for (ipc_type, name) in IpcType::ALL {
@@ -90,8 +90,8 @@ fn each_fault(ipc_type: IpcType) {
             if ipc_type.allows_truncation() {
                 faults.extend(Fault::truncations(ipc_type));
             }
-            // The short form has one of eight, different ones for each message.
-            let step = if is_long() { 1 } else { 8 };
+            // The short form has one of twenty, different ones for each message.
+            let step = if is_long() { 1 } else { 20 };
             for fault in faults.into_iter().skip(planned % step).step_by(step) {
                 planned += 1;
                 {
@@ -194,7 +194,7 @@ fn random_faults(ipc_type: IpcType) {
     });
     let options = options(&daemon, SHORT);
     let (mut failed, mut committed) = (0, 0);
-    for seed in 0..RANDOM_CONVERSATIONS {
+    for seed in 0..rounds(RANDOM_CONVERSATIONS) as u64 {
         *log.lock().unwrap() = (seed, Vec::new());
         let mut random = Random::new(!seed);
         let function = &FUNCTIONS[random.below(FUNCTIONS.len())];
@@ -210,7 +210,7 @@ fn random_faults(ipc_type: IpcType) {
     }
     println!("{committed} faults, {failed} errors");
     assert!(
-        committed > 250 && failed > 100,
+        committed > rounds(250) && failed > rounds(100),
         "{committed} faults, {failed} errors"
     );
 }

@@ -6,6 +6,7 @@ use crate::sessions::{FUNCTIONS, LONG, SHORT, assert_harmless, options};
 use quorate_client::{Cmap, Cpg, Error, IpcError, Options, Quorum, VoteQuorum};
 use quorate_ipc::Service;
 use quorate_testkit::daemon::{CorrectReplies, FakeConnection, FakeDaemon, IpcType, serve_client};
+use quorate_testkit::random::rounds;
 use quorate_testkit::{Random, Suite};
 use std::fs::File;
 use std::sync::Arc;
@@ -14,7 +15,7 @@ use std::sync::mpsc::channel;
 use std::time::Duration;
 
 /// Calls while files are truncated.
-const CALLS: u64 = 1500;
+const CALLS: usize = 1500;
 
 pub(crate) fn run(suite: &mut Suite) {
     for (ipc_type, name) in IpcType::ALL {
@@ -192,7 +193,8 @@ fn all_the_time(ipc_type: IpcType) {
     });
     let options = options(&daemon, SHORT);
     let (mut random, mut failed) = (Random::new(5), 0);
-    for call in 0..CALLS {
+    let calls = rounds(CALLS);
+    for call in 0..calls {
         let function = &FUNCTIONS[random.below(FUNCTIONS.len())];
         if let Err(error) = (function.call)(&options) {
             assert_harmless(&error, &(function.name, call));
@@ -201,8 +203,11 @@ fn all_the_time(ipc_type: IpcType) {
     }
     drop(daemon);
     let cuts = cuts.load(Ordering::Relaxed);
-    println!("{cuts} cuts, {failed} of {CALLS} calls failed");
-    assert!(cuts > 1000 && failed > 20, "{cuts} cuts, {failed} failed");
+    println!("{cuts} cuts, {failed} of {calls} calls failed");
+    assert!(
+        cuts > rounds(1000) && failed > rounds(20),
+        "{cuts} cuts, {failed} failed"
+    );
 }
 
 /// What of the shared files is memory of this process while a session is open. Of header files that

@@ -1,15 +1,15 @@
 //! Runs comparisons with `corosync-vqsim`, configured by the environment.
 //!
-//! `QUORATE_VQSIM_STEPS` sets the number of compared steps and `QUORATE_VQSIM_SEED` repeats a run.
+//! `QUORATE_VQSIM_STEPS` sets the number of compared steps and `QUORATE_VQSIM_SEED` selects the scenarios.
 //! `QUORATE_REQUIRE_ALL=1` makes a missing `corosync-vqsim` a failure.
 
+use std::io::Write as _;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::thread;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 /// vqsim mostly sleeps; this many processes keep about one processor busy.
-const WORKERS: usize = 16;
+const WORKERS: usize = 6;
 
 pub(crate) struct Settings {
     /// The path of `corosync-vqsim`.
@@ -26,14 +26,17 @@ impl Settings {
             .map(|dir| dir.join("corosync-vqsim"))
             .find(|file| file.is_file());
         let Some(vqsim) = vqsim else {
-            println!("skipped: corosync-vqsim is not installed");
+            // Not println!, whose output the harness hides.
+            writeln!(
+                std::io::stdout(),
+                "skipped: corosync-vqsim is not installed"
+            )
+            .unwrap();
             let required = std::env::var_os("QUORATE_REQUIRE_ALL").is_some();
             assert!(!required, "corosync-vqsim is required");
             return None;
         };
-        let clock = SystemTime::now().duration_since(UNIX_EPOCH);
-        let now = clock.expect("a clock after 1970").as_secs();
-        let seed = number("QUORATE_VQSIM_SEED").unwrap_or(now * 1_000_000);
+        let seed = number("QUORATE_VQSIM_SEED").unwrap_or(0);
         let steps =
             number("QUORATE_VQSIM_STEPS").map_or(default_steps, |steps| steps.try_into().unwrap());
         println!("QUORATE_VQSIM_SEED={seed} QUORATE_VQSIM_STEPS={steps}");

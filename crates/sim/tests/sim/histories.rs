@@ -5,6 +5,7 @@ use proptest::prelude::*;
 use quorate_engine::{Compat, NodeId, Request};
 use quorate_sim::config::ClusterConfig;
 use quorate_sim::{Cluster, DaemonState, DeviceAction, Violation};
+use quorate_testkit::random::rounds;
 
 use crate::{config, ids, ms};
 
@@ -101,6 +102,8 @@ fn with_ops(config: ClusterConfig) -> impl Strategy<Value = (ClusterConfig, Vec<
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(rounds(256) as u32))]
+
     #[test]
     fn exclusive_votes_violate_no_invariant(
         (config, ops) in exclusive().prop_flat_map(with_ops),

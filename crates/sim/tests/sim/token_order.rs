@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_engine::{Compat, NodeId, RingId};
 use quorate_sim::{Cluster, LogEvent, RecordedRing};
+use quorate_testkit::random::rounds;
 
 use crate::{config, ids, ms, view};
 
@@ -39,7 +40,7 @@ fn orders(nodes: usize, seeds: u64) -> BTreeMap<Vec<u32>, usize> {
 /// before. votequorum's is the fifth.
 #[test]
 fn token_order_without_delay_is_most_frequent() {
-    let orders = orders(3, 3000);
+    let orders = orders(3, rounds(3000) as u64);
     for first in [2, 3] {
         assert!(orders.keys().any(|order| order[0] == first), "{orders:?}");
     }
