@@ -40,7 +40,8 @@ LINK := -shared -Wl,--gc-sections -Wl,-Bsymbolic-functions \
 	-Wl,--no-undefined-version -Wl,-z,relro,-z,now,-z,defs,-z,noexecstack \
 	-Wl,--build-id $(STRIP_$(PROFILE))
 WHOLE := -Wl,--whole-archive $(STATICLIB) -Wl,--no-whole-archive
-SYSTEM := -Wl,--as-needed -lgcc_s -lc
+# Since glibc 2.34, libc has the functions of libpthread, libdl and librt.
+SYSTEM := -Wl,--as-needed -lgcc_s -lpthread -ldl -lrt -lc
 
 VOTEQUORUM := $(BUILD)/lib/libvotequorum.so.8.1.0
 QUORUM := $(BUILD)/lib/libquorum.so.5.1.0
@@ -56,8 +57,8 @@ STATIC_LIBRARIES := $(addprefix $(BUILD)/lib/,libvotequorum.a libquorum.a libcma
 PKGCONFIG := libvotequorum.pc libquorum.pc libcmap.pc libcfg.pc libcpg.pc libcorosync_common.pc ncssdk.pc quorate.pc
 HEADERS := $(addprefix include/corosync/,votequorum.h quorum.h cmap.h cfg.h cpg.h corotypes.h)
 
-.PHONY: all libraries clients command manual headers install uninstall deb rpm dist check-deb deps lint msrv advisories test check \
-	check-arch packages check-instrumented check-long fuzz bench bench-client bench-ncs bench-sim demo demo-real clean help FORCE
+.PHONY: all libraries clients command manual headers install uninstall deb rpm dist check-deb deps lint msrv advisories test-programs test check \
+	check-glibc check-arch packages check-instrumented check-long fuzz bench bench-client bench-ncs bench-sim demo demo-real clean help FORCE
 
 all: libraries command manual $(addprefix $(BUILD)/pkgconfig/,$(PKGCONFIG)) ## build everything
 
@@ -236,6 +237,9 @@ lint: ## check format, lints, documentation, and the dependencies' licenses and 
 msrv: ## compile and test with the oldest supported Rust in a chroot; requires root and debootstrap
 	.ci/msrv
 
+check-glibc: ## build and run with glibc 2.31 in a chroot; requires root and debootstrap
+	.ci/glibc
+
 check-arch: ## build and test for ARCH (arm64, ppc64el or s390x) in a chroot; requires root and debootstrap
 	.ci/arch $(ARCH)
 
@@ -245,13 +249,20 @@ packages: ## build all packages for ARCH in build/ARCH/source/build; requires th
 advisories: ## look for published vulnerabilities of the dependencies
 	$(DENY) check advisories
 
-test: all ## run the tests that need neither root nor packages that are missing here
-	tests/check.sh
+# What tests need besides the results of `all`. The Rust bindings of crates.io require corosync's headers.
+test-programs: all
+	$(MAKE) clients PROFILE=dev BUILD=$(BUILD)/debug
+	$(call build_crate,examples/rust)
+	! pkg-config --exists libcfg libcmap libcpg libquorum libvotequorum || \
+		$(call build_crate,tests/votequorum/rust-corosync)
+
+build_crate = $(CARGO) build --locked --manifest-path $(1)/Cargo.toml --target-dir $(TARGET_DIR)
+
+test: test-programs ## run the tests that need neither root nor packages that are missing here
+	QUORATE_UNDER_TEST=$(abspath $(QUORATE)) tests/check.sh
 
 check: deps ## run all tests; with QUORATE_REQUIRE_ALL=1 a skipped test is a failure
-	$(MAKE) all
-	$(MAKE) clients PROFILE=dev BUILD=$(BUILD)/debug
-	tests/check.sh
+	@$(MAKE) --no-print-directory test
 
 bench: bench-client bench-ncs bench-sim ## run all benchmarks and update docs/performance.md
 
@@ -269,9 +280,9 @@ check-instrumented: ## run the tests that compile the crates again: fuzz targets
 	$(CARGO) test --test instrumented
 
 check-long: ## run long versions of the random and load tests
-	QUORATE_LONG=1 $(CARGO) test --release -p quorate-sim -p quorate-client
+	QUORATE_LONG=1 $(MAKE) check
 	QUORATE_NCS_HISTORIES=100000 $(CARGO) test --release -p quorate-ncs --test histories -- --nocapture
-	QUORATE_VQSIM_STEPS=10000 $(CARGO) test --release -p quorate-engine --test vqsim -- --nocapture
+	QUORATE_VQSIM_SEED=$$(date +%s)000000 QUORATE_VQSIM_STEPS=10000 $(CARGO) test --release -p quorate-engine --test vqsim -- --nocapture
 	QUORATE_CONFIGURATIONS=20 $(CARGO) test --release -p quorate-sim --test configuration -- random --nocapture
 	QUORATE_SIMULATION_SEED=$$(date +%s) QUORATE_SIMULATION_HISTORIES=200 $(CARGO) test --release --test simulation -- random
 	$(CARGO) bench -p quorate-sim --bench hostile

@@ -33,6 +33,15 @@ jobs:
       - run: apt-get update && apt-get install --yes debootstrap
       - run: make msrv
 
+  glibc:
+    name: glibc 2.31
+    runs-on: ubuntu-latest
+    container: *debian
+    steps:
+      - uses: actions/checkout@v5
+      - run: apt-get update && apt-get install --yes debootstrap
+      - run: make check-glibc
+
   architectures:
     name: ${{ matrix.arch }}, emulated
     strategy:
