@@ -15,17 +15,19 @@ jobs:
     name: tarball and RPM packages
     strategy:
       matrix:
-        machine: [x86_64]
-    runs-on: ubuntu-latest
-    # glibc 2.28 of RHEL 8, the oldest supported one.
-    container: quay.io/pypa/manylinux_2_28_${{ matrix.machine }}
+        machine: [x86_64, aarch64, ppc64le, s390x]
+    runs-on: ${{ matrix.machine == 'aarch64' && 'ubuntu-24.04-arm' || 'ubuntu-latest' }}
     steps:
       - uses: actions/checkout@v5
-      - run: dnf install --assumeyes rpm-build
-      - run: curl --fail --silent --show-error https://sh.rustup.rs | sh -s -- -y --profile minimal
-      - run: PATH=$HOME/.cargo/bin:$PATH make all
-      - run: make dist rpm
-      - run: build/dist/quorate-linux-${{ matrix.machine }}/bin/quorate run --nodes 3 -- quorate status
+      - uses: docker/setup-qemu-action@v3
+      # The images have glibc 2.28 of RHEL 8, the oldest supported one.
+      - run: |
+          docker run --rm --volume "$PWD:/source" --workdir /source quay.io/pypa/manylinux_2_28_${{ matrix.machine }} sh -ec '
+            dnf install --assumeyes rpm-build
+            curl --fail --silent --show-error https://sh.rustup.rs | sh -s -- -y --profile minimal
+            PATH=$HOME/.cargo/bin:$PATH make all dist rpm'
+      - if: matrix.machine == 'x86_64' || matrix.machine == 'aarch64'
+        run: PATH=$PWD/build/dist/quorate-linux-${{ matrix.machine }}/bin:$PATH quorate run --nodes 3 -- quorate status
       - uses: actions/upload-artifact@v4
         with:
           name: portable-${{ matrix.machine }}
@@ -47,7 +49,7 @@ jobs:
           path: build/deb/*.deb
 
   architectures:
-    name: all packages for ${{ matrix.arch }}
+    name: Debian packages for ${{ matrix.arch }}
     strategy:
       matrix:
         arch: [arm64, ppc64el, s390x]
@@ -62,10 +64,7 @@ jobs:
       - uses: actions/upload-artifact@v4
         with:
           name: ${{ matrix.arch }}
-          path: |
-            build/${{ matrix.arch }}/source/build/dist/*.tar.gz*
-            build/${{ matrix.arch }}/source/build/rpm/*/*.rpm
-            build/${{ matrix.arch }}/source/build/deb/*.deb
+          path: build/${{ matrix.arch }}/source/build/deb/*.deb
 
   draft:
     if: github.ref_type == 'tag'
