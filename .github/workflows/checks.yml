@@ -20,7 +20,7 @@ jobs:
     runs-on: ubuntu-latest
     steps:
       - uses: actions/checkout@v5
-      - run: make deps lint
+      - run: make lint
 
   msrv:
     name: Rust 1.85
@@ -88,4 +88,4 @@ jobs:
     runs-on: ubuntu-latest
     steps:
       - uses: actions/checkout@v5
-      - run: make deps advisories
+      - run: make advisories
