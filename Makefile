@@ -67,7 +67,7 @@ libraries: $(LIBRARIES) $(STATIC_LIBRARIES)
 clients: $(CLIENTS)
 
 $(STATICLIB): FORCE
-	$(CARGO) rustc --lib --profile $(PROFILE) --features c-library --crate-type staticlib
+	$(CARGO) rustc --package quorate --lib --profile $(PROFILE) --features c-library --crate-type staticlib
 
 # The links of a library: libNAME.so.8 and libNAME.so for libNAME.so.8.1.0.
 soname = $(basename $(basename $(notdir $(1))))
@@ -272,14 +272,14 @@ check: deps ## run all tests; with QUORATE_REQUIRE_ALL=1 a skipped test is a fai
 bench: bench-client bench-ncs bench-sim ## run all benchmarks and update docs/performance.md
 
 bench-client: libraries ## compare the client libraries with the originals on a real daemon
-	@$(CARGO) bench --quiet --bench client
+	@$(CARGO) bench --quiet --package quorate --bench client
 
 # A thousand clients exceed the default limit of file descriptors.
 bench-sim: libraries command ## compare the simulated cluster with corosync-vqsim and real daemons
-	@ulimit -n $$(ulimit -H -n) && $(CARGO) bench --quiet --bench simulation
+	@ulimit -n $$(ulimit -H -n) && $(CARGO) bench --quiet --package quorate --bench simulation
 
 bench-ncs: libraries ## measure libncssdk's locks and callbacks on three nodes
-	@$(CARGO) bench --quiet --bench ncs
+	@$(CARGO) bench --quiet --package quorate --bench ncs
 
 check-instrumented: ## run the tests that compile the crates again: fuzz targets, loom models, sanitizers, miri
 	$(CARGO) test --test instrumented
