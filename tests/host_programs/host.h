@@ -1,6 +1,6 @@
 /*
- * Host programs: what a program may do to a client library. Each TEST runs for every service, with the
- * original library and with ours.
+ * Host programs: what a program may do to a client library. Each TEST runs for every service, with our
+ * library, and in the long form with the original as well.
  *
  * SERVICE is a header of services/, which defines:
  *

@@ -150,7 +150,12 @@ fn run_alone(name: &str) -> Result<(), Failed> {
     if output.status.success() && text.contains(" 1 passed;") {
         Ok(())
     } else {
-        Err(text.into())
+        // Without its summary, which tests/check.sh would count once more.
+        Err(text
+            .split("test result: ")
+            .next()
+            .unwrap_or_default()
+            .into())
     }
 }
 

@@ -123,7 +123,7 @@ fn each_fault(ipc_type: IpcType) {
         }
     }
     println!("{planned} faults");
-    assert!(planned > 1000);
+    assert!(planned > rounds(2000), "only {planned} faults");
 }
 
 /// After what the client may wait for an answer in vain.
