@@ -16,6 +16,7 @@ mod ncssdk;
 mod rpm;
 mod static_linking;
 mod types;
+mod unwinding;
 
 fn main() -> ExitCode {
     let mut suite = Suite::from_arguments();
@@ -37,6 +38,7 @@ fn main() -> ExitCode {
     dependencies::run(&mut suite);
     headers::run(&mut suite);
     types::run(&mut suite);
+    unwinding::run(&mut suite);
     loading::run(&mut suite);
     static_linking::run(&mut suite);
     ncssdk::run(&mut suite);

@@ -4,7 +4,7 @@ use super::{END, READ, Ready, WRITE};
 use std::os::fd::{AsRawFd, BorrowedFd, RawFd};
 use std::ptr;
 use std::sync::atomic::AtomicU32;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 // Declared here because a signal handler or a cancellation may unwind out of them, which the libc
 // crate's declarations rule out.
@@ -12,6 +12,7 @@ unsafe extern "C-unwind" {
     fn poll(fds: *mut libc::pollfd, count: libc::nfds_t, timeout_ms: libc::c_int) -> libc::c_int;
     fn syscall(number: libc::c_long, ...) -> libc::c_long;
     fn pthread_testcancel();
+    fn clock_gettime(clock: libc::clockid_t, time: *mut libc::timespec) -> libc::c_int;
 }
 
 /// A wait between two steps of a call.
@@ -121,7 +122,7 @@ impl EventPause {
     /// Waits for an event or the end of the connection, at most for `limit`. A thread can leave this like
     /// [`Pause::wait`].
     pub fn wait(self, limit: Duration) -> Signal {
-        let start = (!limit.is_zero()).then(Instant::now);
+        let start = (!limit.is_zero()).then(now);
         let limit = Some(limit);
         let (mut ready, mut errno) = (Ready::default(), 0);
         let both = || wait_descriptors([(self.event, READ), (self.setup, END)], limit);
@@ -140,9 +141,20 @@ impl EventPause {
         Signal {
             ready,
             errno,
-            waited: start.map(|start| start.elapsed()),
+            waited: start.map(|start| now().saturating_sub(start)),
         }
     }
+}
+
+/// The monotonic time. A thread that exits in a signal handler during `Instant::now` would abort the process.
+fn now() -> Duration {
+    let mut time = libc::timespec {
+        tv_sec: 0,
+        tv_nsec: 0,
+    };
+    // SAFETY: `time` is writable.
+    unsafe { clock_gettime(libc::CLOCK_MONOTONIC, &mut time) };
+    Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
 }
 
 /// Waits until a descriptor is ready or the timeout expires. Fails with an errno; a signal ends the wait

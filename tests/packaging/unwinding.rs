@@ -1,0 +1,91 @@
+//! Code outside of the guard has no exception tables (`crates/ffi`).
+//!
+//! A thread that exits in a signal handler aborts the process if it was interrupted in a function with such a table.
+//! `host_programs` interrupts at random moments, and misses a short function. This follows the calls in the machine code.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::process::Command;
+
+use quorate_testkit::{Library, Requirements, Suite, add_tests};
+
+use crate::{REPLACEMENTS, output_of};
+
+pub(crate) fn run(suite: &mut Suite) {
+    let needs = Requirements::none().ours().program("objdump");
+    add_tests!(suite, &needs, [unguarded_code_has_no_exception_tables]);
+}
+
+fn objdump(options: &[&str], file: &Path) -> String {
+    output_of(Command::new("objdump").args(options).arg(file))
+}
+
+fn address(word: &str) -> Option<u64> {
+    u64::from_str_radix(word, 16).ok()
+}
+
+/// The functions whose frame description points to an exception table.
+fn with_tables(file: &Path) -> BTreeSet<u64> {
+    let function = |entry: &str| {
+        let (_, table) = entry.split_once("Augmentation data:")?;
+        table.lines().next()?.find(|c| !matches!(c, '0' | ' '))?;
+        address(entry.split_once(" pc=")?.1.split_once("..")?.0)
+    };
+    let frames = objdump(&["--dwarf=frames"], file);
+    frames.split("\n\n").filter_map(function).collect()
+}
+
+/// The name of each function, and the targets of its direct calls and jumps.
+fn call_graph(file: &Path) -> BTreeMap<u64, (String, Vec<u64>)> {
+    let target = |line: &str| {
+        let (instruction, _) = line.split('#').next()?.split_once(" <")?;
+        address(instruction.split_whitespace().last()?)
+    };
+    let function = |code: &str| {
+        let (start, name) = code.lines().next()?.split_once(' ')?;
+        let targets = code.lines().filter_map(target).collect();
+        Some((address(start)?, (name.to_owned(), targets)))
+    };
+    let code = objdump(&["--disassemble", "--demangle"], file);
+    code.split("\n\n").filter_map(function).collect()
+}
+
+fn unguarded_code_has_no_exception_tables() {
+    for library in REPLACEMENTS {
+        let file = Library::Ours
+            .find()
+            .expect("checked before")
+            .join(library.soname);
+        let (tables, mut unvisited) = (with_tables(&file), call_graph(&file));
+        let symbols = objdump(&["--dynamic-syms"], &file);
+        let exported = symbols.lines().filter(|line| line.contains(" .text"));
+        let mut pending =
+            Vec::from_iter(exported.filter_map(|line| address(line.split(' ').next()?)));
+        let (mut guards, mut found) = (0, Vec::new());
+        while let Some(function) = pending.pop() {
+            let Some((name, targets)) = unvisited.remove(&function) else {
+                continue;
+            };
+            let has_table = tables.contains(&function);
+            if name.contains("quorate_ffi::caught") {
+                guards += usize::from(has_table);
+            } else if name.contains("panic") || name.contains("_fail") {
+                // Only a bug gets there.
+            } else if has_table {
+                found.push(name);
+            } else {
+                pending.extend(targets);
+            }
+        }
+        assert!(
+            guards > 0,
+            "{}: the guard's table was not found",
+            library.soname
+        );
+        assert!(
+            found.is_empty(),
+            "{}: expected none, found {found:?}",
+            library.soname
+        );
+    }
+}
