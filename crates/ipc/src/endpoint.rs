@@ -227,7 +227,7 @@ mod tests {
         let [system, other] = [Daemon::System, Daemon::Other].map(Some);
         assert_eq!(by(Some(0)), [system, system, other]);
         assert_eq!(by(None), [system, system, other]);
-        assert_eq!(by(Some(sys::effective_uid() ^ 1000)), [None; 3]);
+        assert_eq!(by(Some(sys::effective_uid() + 1)), [None; 3]);
     }
 
     #[test]

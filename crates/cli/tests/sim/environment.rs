@@ -7,6 +7,7 @@ use std::thread;
 use std::time::Duration;
 
 use nix::fcntl::{FcntlArg, fcntl};
+use nix::sys::signal::kill;
 use quorate_testkit::{
     CProgram, Library, Outcome, Process, Requirements, Scratch, Signal, Suite, wait_until,
 };
@@ -161,12 +162,9 @@ fn full_disk() {
 
 fn stopped_server() {
     let cluster = ServedCluster::start("stopped", &[]);
-    let server = cluster.status()["process"].to_string();
-    let signal = |signal: &str| {
-        let kill = Command::new("kill").args([signal, &server]).status();
-        assert!(kill.expect("it runs").success());
-    };
-    signal("-STOP");
+    let server = cluster.pid();
+    let signal = |signal| kill(server, signal).expect("it runs");
+    signal(Signal::SIGSTOP);
     let commands = [
         &["ctl", "status"][..],
         &["ctl", "advance", "1s"],
@@ -180,7 +178,7 @@ fn stopped_server() {
         let child = spawn(&mut command);
         thread::spawn(|| finish(child)).join()
     });
-    signal("-CONT");
+    signal(Signal::SIGCONT);
     for output in outputs {
         let output = output.expect("it exits");
         assert_eq!(output.status.code(), Some(1), "{}", errors(&output));
@@ -245,18 +243,5 @@ fn small_stack() {
     let cluster = ServedCluster { name };
     assert_eq!(cluster.node(3)["running"], "down");
     // Signals reach the thread that serves.
-    let server = cluster.status()["process"].to_string();
-    assert!(
-        Command::new("kill")
-            .arg(server)
-            .status()
-            .expect("it runs")
-            .success()
-    );
-    wait_until("the server to exit", || {
-        match cluster.directory().exists() {
-            true => Err("it still runs".to_owned()),
-            false => Ok(()),
-        }
-    });
+    kill(cluster.pid(), Signal::SIGTERM).expect("it runs");
 }

@@ -12,14 +12,13 @@ use crate::tool::{config_of, errors, printed, quorate};
 
 pub(crate) fn run_all(suite: &mut Suite) {
     let none = Requirements::none();
+    add_tests!(suite, &none, "growth/", [ctl_starts_only_listed_nodes]);
+    let tool = none.program("corosync-quorumtool");
     add_tests!(
         suite,
-        &none,
+        &tool,
         "growth/",
-        [
-            ctl_starts_only_listed_nodes,
-            program_waits_on_node_that_is_added
-        ]
+        [program_waits_on_node_that_is_added]
     );
     let needs = Requirements::cluster()
         .program("corosync-quorumtool")

@@ -5,6 +5,8 @@ use std::io::{BufRead as _, BufReader};
 use std::path::PathBuf;
 use std::process::{Command, Output};
 
+use nix::sys::signal::kill;
+use nix::unistd::Pid;
 use quorate_client::raw::{Event, EventBuffer};
 use quorate_client::{Endpoint, Options, VoteQuorum};
 use quorate_control::ClusterName;
@@ -49,6 +51,11 @@ pub(crate) struct ServedCluster {
 }
 
 impl ServedCluster {
+    /// The server's process.
+    pub(crate) fn pid(&self) -> Pid {
+        Pid::from_raw(self.status()["process"].as_i64().expect("a number") as i32)
+    }
+
     pub(crate) fn start(test: &str, arguments: &[&str]) -> Self {
         Self::named(format!("{test}-{}", std::process::id()), arguments)
     }
@@ -313,11 +320,7 @@ fn signal_stops_server() {
 
 fn name_of_killed_server_is_reusable() {
     let cluster = ServedCluster::start("killed", &[]);
-    let process = cluster.status()["process"].as_u64().expect("a number");
-    let kill = Command::new("kill")
-        .args(["-9", &process.to_string()])
-        .status();
-    assert!(kill.expect("it runs").success());
+    kill(cluster.pid(), Signal::SIGKILL).expect("it runs");
     // The name is free once the kernel has ended the process.
     wait_until("the end of the server", || {
         match cluster.ctl(&["status"]).status.code() {
