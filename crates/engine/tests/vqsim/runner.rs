@@ -27,11 +27,8 @@ impl Settings {
             .find(|file| file.is_file());
         let Some(vqsim) = vqsim else {
             // Not println!, whose output the harness hides.
-            writeln!(
-                std::io::stdout(),
-                "skipped: corosync-vqsim is not installed"
-            )
-            .unwrap();
+            let line = b"skipped: corosync-vqsim is not installed\n";
+            std::io::stdout().write_all(line).unwrap();
             let required = std::env::var_os("QUORATE_REQUIRE_ALL").is_some();
             assert!(!required, "corosync-vqsim is required");
             return None;
