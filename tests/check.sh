@@ -30,11 +30,16 @@ SECONDS=0
 run documentation cargo test --workspace --no-fail-fast \
     --config "target.'cfg(unix)'.runner = ['$PWD/tests/check.sh', '--save-job', '$work']" -- "$@"
 
+# run_jobs COUNT JOB...: runs those that have not run yet, COUNT at once.
+run_jobs() {
+    basename --suffix=.job "${@:2}" | awk '!seen[$0]++' |
+        xargs --max-procs="$1" -I{} bash -c 'run {} bash "$work/{}.job" && rm "$work/{}.job"' || exit
+}
 export work
 export -f run
-# The longest ones first.
-basename --suffix=.job "$work"/{sim-*,host_programs-*,ncssdk-*,votequorum-*,hostile-*,vqsim-*,simulation-*,packaging-*,*}.job |
-    awk '!seen[$0]++' | xargs --max-procs=2 -I{} bash -c 'run {} bash "$work/{}.job"' || exit
+# The largest suites keep the processors busy. Of the others, those that mostly wait start first.
+run_jobs 2 "$work"/{sim,host_programs}-*.job
+run_jobs 4 "$work"/{ncssdk-,votequorum-,vqsim-,packaging-,quorum-,cfg-,simulation-,hostile-,}*.job
 cat "$work"/*.log* > "$work/all"
 
 # Rust's own harness cannot skip a test while it runs: such a test prints "skipped: REASON", and counts as passed there.
