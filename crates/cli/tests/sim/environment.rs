@@ -195,8 +195,11 @@ fn taken_name() -> Outcome {
     }
     let name = format!("taken-{}", std::process::id());
     let directory = crate::serve::directory(&name);
-    fs::create_dir(&directory).expect("a directory");
-    chown(&directory, Some(65534), Some(65534)).expect("root can");
+    // The servers of other tests remove abandoned directories of root and of the user nobody.
+    let prepared = directory.with_file_name(&name);
+    fs::create_dir(&prepared).expect("a directory");
+    chown(&prepared, Some(65533), Some(65533)).expect("root can");
+    fs::rename(&prepared, &directory).expect("the name is free");
     {
         let cluster = ServedCluster::named(name.clone(), &["--pace", "manual"]);
         assert_ne!(cluster.directory(), directory);
