@@ -7,7 +7,8 @@
 
 int main(int count, char **arguments)
 {
-	char *memory = calloc(1, count);
+	/* Volatile, or UndefinedBehaviorSanitizer knows the size and reports it first. */
+	char *volatile memory = calloc(1, count);
 	votequorum_handle_t handle;
 
 	(void)arguments;

@@ -54,7 +54,13 @@ fn under_valgrind(cluster: &Cluster) {
     let node = cluster.node(1);
     let (_, plain, _) = run(node, &calls, &SECTIONS);
     let calls = calls.to_str().expect("a plain path");
+    // Since version 3.24, valgrind counts descriptors that the test has inherited as leaks.
+    let script =
+        r#"for fd in $(ls /proc/$$/fd); do ((fd < 3)) || exec {fd}>&-; done; exec "$0" "$@""#;
     let options = [
+        "-c",
+        script,
+        "valgrind",
         "--error-exitcode=99",
         "--leak-check=full",
         "--show-leak-kinds=definite,possible",
@@ -64,7 +70,7 @@ fn under_valgrind(cluster: &Cluster) {
         calls,
     ];
     let arguments: Vec<&str> = options.into_iter().chain(SECTIONS).collect();
-    let (success, stdout, stderr) = run(node, Path::new("valgrind"), &arguments);
+    let (success, stdout, stderr) = run(node, Path::new("bash"), &arguments);
     assert!(success, "{stderr}");
     assert_same("valgrind changes nothing", &plain, &stdout);
 }

@@ -78,11 +78,32 @@ fn assert_only_additions(library: Replacement, original: &Path) {
         return;
     }
     let summary = report.lines().next().unwrap_or_default();
+    let changes = layout_changes(&report);
     assert!(
-        summary.starts_with("Functions changes summary: 0 Removed, 0 Changed")
-            && summary.contains(&format!(" {} Added function", library.added)),
-        "{report}"
+        summary.starts_with("Functions changes summary: 0 Removed,")
+            && summary.contains(&format!(" {} Added function", library.added))
+            && changes.is_empty(),
+        "{report}\n{}: expected only additions, found {changes:#?}",
+        library.soname
     );
+}
+
+/// The lines of a report about sizes, offsets, members and parameters. abidiff 2.6 also reports that the types have
+/// other names in Rust, and that `c_void` has a byte.
+fn layout_changes(report: &str) -> Vec<&str> {
+    let kinds = [
+        "size changed",
+        "offset changed",
+        "member insertion",
+        "member deletion",
+        "was added",
+        "was removed",
+        "from value",
+    ];
+    let lines = report.lines().filter(|line| !line.contains("from 0 to 8 "));
+    lines
+        .filter(|line| kinds.iter().any(|kind| line.contains(kind)))
+        .collect()
 }
 
 fn types_match_header() {
@@ -131,9 +152,8 @@ fn changes_are_detected() {
         let changed = declared(library, &scratch, &scratch.path().join("include"), &source);
         let output = abidiff(&changed, library);
         let report = String::from_utf8_lossy(&output.stdout);
-        let summary = report.lines().next().unwrap_or_default();
         assert!(
-            !summary.contains(" 0 Changed"),
+            !layout_changes(&report).is_empty(),
             "{from} -> {to} was not noticed: {report}"
         );
     }

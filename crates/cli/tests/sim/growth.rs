@@ -133,7 +133,12 @@ fn refused_reload_has_same_effect() {
     let real = Cluster::builder().nodes(2).quorum("two_node: 1").start();
     let files = [1, 2].map(|node| real.node(node).config_path());
     let expected = play(&AnyCluster::Real(real), &files);
-    assert_eq!(expected.matches("status 7").count(), 6, "{expected}");
+    // Not the exit status, which is 0 with the tool of corosync 3.1.9.
+    assert_eq!(
+        expected.matches("Could not reload").count(),
+        6,
+        "{expected}"
+    );
     let scratch = Scratch::new("refused");
     let file = config_of(&scratch, &[1, 2], "two_node: 1");
     let simulated = AnyCluster::simulated("refused", &file);
