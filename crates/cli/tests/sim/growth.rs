@@ -43,7 +43,7 @@ fn state(cluster: &AnyCluster, node: u32) -> String {
     format!("node {node}:\n{}", without_date_and_ring(&text))
 }
 
-/// Two nodes become three; then node 2 is removed, and node 3 gets another id.
+/// Two nodes become three; then node 2 is removed.
 fn play(cluster: &AnyCluster, write: &dyn Fn(&str)) -> String {
     let mut text = String::new();
     let mut reload = |nodes: &str, on| {
@@ -54,7 +54,8 @@ fn play(cluster: &AnyCluster, write: &dyn Fn(&str)) -> String {
     reload("1 2 3", 1);
     cluster.up(3);
     cluster.wait_members(&[1, 2, 3], true);
-    reload("1 3", 3);
+    // Any other node may drop its link to node 2 before knet has sent the request there.
+    reload("1 3", 2);
     cluster.wait_members(&[1, 3], true);
     cluster.wait_status(2, &["Quorate:          No\n"]);
     let grown = [1, 3].map(|node| state(cluster, node)).concat();
