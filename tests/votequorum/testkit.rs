@@ -189,9 +189,9 @@ fn killed_test_leaves_no_processes() {
     child.kill().expect("a child can be killed");
     child.wait().expect("a child can be waited for");
     resources.wait_processes_gone();
-    assert!(scratch::leftovers().contains(&resources.directory));
+    // Test programs that start meanwhile may remove it first.
     scratch::sweep();
-    assert!(!resources.directory.exists());
+    assert!(!resources.directory.exists(), "{:?}", resources.directory);
 }
 
 /// The process that the test above kills.

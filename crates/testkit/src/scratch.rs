@@ -55,8 +55,7 @@ pub fn sweep() {
 }
 
 /// The directories of test processes that no longer exist.
-#[must_use]
-pub fn leftovers() -> Vec<PathBuf> {
+fn leftovers() -> Vec<PathBuf> {
     let Ok(entries) = fs::read_dir(std::env::temp_dir()) else {
         return Vec::new();
     };
