@@ -1,8 +1,10 @@
 //! Comparison of program output.
 
+use std::cell::Cell;
 use std::os::unix::fs::symlink;
 use std::panic::{self, UnwindSafe};
 use std::path::Path;
+use std::sync::Once;
 use std::{env, fs};
 
 use crate::library::LoaderTrace;
@@ -29,9 +31,22 @@ pub fn assert_same(what: &str, one: &str, other: &str) {
     );
 }
 
-/// Whether a check panics.
+/// Whether a check panics. The panic is not printed, because it would look like a failed test.
 pub fn fails<T>(check: impl FnOnce() -> T + UnwindSafe) -> bool {
-    panic::catch_unwind(check).is_err()
+    static HOOK: Once = Once::new();
+    thread_local!(static IS_EXPECTED: Cell<bool> = const { Cell::new(false) });
+    HOOK.call_once(|| {
+        let print = panic::take_hook();
+        panic::set_hook(Box::new(move |panic| {
+            if !IS_EXPECTED.get() {
+                print(panic);
+            }
+        }));
+    });
+    let before = IS_EXPECTED.replace(true);
+    let failed = panic::catch_unwind(check).is_err();
+    IS_EXPECTED.set(before);
+    failed
 }
 
 /// Runs a program, checks that it loaded the given library, and returns its output.
