@@ -13,6 +13,7 @@ mod install;
 mod loading;
 mod manual;
 mod ncssdk;
+mod pipelines;
 mod rpm;
 mod static_linking;
 mod types;
@@ -44,6 +45,7 @@ fn main() -> ExitCode {
     ncssdk::run(&mut suite);
     manual::run(&mut suite);
     install::run(&mut suite);
+    pipelines::run(&mut suite);
     rpm::run(&mut suite);
     suite.run()
 }

@@ -1,0 +1,147 @@
+//! The files of `docs/ci.md`, and `action.yml`, pass with a correct daemon and fail with a broken one.
+//!
+//! Their commands run as they are written, except that releases are downloaded from a directory, and that no packages
+//! are installed.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use quorate_testkit::compile::make;
+use quorate_testkit::{Requirements, Scratch, Suite, add_tests, source_root};
+use yaml_rust2::{Yaml, YamlLoader};
+
+const DOCUMENT: &str = include_str!("../../docs/ci.md");
+const ACTION: &str = include_str!("../../action.yml");
+const DOWNLOADS: &str = "https://github.com/quorate/quorate";
+
+/// Its only argument, `--foreground`, becomes the name of its state file.
+const DAEMON: &str = include_str!("../../examples/quorumd/quorumd.c");
+
+pub(crate) fn run(suite: &mut Suite) {
+    let needs = Requirements::none()
+        .ours()
+        .header("corosync/votequorum.h")
+        .program("make")
+        .program("cc")
+        .program("curl");
+    add_tests!(suite, &needs, [pipelines_fail_only_with_broken_daemon]);
+}
+
+fn pipelines_fail_only_with_broken_daemon() {
+    let server = Scratch::new("releases");
+    let latest = server.path().join("releases/latest/download");
+    make("dist", &[format!("DIST={}", latest.display())]);
+    let crash = r#"if (running && !quorate) { fputs("last words\n", stderr); exit(3); }"#;
+    let broken = DAEMON.replace("(void)nodes;", crash);
+    for script in [github(), gitlab(), jenkins()] {
+        let (status, output, report) = run_pipeline(&script, server.path(), DAEMON);
+        assert_eq!(status, Some(0), "{script}\n{output}");
+        assert_eq!(output.matches("service started").count(), 2, "{output}");
+        assert!(report.contains(r#"failures="0""#), "{report}");
+
+        let (status, output, report) = run_pipeline(&script, server.path(), &broken);
+        assert_ne!(status, Some(0), "{script}\n{output}");
+        assert!(report.contains("<failure"), "{output}\n{report}");
+        assert!(report.contains("last words"), "{report}");
+    }
+}
+
+/// Returns the exit status, the output and the JUnit report.
+fn run_pipeline(script: &str, server: &Path, daemon: &str) -> (Option<i32>, String, String) {
+    let repository = Scratch::new("repository");
+    let repository = repository.path();
+    fs::write(repository.join("my_daemon.c"), daemon).expect("it can be written");
+    let makefile = source_root().join("examples/quorumd/Makefile");
+    fs::copy(makefile, repository.join("Makefile")).expect("it can be copied");
+    let script = script
+        .replace(DOWNLOADS, &format!("file://{}", server.display()))
+        .replace("x86_64", "$(uname -m)");
+    let output = Command::new("bash")
+        .args(["-eo", "pipefail", "-c"])
+        .arg(format!(
+            "exec 2>&1; sudo() {{ :; }}; apt-get() {{ :; }}\n{script}"
+        ))
+        .env_clear()
+        .env("PATH", "/usr/bin:/bin")
+        .current_dir(repository)
+        .output()
+        .expect("bash runs");
+    let report = fs::read_to_string(repository.join("quorate.xml")).unwrap_or_default();
+    let text = String::from_utf8_lossy(&output.stdout).into_owned();
+    (output.status.code(), text, report)
+}
+
+/// The block of code after the name of a file.
+fn file(name: &str) -> &'static str {
+    let (_, rest) = DOCUMENT.split_once(name).expect("the document has it");
+    let block = rest.split("```").nth(1).expect("a block follows");
+    block.split_once('\n').expect("it names its language").1
+}
+
+fn parse(text: &str) -> Yaml {
+    let documents = YamlLoader::load_from_str(text);
+    documents.expect("it is YAML").remove(0)
+}
+
+fn text(value: &Yaml) -> &str {
+    let text = value.as_str();
+    text.unwrap_or_else(|| panic!("expected text, found {value:?}"))
+}
+
+fn github() -> String {
+    let workflow = parse(file("cluster.yml"));
+    let this_action = concat!("quorate/quorate@v", env!("CARGO_PKG_VERSION"));
+    let mut script = String::new();
+    for step in workflow["jobs"]["cluster"]["steps"].clone() {
+        match step["uses"].as_str() {
+            None => script += &format!("{}\n", text(&step["run"])),
+            Some(name) if name == this_action => script += &action(&step["with"]),
+            Some(name) => assert!(name.starts_with("actions/"), "{name} is not {this_action}"),
+        }
+    }
+    script
+}
+
+/// Each step has its own shell, with the `PATH` that earlier steps have asked for.
+fn action(inputs: &Yaml) -> String {
+    let action = parse(ACTION);
+    let mut script = String::from(
+        "mkdir runner; export RUNNER_TEMP=$PWD/runner GITHUB_PATH=$PWD/runner/path GITHUB_ENV=$PWD/runner/env\n",
+    );
+    for step in action["runs"]["steps"].clone() {
+        script += "(\n";
+        for (variable, value) in step["env"].as_hash().expect("it has variables") {
+            let name = text(value).trim_start_matches("${{ inputs.");
+            let name = name.trim_end_matches(" }}");
+            let value = inputs[name].borrowed_or(&action["inputs"][name]["default"]);
+            script += &format!("export {}='{}'\n", text(variable), text(value));
+        }
+        script += text(&step["run"]);
+        script += ")\nPATH=$(cat \"$GITHUB_PATH\"):$PATH\n";
+    }
+    script
+}
+
+fn gitlab() -> String {
+    let commands = parse(file(".gitlab-ci.yml"))["cluster"]["script"].clone();
+    let lines = commands
+        .into_iter()
+        .map(|line| text(&line).to_owned() + "\n");
+    lines.collect()
+}
+
+/// Its steps are shell commands, except for the one that writes the scenario.
+fn jenkins() -> String {
+    let pipeline = file("Jenkinsfile");
+    let scenario = pipeline.split("'''").nth(1).expect("it has a scenario");
+    let commands =
+        pipeline.lines().filter_map(
+            |line| match line.trim().split('\'').collect::<Vec<_>>()[..] {
+                ["sh ", command, ""] => Some(format!("{command}\n")),
+                ["writeFile file: ", name, ..] => Some(format!("echo '{scenario}' > {name}\n")),
+                _ => None,
+            },
+        );
+    commands.collect()
+}
