@@ -54,6 +54,8 @@ pub(super) fn run(suite: &mut Suite, needs: &Requirements, cluster: &SharedClust
                 });
             },
         );
+    }
+    for service in SERVICES.into_iter().chain(["cfg"]) {
         suite.test_on(
             cluster,
             &format!("{service}/failed_allocations_return_no_memory"),

@@ -10,7 +10,7 @@
 #define result_name cs_error_name
 
 /* What a broken connection would return. */
-static bool is_answer(cs_error_t result)
+UNUSED static bool is_answer(cs_error_t result)
 {
 	return result != CS_ERR_LIBRARY && result != CS_ERR_BAD_HANDLE && result != CS_ERR_TIMEOUT;
 }
