@@ -220,12 +220,14 @@ fn late_reply_is_discarded() {
         }
         server.reply(conn, reply.as_bytes());
     });
-    let timeout = Some(Duration::from_millis(50));
-    let session = VoteQuorum::connect(&Options {
-        timeout,
+    let options = Options {
+        timeout: Some(Duration::from_millis(50)),
         ..options(&daemon)
-    })
-    .unwrap();
+    };
+    // The timeout applies to the handshake as well.
+    let session = quorate_testkit::wait_until("a connection", || {
+        VoteQuorum::connect(&options).map_err(|error| error.to_string())
+    });
     let timed_out = session.info(7).unwrap_err();
     assert!(
         matches!(timed_out, Error::Ipc(IpcError::TimedOut)),

@@ -207,7 +207,8 @@ fn late_reply_is_discarded() {
         let _ = stream.write_all(b"{\"reply\":\"done\",\"time_us\":1,\"happened\":true}\n");
         stream
     });
-    let limit = Some(Duration::from_millis(50));
+    // It applies to the first reply as well, which must be in time.
+    let limit = Some(Duration::from_secs(2));
     let client = Client::connect(&directory, limit);
     std::fs::remove_dir_all(&directory).unwrap();
     let mut client = client.unwrap();

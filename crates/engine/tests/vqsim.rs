@@ -18,6 +18,7 @@ mod simulator;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Mutex;
+use std::time::Duration;
 
 use configuration::{GATED, Group, REPORTED};
 use runner::{Settings, run_scenarios};
@@ -71,6 +72,8 @@ fn run(group: Group, seed: u64, steps: usize, vqsim: &Path) -> Tally {
     let mut scenario = Scenario::new(group, seed);
     let mut simulator = Simulator::start(vqsim, seed, &scenario.config_file());
     let mut history = format!("{group:?}, seed {seed}\n{}", scenario.config_file());
+    // How long a differing state may still change. In the reported groups, some stay different.
+    let timeout = Duration::from_secs(if REPORTED.contains(&group) { 4 } else { 60 });
     for step in 0..=steps {
         if step > 0 {
             let command = scenario.step();
@@ -79,7 +82,7 @@ fn run(group: Group, seed: u64, steps: usize, vqsim: &Path) -> Tally {
             tally.steps += 1;
         }
         let ours = scenario.states();
-        let theirs = simulator.settled_state(&ours, scenario.settle_ms());
+        let theirs = simulator.settled_state(&ours, scenario.settle_ms(), timeout);
         scenario.observe(&theirs);
         tally.ambiguous += usize::from(ours.len() > 1);
         if !ours.contains(&theirs) {

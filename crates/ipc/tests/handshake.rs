@@ -41,12 +41,13 @@ fn handshake_timeout_closes_half_open_connection() {
     let start = Instant::now();
     let mut mute = connect_socket(&server);
     let mut slow = connect_socket(&server);
-    slow.write_all(&[0xFF; 10]).unwrap();
+    // On a busy machine, the timeout can come first: here, and for the last client.
+    let _ = slow.write_all(&[0xFF; 10]);
     for stream in [&mut mute, &mut slow] {
         assert_eq!(stream.read(&mut [0; 1]).unwrap(), 0);
     }
     assert!(start.elapsed() >= Duration::from_millis(100));
-    assert!(is_served(&server.client()));
+    assert!(is_served(&eventually(|| server.try_client().ok())));
 }
 
 /// Weakness 1: libqb creates files and allocates memory before it checks access.

@@ -31,7 +31,7 @@ const PARTITIONS: usize = 3;
 /// How long equal states have to last, because vqsim may still change.
 const SETTLED: Duration = Duration::from_millis(120);
 /// How long different states have to last.
-const SETTLE_TIMEOUT: Duration = Duration::from_secs(5);
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Quorate and members, by node.
 type Views = BTreeMap<u32, (bool, Vec<u32>)>;

@@ -1,6 +1,7 @@
 //! Unusual environments: FIFOs, full disks, stopped servers, other users, fakeroot, small stacks.
 
 use std::fs;
+use std::io::Read as _;
 use std::os::unix::fs::{MetadataExt as _, chown};
 use std::process::Command;
 use std::thread;
@@ -107,8 +108,8 @@ fn unread_fifo() {
     run.signal(Signal::SIGTERM);
     assert!(!run.output().status.success());
     let run = start();
-    let _reader = fs::File::open(fifo).expect("a FIFO");
-    thread::sleep(Duration::from_millis(300));
+    let mut reader = fs::File::open(fifo).expect("a FIFO");
+    reader.read_exact(&mut [0]).expect("the log has begun");
     run.signal(Signal::SIGTERM);
     let output = run.output();
     assert!(!output.status.success());

@@ -16,8 +16,6 @@ pub(crate) type State = BTreeMap<u32, NodeView>;
 
 /// The time limit for a reply, for a busy machine.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(60);
-/// A state that differs from the expected ones may still change for this long.
-const SETTLE_TIMEOUT: Duration = Duration::from_secs(4);
 
 pub(crate) struct Simulator {
     child: Child,
@@ -75,7 +73,12 @@ impl Simulator {
     }
 
     /// The state after every node has been in an expected ring for `settle_ms`, or at the timeout.
-    pub(crate) fn settled_state(&mut self, expected: &BTreeSet<State>, settle_ms: u64) -> State {
+    pub(crate) fn settled_state(
+        &mut self,
+        expected: &BTreeSet<State>,
+        settle_ms: u64,
+        timeout: Duration,
+    ) -> State {
         let started = Instant::now();
         let mut settled_since = None;
         loop {
@@ -91,7 +94,7 @@ impl Simulator {
             {
                 return state;
             }
-            if started.elapsed() > SETTLE_TIMEOUT + Duration::from_millis(settle_ms) {
+            if started.elapsed() > timeout + Duration::from_millis(settle_ms) {
                 return state;
             }
             thread::sleep(Duration::from_millis(40));
