@@ -54,10 +54,11 @@ fn play(cluster: &AnyCluster, write: &dyn Fn(&str)) -> String {
     reload("1 2 3", 1);
     cluster.up(3);
     cluster.wait_members(&[1, 2, 3], true);
-    // Any other node may drop its link to node 2 before knet has sent the request there.
-    reload("1 3", 2);
+    reload("1 3", 3);
     cluster.wait_members(&[1, 3], true);
     cluster.wait_status(2, &["Quorate:          No\n"]);
+    // Node 3 may have dropped its link to node 2 before knet sent the request there.
+    reload("1 3", 2);
     let grown = [1, 3].map(|node| state(cluster, node)).concat();
     let removed = cluster.wait_status(2, &["Nodes:            1\n"]);
     text + &grown + &removed
