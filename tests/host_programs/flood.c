@@ -23,13 +23,13 @@ static void count_nodes(votequorum_handle_t handle, uint64_t context, votequorum
 
 static int is_slow, looks;
 
-/* The library's as well: while it looks for events, the daemon sends more of them. */
+/* The library's as well: whenever it looks for events, the daemon has sent more of them. */
 int poll(struct pollfd *fds, nfds_t count, int limit)
 {
 	struct timespec time = {limit / 1000, limit % 1000 * 1000000L};
 
 	if (is_slow) {
-		usleep(20000);
+		limit = -1;
 		if (looks++ == LOOKS) {
 			printf(", without end\n");
 			exit(1);
@@ -45,6 +45,8 @@ static int unknown(votequorum_handle_t handle)
 	printf(", dispatch %s", cs_error_name(votequorum_dispatch(handle, CS_DISPATCH_ALL)));
 	printf(" after %lu events", events);
 	printf(", then %s", cs_error_name(votequorum_dispatch(handle, CS_DISPATCH_ONE_NONBLOCKING)));
+	is_slow = 0;
+	printf("%s", looks == 0 ? ", without a call of poll()" : "");
 	printf(", finalize %s\n", cs_error_name(votequorum_finalize(handle)));
 	return 0;
 }

@@ -56,14 +56,13 @@ pub(super) fn run(suite: &mut Suite) {
         &needs,
         move || {
             let many = "dispatch CS_OK after 16384 events, more to come 1";
-            flood(None, many, 16_384);
+            flood(None, many);
         },
     );
     suite.test_with("dispatch_all_skips_unknown_events", &needs, move || {
         flood(
             Some(99),
             "dispatch CS_OK after 1 events, then CS_ERR_TRY_AGAIN",
-            1000,
         );
     });
 }
@@ -175,13 +174,10 @@ fn spoilt_handshake(connection: &mut FakeConnection, random: &mut Random) -> boo
 
 /// The daemon sends events without end, of a known or an unknown type: calls that do not wait for events
 /// return.
-fn flood(id: Option<i32>, expected: &str, least: u64) {
-    let (sent, stop) = (
-        Arc::new(AtomicU64::new(0)),
-        Arc::new(AtomicBool::new(false)),
-    );
+fn flood(id: Option<i32>, expected: &str) {
+    let stop = Arc::new(AtomicBool::new(false));
     let daemon = FakeDaemon::start(&SERVICES, IpcType::Rings, {
-        let (sent, stop) = (Arc::clone(&sent), Arc::clone(&stop));
+        let stop = Arc::clone(&stop);
         move |service, mut connection| {
             connection.accept();
             let mut event = None;
@@ -203,7 +199,6 @@ fn flood(id: Option<i32>, expected: &str, least: u64) {
                     std::thread::yield_now();
                 } else if connection.stream_is_open() {
                     connection.send(message_type, &message);
-                    sent.fetch_add(1, Ordering::Relaxed);
                 } else {
                     return;
                 }
@@ -218,10 +213,8 @@ fn flood(id: Option<i32>, expected: &str, least: u64) {
     );
     stop.store(true, Ordering::Release);
     drop(daemon);
-    let sent = sent.load(Ordering::Relaxed);
     assert_eq!(
         printed,
         format!("trackstart CS_OK, {expected}, finalize CS_OK\n")
     );
-    assert!(sent >= least, "{sent}");
 }
