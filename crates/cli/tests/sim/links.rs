@@ -65,11 +65,11 @@ fn play(cluster: &AnyCluster) -> String {
     cluster.set_link(2, 1, true);
     wait([2, 2]);
     says("link 1 to node 2 is now operational");
-    // Values, processes and addresses in memory differ.
-    let keys = "corosync-cmapctl -m stats | sed -E \
+    // Values, processes and addresses in memory differ. A daemon that had to wait for a processor adds keys.
+    let keys = "corosync-cmapctl -m stats | sed -E -e /schedmiss/d \
         -e 's/ = .*//' -e 's/(service[0-9]+)[.][0-9]+[.]0x[0-9a-f]+/\\1/' | sort -u";
     let keys = printed(&cluster.run(1, &["sh", "-c", keys]));
-    let counters = "corosync-cmapctl -m stats | sed -n -E \
+    let counters = "corosync-cmapctl -m stats stats.srp | sed -n -E \
         '/[.](mcast|orf_token|memb_merge_detect)_.x |_entered /{s/= 0$/is 0/;s/= .*/was counted/;p}'";
     let counters = printed(&cluster.run(1, &["sh", "-c", counters]));
     notifyd.process.signal(Signal::SIGTERM);
@@ -98,7 +98,7 @@ fn cut_links_are_shown_the_same() {
         Cluster::builder().nodes(3).two_links().start(),
     ));
     assert!(
-        real.contains("stats.knet.node2.link1.connected (u8)"),
+        real.contains("stats.knet.node2.link1.connected (u8)") && real.contains("was counted"),
         "{real}"
     );
     let simulated = play(&AnyCluster::simulated("links", &file));
