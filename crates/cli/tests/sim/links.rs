@@ -25,8 +25,9 @@ pub(crate) fn run_all(suite: &mut Suite) {
     );
 }
 
-/// Node 2 loses one link, then the other one, and gets them back.
-fn play(cluster: &AnyCluster) -> String {
+/// Node 2 loses one link, then the other one, and gets them back. Returns the output of the tools, and the events
+/// of corosync-notifyd.
+fn play(cluster: &AnyCluster) -> (String, Vec<String>) {
     let mut text = String::new();
     // The connected nodes by link.
     let mut wait = |connected: [usize; 2]| {
@@ -38,12 +39,13 @@ fn play(cluster: &AnyCluster) -> String {
                 here.filter(|line| line.ends_with("connected mtu: 1446"))
                     .count()
             };
-            match [0, 1].map(count) == connected {
-                true => Ok(links),
-                false => Err(links),
+            let status = printed(&cluster.run(1, &["corosync-cfgtool", "-s"]));
+            let total = status.matches("\tconnected").count();
+            match [0, 1].map(count) == connected && total == connected[0] + connected[1] {
+                true => Ok(links + &status),
+                false => Err(links + &status),
             }
         });
-        text += &printed(&cluster.run(1, &["corosync-cfgtool", "-s"]));
     };
     wait([2, 2]);
     let arguments = ["stdbuf", "-oL", "corosync-notifyd", "-f", "-o", "-n"];
@@ -78,10 +80,11 @@ fn play(cluster: &AnyCluster) -> String {
         .wait_for(quorate_testkit::wait::LIMIT)
         .expect("it ends");
     let events = notifyd.text();
-    let links = events.lines().filter(|line| line.contains(" link "));
     // A line begins with the name of the host.
-    let links = links.filter_map(|line| Some(line.split_once(" link ")?.1));
-    text + &keys + &counters + &links.collect::<Vec<_>>().join("\n")
+    let links = events
+        .lines()
+        .filter_map(|line| Some(line.split_once(" link ")?.1.to_owned()));
+    (text + &keys + &counters, links.collect())
 }
 
 fn cut_links_are_shown_the_same() {
@@ -94,15 +97,23 @@ fn cut_links_are_shown_the_same() {
         text = text.replace(&first, &second);
     }
     fs::write(&file, text).expect("it can be written");
-    let real = play(&AnyCluster::Real(
+    let (real, real_events) = play(&AnyCluster::Real(
         Cluster::builder().nodes(3).two_links().start(),
     ));
     assert!(
         real.contains("stats.knet.node2.link1.connected (u8)") && real.contains("was counted"),
         "{real}"
     );
-    let simulated = play(&AnyCluster::simulated("links", &file));
+    let (simulated, events) = play(&AnyCluster::simulated("links", &file));
     assert_same("links", &real, &simulated);
+    // On a busy machine knet also reports intact links, whose heartbeats were late. `play` has waited for the others.
+    let mut remaining = real_events.iter();
+    assert!(
+        events
+            .iter()
+            .all(|event| remaining.any(|real| real == event)),
+        "expected only events of {real_events:?}, in that order; found {events:?}"
+    );
 }
 
 fn statistics_return_same() {
