@@ -37,9 +37,9 @@ run_jobs() {
 }
 export work
 export -f run
-# The largest suites keep the processors busy. Of the others, those that mostly wait start first.
+# The largest suites keep the processors busy. Of the others, those that mostly wait start first, beside one that computes.
 run_jobs 2 "$work"/{sim,host_programs,ncssdk}-*.job
-run_jobs 4 "$work"/{votequorum-,vqsim-,packaging-,quorum-,cfg-,simulation-,hostile-,}*.job
+run_jobs 5 "$work"/{votequorum-,vqsim-,packaging-,hostile-,quorum-,cfg-,simulation-,}*.job
 cat "$work"/*.log* > "$work/all"
 
 # Rust's own harness cannot skip a test while it runs: such a test prints "skipped: REASON", and counts as passed there.
