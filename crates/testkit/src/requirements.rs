@@ -1,5 +1,6 @@
 //! Requirements of a test.
 
+use std::collections::BTreeSet;
 use std::env;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
@@ -11,8 +12,8 @@ use crate::namespace::NodeSpace;
 #[derive(Clone, Debug, Default)]
 #[must_use]
 pub struct Requirements {
-    programs: Vec<String>,
-    files: Vec<PathBuf>,
+    programs: BTreeSet<String>,
+    files: BTreeSet<PathBuf>,
     namespaces: bool,
     root: bool,
     ours: bool,
@@ -36,13 +37,13 @@ impl Requirements {
 
     /// Requires a program.
     pub fn program(mut self, name: &str) -> Self {
-        self.programs.push(name.into());
+        self.programs.insert(name.into());
         self
     }
 
     /// Requires a file.
     pub fn file(mut self, path: impl Into<PathBuf>) -> Self {
-        self.files.push(path.into());
+        self.files.insert(path.into());
         self
     }
 
