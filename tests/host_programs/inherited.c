@@ -90,6 +90,23 @@ TEST(parent_and_child_call_at_once)
 	check_usable(shared);
 }
 
+TEST(many_children_call_at_once)
+{
+	pid_t children[8];
+	int failed = 0;
+
+	limit_time();
+	shared = opened();
+	for (int i = 0; i < 8; i++) {
+		children[i] = forked(call_then_close);
+	}
+	for (int i = 0; i < 8; i++) {
+		failed += !succeeded(children[i]);
+	}
+	check(failed == 0, "calls of the children");
+	check_usable(shared);
+}
+
 static void *poll_for_ever(void *thread_id)
 {
 	struct pollfd wait = {service_fd(shared), POLLIN, 0};

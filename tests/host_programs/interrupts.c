@@ -4,7 +4,9 @@
  */
 #include "host.h"
 
+#include <poll.h>
 #include <setjmp.h>
+#include <stdatomic.h>
 #include <sys/time.h>
 #include <time.h>
 
@@ -262,5 +264,52 @@ TEST(call_in_signal_handler_during_call)
 	}
 	setitimer(ITIMER_REAL, &never, NULL);
 	check(failed == 0 && nested_failures == 0, "all calls");
+	check_usable(interrupted);
+}
+
+static atomic_int delayed, resumed, delayed_failures;
+
+static void wait_until_resumed(int signal)
+{
+	(void)signal;
+	delayed++;
+	while (!resumed) {
+		poll(NULL, 0, 10);
+	}
+}
+
+static void *call_delayed(void *thread_id)
+{
+	*(volatile int *)thread_id = gettid();
+	delayed_failures += service_call(interrupted) != SERVICE_OK;
+	return NULL;
+}
+
+/* The handler stands for a busy machine, on which threads wait for a processor while their replies are there. */
+TEST(delayed_threads_get_their_replies)
+{
+	pthread_t threads[4];
+
+	limit_time();
+	interrupted = opened();
+	signal(SIGUSR1, wait_until_resumed);
+	for (int i = 0; i < 4; i++) {
+		volatile int thread_id = 0;
+
+		daemon_order("stop");
+		threads[i] = thread(call_delayed, (void *)&thread_id);
+		wait_asleep(&thread_id);
+		pthread_kill(threads[i], SIGUSR1);
+		while (delayed == i) {
+			usleep(1000);
+		}
+		daemon_order("continue");
+		check_result(service_call(interrupted), "call meanwhile");
+	}
+	resumed = true;
+	for (int i = 0; i < 4; i++) {
+		pthread_join(threads[i], NULL);
+	}
+	check(delayed_failures == 0, "calls of the delayed threads");
 	check_usable(interrupted);
 }

@@ -55,6 +55,18 @@ pub(super) fn run(suite: &mut Suite, needs: &Requirements, cluster: &SharedClust
             },
         );
     }
+    let sockets = SharedClusters::new(Cluster::builder().system("qb_ipc_type: socket"));
+    let name = "delayed_threads_get_their_replies";
+    suite.test_on(
+        &sockets,
+        &format!("sockets/{name}"),
+        needs,
+        move |cluster| {
+            compare(cluster, |node| {
+                node.command(program("votequorum")).with_args([name])
+            });
+        },
+    );
     for service in SERVICES.into_iter().chain(["cfg"]) {
         suite.test_on(
             cluster,

@@ -282,6 +282,12 @@ pub(crate) fn recv_datagram(fd: BorrowedFd<'_>, buffer: &mut [u8]) -> Result<Tra
     receive(fd, buffer, libc::MSG_DONTWAIT | libc::MSG_TRUNC)
 }
 
+/// [`recv_datagram`] that leaves the datagram queued.
+pub(crate) fn peek_datagram(fd: BorrowedFd<'_>, buffer: &mut [u8]) -> Result<Transfer, Error> {
+    let flags = libc::MSG_DONTWAIT | libc::MSG_TRUNC | libc::MSG_PEEK;
+    receive(fd, buffer, flags)
+}
+
 fn receive(fd: BorrowedFd<'_>, buffer: &mut [u8], flags: libc::c_int) -> Result<Transfer, Error> {
     // SAFETY: pointer and length describe `buffer`, which is writable.
     transfer("recv", || unsafe {

@@ -326,36 +326,31 @@ impl<T: Transport> Exchange<'_, T> {
 
     /// Takes another call's reply, and keeps it if that call may still continue.
     fn keep_reply(&mut self, ticket: u32, for_caller: bool) -> Result<(), Error> {
-        let mut bytes = Vec::new();
-        let size = self.connection.max_msg_size;
-        if for_caller && bytes.try_reserve_exact(size).is_ok() {
-            bytes.resize(size, 0);
+        let (way, connection) = (self.way, self.connection);
+        let broken = |error| connection.broken_by(error);
+        let (state, buffer) = self.state.with_bytes();
+        // Copied before it is taken, so that it is not lost if this process is killed in between.
+        if let (true, Some(len)) = (for_caller, way.peek(state, &mut []).map_err(broken)?) {
+            let copy = |room: &mut [u8]| way.peek(state, room).map(drop);
+            state
+                .kept
+                .insert(ticket, len, buffer, copy)
+                .map_err(broken)?;
         }
-        let received = self
-            .way
-            .receive(&self.state, &mut RecvBuf::from(bytes.as_mut_slice()));
-        let len = received.map_err(|error| self.connection.broken_by(error))?;
-        if let Some(len) = len.filter(|len| *len <= bytes.len()) {
-            self.state.bytes()[..len].copy_from_slice(&bytes[..len]);
-            set(&self.state.kept_len, len as u32);
-            set(&self.state.kept, ticket);
-        }
-        if len.is_some() {
+        let taken = way.receive(state, &mut RecvBuf::none()).map_err(broken)?;
+        if taken.is_some() {
             self.received(false);
         }
         Ok(())
     }
 
-    /// Another call has taken this one's reply, and has kept it if it fits.
+    /// Another call has taken this one's reply, and has kept it as long as there was room.
     #[cold]
     fn kept_reply(&mut self, ticket: u32, reply: &mut RecvBuf<'_>) -> Result<usize, Error> {
         self.call.waits.set(false);
-        if get(&self.state.kept) != ticket {
-            return Err(Error::TimedOut);
-        }
-        set(&self.state.kept, 0);
-        let len = get(&self.state.kept_len) as usize;
-        reply.push(&self.state.bytes()[..len.min(self.connection.max_msg_size)]);
-        Ok(len)
+        let (state, buffer) = self.state.with_bytes();
+        let kept = &buffer[state.kept.remove(ticket).ok_or(Error::TimedOut)?];
+        reply.push(kept);
+        Ok(kept.len())
     }
 }

@@ -1,6 +1,7 @@
 //! Connecting: the socket, the handshake and the shared files.
 
 use super::call::{Call, SLICE};
+use super::kept_replies;
 use super::transport::Channel;
 use super::{Connection, Options, complete};
 use crate::endpoint::{Endpoint, Service};
@@ -85,7 +86,7 @@ impl Connecting {
         }
         let max_msg_size = response.max_msg_size as usize;
         Ok(Connection {
-            state: ForkShared::new(max_msg_size)?,
+            state: ForkShared::new(kept_replies::buffer_len(max_msg_size))?,
             channel: Channel::attach(response, daemon, !self.is_filtered)?,
             setup,
             max_msg_size,

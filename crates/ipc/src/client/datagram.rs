@@ -110,6 +110,13 @@ impl Transport for Datagrams {
         Ok(sys::wait_ready(fds, Some(Duration::ZERO))?[0].readable)
     }
 
+    fn peek(&self, _: &State, reply: &mut [u8]) -> Result<Option<usize>, Error> {
+        Ok(match sys::peek_datagram(self.calls.as_fd(), reply)? {
+            Transfer::Done(len @ 1..) => Some(len),
+            _ => None,
+        })
+    }
+
     fn receive(&self, state: &State, reply: &mut RecvBuf<'_>) -> Result<Option<usize>, Error> {
         let len = self.take(&self.calls, Count::Responses, reply)?;
         add(&state.received, len.is_some().into());

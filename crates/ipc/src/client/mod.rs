@@ -10,6 +10,7 @@ mod control;
 mod datagram;
 pub(crate) mod file_ring;
 mod files;
+mod kept_replies;
 pub(crate) mod mmap_ring;
 pub(crate) mod shm;
 mod state;

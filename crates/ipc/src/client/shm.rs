@@ -300,6 +300,14 @@ impl<R: Ring> Transport for Rings<R> {
         self.response.counted()
     }
 
+    fn peek(&self, state: &State, reply: &mut [u8]) -> Result<Option<usize>, Error> {
+        if !self.response.counted()? {
+            return Ok(None);
+        }
+        let (at, reply) = (get(&state.read) as usize, &mut reply.into());
+        Ok(Some(self.response.read(at, self.max_msg_size, reply)?.len))
+    }
+
     #[inline(always)]
     fn receive(&self, state: &State, reply: &mut RecvBuf<'_>) -> Result<Option<usize>, Error> {
         if !self.response.counted()? {

@@ -9,12 +9,13 @@
 //! `step` first, and finished or undone by the next holder of the lock: see
 //! [`super::transport::Transport::recover`].
 
+use super::kept_replies::KeptReplies;
 use crate::busy_poll::BusyPoll;
 use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering, compiler_fence};
 use zerocopy::FromZeros;
 
 /// Zeros are the state of a new connection.
-#[derive(Debug, Default, FromZeros)]
+#[derive(Debug, FromZeros)]
 #[repr(C)]
 pub(crate) struct State {
     /// Replies taken; the futex of calls that wait for earlier ones.
@@ -25,9 +26,6 @@ pub(crate) struct State {
     pub(super) sent: AtomicU32,
     /// The thread that waits for the reply; 0 if it has given up.
     pub(super) caller: AtomicUsize,
-    /// The request whose unread reply was kept for its caller, and the reply's length.
-    pub(super) kept: AtomicU32,
-    pub(super) kept_len: AtomicU32,
     /// Where the next request is written, and the next reply and event are read, in words.
     pub(super) write: AtomicU32,
     pub(super) read: AtomicU32,
@@ -47,10 +45,11 @@ pub(crate) struct State {
     pub(super) event_poll: SharedBusyPoll,
     /// When a call last had to wait for its reply, in microseconds since the connection was made.
     pub(super) last_wait: AtomicU32,
+    pub(super) kept: KeptReplies,
 }
 
 /// A [`BusyPoll`] in shared memory. Two threads that change it at once do no harm.
-#[derive(Debug, Default, FromZeros)]
+#[derive(Debug, FromZeros)]
 #[repr(C)]
 pub(super) struct SharedBusyPoll([AtomicU32; 3]);
 
@@ -206,7 +205,7 @@ mod tests {
     #[test]
     fn threads_announce_each_request_once() {
         const ROUNDS: u32 = 10_000;
-        let (state, lock, sent) = (State::default(), Mutex::new(()), AtomicU32::new(0));
+        let (state, lock, sent) = (State::new_zeroed(), Mutex::new(()), AtomicU32::new(0));
         let send = || {
             for _ in 0..ROUNDS {
                 let locked = lock.lock().unwrap();
@@ -230,7 +229,7 @@ mod tests {
     /// The process may be killed at any moment before the operation is cleared.
     #[test]
     fn operation_that_is_applied_again_counts_once() {
-        let state = State::default();
+        let state = State::new_zeroed();
         for step in [Step::Send, Step::Call, Step::Reply, Step::Event] {
             state.begin(step, 8);
             state.commit(step);

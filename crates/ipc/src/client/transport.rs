@@ -73,6 +73,9 @@ pub(super) trait Transport {
     /// Whether a reply has arrived.
     fn has_reply(&self) -> Result<bool, Error>;
 
+    /// Copies the reply if it has arrived, and leaves it queued; returns its length.
+    fn peek(&self, state: &State, reply: &mut [u8]) -> Result<Option<usize>, Error>;
+
     /// Takes the reply if it has arrived, and counts it; returns its length.
     fn receive(&self, state: &State, reply: &mut RecvBuf<'_>) -> Result<Option<usize>, Error>;
 

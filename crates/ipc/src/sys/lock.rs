@@ -156,11 +156,12 @@ impl<T> Drop for ForkShared<T> {
 }
 
 impl<T> Locked<'_, T> {
-    /// The bytes after the value.
-    pub(crate) fn bytes(&mut self) -> &mut [u8] {
+    /// The value, and the bytes after it.
+    pub(crate) fn with_bytes(&mut self) -> (&T, &mut [u8]) {
         let block = self.shared.block.as_ptr();
         // SAFETY: the mapping has as many bytes after the value, and this thread holds the lock.
-        unsafe { std::slice::from_raw_parts_mut(block.add(1).cast(), self.shared.len) }
+        let bytes = unsafe { std::slice::from_raw_parts_mut(block.add(1).cast(), self.shared.len) };
+        (self, bytes)
     }
 }
 
