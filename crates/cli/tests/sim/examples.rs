@@ -33,12 +33,9 @@ pub(crate) fn run_all(suite: &mut Suite) {
             rust_programs_print_cluster_state
         ]
     );
-    add_tests!(
-        suite,
-        &needs,
-        "examples/",
-        [qdevice_keeps_node_quorate, ncs_worker_fails_over]
-    );
+    let tool = needs.clone().program("corosync-quorumtool");
+    add_tests!(suite, &tool, "examples/", [qdevice_keeps_node_quorate]);
+    add_tests!(suite, &needs, "examples/", [ncs_worker_fails_over]);
     let corosync = Requirements::none()
         .program("cc")
         .file("/usr/include/corosync/votequorum.h");
