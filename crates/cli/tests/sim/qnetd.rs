@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::net::TcpListener;
+use std::panic::resume_unwind;
 use std::process::Stdio;
 
 use quorate_engine::{Compat, NodeFlags, NodeId};
@@ -30,8 +31,13 @@ pub(crate) fn run_all(suite: &mut Suite) {
     suite.test_with("qnetd/lms_votes_the_same", &needs, || both(3, "lms", lms));
     suite.test_with("qnetd/simulated_qnetd_decides_the_same", &needs, || {
         std::thread::scope(|scope| {
-            for (seed, algorithm) in (seed()..).zip(["ffsplit", "lms", "ffsplit", "lms"]) {
-                scope.spawn(move || random_history(seed, algorithm));
+            let histories: Vec<_> = (seed()..)
+                .zip(["ffsplit", "lms", "ffsplit", "lms"])
+                .map(|(seed, algorithm)| scope.spawn(move || random_history(seed, algorithm)))
+                .collect();
+            // The scope's own panic would not tell the reason.
+            for history in histories {
+                history.join().unwrap_or_else(|panic| resume_unwind(panic));
             }
         });
     });
@@ -370,6 +376,14 @@ fn random_history(seed: u64, algorithm: &str) {
         };
         if algorithm == "lms" && is_race {
             continue;
+        }
+        // If corosync-qnetd 3.0.3 starts in a split cluster, ffsplit sometimes gives no side its vote.
+        if step == 5 && !qnetd_runs && model.groups().len() > 1 {
+            history += "; healed";
+            real.cluster.heal();
+            model.heal();
+            model.run_until_idle();
+            compare(&mut real, &model, &history);
         }
         match step {
             0 | 1 => {
