@@ -34,7 +34,14 @@ pub(crate) fn compare(nodes: usize, play: fn(&Setting) -> String) {
         let (real, simulated) = (&real, &simulated);
         let real = Library::BOTH.map(|library| scope.spawn(move || real(library)));
         let simulated = Library::BOTH.map(|library| scope.spawn(move || simulated(library)));
-        [real, simulated].map(|threads| threads.map(|thread| thread.join().expect("it was played")))
+        [("real", real), ("simulated", simulated)].map(|(cluster, [original, ours])| {
+            [("the original", original), ("our", ours)].map(|(library, thread)| {
+                thread.join().unwrap_or_else(|panic| {
+                    let reason = panic.downcast::<String>().unwrap_or_default();
+                    panic!("{cluster} cluster with {library} libraries: {reason}")
+                })
+            })
+        })
     });
     let [[expected, ours], simulated] = results;
     assert_same("our libraries", &expected, &ours);
