@@ -27,7 +27,7 @@ impl Service for LibCfg {
     }
 
     fn next_event(session: &Session, buffer: &mut CfgBuffer) -> Result<Option<CfgEvent>, Error> {
-        Cfg::from(&session.connection).try_next_event(buffer, false)
+        Cfg::from(&session.connection).try_next_event(buffer)
     }
 
     fn call_back(handle: u64, callback: &Self::Callbacks, event: CfgEvent) {

@@ -33,7 +33,7 @@ impl Service for LibCmap {
         session: &Session,
         buffer: &'a mut CmapBuffer,
     ) -> Result<Option<Self::Event<'a>>, Error> {
-        let event = Cmap::from(&session.connection).try_next_event(buffer, false)?;
+        let event = Cmap::from(&session.connection).try_next_event(buffer)?;
         Ok(event.map(|event| {
             let tracker = TRACKERS.get(event.cookie);
             (event, tracker.ok().map(|tracker| tracker.callback))

@@ -41,7 +41,7 @@ impl Service for LibQuorum {
         session: &Session,
         buffer: &'a mut QuorumBuffer,
     ) -> Result<Option<QuorumEvent<'a>>, Error> {
-        Quorum::from(&session.connection).try_next_event(buffer, false)
+        Quorum::from(&session.connection).try_next_event(buffer)
     }
 
     fn call_back(handle: u64, callbacks: &Callbacks, event: QuorumEvent<'_>) {

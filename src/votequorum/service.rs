@@ -33,7 +33,7 @@ impl Service for LibVoteQuorum {
         session: &Session,
         buffer: &'a mut EventBuffer,
     ) -> Result<Option<Event<'a>>, Error> {
-        VoteQuorum::from(&session.connection).try_next_event(buffer, false)
+        VoteQuorum::from(&session.connection).try_next_event(buffer)
     }
 
     fn call_back(handle: u64, callbacks: &votequorum_model_v1_data, event: Event<'_>) {

@@ -61,7 +61,7 @@ fn use_quorum(quorum: &Quorum) {
     let mut buffer = QuorumBuffer::new();
     let (mut rings, mut verdicts) = (0, 0);
     while (rings, verdicts) != (1, 1) {
-        match quorum.next_event(&mut buffer, true).expect("an event") {
+        match quorum.next_event(&mut buffer).expect("an event") {
             Some(QuorumEvent::NodeList { members, .. }) => {
                 assert_eq!(members, [1]);
                 rings += 1;
@@ -93,7 +93,7 @@ fn next<'a>(cpg: &Cpg, buffer: &'a mut CpgBuffer) -> CpgEvent<'a> {
         }
         assert!(Instant::now() < end, "no event came");
     }
-    cpg.next_event(buffer, false)
+    cpg.next_event(buffer)
         .expect("an event")
         .expect("it was announced")
 }

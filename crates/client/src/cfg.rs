@@ -161,7 +161,7 @@ impl Cfg {
 
     fn take_event(&self) -> Result<Option<Event>, Error> {
         let mut buffer = CfgBuffer::new();
-        Ok(self.next_event(&mut buffer, true)?.map(Event::from))
+        Ok(self.next_event(&mut buffer)?.map(Event::from))
     }
 }
 

@@ -193,7 +193,7 @@ impl Cmap {
 
     fn take_event(&self) -> Result<Option<Event>, Error> {
         let mut buffer = CmapBuffer::new();
-        Ok(self.next_event(&mut buffer, true)?.map(Event::from))
+        Ok(self.next_event(&mut buffer)?.map(Event::from))
     }
 }
 

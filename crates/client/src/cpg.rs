@@ -383,30 +383,23 @@ impl Cpg {
         self.multicast_fragments(&mut CpgOutgoing::default(), Guarantee::AGREED, parts)
     }
 
-    /// Returns the next queued event; skips events of unknown types. `more`: the caller will call again soon, which
-    /// saves system calls.
+    /// Returns the next queued event; skips events of unknown types.
     ///
     /// # Errors
     ///
     /// As [`Self::wait`]; [`Error::Reply`]: the event is malformed, and the session has ended.
-    pub fn next_event<'a>(
-        &self,
-        buffer: &'a mut CpgBuffer,
-        more: bool,
-    ) -> Result<Option<CpgEvent<'a>>, Error> {
+    pub fn next_event<'a>(&self, buffer: &'a mut CpgBuffer) -> Result<Option<CpgEvent<'a>>, Error> {
         let mut fragments = self
             .fragments
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
-        self.next(buffer, &mut fragments, |link, event| {
-            link.take_event(event, more)
-        })
+        self.next(buffer, &mut fragments, |link, event| link.take_event(event))
     }
 
     fn take_event(&self) -> Result<Option<Event>, Error> {
         let mut buffer = CpgBuffer::new();
         for _ in 0..MAX_SKIPPED {
-            match self.next_event(&mut buffer, true)?.map(Event::new) {
+            match self.next_event(&mut buffer)?.map(Event::new) {
                 Some(None) => {}
                 event => return Ok(event.flatten()),
             }
@@ -429,10 +422,9 @@ impl<L: Link> Cpg<L> {
         &self,
         buffer: &'a mut CpgBuffer,
         fragments: &mut CpgFragments,
-        more: bool,
     ) -> Result<Option<CpgEvent<'a>>, Error> {
         self.next(buffer, fragments, |link, event| {
-            link.try_take_event(&mut event.into(), more)
+            link.try_take_event(&mut event.into())
         })
     }
 
@@ -471,9 +463,7 @@ impl<L: Link> Cpg<L> {
         let event = &mut buffer.0;
         let taken = self.session.take_known(
             event,
-            |link, event| {
-                link.try_take_event(&mut RecvBuf::from(event).without_truncation(), false)
-            },
+            |link, event| link.try_take_event(&mut RecvBuf::from(event).without_truncation()),
             is_known,
         );
         match taken {
@@ -485,7 +475,7 @@ impl<L: Link> Cpg<L> {
             Ok(false) => Ok(None),
             Err(Error::Ipc(IpcError::TooBig { .. })) => {
                 let buffer = large().ok_or(IpcError::NoMemory)?;
-                self.try_next_event(buffer, fragments, false)
+                self.try_next_event(buffer, fragments)
             }
             Err(error) => Err(error),
         }

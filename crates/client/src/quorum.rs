@@ -121,7 +121,7 @@ impl Quorum {
 
     fn take_event(&self) -> Result<Option<Event>, Error> {
         let mut buffer = QuorumBuffer::new();
-        Ok(self.next_event(&mut buffer, true)?.map(Event::from))
+        Ok(self.next_event(&mut buffer)?.map(Event::from))
     }
 }
 

@@ -163,8 +163,7 @@ macro_rules! linked_session {
                 $crate::session::Session::start($service, options, $max_msg_size)
             }
 
-            /// Returns the next queued event; skips events of unknown types. `more`: the caller will call again
-            /// soon, which saves system calls.
+            /// Returns the next queued event; skips events of unknown types.
             ///
             /// # Errors
             ///
@@ -173,9 +172,8 @@ macro_rules! linked_session {
             pub fn next_event<'a>(
                 &self,
                 buffer: &'a mut $Buffer,
-                more: bool,
             ) -> Result<Option<$Event<'a>>, $crate::Error> {
-                self.next(buffer, |link, event| link.take_event(event, more))
+                self.next(buffer, |link, event| link.take_event(event))
             }
 
             $crate::session::waiting_methods!();
@@ -191,11 +189,8 @@ macro_rules! linked_session {
             pub fn try_next_event<'a>(
                 &self,
                 buffer: &'a mut $Buffer,
-                more: bool,
             ) -> Result<Option<$Event<'a>>, $crate::Error> {
-                self.next(buffer, |link, event| {
-                    link.try_take_event(&mut event.into(), more)
-                })
+                self.next(buffer, |link, event| link.try_take_event(&mut event.into()))
             }
 
             fn next<'a>(

@@ -178,7 +178,7 @@ impl VoteQuorum {
 
     fn take_event(&self) -> Result<Option<Event>, Error> {
         let mut buffer = EventBuffer::new();
-        Ok(self.next_event(&mut buffer, true)?.map(Event::from))
+        Ok(self.next_event(&mut buffer)?.map(Event::from))
     }
 }
 

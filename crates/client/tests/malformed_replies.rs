@@ -142,12 +142,12 @@ fn events_of_unknown_types_are_skipped() {
     let session = session(&daemon);
     session.track_start(2, 2).unwrap();
     let mut buffer = EventBuffer::new();
-    let event = session.next_event(&mut buffer, true).unwrap();
+    let event = session.next_event(&mut buffer).unwrap();
     assert!(
         matches!(event, Some(Event::NodeList { context: 2, .. })),
         "{event:?}"
     );
-    assert_eq!(session.next_event(&mut buffer, true).unwrap(), None);
+    assert_eq!(session.next_event(&mut buffer).unwrap(), None);
     assert_eq!(session.wait(Some(Duration::ZERO)).unwrap(), Wait::Nothing);
 }
 
@@ -161,9 +161,7 @@ fn event_with_wrong_length_closes_connection() {
     });
     let session = session(&daemon);
     session.track_start(1, 2).unwrap();
-    let error = session
-        .next_event(&mut EventBuffer::new(), true)
-        .unwrap_err();
+    let error = session.next_event(&mut EventBuffer::new()).unwrap_err();
     assert!(
         matches!(error, Error::Ipc(IpcError::Protocol(_))),
         "{error}"
@@ -186,7 +184,7 @@ fn event_flood_arrives_whole_and_in_order() {
     let mut buffer = EventBuffer::new();
     let mut expected = 0;
     while expected < EVENTS {
-        match session.next_event(&mut buffer, expected % 3 != 0).unwrap() {
+        match session.next_event(&mut buffer).unwrap() {
             Some(Event::NodeList {
                 context, members, ..
             }) => {

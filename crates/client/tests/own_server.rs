@@ -143,10 +143,10 @@ fn events_arrive_unchanged() {
         let mut buffer = EventBuffer::new();
         for expected in initial(CONTEXT, &[7; EXTRA_INFO_MAX]) {
             while session.wait(None).unwrap() != Wait::Ready {}
-            let event = session.next_event(&mut buffer, false).unwrap();
+            let event = session.next_event(&mut buffer).unwrap();
             assert_eq!(event, Some(expected));
         }
-        assert!(session.next_event(&mut buffer, false).unwrap().is_none());
+        assert!(session.next_event(&mut buffer).unwrap().is_none());
     }
 }
 
@@ -228,10 +228,10 @@ fn events_before_daemon_end_are_delivered() {
     assert!(session.info(0).is_err());
     let mut buffer = EventBuffer::new();
     for expected in initial(CONTEXT, &[]) {
-        let event = session.next_event(&mut buffer, false).unwrap();
+        let event = session.next_event(&mut buffer).unwrap();
         assert_eq!(event, Some(expected));
     }
-    let error = session.next_event(&mut buffer, false).unwrap_err();
+    let error = session.next_event(&mut buffer).unwrap_err();
     let gone = quorate_ipc::Error::Disconnected.to_string();
     assert_eq!(error.to_string(), gone);
 }

@@ -69,10 +69,7 @@ fn notification_bytes_without_events_cause_no_busy_loop() {
     let mut woken = 0;
     while session.wait(Some(Duration::ZERO)).unwrap() == Wait::Ready {
         woken += 1;
-        assert_eq!(
-            session.next_event(&mut EventBuffer::new(), true).unwrap(),
-            None
-        );
+        assert_eq!(session.next_event(&mut EventBuffer::new()).unwrap(), None);
     }
     assert!(woken <= 5, "{woken}");
     // An event whose byte was among them is still found.
@@ -83,7 +80,7 @@ fn notification_bytes_without_events_cause_no_busy_loop() {
         call.join().unwrap().unwrap();
     });
     let mut buffer = EventBuffer::new();
-    let event = session.next_event(&mut buffer, true).unwrap();
+    let event = session.next_event(&mut buffer).unwrap();
     assert_eq!(
         event,
         Some(Event::ExpectedVotes {

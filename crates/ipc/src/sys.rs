@@ -276,6 +276,11 @@ pub(crate) fn recv(fd: BorrowedFd<'_>, buffer: &mut [u8]) -> Result<Transfer, Er
     receive(fd, buffer, libc::MSG_DONTWAIT)
 }
 
+/// [`recv`] that leaves the bytes queued.
+pub(crate) fn peek(fd: BorrowedFd<'_>, buffer: &mut [u8]) -> Result<Transfer, Error> {
+    receive(fd, buffer, libc::MSG_DONTWAIT | libc::MSG_PEEK)
+}
+
 /// Receives a datagram without blocking and returns its length, also when the buffer was too small for
 /// all of it.
 pub(crate) fn recv_datagram(fd: BorrowedFd<'_>, buffer: &mut [u8]) -> Result<Transfer, Error> {

@@ -272,14 +272,14 @@ fn held_messages_arrive_after_release() {
     server.event(conn, event(1));
     server.event(conn, event(2));
     let mut buffer = [0; 64];
-    assert!(client.take_event(&mut buffer, false).unwrap().is_none());
+    assert!(client.take_event(&mut buffer).unwrap().is_none());
     assert!(server.is_idle(conn) && server.all_idle());
     assert_eq!(server.unread_events(conn), 2);
     server.hold_events(conn, false);
     assert!(!server.is_idle(conn) && !server.all_idle());
     for n in [1, 2] {
         assert_eq!(server.unread_events(conn), 3 - usize::from(n));
-        let taken = client.take_event(&mut buffer, false).unwrap();
+        let taken = client.take_event(&mut buffer).unwrap();
         assert_eq!(taken, Some(24));
         assert_eq!(buffer[..24], event(n));
     }
@@ -315,7 +315,7 @@ fn disconnect_reports_unread_events() {
     for n in 1..=3 {
         server.event(conn, [n; 24]);
     }
-    client.take_event(&mut [0; 64], false).unwrap();
+    client.take_event(&mut [0; 64]).unwrap();
     drop(client);
     let last = next(&mut server, |_| Ok(()));
     assert!(matches!(last, ServerEvent::Disconnected { unread: 2, .. }));

@@ -26,10 +26,7 @@ fn take_events(client: &Connection, count: u32) {
     let mut buffer = [0; EVENT_LEN];
     for n in 0..count {
         while client.wait_event(Some(Duration::from_secs(10))).unwrap() != Wait::Ready {}
-        let len = client
-            .take_event(&mut buffer, n + 1 < count)
-            .unwrap()
-            .unwrap();
+        let len = client.take_event(&mut buffer).unwrap().unwrap();
         assert_eq!((len, &buffer[..]), (EVENT_LEN, &event(n)[..]));
     }
 }
@@ -51,12 +48,7 @@ fn events_arrive_in_order_before_reply() {
     for _ in 0..20 {
         ask(&client, &events_request(5));
         take_events(&client, 5);
-        assert!(
-            client
-                .take_event(&mut [0; EVENT_LEN], false)
-                .unwrap()
-                .is_none()
-        );
+        assert!(client.take_event(&mut [0; EVENT_LEN]).unwrap().is_none());
     }
 }
 

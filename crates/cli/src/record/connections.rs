@@ -84,7 +84,7 @@ impl Connections {
                 }
                 continue;
             }
-            if let Some(event) = self.events.next_event(&mut self.buffer, true)? {
+            if let Some(event) = self.events.next_event(&mut self.buffer)? {
                 return Ok(Some(LogEvent::Notification {
                     client: CLIENT,
                     notification: notification(&event),

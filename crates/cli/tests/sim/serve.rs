@@ -295,7 +295,7 @@ fn wait_returns_after_notifications() {
         // This process is connected, and blocked while it waits for ctl.
         cluster.run_ctl("wait");
         let mut buffer = EventBuffer::new();
-        while let Some(event) = session.next_event(&mut buffer, true).expect("it lives") {
+        while let Some(event) = session.next_event(&mut buffer).expect("it lives") {
             if let Event::NodeList { members: list, .. } = event {
                 members = list.to_vec();
             }

@@ -104,7 +104,7 @@ fn use_up(options: &Options, random: &mut Random) -> u32 {
     for step in 0..STEPS {
         let result = match random.below(5) {
             0 => session.wait(Some(Duration::from_millis(1))).map(drop),
-            1 => session.next_event(&mut buffer, true).map(drop),
+            1 => session.next_event(&mut buffer).map(drop),
             2 => session.info(0).map(drop),
             3 => session.track_start(1, 2),
             _ => session.track_stop(),

@@ -71,7 +71,7 @@ pub(crate) const FUNCTIONS: [Function; 23] = [
         let called = session.track("key");
         let drained = drain(
             |limit| session.wait(limit),
-            || Ok(session.next_event(&mut buffer, true)?.is_some()),
+            || Ok(session.next_event(&mut buffer)?.is_some()),
         );
         called.and(drained)
     }),
@@ -102,7 +102,7 @@ fn vote(to: &Options, call: impl Fn(&VoteQuorum) -> Result<(), Error>) -> Result
     let called = call(&session);
     let drained = drain(
         |limit| session.wait(limit),
-        || Ok(session.next_event(&mut buffer, true)?.is_some()),
+        || Ok(session.next_event(&mut buffer)?.is_some()),
     );
     called.and(drained)
 }
@@ -113,7 +113,7 @@ fn quorum(to: &Options, call: impl Fn(&Quorum) -> Result<(), Error>) -> Result<(
     let called = call(&session);
     let drained = drain(
         |limit| session.wait(limit),
-        || Ok(session.next_event(&mut buffer, true)?.is_some()),
+        || Ok(session.next_event(&mut buffer)?.is_some()),
     );
     called.and(drained)
 }
@@ -128,7 +128,7 @@ fn cpg(to: &Options, call: impl Fn(&Cpg) -> Result<(), Error>) -> Result<(), Err
     let called = call(&session);
     let drained = drain(
         |limit| session.wait(limit),
-        || Ok(session.next_event(&mut buffer, true)?.is_some()),
+        || Ok(session.next_event(&mut buffer)?.is_some()),
     );
     called.and(drained)
 }

@@ -12,11 +12,12 @@ const PREFIX: usize = 4;
 #[derive(Debug, Default)]
 pub(super) struct Backlog {
     bytes: VecDeque<u8>,
+    /// The number of events that were taken.
+    popped: u32,
 }
 
 impl Backlog {
-    #[inline(always)]
-    pub(super) fn is_empty(&self) -> bool {
+    fn is_empty(&self) -> bool {
         self.bytes.is_empty()
     }
 
@@ -41,6 +42,11 @@ impl Backlog {
         u32::from_ne_bytes(prefix) as usize
     }
 
+    /// Discards the events that other processes have taken from their copies: `popped` in all.
+    pub(super) fn skip_to(&mut self, popped: u32) {
+        while self.popped != popped && self.pop(&mut RecvBuf::none()).is_some() {}
+    }
+
     /// Takes the oldest event, truncated to the buffer; returns its length.
     #[cold]
     pub(super) fn pop(&mut self, room: &mut RecvBuf<'_>) -> Option<usize> {
@@ -53,6 +59,7 @@ impl Backlog {
         room.push(&first[..len.min(first.len())]);
         room.push(&second[..len.saturating_sub(first.len())]);
         self.bytes.drain(..len);
+        self.popped = self.popped.wrapping_add(1);
         if self.bytes.is_empty() {
             self.bytes = VecDeque::new();
         }

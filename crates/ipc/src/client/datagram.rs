@@ -132,14 +132,13 @@ impl Transport for Datagrams {
         _: &State,
         _: BorrowedFd<'_>,
         event: &mut RecvBuf<'_>,
-        _: bool,
     ) -> Result<Option<usize>, Error> {
         // The length of the next datagram is not known.
         check_size(self.max, event.longest())?;
         self.take(&self.events, Count::Events, event)
     }
 
-    fn has_event(&self) -> bool {
+    fn has_event(&self, _: &State) -> bool {
         false
     }
 

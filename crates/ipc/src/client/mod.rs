@@ -79,7 +79,8 @@ pub enum Wait {
 }
 
 impl Connection {
-    /// The descriptor to poll for events. Do not read or close it.
+    /// The descriptor to poll for events: if it is readable, [`Self::take_event`] returns one or an error. Do not read or
+    /// close it.
     pub fn fd(&self) -> BorrowedFd<'_> {
         let setup = self.setup.as_fd();
         through!(&self.channel, it => it.event_fd(setup))
@@ -204,19 +205,13 @@ impl Connection {
 
     /// Takes the next queued event, truncated to the buffer; returns its length.
     ///
-    /// `more`: the caller will call again soon, which saves system calls.
-    ///
     /// # Errors
     ///
     /// [`Error::Closed`], [`Error::Disconnected`], [`Error::Protocol`],
     /// [`Error::System`]: the connection is unusable. Events from before the daemon's end are returned first.
-    pub fn take_event<'a>(
-        &self,
-        event: impl Into<RecvBuf<'a>>,
-        more: bool,
-    ) -> Result<Option<usize>, Error> {
+    pub fn take_event<'a>(&self, event: impl Into<RecvBuf<'a>>) -> Result<Option<usize>, Error> {
         let mut event = event.into();
-        complete(|| self.try_take_event(&mut event, more))
+        complete(|| self.try_take_event(&mut event))
     }
 
     /// [`Self::take_event`], which fails with [`Error::Pending`] while another process is stopped in the
@@ -225,11 +220,7 @@ impl Connection {
     /// # Errors
     ///
     /// As [`Self::take_event`]; [`Error::TooBig`]: see [`RecvBuf::without_truncation`].
-    pub fn try_take_event(
-        &self,
-        event: &mut RecvBuf<'_>,
-        more: bool,
-    ) -> Result<Option<usize>, Error> {
+    pub fn try_take_event(&self, event: &mut RecvBuf<'_>) -> Result<Option<usize>, Error> {
         // Events from before the daemon's end are still delivered.
         let died = self.daemon_gone.load(Ordering::Acquire);
         if !died {
@@ -237,7 +228,7 @@ impl Connection {
         }
         let state = self.lock(&Call::new())?;
         let setup = self.setup.as_fd();
-        let taken = through!(&self.channel, way => way.take_event(&state, setup, event, more));
+        let taken = through!(&self.channel, way => way.take_event(&state, setup, event));
         match taken {
             Ok(None) if died => Err(self.alive().err().unwrap_or(Error::Disconnected)),
             Err(error @ Error::TooBig { .. }) => Err(error),
@@ -257,9 +248,9 @@ impl Connection {
         complete(|| self.examine(signal))
     }
 
-    /// Whether an event is known to be queued, without a system call.
+    /// Whether an event is known to be queued, without a system call. It can be taken once the daemon has announced it.
     pub fn has_event(&self) -> bool {
-        through!(&self.channel, way => way.has_event())
+        through!(&self.channel, way => way.has_event(self.state.get()))
     }
 
     /// Whether [`Self::poll_event`] would spin now, because the last events followed each other closely.

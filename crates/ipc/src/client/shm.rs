@@ -1,9 +1,14 @@
 //! The three rings of a shared-memory connection.
+//!
+//! The daemon writes an event to its ring and then sends a notification byte on the socket that programs poll. If the
+//! event were taken before its byte arrived, that byte would wake an event loop whose blocking dispatch then finds
+//! nothing. So an event is taken only after its byte was seen. To save system calls, bytes are peeked at in batches, and a
+//! batch is removed when its last event is taken: the socket is readable exactly while an announced event is queued.
 
 use super::backlog::Backlog;
 use super::check_size;
 use super::files;
-use super::state::{State, Step, add, get};
+use super::state::{State, Step, add, get, set};
 use super::transport::Transport;
 use crate::endpoint::Daemon;
 use crate::error::Error;
@@ -94,8 +99,7 @@ pub(super) struct Rings<R> {
     response: R,
     event: R,
     max_msg_size: usize,
-    /// Events that this process has moved out of the ring. Locked together with the connection's state, or only to see
-    /// whether there are any.
+    /// Events that were moved out of the ring. Forked children inherit a copy. Locked together with the connection's state.
     backlog: Mutex<Backlog>,
     forks: Forks,
     /// The daemon's directory for the connection, if the files' names were removed.
@@ -166,9 +170,29 @@ impl<R: Ring> Rings<R> {
                 return;
             };
             backlog.push(&event[..len]);
-            // Its notification byte stays, so that the socket is readable until the event is delivered.
-            add(&state.unread_bytes, u32::MAX);
+            add(&state.backlog_pushed, 1);
         }
+    }
+
+    /// Takes the oldest event of the backlog that no other process has taken.
+    #[cold]
+    fn take_kept(&self, state: &State, event: &mut RecvBuf<'_>) -> Result<Option<usize>, Error> {
+        if let Some(mut backlog) = self.backlog() {
+            backlog.skip_to(get(&state.backlog_popped));
+            check_size(backlog.next_len(), event.longest())?;
+            if let Some(len) = backlog.pop(event) {
+                add(&state.backlog_popped, 1);
+                return Ok(Some(len));
+            }
+        }
+        // This child was forked while another thread changed the backlog. It can't wait for its parent to take the events.
+        set(&state.backlog_popped, get(&state.backlog_pushed));
+        self.take(state, event)
+    }
+
+    #[inline(always)]
+    fn is_queued(&self, state: &State) -> Result<bool, Error> {
+        Ok(state.has_backlog() || self.event.counted()?)
     }
 
     /// Takes an event out of the ring.
@@ -206,27 +230,39 @@ impl<R: Ring> Rings<R> {
         }
         Ok(true)
     }
+}
 
-    /// Takes notification bytes of events that were taken.
-    fn settle(&self, state: &State, socket: BorrowedFd<'_>) -> Result<(), Error> {
-        while let due @ 1.. = get(&state.unread_bytes) as i32 {
-            let due = (due as usize).min(BATCH);
-            // Counted first: an extra byte in the socket is detected, a missing one is not.
-            add(&state.unread_bytes, (due as u32).wrapping_neg());
-            let received = sys::recv(socket, &mut [0; BATCH][..due]);
-            let taken = match received {
-                Ok(Transfer::Done(n)) => n,
-                _ => 0,
-            };
-            add(&state.unread_bytes, (due - taken) as u32);
-            match received {
-                Ok(Transfer::Done(1..)) => {}
-                // The next wait reports the end of the stream.
-                Ok(_) | Err(Error::Disconnected) => break,
-                Err(error) => return Err(error),
-            }
+/// Whether the socket has a notification byte whose event was not taken; `None` at the end of the stream.
+fn peek_notifications(state: &State, socket: BorrowedFd<'_>) -> Result<Option<bool>, Error> {
+    if get(&state.used_bytes) < get(&state.peeked_bytes) {
+        return Ok(Some(true));
+    }
+    // There are none, unless a process was killed before it removed them.
+    remove_notifications(state, socket)?;
+    match sys::peek(socket, &mut [0; BATCH]) {
+        Ok(Transfer::Done(0)) | Err(Error::Disconnected) => Ok(None),
+        Ok(Transfer::Done(count)) => {
+            set(&state.peeked_bytes, count as u32);
+            Ok(Some(true))
         }
-        Ok(())
+        Ok(Transfer::WouldBlock) => Ok(Some(false)),
+        Err(error) => Err(error),
+    }
+}
+
+/// Removes the bytes that [`peek_notifications`] has seen.
+fn remove_notifications(state: &State, socket: BorrowedFd<'_>) -> Result<(), Error> {
+    let count = (get(&state.peeked_bytes) as usize).min(BATCH);
+    // Cleared first, because the process may be killed: an extra byte in the socket is detected, a missing one is not.
+    set(&state.peeked_bytes, 0);
+    set(&state.used_bytes, 0);
+    if count == 0 {
+        return Ok(());
+    }
+    match sys::recv(socket, &mut [0; BATCH][..count]) {
+        // The next wait reports the end of the stream.
+        Ok(_) | Err(Error::Disconnected) => Ok(()),
+        Err(error) => Err(error),
     }
 }
 
@@ -336,37 +372,27 @@ impl<R: Ring> Transport for Rings<R> {
         state: &State,
         socket: BorrowedFd<'_>,
         event: &mut RecvBuf<'_>,
-        more: bool,
     ) -> Result<Option<usize>, Error> {
-        let mut kept = None;
-        let mut left = false;
-        if let Some(mut backlog) = self.backlog().filter(|backlog| !backlog.is_empty()) {
-            check_size(backlog.next_len(), event.longest())?;
-            kept = backlog.pop(event);
-            left = !backlog.is_empty();
-            // A child delivers its copy of its parent's backlog, without the notification bytes.
-            if process::generation() == self.forks.generation() {
-                add(&state.unread_bytes, 1);
-            }
+        // A daemon that has ended sends no more bytes: its events are delivered without.
+        if !self.is_queued(state)? || peek_notifications(state, socket)? == Some(false) {
+            return Ok(None);
         }
-        let taken = match kept {
-            Some(len) => Some(len),
-            None => self.take(state, event)?,
+        let taken = match state.has_backlog() {
+            true => self.take_kept(state, event)?,
+            false => self.take(state, event)?,
         };
-        // The socket must stay readable while more events are queued.
-        let due = taken.is_none() || (!more && !left && !self.event.counted()?);
-        if due || get(&state.unread_bytes) as i32 >= BATCH as i32 {
-            self.settle(state, socket)?;
+        add(&state.used_bytes, 1);
+        if get(&state.used_bytes) >= get(&state.peeked_bytes) || !self.is_queued(state)? {
+            remove_notifications(state, socket)?;
         }
         Ok(taken)
     }
 
-    fn has_event(&self) -> bool {
-        let is_kept = || self.backlog().is_some_and(|backlog| !backlog.is_empty());
-        R::IS_MAPPED && (self.event.counted().unwrap_or(true) || is_kept())
+    fn has_event(&self, state: &State) -> bool {
+        R::IS_MAPPED && self.is_queued(state).unwrap_or(true)
     }
 
-    /// Takes a notification byte without an event, which would make the socket readable forever.
+    /// Removes notification bytes without an event, which would make the socket readable forever.
     fn event_queued(
         &self,
         state: &State,
@@ -376,20 +402,13 @@ impl<R: Ring> Transport for Rings<R> {
         if !ready.readable && !ready.hung_up {
             return Ok(false);
         }
-        if self.backlog().is_some_and(|backlog| !backlog.is_empty()) {
-            return Ok(true);
+        // Before the ring is checked: an event precedes its byte.
+        let announced = peek_notifications(state, socket)?;
+        if self.is_queued(state)? {
+            return Ok(announced != Some(false));
         }
-        self.settle(state, socket)?;
-        if !self.event.counted()? && get(&state.unread_bytes) as i32 <= 0 {
-            match sys::recv(socket, &mut [0])? {
-                // The daemon will send no more.
-                Transfer::Done(0) => return Err(Error::Disconnected),
-                Transfer::Done(_) => add(&state.unread_bytes, u32::MAX),
-                Transfer::WouldBlock => {}
-            }
-        }
-        // The event may have arrived meanwhile, with the byte that was taken.
-        self.event.counted()
+        remove_notifications(state, socket)?;
+        announced.map(|_| false).ok_or(Error::Disconnected)
     }
 
     fn recover(&self, state: &State) -> Result<(), Error> {

@@ -34,8 +34,12 @@ pub(crate) struct State {
     pub(super) posts: AtomicU32,
     /// Requests for which the daemon has been sent its byte, or is about to be. Changed without the lock.
     pub(super) announced: AtomicU32,
-    /// Events taken minus notification bytes taken. The daemon sends one byte per event, sometimes later.
-    pub(super) unread_bytes: AtomicU32,
+    /// Notification bytes that were seen in the socket and are still there, and those of them whose event was taken.
+    pub(super) peeked_bytes: AtomicU32,
+    pub(super) used_bytes: AtomicU32,
+    /// Events that were moved to the backlog, and those that any process has taken from its copy of it.
+    pub(super) backlog_pushed: AtomicU32,
+    pub(super) backlog_popped: AtomicU32,
     step: AtomicU32,
     /// The new values of the index and of the counters that `step` changes.
     next: AtomicU32,
@@ -84,13 +88,12 @@ impl State {
     pub(super) fn begin(&self, step: Step, next: usize) {
         set(&self.next, next as u32);
         let counters = match step {
-            Step::None => [0; 2],
+            Step::None | Step::Event => [0; 2],
             Step::Send | Step::Call => [
                 get(&self.posts).wrapping_add(1),
                 get(&self.sent).wrapping_add((step == Step::Call).into()),
             ],
             Step::Reply => [get(&self.received).wrapping_add(1), 0],
-            Step::Event => [get(&self.unread_bytes).wrapping_add(1), 0],
         };
         for (next, value) in self.counters.iter().zip(counters) {
             set(next, value);
@@ -119,10 +122,7 @@ impl State {
                 set(&self.read, next);
                 set(&self.received, first);
             }
-            Step::Event => {
-                set(&self.event_read, next);
-                set(&self.unread_bytes, first);
-            }
+            Step::Event => set(&self.event_read, next),
         }
         compiler_fence(Ordering::SeqCst);
         set(&self.step, Step::None as u32);
@@ -171,6 +171,12 @@ impl State {
         );
         let exchanged = self.announced.compare_exchange(announced, next, ok, fail);
         exchanged.is_ok()
+    }
+
+    /// Whether the backlog has an event that no process has taken.
+    #[inline(always)]
+    pub(super) fn has_backlog(&self) -> bool {
+        get(&self.backlog_pushed) != get(&self.backlog_popped)
     }
 
     /// Whether a reply is outstanding.
@@ -235,13 +241,8 @@ mod tests {
             state.commit(step);
             state.commit(step);
         }
-        let counters = [
-            &state.posts,
-            &state.sent,
-            &state.received,
-            &state.unread_bytes,
-        ];
-        assert_eq!(counters.map(get), [2, 1, 1, 1]);
+        let counters = [&state.posts, &state.sent, &state.received];
+        assert_eq!(counters.map(get), [2, 1, 1]);
         assert!(!state.is_busy() && !state.is_interrupted());
     }
 }

@@ -91,11 +91,10 @@ pub(super) trait Transport {
         state: &State,
         setup: BorrowedFd<'_>,
         event: &mut RecvBuf<'_>,
-        more: bool,
     ) -> Result<Option<usize>, Error>;
 
-    /// Whether an event is known to be queued, without a system call.
-    fn has_event(&self) -> bool;
+    /// Whether an event is known to be queued, without a system call or the lock.
+    fn has_event(&self, state: &State) -> bool;
 
     /// Whether an event is queued after poll has reported `ready`.
     fn event_queued(

@@ -154,7 +154,7 @@ fn current_quorum(
     let end = limit.map(|limit| Instant::now() + limit);
     let mut buffer = QuorumBuffer::new();
     loop {
-        match quorum.next_event(&mut buffer, true)? {
+        match quorum.next_event(&mut buffer)? {
             Some(QuorumEvent::Quorum {
                 quorate,
                 ring,

@@ -163,7 +163,7 @@ impl<C: Copy + Send + 'static> Reader<C> {
     }
 
     fn read_cpg(&mut self) -> Result<bool, Error> {
-        let Some(event) = self.connections.cpg.next_event(&mut self.cpg, true)? else {
+        let Some(event) = self.connections.cpg.next_event(&mut self.cpg)? else {
             return Ok(false);
         };
         match event {
@@ -199,7 +199,7 @@ impl<C: Copy + Send + 'static> Reader<C> {
     }
 
     fn read_quorum(&mut self) -> Result<bool, Error> {
-        let Some(event) = self.connections.quorum.next_event(&mut self.quorum, true)? else {
+        let Some(event) = self.connections.quorum.next_event(&mut self.quorum)? else {
             return Ok(false);
         };
         if let QuorumEvent::Quorum {
@@ -218,7 +218,7 @@ impl<C: Copy + Send + 'static> Reader<C> {
     }
 
     fn read_votes(&mut self) -> Result<bool, Error> {
-        let Some(event) = self.connections.votes.next_event(&mut self.votes, true)? else {
+        let Some(event) = self.connections.votes.next_event(&mut self.votes)? else {
             return Ok(false);
         };
         if let Event::Quorum { nodes, .. } = event {
