@@ -5,7 +5,7 @@ use crate::corotypes::{CsError, cs_dispatch_flags};
 use crate::error::Failure;
 use crate::guard::guarded;
 use crate::session::{Service, Session};
-use quorate_client::raw::{EventPause, Signal};
+use quorate_client::raw::{EventPause, Signal, Taken};
 use quorate_ffi::cancellation_point;
 use std::mem::ManuallyDrop;
 use std::time::Duration;
@@ -35,7 +35,7 @@ pub(crate) fn dispatch<S: Service>(handle: u64, dispatch_types: DispatchFlags) -
 
 /// The result of a step of the dispatch.
 struct Next<'a, S: Service> {
-    event: Option<(S::Event<'a>, S::Callbacks)>,
+    event: Taken<(S::Event<'a>, S::Callbacks)>,
     /// The next wait, unless an event is queued or expected soon.
     pause: Option<EventPause>,
 }
@@ -64,8 +64,12 @@ fn deliver<S: Service>(
     loop {
         let waited = signal.take();
         let next = next::<S>(handle, buffer, waited, !limit.is_zero())?;
-        let is_skipped = waited.is_some() && next.event.is_none();
-        if let Some((event, callbacks)) = next.event {
+        // As for an event without a callback: a program that has polled the descriptor must not block.
+        if one && matches!(next.event, Taken::Skipped) {
+            return Ok(());
+        }
+        let is_skipped = waited.is_some() && !matches!(next.event, Taken::Event(_));
+        if let Taken::Event((event, callbacks)) = next.event {
             S::call_back(handle, &callbacks, event);
             // The callback may have finalized the handle.
             if !Session::<S>::exists(handle) {
@@ -117,11 +121,12 @@ fn next<'a, S: Service>(
         // SAFETY: the caller's buffer; the event of an earlier step is no longer used.
         let buffer = unsafe { &mut *buffer };
         let event = S::next_event(&session, buffer)?;
-        if event.is_none() {
+        let has_event = matches!(event, Taken::Event(_));
+        if !has_event {
             session.set_hint(connection.event_pause().to_bits());
         }
         let more = || connection.has_event() || (blocks && connection.expects_event());
-        let again = event.is_some() && more();
+        let again = has_event && more();
         Ok(Next {
             event: event.map(|event| (event, session.callbacks)),
             pause: (!again).then(|| connection.event_pause()),

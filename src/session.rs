@@ -8,7 +8,7 @@ use crate::error::Failure;
 use crate::guard::{guarded, status};
 use crate::handles::{Handles, User, try_box};
 use libc::{c_int, c_void};
-use quorate_client::raw::{Call, Connecting, Connection, Link, Resumable};
+use quorate_client::raw::{Call, Connecting, Connection, Link, Resumable, Taken};
 use quorate_client::{Error, Options, process};
 use quorate_ffi::{Kept, cancellation_point};
 use std::os::fd::AsRawFd;
@@ -37,7 +37,7 @@ pub(crate) trait Service: Sized + 'static {
     fn next_event<'a>(
         session: &Session<Self>,
         buffer: &'a mut Self::Buffer,
-    ) -> Result<Option<Self::Event<'a>>, Error>;
+    ) -> Result<Taken<Self::Event<'a>>, Error>;
 
     /// Frees what the buffer has on the heap, or returns it to the session.
     #[inline(always)]

@@ -2,7 +2,7 @@
 
 use super::types::corosync_cfg_shutdown_callback_t;
 use crate::session::{self, Service, Sessions};
-use quorate_client::raw::{CfgBuffer, CfgEvent, Connecting, Link};
+use quorate_client::raw::{CfgBuffer, CfgEvent, Connecting, Link, Taken};
 use quorate_client::{Cfg, Error, Options};
 
 /// libcfg.
@@ -26,7 +26,7 @@ impl Service for LibCfg {
         Cfg::start(options)
     }
 
-    fn next_event(session: &Session, buffer: &mut CfgBuffer) -> Result<Option<CfgEvent>, Error> {
+    fn next_event(session: &Session, buffer: &mut CfgBuffer) -> Result<Taken<CfgEvent>, Error> {
         Cfg::from(&session.connection).try_next_event(buffer)
     }
 

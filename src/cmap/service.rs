@@ -3,7 +3,7 @@
 use super::trackers::{Callback, TRACKERS};
 use super::types::{CMAP_KEYNAME_MAXLEN, cmap_notify_value};
 use crate::session::{self, Service, Sessions};
-use quorate_client::raw::{CmapBuffer, CmapEvent, Connecting, Link};
+use quorate_client::raw::{CmapBuffer, CmapEvent, Connecting, Link, Taken};
 use quorate_client::{Cmap, Error, Options};
 
 /// libcmap.
@@ -32,7 +32,7 @@ impl Service for LibCmap {
     fn next_event<'a>(
         session: &Session,
         buffer: &'a mut CmapBuffer,
-    ) -> Result<Option<Self::Event<'a>>, Error> {
+    ) -> Result<Taken<Self::Event<'a>>, Error> {
         let event = Cmap::from(&session.connection).try_next_event(buffer)?;
         Ok(event.map(|event| {
             let tracker = TRACKERS.get(event.cookie);

@@ -4,7 +4,7 @@ use super::types::{CPG_MAX_NAME_LENGTH, cpg_address, cpg_model_v1_data, cpg_name
 use crate::session::{self, Service, Sessions};
 use libc::c_char;
 use quorate_client::raw::{
-    Connecting, CpgAddress, CpgBuffer, CpgEvent, CpgFragments, CpgSmallBuffer, Link,
+    Connecting, CpgAddress, CpgBuffer, CpgEvent, CpgFragments, CpgSmallBuffer, Link, Taken,
 };
 use quorate_client::{Cpg, Error, Options, process};
 use quorate_ffi::Kept;
@@ -123,7 +123,7 @@ impl Service for LibCpg {
     fn next_event<'a>(
         session: &Session,
         Buffer { small, large }: &'a mut Buffer,
-    ) -> Result<Option<CpgEvent<'a>>, Error> {
+    ) -> Result<Taken<CpgEvent<'a>>, Error> {
         let (cpg, state) = (Cpg::from(&session.connection), &session.state);
         // A forked child may inherit the locked mutex. Its events are those that its parent does not take, so it can't
         // rely on complete messages anyway.

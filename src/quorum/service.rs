@@ -5,7 +5,7 @@ use super::types::{
     quorum_v1_quorum_notification_fn_t,
 };
 use crate::session::{self, Service, Sessions};
-use quorate_client::raw::{Connecting, Link, QuorumBuffer, QuorumEvent, RingId};
+use quorate_client::raw::{Connecting, Link, QuorumBuffer, QuorumEvent, RingId, Taken};
 use quorate_client::{Error, Options, Quorum};
 
 /// libquorum.
@@ -40,7 +40,7 @@ impl Service for LibQuorum {
     fn next_event<'a>(
         session: &Session,
         buffer: &'a mut QuorumBuffer,
-    ) -> Result<Option<QuorumEvent<'a>>, Error> {
+    ) -> Result<Taken<QuorumEvent<'a>>, Error> {
         Quorum::from(&session.connection).try_next_event(buffer)
     }
 

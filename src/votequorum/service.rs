@@ -5,7 +5,7 @@ use super::types::{
     votequorum_ring_id,
 };
 use crate::session::{self, Service, Sessions};
-use quorate_client::raw::{Connecting, Event, EventBuffer, Link, Node};
+use quorate_client::raw::{Connecting, Event, EventBuffer, Link, Node, Taken};
 use quorate_client::{Error, Options, VoteQuorum};
 
 /// libvotequorum.
@@ -32,7 +32,7 @@ impl Service for LibVoteQuorum {
     fn next_event<'a>(
         session: &Session,
         buffer: &'a mut EventBuffer,
-    ) -> Result<Option<Event<'a>>, Error> {
+    ) -> Result<Taken<Event<'a>>, Error> {
         VoteQuorum::from(&session.connection).try_next_event(buffer)
     }
 

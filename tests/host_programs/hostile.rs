@@ -60,10 +60,7 @@ pub(super) fn run(suite: &mut Suite) {
         },
     );
     suite.test_with("dispatch_all_skips_unknown_events", &needs, move || {
-        flood(
-            Some(99),
-            "dispatch CS_OK after 1 events, then CS_ERR_TRY_AGAIN",
-        );
+        flood(Some(99), "dispatch CS_OK after 1 events, then CS_OK");
     });
 }
 

@@ -1,6 +1,8 @@
 //! Closed process groups: messages that all members of a group receive in the same order.
 
-use crate::session::{Link, MAX_SKIPPED, Session, event_iterators, nodes, text, waiting_methods};
+use crate::session::{
+    Link, MAX_SKIPPED, Session, Taken, event_iterators, nodes, text, waiting_methods,
+};
 use crate::{Error, Options};
 use quorate_ipc::client::{Connecting, RecvArray, RecvBuf};
 use quorate_ipc::{Connection, Error as IpcError, Service};
@@ -393,7 +395,8 @@ impl Cpg {
             .fragments
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
-        self.next(buffer, &mut fragments, |link, event| link.take_event(event))
+        let taken = self.next(buffer, &mut fragments, |link, event| link.take_event(event))?;
+        Ok(taken.into_event())
     }
 
     fn take_event(&self) -> Result<Option<Event>, Error> {
@@ -422,7 +425,7 @@ impl<L: Link> Cpg<L> {
         &self,
         buffer: &'a mut CpgBuffer,
         fragments: &mut CpgFragments,
-    ) -> Result<Option<CpgEvent<'a>>, Error> {
+    ) -> Result<Taken<CpgEvent<'a>>, Error> {
         self.next(buffer, fragments, |link, event| {
             link.try_take_event(&mut event.into())
         })
@@ -433,18 +436,18 @@ impl<L: Link> Cpg<L> {
         buffer: &'a mut CpgBuffer,
         fragments: &mut CpgFragments,
         take: impl Fn(&Connection, &mut EventArray) -> Result<Option<usize>, IpcError>,
-    ) -> Result<Option<CpgEvent<'a>>, Error> {
+    ) -> Result<Taken<CpgEvent<'a>>, Error> {
         let CpgBuffer { event, message } = buffer;
         if event.is_none() {
             *event = EventArray::boxed();
         }
         let event = event.as_mut().ok_or(IpcError::NoMemory)?;
-        if !self.session.take_known(event, take, is_known)? {
-            return Ok(None);
-        }
-        decode(event.filled(), fragments, |whole| {
-            *message = whole;
-            Some(message)
+        let taken = self.session.take_known(event, take, is_known)?;
+        taken.decode(|| {
+            decode(event.filled(), fragments, |whole| {
+                *message = whole;
+                Some(message)
+            })
         })
     }
 
@@ -459,7 +462,7 @@ impl<L: Link> Cpg<L> {
         buffer: &'a mut CpgSmallBuffer,
         large: impl FnOnce() -> Option<&'a mut CpgBuffer>,
         fragments: &mut CpgFragments,
-    ) -> Result<Option<CpgEvent<'a>>, Error> {
+    ) -> Result<Taken<CpgEvent<'a>>, Error> {
         let event = &mut buffer.0;
         let taken = self.session.take_known(
             event,
@@ -467,12 +470,13 @@ impl<L: Link> Cpg<L> {
             is_known,
         );
         match taken {
-            Ok(true) => decode(event.filled(), fragments, |whole| {
-                let buffer = large()?;
-                buffer.message = whole;
-                Some(&mut buffer.message)
+            Ok(taken) => taken.decode(|| {
+                decode(event.filled(), fragments, |whole| {
+                    let buffer = large()?;
+                    buffer.message = whole;
+                    Some(&mut buffer.message)
+                })
             }),
-            Ok(false) => Ok(None),
             Err(Error::Ipc(IpcError::TooBig { .. })) => {
                 let buffer = large().ok_or(IpcError::NoMemory)?;
                 self.try_next_event(buffer, fragments)

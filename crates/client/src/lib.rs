@@ -48,7 +48,7 @@ pub mod raw {
     pub use crate::cmap::CmapBuffer;
     pub use crate::cpg::{CpgBuffer, CpgEvent, CpgFragments, CpgOutgoing, CpgSmallBuffer};
     pub use crate::quorum::QuorumBuffer;
-    pub use crate::session::{Link, Resumable};
+    pub use crate::session::{Link, Resumable, Taken};
     pub use crate::votequorum::EventBuffer;
     pub use quorate_ipc::Connection;
     pub use quorate_ipc::client::{Call, Connecting, EventPause, Pause, Signal};

@@ -173,7 +173,8 @@ macro_rules! linked_session {
                 &self,
                 buffer: &'a mut $Buffer,
             ) -> Result<Option<$Event<'a>>, $crate::Error> {
-                self.next(buffer, |link, event| link.take_event(event))
+                let taken = self.next(buffer, |link, event| link.take_event(event))?;
+                Ok(taken.into_event())
             }
 
             $crate::session::waiting_methods!();
@@ -189,7 +190,7 @@ macro_rules! linked_session {
             pub fn try_next_event<'a>(
                 &self,
                 buffer: &'a mut $Buffer,
-            ) -> Result<Option<$Event<'a>>, $crate::Error> {
+            ) -> Result<$crate::raw::Taken<$Event<'a>>, $crate::Error> {
                 self.next(buffer, |link, event| link.try_take_event(&mut event.into()))
             }
 
@@ -200,12 +201,10 @@ macro_rules! linked_session {
                     &quorate_ipc::Connection,
                     &mut quorate_ipc::client::RecvArray<{ $len }>,
                 ) -> Result<Option<usize>, quorate_ipc::Error>,
-            ) -> Result<Option<$Event<'a>>, $crate::Error> {
+            ) -> Result<$crate::raw::Taken<$Event<'a>>, $crate::Error> {
                 let is_known = |event: &mut [u8]| Ok($Event::decode(event)?.is_some());
-                match self.session.take_known(&mut buffer.0, take, is_known)? {
-                    true => Ok($Event::decode(buffer.0.filled())?),
-                    false => Ok(None),
-                }
+                let taken = self.session.take_known(&mut buffer.0, take, is_known)?;
+                taken.decode(|| Ok($Event::decode(buffer.0.filled())?))
             }
         }
     };
@@ -225,6 +224,50 @@ pub(crate) fn text(bytes: &[u8]) -> String {
 /// Limit of events of unknown types that are skipped in a row, so that a daemon that sends nothing else
 /// cannot block the caller.
 pub(crate) const MAX_SKIPPED: usize = 1 << 10;
+
+/// The result of an attempt to take an event.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Taken<E> {
+    /// The next event of a known type.
+    Event(E),
+    /// Only events of unknown types, which were discarded. They have made the descriptor readable like any other.
+    Skipped,
+    /// No event is queued.
+    Nothing,
+}
+
+impl<E> Taken<E> {
+    /// Converts the event.
+    pub fn map<T>(self, convert: impl FnOnce(E) -> T) -> Taken<T> {
+        match self {
+            Self::Event(event) => Taken::Event(convert(event)),
+            Self::Skipped => Taken::Skipped,
+            Self::Nothing => Taken::Nothing,
+        }
+    }
+
+    /// The event, if there is one.
+    pub fn into_event(self) -> Option<E> {
+        match self {
+            Self::Event(event) => Some(event),
+            Self::Skipped | Self::Nothing => None,
+        }
+    }
+}
+
+impl Taken<()> {
+    /// Decodes the event that [`Session::take_known`] has put into a buffer.
+    pub(crate) fn decode<E>(
+        self,
+        decode: impl FnOnce() -> Result<Option<E>, Error>,
+    ) -> Result<Taken<E>, Error> {
+        Ok(match self {
+            Self::Event(()) => decode()?.map_or(Taken::Skipped, Taken::Event),
+            Self::Skipped => Taken::Skipped,
+            Self::Nothing => Taken::Nothing,
+        })
+    }
+}
 
 /// Carries a session's requests: a [`Connection`], which blocks, or a [`Resumable`].
 pub trait Link {
@@ -352,26 +395,28 @@ impl Session {
 }
 
 impl<L: Link> Session<L> {
-    /// Takes events until `is_known` accepts one; false if no event is queued.
+    /// Takes events until `is_known` accepts one, which is then in the buffer.
     pub(crate) fn take_known<const N: usize>(
         &self,
         buffer: &mut RecvArray<N>,
         take: impl Fn(&Connection, &mut RecvArray<N>) -> Result<Option<usize>, IpcError>,
         is_known: impl Fn(&mut [u8]) -> Result<bool, ReplyError>,
-    ) -> Result<bool, Error> {
-        for _ in 0..MAX_SKIPPED {
-            let Some(len) = take(self.link.connection(), buffer)? else {
-                return Ok(false);
+    ) -> Result<Taken<()>, Error> {
+        for skipped in 0..MAX_SKIPPED {
+            let len = match take(self.link.connection(), buffer)? {
+                Some(len) => len,
+                None if skipped == 0 => return Ok(Taken::Nothing),
+                None => break,
             };
             let malformed = match is_known(buffer.filled()) {
                 Ok(false) => continue,
-                Ok(true) if len <= N => return Ok(true),
+                Ok(true) if len <= N => return Ok(Taken::Event(())),
                 Ok(true) => ReplyError::Malformed("an event is longer than documented"),
                 Err(error) => error,
             };
             return Err(self.refused_or_malformed(malformed));
         }
-        Ok(false)
+        Ok(Taken::Skipped)
     }
 
     /// Sends a request and reads a reply of a fixed size, which starts with its header.
