@@ -12,6 +12,7 @@ use quorate_testkit::{
 
 mod cases;
 mod cpg_messages;
+mod descriptor;
 mod environment;
 mod hostile;
 mod hosts;
@@ -67,6 +68,7 @@ fn main() -> ExitCode {
     sandboxes::run(&mut suite, &needs, &cluster);
     runtimes::run(&mut suite, &needs, &cluster);
     environment::run(&mut suite, &needs, &cluster);
+    descriptor::run(&mut suite);
     hostile::run(&mut suite);
     malformed_replies::run(&mut suite);
     cpg_messages::run(&mut suite);

@@ -163,6 +163,14 @@ impl FakeConnection {
         }
     }
 
+    /// Writes an event to the ring, without its notification byte.
+    pub fn write_event(&mut self, bytes: &[u8]) {
+        if let Some(ring) = self.ring(MessageType::Event) {
+            ring.write_chunk(Chunk::new(bytes));
+            ring.post();
+        }
+    }
+
     /// Sends a chunk, if this connection has rings.
     pub(super) fn send_chunk(&mut self, message_type: MessageType, chunk: Chunk<'_>) {
         self.write_chunk(message_type, chunk);
