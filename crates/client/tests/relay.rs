@@ -72,14 +72,15 @@ fn notification_bytes_without_events_cause_no_busy_loop() {
         assert_eq!(session.next_event(&mut EventBuffer::new()).unwrap(), None);
     }
     assert!(woken <= 5, "{woken}");
-    // An event whose byte was among them is still found.
-    stream.daemon.set_nonblocking(true).unwrap();
+    // They do not count for the next event, whose own byte the relay holds back at first.
     std::thread::scope(|scope| {
         let call = scope.spawn(|| session.track_start(7, 2));
         stream.forward(1);
         call.join().unwrap().unwrap();
     });
     let mut buffer = EventBuffer::new();
+    assert_eq!(session.next_event(&mut buffer).unwrap(), None);
+    stream.client.write_all(&[0]).unwrap();
     let event = session.next_event(&mut buffer).unwrap();
     assert_eq!(
         event,
