@@ -216,6 +216,8 @@ impl<R: Ring> Rings<R> {
     fn is_taken(&self, ring: &R, at: usize) -> Result<bool, Error> {
         // The daemon adds the count just after the chunk.
         for _ in 0..10 {
+            // Read first: the count of a chunk that is added meanwhile would make up for the one that was taken.
+            let count = ring.count()?;
             let (mut at, mut chunks) = (at, 0);
             while let Ok(chunk) = ring.read(at, self.max_msg_size, &mut RecvBuf::none()) {
                 (at, chunks) = (chunk.next, chunks + 1);
@@ -223,7 +225,7 @@ impl<R: Ring> Rings<R> {
                     break;
                 }
             }
-            if ring.count()? == chunks {
+            if count == chunks {
                 return Ok(chunks == 0);
             }
             std::thread::sleep(Duration::from_millis(1));
