@@ -66,7 +66,7 @@ const fn varies(name: &'static str, ours: Ends) -> Case {
     }
 }
 
-pub(crate) const CASES: [Case; 89] = [
+pub(crate) const CASES: [Case; 90] = [
     case(
         "initialize_null_handle_returns_invalid_param",
         Crashing,
@@ -366,6 +366,11 @@ pub(crate) const CASES: [Case; 89] = [
         "quorum_dispatch_works_on_64_kib_stack",
         Crashing,
         With("quorate 1 nodes 1 CS_OK\n"),
+    ),
+    case(
+        "quorum_unread_events_cause_no_overread_in_daemon",
+        With("more than 12 KiB at once\n"),
+        With("less than 12 KiB at once\n"),
     ),
     case(
         "cmap_initialize_null_handle_returns_invalid_param",

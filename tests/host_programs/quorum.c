@@ -2,6 +2,7 @@
 #include "cases.h"
 
 #include <corosync/quorum.h>
+#include <sys/ioctl.h>
 
 static quorum_handle_t connection;
 
@@ -92,6 +93,29 @@ static void quorum_dispatch_works_on_64_kib_stack(void)
 	printf("%s\n", cs_error_name((int)(intptr_t)result));
 }
 
+/* The message size that ours requests; the original's is 1 MiB. */
+#define MESSAGE_SIZE 12275
+/* More single bytes than a socket holds. */
+#define SOCKET_FULL 500
+
+/* Corosync sends the notification bytes that did not fit into the socket at once, out of a buffer of the message size. */
+static void quorum_unread_events_cause_no_overread_in_daemon(void)
+{
+	int fd, bytes, most = 0;
+
+	quorum_initialize(&connection, NULL, NULL);
+	quorum_fd_get(connection, &fd);
+	for (int i = 0; i < MESSAGE_SIZE + 4 * SOCKET_FULL; i++) {
+		quorum_trackstart(connection, CS_TRACK_CURRENT);
+	}
+	for (int i = 0; i < SOCKET_FULL; i++) {
+		quorum_dispatch(connection, CS_DISPATCH_ONE);
+		ioctl(fd, FIONREAD, &bytes);
+		most = bytes > most ? bytes : most;
+	}
+	printf("%s than 12 KiB at once\n", most > MESSAGE_SIZE ? "more" : "less");
+}
+
 const struct one_case quorum_cases[] = {
 	CASE(quorum_initialize_null_handle_returns_invalid_param),
 	CASE(quorum_getquorate_null_result_returns_invalid_param),
@@ -100,5 +124,6 @@ const struct one_case quorum_cases[] = {
 	CASE(quorum_initialize_without_daemon_writes_no_result),
 	CASE(quorum_finalize_ends_blocking_dispatch),
 	CASE(quorum_dispatch_works_on_64_kib_stack),
+	CASE(quorum_unread_events_cause_no_overread_in_daemon),
 	END,
 };

@@ -79,8 +79,10 @@ pub enum Wait {
 }
 
 impl Connection {
-    /// The descriptor to poll for events: if it is readable, [`Self::take_event`] returns one or an error. Do not read or
-    /// close it.
+    /// The descriptor to poll for events. Do not read or close it.
+    ///
+    /// If it is readable, [`Self::take_event`] returns an event or an error, unless another thread or process takes the
+    /// event first or was killed while it did so.
     pub fn fd(&self) -> BorrowedFd<'_> {
         let setup = self.setup.as_fd();
         through!(&self.channel, it => it.event_fd(setup))

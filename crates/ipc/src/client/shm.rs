@@ -162,7 +162,8 @@ impl<R: Ring> Rings<R> {
         }
         event.resize(max, 0);
         for _ in 0..MOST_AT_ONCE {
-            if !backlog.reserve(max) {
+            // libqb sends the bytes of all queued events out of a buffer of `max` bytes, without checking its size.
+            if state.backlog_len() as usize >= max / 2 || !backlog.reserve(max) {
                 return;
             }
             // The dispatch reports a malformed event.
@@ -192,7 +193,7 @@ impl<R: Ring> Rings<R> {
 
     #[inline(always)]
     fn is_queued(&self, state: &State) -> Result<bool, Error> {
-        Ok(state.has_backlog() || self.event.counted()?)
+        Ok(state.backlog_len() > 0 || self.event.counted()?)
     }
 
     /// Takes an event out of the ring.
@@ -379,9 +380,9 @@ impl<R: Ring> Transport for Rings<R> {
         if !self.is_queued(state)? || peek_notifications(state, socket)? == Some(false) {
             return Ok(None);
         }
-        let taken = match state.has_backlog() {
-            true => self.take_kept(state, event)?,
-            false => self.take(state, event)?,
+        let taken = match state.backlog_len() {
+            0 => self.take(state, event)?,
+            _ => self.take_kept(state, event)?,
         };
         add(&state.used_bytes, 1);
         if get(&state.used_bytes) >= get(&state.peeked_bytes) || !self.is_queued(state)? {

@@ -173,10 +173,10 @@ impl State {
         exchanged.is_ok()
     }
 
-    /// Whether the backlog has an event that no process has taken.
+    /// The number of events in the backlog that no process has taken.
     #[inline(always)]
-    pub(super) fn has_backlog(&self) -> bool {
-        get(&self.backlog_pushed) != get(&self.backlog_popped)
+    pub(super) fn backlog_len(&self) -> u32 {
+        get(&self.backlog_pushed).wrapping_sub(get(&self.backlog_popped))
     }
 
     /// Whether a reply is outstanding.
