@@ -74,6 +74,8 @@ jobs:
       contents: write
     steps:
       - uses: actions/download-artifact@v5
-      - run: gh release create "$GITHUB_REF_NAME" --draft --repo "$GITHUB_REPOSITORY" $(find . -type f)
+      - run: mkdir release && find . -path ./release -prune -o -type f -exec mv --target-directory=release {} +
+      - run: cd release && sha256sum -- *.deb *.rpm *.tar.gz > SHA256SUMS
+      - run: gh release create "$GITHUB_REF_NAME" --draft --repo "$GITHUB_REPOSITORY" release/*
         env:
           GH_TOKEN: ${{ github.token }}
