@@ -33,6 +33,18 @@ struct Daemon {
     stopped: bool,
 }
 
+/// A daemon that has crashed is the likely cause of a failed test, and its log is about to be removed.
+impl Drop for Node {
+    fn drop(&mut self) {
+        let process = self.daemon.get_mut().process.as_mut();
+        let ended = process.and_then(|process| process.try_wait().ok().flatten());
+        if let (true, Some(status)) = (std::thread::panicking(), ended) {
+            let (id, log) = (self.id, self.tail());
+            eprintln!("{log}\nnode {id}: corosync has ended by itself: {status}");
+        }
+    }
+}
+
 impl Node {
     pub(crate) fn new(id: u32, scratch: &Path, space: Arc<NodeSpace>, settings: &Settings) -> Self {
         let directory = scratch.join(format!("node{id}"));
