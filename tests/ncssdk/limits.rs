@@ -1,10 +1,15 @@
 //! `QUORATE_TIMEOUT_MS` while corosync or the group does not answer.
 
+use quorate_testkit::compare::assert_same;
 use quorate_testkit::{Cluster, Node, NodeCommand, Requirements, Signal, Suite, add_tests};
 
 use crate::cases::{run_program, run_with};
 use crate::member::{Callbacks, Member};
 use crate::program;
+
+/// The output of the case `registration`.
+const REGISTERED_AT_LAST: &str =
+    "register NCS_FAILURE NCS_FAILURE untouched\nlock NCS_SUCCESS deregister NCS_SUCCESS\n";
 
 pub(crate) fn run(suite: &mut Suite, needs: &Requirements) {
     add_tests!(
@@ -13,6 +18,7 @@ pub(crate) fn run(suite: &mut Suite, needs: &Requirements) {
         "limits/",
         [
             calls_time_out_when_daemon_is_suspended,
+            query_returns_while_daemons_socket_is_full,
             register_times_out_when_members_are_suspended
         ]
     );
@@ -26,8 +32,7 @@ fn limited(node: &Node, case: &str, limit: &str) -> NodeCommand {
 
 /// Requests that timed out have no effect later, except a release.
 fn calls_time_out_when_daemon_is_suspended() {
-    let cluster = Cluster::builder().nodes(1).start();
-    let over_sockets = Cluster::builder().system("qb_ipc_type: socket").start();
+    let clusters = with_each_ipc_type();
     for (case, limit, expected) in [
         (
             "requests",
@@ -37,11 +42,7 @@ fn calls_time_out_when_daemon_is_suspended() {
              free NCS_SUCCESS NCS_SUCCESS NCS_SUCCESS\n\
              deregister NCS_SUCCESS NCS_SUCCESS\n",
         ),
-        (
-            "registration",
-            "300",
-            "register NCS_FAILURE NCS_FAILURE untouched\nlock NCS_SUCCESS deregister NCS_SUCCESS\n",
-        ),
+        ("registration", "300", REGISTERED_AT_LAST),
         (
             "many_requests",
             "300",
@@ -53,11 +54,24 @@ fn calls_time_out_when_daemon_is_suspended() {
             "first NCS_SUCCESS\nunlock NCS_SUCCESS second NCS_SUCCESS\n",
         ),
     ] {
-        for cluster in [&cluster, &over_sockets] {
+        for (ipc_type, cluster) in &clusters {
             let printed = run_program(cluster, limited(cluster.node(1), case, limit));
-            assert_eq!(printed, expected, "{case}");
+            assert_same(&format!("{case} with {ipc_type}"), expected, &printed);
         }
     }
+}
+
+fn query_returns_while_daemons_socket_is_full() {
+    for (ipc_type, cluster) in with_each_ipc_type() {
+        let command = cluster.node(1).command(program("ncs_limits"));
+        let printed = run_program(&cluster, command.with_args(["full_socket"]));
+        assert_same(ipc_type, "query NCS_SUCCESS\nfailed 0\n", &printed);
+    }
+}
+
+fn with_each_ipc_type() -> [(&'static str, Cluster); 2] {
+    ["qb_ipc_type: shm", "qb_ipc_type: socket"]
+        .map(|ipc_type| (ipc_type, Cluster::builder().system(ipc_type).start()))
 }
 
 /// All members are suspended, so a joining process gets no state. It times out, leaves nothing behind, and is
@@ -78,9 +92,7 @@ fn register_times_out_when_members_are_suspended() {
         "continue" => signal(Signal::SIGCONT),
         _ => false,
     });
-    let expected = "register NCS_FAILURE NCS_FAILURE untouched\n\
-        lock NCS_SUCCESS deregister NCS_SUCCESS\n";
-    assert_eq!(printed, expected);
+    assert_eq!(printed, REGISTERED_AT_LAST);
     cluster.node(3).kill();
     let logs = members.iter().map(|member| {
         let without_node_3 = |last: &str| last.contains("members=0x3 ");

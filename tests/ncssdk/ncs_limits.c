@@ -5,6 +5,8 @@
  */
 #include "ncs_common.h"
 
+#include <sys/socket.h>
+
 /* Repeats a call that timed out, as any can on a busy machine. */
 #define REPEATED(call)                         \
 	({                                     \
@@ -149,6 +151,42 @@ static void many_requests(void)
 	printf("free %d\n", free);
 }
 
+static void *lock_and_unlock(void *name)
+{
+	announce_myself();
+	failed += lock(first, name) != NCS_SUCCESS || unlock(first, name) != NCS_SUCCESS;
+	return NULL;
+}
+
+/* More requests than fit into the smallest buffer of a socket. */
+#define SOME 30
+
+/* Requests for which corosync has no room delay no call that does not need it. */
+static void full_socket(void)
+{
+	static char names[SOME][8];
+	const int smallest = 1;
+	pthread_t threads[SOME];
+	UINT32 epoch;
+
+	first = accepted();
+	for (int fd = 0; fd < 64; fd++) {
+		setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &smallest, sizeof(smallest));
+	}
+	command("stop");
+	for (int n = 0; n < SOME; n++) {
+		snprintf(names[n], sizeof(names[n]), "%d", n);
+		threads[n] = started(lock_and_unlock, names[n]);
+		wait_until_it_sleeps();
+	}
+	printf("query %s\n", ncs_return_name(NCS_Query_Epoch(first, &epoch, &epoch)));
+	command("continue");
+	for (int n = 0; n < SOME; n++) {
+		pthread_join(threads[n], NULL);
+	}
+	printf("failed %d\n", failed);
+}
+
 int main(int count, char *arguments[])
 {
 	static const struct test_case cases[] = {
@@ -156,6 +194,7 @@ int main(int count, char *arguments[])
 		CASE(registration),
 		CASE(holder),
 		CASE(many_requests),
+		CASE(full_socket),
 		{NULL, NULL},
 	};
 

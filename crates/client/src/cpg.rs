@@ -369,6 +369,15 @@ impl Cpg {
         self.pid = Some(pid);
     }
 
+    /// Whether [`Self::multicast`] would send a small message without waiting. A stopped daemon's socket fills up.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Ipc`]: a system call failed.
+    pub fn has_room(&self) -> Result<bool, Error> {
+        Ok(self.session.link.has_room()?)
+    }
+
     /// Sends a message to all members of the group, including this one.
     ///
     /// # Errors

@@ -23,16 +23,6 @@ pub fn readable<const N: usize>(
     Ok(ready.map(|fd| fd.readable || fd.hung_up))
 }
 
-/// Whether the socket is writable now, or the peer has closed it.
-///
-/// # Errors
-///
-/// [`Error::System`]: the system call failed.
-pub fn has_room(fd: BorrowedFd<'_>) -> Result<bool, Error> {
-    let [socket] = sys::wait_ready([(fd, sys::WRITE)], Some(Duration::ZERO))?;
-    Ok(socket.writable || socket.hung_up)
-}
-
 /// A descriptor that is readable from [`Wakeup::wake`] until [`Wakeup::clear`].
 #[derive(Debug)]
 pub struct Wakeup {
@@ -72,18 +62,6 @@ impl AsFd for Wakeup {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::os::unix::net::UnixStream;
-
-    #[test]
-    fn socket_is_writable_unless_full() {
-        let (here, there) = UnixStream::pair().unwrap();
-        here.set_nonblocking(true).unwrap();
-        assert!(has_room(here.as_fd()).unwrap());
-        while (&here).write(&[0; 4096]).is_ok() {}
-        assert!(!has_room(here.as_fd()).unwrap());
-        drop(there);
-        assert!(has_room(here.as_fd()).unwrap());
-    }
 
     #[test]
     fn wakeup_is_readable_until_cleared() {

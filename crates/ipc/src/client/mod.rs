@@ -183,6 +183,17 @@ impl Connection {
         complete(|| self.advance_send(&call, request))
     }
 
+    /// Whether [`Self::send_only`] would return without waiting for room in the daemon's socket.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::System`]: the system call failed.
+    pub fn has_room(&self) -> Result<bool, Error> {
+        let fd = through!(&self.channel, way => way.room_fd(self.setup.as_fd()));
+        let [socket] = sys::wait_ready([(fd, sys::WRITE)], Some(Duration::ZERO))?;
+        Ok(socket.writable || socket.hung_up)
+    }
+
     /// The next step of [`Self::send_only`]. Must be called with the same request each time.
     ///
     /// # Errors

@@ -3,7 +3,7 @@
 use super::Sdk;
 use super::core::{Core, Due, Membership, Registration};
 use crate::{Code, Effect, Input, View};
-use quorate_client::{Error, IpcError, wait};
+use quorate_client::{Error, IpcError};
 
 /// The view of a handle whose node has left the cluster, if the machine did not report it.
 const OUT: View = View {
@@ -128,8 +128,7 @@ impl Membership {
 
     /// Does not block if a stopped daemon's socket is full, because the caller holds the lock of all threads.
     fn send(&self, message: &[u8]) -> Result<(), Error> {
-        let [_, socket] = self.connections.cpg.descriptors();
-        if !wait::has_room(socket)? {
+        if !self.connections.cpg.has_room()? {
             return Err(IpcError::FlowControl.into());
         }
         self.connections.cpg.multicast(message)
