@@ -247,7 +247,7 @@ fn search_finds_history_that_fails_check() {
         let junit = scratch.path().join("junit");
         let mut command = Command::new(executable());
         command.args(["search", "--seed", "1", "--operations", "kill,up"]);
-        command.arg("--junit").arg(&junit);
+        command.args(["--timeout", "300", "--junit"]).arg(&junit);
         command.args(["--runs", runs, "--check", check, "--", "sh", "-c", &script]);
         let output = finish(spawn(&mut command));
         assert_eq!(output.status.code(), Some(expected), "{}", errors(&output));

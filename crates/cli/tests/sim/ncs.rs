@@ -178,7 +178,7 @@ impl History {
         let counts = [0, 1, 2].map(|index| {
             let (log, count) = (log(index).display().to_string(), real[index].len());
             format!(
-                "until n=$(grep -sc ^epoch= {log}); [ ${{n:-0}} -ge {count} ]; do sleep 0.05; done"
+                "until n=$(grep -sc ^epoch= {log}); [ ${{n:-0}} -ge {count} ]; do sleep 1; done"
             )
         });
         let until = counts.join("; ");
