@@ -25,7 +25,7 @@ use zerocopy::IntoBytes as _;
 
 use super::malformed_replies::lead;
 
-/// So many queued events that ours moves them out of a mapped ring, and fewer than the 278 bytes that a socket holds.
+/// More events than ours leaves in a mapped ring (128), and fewer than the 278 bytes that a socket holds.
 const MANY: usize = 200;
 
 pub(super) fn run(suite: &mut Suite) {
