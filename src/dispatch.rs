@@ -5,7 +5,7 @@ use crate::corotypes::{CsError, cs_dispatch_flags};
 use crate::error::Failure;
 use crate::guard::guarded;
 use crate::session::{Service, Session};
-use quorate_client::raw::{EventPause, Signal, Taken};
+use quorate_client::raw::{Call, EventPause, Resumable, Signal, Taken};
 use quorate_ffi::cancellation_point;
 use std::mem::ManuallyDrop;
 use std::time::Duration;
@@ -120,7 +120,11 @@ fn next<'a, S: Service>(
         }
         // SAFETY: the caller's buffer; the event of an earlier step is no longer used.
         let buffer = unsafe { &mut *buffer };
-        let event = S::next_event(&session, buffer)?;
+        let event = S::next_event(
+            Resumable::new(connection, &Call::new()),
+            &session.state,
+            buffer,
+        )?;
         let has_event = matches!(event, Taken::Event(_));
         if !has_event {
             session.set_hint(connection.event_pause().to_bits());

@@ -35,7 +35,8 @@ pub(crate) trait Service: Sized + 'static {
 
     /// Returns the next queued event, without blocking.
     fn next_event<'a>(
-        session: &Session<Self>,
+        link: Resumable<'_>,
+        state: &Self::State,
         buffer: &'a mut Self::Buffer,
     ) -> Result<Taken<Self::Event<'a>>, Error>;
 

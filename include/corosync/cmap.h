@@ -220,7 +220,7 @@ cs_error_t cmap_context_get(cmap_handle_t handle, const void **context);
  *
  * @return CS_OK; CS_ERR_INVALID_PARAM: `key_name` or `value` is NULL, or the length does not match the type;
  * CS_ERR_NAME_TOO_LONG: not a valid key; CS_ERR_ACCESS: the key or the map is read-only; CS_ERR_BAD_HANDLE;
- * CS_ERR_LIBRARY: corosync has ended; CS_ERR_TIMEOUT; CS_ERR_NO_MEMORY
+ * CS_ERR_LIBRARY: corosync has ended; CS_ERR_TIMEOUT; CS_ERR_NO_MEMORY; CS_ERR_TOO_BIG: the request has more than 1 MiB
  *
  * # Safety
  *

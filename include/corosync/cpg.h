@@ -341,7 +341,8 @@ cs_error_t cpg_dispatch(cpg_handle_t handle,
  * @param group the group's name, of 1 to 128 bytes
  *
  * @return CS_OK; CS_ERR_TRY_AGAIN: nodes are joining or leaving the cluster, or the process has just left the group;
- * CS_ERR_EXIST: the handle has joined a group before, or the process is a member by another handle;
+ * CS_ERR_EXIST: the handle is in a group, or has left one and corosync is 3.0.3 or later, or the process is a member by
+ * another handle;
  * CS_ERR_NAME_TOO_LONG; CS_ERR_INVALID_PARAM: `group` is NULL, or its name is empty; CS_ERR_BAD_HANDLE;
  * CS_ERR_LIBRARY; CS_ERR_TIMEOUT
  *
@@ -353,7 +354,8 @@ cs_error_t cpg_join(cpg_handle_t handle,
                     const struct cpg_name *group);
 
 /**
- * Leaves the group. The process has left it when a cpg_confchg_fn_t reports it. The handle can't join another one.
+ * Leaves the group. The process has left it when a cpg_confchg_fn_t reports it.
+ * With corosync 3.0.3 or later the handle can't join a group again.
  *
  * @param group a name; the group that was joined is left
  *

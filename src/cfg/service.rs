@@ -2,7 +2,7 @@
 
 use super::types::corosync_cfg_shutdown_callback_t;
 use crate::session::{self, Service, Sessions};
-use quorate_client::raw::{CfgBuffer, CfgEvent, Connecting, Link, Taken};
+use quorate_client::raw::{CfgBuffer, CfgEvent, Connecting, Link, Resumable, Taken};
 use quorate_client::{Cfg, Error, Options};
 
 /// libcfg.
@@ -26,8 +26,12 @@ impl Service for LibCfg {
         Cfg::start(options)
     }
 
-    fn next_event(session: &Session, buffer: &mut CfgBuffer) -> Result<Taken<CfgEvent>, Error> {
-        Cfg::from(&session.connection).try_next_event(buffer)
+    fn next_event(
+        link: Resumable<'_>,
+        (): &(),
+        buffer: &mut CfgBuffer,
+    ) -> Result<Taken<CfgEvent>, Error> {
+        Cfg::from(link).try_next_event(buffer)
     }
 
     fn call_back(handle: u64, callback: &Self::Callbacks, event: CfgEvent) {

@@ -11,9 +11,12 @@ use crate::guard::status;
 use libc::{c_char, c_int, c_void};
 use quorate_client::cmap::Map;
 use quorate_client::raw::{Resumable, value_type};
-use quorate_client::{Cmap, Error, ReplyError, VALUE_MAX};
+use quorate_client::{Cmap, Error, ReplyError};
 use std::ffi::CStr;
 use std::{ptr, slice};
+
+/// Bytes that the original offers for a number of any type.
+const NUMBER_LEN: usize = 16;
 
 /// Connects to the cmap service.
 ///
@@ -50,7 +53,7 @@ pub unsafe extern "C-unwind" fn cmap_initialize_map(
     handle: *mut cmap_handle_t,
     map: MapNumber,
 ) -> cs_error_t {
-    // The first map is selected from the start.
+    // The first map is selected from the start, and the request would crash corosync 2.
     let select = |cmap: Cmap<Resumable<'_>>| match map {
         0 => Ok(()),
         _ => cmap.select_map(Map(map)),
@@ -198,7 +201,7 @@ pub(super) unsafe fn with_key(
 ///
 /// @return CS_OK; CS_ERR_INVALID_PARAM: `key_name` or `value` is NULL, or the length does not match the type;
 /// CS_ERR_NAME_TOO_LONG: not a valid key; CS_ERR_ACCESS: the key or the map is read-only; CS_ERR_BAD_HANDLE;
-/// CS_ERR_LIBRARY: corosync has ended; CS_ERR_TIMEOUT; CS_ERR_NO_MEMORY
+/// CS_ERR_LIBRARY: corosync has ended; CS_ERR_TIMEOUT; CS_ERR_NO_MEMORY; CS_ERR_TOO_BIG: the request has more than 1 MiB
 ///
 /// # Safety
 ///
@@ -214,16 +217,15 @@ pub unsafe extern "C-unwind" fn cmap_set(
     let (Ok(kind), false) = (u8::try_from(r#type), value.is_null()) else {
         return CsError::CS_ERR_INVALID_PARAM;
     };
-    // Corosync accepts no longer value.
-    if value_len > VALUE_MAX {
-        return CsError::CS_ERR_INVALID_PARAM;
+    if isize::try_from(value_len).is_err() {
+        return CsError::CS_ERR_TOO_BIG;
     }
     // SAFETY: not NULL, and otherwise readable by this function's contract.
     let value = unsafe { slice::from_raw_parts(value.cast::<u8>(), value_len) };
     // SAFETY: the contract of `key_name` is the same.
     unsafe {
         with_key(handle, key_name, |cmap, key| {
-            cmap.set_bytes(key, kind, value)
+            cmap.try_set_bytes(key, kind, value)
         })
     }
 }
@@ -380,7 +382,7 @@ pub(super) unsafe fn get_number<T: Number>(
         return CsError::CS_ERR_INVALID_PARAM;
     }
     let get = |cmap: Cmap<Resumable<'_>>, key: &[u8]| {
-        cmap.with_value(key, size_of::<T>(), |found| {
+        cmap.with_value(key, NUMBER_LEN, |found| {
             if found.value_type != T::TYPE || found.value.len() != size_of::<T>() {
                 return Err(unsuitable());
             }
@@ -413,8 +415,23 @@ pub unsafe extern "C-unwind" fn cmap_get_string(
     if str.is_null() {
         return CsError::CS_ERR_INVALID_PARAM;
     }
-    let get = |cmap: Cmap<Resumable<'_>>, key: &[u8]| {
-        cmap.with_value(key, VALUE_MAX, |found| {
+    // SAFETY: the contract of `key_name` is the same.
+    let key = match unsafe { read_key(key_name, Text::Required) } {
+        Ok(key) => key,
+        Err(error) => return error,
+    };
+    let len = Session::request(handle, |cmap| {
+        cmap.with_value(key, 0, |found| match found.value_type {
+            value_type::TEXT => usize::try_from(found.value_len).map_err(|_| unsuitable()),
+            _ => Err(unsuitable()),
+        })?
+    });
+    let len = match len {
+        Ok(len) => len,
+        Err(error) => return error,
+    };
+    Session::status(handle, |cmap| {
+        cmap.with_value(key, len, |found| {
             if found.value_type != value_type::TEXT {
                 return Err(unsuitable());
             }
@@ -431,9 +448,7 @@ pub unsafe extern "C-unwind" fn cmap_get_string(
             }
             Ok(())
         })?
-    };
-    // SAFETY: the contract of `key_name` is the same.
-    unsafe { with_key(handle, key_name, get) }
+    })
 }
 
 /// Starts a list of keys, in alphabetical order.

@@ -3,7 +3,7 @@
 use super::trackers::{Callback, TRACKERS};
 use super::types::{CMAP_KEYNAME_MAXLEN, cmap_notify_value};
 use crate::session::{self, Service, Sessions};
-use quorate_client::raw::{CmapBuffer, CmapEvent, Connecting, Link, Taken};
+use quorate_client::raw::{CmapBuffer, CmapEvent, Connecting, Link, Resumable, Taken};
 use quorate_client::{Cmap, Error, Options};
 
 /// libcmap.
@@ -30,10 +30,11 @@ impl Service for LibCmap {
     }
 
     fn next_event<'a>(
-        session: &Session,
+        link: Resumable<'_>,
+        (): &(),
         buffer: &'a mut CmapBuffer,
     ) -> Result<Taken<Self::Event<'a>>, Error> {
-        let event = Cmap::from(&session.connection).try_next_event(buffer)?;
+        let event = Cmap::from(link).try_next_event(buffer)?;
         Ok(event.map(|event| {
             let tracker = TRACKERS.get(event.cookie);
             (event, tracker.ok().map(|tracker| tracker.callback))

@@ -9,9 +9,11 @@ use super::types::{
 use crate::arguments::{CpgModelNumber, DispatchFlags, FlowControlState, store};
 use crate::corotypes::{CsError, cs_error_t};
 use crate::dispatch::dispatch;
-use crate::guard::guarded;
+use crate::guard::{guarded, status};
 use libc::{c_int, c_uint, c_void};
-use quorate_client::{CPG_ATOMIC_MAX, process};
+use quorate_client::raw::{Call, CpgJoining, Resumable};
+use quorate_client::{CPG_ATOMIC_MAX, Cpg, process};
+use quorate_ffi::cancellation_point;
 use std::ptr;
 use std::slice;
 
@@ -154,7 +156,8 @@ pub extern "C-unwind" fn cpg_dispatch(
 /// @param group the group's name, of 1 to 128 bytes
 ///
 /// @return CS_OK; CS_ERR_TRY_AGAIN: nodes are joining or leaving the cluster, or the process has just left the group;
-/// CS_ERR_EXIST: the handle has joined a group before, or the process is a member by another handle;
+/// CS_ERR_EXIST: the handle is in a group, or has left one and corosync is 3.0.3 or later, or the process is a member by
+/// another handle;
 /// CS_ERR_NAME_TOO_LONG; CS_ERR_INVALID_PARAM: `group` is NULL, or its name is empty; CS_ERR_BAD_HANDLE;
 /// CS_ERR_LIBRARY; CS_ERR_TIMEOUT
 ///
@@ -171,22 +174,21 @@ pub unsafe extern "C-unwind" fn cpg_join(
         Ok(name) => name,
         Err(error) => return error,
     };
-    let flags = match guarded(|| Ok(Session::of(handle)?.callbacks.flags)) {
-        Ok(flags) => flags,
-        Err(error) => return error,
-    };
-    let joined = Session::status(handle, |cpg| cpg.join_with(name, flags));
-    if joined == CsError::CS_OK {
-        let _ = guarded(|| {
-            let group = super::service::name(name);
-            let _ = Session::of(handle)?.state.group.set(group);
-            Ok(())
-        });
-    }
-    joined
+    cancellation_point();
+    let (call, progress) = (Call::new(), CpgJoining::default());
+    status(|| {
+        let session = Session::of(handle)?;
+        let left = session.state.group();
+        let left = left.as_ref().map_or(&[][..], bytes_of);
+        let cpg = Cpg::from(Resumable::new(&session.connection, &call));
+        cpg.try_join(&progress, name, session.callbacks.flags, left)?;
+        session.state.set_group(name);
+        Ok(())
+    })
 }
 
-/// Leaves the group. The process has left it when a cpg_confchg_fn_t reports it. The handle can't join another one.
+/// Leaves the group. The process has left it when a cpg_confchg_fn_t reports it.
+/// With corosync 3.0.3 or later the handle can't join a group again.
 ///
 /// @param group a name; the group that was joined is left
 ///
@@ -206,12 +208,12 @@ pub unsafe extern "C-unwind" fn cpg_leave(
         Ok(name) => name,
         Err(error) => return error,
     };
-    let joined = match guarded(|| Ok(Session::of(handle)?.state.group.get().copied())) {
+    let joined = match guarded(|| Ok(Session::of(handle)?.state.group())) {
         Ok(joined) => joined,
         Err(error) => return error,
     };
     let joined = joined.as_ref().map(bytes_of);
-    Session::status(handle, |cpg| cpg.leave(joined.unwrap_or(given)))
+    Session::status(handle, |cpg| cpg.try_leave(joined.unwrap_or(given)))
 }
 
 /// Returns the members of a group, which need not be the one that was joined.

@@ -4,13 +4,14 @@ use super::types::{CPG_MAX_NAME_LENGTH, cpg_address, cpg_model_v1_data, cpg_name
 use crate::session::{self, Service, Sessions};
 use libc::c_char;
 use quorate_client::raw::{
-    Connecting, CpgAddress, CpgBuffer, CpgEvent, CpgFragments, CpgSmallBuffer, Link, Taken,
+    Connecting, CpgAddress, CpgBuffer, CpgEvent, CpgFragments, CpgSmallBuffer, Link, Resumable,
+    Taken,
 };
 use quorate_client::{Cpg, Error, Options, process};
 use quorate_ffi::Kept;
 use std::mem;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// The most members that the daemon sends.
 const MEMBERS_MAX: usize = 384;
@@ -33,8 +34,8 @@ pub(super) struct State {
     /// The buffer for large events between two dispatches: the page faults of a new one take several times as long as
     /// the copy. Never waited for, because a forked child may inherit the locked mutex.
     spare: Mutex<CpgBuffer>,
-    /// The group that was joined. There is one at most.
-    pub(super) group: OnceLock<cpg_name>,
+    /// The group that was joined last.
+    group: Mutex<Option<cpg_name>>,
     pub(super) sender: Sender,
     /// The process that has connected.
     pub(super) generation: u32,
@@ -45,7 +46,7 @@ impl Default for State {
         Self {
             fragments: Mutex::default(),
             spare: Mutex::default(),
-            group: OnceLock::new(),
+            group: Mutex::default(),
             sender: Sender::default(),
             generation: process::generation(),
         }
@@ -88,6 +89,25 @@ pub(super) struct Buffer {
 }
 
 impl State {
+    /// `None` in a forked child that may have inherited the locked mutex.
+    fn lock<'a, T>(&self, mutex: &'a Mutex<T>) -> Option<MutexGuard<'a, T>> {
+        if self.generation == process::generation() {
+            Some(mutex.lock().unwrap_or_else(PoisonError::into_inner))
+        } else {
+            mutex.try_lock().ok()
+        }
+    }
+
+    pub(super) fn group(&self) -> Option<cpg_name> {
+        *self.lock(&self.group)?
+    }
+
+    pub(super) fn set_group(&self, group: &[u8]) {
+        if let Some(mut joined) = self.lock(&self.group) {
+            *joined = Some(name(group));
+        }
+    }
+
     /// Returns a dispatch's buffer for large events; `None` if memory is out.
     fn large_buffer<'a>(&self, large: &'a mut Kept<CpgBuffer>) -> Option<&'a mut CpgBuffer> {
         if large.get().is_none() {
@@ -121,25 +141,15 @@ impl Service for LibCpg {
     }
 
     fn next_event<'a>(
-        session: &Session,
+        link: Resumable<'_>,
+        state: &State,
         Buffer { small, large }: &'a mut Buffer,
     ) -> Result<Taken<CpgEvent<'a>>, Error> {
-        let (cpg, state) = (Cpg::from(&session.connection), &session.state);
-        // A forked child may inherit the locked mutex. Its events are those that its parent does not take, so it can't
-        // rely on complete messages anyway.
-        let mut locked = if state.generation == process::generation() {
-            Some(
-                state
-                    .fragments
-                    .lock()
-                    .unwrap_or_else(PoisonError::into_inner),
-            )
-        } else {
-            state.fragments.try_lock().ok()
-        };
+        // A forked child gets the events that its parent does not take, so it can't rely on complete messages anyway.
+        let mut locked = state.lock(&state.fragments);
         let mut none = CpgFragments::new();
         let fragments = locked.as_deref_mut().unwrap_or(&mut none);
-        cpg.try_next_small_event(small, || state.large_buffer(large), fragments)
+        Cpg::from(link).try_next_small_event(small, || state.large_buffer(large), fragments)
     }
 
     fn release(handle: u64, buffer: &mut Buffer) {

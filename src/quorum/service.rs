@@ -5,7 +5,7 @@ use super::types::{
     quorum_v1_quorum_notification_fn_t,
 };
 use crate::session::{self, Service, Sessions};
-use quorate_client::raw::{Connecting, Link, QuorumBuffer, QuorumEvent, RingId, Taken};
+use quorate_client::raw::{Connecting, Link, QuorumBuffer, QuorumEvent, Resumable, RingId, Taken};
 use quorate_client::{Error, Options, Quorum};
 
 /// libquorum.
@@ -38,10 +38,11 @@ impl Service for LibQuorum {
     }
 
     fn next_event<'a>(
-        session: &Session,
+        link: Resumable<'_>,
+        (): &(),
         buffer: &'a mut QuorumBuffer,
     ) -> Result<Taken<QuorumEvent<'a>>, Error> {
-        Quorum::from(&session.connection).try_next_event(buffer)
+        Quorum::from(link).try_next_event(buffer)
     }
 
     fn call_back(handle: u64, callbacks: &Callbacks, event: QuorumEvent<'_>) {

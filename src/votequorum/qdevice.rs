@@ -154,7 +154,7 @@ pub unsafe extern "C-unwind" fn votequorum_qdevice_poll(
     // SAFETY: the contract of `name` is the same.
     unsafe {
         request(handle, name, |votequorum, name| {
-            votequorum.qdevice_poll(name, cast_vote != 0, ring)
+            votequorum.try_qdevice_poll(name, cast_vote, ring)
         })
     }
 }
@@ -180,7 +180,7 @@ pub unsafe extern "C-unwind" fn votequorum_qdevice_master_wins(
     // SAFETY: the contract of `name` is the same.
     unsafe {
         request(handle, name, |votequorum, name| {
-            votequorum.qdevice_master_wins(name, allow != 0)
+            votequorum.try_qdevice_master_wins(name, allow)
         })
     }
 }

@@ -5,7 +5,7 @@ use super::types::{
     votequorum_ring_id,
 };
 use crate::session::{self, Service, Sessions};
-use quorate_client::raw::{Connecting, Event, EventBuffer, Link, Node, Taken};
+use quorate_client::raw::{Connecting, Event, EventBuffer, Link, Node, Resumable, Taken};
 use quorate_client::{Error, Options, VoteQuorum};
 
 /// libvotequorum.
@@ -30,10 +30,11 @@ impl Service for LibVoteQuorum {
     }
 
     fn next_event<'a>(
-        session: &Session,
+        link: Resumable<'_>,
+        (): &(),
         buffer: &'a mut EventBuffer,
     ) -> Result<Taken<Event<'a>>, Error> {
-        VoteQuorum::from(&session.connection).try_next_event(buffer)
+        VoteQuorum::from(link).try_next_event(buffer)
     }
 
     fn call_back(handle: u64, callbacks: &votequorum_model_v1_data, event: Event<'_>) {

@@ -101,7 +101,7 @@ static const char *more_than(size_t before)
 	return memory.uordblks + memory.hblkhd > before + 262144 ? "kept" : "not kept";
 }
 
-/* More than the rings of ours hold, and more than a program of ours keeps. */
+/* More than the socket has room for notification bytes. */
 static void events_beyond_ring_size_are_kept_in_order(void)
 {
 	votequorum_callbacks_t callbacks = {count_quorum, NULL, count_nodes};

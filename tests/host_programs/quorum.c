@@ -93,8 +93,9 @@ static void quorum_dispatch_works_on_64_kib_stack(void)
 	printf("%s\n", cs_error_name((int)(intptr_t)result));
 }
 
-/* The message size that ours requests; the original's is 1 MiB. */
-#define MESSAGE_SIZE 12275
+/* The message size that both libraries request, and more events than a ring of that size holds. */
+#define MESSAGE_SIZE (1 << 20)
+#define EVENTS 20000
 /* More single bytes than a socket holds. */
 #define SOCKET_FULL 500
 
@@ -105,7 +106,7 @@ static void quorum_unread_events_cause_no_overread_in_daemon(void)
 
 	quorum_initialize(&connection, NULL, NULL);
 	quorum_fd_get(connection, &fd);
-	for (int i = 0; i < MESSAGE_SIZE + 4 * SOCKET_FULL; i++) {
+	for (int i = 0; i < EVENTS; i++) {
 		quorum_trackstart(connection, CS_TRACK_CURRENT);
 	}
 	for (int i = 0; i < SOCKET_FULL; i++) {
@@ -113,7 +114,7 @@ static void quorum_unread_events_cause_no_overread_in_daemon(void)
 		ioctl(fd, FIONREAD, &bytes);
 		most = bytes > most ? bytes : most;
 	}
-	printf("%s than 12 KiB at once\n", most > MESSAGE_SIZE ? "more" : "less");
+	printf("%s than 1 MiB at once\n", most > MESSAGE_SIZE ? "more" : "less");
 }
 
 const struct one_case quorum_cases[] = {

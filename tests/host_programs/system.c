@@ -95,8 +95,8 @@ static void initialize_without_address_space_returns_no_memory(void)
 
 	/* What is made once is made. */
 	votequorum_finalize(handle);
-	/* Page by page as far as our library needs, then in steps for the large rings of the original. */
-	for (unsigned long spare = 0; spare < 4096; spare += spare < 512 ? 4 : 128) {
+	/* Page by page for the small allocations, then in steps for the rings. */
+	for (unsigned long spare = 0; spare < 16384; spare += spare < 512 ? 4 : 128) {
 		int before = descriptors();
 
 		limit.rlim_cur = address_space() + spare * 1024;
@@ -176,7 +176,7 @@ static void handles_are_not_predictable(void)
 	printf("%s\n", handle == other ? "predictable" : "random");
 }
 
-static void connection_uses_144_kib_of_shared_memory(void)
+static void connection_uses_3120_kib_of_shared_memory(void)
 {
 	unsigned long before = shared_memory_used();
 	votequorum_handle_t handle = opened();
@@ -301,7 +301,7 @@ const struct one_case system_cases[] = {
 	CASE(initialize_without_address_space_returns_no_memory),
 	CASE(initialize_with_file_size_limit_0_succeeds),
 	CASE(executed_program_inherits_no_descriptor),
-	CASE(connection_uses_144_kib_of_shared_memory),
+	CASE(connection_uses_3120_kib_of_shared_memory),
 	CASE(initialize_with_full_dev_shm_returns_no_space),
 	CASE(initialize_without_dev_shm_returns_not_exist),
 	CASE(initialize_with_read_only_dev_shm_returns_library),

@@ -1,9 +1,10 @@
 //! The cfg service: links and addresses of nodes, reload and shutdown.
 
 use crate::flags::flags;
-use crate::session::{Link, Session, event_iterators, linked_session, text};
+use crate::session::{Feature, Link, Session, event_iterators, linked_session, text};
 use crate::{Error, Options};
 use quorate_ipc::client::{RecvArray, RecvBuf};
+use quorate_ipc::header::ResponseHeader;
 use quorate_ipc::{Connection, Service};
 use quorate_proto::cfg::{
     Address, Event as RawEvent, GetNodeAddrs, INTERFACES_MAX, KillNode, LINKS_MAX, Link as RawLink,
@@ -14,13 +15,7 @@ use quorate_proto::cfg::{
 use quorate_proto::{CsError, NodeId, WordReply};
 use std::net::{IpAddr, Ipv4Addr};
 use std::ops::RangeInclusive;
-use zerocopy::IntoBytes;
-
-/// The size requested for each ring: three pages, less the 13 bytes that libqb adds. The largest message is the
-/// state of the local node's links.
-const MAX_MSG_SIZE: u32 = 3 * 4096 - 13;
-
-const _: () = assert!(RingStatusReply::LEN <= MAX_MSG_SIZE as usize);
+use zerocopy::{FromZeros, IntoBytes};
 
 /// It borrows nothing.
 type AnyEvent<'a> = RawEvent;
@@ -155,7 +150,7 @@ impl Cfg {
     ///
     /// Those of [`quorate_ipc::Connection::connect`].
     pub fn connect(options: &Options) -> Result<Self, Error> {
-        let session = Session::connect(Service::Cfg, options, MAX_MSG_SIZE)?;
+        let session = Session::connect(Service::Cfg, options)?;
         Ok(Self { session })
     }
 
@@ -167,13 +162,7 @@ impl Cfg {
 
 event_iterators!(Cfg, Event);
 
-linked_session!(
-    Cfg,
-    Service::Cfg,
-    MAX_MSG_SIZE,
-    AnyEvent,
-    CfgBuffer[EVENT_LEN]
-);
+linked_session!(Cfg, Service::Cfg, AnyEvent, CfgBuffer[EVENT_LEN]);
 
 impl<L: Link> Cfg<L> {
     /// Returns the id of the local node.
@@ -242,6 +231,7 @@ impl<L: Link> Cfg<L> {
         nodeid: u32,
         read: impl FnOnce(&RawNodeStatus) -> T,
     ) -> Result<T, Error> {
+        self.session.require(Feature::NodeStatusAndTracking)?;
         let request = NodeStatusGet::new(nodeid, 1);
         let id = reply_id::NODE_STATUS_GET;
         let reply: NodeStatusReply = self.session.call(request.as_bytes(), id)?;
@@ -314,7 +304,14 @@ impl<L: Link> Cfg<L> {
     /// Rejected: the configuration has an error; otherwise as any request: see [`Error`].
     #[doc(alias = "corosync_cfg_reload_config")]
     pub fn reload(&self) -> Result<(), Error> {
-        self.status(ReloadConfig::new().as_bytes(), reply_id::RELOAD_CONFIG)
+        let (request, mut header) = (ReloadConfig::new(), ResponseHeader::new_zeroed());
+        let reply = &mut RecvBuf::from(header.as_mut_bytes());
+        let len = self.session.link.call(request.as_bytes(), reply)?;
+        let id = match header.id {
+            id @ reply_id::RELOAD_CONFIG_OF_2 => id,
+            _ => reply_id::RELOAD_CONFIG,
+        };
+        self.session.check(header.as_bytes(), len, id, len)
     }
 
     /// Reopens corosync's log files on this node.
@@ -324,6 +321,7 @@ impl<L: Link> Cfg<L> {
     /// As any request: see [`Error`].
     #[doc(alias = "corosync_cfg_reopen_log_files")]
     pub fn reopen_log_files(&self) -> Result<(), Error> {
+        self.session.require(Feature::MapsAndLogFiles)?;
         let request = ReopenLogFiles::new();
         self.status(request.as_bytes(), reply_id::REOPEN_LOG_FILES)
     }
@@ -344,6 +342,7 @@ impl<L: Link> Cfg<L> {
     ///
     /// As [`Self::track`].
     pub fn track_start(&self, flags: u8) -> Result<(), Error> {
+        self.session.require(Feature::NodeStatusAndTracking)?;
         self.status(TrackStart::new(flags).as_bytes(), reply_id::TRACK_START)
     }
 
@@ -354,6 +353,7 @@ impl<L: Link> Cfg<L> {
     /// As any request: see [`Error`].
     #[doc(alias = "corosync_cfg_trackstop")]
     pub fn track_stop(&self) -> Result<(), Error> {
+        self.session.require(Feature::NodeStatusAndTracking)?;
         self.status(TrackStop::new().as_bytes(), reply_id::TRACK_STOP)
     }
 

@@ -1,28 +1,27 @@
 //! The configuration map: the keys of corosync.conf, the daemon's state and programs' own keys.
 
 use crate::flags::flags;
-use crate::session::{Link, Session, event_iterators, linked_session, text};
+use crate::options::MAX_MSG_SIZE;
+use crate::session::{Feature, Link, Session, event_iterators, linked_session, text};
 use crate::{Error, Options};
 use quorate_ipc::client::{RecvArray, RecvBuf};
-use quorate_ipc::{Connection, Service};
+use quorate_ipc::{Connection, Error as IpcError, Service};
 use quorate_proto::CsError::*;
 use quorate_proto::cmap::{
     AdjustInt, Delete, EVENT_MAX, Event as RawEvent, Get, GetReply, IterFinalize, IterInit,
-    IterNext, KEY_MAX, NextReply, Set, SetCurrentMap, TrackAdd, TrackDelete, VALUE_MAX,
+    IterNext, KEY_MAX, NextReply, STORED_MAX, Set, SetCurrentMap, TrackAdd, TrackDelete, VALUE_MAX,
     Value as RawValue, reply_id, track, value_type,
 };
 use quorate_proto::{HandleReply, ReplyError};
 use std::fmt;
 use zerocopy::IntoBytes;
 
-/// The size requested for each ring: nine pages, less the 13 bytes that libqb adds. The largest message is an
-/// event with an old and a new value.
-const MAX_MSG_SIZE: u32 = 9 * 4096 - 13;
-
-const _: () = assert!(EVENT_MAX <= MAX_MSG_SIZE as usize);
-
 /// Limit of a list of keys, so that a daemon whose list never ends cannot block the caller.
 const KEYS_MAX: usize = 1 << 16;
+
+/// Bytes of the longest value of the map `stats`, the name of a process. Corosync writes such a value into its reply
+/// whatever length was requested, also 0.
+const STATISTIC_MAX: usize = 16;
 
 /// Defines the types of values with a Rust type of their own.
 macro_rules! numbers {
@@ -187,7 +186,7 @@ impl Cmap {
     ///
     /// Those of [`quorate_ipc::Connection::connect`].
     pub fn connect(options: &Options) -> Result<Self, Error> {
-        let session = Session::connect(Service::Cmap, options, MAX_MSG_SIZE)?;
+        let session = Session::connect(Service::Cmap, options)?;
         Ok(Self { session })
     }
 
@@ -199,13 +198,7 @@ impl Cmap {
 
 event_iterators!(Cmap, Event);
 
-linked_session!(
-    Cmap,
-    Service::Cmap,
-    MAX_MSG_SIZE,
-    RawEvent,
-    CmapBuffer[EVENT_MAX]
-);
+linked_session!(Cmap, Service::Cmap, RawEvent, CmapBuffer[EVENT_MAX]);
 
 impl<L: Link> Cmap<L> {
     /// Selects the map of all later requests. It is [`Map::ICMAP`] at first.
@@ -216,6 +209,10 @@ impl<L: Link> Cmap<L> {
     /// any request: see [`Error`].
     #[doc(alias = "cmap_initialize_map")]
     pub fn select_map(&self, map: Map) -> Result<(), Error> {
+        if map == Map::ICMAP && !self.session.has(Feature::MapsAndLogFiles)? {
+            return Ok(());
+        }
+        self.session.require(Feature::MapsAndLogFiles)?;
         let request = SetCurrentMap::new(map.0);
         self.session
             .status(request.as_bytes(), reply_id::SET_CURRENT_MAP)
@@ -229,7 +226,7 @@ impl<L: Link> Cmap<L> {
     #[doc(alias = "cmap_get")]
     pub fn get(&self, key: impl AsRef<[u8]>) -> Result<Option<Value>, Error> {
         let decode = |found: &GetReply<'_>| Value::decode(found.value_type, found.value);
-        match self.with_value(key, VALUE_MAX, decode) {
+        match self.with_value(key, STORED_MAX, decode) {
             Ok(value) => Ok(Some(value)),
             Err(Error::Reply(ReplyError::Rejected(CS_ERR_NOT_EXIST))) => Ok(None),
             Err(error) => Err(error),
@@ -249,14 +246,24 @@ impl<L: Link> Cmap<L> {
         room: usize,
         read: impl FnOnce(&GetReply<'_>) -> T,
     ) -> Result<T, Error> {
-        let room = room.min(VALUE_MAX) as u64;
-        let request = Get::new(checked(key.as_ref())?, room);
-        let mut reply = RecvArray::<{ GetReply::FIXED_LEN + VALUE_MAX }>::new();
+        let key = checked(key.as_ref())?;
+        let least = match key.starts_with(b"stats.") {
+            true => STATISTIC_MAX,
+            false => 0,
+        };
+        let offered = room.clamp(least, STORED_MAX) as u64;
+        let request = Get::new(key, offered);
+        let mut reply = RecvArray::<{ GetReply::FIXED_LEN + STORED_MAX }>::new();
         self.session
             .link
             .call(request.as_bytes(), &mut RecvBuf::from(&mut reply))?;
-        match GetReply::decode(reply.filled(), room) {
-            Ok(found) => Ok(read(&found)),
+        match GetReply::decode(reply.filled(), offered) {
+            Ok(found) if room == 0 => Ok(read(&GetReply {
+                value: &[],
+                ..found
+            })),
+            Ok(found) if found.value.len() <= room => Ok(read(&found)),
+            Ok(_) => Err(ReplyError::Rejected(CS_ERR_INVALID_PARAM).into()),
             Err(error) => Err(self.session.refused_or_malformed(error)),
         }
     }
@@ -280,9 +287,31 @@ impl<L: Link> Cmap<L> {
     /// `CS_ERR_ACCESS`: the key is read-only; `CS_ERR_NAME_TOO_LONG`: the key is not acceptable;
     /// `CS_ERR_INVALID_PARAM`: the value is not; otherwise as any request: see [`Error`].
     pub fn set_bytes(&self, key: impl AsRef<[u8]>, kind: u8, value: &[u8]) -> Result<(), Error> {
-        let mut buffer = [0; Set::MAX_LEN];
-        let request = Set::encode(checked(key.as_ref())?, kind, value, &mut buffer)
-            .ok_or(Error::Argument("the value has more than 16 KiB"))?;
+        if value.len() > VALUE_MAX {
+            return Err(Error::Argument("the value has more than 16 KiB"));
+        }
+        self.try_set_bytes(key.as_ref(), kind, value)
+    }
+
+    /// [`Self::set_bytes`] that leaves it to the daemon to refuse a long value.
+    ///
+    /// # Errors
+    ///
+    /// As [`Self::set_bytes`]; [`IpcError::TooBig`]: the request has more than 1 MiB.
+    pub fn try_set_bytes(&self, key: &[u8], kind: u8, value: &[u8]) -> Result<(), Error> {
+        let (size, limit) = (Set::FIXED_LEN.saturating_add(value.len()), MAX_MSG_SIZE);
+        let (mut small, mut large) = ([0; Set::MAX_LEN], Vec::new());
+        let buffer = if (Set::MAX_LEN + 1..=limit).contains(&size) {
+            large
+                .try_reserve_exact(size)
+                .map_err(|_| IpcError::NoMemory)?;
+            large.resize(size, 0);
+            &mut large[..]
+        } else {
+            &mut small[..]
+        };
+        let request = Set::encode(checked(key)?, kind, value, buffer);
+        let request = request.ok_or(IpcError::TooBig { size, limit })?;
         self.session.status(request, reply_id::SET)
     }
 

@@ -1,5 +1,6 @@
 //! Closed process groups: messages that all members of a group receive in the same order.
 
+use crate::options::MAX_MSG_SIZE;
 use crate::session::{
     Link, MAX_SKIPPED, Session, Taken, event_iterators, nodes, text, waiting_methods,
 };
@@ -12,15 +13,13 @@ use quorate_proto::cpg::{
     fragment_kind, iter_kind, reply_id,
 };
 use quorate_proto::{CsError, HandleReply, NodeId, ReplyError, WordReply};
+use std::cell::Cell;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use zerocopy::IntoBytes;
 
 /// Requests the ring's membership when joining.
 const INITIAL_TOTEM_CONFCHG: u32 = 1;
-
-/// Bytes of the largest event and request. The daemon's rings have at least this size.
-const MAX_MSG_SIZE: usize = 1 << 20;
 
 /// Bytes of the longest message that is sent whole; longer ones are sent in fragments of this size.
 pub const CPG_ATOMIC_MAX: usize = MAX_MSG_SIZE - 1024;
@@ -34,7 +33,7 @@ const MAX_TRIES: u32 = 100;
 /// Limit of a list of processes, so that a daemon whose list never ends cannot block the caller.
 const MAX_PROCESSES: usize = 1 << 16;
 
-/// The interval between attempts to leave a group while joining it.
+/// The interval between attempts to leave a group while joining it, and to join one while leaving another.
 const JOINING: Duration = Duration::from_millis(1);
 
 /// `cpg_guarantee_t`: a delivery guarantee. Corosync gives the strongest one to every message.
@@ -304,8 +303,23 @@ pub struct CpgOutgoing {
     tries: u32,
 }
 
-/// A session with the cpg service. It can join one group in its lifetime, because the daemon does not let a
-/// connection join a second one.
+/// The progress of a join between its steps. It has no destructor.
+#[derive(Debug, Default)]
+pub struct CpgJoining(Cell<JoinStep>);
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum JoinStep {
+    #[default]
+    Join,
+    /// The daemon is busy with the earlier group. The next two steps find out whether it still has the member.
+    LocalNode,
+    Members(NodeId),
+    /// It has not.
+    LastJoin,
+}
+
+/// A session with the cpg service. It is in one group at a time. Corosync 3.0.3 and later have a defect that keeps a
+/// connection from joining any group after it has left one.
 ///
 /// ```no_run
 /// use quorate_client::{Cpg, Options, cpg::Event};
@@ -327,6 +341,8 @@ pub struct Cpg<L = Connection> {
     session: Session<L>,
     /// Instead of the process id.
     pid: Option<u32>,
+    /// The group that was left last.
+    left: Mutex<Vec<u8>>,
     fragments: Mutex<CpgFragments>,
     /// Held while fragments are sent, because receivers can't tell those of two messages apart.
     sending: Mutex<()>,
@@ -334,9 +350,16 @@ pub struct Cpg<L = Connection> {
 
 impl<L: Link> From<L> for Cpg<L> {
     fn from(link: L) -> Self {
+        Self::new(link.into())
+    }
+}
+
+impl<L> Cpg<L> {
+    fn new(session: Session<L>) -> Self {
         Self {
-            session: Session { link },
+            session,
             pid: None,
+            left: Mutex::new(Vec::new()),
             fragments: Mutex::new(CpgFragments::new()),
             sending: Mutex::new(()),
         }
@@ -350,8 +373,7 @@ impl Cpg {
     ///
     /// Those of [`quorate_ipc::Connection::connect`].
     pub fn connect(options: &Options) -> Result<Self, Error> {
-        let session = Session::connect(Service::Cpg, options, MAX_MSG_SIZE as u32)?;
-        Ok(session.link.into())
+        Session::connect(Service::Cpg, options).map(Self::new)
     }
 
     /// [`Self::connect`] without blocking.
@@ -360,7 +382,7 @@ impl Cpg {
     ///
     /// As [`Self::connect`].
     pub fn start(options: &Options) -> Result<Connecting, Error> {
-        Session::start(Service::Cpg, options, MAX_MSG_SIZE as u32)
+        Session::start(Service::Cpg, options)
     }
 
     /// Sets the number that identifies this process in the group, instead of its process id, which is
@@ -435,8 +457,8 @@ impl<L: Link> Cpg<L> {
         buffer: &'a mut CpgBuffer,
         fragments: &mut CpgFragments,
     ) -> Result<Taken<CpgEvent<'a>>, Error> {
-        self.next(buffer, fragments, |link, event| {
-            link.try_take_event(&mut event.into())
+        self.next(buffer, fragments, |_, event| {
+            self.session.link.try_take_event(&mut event.into())
         })
     }
 
@@ -475,7 +497,10 @@ impl<L: Link> Cpg<L> {
         let event = &mut buffer.0;
         let taken = self.session.take_known(
             event,
-            |link, event| link.try_take_event(&mut RecvBuf::from(event).without_truncation()),
+            |_, event| {
+                let event = &mut RecvBuf::from(event).without_truncation();
+                self.session.link.try_take_event(event)
+            },
             is_known,
         );
         match taken {
@@ -511,7 +536,8 @@ impl<L: Link> Cpg<L> {
     ///
     /// # Errors
     ///
-    /// `CS_ERR_TRY_AGAIN`: try again; `CS_ERR_EXIST`: joined before.
+    /// `CS_ERR_TRY_AGAIN`: try again; `CS_ERR_EXIST`: the session is in a group, or has left one and the daemon
+    /// allows no other.
     #[doc(alias = "cpg_join")]
     pub fn join(&self, group: impl AsRef<[u8]>) -> Result<(), Error> {
         self.join_with(group.as_ref(), INITIAL_TOTEM_CONFCHG)
@@ -523,17 +549,52 @@ impl<L: Link> Cpg<L> {
     ///
     /// As [`Self::join`].
     pub fn join_with(&self, group: &[u8], flags: u32) -> Result<(), Error> {
+        let left = self.left.lock().unwrap_or_else(PoisonError::into_inner);
+        self.try_join(&CpgJoining::default(), group, flags, &left)
+    }
+
+    /// [`Self::join_with`] in steps. `left` is the group that the connection has left last, or empty.
+    ///
+    /// # Errors
+    ///
+    /// As [`Self::join`].
+    pub fn try_join(
+        &self,
+        progress: &CpgJoining,
+        group: &[u8],
+        flags: u32,
+        left: &[u8],
+    ) -> Result<(), Error> {
         // The daemon would keep the member after the connection has ended.
         if group.is_empty() {
             return Err(Error::Argument("the group's name is empty"));
         }
         let request = Join::new(checked(group)?, self.pid(), flags);
-        match self.session.status(request.as_bytes(), reply_id::JOIN) {
-            // It is joining or has left a group, and can't join another one.
-            Err(Error::Reply(ReplyError::Rejected(CsError::CS_ERR_BUSY))) => {
-                Err(rejected(CsError::CS_ERR_EXIST))
-            }
-            done => done,
+        loop {
+            let (next, delay) = match progress.0.get() {
+                step @ (JoinStep::Join | JoinStep::LastJoin) => {
+                    match self.session.status(request.as_bytes(), reply_id::JOIN) {
+                        Err(Error::Reply(ReplyError::Rejected(CsError::CS_ERR_BUSY))) => {}
+                        done => return done,
+                    }
+                    // A daemon with the defect stays busy for ever.
+                    if step == JoinStep::LastJoin || left.is_empty() {
+                        return Err(rejected(CsError::CS_ERR_EXIST));
+                    }
+                    (JoinStep::LocalNode, Duration::ZERO)
+                }
+                JoinStep::LocalNode => (JoinStep::Members(self.local_nodeid()?), Duration::ZERO),
+                JoinStep::Members(node) => {
+                    let pid = self.pid();
+                    let is_own = |address: &Address| Member::from(address) == Member { node, pid };
+                    match self.with_members(left, |members| members.iter().any(is_own))? {
+                        true => (JoinStep::Join, JOINING),
+                        false => (JoinStep::LastJoin, Duration::ZERO),
+                    }
+                }
+            };
+            progress.0.set(next);
+            self.session.link.restart(delay)?;
         }
     }
 
@@ -546,7 +607,18 @@ impl<L: Link> Cpg<L> {
     /// `CS_ERR_NOT_EXIST`: not joined; otherwise as any request: see [`Error`].
     #[doc(alias = "cpg_leave")]
     pub fn leave(&self, group: impl AsRef<[u8]>) -> Result<(), Error> {
-        let request = Leave::new(checked(group.as_ref())?, self.pid());
+        self.try_leave(group.as_ref())?;
+        *self.left.lock().unwrap_or_else(PoisonError::into_inner) = group.as_ref().to_vec();
+        Ok(())
+    }
+
+    /// [`Self::leave`] for a caller that passes the name to [`Self::try_join`] itself.
+    ///
+    /// # Errors
+    ///
+    /// As [`Self::leave`].
+    pub fn try_leave(&self, group: &[u8]) -> Result<(), Error> {
+        let request = Leave::new(checked(group)?, self.pid());
         loop {
             match self.session.status(request.as_bytes(), reply_id::LEAVE) {
                 Err(Error::Reply(ReplyError::Rejected(CsError::CS_ERR_BUSY))) => {

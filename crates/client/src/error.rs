@@ -8,6 +8,9 @@ use quorate_proto::{CsError, ReplyError};
 /// Any request can fail with [`Error::Ipc`] if the daemon has ended, does not reply within the session's
 /// timeout or applies flow control, and with [`Error::Reply`] if the daemon rejects it: the functions name the
 /// `cs_error_t` of [`ReplyError::Rejected`]. Any request can be rejected with `CS_ERR_TRY_AGAIN`.
+///
+/// Corosync crashes on a request that it does not know. A session that was made by `connect` finds out first which ones the
+/// daemon has, and fails with `CS_ERR_NOT_SUPPORTED` instead of sending another.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The transport failed.

@@ -46,7 +46,9 @@ pub use votequorum::VoteQuorum;
 pub mod raw {
     pub use crate::cfg::CfgBuffer;
     pub use crate::cmap::CmapBuffer;
-    pub use crate::cpg::{CpgBuffer, CpgEvent, CpgFragments, CpgOutgoing, CpgSmallBuffer};
+    pub use crate::cpg::{
+        CpgBuffer, CpgEvent, CpgFragments, CpgJoining, CpgOutgoing, CpgSmallBuffer,
+    };
     pub use crate::quorum::QuorumBuffer;
     pub use crate::session::{Link, Resumable, Taken};
     pub use crate::votequorum::EventBuffer;

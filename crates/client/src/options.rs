@@ -13,6 +13,10 @@ const TIMEOUT: &str = "QUORATE_TIMEOUT_MS";
 /// 0 turns busy polling off.
 const BUSY_POLL: &str = "QUORATE_BUSY_POLL";
 
+/// Bytes of the largest message, as corosync's libraries request them. Smaller rings would save shared memory but delay
+/// bursts of events: corosync retries only every 50 ms when a ring is full.
+pub(crate) const MAX_MSG_SIZE: usize = 1 << 20;
+
 /// Options of a session.
 #[derive(Clone, Debug)]
 pub struct Options {
@@ -64,13 +68,11 @@ impl Options {
             busy_poll: busy_poll.is_none_or(|text| text != "0"),
         })
     }
-}
 
-impl Options {
-    /// Options of a connection with messages of up to `max_msg_size` bytes.
-    pub(crate) fn for_messages(&self, max_msg_size: u32) -> quorate_ipc::Options {
+    /// The options of a connection.
+    pub(crate) fn for_connection(&self) -> quorate_ipc::Options {
         quorate_ipc::Options {
-            max_msg_size,
+            max_msg_size: MAX_MSG_SIZE as u32,
             timeout: self.timeout,
             busy_poll: self.busy_poll,
         }

@@ -1,24 +1,23 @@
 //! The quorum service: whether the local node's partition is quorate, and its members.
 
-use crate::session::{Link, Session, event_iterators, linked_session, nodes};
+use crate::session::{Feature, Link, Session, event_iterators, linked_session, nodes};
 use crate::{Error, Options, TrackFlags};
 use quorate_ipc::{Connection, Service};
 use quorate_proto::quorum::{
-    Event as RawEvent, GetQuorate, ModelGetType, TrackStart, TrackStop, reply_id,
+    Event as RawEvent, GetQuorate, GetType, ModelGetType, TrackStart, TrackStop, reply_id,
 };
 pub use quorate_proto::{NodeId, RingId};
 use quorate_proto::{WordReply, votequorum::NODES_MAX};
 use zerocopy::IntoBytes;
+
+/// `QUORUM_MODEL_V0`, which every daemon has.
+const MODEL_V0: u32 = 0;
 
 /// `QUORUM_MODEL_V1`, whose notifications contain the ring id.
 const MODEL_V1: u32 = 1;
 
 /// Bytes of the largest event: lists of members, joined and left nodes.
 const EVENT_LEN: usize = 64 + 3 * 4 * NODES_MAX;
-
-/// The size requested for each ring: three pages, less the 13 bytes that libqb adds. The largest event needs
-/// two.
-const MAX_MSG_SIZE: u32 = 3 * 4096 - 13;
 
 /// An event.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,12 +26,12 @@ pub enum Event {
     Quorum {
         /// Whether the partition is quorate.
         quorate: bool,
-        /// The ring.
+        /// The ring. Before corosync 3.1.0 its node is 0.
         ring: RingId,
         /// Its members.
         members: Vec<NodeId>,
     },
-    /// The membership changed. Comes before [`Self::Quorum`].
+    /// The membership changed. Comes before [`Self::Quorum`], since corosync 3.1.0.
     NodeList {
         /// The new ring.
         ring: RingId,
@@ -107,16 +106,28 @@ pub struct Quorum<L = Connection> {
 }
 
 impl Quorum {
-    /// Connects, and selects model 1.
+    /// Connects, and selects model 1 if the daemon has it.
     ///
     /// # Errors
     ///
-    /// Those of [`quorate_ipc::Connection::connect`]; the daemon does not support model 1.
+    /// Those of [`quorate_ipc::Connection::connect`].
     pub fn connect(options: &Options) -> Result<Self, Error> {
-        let session = Session::connect(Service::Quorum, options, MAX_MSG_SIZE)?;
+        let session = Session::connect(Service::Quorum, options)?;
         let quorum = Self { session };
-        quorum.select_model(MODEL_V1)?;
+        quorum.select_model(match quorum.has_node_lists()? {
+            true => MODEL_V1,
+            false => MODEL_V0,
+        })?;
         Ok(quorum)
+    }
+
+    /// Whether the daemon sends [`Event::NodeList`].
+    ///
+    /// # Errors
+    ///
+    /// As any request: see [`Error`].
+    pub fn has_node_lists(&self) -> Result<bool, Error> {
+        self.session.has(Feature::QuorumModel1)
     }
 
     fn take_event(&self) -> Result<Option<Event>, Error> {
@@ -127,13 +138,7 @@ impl Quorum {
 
 event_iterators!(Quorum, Event);
 
-linked_session!(
-    Quorum,
-    Service::Quorum,
-    MAX_MSG_SIZE,
-    RawEvent,
-    QuorumBuffer[EVENT_LEN]
-);
+linked_session!(Quorum, Service::Quorum, RawEvent, QuorumBuffer[EVENT_LEN]);
 
 impl<L: Link> Quorum<L> {
     /// Selects the events of model 0 or 1, which must be the first request after [`Self::start`]. Returns
@@ -141,8 +146,13 @@ impl<L: Link> Quorum<L> {
     ///
     /// # Errors
     ///
-    /// `CS_ERR_INVALID_PARAM`: the daemon does not support the model; otherwise as any request: see [`Error`].
+    /// `CS_ERR_INVALID_PARAM`: the daemon does not know the model; `CS_ERR_NOT_SUPPORTED`: it is older than 3.1.0;
+    /// otherwise as any request: see [`Error`].
     pub fn select_model(&self, model: u32) -> Result<bool, Error> {
+        if model == MODEL_V0 {
+            return self.flag(GetType::new().as_bytes(), reply_id::GET_TYPE);
+        }
+        self.session.require(Feature::QuorumModel1)?;
         let request = ModelGetType::new(model);
         self.flag(request.as_bytes(), reply_id::MODEL_GET_TYPE)
     }

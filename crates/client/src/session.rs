@@ -1,6 +1,10 @@
 //! The common part of all sessions.
 
-use crate::{Error, Options};
+mod features;
+
+use crate::{CsError, Error, Options};
+pub(crate) use features::Feature;
+use features::Features;
 use quorate_ipc::client::{Call, Connecting, RecvArray, RecvBuf};
 use quorate_ipc::header::ResponseHeader;
 use quorate_ipc::{Connection, Error as IpcError, Service};
@@ -77,8 +81,8 @@ macro_rules! event_iterators {
                 $crate::session::events(self.session.link.connection(), true, || self.take_event())
             }
 
-            /// Iterates over the events that are queued now. Never waits. Take all before waiting for the
-            /// descriptor.
+            /// Iterates over the events that are queued now, and then yields an error if the daemon has ended. Never
+            /// waits. Take all before waiting for the descriptor.
             pub fn queued_events(&self) -> impl Iterator<Item = Result<$Event, $crate::Error>> {
                 $crate::session::events(self.session.link.connection(), false, || self.take_event())
             }
@@ -132,7 +136,7 @@ pub(crate) fn events<E>(
 /// The common part of sessions over any [`Link`], for a type with a field `session`: its buffer for one event,
 /// and the methods that connect and return events.
 macro_rules! linked_session {
-    ($Session:ident, $service:expr, $max_msg_size:expr, $Event:ident, $Buffer:ident[$len:expr]) => {
+    ($Session:ident, $service:expr, $Event:ident, $Buffer:ident[$len:expr]) => {
         /// A buffer for one event.
         #[derive(Debug, Default)]
         pub struct $Buffer(quorate_ipc::client::RecvArray<{ $len }>);
@@ -146,7 +150,7 @@ macro_rules! linked_session {
 
         impl<L: $crate::session::Link> From<L> for $Session<L> {
             fn from(link: L) -> Self {
-                let session = $crate::session::Session { link };
+                let session = $crate::session::Session::from(link);
                 Self { session }
             }
         }
@@ -160,7 +164,7 @@ macro_rules! linked_session {
             pub fn start(
                 options: &$crate::Options,
             ) -> Result<quorate_ipc::client::Connecting, $crate::Error> {
-                $crate::session::Session::start($service, options, $max_msg_size)
+                $crate::session::Session::start($service, options)
             }
 
             /// Returns the next queued event; skips events of unknown types.
@@ -191,7 +195,9 @@ macro_rules! linked_session {
                 &self,
                 buffer: &'a mut $Buffer,
             ) -> Result<$crate::raw::Taken<$Event<'a>>, $crate::Error> {
-                self.next(buffer, |link, event| link.try_take_event(&mut event.into()))
+                self.next(buffer, |_, event| {
+                    self.session.link.try_take_event(&mut event.into())
+                })
             }
 
             fn next<'a>(
@@ -294,6 +300,15 @@ pub trait Link {
 
     /// The underlying connection.
     fn connection(&self) -> &Connection;
+
+    /// Takes the next queued event without blocking; returns its length.
+    ///
+    /// # Errors
+    ///
+    /// As [`Connection::try_take_event_or_end`].
+    fn try_take_event(&self, event: &mut RecvBuf<'_>) -> Result<Option<usize>, IpcError> {
+        self.connection().try_take_event_or_end(event)
+    }
 }
 
 impl Link for Connection {
@@ -331,10 +346,15 @@ impl<L: Link> Link for &L {
     fn connection(&self) -> &Connection {
         (**self).connection()
     }
+
+    fn try_take_event(&self, event: &mut RecvBuf<'_>) -> Result<Option<usize>, IpcError> {
+        (**self).try_take_event(event)
+    }
 }
 
 /// One non-blocking request: the session's method fails with [`IpcError::Pending`] when it must wait, and is
-/// called again afterwards with the same arguments.
+/// called again afterwards with the same arguments. Its user waits for events as well, and learns from
+/// [`Connection::examine`] that the daemon has ended.
 #[derive(Clone, Copy, Debug)]
 pub struct Resumable<'a> {
     connection: &'a Connection,
@@ -366,35 +386,56 @@ impl Link for Resumable<'_> {
     fn connection(&self) -> &Connection {
         self.connection
     }
+
+    fn try_take_event(&self, event: &mut RecvBuf<'_>) -> Result<Option<usize>, IpcError> {
+        self.connection.try_take_event(event)
+    }
 }
 
 #[derive(Debug)]
 pub(crate) struct Session<L = Connection> {
     pub(crate) link: L,
+    /// `None` in a session that is made from a link: it sends every request, as corosync's C libraries do.
+    features: Option<Box<Features>>,
+}
+
+impl<L> From<L> for Session<L> {
+    #[inline(always)]
+    fn from(link: L) -> Self {
+        let features = None;
+        Self { link, features }
+    }
 }
 
 impl Session {
-    pub(crate) fn connect(
-        service: Service,
-        options: &Options,
-        max_msg_size: u32,
-    ) -> Result<Self, Error> {
-        let limits = options.for_messages(max_msg_size);
+    pub(crate) fn connect(service: Service, options: &Options) -> Result<Self, Error> {
+        let limits = options.for_connection();
         let link = Connection::connect(service, &options.endpoint, limits)?;
-        Ok(Self { link })
+        let features = Some(Box::new(Features::new(options)));
+        Ok(Self { link, features })
     }
 
-    pub(crate) fn start(
-        service: Service,
-        options: &Options,
-        max_msg_size: u32,
-    ) -> Result<Connecting, Error> {
-        let limits = options.for_messages(max_msg_size);
+    pub(crate) fn start(service: Service, options: &Options) -> Result<Connecting, Error> {
+        let limits = options.for_connection();
         Ok(Connecting::start(service, &options.endpoint, limits)?)
     }
 }
 
 impl<L: Link> Session<L> {
+    /// Whether requests of a feature can be sent.
+    pub(crate) fn has(&self, feature: Feature) -> Result<bool, Error> {
+        let features = self.features.as_ref();
+        features.map_or(Ok(true), |features| features.has(feature))
+    }
+
+    /// Fails with `CS_ERR_NOT_SUPPORTED` unless requests of a feature can be sent.
+    pub(crate) fn require(&self, feature: Feature) -> Result<(), Error> {
+        match self.has(feature)? {
+            true => Ok(()),
+            false => Err(ReplyError::Rejected(CsError::CS_ERR_NOT_SUPPORTED).into()),
+        }
+    }
+
     /// Takes events until `is_known` accepts one, which is then in the buffer.
     pub(crate) fn take_known<const N: usize>(
         &self,
@@ -466,7 +507,13 @@ impl<L: Link> Session<L> {
 
     /// [`check_reply`] for a reply of `len` bytes.
     #[inline(always)]
-    fn check(&self, reply: &[u8], len: usize, id: i32, least: usize) -> Result<(), Error> {
+    pub(crate) fn check(
+        &self,
+        reply: &[u8],
+        len: usize,
+        id: i32,
+        least: usize,
+    ) -> Result<(), Error> {
         let checked = match ResponseHeader::read_from_prefix(reply) {
             Ok((header, _)) => check_reply(&header, len, id, least),
             Err(_) => Err(ReplyError::Malformed("a reply has no header")),

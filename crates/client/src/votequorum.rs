@@ -1,7 +1,7 @@
 //! The votequorum service: votes of nodes and of the quorum device.
 
 use crate::flags::flags;
-use crate::session::{Link, Session, event_iterators, linked_session, nodes, text};
+use crate::session::{Feature, Link, Session, event_iterators, linked_session, nodes, text};
 use crate::{Error, Options, TrackFlags};
 use quorate_ipc::client::RecvArray;
 use quorate_ipc::{Connection, Service};
@@ -18,12 +18,6 @@ use quorate_proto::votequorum::{
 };
 pub use quorate_proto::{NodeId, NodeState, RingId};
 use zerocopy::{FromZeros, IntoBytes};
-
-/// The size requested for each ring: nine pages, less the 13 bytes that libqb adds. The largest message, an
-/// event with 4,096 bytes of extra information, needs only three, but all rings have the same size, and
-/// events that do not fit are delayed until the daemon retries. Corosync allocates and clears three rings
-/// per connection.
-const MAX_MSG_SIZE: u32 = 9 * 4096 - 13;
 
 flags! {
     /// `VOTEQUORUM_INFO_*`. Those up to [`Self::ALLOW_DOWNSCALE`] describe the local node, the others the node in the
@@ -172,7 +166,7 @@ impl VoteQuorum {
     ///
     /// Those of [`quorate_ipc::Connection::connect`].
     pub fn connect(options: &Options) -> Result<Self, Error> {
-        let session = Session::connect(Service::VoteQuorum, options, MAX_MSG_SIZE)?;
+        let session = Session::connect(Service::VoteQuorum, options)?;
         Ok(Self { session })
     }
 
@@ -187,7 +181,6 @@ event_iterators!(VoteQuorum, Event);
 linked_session!(
     VoteQuorum,
     Service::VoteQuorum,
-    MAX_MSG_SIZE,
     RawEvent,
     EventBuffer[EVENT_MAX]
 );
@@ -329,11 +322,20 @@ impl<L: Link> VoteQuorum<L> {
         cast_vote: bool,
         ring: RingId,
     ) -> Result<(), Error> {
+        self.try_qdevice_poll(name.as_ref(), cast_vote.into(), ring)
+    }
+
+    /// [`Self::qdevice_poll`] with the number that a C program has passed.
+    ///
+    /// # Errors
+    ///
+    /// As [`Self::qdevice_poll`].
+    pub fn try_qdevice_poll(&self, name: &[u8], cast_vote: u32, ring: RingId) -> Result<(), Error> {
         let ring = RawRingId {
             nodeid: ring.node.0,
             seq: ring.seq,
         };
-        self.status(Poll::new(checked(name.as_ref())?, cast_vote.into(), ring).as_bytes())
+        self.status(Poll::new(checked(name)?, cast_vote, ring).as_bytes())
     }
 
     /// Sets whether the device's vote makes a partition without quorum quorate.
@@ -345,7 +347,16 @@ impl<L: Link> VoteQuorum<L> {
     /// not registered by this name; otherwise as any request: see [`Error`].
     #[doc(alias = "votequorum_qdevice_master_wins")]
     pub fn qdevice_master_wins(&self, name: impl AsRef<[u8]>, allow: bool) -> Result<(), Error> {
-        self.status(MasterWins::new(checked(name.as_ref())?, allow.into()).as_bytes())
+        self.try_qdevice_master_wins(name.as_ref(), allow.into())
+    }
+
+    /// [`Self::qdevice_master_wins`] with the number that a C program has passed.
+    ///
+    /// # Errors
+    ///
+    /// As [`Self::qdevice_master_wins`].
+    pub fn try_qdevice_master_wins(&self, name: &[u8], allow: u32) -> Result<(), Error> {
+        self.status(MasterWins::new(checked(name)?, allow).as_bytes())
     }
 
     /// Attaches bytes to the local quorum device; an empty slice clears them.
@@ -361,6 +372,7 @@ impl<L: Link> VoteQuorum<L> {
         let message = SetExtraInfo::encode(info, &mut buffer).ok_or(Error::Argument(
             "extra information has more than 4096 bytes",
         ))?;
+        self.session.require(Feature::ExtraInfo)?;
         self.status(message)
     }
 
@@ -385,6 +397,7 @@ impl<L: Link> VoteQuorum<L> {
         nodeid: u32,
         read: impl FnOnce(&[u8]) -> T,
     ) -> Result<T, Error> {
+        self.session.require(Feature::ExtraInfo)?;
         let mut reply = ExtraInfoReply::new_zeroed();
         let (request, id) = (GetExtraInfo::new(nodeid), reply_id::GET_EXTRA_INFO);
         let least = ExtraInfoReply::EMPTY_LEN;

@@ -115,6 +115,8 @@ pub mod reply_id {
     pub const REPLY_TO_SHUTDOWN: i32 = 13;
     /// A bare header.
     pub const RELOAD_CONFIG: i32 = 14;
+    /// The same from corosync 2.
+    pub const RELOAD_CONFIG_OF_2: i32 = 15;
     /// A bare header.
     pub const REOPEN_LOG_FILES: i32 = 15;
     /// [`super::NodeStatusReply`].

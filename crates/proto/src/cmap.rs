@@ -40,6 +40,9 @@ pub const KEY_MAX: usize = 255;
 /// Maximum length of a value in bytes.
 pub const VALUE_MAX: usize = 16 * 1024;
 
+/// Maximum length of a value that is read or reported: corosync adds a NUL to a string.
+pub const STORED_MAX: usize = VALUE_MAX + 1;
+
 /// Length of [`GetReply`] without the value.
 const GET_REPLY_LEN: usize = 40;
 
@@ -48,7 +51,7 @@ const GET_REPLY_LEN: usize = 40;
 pub const GET_MAX: u64 = (1 << 20) - GET_REPLY_LEN as u64;
 
 /// Maximum length of an event.
-pub const EVENT_MAX: usize = 336 + 2 * VALUE_MAX;
+pub const EVENT_MAX: usize = 336 + 2 * STORED_MAX;
 
 requests! {
     /// A decoded request. The map checks names and types.
@@ -103,17 +106,20 @@ impl Set {
         wire::with_data(Self::new(name, value, value_type), value)
     }
 
-    /// Length of the longest message.
-    pub const MAX_LEN: usize = size_of::<Self>() + VALUE_MAX;
+    /// Length of the message without the value.
+    pub const FIXED_LEN: usize = size_of::<Self>();
 
-    /// [`Self::message`] in `buffer`. Returns `None` if the value is longer than [`VALUE_MAX`].
+    /// Length of the longest message that corosync accepts.
+    pub const MAX_LEN: usize = Self::FIXED_LEN + VALUE_MAX;
+
+    /// [`Self::message`] in `buffer`. Returns `None` if it does not fit.
     pub fn encode<'a>(
         name: &[u8],
         value_type: u8,
         value: &[u8],
-        buffer: &'a mut [u8; Self::MAX_LEN],
+        buffer: &'a mut [u8],
     ) -> Option<&'a [u8]> {
-        let fixed = size_of::<Self>();
+        let fixed = Self::FIXED_LEN;
         let message = buffer.get_mut(..fixed + value.len())?;
         message[..fixed].copy_from_slice(Self::new(name, value, value_type).as_bytes());
         message[8..12].copy_from_slice(&((fixed + value.len()) as i32).to_ne_bytes());

@@ -96,15 +96,7 @@ impl Connections {
                     notification: quorum_event(&event),
                 }));
             }
-            let now = Some(Duration::ZERO);
-            let states = [
-                self.cmap.wait(now)?,
-                self.events.wait(now)?,
-                self.quorum.wait(now)?,
-            ];
-            if !states.contains(&Wait::Ready) {
-                return Ok(None);
-            }
+            return Ok(None);
         }
     }
 

@@ -17,10 +17,20 @@ use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 use zerocopy::{FromBytes, IntoBytes};
 
+/// The least size of messages that a daemon must grant for a service.
+fn least_size(service: Service) -> u32 {
+    match service {
+        // Every member must be able to receive the largest multicast.
+        Service::Cpg => 1 << 20,
+        Service::VoteQuorum | Service::Quorum | Service::Cfg | Service::Cmap => 8 << 10,
+    }
+}
+
 /// A connection before the daemon's reply to the handshake.
 #[derive(Debug)]
 pub struct Connecting {
     setup: Option<OwnedFd>,
+    service: Service,
     is_system: bool,
     options: Options,
     call: Call,
@@ -55,6 +65,7 @@ impl Connecting {
         send_whole(setup.as_fd(), request.as_bytes())?;
         Ok(Self {
             setup: Some(setup),
+            service,
             is_system: endpoint.is_system(),
             options,
             call,
@@ -81,7 +92,7 @@ impl Connecting {
         let response = ConnectionResponse::ref_from_bytes(&self.response)
             .map_err(|_| Error::Protocol("the connection response has a wrong size"))?;
         check_header(&response.header)?;
-        if response.max_msg_size < self.options.max_msg_size {
+        if response.max_msg_size < self.options.max_msg_size.min(least_size(self.service)) {
             return Err(Error::Protocol("less was granted than messages need"));
         }
         let max_msg_size = response.max_msg_size as usize;

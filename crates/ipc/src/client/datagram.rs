@@ -138,12 +138,17 @@ impl Transport for Datagrams {
         self.take(&self.events, Count::Events, event)
     }
 
-    fn has_event(&self, _: &State) -> bool {
+    fn has_event(&self) -> bool {
         false
     }
 
     fn event_queued(&self, _: &State, _: BorrowedFd<'_>, ready: Ready) -> Result<bool, Error> {
-        Ok(ready.readable && !ready.hung_up)
+        if !ready.readable || !ready.hung_up {
+            return Ok(ready.readable);
+        }
+        // A socket after shutdown is readable as well.
+        let next = sys::peek_datagram(self.events.as_fd(), &mut []);
+        Ok(matches!(next, Ok(Transfer::Done(1..))))
     }
 
     fn close(&self) {

@@ -3,7 +3,6 @@
 //! Replies have no sequence number. A reply that arrives after its call has timed out would be taken for the
 //! next one's, so the connection counts late replies, and discards them before it sends another request.
 
-mod backlog;
 mod call;
 mod connect;
 mod control;
@@ -36,7 +35,7 @@ use transport::{Channel, Transport, through};
 /// Options of a connection.
 #[derive(Clone, Copy, Debug)]
 pub struct Options {
-    /// Bytes of the largest message. Corosync allocates three rings of this size.
+    /// Bytes of the largest message. Corosync allocates three rings of this size; a simulated node may grant less.
     pub max_msg_size: u32,
     /// The timeout for replies; `None`: until the daemon ends.
     pub timeout: Option<Duration>,
@@ -224,7 +223,7 @@ impl Connection {
     /// [`Error::System`]: the connection is unusable. Events from before the daemon's end are returned first.
     pub fn take_event<'a>(&self, event: impl Into<RecvBuf<'a>>) -> Result<Option<usize>, Error> {
         let mut event = event.into();
-        complete(|| self.try_take_event(&mut event))
+        complete(|| self.try_take_event_or_end(&mut event))
     }
 
     /// [`Self::take_event`], which fails with [`Error::Pending`] while another process is stopped in the
@@ -232,13 +231,25 @@ impl Connection {
     ///
     /// # Errors
     ///
+    /// As [`Self::try_take_event`].
+    pub fn try_take_event_or_end(&self, event: &mut RecvBuf<'_>) -> Result<Option<usize>, Error> {
+        if let Some(len) = self.try_take_event(event)? {
+            return Ok(Some(len));
+        }
+        match self.examine(self.event_pause().wait(Duration::ZERO))? {
+            Wait::Ready => self.try_take_event(event),
+            Wait::Nothing => Ok(None),
+        }
+    }
+
+    /// [`Self::try_take_event_or_end`] for a caller that polls: only [`Self::examine`] finds out that the daemon has ended.
+    ///
+    /// # Errors
+    ///
     /// As [`Self::take_event`]; [`Error::TooBig`]: see [`RecvBuf::without_truncation`].
     pub fn try_take_event(&self, event: &mut RecvBuf<'_>) -> Result<Option<usize>, Error> {
-        // Events from before the daemon's end are still delivered.
         let died = self.daemon_gone.load(Ordering::Acquire);
-        if !died {
-            self.alive()?;
-        }
+        self.readable()?;
         let state = self.lock(&Call::new())?;
         let setup = self.setup.as_fd();
         let taken = through!(&self.channel, way => way.take_event(&state, setup, event));
@@ -256,14 +267,14 @@ impl Connection {
     /// [`Error::Closed`], [`Error::Disconnected`]; [`Error::System`]: a system call
     /// failed.
     pub fn wait_event(&self, limit: Option<Duration>) -> Result<Wait, Error> {
-        self.alive()?;
+        self.readable()?;
         let signal = self.event_pause().wait(limit.unwrap_or(Duration::MAX));
         complete(|| self.examine(signal))
     }
 
     /// Whether an event is known to be queued, without a system call. It can be taken once the daemon has announced it.
     pub fn has_event(&self) -> bool {
-        through!(&self.channel, way => way.has_event(self.state.get()))
+        through!(&self.channel, way => way.has_event())
     }
 
     /// Whether [`Self::poll_event`] would spin now, because the last events followed each other closely.
@@ -312,7 +323,7 @@ impl Connection {
         } else {
             false
         };
-        self.alive()?;
+        self.readable()?;
         if let Some(waited) = waited {
             let busy_poll = &self.state.get().event_poll;
             busy_poll.change(|busy_poll| busy_poll.blocked(waited, queued));
@@ -320,6 +331,7 @@ impl Connection {
         if queued {
             return Ok(Wait::Ready);
         }
+        self.alive()?;
         if ready.hung_up {
             return Err(self.broken_by(Error::Disconnected));
         }
@@ -408,6 +420,15 @@ impl Connection {
             return Err(Error::Disconnected);
         }
         Ok(())
+    }
+
+    /// [`Self::alive`] for reading events: those from before the daemon's end are still delivered.
+    fn readable(&self) -> Result<(), Error> {
+        let died = self.daemon_gone.load(Ordering::Acquire);
+        match self.alive() {
+            Err(Error::Disconnected) if died => Ok(()),
+            alive => alive,
+        }
     }
 
     /// Makes every later use fail, and wakes waiters.

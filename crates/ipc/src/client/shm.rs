@@ -5,7 +5,6 @@
 //! nothing. So an event is taken only after its byte was seen. To save system calls, bytes are peeked at in batches, and a
 //! batch is removed when its last event is taken: the socket is readable exactly while an announced event is queued.
 
-use super::backlog::Backlog;
 use super::check_size;
 use super::files;
 use super::state::{State, Step, add, get, set};
@@ -13,14 +12,13 @@ use super::transport::Transport;
 use crate::endpoint::Daemon;
 use crate::error::Error;
 use crate::handshake::ConnectionResponse;
-use crate::process::{self, Forks};
+use crate::process::Forks;
 use crate::ring::{self, Parts, SharedRing, parts_len};
 use crate::sys::{self, Ready, RecvBuf, Transfer, Until};
 use std::fs::{self, File};
 use std::os::fd::BorrowedFd;
 use std::path::PathBuf;
 use std::sync::atomic::Ordering;
-use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 /// The ring's reference count while both sides use it.
@@ -29,11 +27,6 @@ const CONNECTED: u32 = 2;
 const FLOW_STOP: u32 = 1;
 /// Notification bytes taken from the socket with one system call.
 const BATCH: usize = 64;
-/// The number of queued events from which calls move them to the backlog: the ring holds a few hundred,
-/// and the daemon retries late if it is full.
-const CROWDED: u32 = 128;
-/// Limit of events that one call moves, so that a daemon that keeps adding events cannot block it.
-const MOST_AT_ONCE: usize = 1 << 10;
 
 /// The client's end of a ring in two files.
 pub(crate) trait Ring: SharedRing + Sized {
@@ -99,8 +92,6 @@ pub(super) struct Rings<R> {
     response: R,
     event: R,
     max_msg_size: usize,
-    /// Events that were moved out of the ring. Forked children inherit a copy. Locked together with the connection's state.
-    backlog: Mutex<Backlog>,
     forks: Forks,
     /// The daemon's directory for the connection, if the files' names were removed.
     directory: Option<PathBuf>,
@@ -128,72 +119,9 @@ impl<R: Ring> Rings<R> {
             response: attach(&response.response)?,
             event: attach(&response.event)?,
             max_msg_size: max,
-            backlog: Mutex::default(),
             forks: Forks::now(),
             directory,
         })
-    }
-
-    fn backlog(&self) -> Option<MutexGuard<'_, Backlog>> {
-        if process::generation() == self.forks.generation() {
-            return self.backlog.lock().ok();
-        }
-        // A forked child may inherit the locked mutex, and ignores it.
-        self.backlog.try_lock().ok()
-    }
-
-    /// Moves events from a nearly full ring to the backlog, unless other processes use the connection.
-    #[inline(always)]
-    fn relieve(&self, state: &State) {
-        let crowded = || self.event.count().is_ok_and(|count| count >= CROWDED);
-        if R::IS_MAPPED && crowded() && self.forks.is_alone() {
-            self.keep_events(state);
-        }
-    }
-
-    #[cold]
-    fn keep_events(&self, state: &State) {
-        let (max, mut event) = (self.max_msg_size, Vec::new());
-        let Some(mut backlog) = self.backlog() else {
-            return;
-        };
-        if !backlog.reserve(max) || event.try_reserve_exact(max).is_err() {
-            return;
-        }
-        event.resize(max, 0);
-        for _ in 0..MOST_AT_ONCE {
-            // libqb sends the bytes of all queued events out of a buffer of `max` bytes, without checking its size.
-            if state.backlog_len() as usize >= max / 2 || !backlog.reserve(max) {
-                return;
-            }
-            // The dispatch reports a malformed event.
-            let Ok(Some(len)) = self.take(state, &mut RecvBuf::from(event.as_mut_slice())) else {
-                return;
-            };
-            backlog.push(&event[..len]);
-            add(&state.backlog_pushed, 1);
-        }
-    }
-
-    /// Takes the oldest event of the backlog that no other process has taken.
-    #[cold]
-    fn take_kept(&self, state: &State, event: &mut RecvBuf<'_>) -> Result<Option<usize>, Error> {
-        if let Some(mut backlog) = self.backlog() {
-            backlog.skip_to(get(&state.backlog_popped));
-            check_size(backlog.next_len(), event.longest())?;
-            if let Some(len) = backlog.pop(event) {
-                add(&state.backlog_popped, 1);
-                return Ok(Some(len));
-            }
-        }
-        // This child was forked while another thread changed the backlog. It can't wait for its parent to take the events.
-        set(&state.backlog_popped, get(&state.backlog_pushed));
-        self.take(state, event)
-    }
-
-    #[inline(always)]
-    fn is_queued(&self, state: &State) -> Result<bool, Error> {
-        Ok(state.backlog_len() > 0 || self.event.counted()?)
     }
 
     /// Takes an event out of the ring.
@@ -358,7 +286,6 @@ impl<R: Ring> Transport for Rings<R> {
         self.response.try_wait()?;
         self.response.release(at, chunk.next)?;
         state.commit(Step::Reply);
-        self.relieve(state);
         Ok(Some(chunk.len))
     }
 
@@ -377,22 +304,19 @@ impl<R: Ring> Transport for Rings<R> {
         event: &mut RecvBuf<'_>,
     ) -> Result<Option<usize>, Error> {
         // A daemon that has ended sends no more bytes: its events are delivered without.
-        if !self.is_queued(state)? || peek_notifications(state, socket)? == Some(false) {
+        if !self.event.counted()? || peek_notifications(state, socket)? == Some(false) {
             return Ok(None);
         }
-        let taken = match state.backlog_len() {
-            0 => self.take(state, event)?,
-            _ => self.take_kept(state, event)?,
-        };
+        let taken = self.take(state, event)?;
         add(&state.used_bytes, 1);
-        if get(&state.used_bytes) >= get(&state.peeked_bytes) || !self.is_queued(state)? {
+        if get(&state.used_bytes) >= get(&state.peeked_bytes) || !self.event.counted()? {
             remove_notifications(state, socket)?;
         }
         Ok(taken)
     }
 
-    fn has_event(&self, state: &State) -> bool {
-        R::IS_MAPPED && self.is_queued(state).unwrap_or(true)
+    fn has_event(&self) -> bool {
+        R::IS_MAPPED && self.event.counted().unwrap_or(true)
     }
 
     /// Removes notification bytes without an event, which would make the socket readable forever.
@@ -407,7 +331,7 @@ impl<R: Ring> Transport for Rings<R> {
         }
         // Before the ring is checked: an event precedes its byte.
         let announced = peek_notifications(state, socket)?;
-        if self.is_queued(state)? {
+        if self.event.counted()? {
             return Ok(announced != Some(false));
         }
         remove_notifications(state, socket)?;

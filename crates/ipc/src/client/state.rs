@@ -37,9 +37,6 @@ pub(crate) struct State {
     /// Notification bytes that were seen in the socket and are still there, and those of them whose event was taken.
     pub(super) peeked_bytes: AtomicU32,
     pub(super) used_bytes: AtomicU32,
-    /// Events that were moved to the backlog, and those that any process has taken from its copy of it.
-    pub(super) backlog_pushed: AtomicU32,
-    pub(super) backlog_popped: AtomicU32,
     step: AtomicU32,
     /// The new values of the index and of the counters that `step` changes.
     next: AtomicU32,
@@ -171,12 +168,6 @@ impl State {
         );
         let exchanged = self.announced.compare_exchange(announced, next, ok, fail);
         exchanged.is_ok()
-    }
-
-    /// The number of events in the backlog that no process has taken.
-    #[inline(always)]
-    pub(super) fn backlog_len(&self) -> u32 {
-        get(&self.backlog_pushed).wrapping_sub(get(&self.backlog_popped))
     }
 
     /// Whether a reply is outstanding.

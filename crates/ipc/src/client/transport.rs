@@ -94,7 +94,7 @@ pub(super) trait Transport {
     ) -> Result<Option<usize>, Error>;
 
     /// Whether an event is known to be queued, without a system call or the lock.
-    fn has_event(&self, state: &State) -> bool;
+    fn has_event(&self) -> bool;
 
     /// Whether an event is queued after poll has reported `ready`.
     fn event_queued(
