@@ -56,6 +56,8 @@ pub enum OutputKind {
         ring: RingId,
         /// Its members.
         members: Vec<NodeId>,
+        /// Those that come from the same ring as this node: corosync's transitional ring.
+        stayed: Vec<u32>,
         /// Whether they are quorate.
         quorate: bool,
     },

@@ -63,6 +63,7 @@ impl Cluster {
                     OutputKind::Quorum {
                         ring,
                         members,
+                        stayed: self.nodes[index].stayed.clone(),
                         quorate,
                     },
                 );

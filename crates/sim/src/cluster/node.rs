@@ -58,6 +58,8 @@ pub(super) struct SimNode {
     /// A bit for each link that is cut.
     pub(super) cut_links: u8,
     pub(super) ring: Option<RingKey>,
+    /// The members of its ring that come from the same ring as this node.
+    pub(super) stayed: Vec<u32>,
     pub(super) engine: Option<Engine>,
     pub(super) cpg: Option<cpg::Node>,
     /// The configuration that it runs with.

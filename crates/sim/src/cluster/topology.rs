@@ -253,10 +253,12 @@ impl Cluster {
         if syncing {
             self.handle(member, Input::SyncAbort);
         }
-        if let Some(cpg) = &mut self.nodes[member].cpg {
-            let stayed = old.and_then(|old| together.get(&old));
+        let node = &mut self.nodes[member];
+        let stayed = old.and_then(|old| together.get(&old));
+        node.stayed = stayed.cloned().unwrap_or_default();
+        if let Some(cpg) = &mut node.cpg {
             let members: Vec<u32> = ids.iter().map(|node| node.0).collect();
-            cpg.ring_changed(ring_id(id), &members, stayed.map_or(&[], Vec::as_slice));
+            cpg.ring_changed(ring_id(id), &members, &node.stayed);
         }
         self.handle(
             member,

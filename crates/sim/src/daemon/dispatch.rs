@@ -52,7 +52,8 @@ impl SimDaemons {
                 let config = self.cluster.running_config(node);
                 let configured = self.cluster.keys(node);
                 let keys = configured.unwrap_or(config.keys());
-                let services = NodeServices::start(&mut self.server, &dir, config, keys, node)?;
+                let (server, compat) = (&mut self.server, self.cluster.compat());
+                let services = NodeServices::start(server, &dir, (config, keys), compat, node)?;
                 self.nodes.insert(node, services);
                 return Ok(());
             }
@@ -85,10 +86,11 @@ impl SimDaemons {
             OutputKind::Quorum {
                 ring,
                 members,
+                stayed,
                 quorate,
             } => {
                 let config = self.cluster.running_config(node);
-                services.update_membership(server, config, (ring, &members, quorate));
+                services.update_membership(server, config, (ring, &members, quorate), &stayed);
             }
             OutputKind::Key { key, value } => services.cmap.map.set(server, key.as_bytes(), value),
             OutputKind::Reloaded {

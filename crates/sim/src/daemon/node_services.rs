@@ -4,7 +4,7 @@ use quorate_proto::CsError::*;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use quorate_engine::{NodeId, RingId};
+use quorate_engine::{Compat, NodeId, RingId};
 use quorate_ipc::Error;
 use quorate_ipc::server::{ListenerId, Server};
 
@@ -35,8 +35,8 @@ impl NodeServices {
     pub(super) fn start(
         server: &mut Server,
         dir: &Path,
-        config: &ClusterConfig,
-        configured: &Keys,
+        (config, configured): (&ClusterConfig, &Keys),
+        compat: Compat,
         local: NodeId,
     ) -> Result<Self, Error> {
         let mut services = Self::default();
@@ -45,7 +45,7 @@ impl NodeServices {
         }
         let configured = configured.iter();
         let configured = configured.map(|(key, value)| (key.to_owned(), value.clone()));
-        for (key, value) in configured.chain(keys::at_start(config, local)) {
+        for (key, value) in configured.chain(keys::at_start(config, compat, local)) {
             services.cmap.map.set(server, key.as_bytes(), Some(value));
         }
         Ok(services)
@@ -74,6 +74,7 @@ impl NodeServices {
         server: &mut Server,
         config: &ClusterConfig,
         (ring, members, quorate): (RingId, &[NodeId], bool),
+        stayed: &[u32],
     ) {
         if members.is_empty() {
             // votequorum is starting.
@@ -92,7 +93,7 @@ impl NodeServices {
             self.cmap.map.set(server, key.as_bytes(), Some(value));
         }
         self.members = members.to_vec();
-        self.quorum.update(server, ring, members, quorate);
+        self.quorum.update(server, ring, members, stayed, quorate);
     }
 
     /// Updates cmap after a reload; `None` if corosync.conf is invalid.

@@ -145,6 +145,7 @@ impl Quorum {
         server: &mut Server,
         ring: engine::RingId,
         members: &[NodeId],
+        stayed: &[u32],
         quorate: bool,
     ) {
         let now = ring_id(ring);
@@ -152,14 +153,11 @@ impl Quorum {
         let before = std::mem::replace(&mut self.members, members);
         self.quorate = quorate;
         let new_ring = std::mem::replace(&mut self.ring, now) != now;
-        let not_in = |list: &[u32], other: &[u32]| -> Vec<u32> {
-            list.iter()
-                .copied()
-                .filter(|node| !other.contains(node))
-                .collect()
-        };
-        let joined = not_in(&self.members, &before);
-        let left = not_in(&before, &self.members);
+        // A node outside the transitional ring has left, and has joined if it is a member again.
+        let has_stayed = |node: &u32| stayed.contains(node) && before.contains(node);
+        let others =
+            |list: &[u32]| Vec::from_iter(list.iter().copied().filter(|node| !has_stayed(node)));
+        let (joined, left) = (others(&self.members), others(&before));
         let trackers = || (self.clients.iter().rev()).filter(|(_, client)| client.tracking);
         // The quorum service synchronizes before votequorum.
         if new_ring {

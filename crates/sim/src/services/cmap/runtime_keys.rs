@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_engine::NodeId;
+use quorate_engine::{Compat, NodeId};
 use quorate_ipc::Service;
 use quorate_proto::cmap::value_type;
 
@@ -24,8 +24,8 @@ const SERVICES: [(&str, usize); 8] = [
 ];
 
 /// Keys that exist from the start.
-pub(crate) fn at_start(config: &ClusterConfig, local: NodeId) -> Vec<Entry> {
-    let mut keys = services(config.has_votequorum());
+pub(crate) fn at_start(config: &ClusterConfig, compat: Compat, local: NodeId) -> Vec<Entry> {
+    let mut keys = services(config.has_votequorum(), compat);
     keys.extend(config.runtime_keys());
     for name in [
         "blackbox.dump_flight_data",
@@ -68,7 +68,7 @@ pub(crate) fn service_id(service: Service) -> usize {
     names.position(|name| name == service.name()).unwrap_or(0)
 }
 
-fn services(has_votequorum: bool) -> Vec<Entry> {
+fn services(has_votequorum: bool, compat: Compat) -> Vec<Entry> {
     let mut keys = Vec::new();
     let numbered = SERVICES.into_iter().enumerate();
     for (number, (name, messages)) in
@@ -82,7 +82,9 @@ fn services(has_votequorum: bool) -> Vec<Entry> {
         keys.push((format!("{internal}.ver"), Value::U32(0)));
         let runtime = format!("runtime.services.{name}");
         keys.push((format!("{runtime}.service_id"), Value::U16(number as u16)));
-        for message in 0..messages {
+        // Extra information of the quorum device has a message of its own.
+        let has_extra_info = name == "votequorum" && !compat.no_extra_info;
+        for message in 0..messages + usize::from(has_extra_info) {
             // The simulation does not count messages.
             keys.push((format!("{runtime}.{message}.rx"), Value::U64(0)));
             keys.push((format!("{runtime}.{message}.tx"), Value::U64(0)));
