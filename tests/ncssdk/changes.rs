@@ -19,6 +19,7 @@ pub(crate) fn run(suite: &mut Suite, needs: &Requirements) {
             program_restart_keeps_epoch_and_master,
             program_moved_to_new_node_sees_no_lower_epoch,
             suspended_node_continues_with_no_lower_epoch,
+            node_with_higher_ring_number_counts_once,
             callback_registers_again_and_is_accepted,
             slow_callback_delays_no_other_node,
             suspended_member_delays_no_joining_process,
@@ -232,6 +233,30 @@ fn suspended_node_continues_with_no_lower_epoch() {
     cluster.node(1).resume();
     cluster.wait_all_members();
     suspended.wait_last("a later epoch", |last| parse(last).epoch > before.epoch);
+}
+
+/// The only program is on a node that keeps quorum. Another node forms rings of its own while it is cut off.
+fn node_with_higher_ring_number_counts_once() {
+    let cluster = three_nodes();
+    let member = Member::start(cluster.node(1), Callbacks::Thread);
+    settle(&[&member], 0x7);
+    let first = last_callback(&member).epoch;
+    cluster.partition(&[&[1, 2], &[3]]);
+    settle(&[&member], 0x3);
+    for _ in 0..2 {
+        cluster.node(3).restart();
+        cluster.wait_members(&[3], false);
+    }
+    cluster.heal();
+    settle(&[&member], 0x7);
+    assert_eq!(last_callback(&member).epoch, first + 2);
+    // It leaves and joins, in one ring change or in two.
+    cluster.node(3).kill();
+    cluster.node(3).start();
+    member.wait_last("node 3 to be back", |last| {
+        parse(last).members == 0x7 && parse(last).epoch > first + 2
+    });
+    assert_eq!(last_callback(&member).epoch, first + 4);
 }
 
 /// The guide's instruction for `Members == 0`, carried out in the callback.

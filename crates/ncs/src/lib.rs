@@ -11,7 +11,7 @@
 //!   is quorate, and feed it that result and all node addresses first.
 //! * Join CPG with the flag for the initial totem configuration change. Feed deliveries, configuration
 //!   changes and totem configuration changes ([`Input::Ring`]) in the order of that connection.
-//! * Feed every quorum notification as [`Input::Quorum`], in its own order. The order between the two
+//! * Feed every quorum notification as [`Input::NodeList`] or [`Input::Quorum`], in its own order. The order between the two
 //!   connections is irrelevant.
 //! * Carry out the effects in their order. After [`Effect::Leave`] the machine is done: close the CPG
 //!   connection at once. A new registration requires a new machine and a new connection.
@@ -32,8 +32,8 @@
 //!
 //! The nodes in the cluster are those of the totem ring, whether or not programs on them use the SDK. A new
 //! ring causes one callback and raises the epoch by the number of nodes that joined or left. A node that
-//! failed and came back within one ring change counts twice, if a process of the group ran on it: CPG reports
-//! processes, and nothing else shows this.
+//! failed and came back within one ring change counts twice, if a process of the group ran on it or it has formed
+//! a ring of its own meanwhile.
 //!
 //! A node that announced its leaving is not in the failed mask. The announcement is a message, and may come
 //! too late; then the node has failed for all members.
@@ -50,8 +50,8 @@
 //! the node with the highest IP address is master. A record in cmap, which is local, would make the master
 //! depend on the node where the program starts.
 //!
-//! A group whose ring's number rises by more than one ring has missed a ring, in which another group may have
-//! come and gone (its nodes were suspended, for example). Its epoch continues at the new ring's base value.
+//! A group that may have missed a quorate ring (its nodes were suspended, for example) continues at the new ring's base
+//! value, because another group may have come and gone in it. `continuity.rs` decides that.
 //!
 //! # Joining
 //!
@@ -92,6 +92,7 @@
 
 #![forbid(unsafe_code)]
 
+mod continuity;
 mod locks;
 mod machine;
 mod session;
@@ -100,6 +101,7 @@ mod state;
 mod types;
 mod wire;
 
+pub use continuity::{Votes, marked_instance};
 pub use machine::{Config, Effect, Input, Machine, Position, Request};
 pub use session::{Callback, Dispatch, Refused, Sdk, Step, Wait};
 pub use types::{

@@ -1,26 +1,61 @@
 //! The state as bytes, for a joining process.
 
+use crate::continuity::Continuity;
 use crate::locks::LockRequest;
 use crate::state::{Branch, State};
+use crate::types::Address;
 use crate::wire::{FRAGMENT, Fragment, Reader, Wire, WireError, structs};
 
 structs! {
     Branch { ring, head }
     LockRequest { owner, request }
-    State {
-        incarnation, branch, ring, epoch, nodes, master, leaving, lost, addresses, members, joining, locks
-    }
 }
 
-pub(crate) fn encode(state: &State) -> Vec<u8> {
+/// The state, and its [`Continuity`] unless `receiver` is a legacy process, which would refuse it.
+pub(crate) fn encode(state: &State, receiver: Address) -> Vec<u8> {
     let mut out = Vec::new();
-    state.write(&mut out);
+    (state.incarnation, state.branch).write(&mut out);
+    state.ring.write(&mut out);
+    for word in [
+        state.epoch,
+        state.nodes,
+        state.master,
+        state.leaving,
+        state.lost,
+    ] {
+        word.write(&mut out);
+    }
+    state.addresses.write(&mut out);
+    state.members.write(&mut out);
+    state.joining.write(&mut out);
+    state.locks.write(&mut out);
+    if !state.continuity.legacy.contains(&receiver) {
+        state.continuity.write(&mut out);
+    }
     out
 }
 
 pub(crate) fn decode(bytes: &[u8]) -> Result<State, WireError> {
     let mut from = Reader::new(bytes);
-    let state: State = from.get()?;
+    let mut state = State {
+        incarnation: from.get()?,
+        branch: from.get()?,
+        ring: from.get()?,
+        epoch: from.get()?,
+        nodes: from.get()?,
+        master: from.get()?,
+        leaving: from.get()?,
+        lost: from.get()?,
+        addresses: from.get()?,
+        members: from.get()?,
+        joining: from.get()?,
+        locks: from.get()?,
+        continuity: Continuity::default(),
+    };
+    state.continuity = match from.is_empty() {
+        true => Continuity::unknown(state.processes()),
+        false => from.get()?,
+    };
     from.finish()?;
     let is_valid = state.master.count_ones() <= 1 && state.master & !state.nodes == 0;
     is_valid.then_some(state).ok_or(WireError::Invalid)
@@ -63,8 +98,10 @@ mod tests {
 
     use super::*;
     use crate::state::Bootstrap;
-    use crate::types::{Address, Key, MAX_LOCK_REQUESTS, Owner};
+    use crate::types::{Key, MAX_LOCK_REQUESTS, Owner};
     use crate::wire::{Incarnation, MAX_FRAGMENTS};
+
+    const JOINING: Address = Address { node: 2, pid: 8 };
 
     /// A state of the largest size.
     fn full(entries: usize) -> State {
@@ -76,10 +113,11 @@ mod tests {
                 instance: 6,
             },
             members: vec![process],
+            legacy: [process].into(),
             addresses: [(1, [10, 0, 0, 1].into()), (2, [9; 16].into())].into(),
         };
         let mut state = State::bootstrap(bootstrap, 0b11);
-        state.joining.insert(Address { node: 2, pid: 8 }, 99);
+        state.joining.insert(JOINING, 99);
         (state.leaving, state.lost) = (0b10, 0b01);
         for n in 0..entries {
             let mut name = [b'x'; 32];
@@ -95,7 +133,7 @@ mod tests {
     #[test]
     fn full_state_is_decoded() {
         let state = full(MAX_LOCK_REQUESTS);
-        let bytes = encode(&state);
+        let bytes = encode(&state, JOINING);
         let mut assembly = Assembly::default();
         let mut whole = None;
         for fragment in fragments(&bytes) {
@@ -119,8 +157,14 @@ mod tests {
 
     #[test]
     fn truncated_state_is_refused() {
-        let bytes = encode(&full(4));
-        for len in 0..bytes.len() {
+        let mut state = full(4);
+        let bytes = encode(&state, JOINING);
+        // A legacy process receives and sends the first part only.
+        state.continuity = Continuity::unknown(state.processes());
+        let legacy = encode(&state, JOINING);
+        assert!(legacy.len() < bytes.len() && bytes.starts_with(&legacy));
+        assert_eq!(decode(&legacy), Ok(state));
+        for len in (0..bytes.len()).filter(|len| *len != legacy.len()) {
             assert_eq!(decode(&bytes[..len]), Err(WireError::Truncated));
         }
         assert_eq!(
@@ -132,7 +176,7 @@ mod tests {
     proptest! {
         #[test]
         fn corrupted_state_never_panics(at in any::<prop::sample::Index>(), with in any::<[u8; 8]>()) {
-            let mut bytes = encode(&full(6));
+            let mut bytes = encode(&full(6), JOINING);
             let at = at.index(bytes.len() - 8);
             bytes[at..at + 8].copy_from_slice(&with);
             if let Ok(state) = decode(&bytes) {

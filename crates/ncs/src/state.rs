@@ -2,12 +2,13 @@
 //!
 //! Only totally ordered deliveries change it. It must not depend on clocks, local information or hash order.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+use crate::continuity::{Continuity, Votes, is_marked};
 use crate::locks::{LockRequest, LockTable};
 use crate::types::{Address, View, node_bit, nodes_of};
-use crate::wire::{Incarnation, JoinAnnounce};
+use crate::wire::{Incarnation, JoinAnnounce, StateRequest};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct State {
@@ -21,8 +22,8 @@ pub(crate) struct State {
     pub(crate) master: u32,
     /// Nodes that have announced that they leave.
     pub(crate) leaving: u32,
-    /// Nodes that failed with processes of the group, until the next ring is applied. Only this shows that
-    /// a node of that ring has failed and come back.
+    /// Nodes that failed with processes of the group, until the next ring is applied. This shows that a node
+    /// of that ring has failed and come back.
     pub(crate) lost: u32,
     pub(crate) addresses: BTreeMap<u32, IpAddr>,
     /// Oldest first.
@@ -30,6 +31,7 @@ pub(crate) struct State {
     /// Processes that have requested the state and are not members yet, with their instances.
     pub(crate) joining: BTreeMap<Address, u64>,
     pub(crate) locks: LockTable,
+    pub(crate) continuity: Continuity,
 }
 
 /// A part of the group that a ring merged with others, identified by its lowest process.
@@ -44,6 +46,8 @@ pub(crate) struct Branch {
 pub(crate) struct Bootstrap {
     pub(crate) incarnation: Incarnation,
     pub(crate) members: Vec<Address>,
+    /// Those of them whose instance is not marked.
+    pub(crate) legacy: BTreeSet<Address>,
     pub(crate) addresses: BTreeMap<u32, IpAddr>,
 }
 
@@ -68,6 +72,7 @@ impl State {
         let Bootstrap {
             incarnation,
             members,
+            legacy,
             addresses,
         } = bootstrap;
         let mut state = Self {
@@ -86,6 +91,10 @@ impl State {
             members,
             joining: BTreeMap::new(),
             locks: LockTable::default(),
+            continuity: Continuity {
+                legacy,
+                votes: Votes::default(),
+            },
         };
         state.master = state.highest(nodes);
         state
@@ -110,6 +119,27 @@ impl State {
 
     pub(crate) fn is_member(&self, process: Address) -> bool {
         self.members.contains(&process)
+    }
+
+    /// Members and joining processes.
+    pub(crate) fn processes(&self) -> impl Iterator<Item = Address> {
+        self.members.iter().chain(self.joining.keys()).copied()
+    }
+
+    /// Records a joining process's request for the state. Returns the member that sends it.
+    pub(crate) fn request(&mut self, from: Address, request: StateRequest) -> Option<Address> {
+        self.joining.insert(from, request.instance);
+        let sender = self.transfer_sender(request.attempt);
+        let legacy = &mut self.continuity.legacy;
+        if !is_marked(request.instance) {
+            legacy.insert(from);
+        } else if sender.is_some_and(|sender| legacy.contains(&sender)) {
+            // The joining process will not know more.
+            self.continuity = Continuity::unknown(self.processes());
+        } else {
+            legacy.remove(&from);
+        }
+        sender
     }
 
     /// The member that sends the state for the n-th request.
@@ -152,17 +182,32 @@ impl State {
     pub(crate) fn remove(&mut self, gone: &[Address]) -> Vec<LockRequest> {
         self.members.retain(|member| !gone.contains(member));
         self.joining.retain(|newcomer, _| !gone.contains(newcomer));
+        self.continuity
+            .legacy
+            .retain(|process| !gone.contains(process));
         self.locks.release(|owner| gone.contains(&owner.process))
     }
 
     /// Applies a new ring. Returns the new view if a node joined or left, or may have done so meanwhile.
-    pub(crate) fn change_ring(&mut self, ring: u64, nodes: u32) -> Option<View> {
-        let lost = std::mem::take(&mut self.lost);
+    /// `arrived` are the nodes that come from other rings, if corosync has named them.
+    pub(crate) fn change_ring(
+        &mut self,
+        ring: u64,
+        nodes: u32,
+        arrived: Option<u32>,
+    ) -> Option<View> {
+        let mut lost = std::mem::take(&mut self.lost);
+        let mut missed_ring = ring.saturating_sub(self.ring) >= 2 * RING_STEP;
+        if let (true, Some(arrived)) = (missed_ring, arrived) {
+            let stayed = self.nodes & nodes & !(arrived | lost);
+            if self.continuity.is_unbroken(self.nodes, stayed, nodes) {
+                (missed_ring, lost) = (false, lost | arrived);
+            }
+        }
         let left = self.nodes & (!nodes | lost);
         let stayed = self.nodes & !left;
         let joined = nodes & !stayed;
         let failed = left & !self.leaving;
-        let missed_ring = ring.saturating_sub(self.ring) >= 2 * RING_STEP;
         self.leaving &= stayed;
         self.nodes = nodes;
         self.ring = ring;
@@ -188,8 +233,9 @@ impl State {
 
     /// The lowest process of this branch without those that have left. Branches have no process in common.
     pub(crate) fn head(&self, gone: &[Address]) -> Option<Address> {
-        let all = self.members.iter().chain(self.joining.keys());
-        all.filter(|process| !gone.contains(process)).min().copied()
+        self.processes()
+            .filter(|process| !gone.contains(process))
+            .min()
     }
 }
 

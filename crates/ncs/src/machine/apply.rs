@@ -2,6 +2,7 @@
 
 use super::state_transfer::multicast;
 use super::{Delivery, Effect, Machine, Phase, Progress, mask};
+use crate::continuity::is_marked;
 use crate::locks::{LockRequest, LockResult};
 use crate::state::State;
 use crate::types::{Address, Code, Key, LockCall, Owner, Reason, View, node_bit, nodes_of};
@@ -32,7 +33,9 @@ impl Machine {
                 self.granted(&granted, out);
             }
             Delivery::Ring { ring, nodes } => {
-                let view = state.change_ring(ring, mask(&nodes));
+                let arrived = self.arrived.get(&ring).copied();
+                self.arrived.retain(|later, _| *later > ring);
+                let view = state.change_ring(ring, mask(&nodes), arrived);
                 self.ring_quorum.forget_before(ring);
                 let here = self.queue.first();
                 self.winners.retain(|(position, _)| *position > here);
@@ -52,11 +55,8 @@ impl Machine {
                 from,
                 message: Message::StateRequest(request),
             } => {
-                if !state.is_member(from) {
-                    state.joining.insert(from, request.instance);
-                    if state.transfer_sender(request.attempt) == Some(me) {
-                        Self::send_state(from, request, state, out);
-                    }
+                if !state.is_member(from) && state.request(from, request) == Some(me) {
+                    Self::send_state(from, request, state, out);
                 }
             }
             Delivery::Message {
@@ -91,6 +91,11 @@ impl Machine {
         let state = &mut synced.state;
         match message {
             Message::NodeAddress { node, ip } => state.set_address(node, ip),
+            Message::Votes(votes) => {
+                state.continuity.legacy.remove(&from);
+                state.continuity.votes = votes;
+                self.is_sending_votes &= from != self.config.process;
+            }
             Message::Leaving { node } => state.leaving |= node_bit(node) & state.nodes,
             Message::Lock {
                 verb,
@@ -182,6 +187,18 @@ impl Machine {
                 handle: *handle,
                 view,
             });
+        }
+    }
+
+    /// Sends the votes if the group lacks them, or does not know that this process is marked.
+    pub(super) fn announce_votes(&mut self, out: &mut Vec<Effect>) {
+        let Some(state) = self.member() else { return };
+        let known = &state.continuity;
+        let is_due = known.legacy.contains(&self.config.process)
+            || (known.votes.expected == 0 && self.votes.expected != 0);
+        if is_due && is_marked(self.config.instance) && !self.is_sending_votes {
+            self.is_sending_votes = true;
+            out.push(multicast(&Message::Votes(self.votes.clone())));
         }
     }
 

@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use crate::continuity::Votes;
 use crate::types::{Address, Code, Reason, View};
 
 /// \[OURS\] An event. The crate's documentation says in which order events must arrive.
@@ -39,6 +40,15 @@ pub enum Input<'a> {
         /// Its nodes.
         nodes: &'a [u32],
     },
+    /// The quorum service reported a new ring, before its [`Self::Quorum`].
+    NodeList {
+        /// The ring's sequence number.
+        ring: u64,
+        /// Its nodes that do not come from this node's last ring.
+        joined: &'a [u32],
+    },
+    /// The votes in this node's configuration.
+    Votes(&'a Votes),
     /// A node's address in this node's configuration.
     NodeAddress {
         /// The node.

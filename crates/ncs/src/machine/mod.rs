@@ -17,6 +17,7 @@ use readiness::{Readiness, RingQuorum};
 use state_transfer::Joining;
 use view_change::{Announcement, Outcome, ViewChange};
 
+use crate::continuity::Votes;
 use crate::state::{Branch, State};
 use crate::types::{Address, Code, Key, LockCall, Reason, View, node_bit};
 use crate::wire::Message;
@@ -26,7 +27,8 @@ use crate::wire::Message;
 pub struct Config {
     /// This process, as CPG will name it.
     pub process: Address,
-    /// A random number that tells this machine from earlier ones of the same process.
+    /// A random number that tells this machine from earlier ones of the same process. See also
+    /// [`marked_instance`](crate::marked_instance).
     pub instance: u64,
 }
 
@@ -55,6 +57,11 @@ pub struct Machine {
     view_change: ViewChange,
     queue: DeliveryQueue,
     ring_quorum: RingQuorum,
+    /// The nodes that came from other rings, for the rings that were not applied yet.
+    arrived: BTreeMap<u64, u32>,
+    votes: Votes,
+    /// Whether a message with these votes is on its way.
+    is_sending_votes: bool,
     /// The branches that have won merges, and the positions where that was decided.
     winners: Vec<(u64, Branch)>,
     phase: Phase,
@@ -112,6 +119,9 @@ impl Machine {
             view_change: ViewChange::default(),
             queue: DeliveryQueue::default(),
             ring_quorum: RingQuorum::default(),
+            arrived: BTreeMap::new(),
+            votes: Votes::default(),
+            is_sending_votes: false,
             winners: Vec::new(),
             phase: Phase::Joining(Joining::default()),
             is_announcing: false,
@@ -143,6 +153,8 @@ impl Machine {
                 nodes,
             } => self.ring_quorum.add(ring, nodes),
             Input::Quorum { quorate: false, .. } => self.lose_membership(&mut out),
+            Input::NodeList { ring, joined } => _ = self.arrived.insert(ring, mask(joined)),
+            Input::Votes(votes) => self.votes.clone_from(votes),
             Input::NodeAddress { node, ip } => self.node_address(node, ip, &mut out),
             Input::Leaving { node } => self.node_leaving(node),
             Input::Register { handle } => self.register(handle, &mut out),
@@ -331,6 +343,7 @@ impl Machine {
         }
         self.announce_ready(out);
         self.announce_leaving(out);
+        self.announce_votes(out);
     }
 }
 

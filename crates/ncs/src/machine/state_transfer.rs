@@ -144,7 +144,7 @@ impl Machine {
         state: &State,
         out: &mut Vec<Effect>,
     ) {
-        let bytes = snapshot::encode(state);
+        let bytes = snapshot::encode(state, target);
         let StateRequest {
             instance, serial, ..
         } = request;

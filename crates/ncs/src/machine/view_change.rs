@@ -6,6 +6,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::continuity::is_marked;
 use crate::state::{Bootstrap, Branch, first_epoch};
 use crate::types::{Address, node_bit};
 use crate::wire::{Incarnation, JoinAnnounce};
@@ -131,9 +132,13 @@ impl ViewChange {
                 instance: first.instance,
             },
             members: self.group.iter().copied().collect(),
+            legacy: BTreeSet::new(),
             addresses: BTreeMap::new(),
         };
-        for (_, announcement) in joining {
+        for (from, announcement) in joining {
+            if !is_marked(announcement.instance) {
+                bootstrap.legacy.insert(from);
+            }
             for (node, ip) in &announcement.addresses {
                 if node_bit(*node) != 0 {
                     bootstrap.addresses.entry(*node).or_insert(*ip);

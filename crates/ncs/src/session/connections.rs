@@ -1,7 +1,7 @@
 //! A membership's connections to corosync.
 
 use super::after;
-use crate::{Address, Code, Config, node_bit};
+use crate::{Address, Code, Config, Input, Votes, marked_instance, node_bit};
 use quorate_client::CsError::*;
 use quorate_client::raw::{CS_TRACK_CHANGES, QuorumBuffer, QuorumEvent};
 use quorate_client::wait::Wakeup;
@@ -43,6 +43,15 @@ pub(super) struct Start {
     pub(super) ring: u64,
     pub(super) nodes: Vec<u32>,
     pub(super) addresses: Vec<(u32, IpAddr)>,
+    pub(super) votes: Votes,
+}
+
+/// An entry of corosync's node list.
+struct Configured {
+    node: u32,
+    /// That of its first link.
+    address: Option<String>,
+    votes: u32,
 }
 
 impl Connections {
@@ -64,7 +73,7 @@ impl Connections {
         let cmap = Cmap::connect(options).map_err(refused)?;
         let configured = configured_nodes(&cmap).map_err(refused)?;
         let has_no_bit = |node: &u32| node_bit(*node) == 0;
-        if nodes.iter().any(has_no_bit) || configured.iter().any(|(node, _)| has_no_bit(node)) {
+        if nodes.iter().any(has_no_bit) || configured.iter().any(|it| has_no_bit(&it.node)) {
             return Err(Code::NotSupported);
         }
         let votes = VoteQuorum::connect(options).map_err(refused)?;
@@ -75,13 +84,18 @@ impl Connections {
             node,
             pid: std::process::id(),
         };
+        let instance = match quorum.has_node_lists().map_err(refused)? {
+            true => marked_instance(u32::from_ne_bytes(process::random())),
+            false => u64::from_ne_bytes(process::random()),
+        };
         let start = Start {
-            config: Config {
-                process,
-                instance: u64::from_ne_bytes(process::random()),
-            },
+            config: Config { process, instance },
             ring,
             nodes,
+            votes: Votes {
+                nodes: configured.iter().map(|it| (it.node, it.votes)).collect(),
+                expected: expected_votes(&cmap, &configured).map_err(refused)?,
+            },
             addresses: resolve(configured),
         };
         let wakeup = Wakeup::new().map_err(|error| refusal(&error.into()))?;
@@ -147,6 +161,34 @@ impl Connections {
     }
 }
 
+/// An event of the quorum service, of either model.
+pub(super) fn quorum_input(event: QuorumEvent<'_>) -> Input<'_> {
+    match event {
+        QuorumEvent::Notification {
+            quorate,
+            ring_seq: ring,
+            members: nodes,
+        } => Input::Quorum {
+            ring,
+            quorate,
+            nodes,
+        },
+        QuorumEvent::Quorum {
+            quorate,
+            ring,
+            members: nodes,
+        } => Input::Quorum {
+            ring: ring.seq,
+            quorate,
+            nodes,
+        },
+        QuorumEvent::NodeList { ring, joined, .. } => Input::NodeList {
+            ring: ring.seq,
+            joined,
+        },
+    }
+}
+
 fn current_quorum(
     quorum: &Quorum,
     limit: Option<Duration>,
@@ -154,12 +196,12 @@ fn current_quorum(
     let end = limit.map(|limit| Instant::now() + limit);
     let mut buffer = QuorumBuffer::new();
     loop {
-        match quorum.next_event(&mut buffer)? {
-            Some(QuorumEvent::Quorum {
-                quorate,
+        match quorum.next_event(&mut buffer)?.map(quorum_input) {
+            Some(Input::Quorum {
                 ring,
-                members,
-            }) => return Ok((ring.seq, quorate, members.to_vec())),
+                quorate,
+                nodes,
+            }) => return Ok((ring, quorate, nodes.to_vec())),
             Some(_) => continue,
             None => {}
         }
@@ -171,34 +213,59 @@ fn current_quorum(
     }
 }
 
-/// The configured node ids with the addresses of their first links.
-fn configured_nodes(cmap: &Cmap) -> Result<Vec<(u32, Option<String>)>, Error> {
+fn number(cmap: &Cmap, key: &str) -> Result<Option<u32>, Error> {
+    Ok(match cmap.get(key)? {
+        Some(Value::U32(number)) => Some(number),
+        _ => None,
+    })
+}
+
+/// The votes of the complete cluster. A quorum device without a number of votes has at most one less than there are nodes.
+fn expected_votes(cmap: &Cmap, nodes: &[Configured]) -> Result<u32, Error> {
+    let device = match cmap.get("quorum.device.model")? {
+        Some(_) => {
+            number(cmap, "quorum.device.votes")?.unwrap_or(nodes.len().saturating_sub(1) as u32)
+        }
+        None => 0,
+    };
+    let sum = nodes
+        .iter()
+        .fold(device, |sum, it| sum.saturating_add(it.votes));
+    Ok(sum.max(number(cmap, "quorum.expected_votes")?.unwrap_or(0)))
+}
+
+fn configured_nodes(cmap: &Cmap) -> Result<Vec<Configured>, Error> {
     let mut nodes = Vec::new();
     for key in cmap.keys("nodelist.node.")? {
         let Some(prefix) = key.strip_suffix(".nodeid") else {
             continue;
         };
-        let Some(Value::U32(node)) = cmap.get(&key)? else {
+        let Some(node) = number(cmap, &key)? else {
             continue;
         };
         let address = match cmap.get(format!("{prefix}.ring0_addr"))? {
             Some(Value::Text(text)) => Some(text),
             _ => None,
         };
-        nodes.push((node, address));
+        let votes = number(cmap, &format!("{prefix}.quorum_votes"))?.unwrap_or(1);
+        nodes.push(Configured {
+            node,
+            address,
+            votes,
+        });
     }
     Ok(nodes)
 }
 
 /// Resolves host names. A node without an address is the last candidate for master.
-fn resolve(nodes: Vec<(u32, Option<String>)>) -> Vec<(u32, IpAddr)> {
+fn resolve(nodes: Vec<Configured>) -> Vec<(u32, IpAddr)> {
     let address = |text: String| {
         let parsed = text.parse().ok();
         parsed.or_else(|| Some((&*text, 0).to_socket_addrs().ok()?.next()?.ip()))
     };
     nodes
         .into_iter()
-        .filter_map(|(node, text)| Some((node, address(text?)?)))
+        .filter_map(|it| Some((it.node, address(it.address?)?)))
         .collect()
 }
 

@@ -1,13 +1,11 @@
 //! The thread that reads from the connections to corosync.
 
 use super::Sdk;
-use super::connections::{Connections, Start};
+use super::connections::{Connections, Start, quorum_input};
 use super::core::{Core, Membership, Registration};
 use crate::{Address, Code, Input, Machine, Reason};
-use quorate_client::raw::{
-    CpgAddress, CpgBuffer, CpgEvent, Event, EventBuffer, QuorumBuffer, QuorumEvent,
-};
-use quorate_client::{Error, Options, ReplyError, Wait};
+use quorate_client::raw::{CpgAddress, CpgBuffer, CpgEvent, Event, EventBuffer, QuorumBuffer};
+use quorate_client::{Error, Options, ReplyError};
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -85,6 +83,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             nodes: &start.nodes,
         };
         self.feed(&mut core, quorum);
+        self.feed(&mut core, Input::Votes(&start.votes));
         for (node, ip) in start.addresses {
             self.feed(&mut core, Input::NodeAddress { node, ip });
         }
@@ -149,17 +148,8 @@ impl<C: Copy + Send + 'static> Reader<C> {
 
     /// Reads all events that have arrived.
     fn read(&mut self) -> Result<(), Error> {
-        loop {
-            while self.read_quorum()? | self.read_votes()? | self.read_cpg()? {}
-            let states = [
-                self.connections.cpg.wait(Some(Duration::ZERO))?,
-                self.connections.quorum.wait(Some(Duration::ZERO))?,
-                self.connections.votes.wait(Some(Duration::ZERO))?,
-            ];
-            if !states.contains(&Wait::Ready) {
-                return Ok(());
-            }
-        }
+        while self.read_quorum()? | self.read_votes()? | self.read_cpg()? {}
+        Ok(())
     }
 
     fn read_cpg(&mut self) -> Result<bool, Error> {
@@ -202,18 +192,7 @@ impl<C: Copy + Send + 'static> Reader<C> {
         let Some(event) = self.connections.quorum.next_event(&mut self.quorum)? else {
             return Ok(false);
         };
-        if let QuorumEvent::Quorum {
-            quorate,
-            ring,
-            members,
-        } = event
-        {
-            self.sdk.receive(Input::Quorum {
-                ring: ring.seq,
-                quorate,
-                nodes: members,
-            });
-        }
+        self.sdk.receive(quorum_input(event));
         Ok(true)
     }
 

@@ -1,6 +1,6 @@
 //! Little-endian bytes, written and read with every length checked.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use super::WireError;
@@ -43,9 +43,13 @@ impl<'a> Reader<'a> {
             .ok_or(WireError::Truncated)
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// Ends the decoding, which must have read all bytes.
     pub(crate) fn finish(self) -> Result<(), WireError> {
-        self.0.is_empty().then_some(()).ok_or(WireError::Invalid)
+        self.is_empty().then_some(()).ok_or(WireError::Invalid)
     }
 }
 
@@ -103,8 +107,8 @@ impl<A: Wire, B: Wire> Wire for (A, B) {
 }
 
 macro_rules! lists {
-    ($($List:ident)*) => {$(
-        impl<T: Wire> Wire for $List<T> {
+    ($($List:ident $(: $Bound:ident)?)*) => {$(
+        impl<T: Wire $(+ $Bound)?> Wire for $List<T> {
             fn write(&self, out: &mut Vec<u8>) {
                 write_len(self.len(), out);
                 self.iter().for_each(|value| value.write(out));
@@ -117,7 +121,7 @@ macro_rules! lists {
     )*};
 }
 
-lists!(Vec VecDeque);
+lists!(Vec VecDeque BTreeSet: Ord);
 
 impl<K: Wire + Ord, V: Wire> Wire for BTreeMap<K, V> {
     fn write(&self, out: &mut Vec<u8>) {

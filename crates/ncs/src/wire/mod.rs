@@ -20,6 +20,7 @@ use std::net::IpAddr;
 
 pub(crate) use bytes::{Reader, Wire, structs};
 
+use crate::continuity::Votes;
 use crate::types::{Address, Key, LockCall, MAX_NODES};
 
 const MAGIC: u32 = u32::from_le_bytes(*b"NCSQ");
@@ -91,6 +92,8 @@ pub(crate) enum Message {
     Release { handle: u32 },
     /// Withdraws a request, or releases the lock that it has got.
     Withdraw { handle: u32, request: u64, key: Key },
+    /// The cluster's votes, from a process with a marked instance.
+    Votes(Votes),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -171,6 +174,7 @@ messages! {
     10: Release { handle },
     11: StateRequest(request),
     12: Withdraw { handle, request, key },
+    13: Votes(votes),
 }
 
 impl Message {
@@ -184,6 +188,7 @@ impl Message {
         from.finish()?;
         let is_valid = match &message {
             Self::JoinAnnounce(announce) => announce.addresses.len() <= MAX_NODES as usize,
+            Self::Votes(votes) => votes.nodes.len() <= MAX_NODES as usize,
             Self::Snapshot { fragment, .. } => {
                 fragment.index < fragment.count
                     && fragment.count <= MAX_FRAGMENTS

@@ -57,6 +57,10 @@ fn samples() -> Vec<Message> {
             serial: 2,
             attempt: 3,
         }),
+        Message::Votes(Votes {
+            nodes: [(1, 1), (2, 3)].into(),
+            expected: 5,
+        }),
         Message::Withdraw {
             handle: 5,
             request: 6,
@@ -103,7 +107,7 @@ fn message_of_wrong_length_is_refused() {
 #[test]
 fn message_of_other_version_is_unknown() {
     let bytes = Message::Leaving { node: 1 }.encode();
-    for (at, what) in [(0, b'X'), (4, 2), (5, 1), (6, 0), (6, 13), (7, 1)] {
+    for (at, what) in [(0, b'X'), (4, 2), (5, 1), (6, 0), (6, 14), (7, 1)] {
         let mut other = bytes.clone();
         other[at] = what;
         assert_eq!(

@@ -1,6 +1,6 @@
 //! Actions of programs, daemons and the network.
 
-use quorate_ncs::{Config, Input, Machine, Reason, Request, node_bit};
+use quorate_ncs::{Config, Input, Machine, Reason, Request, Votes, marked_instance, node_bit};
 
 use crate::cluster::Item;
 use crate::program::{Call, QuorumEvent, Verb};
@@ -18,7 +18,10 @@ impl World {
             return;
         }
         let quorum_result = node.quorum_result.clone();
-        let (instance, connection) = (self.fresh(), self.fresh());
+        let (mut instance, connection) = (self.fresh(), self.fresh());
+        if !self.has_legacy || self.below(3) != 0 {
+            instance = marked_instance(instance as u32);
+        }
         let item = Item::Join {
             process,
             connection,
@@ -28,6 +31,11 @@ impl World {
         program.machine = Some(Machine::new(Config { process, instance }));
         program.connection = connection;
         program.quorum.push_back(QuorumEvent::Result(quorum_result));
+        let votes = Votes {
+            nodes: self.ips.keys().map(|node| (*node, 1)).collect(),
+            expected: self.ips.len() as u32,
+        };
+        self.feed(p, Input::Votes(&votes), None);
         for (node, ip) in self.ips.clone() {
             self.feed(p, Input::NodeAddress { node, ip }, None);
         }
@@ -147,6 +155,18 @@ impl World {
         }
         let (out, notified) = self.cluster.reform(node, missed);
         self.post(out);
+        let members = self.cluster.nodes[&node].members.clone();
+        for member in &members {
+            let step = self.cluster.nodes[member]
+                .steps
+                .last()
+                .expect("the new ring");
+            let joined = members
+                .iter()
+                .filter(|id| step.arrived & node_bit(**id) != 0);
+            let list = QuorumEvent::NodeList(step.ring, joined.copied().collect());
+            self.send_quorum_event(*member, &list);
+        }
         for node in notified {
             let quorum_result = self.cluster.nodes[&node].quorum_result.clone();
             self.send_quorum_event(node, &QuorumEvent::Result(quorum_result));

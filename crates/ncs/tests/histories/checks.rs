@@ -21,6 +21,8 @@ pub(crate) struct Tally {
     pub(crate) withdrawals: u64,
     /// Locks granted while a holder that was cut off had not been informed yet.
     pub(crate) overlaps: u64,
+    /// Callbacks whose epoch counts nodes although the ring's number has skipped a ring.
+    pub(crate) counted_skips: u64,
 }
 
 impl Tally {
@@ -32,6 +34,7 @@ impl Tally {
         self.grants += other.grants;
         self.withdrawals += other.withdrawals;
         self.overlaps += other.overlaps;
+        self.counted_skips += other.counted_skips;
     }
 
     pub(crate) fn assert_something_happened(&self) {
@@ -39,6 +42,7 @@ impl Tally {
             assert!(count > self.histories / 2, "{self:?}");
         }
         assert!(self.withdrawals > self.histories / 20, "{self:?}");
+        assert!(self.counted_skips > self.histories / 50, "{self:?}");
     }
 }
 
@@ -122,7 +126,7 @@ impl World {
         }
     }
 
-    /// There is a callback for every new ring with other nodes or after a missed ring, in order, and no other.
+    /// There is a callback for every new ring with other nodes or after a skipped ring, in order, and no other.
     pub(crate) fn check_callbacks(&mut self, p: usize, effects: &[Effect]) {
         let program = &self.programs[p];
         let position = program
@@ -172,7 +176,7 @@ impl World {
                     .iter()
                     .filter(|step| step.ring > handle.ring && step.ring <= position.ring);
                 let changes = quiet.filter(|step| {
-                    step.nodes != view.members || step.bounced != 0 || step.missed_ring
+                    step.nodes != view.members || step.bounced != 0 || step.skips_ring
                 });
                 assert_eq!(changes.count(), 0, "{id} was not notified of a change");
                 let agreed = (view.epoch, view.members, view.master);
@@ -208,6 +212,16 @@ impl World {
         assert!(quorate, "acted upon {step:?}, which has no quorum");
     }
 
+    /// Whether the epoch may jump, or may count, in a ring whose number skips one.
+    fn allows(&self, step: &RingStep, before: u32, jumps: bool) -> bool {
+        let stayed = before & step.nodes & !step.arrived;
+        match jumps {
+            // The votes may still be on their way to a new group.
+            true => self.has_legacy || stayed != before || stayed == step.nodes,
+            false => stayed.count_ones() as usize * 2 > self.cluster.nodes.len(),
+        }
+    }
+
     /// Derives the expected callbacks from the rings. `None` if `received` differs.
     fn walk(
         &mut self,
@@ -224,14 +238,23 @@ impl World {
             .collect::<Vec<_>>()
         {
             let Some(next) = received.peek() else { break };
-            let left = view.members & (!step.nodes | step.bounced);
+            let missed_ring = step.skips_ring && next.epoch == step.ring as u32 * 16;
+            let mut bounced = step.bounced;
+            if step.skips_ring {
+                if !self.allows(step, view.members, missed_ring) {
+                    return None;
+                }
+                bounced |= if missed_ring { 0 } else { step.arrived };
+                self.tally.counted_skips += u64::from(!missed_ring);
+            }
+            let left = view.members & (!step.nodes | bounced);
             let joined = step.nodes & !(view.members & !left);
             let stayed = view.members & !left;
             ring = step.ring;
-            if left | joined == 0 && !step.missed_ring {
+            if left | joined == 0 && !missed_ring {
                 continue;
             }
-            let epoch = if step.missed_ring {
+            let epoch = if missed_ring {
                 step.ring as u32 * 16
             } else {
                 view.epoch + left.count_ones() + joined.count_ones()

@@ -60,8 +60,10 @@ pub(crate) struct RingStep {
     pub(crate) nodes: u32,
     /// Nodes that left and joined with this ring.
     pub(crate) bounced: u32,
+    /// Nodes that come from other rings.
+    pub(crate) arrived: u32,
     /// Whether other nodes may have formed a ring since the last one of this node.
-    pub(crate) missed_ring: bool,
+    pub(crate) skips_ring: bool,
 }
 
 #[derive(Debug, Clone, Default)]

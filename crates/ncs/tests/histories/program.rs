@@ -9,6 +9,8 @@ use crate::cluster::{CpgEvent, QuorumResult};
 #[derive(Debug, Clone)]
 pub(crate) enum QuorumEvent {
     Result(QuorumResult),
+    /// A ring, and its nodes that come from other rings.
+    NodeList(u64, Vec<u32>),
     Leaving(u32),
 }
 

@@ -124,11 +124,14 @@ impl Cluster {
             };
             deliver(node, *id, &event, &mut out);
             let nodes = ring_nodes.iter().fold(0, |mask, id| mask | node_bit(*id));
+            let arrived = ring_nodes.iter().filter(|other| !came_along(other));
+            let arrived = arrived.fold(0, |mask, id| mask | node_bit(*id));
             node.steps.push(RingStep {
                 ring,
                 nodes,
                 bounced: seen_go & nodes,
-                missed_ring: ring > node.ring + 4,
+                arrived,
+                skips_ring: ring > node.ring + 4,
             });
             node.ring = ring;
             node.class = class;

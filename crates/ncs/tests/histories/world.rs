@@ -54,6 +54,8 @@ pub(crate) struct World {
     pub(crate) serial: u64,
     /// A node on which no program has ever run, if there is one.
     pub(crate) idle_node: Option<u32>,
+    /// Whether some processes are of an earlier version, as in a rolling upgrade.
+    pub(crate) has_legacy: bool,
 }
 
 impl World {
@@ -71,12 +73,14 @@ impl World {
             random: seed | 1,
             serial: 0,
             idle_node: None,
+            has_legacy: false,
         };
         for node in 1..=nodes {
             let last = (world.below(40) * 6 + u64::from(node)) as u8;
             world.ips.insert(node, [10, 0, 0, last].into());
         }
         world.idle_node = (world.below(3) == 0).then_some(nodes);
+        world.has_legacy = world.below(2) == 0;
         for p in 0..world.programs.len() {
             world.programs[p].registers_again = world.below(3) == 0;
         }
@@ -207,6 +211,10 @@ impl World {
                         nodes: &quorum_result.nodes,
                     };
                     self.feed(p, input, None);
+                }
+                Some(QuorumEvent::NodeList(ring, joined)) => {
+                    let joined = &joined;
+                    self.feed(p, Input::NodeList { ring, joined }, None);
                 }
                 Some(QuorumEvent::Leaving(node)) => self.feed(p, Input::Leaving { node }, None),
                 None => {}
