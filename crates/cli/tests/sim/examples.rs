@@ -30,12 +30,21 @@ pub(crate) fn run_all(suite: &mut Suite) {
         "examples/",
         [
             rust_watcher_prints_quorum_changes,
-            rust_programs_print_cluster_state
+            rust_programs_print_cluster_state,
+            rust_programs_fail_when_corosync_is_killed
         ]
     );
     let tool = needs.clone().program("corosync-quorumtool");
     add_tests!(suite, &tool, "examples/", [qdevice_keeps_node_quorate]);
-    add_tests!(suite, &needs, "examples/", [ncs_worker_fails_over]);
+    add_tests!(
+        suite,
+        &needs,
+        "examples/",
+        [
+            ncs_worker_fails_over,
+            daemons_connect_again_when_corosync_is_killed
+        ]
+    );
     let corosync = Requirements::none()
         .program("cc")
         .file("/usr/include/corosync/votequorum.h");
@@ -230,6 +239,82 @@ fn rust_programs_print_cluster_state() -> Outcome {
         "quorate: true, 3 members\nquorate: false, 1 members\nquorate: true, 3 members\n"
     );
     Outcome::Passed
+}
+
+/// Those without a loop that connects again; `watcher` has one.
+fn rust_programs_fail_when_corosync_is_killed() -> Outcome {
+    for (name, function, last_line) in [
+        ("tokio", "", "quorate: false, no corosync\n"),
+        ("quorum", "quorum_trackstart", "quorate: true\n"),
+        ("votequorum", "votequorum_getinfo", ""),
+        ("cmap", "cmap_delete", "example.fraction = 2.5\n"),
+        ("cpg", "cpg_mcast_joined", "\n"),
+        ("cfg", "corosync_cfg_try_shutdown", "\n"),
+    ] {
+        let program = match rust_program("examples/rust", name) {
+            Ok(program) => program,
+            Err(why) => return Outcome::Skipped(why),
+        };
+        let when = match function {
+            "" => "at = \"10s\"".to_owned(),
+            _ => format!("on_call = {{ function = \"{function}\" }}"),
+        };
+        let scratch = Scratch::new("examples");
+        let scenario = scratch.path().join("kill.toml");
+        let text = format!("[cluster]\nnodes = 3\n[[step]]\n{when}\nkill = 1\n");
+        fs::write(&scenario, text).expect("it can be written");
+        let [scenario, program] = [&scenario, &program].map(|path| path.to_str().expect("text"));
+        let output = quorate(&[
+            "-q",
+            "--pace",
+            "idle",
+            "--scenario",
+            scenario,
+            "--",
+            program,
+        ]);
+        let [stdout, stderr] =
+            [&output.stdout, &output.stderr].map(|it| String::from_utf8_lossy(it));
+        assert_eq!(output.status.code(), Some(1), "{name}: {output:?}");
+        assert!(stdout.ends_with(last_line), "{name}: {stdout}");
+        assert!(stderr.contains("Ipc(Disconnected)"), "{name}: {stderr}");
+    }
+    Outcome::Passed
+}
+
+/// The watchers and quorumd have tests of their own; `tests/libquorate` runs the examples that are tests themselves.
+fn daemons_connect_again_when_corosync_is_killed() {
+    let scratch = Scratch::new("examples");
+    let device = "expected_votes: 3\ndevice {\nmodel: net\nvotes: 1\n}";
+    let config = config_with(&scratch, 2, device);
+    for (name, arguments, expected) in [
+        ("guard", &[][..], ""),
+        ("qdevice", &["/"], "votes\n"),
+        ("ncs_worker", &[], "has the job\nstops\nhas the job\n"),
+    ] {
+        let cluster = match name {
+            "qdevice" => format!("config = {config:?}"),
+            _ => "nodes = 1".to_owned(),
+        };
+        let scenario = scratch.path().join("restart.toml");
+        let steps = "[[step]]\nat = \"10s\"\nkill = 1\n[[step]]\nat = \"20s\"\nup = 1\n\
+            [[step]]\nat = \"30s\"\nconnected = 1\n";
+        fs::write(&scenario, format!("[cluster]\n{cluster}\n{steps}")).expect("it can be written");
+        let built = Built::new(name);
+        let program = built.words(arguments);
+        let start = [
+            "-q",
+            "--stop-at-end",
+            "--scenario",
+            scenario.to_str().expect("text"),
+            "--",
+        ];
+        let words: Vec<_> = start
+            .into_iter()
+            .chain(program.iter().map(String::as_str))
+            .collect();
+        assert_eq!(printed(&quorate(&words)), expected, "{name}");
+    }
 }
 
 fn start(cluster: &AnyCluster, node: u32, words: &[String]) -> RunningProgram {

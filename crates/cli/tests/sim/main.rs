@@ -25,6 +25,7 @@ mod links;
 mod manual;
 mod matrix;
 mod ncs;
+mod older_daemons;
 mod pacemaker;
 mod processes;
 mod qdevice_extra_info;
@@ -73,6 +74,7 @@ fn main() -> ExitCode {
     record::run_all(&mut suite);
     replay::run_all(&mut suite);
     examples::run_all(&mut suite);
+    older_daemons::run_all(&mut suite);
     faults::run_all(&mut suite);
     daemon::run_all(&mut suite);
     cfg::run_all(&mut suite);

@@ -15,6 +15,7 @@ const RING: RingId = RingId { nodeid: 1, seq: 4 };
 pub struct CorrectReplies {
     listed: u32,
     member: u32,
+    has_model_1: bool,
 }
 
 type Messages = Vec<(MessageType, Vec<u8>)>;
@@ -24,7 +25,7 @@ impl CorrectReplies {
     pub fn answer(&mut self, service: Service, request: &[u8]) -> Messages {
         let answer = match service {
             Service::VoteQuorum => Some(votequorum(request)),
-            Service::Quorum => Some(quorum(request)),
+            Service::Quorum => Some(quorum(request, &mut self.has_model_1)),
             Service::Cmap => self.cmap(request),
             Service::Cpg => self.cpg(request),
             Service::Cfg => None,
@@ -137,6 +138,7 @@ fn votequorum(request: &[u8]) -> Messages {
         Request::GetInfo { .. } => {
             let mut info = InfoReply::new(CS_OK);
             (info.nodeid, info.state, info.votes, info.quorum) = (1, 1, 1, 1);
+            info.flags = votequorum::VOTEQUORUM_INFO_QUORATE;
             info.set_qdevice_name(b"device");
             reply(info.as_bytes())
         }
@@ -173,7 +175,7 @@ fn votequorum(request: &[u8]) -> Messages {
     }
 }
 
-fn quorum(request: &[u8]) -> Messages {
+fn quorum(request: &[u8], has_model_1: &mut bool) -> Messages {
     use quorum::{Event, Request, reply_id};
     let Ok(request) = Request::decode(request) else {
         return reply(status(0, CS_ERR_NOT_SUPPORTED));
@@ -181,10 +183,23 @@ fn quorum(request: &[u8]) -> Messages {
     match request {
         Request::GetQuorate => reply(WordReply::new(reply_id::GET_QUORATE, CS_OK, 1).as_bytes()),
         Request::GetType => reply(WordReply::new(reply_id::GET_TYPE, CS_OK, 1).as_bytes()),
-        Request::ModelGetType { .. } => {
+        Request::ModelGetType { model } => {
+            *has_model_1 = model == 1;
             reply(WordReply::new(reply_id::MODEL_GET_TYPE, CS_OK, 1).as_bytes())
         }
         Request::TrackStop => reply(status(reply_id::TRACK_STOP, CS_OK)),
+        Request::TrackStart { .. } if !*has_model_1 => {
+            let now = Event::Notification {
+                quorate: true,
+                ring_seq: RING.seq,
+                members: &mut [1],
+            };
+            let done = status(reply_id::TRACK_START, CS_OK).to_vec();
+            vec![
+                (MessageType::Event, now.encode()),
+                (MessageType::Reply, done),
+            ]
+        }
         Request::TrackStart { .. } => {
             let now = Event::Quorum {
                 quorate: true,

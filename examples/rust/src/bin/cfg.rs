@@ -30,8 +30,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         other.close();
         match refused {
             Err(error) if error.code() == CsError::CS_ERR_BUSY => println!("corosync stays"),
-            result => println!("{result:?}"),
+            result => result?,
         }
-    });
-    Ok(())
+        Ok(())
+    })
 }

@@ -6,15 +6,21 @@ use tokio::io::unix::AsyncFd;
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let quorum = Quorum::connect(&Options::from_environment()?)?;
-    // SAFETY: the session keeps its descriptor until it is dropped.
-    let quorum = unsafe { AsyncFd::register(quorum)? };
-    quorum.get_ref().track(TrackFlags::CHANGES)?;
+    quorum.track(TrackFlags::CHANGES)?;
+    // One reports events, the other the end of corosync. They can be the same, which tokio registers only once.
+    let [events, end] = quorum.descriptors().map(|fd| fd.try_clone_to_owned());
+    // SAFETY: the copies are owned, and stay open until they are dropped.
+    let (events, end) = unsafe { (AsyncFd::register(events?)?, AsyncFd::register(end?)?) };
     loop {
-        let mut ready = quorum.readable().await?;
-        for event in quorum.get_ref().queued_events() {
+        let mut ready = tokio::select! {
+            ready = events.readable() => ready?,
+            ready = end.readable() => ready?,
+        };
+        for event in quorum.queued_events() {
+            let event = event.inspect_err(|_| println!("quorate: false, no corosync"))?;
             if let Event::Quorum {
                 quorate, members, ..
-            } = event?
+            } = event
             {
                 println!("quorate: {quorate}, {} members", members.len());
             }

@@ -1,0 +1,53 @@
+//! Sizes at corosync's limits, and bursts of events, beside the original libraries on a real daemon.
+
+use quorate_testkit::compare::{run, run_with_both};
+use quorate_testkit::{Cluster, Library, Load, Requirements, Suite, add_tests};
+
+use crate::program;
+
+pub(crate) fn run_all(suite: &mut Suite) {
+    let needs = Requirements::cluster().ours().header("corosync/cpg.h");
+    for (part, line) in [
+        ("cmap_keys", "key of 255: CS_OK\n"),
+        ("cmap_values", "  event: 16385 bytes, before 16385\n"),
+        (
+            "cmap_statistics",
+            "uint32 CS_ERR_INVALID_PARAM, then CS_OK\n",
+        ),
+        ("cpg_names", "name of 128: CS_OK\n"),
+        ("cpg_messages", "  delivered 1047553 "),
+        ("other_names", "device of 254: CS_OK\n"),
+        ("bursts", "cmap: 250 of 250\n"),
+    ] {
+        let name = format!("limits/{part}_return_same_results");
+        suite.test_with(&name, &needs, move || {
+            let cluster = Cluster::builder().start();
+            let text = run_with_both(cluster.node(1), &program("limits"), &[part]);
+            assert!(text.contains(line), "{text}");
+        });
+    }
+    add_tests!(suite, &needs, "limits/", [listed_results_differ]);
+}
+
+fn listed_results_differ() {
+    let cluster = Cluster::builder().start();
+    let run = |library| {
+        run(
+            cluster.node(1),
+            &program("limits"),
+            &["differences"],
+            library,
+            Load::Path,
+        )
+    };
+    assert_eq!(
+        run(Library::Original),
+        "type 262: CS_OK\ndeleted tracker: CS_ERR_BAD_HANDLE\n\
+        zero copy of 1048577: CS_ERR_TOO_BIG\nfree: CS_ERR_BAD_HANDLE\n"
+    );
+    assert_eq!(
+        run(Library::Ours),
+        "type 262: CS_ERR_INVALID_PARAM\ndeleted tracker: CS_OK\n\
+        zero copy of 1048577: CS_OK\nfree: CS_OK\n"
+    );
+}
