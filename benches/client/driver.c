@@ -151,8 +151,6 @@ static int execute(const char *line)
 		measure_trackstart(number[0]);
 	} else if (strcmp(word, "event") == 0) {
 		measure_event(number[0]);
-	} else if (strcmp(word, "burst") == 0) {
-		measure_burst(number[0]);
 	} else if (strcmp(word, "memory") == 0) {
 		measure_memory(number[0]);
 	} else if (strcmp(word, "stack") == 0) {
@@ -165,7 +163,8 @@ static int execute(const char *line)
 		measure_messages(number[0], number[1]);
 	} else if (strcmp(word, "stream") == 0) {
 		measure_stream(number[0], number[1], number[2], number[3]);
-	} else if (!measure_connections(word, number[0]) && !measure_call(word, number[0])) {
+	} else if (!measure_connections(word, number[0]) && !measure_call(word, number[0]) &&
+		   !measure_burst(word, number[0])) {
 		fprintf(stderr, "no such command: %s", line);
 		return 0;
 	}

@@ -26,7 +26,6 @@ void measure_queued(long events);
 void measure_empty(long rounds);
 void measure_trackstart(long rounds);
 void measure_event(long rounds);
-void measure_burst(long events);
 
 /* In KiB: usage of /dev/shm, and the process's proportional memory (PSS). */
 double tmpfs(void);
@@ -41,6 +40,7 @@ void measure_threads(long threads, long handles, long locked, long calls);
 /* They return 0 if there is no such service or call. */
 int measure_connections(const char *service, long rounds);
 int measure_call(const char *name, long rounds);
+int measure_burst(const char *name, long events);
 
 /* Multicasts a message and waits until it is delivered to this process. */
 void send_and_receive(void);

@@ -8,17 +8,19 @@ use quorate_testkit::{CProgram, Library, Load, Node, NodeCommand, Process};
 
 /// The program, compiled with the original's header.
 pub(crate) fn program() -> PathBuf {
-    ["driver", "latency", "memory", "scale", "services", "cpg"]
-        .into_iter()
-        .fold(CProgram::new("bench-client"), |program, part| {
-            program.source(&format!("benches/client/{part}.c"))
-        })
-        .link("votequorum")
-        .link("quorum")
-        .link("cmap")
-        .link("cfg")
-        .link("cpg")
-        .build()
+    [
+        "driver", "latency", "memory", "scale", "services", "cpg", "bursts",
+    ]
+    .into_iter()
+    .fold(CProgram::new("bench-client"), |program, part| {
+        program.source(&format!("benches/client/{part}.c"))
+    })
+    .link("votequorum")
+    .link("quorum")
+    .link("cmap")
+    .link("cfg")
+    .link("cpg")
+    .build()
 }
 
 /// A command on a node that loads this library.

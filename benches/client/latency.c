@@ -202,25 +202,3 @@ void measure_event(long rounds)
 	}
 	print_all("event", times, rounds);
 }
-
-void measure_burst(long events)
-{
-	votequorum_handle_t handle = open_handle();
-	unsigned long wanted = events_seen() + (unsigned long)events;
-	uint64_t start;
-
-	for (long i = 0; i < events / 2; i++) {
-		cs_error_t result;
-
-		while ((result = votequorum_trackstart(handle, 0, CS_TRACK_CURRENT)) ==
-		       CS_ERR_TRY_AGAIN) {
-		}
-		must("votequorum_trackstart", result);
-	}
-	start = now();
-	while (events_seen() < wanted) {
-		must("votequorum_dispatch", votequorum_dispatch(handle, CS_DISPATCH_ALL));
-	}
-	sample("burst", (double)(now() - start) / (double)events);
-	must("votequorum_finalize", votequorum_finalize(handle));
-}

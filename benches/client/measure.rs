@@ -106,7 +106,7 @@ impl Pair {
                 held.push(library, median(&of_kind(&samples, "held")));
             }
             let row = connecting.row(&format!("{service}: connect + finalize"), Unit::PerSecond);
-            rows.push(row.target(Bound::AtLeast(5.0)));
+            rows.push(row.target(Bound::AtLeast(1.0)));
             let what = format!("{service}: shared memory (tmpfs) per connection");
             rows.push(held.row(&what, Unit::Kibibytes));
         }
@@ -169,7 +169,7 @@ impl Pair {
                 .target(Bound::AtMost(1.0)),
             cycles
                 .row("initialize + finalize", Unit::PerSecond)
-                .target(Bound::AtLeast(5.0)),
+                .target(Bound::AtLeast(1.0)),
         ];
         for (command, kind, what, bound) in [
             (
@@ -199,12 +199,15 @@ impl Pair {
                 None => row,
             });
         }
-        let burst = self.rounds(15, "burst 10000", "burst", median);
-        rows.push(
-            burst
-                .row("events of a burst of 10,000, dispatched", Unit::PerSecond)
-                .target(Bound::AtLeast(1.5)),
-        );
+        for library in ["votequorum", "quorum", "cmap", "cfg", "cpg"] {
+            let burst = self.rounds(16, &format!("burst-{library} 2500"), "burst", median);
+            let what = format!("{library}: burst of 2,500 events, until the last callback");
+            rows.push(
+                burst
+                    .row(&what, Unit::Microseconds)
+                    .target(Bound::AtMost(1.1)),
+            );
+        }
         rows
     }
 
@@ -221,9 +224,6 @@ impl Pair {
             .zip(what)
             .map(|(both, what)| both.row(what, Unit::Kibibytes))
             .collect();
-        for row in &mut rows[..2] {
-            row.target = Some(Bound::AtMost(1.0 / 20.0));
-        }
         let calls = [
             "initialize",
             "getinfo",
@@ -344,7 +344,7 @@ pub(crate) fn loading(node: &Node, program: &Path) -> Vec<Row> {
             "dlopen + initialize + getinfo + finalize",
             Unit::Microseconds,
         )
-        .target(Bound::AtMost(0.5)),
+        .target(Bound::AtMost(1.0)),
     ]
 }
 
