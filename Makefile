@@ -17,6 +17,9 @@ MANDIR ?= $(PREFIX)/share/man
 QUORATE_VERSION := $(shell sed -n '/^\[workspace.package\]/,/^\[/s/^version = "\(.*\)"/\1/p' Cargo.toml)
 # The newest corosync release whose API these libraries provide, for pkg-config.
 COROSYNC_VERSION := 3.1.10
+# The daemon's directories, for corosync.pc. They do not depend on PREFIX; only Debian logs in /var/log/corosync.
+COROSYNC_CONFDIR ?= /etc/corosync
+COROSYNC_LOGDIR ?= /var/log/$(if $(wildcard /etc/debian_version),corosync,cluster)
 
 BUILD ?= build
 RPM ?= $(BUILD)/rpm
@@ -54,8 +57,8 @@ CONTROL := $(BUILD)/lib/libquorate.so.0.1.0
 CLIENTS := $(VOTEQUORUM) $(QUORUM) $(CMAP) $(CFG) $(CPG)
 LIBRARIES := $(CLIENTS) $(COMMON) $(NCSSDK) $(CONTROL)
 STATIC_LIBRARIES := $(addprefix $(BUILD)/lib/,libvotequorum.a libquorum.a libcmap.a libcfg.a libcpg.a libcorosync_common.a libncssdk.a)
-PKGCONFIG := libvotequorum.pc libquorum.pc libcmap.pc libcfg.pc libcpg.pc libcorosync_common.pc ncssdk.pc quorate.pc
-HEADERS := $(addprefix include/corosync/,votequorum.h quorum.h cmap.h cfg.h cpg.h corotypes.h)
+PKGCONFIG := libvotequorum.pc libquorum.pc libcmap.pc libcfg.pc libcpg.pc libcorosync_common.pc corosync.pc ncssdk.pc quorate.pc
+HEADERS := $(addprefix include/corosync/,votequorum.h quorum.h cmap.h cfg.h cpg.h corotypes.h corodefs.h hdb.h)
 
 .PHONY: all libraries clients command manual headers install uninstall deb rpm dist check-deb deps cargo-deny lint msrv advisories test-programs test check \
 	check-glibc check-arch packages check-instrumented check-long fuzz bench bench-client bench-ncs bench-sim demo demo-real clean help FORCE
@@ -128,7 +131,8 @@ command: FORCE
 
 pkgconfig = sed -e 's|@PREFIX@|$(PREFIX)|' -e 's|@LIBDIR@|$(LIBDIR)|' \
 	-e 's|@INCLUDEDIR@|$(INCLUDEDIR)|' -e 's|@QUORATE_VERSION@|$(QUORATE_VERSION)|' \
-	-e 's|@COROSYNC_VERSION@|$(COROSYNC_VERSION)|' $(1) > $(2)
+	-e 's|@COROSYNC_VERSION@|$(COROSYNC_VERSION)|' -e 's|@COROSYNC_CONFDIR@|$(COROSYNC_CONFDIR)|' \
+	-e 's|@COROSYNC_LOGDIR@|$(COROSYNC_LOGDIR)|' $(1) > $(2)
 
 $(BUILD)/pkgconfig/%.pc: pkgconfig/%.pc.in FORCE
 	@mkdir -p $(@D)
@@ -219,7 +223,7 @@ rpm: ## build RPM packages in build/rpm from the results of make; requires rpmbu
 dist: ## pack the results of make for use in any directory: build/dist/*.tar.gz
 	rm -rf $(DIST)/$(RELEASE)
 	$(MAKE) install DESTDIR=$(DIST)/$(RELEASE) PREFIX=
-	sed -i 's|^prefix=.*|prefix=$${pcfiledir}/../..|; s|^\(.*dir\)=/|\1=$${prefix}/|' \
+	sed -i 's|^prefix=.*|prefix=$${pcfiledir}/../..|; s,^\(libdir\|includedir\)=/,\1=$${prefix}/,' \
 		$(DIST)/$(RELEASE)/lib/pkgconfig/*.pc
 	cp LICENSE-APACHE LICENSE-MIT $(DIST)/$(RELEASE)
 	cd $(DIST) && tar --owner=0 --group=0 --sort=name -czf $(RELEASE).tar.gz $(RELEASE)

@@ -49,7 +49,7 @@ const HEADERS: [Header; 7] = [
         name: "cmap.h",
         style: Style::Tag,
         guard: "COROSYNC_CMAP_H_DEFINED",
-        includes: &["corosync/corotypes.h"],
+        includes: &["corosync/corotypes.h", "corosync/hdb.h"],
         fragment: "src/headers/cmap.h",
         sources: &[
             "src/cmap/types.rs",
@@ -70,7 +70,12 @@ const HEADERS: [Header; 7] = [
         name: "cpg.h",
         style: Style::Tag,
         guard: "COROSYNC_CPG_H_DEFINED",
-        includes: &["netinet/in.h", "sys/uio.h", "corosync/corotypes.h"],
+        includes: &[
+            "netinet/in.h",
+            "sys/socket.h",
+            "sys/uio.h",
+            "corosync/corotypes.h",
+        ],
         fragment: "src/headers/cpg.h",
         sources: &[
             "src/cpg/types.rs",

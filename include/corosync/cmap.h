@@ -8,6 +8,7 @@
 #define COROSYNC_CMAP_H_DEFINED
 
 #include <corosync/corotypes.h>
+#include <corosync/hdb.h>
 
 /** The type of a value. */
 typedef enum cmap_value_types {

@@ -8,6 +8,7 @@
 #define COROSYNC_CPG_H_DEFINED
 
 #include <netinet/in.h>
+#include <sys/socket.h>
 #include <sys/uio.h>
 #include <corosync/corotypes.h>
 

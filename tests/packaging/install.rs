@@ -31,12 +31,14 @@ pub(crate) fn run(suite: &mut Suite) {
     );
 }
 
-const INSTALLED: [&str; 49] = [
+const INSTALLED: [&str; 52] = [
     "bin/quorate",
     "include/corosync/cfg.h",
     "include/corosync/cmap.h",
+    "include/corosync/corodefs.h",
     "include/corosync/corotypes.h",
     "include/corosync/cpg.h",
+    "include/corosync/hdb.h",
     "include/corosync/quorum.h",
     "include/corosync/votequorum.h",
     "include/ncssdk.h",
@@ -72,6 +74,7 @@ const INSTALLED: [&str; 49] = [
     "lib/libvotequorum.so",
     "lib/libvotequorum.so.8",
     "lib/libvotequorum.so.8.1.0",
+    "lib/pkgconfig/corosync.pc",
     "lib/pkgconfig/libcfg.pc",
     "lib/pkgconfig/libcmap.pc",
     "lib/pkgconfig/libcorosync_common.pc",
@@ -166,6 +169,7 @@ fn programs_compile_and_run(prefix: &Path) {
             "2 9 9 9 9 9 9 9 9 9\n",
             &["", "-static"],
         ),
+        (&["corosync >= 3.1"], "names.c", "", &[""]),
         // It finds the command that was installed with it.
         (&["quorate"], "control_program.c", "3 1 3 3 3 1\n", &[""]),
     ] {
@@ -177,6 +181,13 @@ fn programs_compile_and_run(prefix: &Path) {
             fs::remove_file(program).expect("it was built");
         }
     }
+    // Pacemaker's configure asks for this directory, which is the daemon's wherever the libraries are.
+    let directory = output_of(
+        Command::new("pkg-config")
+            .env("PKG_CONFIG_LIBDIR", prefix.join("lib/pkgconfig"))
+            .args(["--variable=corosysconfdir", "corosync"]),
+    );
+    assert_eq!(directory, "/etc/corosync\n");
     // The command finds its library where it was installed.
     let shown = output_of(Command::new(prefix.join("bin/quorate")).args([
         "run",
