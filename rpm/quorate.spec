@@ -1,5 +1,10 @@
 # Packages for Fedora, RHEL and SLES, built by `make rpm`.
 %global private %{_libdir}/quorate
+%global private_headers %{_includedir}/quorate
+# The replacements never provide what the originals do. Otherwise the package manager would install Pacemaker without
+# corosynclib, and remove it together with the replacements.
+%global __provides_exclude_from ^%{private}/
+%global __requires_exclude ^lib(votequorum|quorum|cmap|cfg|cpg|corosync_common)[.]so
 
 Name: quorate
 Version: %{quorate_version}
@@ -16,11 +21,20 @@ Includes libquorate, which controls such clusters from tests in C.
 
 %package corosynclib
 Summary: Drop-in replacements for corosync's client libraries
+# Functions that the original lacks.
+Provides: libvotequorum.so.8(COROSYNC_VOTEQUORUM_1.1)(64bit)
 %description corosynclib
 Libraries for programs that are linked with libvotequorum, libquorum, libcmap, libcfg and libcpg of corosync.
 
 The package leaves corosync's own libraries in place and adds a directory that the dynamic linker searches first. Removing the
 package restores the originals.
+
+%package corosynclib-devel
+Summary: Drop-in replacements for corosync's client libraries (development files)
+Requires: %{name}-corosynclib%{?_isa} = %{version}-%{release}
+%description corosynclib-devel
+Headers, static libraries and pkg-config files. They leave those of corosync in place; select them with
+PKG_CONFIG_PATH=%{private}/pkgconfig.
 
 %package -n ncssdk
 Summary: Novell's Cluster Services SDK on corosync
@@ -35,13 +49,15 @@ Header, static library, pkg-config file and manual pages.
 
 %install
 make install DESTDIR=%{buildroot} PREFIX=%{_prefix} LIBDIR=%{_libdir} MANDIR=%{_mandir}
-mkdir -p %{buildroot}%{private} %{buildroot}%{_sysconfdir}/ld.so.conf.d
-# Programs are compiled with the development files of the distribution's corosync.
-rm %{buildroot}%{_includedir}/corosync/*.h
+mkdir -p %{buildroot}%{private}/pkgconfig %{buildroot}%{private_headers} %{buildroot}%{_sysconfdir}/ld.so.conf.d
+# No file has the path of one in corosync's packages.
+mv %{buildroot}%{_includedir}/corosync %{buildroot}%{private_headers}
+mv %{buildroot}%{_libdir}/pkgconfig/corosync.pc %{buildroot}%{private}/pkgconfig
 for name in libvotequorum libquorum libcmap libcfg libcpg libcorosync_common; do
-    mv %{buildroot}%{_libdir}/$name.so.* %{buildroot}%{private}
-    rm %{buildroot}%{_libdir}/$name.so %{buildroot}%{_libdir}/$name.a %{buildroot}%{_libdir}/pkgconfig/$name.pc
+    mv %{buildroot}%{_libdir}/$name.* %{buildroot}%{private}
+    mv %{buildroot}%{_libdir}/pkgconfig/$name.pc %{buildroot}%{private}/pkgconfig
 done
+sed -i 's|^libdir=.*|libdir=%{private}|; s|^includedir=.*|includedir=%{private_headers}|' %{buildroot}%{private}/pkgconfig/*.pc
 for page in 'votequorum_*' 'quorum_*' 'cmap_*' 'corosync_cfg_*' 'cpg_*' cs_strerror.3 hdb_error_to_cs.3 qb_to_cs_error.3; do
     rm %{buildroot}%{_mandir}/man3/$page
 done
@@ -68,8 +84,15 @@ echo %{private} > %{buildroot}%{_sysconfdir}/ld.so.conf.d/00-quorate-%{_arch}.co
 
 %files corosynclib
 %license LICENSE-APACHE LICENSE-MIT
-%{private}
+%dir %{private}
+%{private}/*.so.*
 %{_sysconfdir}/ld.so.conf.d/00-quorate-%{_arch}.conf
+
+%files corosynclib-devel
+%{private_headers}
+%{private}/*.a
+%{private}/*.so
+%{private}/pkgconfig
 
 %files -n ncssdk
 %license LICENSE-APACHE LICENSE-MIT

@@ -15,6 +15,7 @@ pub(crate) fn run(suite: &mut Suite) {
         .program("rpmbuild")
         .program("rpm2cpio")
         .program("cpio")
+        .program("pkg-config")
         .program("/sbin/ldconfig")
         .header("corosync/votequorum.h");
     add_tests!(
@@ -26,7 +27,7 @@ pub(crate) fn run(suite: &mut Suite) {
 }
 
 /// Everything except licenses, manual pages and links to debug information.
-const FILES: [(&str, &[&str]); 4] = [
+const FILES: [(&str, &[&str]); 5] = [
     (
         "ncssdk",
         &["/usr/lib64/libncssdk.so.1", "/usr/lib64/libncssdk.so.1.0.0"],
@@ -72,6 +73,41 @@ const FILES: [(&str, &[&str]); 4] = [
             "/usr/lib64/quorate/libvotequorum.so.8.1.0",
         ],
     ),
+    (
+        "quorate-corosynclib-devel",
+        &[
+            "/usr/include/quorate",
+            "/usr/include/quorate/corosync",
+            "/usr/include/quorate/corosync/cfg.h",
+            "/usr/include/quorate/corosync/cmap.h",
+            "/usr/include/quorate/corosync/corodefs.h",
+            "/usr/include/quorate/corosync/corotypes.h",
+            "/usr/include/quorate/corosync/cpg.h",
+            "/usr/include/quorate/corosync/hdb.h",
+            "/usr/include/quorate/corosync/quorum.h",
+            "/usr/include/quorate/corosync/votequorum.h",
+            "/usr/lib64/quorate/libcfg.a",
+            "/usr/lib64/quorate/libcfg.so",
+            "/usr/lib64/quorate/libcmap.a",
+            "/usr/lib64/quorate/libcmap.so",
+            "/usr/lib64/quorate/libcorosync_common.a",
+            "/usr/lib64/quorate/libcorosync_common.so",
+            "/usr/lib64/quorate/libcpg.a",
+            "/usr/lib64/quorate/libcpg.so",
+            "/usr/lib64/quorate/libquorum.a",
+            "/usr/lib64/quorate/libquorum.so",
+            "/usr/lib64/quorate/libvotequorum.a",
+            "/usr/lib64/quorate/libvotequorum.so",
+            "/usr/lib64/quorate/pkgconfig",
+            "/usr/lib64/quorate/pkgconfig/corosync.pc",
+            "/usr/lib64/quorate/pkgconfig/libcfg.pc",
+            "/usr/lib64/quorate/pkgconfig/libcmap.pc",
+            "/usr/lib64/quorate/pkgconfig/libcorosync_common.pc",
+            "/usr/lib64/quorate/pkgconfig/libcpg.pc",
+            "/usr/lib64/quorate/pkgconfig/libquorum.pc",
+            "/usr/lib64/quorate/pkgconfig/libvotequorum.pc",
+        ],
+    ),
 ];
 
 /// The `.rpm` file of a package.
@@ -110,26 +146,31 @@ fn packages_replace_corosynclib_without_its_files() {
         assert_eq!(files, expected, "{name}");
     }
 
-    // What the packages of programs require of corosynclib.
     let replacement = package(&packages, "quorate-corosynclib");
-    let provided = query(&replacement, "--provides");
-    for required in [
-        "libcfg.so.7()(64bit)",
-        "libcfg.so.7(COROSYNC_CFG_0.82)(64bit)",
-        "libcmap.so.4()(64bit)",
-        "libcmap.so.4(COROSYNC_CMAP_1.0)(64bit)",
-        "libcorosync_common.so.4()(64bit)",
-        "libcpg.so.4()(64bit)",
-        "libcpg.so.4(COROSYNC_CPG_1.0)(64bit)",
-        "libquorum.so.5()(64bit)",
-        "libquorum.so.5(COROSYNC_QUORUM_1.0)(64bit)",
-        "libvotequorum.so.8()(64bit)",
-        "libvotequorum.so.8(COROSYNC_VOTEQUORUM_1.0)(64bit)",
-    ] {
-        assert!(
-            provided.iter().any(|name| name == required),
-            "{required} is not in {provided:?}"
-        );
+    let development = package(&packages, "quorate-corosynclib-devel");
+    // A package manager never takes these for the originals, and installs them without the originals.
+    let of_corosync = |package: &Path, what: &str| {
+        let mut names = query(package, what);
+        let prefixes = [
+            "libcfg",
+            "libcmap",
+            "libcorosync",
+            "libcpg",
+            "libquorum",
+            "libvotequorum",
+            "corosync",
+            "pkgconfig(",
+        ];
+        names.retain(|name| prefixes.iter().any(|prefix| name.starts_with(prefix)));
+        names
+    };
+    assert_eq!(
+        of_corosync(&replacement, "--provides"),
+        ["libvotequorum.so.8(COROSYNC_VOTEQUORUM_1.1)(64bit)"]
+    );
+    assert_eq!(of_corosync(&development, "--provides"), [""; 0]);
+    for package in [&replacement, &development] {
+        assert_eq!(of_corosync(package, "--requires"), [""; 0]);
     }
 
     // The dynamic linker prefers the replacement to the original in /usr/lib64.
@@ -142,12 +183,14 @@ fn packages_replace_corosynclib_without_its_files() {
         originals.join("libvotequorum.so.8"),
     )
     .expect("it can be copied");
-    output_of(
-        Command::new("sh")
-            .args(["-c", "rpm2cpio \"$0\" | cpio --quiet -idm"])
-            .arg(&replacement)
-            .current_dir(&root),
-    );
+    for package in [&replacement, &development] {
+        output_of(
+            Command::new("sh")
+                .args(["-c", "rpm2cpio \"$0\" | cpio --quiet -idm"])
+                .arg(package)
+                .current_dir(&root),
+        );
+    }
     let configuration = "include ld.so.conf.d/*.conf\n/usr/lib64\n";
     fs::write(root.join("etc/ld.so.conf"), configuration).expect("it can be written");
     let ldconfig = |option: &str| {
@@ -166,5 +209,21 @@ fn packages_replace_corosynclib_without_its_files() {
     assert!(
         first.is_some_and(|line| line.ends_with("=> /usr/lib64/quorate/libvotequorum.so.8")),
         "{cache}"
+    );
+
+    // The pkg-config files name the directories that the package has.
+    let flags = output_of(
+        Command::new("pkg-config")
+            .env(
+                "PKG_CONFIG_LIBDIR",
+                root.join("usr/lib64/quorate/pkgconfig"),
+            )
+            .env("PKG_CONFIG_SYSROOT_DIR", &root)
+            .args(["--cflags", "--libs", "corosync", "libcpg"]),
+    );
+    let root = root.display();
+    assert_eq!(
+        flags.trim(),
+        format!("-I{root}/usr/include/quorate -L{root}/usr/lib64/quorate -lcpg")
     );
 }
