@@ -23,7 +23,10 @@ pub(crate) enum Feature {
 impl Feature {
     fn is_in(self, cmap: &Cmap) -> Result<bool, Error> {
         // Corosync has such a counter for each type of message between nodes.
-        let has = |key| Ok(cmap.get(key)?.is_some());
+        let has = |key| match cmap.with_value(key, 0, |_| true) {
+            Err(error) if error.code() == CsError::CS_ERR_NOT_EXIST => Ok(false),
+            found => found,
+        };
         match self {
             Self::MapsAndLogFiles => has("runtime.force_gather"),
             Self::QuorumModel1 => has("runtime.services.cfg.4.tx"),

@@ -1,6 +1,7 @@
 //! Calls of every function of every session.
 
 use quorate_client::raw::{CmapBuffer, CpgBuffer, EventBuffer, QuorumBuffer, RingId};
+use quorate_client::raw::{Connecting, Connection};
 use quorate_client::{Cmap, Cpg, Error, IpcError, Options, Quorum, Value, VoteQuorum, Wait};
 use quorate_testkit::daemon::FakeDaemon;
 use std::time::Duration;
@@ -97,7 +98,7 @@ pub(crate) fn options(daemon: &FakeDaemon, limit: Duration) -> Options {
 }
 
 fn vote(to: &Options, call: impl Fn(&VoteQuorum) -> Result<(), Error>) -> Result<(), Error> {
-    let session = VoteQuorum::connect(to)?;
+    let session = unchecked::<VoteQuorum>(VoteQuorum::start(to))?;
     let mut buffer = EventBuffer::new();
     let called = call(&session);
     let drained = drain(
@@ -163,4 +164,15 @@ pub(crate) fn assert_harmless(error: &Error, context: &dyn std::fmt::Debug) {
         ) | Error::Reply(_)
     );
     assert!(expected, "{context:?}: {error:?}");
+}
+
+/// A session that does not ask cmap for the daemon's features, so that it has one connection.
+fn unchecked<S: From<Connection>>(connecting: Result<Connecting, Error>) -> Result<S, Error> {
+    let mut connecting = connecting?;
+    loop {
+        match connecting.advance() {
+            Err(quorate_client::IpcError::Pending(pause)) => pause.wait(),
+            connection => return Ok(connection?.into()),
+        }
+    }
 }
