@@ -190,10 +190,19 @@ fn sweep(base: &Path) {
         return;
     };
     for entry in entries.flatten() {
-        if !entry
-            .file_name()
-            .as_encoded_bytes()
-            .starts_with(PREFIX.as_bytes())
+        // Not every directory with the prefix is a server's: the archive of this project unpacks to one.
+        let name = entry.file_name();
+        let is_servers = |rest: &str| {
+            let is_number = |part: &str| part.parse::<u32>().is_ok();
+            rest.starts_with("served-")
+                || rest
+                    .split_once('-')
+                    .is_some_and(|(pid, n)| is_number(pid) && is_number(n))
+        };
+        if !name
+            .to_str()
+            .and_then(|name| name.strip_prefix(PREFIX))
+            .is_some_and(is_servers)
         {
             continue;
         }
@@ -226,12 +235,12 @@ mod tests {
         let base = crate::server::testing::private_dir("sweep");
         let living = RuntimeDir::create(&base).unwrap();
         let abandoned = base.join("quorate-1-0");
-        let foreign = base.join("other-1-0");
+        let foreign = base.join("quorate-0.1.0");
         for dir in [&abandoned, &foreign] {
             fs::create_dir_all(dir.join("7")).unwrap();
             fs::write(dir.join("7/qb-event-cmap-data"), b"x").unwrap();
         }
-        let link = base.join("quorate-link");
+        let link = base.join("quorate-2-0");
         std::os::unix::fs::symlink(&foreign, &link).unwrap();
         let next = RuntimeDir::create(&base).unwrap();
         assert!(!abandoned.exists());
@@ -248,14 +257,14 @@ mod tests {
     #[test]
     fn named_replaces_only_abandoned_directory() {
         let base = crate::server::testing::private_dir("named");
-        fs::create_dir(base.join("quorate-one")).unwrap();
-        fs::write(base.join("quorate-one/socket"), b"x").unwrap();
-        let living = RuntimeDir::named(&base, "one").unwrap();
-        assert_eq!(living.path, base.join("quorate-one"));
+        fs::create_dir(base.join("quorate-served-one")).unwrap();
+        fs::write(base.join("quorate-served-one/socket"), b"x").unwrap();
+        let living = RuntimeDir::named(&base, "served-one").unwrap();
+        assert_eq!(living.path, base.join("quorate-served-one"));
         assert!(!living.path.join("socket").exists());
-        let error = RuntimeDir::named(&base, "one").unwrap_err();
+        let error = RuntimeDir::named(&base, "served-one").unwrap_err();
         assert_eq!(error.errno(), Some(libc::EEXIST));
-        let other = RuntimeDir::named(&base, "two").unwrap();
+        let other = RuntimeDir::named(&base, "served-two").unwrap();
         assert!(living.path.exists());
         drop((living, other));
         fs::remove_dir_all(base).unwrap();
