@@ -15,6 +15,8 @@
 #![no_std]
 #![forbid(unsafe_code)]
 
+pub mod programs;
+
 use core::sync::atomic::{AtomicU64, Ordering};
 
 /// The name of the file with the [`ClockPage`].

@@ -131,7 +131,7 @@ impl Clock {
 
 /// Maps the page. Of several threads that do so at once, the first one's mapping remains.
 fn look_up() -> *const ClockPage {
-    let found = node_socket::run_dir().map_or(std::ptr::null_mut(), map);
+    let found = crate::environment::run_dir().map_or(std::ptr::null_mut(), map);
     let new = match found.is_null() {
         true => (&raw const NO_PAGE).cast_mut(),
         false => found,
@@ -151,16 +151,7 @@ fn look_up() -> *const ClockPage {
 
 /// Maps the page of the cluster to which a node's directory belongs; null if there is none.
 fn map(dir: &CStr) -> *mut ClockPage {
-    let cluster = node_socket::open_dir(dir, true);
-    if cluster < 0 {
-        return std::ptr::null_mut();
-    }
-    let mut path = [0; PAGE.len() + 1];
-    path[..PAGE.len()].copy_from_slice(PAGE.as_bytes());
-    let flags = libc::O_RDONLY | libc::O_CLOEXEC | libc::O_NOFOLLOW;
-    // SAFETY: the path is terminated; the descriptor was opened above.
-    let file = unsafe { libc::openat(cluster, path.as_ptr().cast(), flags) };
-    node_socket::close(cluster);
+    let file = node_socket::open_in_cluster(dir, PAGE, libc::O_RDONLY);
     if file < 0 {
         return std::ptr::null_mut();
     }

@@ -1,42 +1,107 @@
-//! `connect`: connections to the abstract sockets of corosync's services go to the simulated node.
+//! `connect`: connections to the sockets of corosync's services go to the simulated node.
+//!
+//! Programs that were confined separately cannot reach each other's abstract sockets. The cluster's server connects them.
+
+use std::ffi::CStr;
 
 use libc::{c_int, sockaddr, sockaddr_un, socklen_t};
+use quorate_clock::programs::{CONNECTOR, SERVICES, SOCKET_DIRECTORIES};
 
-use crate::errno::fail;
-use crate::node_socket;
-use crate::original::interpose;
+use crate::cleanup::without_cancellation;
+use crate::environment::run_dir;
+use crate::errno::{errno, fail, result_of};
+use crate::node_socket::{self, PATH, PATH_LEN, close};
+use crate::original::{self, interpose};
 
-const SERVICES: [&[u8]; 5] = [b"cmap", b"cfg", b"cpg", b"quorum", b"votequorum"];
+/// Makes libqb use sockets in the file system.
+const FORCE_FILESYSTEM: &CStr = c"/etc/libqb/force-filesystem-sockets";
 
 interpose! {
     missing fail(libc::ENOSYS);
 
     fn connect(fd: c_int, address: *const sockaddr, len: socklen_t) -> c_int {
         // SAFETY: by the contract of `connect`, the address has `len` readable bytes.
-        let service = unsafe { service_of(address, len) }?;
-        Some(node_socket::connect(fd, node_socket::run_dir()?, false, service))
+        let path = unsafe { unix_path(address, len) }?;
+        let dir = run_dir()?;
+        if let Some(service) = service_of(path) {
+            return Some(node_socket::connect(fd, dir, false, service.as_bytes()));
+        }
+        let name = path.strip_prefix(b"\0")?;
+        // SAFETY: the caller's own arguments.
+        let connected = unsafe { original::connect.get()?(fd, address, len) };
+        Some(match connected < 0 && errno() == libc::EPERM {
+            true => result_of(without_cancellation(|| connect_by_server(fd, dir, name))),
+            false => connected,
+        })
     }
 }
 
-/// The service whose abstract socket this is. libqb gives the whole structure,
-/// padded with NULs, and the kernel compares all of it: a shorter address names
-/// another socket.
+/// The bytes of `sun_path`, if this is the address of a Unix socket.
 ///
 /// # Safety
 ///
 /// `address` is null or has `len` readable bytes.
-unsafe fn service_of(address: *const sockaddr, len: socklen_t) -> Option<&'static [u8]> {
-    if address.is_null() || len as usize != size_of::<sockaddr_un>() {
+unsafe fn unix_path<'a>(address: *const sockaddr, len: socklen_t) -> Option<&'a [u8]> {
+    if address.is_null() || len as usize > size_of::<sockaddr_un>() {
         return None;
     }
-    // SAFETY: not null and long enough; alignment is not relied on.
-    let address = unsafe { address.cast::<sockaddr_un>().read_unaligned() };
-    if c_int::from(address.sun_family) != libc::AF_UNIX || address.sun_path[0] != 0 {
-        return None;
+    // SAFETY: by the contract.
+    let bytes = unsafe { std::slice::from_raw_parts(address.cast::<u8>(), len as usize) };
+    let (family, path) = bytes.split_first_chunk::<PATH>()?;
+    (c_int::from(libc::sa_family_t::from_ne_bytes(*family)) == libc::AF_UNIX).then_some(path)
+}
+
+/// The service whose socket this is. For an abstract one libqb gives the whole structure, padded with NULs, and the kernel
+/// compares all of it: a shorter address names another socket.
+fn service_of(path: &[u8]) -> Option<&'static str> {
+    let is_named = |name: &[u8], service: &str| {
+        let rest = name.strip_prefix(service.as_bytes());
+        rest.is_some_and(|rest| rest.iter().all(|byte| *byte == 0))
+    };
+    let named = |name| SERVICES.into_iter().find(|service| is_named(name, service));
+    if let Some(name) = path.strip_prefix(b"\0") {
+        return named(name).filter(|_| path.len() == PATH_LEN);
     }
-    let name = &address.sun_path[1..];
-    SERVICES.into_iter().find(|service| {
-        let padded = service.iter().copied().chain(std::iter::repeat(0));
-        name.iter().zip(padded).all(|(a, b)| *a as u8 == b)
-    })
+    let path = path.split(|byte| *byte == 0).next()?;
+    let mut directories = SOCKET_DIRECTORIES.iter();
+    let service =
+        named(directories.find_map(|directory| path.strip_prefix(directory.as_bytes()))?)?;
+    // SAFETY: the path is terminated.
+    (unsafe { libc::access(FORCE_FILESYSTEM.as_ptr(), libc::F_OK) } == 0).then_some(service)
+}
+
+/// Passes the socket to the cluster's server, which connects it. Returns an errno, or 0.
+fn connect_by_server(fd: c_int, dir: &CStr, name: &[u8]) -> c_int {
+    const FD_LEN: u32 = size_of::<c_int>() as u32;
+    // SAFETY: socket takes no pointers.
+    let server =
+        unsafe { libc::socket(libc::AF_UNIX, libc::SOCK_SEQPACKET | libc::SOCK_CLOEXEC, 0) };
+    if server < 0 {
+        return libc::EPERM;
+    }
+    let mut error = libc::EPERM;
+    let mut part = libc::iovec {
+        iov_base: name.as_ptr().cast_mut().cast(),
+        iov_len: name.len(),
+    };
+    let mut control = [0_u64; 4];
+    // SAFETY: msghdr is plain data; `control` is aligned and has room for one descriptor; `error` is writable.
+    unsafe {
+        let mut message: libc::msghdr = std::mem::zeroed();
+        (message.msg_iov, message.msg_iovlen) = (&raw mut part, 1);
+        message.msg_control = control.as_mut_ptr().cast();
+        message.msg_controllen = libc::CMSG_SPACE(FD_LEN) as usize;
+        let header = libc::CMSG_FIRSTHDR(&message);
+        (*header).cmsg_len = libc::CMSG_LEN(FD_LEN) as usize;
+        ((*header).cmsg_level, (*header).cmsg_type) = (libc::SOL_SOCKET, libc::SCM_RIGHTS);
+        libc::CMSG_DATA(header).cast::<c_int>().write_unaligned(fd);
+        if node_socket::connect(server, dir, true, CONNECTOR.as_bytes()) == 0
+            && libc::sendmsg(server, &message, libc::MSG_NOSIGNAL) >= 0
+        {
+            let reply = (&raw mut error).cast();
+            while libc::recv(server, reply, size_of::<c_int>(), 0) < 0 && errno() == libc::EINTR {}
+        }
+    }
+    close(server);
+    error
 }

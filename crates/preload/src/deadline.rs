@@ -88,7 +88,7 @@ pub(crate) fn new_socket(clock: Clock, flags: c_int) -> Option<c_int> {
 
 /// Connects to the simulation.
 pub(crate) fn connect(clock: Clock, socket: c_int) -> bool {
-    let Some(dir) = node_socket::run_dir() else {
+    let Some(dir) = crate::environment::run_dir() else {
         return false;
     };
     let connect = || node_socket::connect(socket, dir, true, SOCKET.as_bytes());

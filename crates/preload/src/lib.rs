@@ -2,6 +2,7 @@
 //! in the cluster's virtual time.
 //!
 //! * `connect` interposes `connect`, so that corosync's own C libraries find the simulated daemons.
+//! * `exec` interposes the functions that start a program, so that it stays in the cluster.
 //! * `clock_gettime` interposes the functions that read a clock.
 //! * `poll`, `select`, `sleep`, `timers` and others interpose the functions that wait with a timeout.
 //! * `tcp` interposes `socket`, so that no message is on its way while all programs are blocked.
@@ -26,10 +27,13 @@ mod clock_gettime;
 mod condvar;
 mod connect;
 mod deadline;
+mod environment;
 mod epoll;
 mod errno;
+mod exec;
 mod kernel_timers;
 mod node_socket;
+mod not_preloaded;
 mod original;
 mod poll;
 mod scratch;

@@ -10,29 +10,13 @@ use libc::{c_int, sockaddr_un, socklen_t};
 use crate::errno::{errno, fail};
 use crate::original;
 
-const RUN_DIR: &CStr = c"QUORATE_RUN_DIR";
-const PATH: usize = offset_of!(sockaddr_un, sun_path);
+pub(crate) const PATH: usize = offset_of!(sockaddr_un, sun_path);
 /// The size of a socket's path, with its NUL.
 pub(crate) const PATH_LEN: usize = size_of::<sockaddr_un>() - PATH;
 
-/// The node's directory; `None` without one, and in a set-user-ID program.
-pub(crate) fn run_dir() -> Option<&'static CStr> {
-    // SAFETY: getauxval takes no pointers.
-    if unsafe { libc::getauxval(libc::AT_SECURE) } != 0 {
-        return None;
-    }
-    // SAFETY: the name is terminated. The value stays valid unless the program
-    // changes the variable meanwhile, which no C program may do next to a getenv.
-    let dir = unsafe {
-        let value = libc::getenv(RUN_DIR.as_ptr());
-        (!value.is_null()).then(|| CStr::from_ptr(value))?
-    };
-    (!dir.is_empty()).then_some(dir)
-}
-
 /// Opens the node's directory, or the cluster's, which contains it (`parent`). Returns -1 and sets `errno` if
 /// it is not trusted.
-pub(crate) fn open_dir(dir: &CStr, parent: bool) -> c_int {
+fn open_dir(dir: &CStr, parent: bool) -> c_int {
     let flags = libc::O_PATH | libc::O_DIRECTORY | libc::O_CLOEXEC;
     // SAFETY: the path is terminated.
     let mut handle = unsafe { libc::open(dir.as_ptr(), flags) };
@@ -47,6 +31,24 @@ pub(crate) fn open_dir(dir: &CStr, parent: bool) -> c_int {
         return fail(libc::EACCES);
     }
     handle
+}
+
+/// Opens a file in the directory of the cluster to which a node's directory belongs; -1 if that fails.
+pub(crate) fn open_in_cluster(dir: &CStr, name: &str, flags: c_int) -> c_int {
+    let cluster = open_dir(dir, true);
+    if cluster < 0 {
+        return cluster;
+    }
+    let mut path = [0; 32];
+    path[..31]
+        .iter_mut()
+        .zip(name.bytes())
+        .for_each(|(to, from)| *to = from);
+    let flags = flags | libc::O_CLOEXEC | libc::O_NOFOLLOW;
+    // SAFETY: the path is terminated; the descriptor was opened above.
+    let file = unsafe { libc::openat(cluster, path.as_ptr().cast(), flags, 0o600) };
+    close(cluster);
+    file
 }
 
 /// Closes a descriptor and keeps `errno`.

@@ -8,11 +8,13 @@ use std::marker::PhantomData;
 use std::sync::atomic::{AtomicPtr, Ordering};
 
 use libc::{
-    c_char, c_int, c_long, c_uint, c_void, clock_t, clockid_t, epoll_event, fd_set, itimerspec,
-    itimerval, mqd_t, nfds_t, pollfd, pthread_cond_t, pthread_mutex_t, pthread_rwlock_t, pthread_t,
-    sem_t, sembuf, sigevent, siginfo_t, sigset_t, size_t, sockaddr, socklen_t, ssize_t, time_t,
-    timer_t, timespec, timeval, tms, useconds_t,
+    FILE, c_char, c_int, c_long, c_uint, c_void, clock_t, clockid_t, epoll_event, fd_set,
+    itimerspec, itimerval, mqd_t, nfds_t, pid_t, pollfd, pthread_cond_t, pthread_mutex_t,
+    pthread_rwlock_t, pthread_t, sem_t, sembuf, sigevent, siginfo_t, sigset_t, size_t, sockaddr,
+    socklen_t, ssize_t, time_t, timer_t, timespec, timeval, tms, useconds_t,
 };
+
+use crate::environment::Strings;
 
 /// A function of the C library, of type `F`.
 pub(crate) struct Original<F> {
@@ -48,7 +50,8 @@ impl<F: Copy> Original<F> {
 
 /// Functions with an obsolete version that has other data structures, by their prefix, and their current version.
 /// Before glibc 2.36, `dlsym` with `RTLD_NEXT` returns the obsolete one (bug 14932). Newer architectures have neither.
-const VERSIONS: [(&[u8], &CStr); 2] = [
+const VERSIONS: [(&[u8], &CStr); 3] = [
+    (b"posix_spawn", c"GLIBC_2.15"),
     (b"pthread_cond_", c"GLIBC_2.3.2"),
     (b"timer_", c"GLIBC_2.3.3"),
 ];
@@ -167,6 +170,17 @@ originals! {
     timerfd_create(clockid_t, c_int) -> c_int;
     timerfd_settime(c_int, c_int, *const itimerspec, *mut itimerspec) -> c_int;
     timerfd_gettime(c_int, *mut itimerspec) -> c_int;
+    execve(*const c_char, Strings, Strings) -> c_int;
+    execvpe(*const c_char, Strings, Strings) -> c_int;
+    execveat(c_int, *const c_char, Strings, Strings, c_int) -> c_int;
+    fexecve(c_int, Strings, Strings) -> c_int;
+    posix_spawn(*mut pid_t, *const c_char, *const c_void, *const c_void, Strings, Strings) -> c_int;
+    posix_spawnp(*mut pid_t, *const c_char, *const c_void, *const c_void, Strings, Strings) -> c_int;
+    pidfd_spawn(*mut c_int, *const c_char, *const c_void, *const c_void, Strings, Strings) -> c_int;
+    pidfd_spawnp(*mut c_int, *const c_char, *const c_void, *const c_void, Strings, Strings) -> c_int;
+    system(*const c_char) -> c_int;
+    popen(*const c_char, *const c_char) -> *mut FILE;
+    wordexp(*const c_char, *mut c_void, c_int) -> c_int;
     syscall(c_long, usize, usize, usize, usize, usize, usize) -> c_long;
 }
 

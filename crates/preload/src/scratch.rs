@@ -4,8 +4,9 @@ use std::ffi::c_void;
 
 use crate::cleanup::with_cleanup;
 
-/// Words on the stack: enough for 128 `pollfd` structures.
-const WORDS: usize = 128;
+/// Words on the stack: enough for as many `pollfd` structures, or for a usual environment. A mapping would stay behind in
+/// the parent of a `vfork`.
+const WORDS: usize = 256;
 
 #[repr(C)]
 struct Mapping {

@@ -1,11 +1,13 @@
-//! `syscall`: timed futex operations of Rust, C++ and GLib, and clocks, sleeps and polls called by number.
+//! `syscall`: timed futex operations of Rust, C++ and GLib, and clocks, sleeps, polls and exec called by number.
 
 use libc::{c_int, c_long, c_void, clockid_t, timespec};
 
 use crate::clock::{Clock, Epoch, nanoseconds};
 use crate::deadline::{time_until, wait_in_slices};
+use crate::environment::completed;
 use crate::errno::{error_of, fail, result_of};
-use crate::{clock_gettime, epoll, original, poll, sleep};
+use crate::not_preloaded::examine;
+use crate::{clock_gettime, epoll, exec, original, poll, sleep};
 
 /// Declared with all arguments that a system call can have. Callers pass fewer; where a variadic function
 /// expects the first seven integers does not depend on their number.
@@ -53,6 +55,15 @@ pub(crate) unsafe extern "C-unwind" fn syscall(
                 let (size, timeout) = (c as c_int, d as *const timespec);
                 return epoll::epoll_pwait2(a as c_int, b as *mut _, size, timeout, e as *const _)
                     .into();
+            }
+            libc::SYS_execve => {
+                return exec::execve(a as *const _, b as *const _, c as *const _).into();
+            }
+            libc::SYS_execveat => {
+                examine(a as c_int, b as *const _);
+                let start = |envp| original(number, a, b, c, envp as usize, e, f);
+                return completed(d as *const _, start)
+                    .unwrap_or_else(|| fail(libc::ENOMEM).into());
             }
             _ => {}
         }

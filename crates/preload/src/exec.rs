@@ -1,0 +1,164 @@
+//! The functions that start a program: it gets the [`environment`] of the cluster.
+//!
+//! The C library calls its own `execve` directly, so every function is interposed.
+
+use libc::{FILE, c_char, c_int, c_void, pid_t};
+
+use crate::environment::{self, Strings, completed, current};
+use crate::errno::fail;
+use crate::not_preloaded::{examine, examine_in_path};
+use crate::original::{self, interpose};
+
+/// Calls an original function with the completed environment as its last argument, or its last but one.
+macro_rules! start {
+    ($original:ident($($argument:expr),*; $envp:expr $(, $flags:expr)?), $no_memory:expr) => {{
+        let original = original::$original.get()?;
+        let started = completed($envp, |envp| original($($argument,)* envp $(, $flags)?));
+        Some(started.unwrap_or_else(|| $no_memory(libc::ENOMEM)))
+    }};
+}
+
+interpose! {
+    missing fail(libc::ENOSYS);
+
+    fn execve(path: *const c_char, argv: Strings, envp: Strings) -> c_int {
+        // SAFETY: the caller's own arguments.
+        unsafe {
+            examine(libc::AT_FDCWD, path);
+            start!(execve(path, argv; envp), fail)
+        }
+    }
+
+    fn execvpe(file: *const c_char, argv: Strings, envp: Strings) -> c_int {
+        // SAFETY: the caller's own arguments.
+        unsafe {
+            examine_in_path(file);
+            start!(execvpe(file, argv; envp), fail)
+        }
+    }
+
+    fn execveat(dir: c_int, path: *const c_char, argv: Strings, envp: Strings, flags: c_int) -> c_int {
+        // SAFETY: the caller's own arguments.
+        unsafe {
+            examine(dir, path);
+            start!(execveat(dir, path, argv; envp, flags), fail)
+        }
+    }
+
+    fn fexecve(fd: c_int, argv: Strings, envp: Strings) -> c_int {
+        // SAFETY: the caller's own arguments.
+        unsafe { start!(fexecve(fd, argv; envp), fail) }
+    }
+}
+
+interpose! {
+    missing libc::ENOSYS;
+
+    fn posix_spawn(pid: *mut pid_t, path: *const c_char, actions: *const c_void, attributes: *const c_void, argv: Strings, envp: Strings) -> c_int {
+        // SAFETY: the caller's own arguments.
+        unsafe {
+            examine(libc::AT_FDCWD, path);
+            start!(posix_spawn(pid, path, actions, attributes, argv; envp), c_int::from)
+        }
+    }
+
+    fn posix_spawnp(pid: *mut pid_t, file: *const c_char, actions: *const c_void, attributes: *const c_void, argv: Strings, envp: Strings) -> c_int {
+        // SAFETY: the caller's own arguments.
+        unsafe {
+            examine_in_path(file);
+            start!(posix_spawnp(pid, file, actions, attributes, argv; envp), c_int::from)
+        }
+    }
+
+    fn pidfd_spawn(fd: *mut c_int, path: *const c_char, actions: *const c_void, attributes: *const c_void, argv: Strings, envp: Strings) -> c_int {
+        // SAFETY: the caller's own arguments.
+        unsafe {
+            examine(libc::AT_FDCWD, path);
+            start!(pidfd_spawn(fd, path, actions, attributes, argv; envp), c_int::from)
+        }
+    }
+
+    fn pidfd_spawnp(fd: *mut c_int, file: *const c_char, actions: *const c_void, attributes: *const c_void, argv: Strings, envp: Strings) -> c_int {
+        // SAFETY: the caller's own arguments.
+        unsafe {
+            examine_in_path(file);
+            start!(pidfd_spawnp(fd, file, actions, attributes, argv; envp), c_int::from)
+        }
+    }
+}
+
+interpose! {
+    missing fail(libc::ENOSYS);
+
+    fn system(command: *const c_char) -> c_int {
+        environment::restore();
+        None
+    }
+
+    fn wordexp(words: *const c_char, result: *mut c_void, flags: c_int) -> c_int {
+        environment::restore();
+        None
+    }
+}
+
+interpose! {
+    missing std::ptr::null_mut::<FILE>();
+
+    fn popen(command: *const c_char, mode: *const c_char) -> *mut FILE {
+        environment::restore();
+        None
+    }
+}
+
+/// # Safety
+///
+/// As for the C library's function.
+#[unsafe(no_mangle)]
+unsafe extern "C-unwind" fn execv(path: *const c_char, argv: Strings) -> c_int {
+    // SAFETY: the caller's own arguments.
+    unsafe { execve(path, argv, current()) }
+}
+
+/// # Safety
+///
+/// As for the C library's function.
+#[unsafe(no_mangle)]
+unsafe extern "C-unwind" fn execvp(file: *const c_char, argv: Strings) -> c_int {
+    // SAFETY: the caller's own arguments.
+    unsafe { execvpe(file, argv, current()) }
+}
+
+/// Defines the functions that take their arguments as a list. Rust cannot define a variadic function, so they are declared
+/// with more arguments than programs pass: where a function expects a pointer does not depend on their number, and what
+/// follows the null is not used. A longer list fails with `E2BIG`.
+macro_rules! with_lists {
+    ($arguments:tt $($name:ident => $start:expr;)*) => {
+        $(with_lists!(@ $name, $start, $arguments);)*
+    };
+    (@ $name:ident, $start:expr, [$($argument:ident)*]) => {
+        /// # Safety
+        ///
+        /// As for the C library's function.
+        #[unsafe(no_mangle)]
+        unsafe extern "C-unwind" fn $name(path: *const c_char, $($argument: *const c_char),*) -> c_int {
+            let list = [$($argument),*];
+            let Some(end) = list.windows(2).position(|pair| pair[0].is_null()) else {
+                return fail(libc::E2BIG);
+            };
+            // SAFETY: the caller's own arguments; execle has the environment after the null.
+            unsafe { $start(path, list.as_ptr(), list[end + 1] as Strings) }
+        }
+    };
+}
+
+with_lists! {
+    [
+        a0 a1 a2 a3 a4 a5 a6 a7 a8 a9 a10 a11 a12 a13 a14 a15
+        a16 a17 a18 a19 a20 a21 a22 a23 a24 a25 a26 a27 a28 a29 a30 a31
+        a32 a33 a34 a35 a36 a37 a38 a39 a40 a41 a42 a43 a44 a45 a46 a47
+        a48 a49 a50 a51 a52 a53 a54 a55 a56 a57 a58 a59 a60 a61 a62 a63
+    ]
+    execl => |path, argv, _| execv(path, argv);
+    execlp => |file, argv, _| execvp(file, argv);
+    execle => execve;
+}
