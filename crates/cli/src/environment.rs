@@ -1,36 +1,104 @@
 //! Environment variables that connect a program to its simulated node.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
+use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
+
+use quorate_clock::programs::LIBRARY;
+use quorate_control::process::{ancestors, run_dir_of};
+
+use crate::preload::{self, is_plain, own_directory};
 
 /// The directory of the node's sockets.
 pub(crate) const RUN_DIR: &str = "QUORATE_RUN_DIR";
 
-/// The environment variables for a node's directory and the library of [`preload`].
-pub(crate) fn environment(run_dir: &Path, preload: &Path) -> [(&'static str, OsString); 2] {
-    // Other preloaded libraries follow.
-    let mut libraries = OsString::from(preload);
-    let others = std::env::var_os("LD_PRELOAD").filter(|list| !list.is_empty());
-    if let Some(others) = others.filter(|list| *list != libraries) {
-        libraries.push(" ");
-        libraries.push(others);
-    }
+/// A variable and its value.
+pub(crate) type Variable = (&'static str, OsString);
+
+/// Our libraries that no distribution has. Those of corosync stay the ones that a program finds by itself.
+const OWN_LIBRARIES: [&str; 2] = ["libncssdk.so.1", "libquorate.so.0"];
+
+/// The directories of corosync's tools, which the PATH of ordinary users lacks.
+const SYSTEM_PROGRAMS: [&str; 2] = ["/usr/sbin", "/sbin"];
+
+/// The variables that lead to a node with this copy of the preload library.
+pub(crate) fn of_node(run_dir: &Path, library: &Path) -> [Variable; 2] {
+    // Other preloaded libraries follow, but not that of a cluster in which this command runs.
+    let inherited = std::env::var_os("LD_PRELOAD").unwrap_or_default();
+    let others = inherited.as_bytes().split(|byte| b" :".contains(byte));
+    let others = others.filter(|path| !path.is_empty() && !path.ends_with(LIBRARY.as_bytes()));
+    let libraries = std::iter::once(library.as_os_str()).chain(others.map(OsStr::from_bytes));
+    let libraries = Vec::from_iter(libraries).join(OsStr::new(" "));
     [("LD_PRELOAD", libraries), (RUN_DIR, run_dir.into())]
 }
 
-/// Finds `libquorate_preload.so`.
-pub(crate) fn preload() -> Result<PathBuf, String> {
-    const NAME: &str = "libquorate_preload.so";
-    let program = std::env::current_exe().map_err(|error| format!("/proc/self/exe: {error}"))?;
-    let here = program.parent().unwrap_or(Path::new("/"));
-    // Installed; built by cargo, whose tests do not update the copy beside the program; copied by hand.
-    let places = ["../lib/quorate", "deps", ""];
-    let found = places.iter().map(|place| here.join(place).join(NAME));
-    found
-        .into_iter()
-        .find(|path| path.is_file())
-        .ok_or_else(|| {
-            let place = here.join(places[0]);
-            format!("{NAME} not found: expected it in {}", place.display())
-        })
+/// The variables of a program that this command starts on a node.
+pub(crate) fn of_program(run_dir: &Path) -> Result<Vec<Variable>, String> {
+    let mut variables = of_node(run_dir, preload::library()?).to_vec();
+    let programs = SYSTEM_PROGRAMS.map(PathBuf::from).into_iter();
+    variables.push(extended(
+        "PATH",
+        "/usr/bin:/bin",
+        programs.chain(own_directory()),
+    ));
+    if let Some(directory) = run_dir.parent().and_then(link_own_libraries) {
+        variables.push(extended("LD_LIBRARY_PATH", "", [directory]));
+    }
+    // For a program that replaces the default options of the preload library.
+    variables.push(extended(
+        "ASAN_OPTIONS",
+        "",
+        ["verify_asan_link_order=0".into()],
+    ));
+    Ok(variables)
+}
+
+/// A variable that is a list with colons, with those of `more` at its end that it lacks.
+fn extended(
+    name: &'static str,
+    default: &str,
+    more: impl IntoIterator<Item = PathBuf>,
+) -> Variable {
+    let mut list = std::env::var_os(name).unwrap_or(default.into());
+    for item in more.into_iter().map(PathBuf::into_os_string) {
+        let is_new = std::env::split_paths(&list).all(|known| known != item);
+        if is_new && !item.as_bytes().contains(&b':') {
+            list.push(if list.is_empty() { "" } else { ":" });
+            list.push(item);
+        }
+    }
+    (name, list)
+}
+
+/// A directory in the cluster's with links to [`OWN_LIBRARIES`], if they are installed or built beside this command.
+fn link_own_libraries(cluster: &Path) -> Option<PathBuf> {
+    let (here, links) = (own_directory()?, cluster.join("lib"));
+    let multiarch = format!(
+        "../lib/{}-linux-gnu",
+        std::env::consts::ARCH.replace("powerpc64", "powerpc64le")
+    );
+    let places =
+        ["../lib", "../lib64", &multiarch, "../../build/lib"].map(|place| here.join(place));
+    for name in OWN_LIBRARIES {
+        let mut files = places.iter().map(|place| place.join(name));
+        if let Some(file) = files.find(|file| file.is_file()) {
+            // They exist if this is not the first program.
+            let _ = std::fs::create_dir(&links);
+            let _ = symlink(file, links.join(name));
+        }
+    }
+    (links.is_dir() && is_plain(&links)).then_some(links)
+}
+
+/// The directory of the node on which this command runs. A set-user-ID or static program between the cluster and this
+/// command may have removed the variable.
+pub(crate) fn own_run_dir() -> Option<PathBuf> {
+    let own = std::env::var_os(RUN_DIR).filter(|dir| !dir.is_empty());
+    own.map(PathBuf::from).or_else(|| {
+        let mut inherited = ancestors(std::process::id())
+            .into_iter()
+            .filter_map(run_dir_of);
+        inherited.find(|dir| dir.is_dir())
+    })
 }

@@ -6,21 +6,24 @@
 //! remaining processes are terminated from the top down: each receives SIGTERM once its parent has ended, so
 //! that a daemon can end its own helpers. After [`TERMINATION_TIMEOUT`] all of them are killed.
 
-use std::ffi::{CString, OsString};
+use std::ffi::{CString, OsStr, OsString};
 use std::io;
 use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitCode};
 use std::time::Duration;
 
 use nix::errno::Errno;
-use nix::spawn::{PosixSpawnAttr, PosixSpawnFileActions, PosixSpawnFlags, posix_spawnp};
+use nix::spawn::{PosixSpawnAttr, PosixSpawnFileActions, PosixSpawnFlags, posix_spawn};
 use nix::sys::prctl::{set_child_subreaper, set_pdeathsig};
 use nix::sys::signal::{SigSet, Signal, kill};
 use nix::sys::signalfd::SignalFd;
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
-use nix::unistd::{Pid, alarm, getppid};
+use nix::unistd::{AccessFlags, Pid, access, alarm, getppid};
 use quorate_control::process::{children, with_descendants};
 
+use crate::environment::{RUN_DIR, Variable};
+use crate::not_preloaded::NotPreloaded;
 use crate::{output, signals};
 
 /// The time between SIGTERM and SIGKILL.
@@ -57,7 +60,7 @@ pub(crate) struct Launch {
 /// The command line that runs a program by `quorate launch`, as a child of this process.
 pub(crate) fn command_line(
     node: Option<u32>,
-    variables: &[(&'static str, OsString)],
+    variables: &[Variable],
     words: &[OsString],
 ) -> Vec<OsString> {
     let mut line: Vec<OsString> = vec![SELF.into(), LAUNCH.into()];
@@ -74,11 +77,7 @@ pub(crate) fn command_line(
 }
 
 /// The command of [`command_line`].
-pub(crate) fn command(
-    node: Option<u32>,
-    variables: &[(&'static str, OsString)],
-    words: &[OsString],
-) -> Command {
+pub(crate) fn command(node: Option<u32>, variables: &[Variable], words: &[OsString]) -> Command {
     let line = command_line(node, variables, words);
     let mut command = Command::new(&line[0]);
     command.args(&line[1..]);
@@ -174,8 +173,23 @@ fn spawn(words: &[OsString], variables: &[OsString], mask: &SigSet) -> io::Resul
         name.push(value);
         name
     });
+    let variables: Vec<_> = inherited.chain(variables.iter().cloned()).collect();
+    let value = |name: &str| {
+        let mut entries = variables.iter().map(|entry| entry.as_bytes());
+        let value =
+            entries.find_map(|entry| entry.strip_prefix(name.as_bytes())?.strip_prefix(b"="));
+        value.map(OsStr::from_bytes)
+    };
+    let program = find_program(
+        &words[0],
+        value("PATH").unwrap_or(OsStr::new("/usr/bin:/bin")),
+    )?;
+    if let Some(cluster) = value(RUN_DIR).and_then(|dir| Path::new(dir).parent()) {
+        // Starting it reports what is wrong with the program.
+        let _ = NotPreloaded::from_now(cluster).examine(&program);
+    }
     let text = |text: OsString| CString::new(text.into_vec()).map_err(io::Error::from);
-    let variables = inherited.chain(variables.iter().cloned()).map(text);
+    let variables = variables.into_iter().map(text);
     let variables = variables.collect::<Result<Vec<_>, _>>()?;
     let mut words = words
         .iter()
@@ -191,16 +205,34 @@ fn spawn(words: &[OsString], variables: &[OsString], mask: &SigSet) -> io::Resul
     // Rust's runtime ignores it.
     attributes.set_sigdefault(&SigSet::from(Signal::SIGPIPE))?;
     let actions = PosixSpawnFileActions::init()?;
-    let spawn =
-        |words: &[CString]| posix_spawnp(&words[0], &actions, &attributes, words, &variables);
-    match spawn(&words) {
+    let spawn = |path: &Path, words: &[CString]| {
+        posix_spawn(path, &actions, &attributes, words, &variables)
+    };
+    match spawn(&program, &words) {
         // As execvp does for a script without an interpreter.
         Err(Errno::ENOEXEC) => {
-            words.insert(0, c"/bin/sh".to_owned());
-            Ok(spawn(&words)?)
+            words.splice(..1, [c"/bin/sh".to_owned(), text(program.into())?]);
+            Ok(spawn(Path::new("/bin/sh"), &words)?)
         }
         result => Ok(result?),
     }
+}
+
+/// The file of a program by the program's own PATH, as execvp finds it.
+fn find_program(name: &OsStr, path: &OsStr) -> io::Result<PathBuf> {
+    if name.as_bytes().contains(&b'/') {
+        return Ok(name.into());
+    }
+    let files =
+        std::env::split_paths(path).map(|directory| Path::new(".").join(directory).join(name));
+    let files: Vec<_> = files.filter(|file| file.is_file()).collect();
+    let executable = files
+        .iter()
+        .find(|file| access(*file, AccessFlags::X_OK).is_ok());
+    executable
+        .or(files.first())
+        .cloned()
+        .ok_or(Errno::ENOENT.into())
 }
 
 /// The processes that a program has left behind.

@@ -5,10 +5,13 @@
 
 mod check;
 mod cluster_arguments;
+mod confinement;
 mod control;
 mod environment;
 mod launch;
+mod not_preloaded;
 mod output;
+mod preload;
 mod record;
 mod run;
 mod search;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::process::ExitCode;
 
-use quorate_client::{Cmap, Error, Options, Value, VoteQuorum};
+use quorate_client::{Cmap, Error, Value, VoteQuorum};
 use quorate_proto::votequorum::*;
 use quorate_sim::NodeView;
 use serde::Serialize;
@@ -29,7 +29,7 @@ pub(crate) struct Arguments {
 const NOT_QUORATE: u8 = 2;
 
 pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode, String> {
-    let mut options = Options::from_environment().map_err(|error| error.to_string())?;
+    let mut options = crate::record::options()?;
     options.timeout = control::timeout();
     let connected = VoteQuorum::connect(&options).and_then(|votequorum| {
         let cmap = Cmap::connect(&options)?;

@@ -154,7 +154,11 @@ impl Driver<'_> {
                 self.set_anchor();
                 return Ok(Some(Duration::ZERO));
             }
-            if self.player.due() == Due::Command {
+            let is_awaited = self.pace() == Pace::Idle
+                && self.stops_when_idle
+                && self.cluster().is_idle()
+                && self.is_settled();
+            if self.player.due() == Due::Command || is_awaited {
                 break;
             }
             let next = self.next(blocked);

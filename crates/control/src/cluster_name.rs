@@ -49,6 +49,14 @@ impl ClusterName {
         own.map_or_else(new, |(_, path)| path)
     }
 
+    /// The name of the served cluster with this directory; `None` for that of a run.
+    #[must_use]
+    pub fn of_directory(directory: &Path) -> Option<Self> {
+        let name = directory.file_name()?.to_str()?.strip_prefix(PREFIX)?;
+        let (_user, name) = name.strip_prefix("served-")?.split_once('-')?;
+        name.split(SUFFIX).next()?.parse().ok()
+    }
+
     /// The name of a new server's directory for `SimDaemons::named`.
     #[cfg(feature = "server")]
     pub(crate) fn server_name(&self) -> String {

@@ -96,6 +96,9 @@ pub struct Driver<'a> {
     /// A moment in real time, and the virtual time that it corresponds to.
     anchor: (Instant, Duration),
     pub(crate) powered_off: Vec<NodeId>,
+    /// With [`Pace::Idle`]: the time that a control client waits for, and whether one waits until all is idle.
+    pub(crate) limit: Option<Duration>,
+    pub(crate) stops_when_idle: bool,
 }
 
 impl fmt::Debug for Driver<'_> {
@@ -151,6 +154,8 @@ impl<'a> Driver<'a> {
             idle_poll: FIRST_IDLE_POLL,
             anchor,
             powered_off: Vec::new(),
+            limit: None,
+            stops_when_idle: false,
         };
         if scenario.start {
             driver.with_cluster(|cluster, _| cluster.start_all())??;
@@ -257,7 +262,7 @@ impl<'a> Driver<'a> {
                 // The program's next request may arrive before its threads have been examined.
                 return Ok(Some(FIRST_IDLE_POLL));
             }
-            return self.advance_if_blocked(programs, &[], None);
+            return self.advance_if_blocked(programs, &[], self.limit);
         }
         if self.pace != Pace::Manual {
             self.run_until(self.now())?;
@@ -483,6 +488,10 @@ impl<'a> Driver<'a> {
         if self.pace == Pace::Manual {
             let next = self.advance_if_blocked(&[], except, Some(until))?;
             return Ok(next.unwrap_or(IDLE_POLL));
+        }
+        if self.pace == Pace::Idle {
+            // Each turn advances.
+            return Ok(IDLE_POLL);
         }
         self.run_until(until)?;
         self.set_anchor();

@@ -28,6 +28,8 @@ mod advance;
 mod client;
 mod cluster_name;
 #[cfg(feature = "server")]
+mod connector;
+#[cfg(feature = "server")]
 mod control_socket;
 #[cfg(feature = "server")]
 mod driver;
@@ -54,6 +56,8 @@ mod virtual_clock;
 pub use advance::IDLE_POLL;
 pub use client::{CONNECT_INTERVAL, Client, ClientError};
 pub use cluster_name::{ClusterName, ClusterNameError, SOCKET, base};
+#[cfg(feature = "server")]
+pub use connector::start_connector;
 #[cfg(feature = "server")]
 pub use driver::{Driver, DriverError, EventLog, Pace, new_cluster};
 pub use message::{

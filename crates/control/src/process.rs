@@ -74,7 +74,7 @@ pub fn is_running(process: u32) -> bool {
 }
 
 /// `QUORATE_RUN_DIR` in the environment with which a process was started.
-pub(crate) fn run_dir_of(process: u32) -> Option<PathBuf> {
+pub fn run_dir_of(process: u32) -> Option<PathBuf> {
     let environment = fs::read(format!("/proc/{process}/environ")).ok()?;
     let mut variables = environment.split(|&byte| byte == 0);
     let value = variables.find_map(|variable| variable.strip_prefix(b"QUORATE_RUN_DIR="))?;

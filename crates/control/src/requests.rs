@@ -47,6 +47,10 @@ impl ClusterServer<'_> {
                 let happened = self.driver.step()?;
                 return Ok(Some(self.done(happened)));
             }
+            Request::Stop if self.name.is_none() => {
+                let text = "the cluster of a run ends with its program";
+                return Ok(Some(Reply::refused(ErrorKind::State, text)));
+            }
             Request::Stop => {
                 self.stopping = true;
                 return Ok(Some(self.done(true)));
@@ -56,7 +60,11 @@ impl ClusterServer<'_> {
                 return Ok(Some(Reply::refused(ErrorKind::Invalid, text)));
             }
             Request::Advance { us } => {
-                let until = self.driver.now() + Duration::from_micros(us);
+                let now = match self.driver.pace() {
+                    Pace::Real(_) => self.driver.now(),
+                    Pace::Idle | Pace::Manual => self.driver.cluster().now(),
+                };
+                let until = now + Duration::from_micros(us);
                 let clients = ancestors(process);
                 PendingWait::Time { until, clients }
             }
@@ -109,7 +117,10 @@ impl ClusterServer<'_> {
             node_status(cluster, node, name)
         });
         Reply::Status(Box::new(Status {
-            name: self.name.to_string(),
+            name: self
+                .name
+                .as_ref()
+                .map_or("run".to_owned(), ToString::to_string),
             process: std::process::id(),
             time_us: micros(cluster.now()),
             speed: match self.driver.pace() {

@@ -48,11 +48,11 @@ pub struct ClusterServer<'a> {
     /// The simulation. Dropped before the control connections, whose end means that no file is left.
     pub driver: Driver<'a>,
     pub(crate) socket: ControlSocket,
-    pub(crate) name: ClusterName,
+    /// `None` in a run.
+    pub(crate) name: Option<ClusterName>,
     pub(crate) recent: Rc<RefCell<RecentEvents>>,
     pub(crate) waits: BTreeMap<ConnectionId, PendingWait>,
     pub(crate) stopping: bool,
-    timeout: Option<Duration>,
 }
 
 impl<'a> ClusterServer<'a> {
@@ -65,14 +65,15 @@ impl<'a> ClusterServer<'a> {
         SimDaemons::named(new_cluster(scenario), &base(), &name.server_name())
     }
 
-    /// Starts the nodes as the scenario says, then opens the control socket in the daemons' directory.
+    /// Starts the nodes as the scenario says, then opens the control socket in the daemons' directory. A
+    /// cluster without a name is that of a run, which clients cannot stop.
     ///
     /// # Errors
     ///
     /// As [`Driver::start`], or if the control socket cannot be created.
     pub fn start(
         daemons: SimDaemons,
-        name: ClusterName,
+        name: Option<ClusterName>,
         scenario: &'a Scenario,
         pace: Pace,
         mut log: EventLog<'a>,
@@ -93,7 +94,6 @@ impl<'a> ClusterServer<'a> {
             recent,
             waits: BTreeMap::new(),
             stopping: false,
-            timeout: Some(Duration::ZERO),
         })
     }
 
@@ -103,15 +103,13 @@ impl<'a> ClusterServer<'a> {
         self.stopping
     }
 
-    /// Serves programs and control clients without blocking.
+    /// Serves programs and control clients without blocking, as [`Driver::turn`].
     ///
     /// # Errors
     ///
     /// If the simulation cannot continue.
-    pub fn turn(&mut self) -> Result<(), DriverError> {
-        let mut timeout = self.driver.turn(&[])?;
-        // The programs belong to their users, also on a node that was powered off.
-        self.driver.take_powered_off();
+    pub fn turn(&mut self, programs: &[u32]) -> Result<Option<Duration>, DriverError> {
+        let mut timeout = self.driver.turn(programs)?;
         for (client, process, request) in self.socket.requests() {
             if let Some(reply) = self.handle(client, process, request)? {
                 self.socket.reply(client, &reply);
@@ -119,18 +117,16 @@ impl<'a> ClusterServer<'a> {
             timeout = Some(Duration::ZERO);
         }
         let waits = self.poll_waits()?;
+        // Time must not skip past the end of a wait.
+        let ends = self.waits.values().filter_map(|wait| match wait {
+            PendingWait::Time { until, .. } => Some(*until),
+            PendingWait::Idle(_) => None,
+        });
+        self.driver.limit = ends.min();
+        let awaits_idle = |wait: &PendingWait| matches!(wait, PendingWait::Idle(wait) if wait.connections.is_none());
+        self.driver.stops_when_idle = self.waits.values().any(awaits_idle);
         let timeouts = [timeout, waits, self.socket.next_timeout()];
-        self.timeout = timeouts.into_iter().flatten().min();
-        Ok(())
-    }
-
-    /// Blocks until there is something to do; returns whether a watched descriptor may be readable.
-    ///
-    /// # Errors
-    ///
-    /// If the system refuses to wait.
-    pub fn wait(&mut self) -> Result<bool, DriverError> {
-        self.driver.wait(self.timeout)
+        Ok(timeouts.into_iter().flatten().min())
     }
 
     /// Advances time for pending waits, replies to finished ones, and returns when to poll again.

@@ -60,7 +60,12 @@ impl TestCluster {
                     // The receiver waits for it.
                     let _ = started.send(Ok(()));
                     drop(started);
-                    while server.turn().is_ok() && !server.is_stopping() && server.wait().is_ok() {}
+                    while let Ok(timeout) = server.turn(&[]) {
+                        server.driver.take_powered_off();
+                        if server.is_stopping() || server.driver.wait(timeout).is_err() {
+                            break;
+                        }
+                    }
                 }
                 Err(error) => drop(started.send(Err(error))),
             }
@@ -95,7 +100,7 @@ fn serve(
     pace: Pace,
 ) -> Result<ClusterServer<'_>, DriverError> {
     let daemons = ClusterServer::daemons(&name, scenario)?;
-    ClusterServer::start(daemons, name, scenario, pace, Box::new(|_| Ok(())))
+    ClusterServer::start(daemons, Some(name), scenario, pace, Box::new(|_| Ok(())))
 }
 
 impl Drop for TestCluster {

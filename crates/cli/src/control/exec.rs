@@ -1,12 +1,14 @@
 //! `quorate exec` and `quorate env`: programs on the nodes of a served cluster.
 
 use std::ffi::{OsStr, OsString};
+use std::path::PathBuf;
 use std::process::ExitCode;
 
-use super::ClusterSelection;
-use crate::environment::{environment, preload};
-use crate::launch;
+use super::{ClusterSelection, is_run};
+use crate::confinement::{Confinement, warn_about_shell};
+use crate::not_preloaded::NotPreloaded;
 use crate::output::{self, CommandError};
+use crate::{environment, launch, preload};
 
 /// Run a program on a node of a served cluster.
 ///
@@ -19,6 +21,8 @@ pub(crate) struct Exec {
     /// The node [default: the first]
     #[arg(long, value_name = "NODE")]
     node: Option<u32>,
+    #[command(flatten)]
+    confinement: Confinement,
     /// The program and its arguments
     #[arg(last = true, required = true, value_name = "PROGRAM")]
     words: Vec<OsString>,
@@ -39,11 +43,8 @@ pub(crate) struct Env {
     option: Option<u32>,
 }
 
-/// The environment variables of a node.
-fn variables(
-    cluster: &ClusterSelection,
-    node: Option<u32>,
-) -> Result<[(&'static str, OsString); 2], CommandError> {
+/// The directory of a node.
+fn run_dir(cluster: &ClusterSelection, node: Option<u32>) -> Result<PathBuf, CommandError> {
     let mut client = cluster.connect()?;
     let node = match node {
         Some(node) => node,
@@ -53,23 +54,34 @@ fn variables(
             .first()
             .map_or(1, |node| node.id),
     };
-    let run_dir = client.run_dir(node).ok_or_else(|| {
+    client.run_dir(node).ok_or_else(|| {
         let message = format!("node {node} is not in the cluster");
         CommandError::new(message, crate::USAGE)
-    })?;
-    Ok(environment(&run_dir, &preload()?))
+    })
 }
 
 pub(crate) fn exec(arguments: &Exec) -> Result<ExitCode, CommandError> {
-    let variables = variables(&arguments.cluster, arguments.node)?;
+    let run_dir = run_dir(&arguments.cluster, arguments.node)?;
+    let cluster = run_dir.parent().unwrap_or(&run_dir);
+    let variables = environment::of_program(&run_dir)?;
+    // A run has confined all its programs together, and reports on them.
+    let not_preloaded = (!is_run(cluster)).then(|| {
+        arguments.confinement.apply();
+        NotPreloaded::from_now(cluster)
+    });
     let line = launch::command_line(None, &variables, &arguments.words);
     let code = launch::supervise(&line, &[], None);
+    not_preloaded.iter().for_each(NotPreloaded::report);
     let code = code.map_err(|error| CommandError::new(error, launch::NOT_RUNNABLE))?;
     Ok(code.into())
 }
 
 pub(crate) fn env(arguments: &Env) -> Result<ExitCode, CommandError> {
-    let variables = variables(&arguments.cluster, arguments.node.or(arguments.option))?;
+    let run_dir = run_dir(&arguments.cluster, arguments.node.or(arguments.option))?;
+    let variables = environment::of_node(&run_dir, &preload::lasting_library()?);
+    if !run_dir.parent().is_some_and(is_run) {
+        warn_about_shell();
+    }
     let lines = variables.map(|(name, value)| format!("export {name}={}\n", quoted(&value)));
     output::print(lines.concat())?;
     Ok(ExitCode::SUCCESS)

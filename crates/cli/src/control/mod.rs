@@ -7,13 +7,13 @@ mod exec;
 pub(crate) use ctl::{Ctl, ctl};
 pub(crate) use exec::{Env, Exec, env, exec};
 
-use std::path::PathBuf;
+use std::path::Path;
 use std::time::Duration;
 
 use quorate_client::Options;
 use quorate_control::{Client, ClientError, ClusterName, ErrorKind};
 
-use crate::environment::RUN_DIR;
+use crate::environment::own_run_dir;
 use crate::output::CommandError;
 
 /// EX_UNAVAILABLE of sysexits.h.
@@ -25,7 +25,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// Selects a served cluster.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct ClusterSelection {
-    /// The name of the cluster [default: the cluster of QUORATE_RUN_DIR, or 'default']
+    /// The name of the cluster [default: the one in which this command runs, or else 'default']
     #[arg(long, value_name = "NAME", global = true)]
     name: Option<ClusterName>,
 }
@@ -41,16 +41,18 @@ impl ClusterSelection {
         if let Some(name) = &self.name {
             return Client::find(name, timeout);
         }
-        let run_dir = PathBuf::from(std::env::var_os(RUN_DIR).unwrap_or_default());
-        if let Some(directory) = run_dir.parent() {
-            match Client::connect(directory, timeout) {
-                // A node of 'quorate run' has no control socket.
-                Err(ClientError::NotServed(_)) if run_dir.exists() => {}
-                client => return client,
-            }
-        }
-        Client::find(&ClusterName::default(), timeout)
+        let Some(run_dir) = own_run_dir() else {
+            return Client::find(&ClusterName::default(), timeout);
+        };
+        let directory = run_dir.parent().unwrap_or(&run_dir);
+        // The timeout would pass in the virtual time of a run, whose end ends this command anyway.
+        Client::connect(directory, timeout.filter(|_| !is_run(directory)))
     }
+}
+
+/// Whether this is the directory of a `quorate run`, not that of a served cluster.
+fn is_run(directory: &Path) -> bool {
+    ClusterName::of_directory(directory).is_none()
 }
 
 /// The timeout for replies of a server or of corosync.

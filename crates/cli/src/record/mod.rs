@@ -10,7 +10,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant, SystemTime};
 
 use nix::sys::signalfd::SignalFd;
-use quorate_client::{Error, IpcError, Options, wait};
+use quorate_client::{Endpoint, Error, IpcError, Options, wait};
 use quorate_engine::NodeId;
 use quorate_sim::{LogEvent, Record, View};
 
@@ -56,6 +56,7 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) fn options() -> Result<Options, String> {
     let mut options = Options::from_environment().map_err(|error| error.to_string())?;
     options.timeout.get_or_insert(TIMEOUT);
+    options.endpoint = Endpoint::with_run_dir(crate::environment::own_run_dir().map(Into::into));
     Ok(options)
 }
 

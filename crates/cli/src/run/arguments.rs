@@ -10,6 +10,7 @@ use quorate_sim::scenario::Scenario;
 use quorate_sim::{LogEvent, read_log};
 
 use crate::cluster_arguments::ClusterArguments;
+use crate::confinement::Confinement;
 
 /// Run programs in a simulated cluster.
 ///
@@ -54,6 +55,11 @@ pub(crate) struct Arguments {
     /// Do not print events
     #[arg(long, short)]
     pub(super) quiet: bool,
+    #[command(flatten)]
+    pub(super) confinement: Confinement,
+    /// The caller has confined this process, or warned
+    #[arg(long, hide = true)]
+    pub(super) in_search: bool,
     /// The program and its arguments
     #[arg(last = true, value_name = "PROGRAM")]
     words: Vec<OsString>,

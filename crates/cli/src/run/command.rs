@@ -20,7 +20,7 @@ pub(super) struct RunningCommand {
 impl RunningCommand {
     /// Runs a shell command on the node of this directory.
     pub(super) fn start(run_dir: &Path, command: &str) -> Result<Self, super::Failure> {
-        let variables = environment::environment(run_dir, &environment::preload()?);
+        let variables = environment::of_program(run_dir)?;
         let words = ["sh", "-c", command].map(Into::into);
         let output = tempfile(run_dir)?;
         let child = launch::command(None, &variables, &words)

@@ -24,12 +24,13 @@ use nix::sys::prctl::set_child_subreaper;
 use nix::sys::signalfd::SignalFd;
 use program_output::ProgramOutput;
 use programs::Programs;
-use quorate_control::{Driver, Pace, base, new_cluster};
+use quorate_control::{ClusterServer, Pace, base, new_cluster};
 use quorate_sim::Record;
 use quorate_sim::daemon::SimDaemons;
 use quorate_sim::scenario::Report;
 use runner::Runner;
 
+use crate::not_preloaded::NotPreloaded;
 use crate::output::{self, fail};
 use crate::signals;
 
@@ -80,6 +81,9 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
 
 fn run_plan(arguments: &Arguments, plan: &Plan) -> Result<ExitCode, Failure> {
     let log = EventLog::open(arguments.quiet, arguments.log.as_deref())?;
+    if !arguments.in_search && (!plan.commands.is_empty() || plan.scenario.has_commands()) {
+        arguments.confinement.apply();
+    }
     // Adopts the programs of a launch process that was killed.
     set_child_subreaper(true)?;
     let signals = signals::block(&signals::termination_and_children())?;
@@ -160,19 +164,19 @@ fn run_once(
         }
         log.write(records)
     });
-    let mut driver = Driver::start(daemons, scenario, pace, log)?;
+    let not_preloaded = NotPreloaded::from_now(daemons.server().runtime_dir());
+    let mut server = ClusterServer::start(daemons, None, scenario, pace, log)?;
     if check {
-        driver.record_activities();
+        server.driver.record_activities();
     }
     let mut programs = Programs::default();
-    if !plan.commands.is_empty() {
-        let preload = crate::environment::preload()?;
-        for command in &plan.commands {
-            let run_dir = driver.daemons().run_dir(command.node);
-            programs.start(command, &run_dir, &preload, output.as_ref())?;
-        }
+    for command in &plan.commands {
+        let run_dir = server.driver.daemons().run_dir(command.node);
+        programs.start(command, &run_dir, output.as_ref())?;
     }
     let output = output.as_ref();
-    let runner = Runner::new(driver, programs, output, signals, arguments, plan);
-    runner.run(scenario.exit_code.is_some())
+    let mut runner = Runner::new(server, programs, output, signals, arguments, plan);
+    let outcome = runner.run(scenario.exit_code.is_some());
+    not_preloaded.report();
+    outcome
 }

@@ -15,7 +15,7 @@ use quorate_engine::NodeId;
 use super::arguments::Command;
 use super::exit_status::ProgramExit;
 use super::program_output::ProgramOutput;
-use crate::environment as node;
+use crate::environment;
 use crate::launch::{self, LAUNCH, SELF};
 use quorate_control::process::{ancestors, children, with_descendants};
 
@@ -54,10 +54,9 @@ impl Programs {
         &mut self,
         command: &Command,
         run_dir: &Path,
-        preload: &Path,
         output: Option<&RefCell<ProgramOutput>>,
     ) -> io::Result<()> {
-        let variables = node::environment(run_dir, preload);
+        let variables = environment::of_program(run_dir).map_err(io::Error::other)?;
         let mut launch = launch::command(Some(command.node.0), &variables, &command.words);
         let name = command.words.first().map(|word| word.to_string_lossy());
         let name = name.unwrap_or_default().into_owned();

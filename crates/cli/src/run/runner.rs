@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 use nix::sys::signalfd::SignalFd;
-use quorate_control::{Driver, IDLE_POLL};
+use quorate_control::{ClusterServer, IDLE_POLL};
 use quorate_engine::NodeId;
 use quorate_sim::scenario::{Check, Due, Scenario};
 
@@ -28,7 +28,7 @@ use crate::output;
 const BUSY_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(super) struct Runner<'a> {
-    driver: Driver<'a>,
+    server: ClusterServer<'a>,
     scenario: &'a Scenario,
     programs: Programs,
     output: Option<&'a RefCell<ProgramOutput>>,
@@ -53,7 +53,7 @@ pub(super) struct Runner<'a> {
 
 impl<'a> Runner<'a> {
     pub(super) fn new(
-        driver: Driver<'a>,
+        server: ClusterServer<'a>,
         programs: Programs,
         output: Option<&'a RefCell<ProgramOutput>>,
         signals: &'a SignalFd,
@@ -62,7 +62,7 @@ impl<'a> Runner<'a> {
     ) -> Self {
         let timeout = arguments.timeout.map(Duration::from_secs);
         Self {
-            driver,
+            server,
             scenario: &plan.scenario,
             programs,
             output,
@@ -81,7 +81,7 @@ impl<'a> Runner<'a> {
     }
 
     /// Runs everything. `expected`: the scenario expects an exit status of the main program.
-    pub(super) fn run(mut self, expected: bool) -> Result<Outcome, Failure> {
+    pub(super) fn run(&mut self, expected: bool) -> Result<Outcome, Failure> {
         let mut exit_status = None;
         if self.programs.any() {
             exit_status = self.run_until_main_exits()?;
@@ -89,18 +89,19 @@ impl<'a> Runner<'a> {
         self.judge_usage();
         let early = self.stop_at_end && exit_status.is_some() && self.interrupted.is_none();
         let steps_missed = if early {
-            self.driver.player().steps_left()
+            self.server.driver.player().steps_left()
         } else {
             0
         };
-        while self.interrupted.is_none() && self.driver.player().due() != Due::Finished {
+        while self.interrupted.is_none() && self.server.driver.player().due() != Due::Finished {
             self.run_command()?;
             if self.command.is_some() {
-                let timeout = self.driver.turn(&self.running())?;
-                self.driver
+                let timeout = self.server.turn(&self.running())?;
+                self.server
+                    .driver
                     .wait(Some(timeout.map_or(IDLE_POLL, |time| time.min(IDLE_POLL))))?;
             } else {
-                self.driver.force_step()?;
+                self.server.driver.force_step()?;
             }
             self.read_signals()?;
         }
@@ -109,7 +110,7 @@ impl<'a> Runner<'a> {
         if self.stopping && code == Some(128 + Signal::SIGTERM as i32) {
             code = Some(0);
         }
-        let at = self.driver.cluster().now();
+        let at = self.server.driver.cluster().now();
         self.programs.wait_launched(at)?;
         let sent = self.stopping.then_some(Signal::SIGTERM);
         let context = ExitContext {
@@ -120,7 +121,7 @@ impl<'a> Runner<'a> {
         };
         let exits = self.programs.exits();
         self.end_programs()?;
-        let mut report = self.driver.report(code);
+        let mut report = self.server.driver.report(code);
         if let Some((limit, _)) = self.timeout {
             report.checks.push(Check {
                 name: format!("the program ends within {limit:?} of real time"),
@@ -130,7 +131,7 @@ impl<'a> Runner<'a> {
                 command: None,
             });
         }
-        report.checks.extend(self.misuse.unwrap_or_default());
+        report.checks.extend(self.misuse.take().unwrap_or_default());
         report.checks.extend(early_exit(&exits, &context));
         if let Some(output) = self.output {
             report.output = output.borrow().last();
@@ -140,20 +141,20 @@ impl<'a> Runner<'a> {
             code,
             exits,
             context,
-            log_failed: self.driver.log_error().is_some(),
+            log_failed: self.server.driver.log_error().is_some(),
             trace: Trace {
                 events: Vec::new(),
-                activities: self.driver.take_activities(),
-                real_time_programs: self.driver.real_time_programs(),
+                activities: self.server.driver.take_activities(),
+                real_time_programs: self.server.driver.real_time_programs(),
             },
         })
     }
 
     /// Returns `None` if the time limit expires first.
     fn run_until_main_exits(&mut self) -> Result<Option<ExitStatus>, Failure> {
-        self.driver.watch_fd(self.signals.as_fd())?;
+        self.server.driver.watch_fd(self.signals.as_fd())?;
         if let Some(output) = self.output {
-            output.borrow().watch(&self.driver)?;
+            output.borrow().watch(&self.server.driver)?;
         }
         let mut signalled = true;
         loop {
@@ -163,27 +164,34 @@ impl<'a> Runner<'a> {
             }
             if signalled {
                 self.read_signals()?;
-                let exit_status = self.programs.reap(self.driver.cluster().now())?;
+                let exit_status = self.programs.reap(self.server.driver.cluster().now())?;
                 // After SIGTERM at the end of the scenario, the others may report results as well.
                 let others = self.stopping && self.programs.running().next().is_some();
                 if let Some(status) = exit_status.filter(|_| !others) {
                     // Its last requests, and its disconnection.
-                    while self.driver.serve()? {}
+                    while self.server.driver.serve()? {}
                     return Ok(Some(status));
                 }
             }
             self.forward_output();
             self.run_command()?;
             let running = self.running();
-            let mut timeout = self.driver.turn(&running)?;
-            self.usage.update(&mut self.driver, &self.programs);
-            self.driver.take_notices().iter().for_each(output::report);
-            for node in self.driver.take_powered_off() {
+            let mut timeout = self.server.turn(&running)?;
+            self.usage.update(&mut self.server.driver, &self.programs);
+            self.server
+                .driver
+                .take_notices()
+                .iter()
+                .for_each(output::report);
+            for node in self.server.driver.take_powered_off() {
                 self.programs.kill_on(node);
             }
-            if self.stop_at_end && !self.stopping && self.driver.player().due() == Due::Finished {
+            if self.stop_at_end
+                && !self.stopping
+                && self.server.driver.player().due() == Due::Finished
+            {
                 timeout = Some(timeout.map_or(IDLE_POLL, |timeout| timeout.min(IDLE_POLL)));
-                self.stopping = self.driver.is_idle(&running, &[]);
+                self.stopping = self.server.driver.is_idle(&running, &[]);
                 if self.stopping {
                     self.judge_usage();
                 }
@@ -193,7 +201,7 @@ impl<'a> Runner<'a> {
             }
             let rest = |(_, end): (_, Instant)| end.saturating_duration_since(Instant::now());
             let timeout = timeout.into_iter().chain(self.timeout.map(rest)).min();
-            signalled = self.driver.wait(timeout)?;
+            signalled = self.server.driver.wait(timeout)?;
         }
     }
 
@@ -202,32 +210,32 @@ impl<'a> Runner<'a> {
         if self.misuse.is_some() || self.interrupted.is_some() {
             return;
         }
-        self.usage.update(&mut self.driver, &self.programs);
+        self.usage.update(&mut self.server.driver, &self.programs);
         let failures = self.usage.failures(
-            &mut self.driver,
+            &mut self.server.driver,
             &self.programs,
             self.scenario,
             self.stopping,
         );
-        self.driver.log_checks(&failures);
+        self.server.driver.log_checks(&failures);
         self.misuse = Some(failures);
     }
 
     /// Starts the command that the scenario waits for, or collects its result.
     fn run_command(&mut self) -> Result<(), Failure> {
         match &mut self.command {
-            Some(_) if !self.driver.player().expects_command() => self.command = None,
+            Some(_) if !self.server.driver.player().expects_command() => self.command = None,
             Some(command) => {
                 if let Some(result) = command.result()? {
                     self.command = None;
-                    self.driver.command_ended(result);
+                    self.server.driver.command_ended(result);
                 }
             }
             None => {}
         }
-        if let Some(command) = self.driver.start_command() {
+        if let Some(command) = self.server.driver.start_command() {
             let node = command.node.unwrap_or(self.node);
-            let run_dir = self.driver.daemons().run_dir(node);
+            let run_dir = self.server.driver.daemons().run_dir(node);
             self.command = Some(RunningCommand::start(&run_dir, &command.command)?);
         }
         Ok(())
@@ -242,11 +250,11 @@ impl<'a> Runner<'a> {
     /// Ends the programs that outlived the main one.
     fn end_programs(&mut self) -> Result<(), Failure> {
         while self.programs.running().next().is_some() {
-            let timeout = self.driver.turn(&self.running())?;
+            let timeout = self.server.turn(&self.running())?;
             let timeout = self.terminate(timeout);
-            self.driver.wait(Some(timeout))?;
+            self.server.driver.wait(Some(timeout))?;
             self.forward_output();
-            self.programs.reap(self.driver.cluster().now())?;
+            self.programs.reap(self.server.driver.cluster().now())?;
         }
         self.forward_output();
         Ok(())
@@ -271,7 +279,7 @@ impl<'a> Runner<'a> {
             // Again only if they still run after the same time.
             *since = Instant::now();
             self.programs.kill();
-        } else if is_late || self.driver.is_idle(&running, &[]) {
+        } else if is_late || self.server.driver.is_idle(&running, &[]) {
             *last = Some(Instant::now());
             let connected = self.usage.processes().collect();
             self.programs.terminate_next(&connected);

@@ -7,6 +7,7 @@ use quorate_engine::NodeId;
 use quorate_sim::search::{BaseScenario, Generator, HistoryCheck, StepKind};
 
 use crate::cluster_arguments::ClusterArguments;
+use crate::confinement::Confinement;
 
 /// Search for a cluster history that makes a program fail.
 ///
@@ -55,6 +56,8 @@ pub(crate) struct Arguments {
     /// Write the result as JUnit XML
     #[arg(long, value_name = "FILE")]
     pub(super) junit: Option<PathBuf>,
+    #[command(flatten)]
+    pub(super) confinement: Confinement,
     /// The program and its arguments
     #[arg(last = true, required = true, value_name = "PROGRAM")]
     pub(super) words: Vec<OsString>,

@@ -45,6 +45,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
 }
 
 fn search(arguments: &Arguments, generator: &Generator) -> Result<ExitCode, String> {
+    arguments.confinement.apply();
     let trial = Trial::new(arguments);
     let seed = arguments.seed();
     let nothing = generator.nothing();

@@ -42,6 +42,7 @@ impl Trial {
             "--pace",
             "idle",
             "--stop-at-end",
+            "--in-search",
         ]
         .map(OsString::from)
         .to_vec();

@@ -11,7 +11,7 @@ use std::time::Duration;
 use nix::unistd::getppid;
 use quorate_client::wait;
 use quorate_control::process::exit_descriptor;
-use quorate_control::{ClusterName, ClusterServer};
+use quorate_control::{ClusterName, ClusterServer, start_connector};
 use quorate_sim::Record;
 use quorate_sim::daemon::DaemonError;
 use quorate_sim::scenario::Scenario;
@@ -128,7 +128,8 @@ fn serve(arguments: &Arguments, scenario: &Scenario) -> Result<ExitCode, Failure
         Pace::Manual => quorate_control::Pace::Manual,
     };
     let write = Box::new(move |records: &[Record]| log.write(records));
-    let mut server = ClusterServer::start(daemons, name.clone(), scenario, pace, write)?;
+    let mut server = ClusterServer::start(daemons, Some(name.clone()), scenario, pace, write)?;
+    start_connector(server.driver.daemons().server().runtime_dir())?;
     // Standard output may be closed.
     let _ = output::print(introduction(name, scenario));
     if arguments.detached {
@@ -142,11 +143,13 @@ fn serve(arguments: &Arguments, scenario: &Scenario) -> Result<ExitCode, Failure
     }
     let mut readable = true;
     loop {
-        server.turn()?;
+        let timeout = server.turn(&[])?;
+        // The programs belong to their users, also on a node that was powered off.
+        server.driver.take_powered_off();
         if server.is_stopping() || (readable && any_readable(&ends)?) {
             break;
         }
-        readable = server.wait()?;
+        readable = server.driver.wait(timeout)?;
     }
     let success = report_failures(&server.driver.report(None));
     Ok(match success {
