@@ -10,6 +10,9 @@ use toml::{Spanned, Value};
 
 use super::values::{Groups, Id, Ids, Word};
 
+/// The aliases below: keys of earlier releases, which error messages do not offer.
+pub(super) const OLD_KEYS: [&str; 4] = ["before", "number", "ring_number", "running"];
+
 /// An expected event of a program.
 pub(super) type RawEvent = BTreeMap<String, Spanned<Value>>;
 
@@ -21,7 +24,7 @@ pub(super) struct RawScenario {
     pub(super) cluster: Spanned<RawCluster>,
     #[serde(default)]
     pub(super) fault: Vec<Spanned<RawFault>>,
-    #[serde(default)]
+    #[serde(default, alias = "before")]
     pub(super) setup: Vec<Spanned<RawStep>>,
     #[serde(default)]
     pub(super) step: Vec<Spanned<RawStep>>,
@@ -107,6 +110,7 @@ pub(super) struct RawStep {
     pub(super) qdevice: Option<Spanned<RawDevice>>,
     pub(super) reload: Option<Spanned<String>>,
     pub(super) set_key: Option<Spanned<RawKey>>,
+    #[serde(alias = "ring_number")]
     pub(super) ring_seq: Option<Spanned<RawRingSeq>>,
     pub(super) fault_on: Option<Spanned<Word>>,
     pub(super) fault_off: Option<Spanned<Word>>,
@@ -177,6 +181,7 @@ pub(super) struct RawKey {
 #[serde(deny_unknown_fields, expecting = "a table like { node = 1, seq = 96 }")]
 pub(super) struct RawRingSeq {
     pub(super) node: Id,
+    #[serde(alias = "number")]
     pub(super) seq: u64,
 }
 
@@ -192,6 +197,7 @@ pub(super) struct RawExpectation {
     pub(super) expected: Option<u32>,
     pub(super) quorum: Option<u32>,
     pub(super) members: Option<Ids>,
+    #[serde(alias = "running")]
     pub(super) state: Option<Spanned<Word>>,
     pub(super) received: Option<Spanned<Vec<Spanned<RawEvent>>>>,
     pub(super) received_exactly: Option<Spanned<Vec<Spanned<RawEvent>>>>,

@@ -103,6 +103,11 @@ pub(super) fn explain(message: &str) -> ScenarioErrorKind {
     if let Some(key) = message.strip_prefix("missing field ") {
         return ScenarioErrorKind::Toml(format!("requires the key {key}"));
     }
+    if let Some(key) = message.strip_prefix("duplicate field ") {
+        return ScenarioErrorKind::Key(format!(
+            "{key}: also given by its old name; use only {key}"
+        ));
+    }
     let wrong = ["invalid type: ", "invalid value: ", "invalid length "];
     let wrong = wrong.iter().find_map(|start| message.strip_prefix(start));
     let Some((found, expected)) = wrong.and_then(|text| text.rsplit_once(", expected ")) else {

@@ -315,6 +315,42 @@ fn scenario_step_not_possible_at_its_time_fails() {
 }
 
 #[test]
+fn parse_old_keys_mean_current_ones() {
+    let parse = |setup: &str, ring: &str, state: &str| {
+        let text = format!(
+            "cluster.nodes = 3\n[[{setup}]]\n{ring}\n[[step]]\nexpect = {{ {state} = \"down\" }}"
+        );
+        Scenario::parse("f", &text, &no_files).unwrap()
+    };
+    assert_eq!(
+        parse(
+            "before",
+            "ring_number = { node = 1, number = 96 }",
+            "running"
+        ),
+        parse("setup", "ring_seq = { node = 1, seq = 96 }", "state")
+    );
+}
+
+#[test]
+fn parse_errors_offer_no_old_keys() {
+    for (text, expected) in [
+        (
+            "[[step]]\nring_number = { node = 1, x = 1 }",
+            "x: unknown key; expected one of node, seq",
+        ),
+        (
+            "[[before]]\nkill = 3\n[[setup]]\nkill = 2",
+            "setup: also given by its old name; use only setup",
+        ),
+    ] {
+        let text = format!("cluster.nodes = 3\n{text}");
+        let error = Scenario::parse("f", &text, &no_files).unwrap_err();
+        assert_eq!(error.reason(), expected);
+    }
+}
+
+#[test]
 fn parse_errors_name_place_and_key() {
     let step = |text: &str| format!("[cluster]\nnodes = 3\n[[step]]\n{text}");
     let cases = [

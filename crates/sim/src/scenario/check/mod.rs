@@ -17,7 +17,7 @@ use serde::de::DeserializeOwned;
 use toml::Spanned;
 
 use super::error::{ScenarioError, ScenarioErrorKind};
-use super::raw::{RawScenario, RawStep};
+use super::raw::{OLD_KEYS, RawScenario, RawStep};
 use super::values::Word;
 use super::{Allowed, Operation, SETTLE, Scenario, time, values};
 use crate::cluster::{Cluster, DaemonState};
@@ -50,7 +50,10 @@ impl Source<'_> {
     fn parse<T: DeserializeOwned>(&self) -> Result<T, ScenarioError> {
         toml::from_str(self.text).map_err(|error| {
             let span = error.span().unwrap_or(0..0);
-            self.error(span, values::explain(error.message()))
+            without_keys(
+                self.error(span, values::explain(error.message())),
+                &OLD_KEYS,
+            )
         })
     }
 
@@ -189,7 +192,9 @@ pub(super) fn operation(
     cluster: &Cluster,
 ) -> Result<Operation, ScenarioError> {
     let source = Source { file, text, read };
-    let raw: RawStep = source.parse().map_err(without_timed_keys)?;
+    let raw: RawStep = source
+        .parse()
+        .map_err(|error| without_keys(error, &TIMED_ONLY))?;
     let state = |node| match cluster.daemon_state(node) {
         Some(DaemonState::Up) => State::Up,
         Some(DaemonState::Paused) => State::Paused,
@@ -218,8 +223,8 @@ const TIMED_ONLY: [&str; 9] = [
     "within",
 ];
 
-/// Removes these keys from a list of permitted ones.
-fn without_timed_keys(mut error: ScenarioError) -> ScenarioError {
+/// Removes keys from the error's list of permitted ones.
+fn without_keys(mut error: ScenarioError, hidden: &[&str]) -> ScenarioError {
     if let ScenarioError::Scenario {
         kind: ScenarioErrorKind::Key(text),
         ..
@@ -227,7 +232,7 @@ fn without_timed_keys(mut error: ScenarioError) -> ScenarioError {
     {
         const LIST: &str = "expected one of ";
         if let Some((found, list)) = text.split_once(LIST) {
-            let permitted = |key: &&str| !TIMED_ONLY.contains(key);
+            let permitted = |key: &&str| !hidden.contains(key);
             let keys: Vec<&str> = list.split(", ").filter(permitted).collect();
             *text = format!("{found}{LIST}{}", keys.join(", "));
         }
