@@ -1,5 +1,7 @@
 //! A simulated corosync cluster in virtual time.
 //!
+//! Internal to Quorate, except `Scenario::parse` and `Scenario::load`: any release may change the rest.
+//!
 //! A [`Cluster`] runs votequorum ([`quorate_engine::Engine`]) and other services on any number of
 //! nodes. Operations start, kill, pause and partition nodes. Time only advances on request. The
 //! same configuration, operations and seed give the same [log](Cluster::log), byte for byte.
@@ -81,6 +83,8 @@ pub use cluster::{
 };
 pub use escape::{escape, escape_xml};
 pub use log::format::notification;
-pub use log::{LogError, LogEvent, LogLine, NodeView, OWN_FLAGS, Record, View, read_log};
+pub use log::{
+    LOG_VERSION, LogError, LogEvent, LogLine, NodeView, OWN_FLAGS, Record, View, read_log,
+};
 pub use services::cpg::CpgReply;
 pub use source_span::SourceSpan;

@@ -193,7 +193,8 @@ impl Log {
             node: None,
         };
         let began = humantime::format_rfc3339_micros(SystemTime::now()).to_string();
-        log.write(LogEvent::Recording { version: 1, began })?;
+        let version = quorate_sim::LOG_VERSION;
+        log.write(LogEvent::Recording { version, began })?;
         Ok(log)
     }
 

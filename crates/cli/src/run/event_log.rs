@@ -22,6 +22,7 @@ pub(crate) struct EventLog {
 struct LogFile {
     name: String,
     file: File,
+    is_empty: bool,
 }
 
 impl EventLog {
@@ -33,7 +34,11 @@ impl EventLog {
             let file = File::create(path).map_err(failed)?;
             fcntl(&file, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))
                 .map_err(|error| failed(error.into()))?;
-            Ok::<_, String>(LogFile { name, file })
+            Ok::<_, String>(LogFile {
+                name,
+                file,
+                is_empty: true,
+            })
         });
         let file = file.transpose()?;
         Ok(Self { quiet, file })
@@ -49,10 +54,11 @@ impl EventLog {
         let Some(log) = &mut self.file else {
             return Ok(());
         };
-        let lines: String = records
-            .iter()
-            .map(|record| record.to_json() + "\n")
-            .collect();
+        let line = |record: &Record| match std::mem::take(&mut log.is_empty) {
+            true => record.to_first_json() + "\n",
+            false => record.to_json() + "\n",
+        };
+        let lines: String = records.iter().map(line).collect();
         let Err(error) = log.write(lines.as_bytes()) else {
             return Ok(());
         };

@@ -10,11 +10,16 @@ use std::fmt;
 use std::time::Duration;
 
 use quorate_engine::NodeId;
+use quorate_proto::CsError;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::escape;
 pub use read::{LogError, LogLine, read_log};
 pub use view::{NodeView, OWN_FLAGS, View};
+
+/// The version of the format of logs and recordings: the field `version` of their first event. New events
+/// and fields do not change it; a new meaning of existing ones does.
+pub const LOG_VERSION: u32 = 1;
 
 /// An event of a simulated cluster, or of a real node as its clients saw it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -119,6 +124,7 @@ pub enum LogEvent {
         /// The connection.
         client: u64,
         /// Summary.
+        #[serde(deserialize_with = "from_reply")]
         reply: String,
     },
     /// A client received an event.
@@ -192,7 +198,7 @@ pub enum LogEvent {
     },
     /// The first line of a recording.
     Recording {
-        /// Version of the format: 1.
+        /// [`LOG_VERSION`] of the release that wrote it.
         version: u32,
         /// Date and time at which `time_us` is 0 (RFC 3339, UTC).
         began: String,
@@ -256,14 +262,40 @@ fn from_node<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<NodeId
     u32::deserialize(deserializer).map(|node| Some(NodeId(node)))
 }
 
+/// Logs of commit 0eff435 have the number of a `cs_error_t` in place of its name.
+fn from_reply<'de, D: Deserializer<'de>>(deserializer: D) -> Result<String, D::Error> {
+    let reply = String::deserialize(deserializer)?;
+    let error = reply.parse().ok().and_then(CsError::from_number);
+    Ok(error.map_or(reply, |error| error.to_string()))
+}
+
 impl Record {
     /// The record as one line of JSON, without the newline.
     #[must_use]
     pub fn to_json(&self) -> String {
-        // Strings, numbers and lists of them cannot fail to be written.
-        let json = serde_json::to_string(self).unwrap_or_default();
-        escape(&json).into_owned()
+        json_line(self)
     }
+
+    /// [`Self::to_json`] for the first line of a simulated cluster's log, which has the format's version.
+    #[must_use]
+    pub fn to_first_json(&self) -> String {
+        #[derive(Serialize)]
+        struct First<'a> {
+            #[serde(flatten)]
+            record: &'a Record,
+            version: u32,
+        }
+        json_line(&First {
+            record: self,
+            version: LOG_VERSION,
+        })
+    }
+}
+
+fn json_line(value: &impl Serialize) -> String {
+    // Strings, numbers and lists of them cannot fail to be written.
+    let json = serde_json::to_string(value).unwrap_or_default();
+    escape(&json).into_owned()
 }
 
 /// `    12.345678  node 2  quorate, 3 of 3 votes, quorum 2`

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use thiserror::Error;
 
-use super::{LogEvent, Record};
+use super::{LOG_VERSION, LogEvent, Record};
 
 /// A record with its line number.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -35,9 +35,6 @@ impl LogError {
     }
 }
 
-/// The version of the format.
-const VERSION: u32 = 1;
-
 /// Parses a log: one [`Record::to_json`] a line. Empty lines are skipped, and so is an incomplete
 /// last line, which a killed writer leaves.
 ///
@@ -52,6 +49,10 @@ pub fn read_log(file: &str, text: &str) -> Result<Vec<LogLine>, LogError> {
         if line.trim().is_empty() {
             continue;
         }
+        // Before the record, which a newer version may write differently.
+        if lines.is_empty() {
+            validate_version(line).map_err(|reason| LogError::new(file, number, reason))?;
+        }
         let record: Record = match serde_json::from_str(line) {
             Ok(record) => record,
             Err(_) if !line.ends_with('\n') && !lines.is_empty() => break,
@@ -61,12 +62,8 @@ pub fn read_log(file: &str, text: &str) -> Result<Vec<LogLine>, LogError> {
             }
             Err(error) => return Err(LogError::new(file, number, invalid(&error))),
         };
-        match record.event {
-            LogEvent::Recording { version, .. } if version != VERSION => {
-                let reason = format!("unknown version {version} of the format; expected {VERSION}");
-                return Err(LogError::new(file, number, reason));
-            }
-            _ => {}
+        if matches!(record.event, LogEvent::Recording { .. }) {
+            validate_version(line).map_err(|reason| LogError::new(file, number, reason))?;
         }
         if record.at < now {
             let reason = "time is earlier than in the previous line";
@@ -79,6 +76,22 @@ pub fn read_log(file: &str, text: &str) -> Result<Vec<LogLine>, LogError> {
         return Err(LogError::new(file, 1, "the log is empty"));
     }
     Ok(lines)
+}
+
+/// Refuses a line that names a version that this release cannot read. A log without one has version 1.
+fn validate_version(line: &str) -> Result<(), String> {
+    let record: serde_json::Value = serde_json::from_str(line).unwrap_or_default();
+    let Some(version) = record.get("version") else {
+        return Ok(());
+    };
+    match version.as_u64() {
+        Some(version) if version > LOG_VERSION.into() => Err(format!(
+            "format version {version} is newer than version {LOG_VERSION}, which this quorate reads; \
+             use a newer release"
+        )),
+        Some(1..) => Ok(()),
+        _ => Err("invalid format version; expected a number above 0".to_owned()),
+    }
 }
 
 /// Strips the parser's position, which counts from the start of the line.
@@ -124,7 +137,7 @@ mod tests {
             ),
             (
                 "{\"time_us\":6,\"event\":\"recording\",\"version\":2,\"began\":\"\"}\n",
-                "f:4: unknown version 2",
+                "f:4: format version 2 is newer than version 1",
             ),
         ] {
             let error = read_log("f", &format!("{VALID}{more}"))
@@ -146,6 +159,39 @@ mod tests {
         let [LogEvent::Notification { .. }, LogEvent::ServiceEvent { .. }] = events[..] else {
             panic!("{events:?}");
         };
+    }
+
+    #[test]
+    fn log_first_line_with_version_is_same_record() {
+        let record = read_log("f", VALID).unwrap().remove(0).record;
+        let first = record.to_first_json();
+        assert_eq!(
+            first,
+            r#"{"time_us":5,"node":2,"event":"started","version":1}"#
+        );
+        assert_eq!(read_log("f", &first).unwrap()[0].record, record);
+    }
+
+    #[test]
+    fn log_unreadable_version_is_refused() {
+        for (version, expected) in [
+            ("2", "f:2: format version 2 is newer than version 1"),
+            ("4294967297", "f:2: format version 4294967297 is newer"),
+            ("0", "f:2: invalid format version"),
+            ("\"1\"", "f:2: invalid format version"),
+        ] {
+            let text = format!("\n{{\"event\":\"dance\",\"version\":{version}}}\n{VALID}");
+            let error = read_log("f", &text).unwrap_err().to_string();
+            assert!(error.starts_with(expected), "{error}");
+        }
+    }
+
+    #[test]
+    fn log_reply_with_error_number_has_name() {
+        let text = r#"{"time_us":1,"event":"reply","client":1,"reply":"6"}"#;
+        let (client, reply) = (1, "CS_ERR_TRY_AGAIN".to_owned());
+        let lines = read_log("f", text).unwrap();
+        assert_eq!(lines[0].record.event, LogEvent::Reply { client, reply });
     }
 
     #[test]
