@@ -18,6 +18,7 @@ use thiserror::Error;
 
 use crate::cluster_name::{ClusterName, SOCKET};
 use crate::message::{Refusal, Reply, Request, Status};
+use crate::protocol::{self, Version};
 
 /// Bytes of the longest reply that is accepted.
 const MAX_REPLY: usize = 64 << 20;
@@ -58,9 +59,13 @@ pub enum ClientError {
 #[derive(Debug)]
 pub struct Client {
     socket: UnixStream,
-    directory: PathBuf,
+    pub(crate) directory: PathBuf,
     timeout: Option<Duration>,
     deadline: Deadline,
+    /// The version in which the server accepts requests.
+    version: Version,
+    /// The last request, to repeat it in another version.
+    request: Option<Request>,
     /// The rest of the last request.
     unsent: Vec<u8>,
     /// The beginning of its reply.
@@ -138,6 +143,8 @@ impl Client {
             directory: directory.to_path_buf(),
             timeout,
             deadline: Deadline::after(timeout),
+            version: Version::Current,
+            request: None,
             unsent: Vec::new(),
             received: Vec::new(),
             is_answered: false,
@@ -169,8 +176,8 @@ impl Client {
     /// As [`Self::ask`].
     pub fn start(&mut self, request: &Request) -> Result<(), ClientError> {
         self.deadline = Deadline::after(self.limit(request));
-        self.unsent = serde_json::to_vec(request).map_err(io::Error::from)?;
-        self.unsent.push(b'\n');
+        self.unsent = protocol::request_line(request, self.version)?;
+        self.request = Some(request.clone());
         self.is_answered = false;
         Ok(())
     }
@@ -186,12 +193,16 @@ impl Client {
         if !advanced.inspect_err(|_| self.close())? {
             return Ok(None);
         }
+        let reply = protocol::parse_reply(&std::mem::take(&mut self.received), self.version);
+        let reply = reply.inspect_err(|_| self.close())?;
+        let is_too_new = self.version == Version::Current && protocol::requires_version_0(&reply);
+        if let Some(request) = self.request.take().filter(|_| is_too_new) {
+            self.version = Version::Zero;
+            self.unsent = protocol::request_line(&request, self.version)?;
+            return self.advance();
+        }
         self.is_answered = true;
-        let reply = serde_json::from_slice(&std::mem::take(&mut self.received));
-        match reply
-            .map_err(io::Error::from)
-            .inspect_err(|_| self.close())?
-        {
+        match reply {
             Reply::Refused(refusal) => Err(refusal.into()),
             reply => Ok(Some(reply)),
         }

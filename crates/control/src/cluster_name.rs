@@ -16,7 +16,7 @@ use thiserror::Error;
 pub const SOCKET: &str = "control";
 
 /// The prefix of the directories of all simulated clusters.
-const PREFIX: &str = "quorate-";
+pub(crate) const PREFIX: &str = "quorate-";
 
 /// Separates a cluster's name from the suffix that its directory has if another user took the name.
 const SUFFIX: char = ',';

@@ -19,6 +19,7 @@ use rustix::process::geteuid;
 
 use crate::cluster_name::SOCKET;
 use crate::message::{ErrorKind, Reply, Request};
+use crate::protocol;
 
 /// Bytes of the longest request: enough for the corosync.conf of 2,000 nodes.
 const MAX_REQUEST: usize = 1 << 20;
@@ -195,11 +196,9 @@ impl Connection {
             return Ok(Some(Err("the request is longer than 1 MiB".to_owned())));
         };
         let line: Vec<u8> = self.input.drain(..=end).collect();
-        let request = serde_json::from_slice(&line);
+        let request = protocol::parse_request(&line);
         self.busy = request.is_ok();
-        Ok(Some(
-            request.map_err(|error| format!("invalid request: {error}")),
-        ))
+        Ok(Some(request))
     }
 
     fn read(&mut self) -> io::Result<()> {
@@ -229,9 +228,7 @@ impl Connection {
 
     fn queue(&mut self, reply: &Reply) {
         self.busy = false;
-        // Strings, numbers and lists of them cannot fail to be written.
-        let _ = serde_json::to_writer(&mut self.output, reply);
-        self.output.push(b'\n');
+        self.output.extend(protocol::reply_line(reply));
     }
 
     fn flush(&mut self) -> io::Result<()> {

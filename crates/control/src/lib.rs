@@ -1,5 +1,7 @@
 //! Drives a simulated cluster: event loop, control socket and its client.
 //!
+//! [`TestCluster`] and the types of its interface are stable. The rest is internal to Quorate: any release may change it.
+//!
 //! [`Driver`] advances virtual time and watches programs. [`ClusterServer`] adds a control socket,
 //! on which [`Client`] sends [requests](Request); [`TestCluster`] runs it in a thread, for tests
 //! written in Rust.
@@ -31,6 +33,7 @@ mod cluster_name;
 mod connector;
 #[cfg(feature = "server")]
 mod control_socket;
+mod deprecated;
 #[cfg(feature = "server")]
 mod driver;
 #[cfg(feature = "server")]
@@ -38,6 +41,7 @@ mod idle_detector;
 mod message;
 #[cfg(feature = "server")]
 pub mod process;
+mod protocol;
 #[cfg(feature = "server")]
 mod real_time;
 #[cfg(feature = "server")]
@@ -56,6 +60,7 @@ mod virtual_clock;
 pub use advance::IDLE_POLL;
 pub use client::{CONNECT_INTERVAL, Client, ClientError};
 pub use cluster_name::{ClusterName, ClusterNameError, SOCKET, base};
+pub use deprecated::*;
 #[cfg(feature = "server")]
 pub use connector::start_connector;
 #[cfg(feature = "server")]
