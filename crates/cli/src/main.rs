@@ -8,6 +8,7 @@ mod cluster_arguments;
 mod confinement;
 mod control;
 mod environment;
+mod json;
 mod launch;
 mod not_preloaded;
 mod output;

@@ -10,7 +10,7 @@ use serde::Serialize;
 
 use crate::record::{Queried, query};
 use crate::watch::page::{ABSENT, BAD, GOOD, PLAIN, Page, Row, WARNING};
-use crate::{control, output};
+use crate::{control, json};
 
 /// Show a consistent snapshot of the cluster, as the local node sees it.
 ///
@@ -37,8 +37,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode, String> {
     });
     let snapshot = connected.map_err(|error| connection_error(&error))?;
     if arguments.json {
-        let json = serde_json::to_string_pretty(&snapshot).map_err(|error| error.to_string())?;
-        output::print(json)?;
+        json::print(&snapshot)?;
     } else {
         snapshot.page().text().print()?;
     }

@@ -11,7 +11,7 @@ use quorate_sim::config::{Advice, ClusterConfig, ConfigError, Machine};
 use quorate_sim::failures::{Failures, simulate_failures};
 use serde::Serialize;
 
-use crate::output::{self, Color, CommandError};
+use crate::output::{Color, CommandError};
 
 /// Check a corosync.conf, and show which failures its cluster survives.
 ///
@@ -109,8 +109,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode, CommandError> {
     let config = ClusterConfig::parse_on(&machine, &file, read(&arguments.file)?);
     let verdict = Verdict::new(file, config.as_ref())?;
     if arguments.json {
-        let json = serde_json::to_string_pretty(&verdict).map_err(|error| error.to_string())?;
-        output::print(json)?;
+        crate::json::print(&verdict)?;
     } else {
         report::report(&verdict, config.as_ref().ok(), arguments.color.is_on()).print()?;
     }

@@ -71,7 +71,7 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
         Command::Status { json } => {
             let status = client.status(0)?;
             let printed = match json {
-                true => output::print(serde_json::to_string_pretty(&status).unwrap_or_default()),
+                true => crate::json::print(&status.with_old_keys()),
                 false => crate::watch::served::page(&status).text().print(),
             };
             return printed.map_err(Into::into);

@@ -1,0 +1,22 @@
+//! The output of `--json`.
+
+use serde::Serialize;
+
+use crate::output;
+
+/// The version of the JSON outputs. New keys do not change it.
+const VERSION: u32 = 1;
+
+#[derive(Serialize)]
+struct Versioned<'a, T> {
+    version: u32,
+    #[serde(flatten)]
+    object: &'a T,
+}
+
+/// Prints an object with the format's version as its first key.
+pub(crate) fn print(object: &impl Serialize) -> Result<(), String> {
+    let version = VERSION;
+    let json = serde_json::to_string_pretty(&Versioned { version, object });
+    output::print(json.map_err(|error| error.to_string())?)
+}
