@@ -21,6 +21,7 @@
 pub mod cfg;
 pub mod cmap;
 pub mod cpg;
+mod deprecated;
 mod error;
 mod flags;
 mod options;
@@ -31,6 +32,8 @@ pub mod votequorum;
 pub use cfg::Cfg;
 pub use cmap::{Cmap, Value};
 pub use cpg::{CPG_ATOMIC_MAX, Cpg};
+#[doc(hidden)]
+pub use deprecated::*;
 pub use error::Error;
 pub use flags::TrackFlags;
 pub use options::{Options, OptionsError};

@@ -1,5 +1,7 @@
 //! libqb's inter-process communication, without libqb.
 //!
+//! Internal to Quorate: any release may change its interface.
+//!
 //! Corosync's daemon and its client libraries use a Unix stream socket for the handshake and one-byte
 //! notifications, and three rings in shared memory (requests, responses, events) or two datagram sockets for
 //! messages. `docs/protocol.md` describes the protocol.
@@ -14,6 +16,7 @@
 mod atomic;
 mod busy_poll;
 pub mod client;
+mod deprecated;
 mod endpoint;
 mod error;
 #[cfg(fuzzing)]

@@ -1,5 +1,8 @@
 //! Waiting for several connections, and wake-ups from other threads.
 
+#[doc(hidden)]
+#[expect(deprecated, reason = "its public path")]
+pub use crate::deprecated::has_room;
 pub use crate::sys::Notifier;
 
 use crate::error::Error;

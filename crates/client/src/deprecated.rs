@@ -1,0 +1,83 @@
+//! Names of earlier releases.
+//!
+//! Types that have moved are re-exported, although rustc does not warn of those: a type alias would break
+//! `use Event::*`, and be ambiguous beside `use raw::*`.
+
+#![expect(deprecated, reason = "the old names refer to each other")]
+
+use std::ffi::{OsStr, OsString};
+use std::time::Duration;
+
+pub use crate::raw::{
+    CmapBuffer, CpgAddress, CpgBuffer, CpgEvent, Event, EventBuffer, Node, QuorumBuffer,
+    QuorumEvent, Signal,
+};
+pub use crate::votequorum::Info;
+use crate::{Cmap, Cpg, Error, Options, OptionsError, Quorum, TrackFlags, Value, VoteQuorum, cmap};
+
+/// A change of a key.
+#[deprecated(note = "use `cmap::Event`")]
+#[derive(Clone, Debug, PartialEq)]
+pub struct KeyChange {
+    /// The key.
+    pub key: String,
+    /// Its new value; `None` if it was deleted.
+    pub value: Option<Value>,
+}
+
+#[doc(hidden)]
+impl Options {
+    #[deprecated(note = "use `with_values`")]
+    pub fn asked_for(
+        run_dir: Option<OsString>,
+        timeout: Option<&OsStr>,
+    ) -> Result<Self, OptionsError> {
+        Self::with_values(run_dir, timeout, None)
+    }
+}
+
+#[doc(hidden)]
+impl Quorum {
+    #[deprecated(note = "use `track`")]
+    pub fn track_start(&self, flags: u32) -> Result<(), Error> {
+        self.track(TrackFlags(flags))
+    }
+}
+
+#[doc(hidden)]
+impl Cmap {
+    /// `_more` was a hint that another call follows.
+    #[deprecated(note = "use `queued_events`")]
+    pub fn next_change(
+        &self,
+        buffer: &mut CmapBuffer,
+        _more: bool,
+    ) -> Result<Option<KeyChange>, Error> {
+        let event = self.next_event(buffer)?.map(cmap::Event::from);
+        Ok(event.map(|event| KeyChange {
+            key: event.key,
+            value: event.new,
+        }))
+    }
+}
+
+#[doc(hidden)]
+impl Cpg {
+    #[deprecated(note = "use `raw::CpgBuffer::new`")]
+    pub fn buffer(&self) -> CpgBuffer {
+        CpgBuffer::new()
+    }
+}
+
+macro_rules! poll {
+    ($($Session:ident),*) => {$(
+        #[doc(hidden)]
+        impl $Session {
+            #[deprecated(note = "use `wait`, or `event_pause`")]
+            pub fn poll(&self, limit: Option<Duration>) -> Result<Signal, Error> {
+                Ok(self.event_pause().wait(limit.unwrap_or(Duration::MAX)))
+            }
+        }
+    )*};
+}
+poll!(Cmap, Cpg, Quorum, VoteQuorum);

@@ -1,0 +1,29 @@
+//! Names of earlier releases, which `quorate-client` exports.
+
+use crate::process::Signals;
+use crate::{Endpoint, Error, sys};
+use std::ffi::OsString;
+use std::os::fd::BorrowedFd;
+use std::time::Duration;
+
+#[doc(hidden)]
+impl Endpoint {
+    #[deprecated(note = "use `with_run_dir`")]
+    pub fn asked_for(run_dir: Option<OsString>) -> Self {
+        Self::with_run_dir(run_dir)
+    }
+}
+
+#[doc(hidden)]
+impl Signals {
+    #[deprecated(note = "use `Inherited`")]
+    #[expect(non_upper_case_globals, reason = "it was a variant")]
+    pub const AsHere: Self = Self::Inherited;
+}
+
+/// Whether a socket is writable now, or has hung up.
+#[deprecated(note = "poll the descriptor")]
+pub fn has_room(fd: BorrowedFd<'_>) -> Result<bool, Error> {
+    let [socket] = sys::wait_ready([(fd, sys::WRITE)], Some(Duration::ZERO))?;
+    Ok(socket.writable || socket.hung_up)
+}
