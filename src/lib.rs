@@ -1,5 +1,7 @@
 //! The C ABI of corosync's client libraries and libncssdk.
 //!
+//! The C ABI is stable. The Rust interface is internal to Quorate: any release may change it.
+//!
 //! This crate has the exported functions, the C types and the table of handles. Below it, only `quorate-ffi`,
 //! the panic and cancellation guard, and the system calls of `quorate-ipc` are unsafe. Rust programs use
 //! `quorate-client` and `quorate-ncs` instead.

@@ -1,5 +1,7 @@
 //! The interface between a simulated cluster's clock and the programs in it.
 //!
+//! Internal to Quorate: any release may change its interface.
+//!
 //! **Context.** The clocks and timeouts of programs have to follow virtual time, through fork, exec, threads, signals
 //! and PID namespaces. Only the simulation knows when the next event is due.
 //!

@@ -1,5 +1,7 @@
 //! votequorum's rules as a pure state machine.
 //!
+//! Internal to Quorate: any release may change its interface.
+//!
 //! An [`Engine`] is votequorum on *one* node, without clock, files or network. The caller passes
 //! [`Input`]s and applies the returned [`Effect`]s in order. The engine is deterministic and can be
 //! cloned at any point.

@@ -1,5 +1,7 @@
 //! The guard between C and Rust.
 //!
+//! Internal to Quorate: any release may change its interface.
+//!
 //! A thread can leave a C function at any instruction: a signal handler calls `pthread_exit` or
 //! `siglongjmp`, or another thread cancels it. Rust defines neither of them for a frame that has a
 //! destructor to run or a `catch_unwind`. [`catch_panic`] therefore holds signals and cancellation

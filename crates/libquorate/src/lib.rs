@@ -1,5 +1,7 @@
 //! The C ABI of libquorate: simulated clusters for tests written in C.
 //!
+//! The C ABI is stable. The Rust interface is internal to Quorate: any release may change it.
+//!
 //! A cluster is a separate process. Every call makes its own connection ([`quorate_control::Client`]), so
 //! no locks are required, and forked children can use the clusters of their parent. Rust programs use
 //! `quorate-control` or `quorate-sim` instead.

@@ -1,5 +1,7 @@
 //! Novell's cluster SDK on corosync.
 //!
+//! Internal to Quorate: any release may change its interface.
+//!
 //! [`Machine`] has the rules: a pure state machine that turns corosync's events into epoch callbacks,
 //! registrations and locks. It has no I/O, no clock and no threads. [`Sdk`] drives it with a corosync
 //! daemon. Items marked \[DOC\] follow Novell's guide, items marked \[OURS\] are decisions of this

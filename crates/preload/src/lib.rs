@@ -1,6 +1,8 @@
 //! `libquorate_preload.so`: connects programs to the simulated node of `QUORATE_RUN_DIR`, and makes them run
 //! in the cluster's virtual time.
 //!
+//! Internal to Quorate: any release may change its interface.
+//!
 //! * `connect` interposes `connect`, so that corosync's own C libraries find the simulated daemons.
 //! * `exec` interposes the functions that start a program, so that it stays in the cluster.
 //! * `clock_gettime` interposes the functions that read a clock.

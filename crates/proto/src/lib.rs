@@ -1,5 +1,7 @@
 //! Messages of corosync's client protocol, `cs_error_t` and flags.
 //!
+//! Internal to Quorate: any release may change its interface.
+//!
 //! Each service has a module with its requests, replies and events, for both sides: a client encodes
 //! requests and decodes replies and events, a server does the reverse. A table defines the requests.
 //!

@@ -1,5 +1,7 @@
 //! Private corosync clusters in network namespaces, for tests.
 //!
+//! Internal to Quorate: any release may change its interface.
+//!
 //! A [`Cluster`] runs the distribution's corosync. Each node has its own network, mount, pid, IPC and UTS
 //! namespace, so that tests neither affect the host nor each other. A node's processes end with the test
 //! process, because the first process of their pid namespace does.
