@@ -1,0 +1,29 @@
+#!/bin/bash
+# add.sh COMMIT: builds a commit, runs the command lines of its directory with it, and keeps what they write.
+# A commit without a directory starts with the inputs of the newest release.
+set -eu
+cd "$(dirname "$0")"
+[ -n "${1:-}" ] || { echo "usage: make add-release COMMIT=commit" >&2; exit 64; }
+release=$(git rev-parse --verify --short=7 "$1^{commit}")
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+
+if [ -d "$release/written" ]; then
+    echo "tests/released/$release/written exists; the files of a release do not change" >&2
+    exit 1
+fi
+if [ ! -d "$release" ]; then
+    cp -r "$(tail -n 1 releases)" "$release"
+    rm -rf "$release/written" "$release/stored" "$release/commands/stored" "$release/upgrade.sed"
+fi
+
+# TREE names a tree of this commit to use again, in which make has less to do.
+tree=${TREE:-$work/tree}
+mkdir -p "$tree" "$work/run"
+[ -f "$tree/Makefile" ] || git -C ../.. archive "$release" | tar -x -C "$tree"
+unset CARGO_TARGET_DIR MAKEFLAGS
+make -C "$tree" libraries command PROFILE=dev
+timeout 1800 ./run.sh "$tree" "$tree/target/debug/quorate" "$release" "$work/run"
+cp -r "$work/run/out" "$release/written"
+grep -qsx "$release" releases || echo "$release" >> releases
+echo "added tests/released/$release"

@@ -1,0 +1,158 @@
+//! What the released commits wrote or accepted still works. README.md describes their directories.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitCode};
+use std::{env, fs};
+
+use quorate_sim::read_log;
+use quorate_testkit::{Requirements, Scratch, Suite, source_root};
+use serde_json::Value;
+
+fn main() -> ExitCode {
+    let mut suite = Suite::from_arguments();
+    let needs = Requirements::none().ours().program("gcc").program("nm");
+    let needs = needs.file(command());
+    let root = source_root().join("tests/released");
+    for name in read(&root.join("releases")).lines() {
+        let release = root.join(name);
+        for commands in files(&release.join("commands")) {
+            let group = commands.file_name().expect("a file has a name");
+            let test = format!("{name}/{}_commands_work", group.to_string_lossy());
+            let (release, group) = (release.clone(), PathBuf::from(group));
+            suite.test_with(&test, &needs, move || commands_work(&release, &group));
+        }
+        let test = format!("{name}/logs_are_read_whole");
+        suite.test(&test, move || logs_are_read_whole(&release));
+    }
+    suite.run()
+}
+
+/// The command under test: the one that `make check` names, or that of `make`.
+fn command() -> PathBuf {
+    let named = env::var_os("QUORATE_UNDER_TEST");
+    named.map_or_else(|| target().join("release/quorate"), PathBuf::from)
+}
+
+fn target() -> &'static Path {
+    let temporary = Path::new(env!("CARGO_TARGET_TMPDIR"));
+    temporary.parent().expect("it is in the target directory")
+}
+
+fn read(path: &Path) -> String {
+    fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
+}
+
+fn files(directory: &Path) -> BTreeSet<PathBuf> {
+    let entries = fs::read_dir(directory).into_iter().flatten();
+    let paths = entries.map(|entry| entry.expect("the directory is readable").path());
+    paths.filter(|path| path.is_file()).collect()
+}
+
+fn parse(json: &str) -> Value {
+    serde_json::from_str(json).unwrap_or_else(|error| panic!("{error}: {json}"))
+}
+
+/// Each command has the release's exit status, and writes at least what the release wrote.
+fn commands_work(release: &Path, group: &Path) {
+    assert!(release.join("written").is_dir(), "run make add-release");
+    let scratch = Scratch::new("released");
+    let work = scratch.path();
+    // The limit only ends a hang; it includes compiling the crates.
+    let output = Command::new("timeout")
+        .arg("1800")
+        .arg(release.with_file_name("run.sh"))
+        .args([&source_root(), &command(), release, work, group])
+        .env("CARGO_TARGET_DIR", target())
+        .output()
+        .expect("timeout is installed");
+    let [text, errors] = [&output.stdout, &output.stderr].map(|text| String::from_utf8_lossy(text));
+    assert!(output.status.success(), "{}: {text}{errors}", output.status);
+
+    for today in files(&work.join("out")) {
+        let name = today.file_name().expect("a file has a name");
+        let (released, today) = (
+            promises(&work.join("expected").join(name)),
+            promises(&today),
+        );
+        let lost: Vec<_> = released.difference(&today).collect();
+        assert!(lost.is_empty(), "{name:?} no longer has {lost:#?}");
+    }
+}
+
+/// What a reader of this output may rely on. Values are not among it: a seed repeats a run within one release only.
+fn promises(file: &Path) -> BTreeSet<String> {
+    let (text, mut found) = (read(file), BTreeSet::new());
+    match file.extension().and_then(|end| end.to_str()) {
+        Some("txt") => found.extend(text.lines().map(str::to_owned)),
+        Some("json") => add_keys("", &parse(&text), &mut found),
+        Some("jsonl") => {
+            for (number, line) in (1..).zip(text.lines().map(parse)) {
+                let kind = match line["event"].as_str() {
+                    Some(event) => event.to_owned(),
+                    None => format!("line {number}: {} {}", line["reply"], line["kind"]),
+                };
+                add_keys(&kind, &line, &mut found);
+            }
+        }
+        // Scenarios, which the commands run.
+        _ => {}
+    }
+    found
+}
+
+/// Adds the path of each key, and the type of its value unless that is null.
+fn add_keys(path: &str, value: &Value, found: &mut BTreeSet<String>) {
+    let kind = match value {
+        Value::Null => None,
+        Value::Bool(_) => Some("boolean"),
+        Value::Number(_) => Some("number"),
+        Value::String(_) => Some("string"),
+        Value::Array(items) => {
+            for item in items {
+                add_keys(&format!("{path}[]"), item, found);
+            }
+            Some("array")
+        }
+        Value::Object(object) => {
+            for (key, item) in object {
+                add_keys(&format!("{path}.{key}"), item, found);
+            }
+            Some("object")
+        }
+    };
+    found.insert(path.to_owned());
+    found.extend(kind.map(|kind| format!("{path}: {kind}")));
+}
+
+/// No line and no field of a log or recording is lost in reading it.
+fn logs_are_read_whole(release: &Path) {
+    let logs = ["written", "stored"].map(|name| files(&release.join(name)));
+    let is_log = |path: &&PathBuf| {
+        path.extension().is_some_and(|end| end == "jsonl") && !path.ends_with("replies.jsonl")
+    };
+    let logs: Vec<_> = logs.iter().flatten().filter(is_log).collect();
+    assert!(!logs.is_empty());
+    for path in logs {
+        let (name, text) = (path.display().to_string(), read(path));
+        let lines = read_log(&name, &text).unwrap_or_else(|error| panic!("{error}"));
+        assert_eq!(lines.len(), text.lines().count(), "{name}");
+        for (line, stored) in lines.iter().zip(text.lines().map(parse)) {
+            let record = parse(&line.record.to_json());
+            for (key, value) in stored.as_object().expect("a record is an object") {
+                let is_number = value
+                    .as_str()
+                    .is_some_and(|text| text.parse::<u8>().is_ok());
+                let is_kept = match key.as_str() {
+                    // These are read as today's names.
+                    "event" => true,
+                    "reply" if is_number => record[key].to_string().starts_with("\"CS_"),
+                    // That of the file, not of the event.
+                    "version" => true,
+                    _ => record[key] == *value,
+                };
+                assert!(is_kept, "{name}:{}: {key} of {record}", line.number);
+            }
+        }
+    }
+}
