@@ -60,10 +60,12 @@ STATIC_LIBRARIES := $(addprefix $(BUILD)/lib/,libvotequorum.a libquorum.a libcma
 PKGCONFIG := libvotequorum.pc libquorum.pc libcmap.pc libcfg.pc libcpg.pc libcorosync_common.pc corosync.pc ncssdk.pc quorate.pc
 HEADERS := $(addprefix include/corosync/,votequorum.h quorum.h cmap.h cfg.h cpg.h corotypes.h corodefs.h hdb.h)
 
-.PHONY: all libraries clients command manual headers install uninstall deb rpm dist check-deb deps cargo-deny lint msrv advisories test-programs test check \
+.PHONY: all libraries clients command manual headers install install-command uninstall deb rpm dist check-deb deps cargo-deny lint msrv advisories test-programs test check \
 	check-glibc check-arch packages check-instrumented check-long fuzz bench bench-client bench-ncs bench-sim demo demo-real clean help FORCE
 
 all: libraries command manual $(addprefix $(BUILD)/pkgconfig/,$(PKGCONFIG)) ## build everything
+
+include tests/released/released.mk
 
 libraries: $(LIBRARIES) $(STATIC_LIBRARIES)
 
@@ -141,8 +143,9 @@ $(BUILD)/pkgconfig/%.pc: pkgconfig/%.pc.in FORCE
 # The names that a manual page describes. Its file has the first one.
 names = $$(sed -n '/^\.SH NAME/{n;s/ \\-.*//;s/,//g;p;q;}' $$page)
 
-# Installs the manual pages, and for each further name a page that includes the one that describes it.
-pages = for page in $(wildcard man/*.?); do \
+# Installs manual pages, and for each further name a page that includes the one that describes it.
+COMMAND_PAGES := $(wildcard man/quorate*.? man/libquorate*.?)
+pages = for page in $(2); do \
 		file=$${page\#\#*/}; section=$${page\#\#*.}; \
 		$(INSTALL) -D -m 644 $$page $(1)/man$$section/$$file || exit 1; \
 		for name in $(names); do \
@@ -154,7 +157,7 @@ pages = for page in $(wildcard man/*.?); do \
 # In man's directory layout, which pages that include another one (.so) require.
 manual:
 	@rm -rf $(BUILD)/man
-	@$(call pages,$(BUILD)/man)
+	@$(call pages,$(BUILD)/man,$(wildcard man/*.?))
 
 demo: libraries command ## run a C program in simulated clusters that lose and regain quorum
 	@QUORATE=$(QUORATE) BUILD=$(BUILD) CC="$(CC)" examples/demo.sh
@@ -166,23 +169,32 @@ headers: ## generate the headers in include/
 	QUORATE_WRITE_HEADERS=1 $(CARGO) test --quiet --test headers
 	QUORATE_WRITE_HEADERS=1 $(CARGO) test --quiet --package libquorate --test header
 
-# Does not build, so that `sudo make install` leaves no files of root in the source tree.
-install: ## install the results of make; variables: DESTDIR PREFIX BINDIR LIBDIR INCLUDEDIR MANDIR
-	@for built in $(LIBRARIES) $(STATIC_LIBRARIES) $(QUORATE) $(PRELOAD); do \
-		test -e $$built || { echo "$$built is not built: run 'make' first" >&2; exit 1; }; \
-	done
-	$(INSTALL) -d $(DESTDIR)$(LIBDIR) $(DESTDIR)$(INCLUDEDIR)/corosync $(DESTDIR)$(PKGCONFIGDIR)
-	$(INSTALL) -d $(DESTDIR)$(BINDIR) $(DESTDIR)$(PRIVATELIBDIR)
+# Installation does not build, so that `sudo make install` leaves no files of root in the source tree.
+require = for built in $(1); do test -e $$built || { echo "$$built is not built: run 'make' first" >&2; exit 1; }; done
+install_libraries = $(INSTALL) -m 755 $(1) $(DESTDIR)$(LIBDIR) && \
+	$(foreach library,$(1),$(foreach link,$(call links,$(library)),ln -sf $(notdir $(library)) $(DESTDIR)$(LIBDIR)/$(link);))
+install_pkgconfig = $(foreach pc,$(1),$(call pkgconfig,pkgconfig/$(pc).in,$(DESTDIR)$(PKGCONFIGDIR)/$(pc));)
+
+install: ## install the results of make, which replace corosync's libraries; variables: DESTDIR PREFIX BINDIR LIBDIR INCLUDEDIR MANDIR
+	@$(call require,$(LIBRARIES) $(STATIC_LIBRARIES))
+	@$(MAKE) --no-print-directory install-command
+	$(INSTALL) -d $(DESTDIR)$(INCLUDEDIR)/corosync
+	$(INSTALL) -m 644 $(STATIC_LIBRARIES) $(DESTDIR)$(LIBDIR)
+	$(call install_libraries,$(filter-out $(CONTROL),$(LIBRARIES)))
+	$(INSTALL) -m 644 $(HEADERS) $(DESTDIR)$(INCLUDEDIR)/corosync
+	$(INSTALL) -m 644 include/ncssdk.h $(DESTDIR)$(INCLUDEDIR)
+	@$(call pages,$(DESTDIR)$(MANDIR),$(filter-out $(COMMAND_PAGES),$(wildcard man/*.?)))
+	$(call install_pkgconfig,$(filter-out quorate.pc,$(PKGCONFIG)))
+
+install-command: ## install only the command and libquorate; corosync's libraries stay in use
+	@$(call require,$(QUORATE) $(PRELOAD) $(CONTROL))
+	$(INSTALL) -d $(addprefix $(DESTDIR),$(BINDIR) $(PRIVATELIBDIR) $(LIBDIR) $(INCLUDEDIR) $(PKGCONFIGDIR))
 	$(INSTALL) -m 755 $(QUORATE) $(DESTDIR)$(BINDIR)
 	$(INSTALL) -m 755 $(PRELOAD) $(DESTDIR)$(PRIVATELIBDIR)
-	$(INSTALL) -m 644 $(STATIC_LIBRARIES) $(DESTDIR)$(LIBDIR)
-	$(INSTALL) -m 755 $(LIBRARIES) $(DESTDIR)$(LIBDIR)
-	$(foreach library,$(LIBRARIES),$(foreach link,$(call links,$(library)),\
-		ln -sf $(notdir $(library)) $(DESTDIR)$(LIBDIR)/$(link);))
-	$(INSTALL) -m 644 $(HEADERS) $(DESTDIR)$(INCLUDEDIR)/corosync
-	$(INSTALL) -m 644 include/ncssdk.h include/quorate.h $(DESTDIR)$(INCLUDEDIR)
-	@$(call pages,$(DESTDIR)$(MANDIR))
-	$(foreach pc,$(PKGCONFIG),$(call pkgconfig,pkgconfig/$(pc).in,$(DESTDIR)$(PKGCONFIGDIR)/$(pc));)
+	$(call install_libraries,$(CONTROL))
+	$(INSTALL) -m 644 include/quorate.h $(DESTDIR)$(INCLUDEDIR)
+	@$(call pages,$(DESTDIR)$(MANDIR),$(COMMAND_PAGES))
+	$(call install_pkgconfig,quorate.pc)
 
 uninstall: ## remove the installed files
 	rm -f $(addprefix $(DESTDIR)$(LIBDIR)/,$(notdir $(STATIC_LIBRARIES) $(LIBRARIES)) \
@@ -270,7 +282,7 @@ build_crate = $(CARGO) build --locked --manifest-path $(1)/Cargo.toml --target-d
 test: test-programs ## run the tests that need neither root nor packages that are missing here
 	QUORATE_UNDER_TEST=$(abspath $(QUORATE)) tests/check.sh
 
-check: deps ## run all tests; with QUORATE_REQUIRE_ALL=1 a skipped test is a failure
+check: deps ## run the tests, the random ones in their short form; with QUORATE_REQUIRE_ALL=1 a skipped test is a failure
 	@$(MAKE) --no-print-directory test
 
 bench: bench-client bench-ncs bench-sim ## run all benchmarks and update docs/performance.md
@@ -309,6 +321,6 @@ clean: ## remove build results
 	rm -rf $(BUILD)
 
 help: ## list the targets
-	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/\1\t\2/p' $(firstword $(MAKEFILE_LIST)) | expand -t 14
+	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/\1\t\2/p' $(MAKEFILE_LIST) | expand -t 20
 
 FORCE:

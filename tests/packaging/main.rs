@@ -7,6 +7,7 @@ use std::process::{Command, ExitCode};
 
 use quorate_testkit::{Library, Requirements, Suite, add_tests, source_root};
 
+mod command;
 mod dependencies;
 mod headers;
 mod install;
@@ -45,6 +46,7 @@ fn main() -> ExitCode {
     ncssdk::run(&mut suite);
     manual::run(&mut suite);
     install::run(&mut suite);
+    command::run(&mut suite);
     pipelines::run(&mut suite);
     rpm::run(&mut suite);
     suite.run()

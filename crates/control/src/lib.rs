@@ -60,9 +60,9 @@ mod virtual_clock;
 pub use advance::IDLE_POLL;
 pub use client::{CONNECT_INTERVAL, Client, ClientError};
 pub use cluster_name::{ClusterName, ClusterNameError, SOCKET, base};
-pub use deprecated::*;
 #[cfg(feature = "server")]
 pub use connector::start_connector;
+pub use deprecated::*;
 #[cfg(feature = "server")]
 pub use driver::{Driver, DriverError, EventLog, Pace, new_cluster};
 pub use message::{

@@ -6,6 +6,7 @@ mod check;
 mod checks;
 mod client_scenarios;
 mod clients;
+mod confinement;
 mod conformance;
 mod ctl;
 mod daemon;
@@ -83,6 +84,7 @@ fn main() -> ExitCode {
     links::run_all(&mut suite);
     synchronization::run_all(&mut suite);
     environment::run_all(&mut suite);
+    confinement::run_all(&mut suite);
     escapes::run_all(&mut suite);
     search::run_all(&mut suite);
     qnetd::run_all(&mut suite);

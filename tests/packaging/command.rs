@@ -1,0 +1,168 @@
+//! The command works however it was installed: outside the checkout, which is hidden, and as an ordinary user.
+
+use std::env;
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use quorate_testkit::compile::make;
+use quorate_testkit::{CProgram, Requirements, Scratch, Suite, add_tests, source_root};
+
+use crate::{files_below, output_of};
+
+pub(crate) fn run(suite: &mut Suite) {
+    let needs = Requirements::cluster().ours().program("make");
+    add_tests!(
+        suite,
+        &needs,
+        "command/",
+        [
+            works_when_copied_alone,
+            works_from_archive_with_its_libraries,
+            install_command_leaves_corosyncs_libraries,
+            runs_program_with_address_sanitizer
+        ]
+    );
+    // Each compiles the command.
+    if env::var_os("QUORATE_LONG").is_some() {
+        let needs = needs.program("git");
+        add_tests!(
+            suite,
+            &needs,
+            "command/",
+            [
+                works_from_cargo_install_git,
+                works_from_cargo_install_path,
+                works_from_packaged_crates
+            ]
+        );
+    }
+}
+
+/// Runs a script as the user nobody, with the PATH of such a user and the command as `$1`.
+fn as_user(quorate: &Path, script: &str) -> String {
+    let hide = r#"mount -t tmpfs tmpfs "$0"; mount -t tmpfs -o mode=1777 tmpfs /var/tmp
+        exec setpriv --reuid 65534 --regid 65534 --clear-groups env -i PATH=/usr/bin:/bin "$@""#;
+    let mut command = Command::new("unshare");
+    command
+        .args(["--mount", "sh", "-ec", hide])
+        .arg(source_root());
+    command.args(["sh", "-ec", script, "sh"]).arg(quorate);
+    output_of(command.current_dir("/"))
+}
+
+/// `run`, `exec` and `env` lead a program with corosync's own libraries to a node.
+fn does_its_job(quorate: &Path) {
+    let script = r#"
+        "$1" run -q --pace idle --timeout 30 -- sh -c 'sleep 1000; corosync-quorumtool -s'
+        "$1" serve --detach --name installed-$$ --owner $$
+        "$1" exec --name installed-$$ -- corosync-quorumtool -s
+        eval "$("$1" env --name installed-$$)"
+        /usr/sbin/corosync-quorumtool -s"#;
+    let text = as_user(quorate, script);
+    assert_eq!(text.matches("Total votes:      3").count(), 3, "{text}");
+}
+
+fn works_when_copied_alone() {
+    let scratch = Scratch::new("command");
+    let prefix = scratch.path().join("prefix");
+    make("install-command", &[format!("PREFIX={}", prefix.display())]);
+    let alone = scratch.path().join("quorate");
+    fs::rename(prefix.join("bin/quorate"), &alone).expect("it was installed");
+    fs::remove_dir_all(prefix).expect("it is ours");
+    does_its_job(&alone);
+}
+
+fn works_from_archive_with_its_libraries() {
+    let scratch = Scratch::new("command");
+    make("dist", &[format!("DIST={}", scratch.path().display())]);
+    let unpack = "mkdir 'a b:c' && tar --strip-components=1 -C 'a b:c' -xf *.tar.gz";
+    output_of(
+        Command::new("sh")
+            .args(["-c", unpack])
+            .current_dir(scratch.path()),
+    );
+    let quorate = scratch.path().join("a b:c/bin/quorate");
+    does_its_job(&quorate);
+    for (source, library, expected) in [
+        ("ncs_program", "ncssdk", "2 9 9 9 9 9 9 9 9 9\n"),
+        ("control_program", "quorate", "3 1 3 3 3 1\n"),
+    ] {
+        let program = CProgram::new(source).source(&format!("tests/packaging/{source}.c"));
+        let copy = scratch.path().join(source);
+        fs::copy(program.ours().link(library).build(), &copy).expect("it was built");
+        let script = format!("\"$1\" run -q -- {}", copy.display());
+        assert_eq!(as_user(&quorate, &script), expected);
+    }
+}
+
+fn install_command_leaves_corosyncs_libraries() {
+    let scratch = Scratch::new("command");
+    let variables = [format!("PREFIX={}", scratch.path().display())];
+    make("install-command", &variables);
+    let files = files_below(scratch.path());
+    assert!(
+        files.iter().all(|file| file.contains("quorate")),
+        "{files:?}"
+    );
+    assert!(files.contains(&"share/man/man1/quorate.1".to_owned()));
+    does_its_job(&scratch.path().join("bin/quorate"));
+    make("uninstall", &variables);
+    assert_eq!(files_below(scratch.path()), [""; 0]);
+}
+
+fn runs_program_with_address_sanitizer() {
+    let scratch = Scratch::new("command");
+    make(
+        "install-command",
+        &[format!("PREFIX={}", scratch.path().display())],
+    );
+    let program = CProgram::new("start").source("tests/confinement/start.c");
+    let program = program
+        .flag("-fsanitize=address")
+        .link("votequorum")
+        .build();
+    let copy = scratch.path().join("start");
+    fs::copy(program, &copy).expect("it was built");
+    let script = format!(
+        r#""$1" run -q --pace idle --timeout 30 -- env -i {} clearenv ''"#,
+        copy.display()
+    );
+    let text = as_user(&scratch.path().join("bin/quorate"), &script);
+    assert_eq!(text, "Total votes:      3\n");
+}
+
+/// Runs a script that installs the command in `$ROOT` with cargo, and removes what cargo has built on the way.
+fn installed_by_cargo(script: &str) {
+    let scratch = Scratch::new("cargo");
+    let mut command = Command::new("sh");
+    command.args(["-ec", &format!("{script}\nrm -r \"$CARGO_TARGET_DIR\"")]);
+    command.env("CARGO_TARGET_DIR", scratch.path().join("target"));
+    output_of(
+        command
+            .env("ROOT", scratch.path())
+            .current_dir(source_root()),
+    );
+    does_its_job(&scratch.path().join("bin/quorate"));
+}
+
+fn works_from_cargo_install_git() {
+    installed_by_cargo(r#"cargo install --locked --root "$ROOT" --git "file://$PWD" quorate-cli"#);
+}
+
+fn works_from_cargo_install_path() {
+    installed_by_cargo(r#"cargo install --locked --root "$ROOT" --path crates/cli"#);
+}
+
+/// The unpacked crates stand in for those of the registry.
+fn works_from_packaged_crates() {
+    installed_by_cargo(
+        r#"cargo package --workspace --exclude quorate-testkit --no-verify --allow-dirty
+        mkdir "$ROOT/crates"; cd "$ROOT/crates"
+        for crate in "$CARGO_TARGET_DIR"/package/quorate-[a-z]*.crate; do tar -xf "$crate"; done
+        for crate in quorate-*; do
+            echo "patch.crates-io.${crate%-*}.path = '$PWD/$crate'"
+        done > "$ROOT/patch.toml"
+        cargo install --debug --root "$ROOT" --config "$ROOT/patch.toml" --path quorate-cli-*"#,
+    );
+}
