@@ -266,16 +266,17 @@ impl<T: Transport> Exchange<'_, T> {
 
     /// Starts or continues to wait for a reply; `None` if it has arrived.
     fn wait_for_reply(&self) -> Result<Option<Error>, Error> {
+        // The daemon has just accepted the request.
+        let is_first = self.call.ticket().is_some() && !self.call.waits.get();
         if self.call.waits.get() {
             self.stop_waiting(false);
         }
         // Checked before the ring, because the reply may have arrived just before the daemon ended.
-        let setup = self.connection.setup.as_fd();
-        let [setup] = sys::wait_ready([(setup, sys::END)], Some(Duration::ZERO))?;
+        let has_ended = !is_first && self.has_daemon_ended()?;
         let until = self.way.start_wait();
         match until.map_err(|error| self.connection.broken_by(error))? {
             None => Ok(None),
-            Some(_) if setup.hung_up => {
+            Some(_) if has_ended => {
                 self.way.end_wait();
                 Err(self.connection.broken_by(Error::Disconnected))
             }
@@ -284,6 +285,12 @@ impl<T: Transport> Exchange<'_, T> {
                 Ok(Some(self.call.pause_longer(until)))
             }
         }
+    }
+
+    fn has_daemon_ended(&self) -> Result<bool, Error> {
+        let setup = self.connection.setup.as_fd();
+        let [setup] = sys::wait_ready([(setup, sys::END)], Some(Duration::ZERO))?;
+        Ok(setup.hung_up)
     }
 
     /// Waits until all earlier requests have their replies. If the thread of an earlier call has left
@@ -311,9 +318,7 @@ impl<T: Transport> Exchange<'_, T> {
                 }
                 continue;
             }
-            let setup = self.connection.setup.as_fd();
-            let [setup] = sys::wait_ready([(setup, sys::END)], Some(Duration::ZERO))?;
-            if setup.hung_up {
+            if self.has_daemon_ended()? {
                 return Err(self.connection.broken_by(Error::Disconnected));
             }
             self.call.contended.set(true);
