@@ -8,12 +8,14 @@ use quorate_testkit::{CProgram, Suite};
 mod daemon_end;
 mod limits;
 mod requests;
+mod system_calls;
 
 fn main() -> ExitCode {
     let mut suite = Suite::from_arguments();
     daemon_end::run_all(&mut suite);
     limits::run_all(&mut suite);
     requests::run_all(&mut suite);
+    system_calls::run_all(&mut suite);
     suite.run()
 }
 
