@@ -8,6 +8,13 @@
 //! back while such frames exist. Waiting and callbacks happen between two uses of it, in frames
 //! without either, as [`complete`] does.
 //!
+//! Blocking signals costs two system calls. A handler of `_pthread_cleanup_push` costs none, but cannot replace them:
+//!
+//! * It does not run when a signal handler throws a C++ exception. The connection's lock would stay with the thread,
+//!   whose next call could not tell that step from one that a signal handler has only interrupted, and which continues.
+//! * A signal handler that calls a function during a step could not have the lock, so its call would fail.
+//! * The steps of libcpg and libcmap allocate, and a thread must not leave `malloc`.
+//!
 //! What follows for the callers:
 //!
 //! * exported functions, and functions between them and `catch_panic`, are `extern "C-unwind"` or
