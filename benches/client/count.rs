@@ -94,6 +94,7 @@ pub(crate) fn by_name(node: &Node, program: &Path) -> String {
     let mut text = String::new();
     for name in [
         "sendto",
+        "rt_sigprocmask",
         "recvfrom",
         "futex",
         "poll",

@@ -1,4 +1,5 @@
 /* Measures multicasts to a group whose only member is this process. */
+#include <poll.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -86,6 +87,37 @@ void measure_messages(long bytes, long count)
 		must("cpg_dispatch", cpg_dispatch(handle, CS_DISPATCH_ALL));
 	}
 	sample("cpg-receive", (double)(now() - start) / (double)count);
+	free(part.iov_base);
+}
+
+/* One thread dispatches after each message, and waits while 256 are in flight or corosync accepts none. */
+void measure_window(long bytes, long milliseconds)
+{
+	struct iovec part = { calloc(1, (size_t)bytes), (size_t)bytes };
+	struct pollfd event = { .events = POLLIN };
+	uint64_t start, end;
+	long sent = 0;
+
+	join();
+	must("cpg_fd_get", cpg_fd_get(handle, &event.fd));
+	delivered = 0;
+	start = now();
+	end = start + (uint64_t)milliseconds * 1000000;
+	for (int sends = 1; sends || delivered < sent; sends = sent == 0 || now() < end) {
+		cs_error_t result = CS_ERR_TRY_AGAIN;
+
+		if (sends && sent - delivered < 256) {
+			result = cpg_mcast_joined(handle, CPG_TYPE_AGREED, &part, 1);
+		}
+		if (result == CS_ERR_TRY_AGAIN) {
+			poll(&event, 1, 1);
+		} else {
+			must("cpg_mcast_joined", result);
+			sent++;
+		}
+		must("cpg_dispatch", cpg_dispatch(handle, CS_DISPATCH_ALL));
+	}
+	sample("cpg-window", (double)(now() - start) / (double)sent);
 	free(part.iov_base);
 }
 

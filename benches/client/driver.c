@@ -151,6 +151,10 @@ static int execute(const char *line)
 		measure_trackstart(number[0]);
 	} else if (strcmp(word, "event") == 0) {
 		measure_event(number[0]);
+	} else if (strcmp(word, "guard") == 0) {
+		measure_guard(number[0]);
+	} else if (strcmp(word, "window") == 0) {
+		measure_window(number[0], number[1]);
 	} else if (strcmp(word, "memory") == 0) {
 		measure_memory(number[0]);
 	} else if (strcmp(word, "stack") == 0) {

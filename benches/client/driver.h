@@ -26,6 +26,7 @@ void measure_queued(long events);
 void measure_empty(long rounds);
 void measure_trackstart(long rounds);
 void measure_event(long rounds);
+void measure_guard(long rounds);
 
 /* In KiB: usage of /dev/shm, and the process's proportional memory (PSS). */
 double tmpfs(void);
@@ -45,6 +46,7 @@ int measure_burst(const char *name, long events);
 /* Multicasts a message and waits until it is delivered to this process. */
 void send_and_receive(void);
 void measure_messages(long bytes, long count);
+void measure_window(long bytes, long milliseconds);
 void measure_stream(long threads, long locked, long bytes, long count);
 
 #endif

@@ -2,6 +2,7 @@
 #include <poll.h>
 #include <pthread.h>
 #include <sched.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -156,6 +157,20 @@ void measure_trackstart(long rounds)
 	}
 	must("votequorum_finalize", votequorum_finalize(handle));
 	print_all("trackstart", times, rounds);
+}
+
+/* Blocks and restores signals, as the guard does. */
+void measure_guard(long rounds)
+{
+	sigset_t all, before;
+	uint64_t start = now();
+
+	sigfillset(&all);
+	for (long i = 0; i < rounds; i++) {
+		pthread_sigmask(SIG_SETMASK, &all, &before);
+		pthread_sigmask(SIG_SETMASK, &before, NULL);
+	}
+	sample("guard", (double)(now() - start) / (double)rounds);
 }
 
 static void *dispatch_for_ever(void *handle)

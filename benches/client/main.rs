@@ -1,6 +1,7 @@
 //! `make bench-client`: compares the client libraries with the originals on one corosync. Writes its section of
 //! docs/performance.md and docs/performance.svg.
-//! `cargo bench --bench client -- instructions` (or `latency`, `scale`, `messages`) measures only that.
+//! `cargo bench --bench client -- instructions` (or `latency`, `processors`, `scale`, `messages`) measures only that.
+//! Targets are printed, and are not part of the page.
 
 mod chart;
 mod count;
@@ -16,8 +17,11 @@ use std::path::Path;
 use std::process::{Child, Command};
 
 use measure::Pair;
-use report::{Row, table};
+use report::{Row, table, targets};
 use scale::Many;
+
+/// With real-time priority, a busy corosync can starve the machine.
+const SYSTEM: &str = "sched_rr: no";
 
 fn main() {
     let needs = Requirements::cluster()
@@ -30,25 +34,30 @@ fn main() {
         std::process::exit(1);
     }
     let program = driver::program();
-    let cluster = Cluster::builder().start();
+    let cluster = Cluster::builder().system(SYSTEM).start();
     let node = cluster.node(1);
     let asked = |what: &str| std::env::args().any(|argument| argument == what);
     if asked("instructions") {
         driver::pin(node, "0");
-        println!("{}", table(&count::instructions(node, &program)));
+        print(&count::instructions(node, &program));
         return;
     }
     if asked("latency") {
         driver::pin(node, "0");
-        println!("{}", table(&Pair::start_on("0", node, &program).latency()));
+        let mut pair = Pair::start_on("0", node, &program);
+        print(&pair.latency());
+        println!("{}", pair.guard());
         return;
     }
     if asked("processors") {
-        println!("{}", table(&across_processors(node, &program)));
+        print(&across_processors(node, &program));
         return;
     }
     if asked("messages") {
-        println!("{}", messages(node, &program));
+        for (place, rows) in messages(node, &program) {
+            println!("{place}:\n");
+            print(&rows);
+        }
         return;
     }
     if asked("scale") {
@@ -63,6 +72,7 @@ fn main() {
     rows.extend(pair.calls("on one processor", 1.0));
     rows.extend(count::instructions(node, &program));
     rows.extend(count::system_calls(node, &program));
+    let guard = pair.guard();
     let by_name = count::by_name(node, &program);
     rows.extend(across_processors(node, &program));
     let processors = std::thread::available_parallelism().map_or(1, usize::from);
@@ -77,32 +87,46 @@ fn main() {
 
     let mut text = table(&rows);
     text.push_str(&format!(
-        "\nSystem calls per getinfo, original and ours: {by_name}.\n\n![Every ratio of the table](performance.svg)\n\n"
+        "\nSystem calls per getinfo, original and ours: {by_name}. {guard}\n\n![Every ratio of the table](performance.svg)\n\n"
     ));
     text.push_str("### Many connections, many threads\n\n");
     text.push_str(&table(&threads));
     text.push_str("\nOriginal, ours and the ratio:\n\n");
     text.push_str(&many);
-    text.push_str("\n### Messages of libcpg\n\n");
-    text.push_str(&messages);
-    println!("{text}");
+    text.push_str("\n### Messages of libcpg\n");
+    let mut verdicts = format!("{}\n{}", targets(&rows), targets(&threads));
+    for (place, rows) in &messages {
+        text.push_str(&format!("\n{place}:\n\n{}", table(rows)));
+        verdicts.push_str(&format!("\n{place}:\n\n{}", targets(rows)));
+    }
+    println!("{text}\n### Targets\n\n{verdicts}");
     let docs = source_root().join("docs");
     document::replace(&docs.join("performance.md"), "client", &text);
     std::fs::write(docs.join("performance.svg"), chart::svg(&rows)).expect("docs can be written");
 }
 
-/// The tables of libcpg's messages. With knet, corosync has real-time threads that starve each other on one processor
-/// and preempt the client on the other, so the client can have its own one only with udpu.
-fn messages(knet: &Node, program: &Path) -> String {
-    let shared = table(&Pair::start(knet, program).messages(knet));
-    let cluster = Cluster::builder().transport(Transport::Udpu).start();
+fn print(rows: &[Row]) {
+    println!("{}\n{}", table(rows), targets(rows));
+}
+
+/// The rows of libcpg's messages, by placement. With knet, corosync has several busy threads, so the client can have
+/// its own processor only with udpu.
+fn messages(knet: &Node, program: &Path) -> [(&'static str, Vec<Row>); 2] {
+    let shared = Pair::start(knet, program).messages(knet);
+    let cluster = Cluster::builder()
+        .system(SYSTEM)
+        .transport(Transport::Udpu)
+        .start();
     let udpu = cluster.node(1);
     driver::pin(udpu, "0");
-    let separate = table(&Pair::start_on("1", udpu, program).messages(udpu));
-    format!(
-        "Client and corosync (udpu) have a processor each:\n\n{separate}\n\
-         Client and corosync (knet) compete for both processors:\n\n{shared}"
-    )
+    let separate = Pair::start_on("1", udpu, program).messages(udpu);
+    [
+        ("Client and corosync (udpu) have a processor each", separate),
+        (
+            "Client and corosync (knet) compete for both processors",
+            shared,
+        ),
+    ]
 }
 
 /// `getinfo` with client and daemon on two processors, with few calls, and on a busy machine.
@@ -110,27 +134,12 @@ fn across_processors(node: &Node, program: &Path) -> Vec<Row> {
     driver::pin(node, "0");
     let often = ["getinfo", "2000"];
     let mut pair = Pair::start_on("1", node, program);
-    let mut rows = pair.placed(
-        node,
-        "on two processors",
-        often,
-        [Some(0.5), Some(1.0), None],
-    );
+    let mut rows = pair.placed(node, "on two processors", often, [0.4, 1.0, 1.0]);
     rows.extend(pair.calls("on two processors", 0.5));
     rows.push(Pair::start(node, program).event());
-    rows.extend(pair.placed(
-        node,
-        "on two processors, 500/s",
-        ["rare", "100"],
-        [None, None, Some(1.0)],
-    ));
+    rows.extend(pair.placed(node, "on two processors, 500/s", ["rare", "100"], [1.0; 3]));
     let _busy = BusyProcessors::start();
-    rows.extend(pair.placed(
-        node,
-        "on two busy processors",
-        often,
-        [Some(1.0), None, None],
-    ));
+    rows.extend(pair.placed(node, "on two busy processors", often, [1.0; 3]));
     rows
 }
 

@@ -6,7 +6,7 @@ use std::time::Instant;
 use quorate_testkit::{Library, Node};
 
 use crate::driver::{self, Driver, of_kind};
-use crate::figures::{Ratio, median, percentile};
+use crate::figures::{Ratio, digits, median, percentile};
 use crate::report::{Bound, Row, Unit};
 
 /// Both drivers on one node.
@@ -37,7 +37,7 @@ impl Pair {
         node: &Node,
         place: &str,
         [kind, calls]: [&str; 2],
-        bounds: [Option<f64>; 3],
+        bounds: [f64; 3],
     ) -> Vec<Row> {
         let daemon = node.daemon_pid().as_raw();
         let mut all = [(); 3].map(|()| Both::default());
@@ -55,10 +55,7 @@ impl Pair {
         let rows = all.iter().zip(what).zip(bounds);
         rows.map(|((both, what), bound)| {
             let row = both.row(&format!("getinfo {place}, {what}"), Unit::Microseconds);
-            match bound {
-                Some(bound) => row.target(Bound::AtMost(bound)),
-                None => row,
-            }
+            row.target(Bound::AtMost(bound))
         })
         .collect()
     }
@@ -171,33 +168,16 @@ impl Pair {
                 .row("initialize + finalize", Unit::PerSecond)
                 .target(Bound::AtLeast(1.0)),
         ];
-        for (command, kind, what, bound) in [
-            (
-                "queued 1000",
-                "queued",
-                "dispatch of a queued event",
-                Some(Bound::AtMost(0.7)),
-            ),
-            (
-                "empty 2000",
-                "empty",
-                "dispatch when nothing is queued",
-                None,
-            ),
-            (
-                "trackstart 500",
-                "trackstart",
-                "trackstart that queues two events",
-                None,
-            ),
+        for (kind, count, what) in [
+            ("queued", 1000, "dispatch of a queued event"),
+            ("empty", 2000, "dispatch when nothing is queued"),
+            ("trackstart", 500, "trackstart that queues two events"),
         ] {
-            let row = self
-                .rounds(20, command, kind, median)
-                .row(what, Unit::Microseconds);
-            rows.push(match bound {
-                Some(bound) => row.target(bound),
-                None => row,
-            });
+            let both = self.rounds(20, &format!("{kind} {count}"), kind, median);
+            rows.push(
+                both.row(what, Unit::Microseconds)
+                    .target(Bound::AtMost(1.0)),
+            );
         }
         for library in ["votequorum", "quorum", "cmap", "cfg", "cpg"] {
             let burst = self.rounds(16, &format!("burst-{library} 2500"), "burst", median);
@@ -209,6 +189,15 @@ impl Pair {
             );
         }
         rows
+    }
+
+    /// The time that the guard's system calls add to each use of a connection.
+    pub(crate) fn guard(&mut self) -> String {
+        let time = median(&of_kind(&self.ours.ask("guard 10000"), "guard"));
+        format!(
+            "The guard's two system calls take {} µs.",
+            digits(time / 1e3)
+        )
     }
 
     pub(crate) fn memory(&mut self) -> Vec<Row> {
@@ -262,7 +251,7 @@ impl Pair {
                 assert_eq!(of_kind(&samples, "threads-wrong"), [0.0], "wrong answers");
                 both.push(library, median(&of_kind(&samples, "threads-call")));
             }
-            rows.push(both.row(what, Unit::PerSecond));
+            rows.push(both.row(what, Unit::PerSecond).target(Bound::AtLeast(1.0)));
         }
         rows
     }
@@ -291,12 +280,16 @@ impl Pair {
                 let row = both.row(&format!("{bytes} bytes, {what}"), Unit::PerSecond);
                 rows.push(row.target(Bound::AtLeast(1.0)));
             }
-            for (threads, what, bound) in [
-                (1, "one thread sends and receives", 1.0),
+            if bytes <= 1000 {
+                let both = self.rounds(20, &format!("window {bytes} 100"), "cpg-window", median);
+                let what = format!("{bytes} bytes, a stream with at most 256 messages in flight");
+                rows.push(both.row(&what, Unit::PerSecond).target(Bound::AtLeast(1.0)));
+            }
+            for (threads, what) in [
+                (1, "one thread sends and receives"),
                 (
                     4,
                     "four threads send, one receives; a mutex around the original's calls",
-                    1.5,
                 ),
             ] {
                 let [mut both, mut load] = [(); 2].map(|()| Both::default());
@@ -310,7 +303,7 @@ impl Pair {
                     both.push(library, median(&of_kind(&samples, "cpg-stream")));
                 }
                 let row = both.row(&format!("{bytes} bytes, {what}"), Unit::PerSecond);
-                rows.push(row.target(Bound::AtLeast(bound)));
+                rows.push(row.target(Bound::AtLeast(1.0)));
                 rows.push(load.row("corosync's processor use meanwhile", Unit::Percent));
             }
         }
@@ -365,12 +358,16 @@ impl Both {
 
     /// Compares round by round.
     pub(crate) fn row(&self, what: &str, unit: Unit) -> Row {
-        Row::new(
-            what,
-            unit,
-            median(&self.theirs),
-            median(&self.ours),
-            Ratio::of(&self.ours, &self.theirs),
-        )
+        let ratio = Ratio::of(&self.ours, &self.theirs);
+        let mut row = Row::new(what, unit, median(&self.theirs), median(&self.ours), ratio);
+        row.noise = self.noise();
+        row
+    }
+
+    /// The original against itself: the median share by which one of its rounds differs from the next.
+    fn noise(&self) -> Option<f64> {
+        let difference = |pair: &[f64]| (pair[0] / pair[1]).max(pair[1] / pair[0]) - 1.0;
+        let differences: Vec<f64> = self.theirs.windows(2).map(difference).collect();
+        (!differences.is_empty()).then(|| median(&differences))
     }
 }

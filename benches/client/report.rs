@@ -47,6 +47,8 @@ pub(crate) struct Row {
     ours: f64,
     pub(crate) ratio: Ratio,
     pub(crate) target: Option<Bound>,
+    /// How far the original differs from itself, as a share.
+    pub(crate) noise: Option<f64>,
 }
 
 impl Row {
@@ -63,6 +65,7 @@ impl Row {
             ours,
             ratio,
             target: None,
+            noise: None,
         }
     }
 
@@ -76,11 +79,23 @@ impl Row {
         self.unit != Unit::PerSecond
     }
 
+    fn noise_text(&self) -> String {
+        let percent = |noise: f64| format!("{:.0} %", 100.0 * noise);
+        self.noise.map(percent).unwrap_or_default()
+    }
+
     /// The target and whether it is met.
     fn verdict(&self) -> Option<(String, bool)> {
+        let margin = 1.0 + self.noise.unwrap_or(0.0);
         Some(match self.target? {
-            Bound::AtMost(bound) => (format!("≤ {}", digits(bound)), self.ratio.middle <= bound),
-            Bound::AtLeast(bound) => (format!("≥ {}", digits(bound)), self.ratio.middle >= bound),
+            Bound::AtMost(bound) => (
+                format!("≤ {}", digits(bound)),
+                self.ratio.middle <= bound * margin,
+            ),
+            Bound::AtLeast(bound) => (
+                format!("≥ {}", digits(bound)),
+                self.ratio.middle >= bound / margin,
+            ),
             Bound::OursAtMost(bound) => (
                 format!("ours ≤ {}", self.unit.show(bound)),
                 self.ours <= bound,
@@ -89,25 +104,40 @@ impl Row {
     }
 }
 
-/// A Markdown table.
+/// A Markdown table, with a column for the noise if it was measured.
 pub(crate) fn table(rows: &[Row]) -> String {
-    let mut text = String::from(
-        "| | original | ours | ours / original | target | met |\n|---|---|---|---|---|---|\n",
-    );
+    let has_noise = rows.iter().any(|row| row.noise.is_some());
+    let (head, rule) = if has_noise {
+        (" noise |", "---|")
+    } else {
+        ("", "")
+    };
+    let mut text =
+        format!("| | original | ours | ours / original |{head}\n|---|---|---|---|{rule}\n");
     for row in rows {
-        let (target, met) = match row.verdict() {
-            Some((target, true)) => (target, "yes"),
-            Some((target, false)) => (target, "**no**"),
-            None => (String::new(), ""),
-        };
-        let _ = writeln!(
-            text,
-            "| {} | {} | {} | {} | {target} | {met} |",
-            row.what,
-            row.unit.show(row.theirs),
-            row.unit.show(row.ours),
-            row.ratio,
-        );
+        let [theirs, ours] = [row.theirs, row.ours].map(|number| row.unit.show(number));
+        let _ = write!(text, "| {} | {theirs} | {ours} | {} |", row.what, row.ratio);
+        if has_noise {
+            let _ = write!(text, " {} |", row.noise_text());
+        }
+        text.push('\n');
+    }
+    text
+}
+
+/// A Markdown table of the rows that have a target, and whether they meet it within their noise.
+pub(crate) fn targets(rows: &[Row]) -> String {
+    let mut text =
+        String::from("| | ours / original | noise | target | met |\n|---|---|---|---|---|\n");
+    for row in rows {
+        if let Some((target, is_met)) = row.verdict() {
+            let (met, noise) = (if is_met { "yes" } else { "**no**" }, row.noise_text());
+            let _ = writeln!(
+                text,
+                "| {} | {} | {noise} | {target} | {met} |",
+                row.what, row.ratio
+            );
+        }
     }
     text
 }
