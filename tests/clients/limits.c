@@ -95,14 +95,27 @@ static void cmap_keys(void)
 	}
 }
 
+/* Corosync replies to a request before it frees its room in the ring, which a second large one may then lack. */
+static cs_error_t set(cmap_handle_t handle, const char *key, const char *value, size_t size,
+		      cmap_value_types_t type)
+{
+	cs_error_t result;
+	int tries = 100;
+
+	while ((result = cmap_set(handle, key, value, size, type)) == CS_ERR_TRY_AGAIN && --tries) {
+		usleep(10000);
+	}
+	return result;
+}
+
 static void use_value(cmap_handle_t handle, size_t size, cmap_value_types_t type)
 {
 	char *string;
 	cs_error_t result;
 
-	SHOW("value", size, cmap_set(handle, "limit.value", text(size, 'a'), size, type));
-	SHOW("other value", size, cmap_set(handle, "limit.value", text(size, 'b'), size, type));
-	SHOW("read-only", size, cmap_set(handle, "totem.version", text(size, 'b'), size, type));
+	SHOW("value", size, set(handle, "limit.value", text(size, 'a'), size, type));
+	SHOW("other value", size, set(handle, "limit.value", text(size, 'b'), size, type));
+	SHOW("read-only", size, set(handle, "totem.version", text(size, 'b'), size, type));
 	for (size_t room = 16383; room <= 16386; room++) {
 		size_t length = room;
 

@@ -109,7 +109,8 @@ fn vote(to: &Options, call: impl Fn(&VoteQuorum) -> Result<(), Error>) -> Result
 }
 
 fn quorum(to: &Options, call: impl Fn(&Quorum) -> Result<(), Error>) -> Result<(), Error> {
-    let session = Quorum::connect(to)?;
+    let session = unchecked::<Quorum>(Quorum::start(to))?;
+    session.select_model(0)?;
     let mut buffer = QuorumBuffer::new();
     let called = call(&session);
     let drained = drain(
