@@ -91,12 +91,15 @@ fn value_of<'a>(entry: &'a CStr, name: &CStr) -> Option<&'a [u8]> {
     rest.strip_prefix(b"=")
 }
 
-/// The variables that an environment must get instead of its own, each as the parts of its value.
+/// The name of a variable, and the parts of its value.
+type Variable<'a> = (&'static CStr, [&'a [u8]; 3]);
+
+/// The variables that an environment must get instead of its own.
 ///
 /// # Safety
 ///
 /// As for [`strings`].
-unsafe fn missing<'a>(envp: Strings) -> [Option<(&'static CStr, [&'a [u8]; 3])>; 2] {
+unsafe fn missing<'a>(envp: Strings) -> [Option<Variable<'a>>; 2] {
     let (Some(dir), Some(own)) = (run_dir(), saved(&OWN_PATH).map(CStr::to_bytes)) else {
         return [None; 2];
     };
