@@ -149,9 +149,11 @@ fn library_exports_only_functions_of_the_c_library() {
     };
     let libc = symbols(Path::new(libc)).unwrap();
     assert!(exported.iter().any(|name| name == "connect"));
+    // Of glibc 2.39, and of AddressSanitizer's runtime.
+    let known = ["pidfd_spawn", "pidfd_spawnp", "__asan_default_options"];
     let others: Vec<_> = exported
         .iter()
-        .filter(|name| !libc.contains(name))
+        .filter(|name| !libc.contains(name) && !known.contains(&name.as_str()))
         .collect();
     assert!(others.is_empty(), "{others:?}");
 }
