@@ -68,6 +68,7 @@ pub mod daemon;
 mod escape;
 pub mod failures;
 pub mod fault;
+pub mod input;
 mod log;
 pub mod replay;
 mod rng;
@@ -85,6 +86,7 @@ pub use escape::{escape, escape_xml};
 pub use log::format::notification;
 pub use log::{
     LOG_VERSION, LogError, LogEvent, LogLine, NodeView, OWN_FLAGS, Record, View, read_log,
+    read_log_from,
 };
 pub use services::cpg::CpgReply;
 pub use source_span::SourceSpan;

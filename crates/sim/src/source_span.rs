@@ -4,6 +4,9 @@ use std::fmt;
 
 use crate::escape;
 
+/// The most characters that an error shows on each side of its place.
+const SHOWN: usize = 512;
+
 /// A part of a line of a file.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct SourceSpan {
@@ -74,15 +77,17 @@ impl SourceSpan {
     pub fn render(&self, message: &dyn fmt::Display) -> String {
         let number = self.line.to_string();
         let gutter = " ".repeat(number.len());
-        let marked = self.text.char_indices().nth(self.column - 1);
-        let (before, rest) = self
-            .text
-            .split_at(marked.map_or(self.text.len(), |(at, _)| at));
+        // Of a long line only the part around the place.
+        let skipped = (self.column - 1).saturating_sub(SHOWN);
+        let text: String = self.text.chars().skip(skipped).take(2 * SHOWN).collect();
+        let width = self.width.min(SHOWN);
+        let marked = text.char_indices().nth(self.column - 1 - skipped);
+        let (before, rest) = text.split_at(marked.map_or(text.len(), |(at, _)| at));
         // Tabs stay tabs to align the carets in any terminal.
         let indent = escape(before).replace(|c| c != '\t', " ");
-        let marked: String = rest.chars().take(self.width).collect();
-        let carets = "^".repeat(escape(&marked).chars().count().max(self.width));
-        let text = escape(&self.text);
+        let marked: String = rest.chars().take(width).collect();
+        let carets = "^".repeat(escape(&marked).chars().count().max(width));
+        let text = escape(&text);
         format!("{self}: {message}\n{gutter} |\n{number} | {text}\n{gutter} | {indent}{carets}")
     }
 }

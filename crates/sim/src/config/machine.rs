@@ -78,6 +78,23 @@ impl Machine {
         self
     }
 
+    /// Like [`Self::with_hosts`], for a file as it was saved. Also returns a warning for each line that is ignored.
+    #[must_use]
+    pub fn with_hosts_file(self, file: &str, bytes: &[u8]) -> (Self, Vec<String>) {
+        let bytes = crate::input::as_utf8(bytes);
+        let text = String::from_utf8_lossy(&bytes);
+        let is_ignored = |line: &str| {
+            let content = line.split('#').next().unwrap_or_default();
+            !content.trim().is_empty() && Self::default().with_hosts(line).hosts.is_empty()
+        };
+        let ignored = (1..).zip(text.lines()).filter(|(_, line)| is_ignored(line));
+        let warning = |(number, _)| {
+            format!("{file}:{number}: the line is ignored; expected an address and names")
+        };
+        let warnings = ignored.take(super::MAX_ERRORS).map(warning).collect();
+        (self.with_hosts(&text), warnings)
+    }
+
     /// The configuration is for other machines: unknown host names get made-up addresses, and the
     /// files, directories and accounts that it names are taken to exist there.
     #[must_use]

@@ -36,6 +36,9 @@ use quorate_engine::NodeId;
 use error::Failure;
 use totem::Totem;
 
+/// Reading a file stops after this number of errors.
+const MAX_ERRORS: usize = 100;
+
 /// A corosync.conf with a node list.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct ClusterConfig {
@@ -97,6 +100,20 @@ impl ClusterConfig {
         text: &[u8],
         check: impl FnOnce(&mut Keys) -> Result<Self, Failure>,
     ) -> Result<Self, ConfigError> {
+        Self::read_keys(machine, file, text, check).map_err(|mut error| {
+            if let Some(cause) = crate::input::invisible(text) {
+                error.reason = format!("{}; {cause}", error.reason);
+            }
+            error
+        })
+    }
+
+    fn read_keys(
+        machine: &Machine,
+        file: &str,
+        text: &[u8],
+        check: impl FnOnce(&mut Keys) -> Result<Self, Failure>,
+    ) -> Result<Self, ConfigError> {
         let mut parsed = parser::parse(machine, file, text)?;
         let checked = check(&mut parsed.keys);
         let into_error = |failure: Failure| {
@@ -105,7 +122,7 @@ impl ClusterConfig {
         };
         let mut errors = parsed.errors.clone();
         let failures = checked.as_ref().err().map_or(Vec::new(), Failure::all);
-        for error in failures.into_iter().map(&into_error) {
+        for error in failures.into_iter().take(MAX_ERRORS).map(&into_error) {
             // One error for each line: a value that can't be read is also missing.
             if !errors.iter().any(|other| other.line() == error.line()) {
                 errors.push(error);

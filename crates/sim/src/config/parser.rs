@@ -90,10 +90,17 @@ pub(super) fn parse(machine: &Machine, file: &str, text: &[u8]) -> Result<Parsed
             parser.parsed.errors.push(error);
         }
     };
+    let mut failures = 0;
     let lines = text.split_inclusive(|byte| *byte == b'\n');
     for (number, line) in lines.enumerate() {
         if let Err((failure, place)) = parser.line(number, line) {
             add(&mut parser, failure, &place);
+            failures += 1;
+        }
+        if failures == super::MAX_ERRORS {
+            // The keys of the other lines are missing.
+            return ConfigError::join(std::mem::take(&mut parser.parsed.errors))
+                .map_or(Ok(parser.parsed), Err);
         }
     }
     if let Some(open) = parser.open.pop() {
@@ -128,7 +135,11 @@ fn trim(line: &[u8], range: Range<usize>, name: bool) -> Range<usize> {
 }
 
 impl Parser<'_> {
-    fn line(&mut self, number: usize, line: &[u8]) -> Result<(), (Failure, Place)> {
+    fn line(&mut self, number: usize, mut line: &[u8]) -> Result<(), (Failure, Place)> {
+        // corosync reads a buffer at a time, and skips one that begins with a NUL.
+        while line.len() >= LINE_BUFFER - 1 && line[0] == 0 {
+            line = &line[LINE_BUFFER - 1..];
+        }
         let fail = |problem, range| Err((Failure::new(problem, []), (number, range)));
         let complete = line.ends_with(b"\n");
         // corosync sees the end of a line at a NUL.

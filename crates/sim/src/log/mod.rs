@@ -14,7 +14,7 @@ use quorate_proto::CsError;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::escape;
-pub use read::{LogError, LogLine, read_log};
+pub use read::{LogError, LogLine, read_log, read_log_from};
 pub use view::{NodeView, OWN_FLAGS, View};
 
 /// The version of the format of logs and recordings: the field `version` of their first event. New events

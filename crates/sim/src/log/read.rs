@@ -1,10 +1,12 @@
 //! Parses logs.
 
+use std::io::{BufRead, Read as _};
 use std::time::Duration;
 
 use thiserror::Error;
 
 use super::{LOG_VERSION, LogEvent, Record};
+use crate::input::MAX_SIZE;
 
 /// A record with its line number.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -35,39 +37,92 @@ impl LogError {
     }
 }
 
-/// Parses a log: one [`Record::to_json`] a line. Empty lines are skipped, and so is an incomplete
-/// last line, which a killed writer leaves.
+/// Parses a log as [`read_log_from`] does, without the warning.
 ///
 /// # Errors
 ///
-/// If a line is invalid, earlier than the one before, or of another version; if there are no
-/// records.
+/// The same.
 pub fn read_log(file: &str, text: &str) -> Result<Vec<LogLine>, LogError> {
+    read_log_from(file, text.as_bytes()).map(|(lines, _)| lines)
+}
+
+/// Parses a log: one [`Record::to_json`] a line. Empty lines are skipped. A node that was killed or fenced leaves an
+/// incomplete last line or NUL bytes: the log is read up to there, and the second result is the warning.
+///
+/// # Errors
+///
+/// If a line is invalid, too long, earlier than the one before, or of another version; if there are no
+/// records.
+pub fn read_log_from(
+    file: &str,
+    mut input: impl BufRead,
+) -> Result<(Vec<LogLine>, Option<LogError>), LogError> {
     let mut lines: Vec<LogLine> = Vec::new();
-    let mut now = Duration::ZERO;
-    for (number, line) in (1..).zip(text.split_inclusive('\n')) {
+    let (mut now, mut bytes, mut warning) = (Duration::ZERO, Vec::new(), None);
+    for number in 1.. {
+        let error = |reason: String| LogError::new(file, number, reason);
+        bytes.clear();
+        let read = input
+            .by_ref()
+            .take(MAX_SIZE as u64)
+            .read_until(b'\n', &mut bytes);
+        if read.map_err(|cause| error(cause.to_string()))? == 0 {
+            break;
+        }
+        let is_last = !bytes.ends_with(b"\n");
+        if is_last && bytes.len() == MAX_SIZE {
+            let is_nul = |byte: std::io::Result<u8>| matches!(byte, Ok(0));
+            if lines.is_empty() || !bytes.ends_with(b"\0") || !input.by_ref().bytes().all(is_nul) {
+                let limit = MAX_SIZE >> 20;
+                return Err(error(format!(
+                    "the line is longer than the limit of {limit} MiB"
+                )));
+            }
+        }
+        let line = String::from_utf8_lossy(&bytes);
         if line.trim().is_empty() {
             continue;
         }
         // Before the record, which a newer version may write differently.
         if lines.is_empty() {
-            validate_version(line).map_err(|reason| LogError::new(file, number, reason))?;
+            validate_version(&line).map_err(error)?;
         }
-        let record: Record = match serde_json::from_str(line) {
+        let end = bytes.iter().rposition(|byte| *byte != 0);
+        let content = &bytes[..end.map_or(0, |last| last + 1)];
+        let parsed = serde_json::from_slice::<Record>(content);
+        let is_cut =
+            parsed.as_ref().is_err_and(|error| !error.is_data()) || content.len() < bytes.len();
+        if is_last && is_cut {
+            warning = Some(error(
+                "the log is cut off in this line, and is read up to there".to_owned(),
+            ));
+        }
+        let record = match parsed {
             Ok(record) => record,
-            Err(_) if !line.ends_with('\n') && !lines.is_empty() => break,
-            Err(_) if !line.trim_start().starts_with('{') => {
-                let reason = "not a log: expected a JSON object in each line";
-                return Err(LogError::new(file, number, reason));
+            // Earlier releases have read such a log.
+            Err(cause) if is_last && !lines.is_empty() => {
+                warning.get_or_insert_with(|| {
+                    error(format!("{}; the line is left out", invalid(&cause)))
+                });
+                break;
             }
-            Err(error) => return Err(LogError::new(file, number, invalid(&error))),
+            Err(_) if !line.trim_start().starts_with('{') => {
+                return Err(error(
+                    "not a log: expected a JSON object in each line".to_owned(),
+                ));
+            }
+            Err(cause) => return Err(error(invalid(&cause))),
         };
-        if matches!(record.event, LogEvent::Recording { .. }) {
-            validate_version(line).map_err(|reason| LogError::new(file, number, reason))?;
+        let begins = matches!(record.event, LogEvent::Recording { .. });
+        if begins {
+            validate_version(&line).map_err(error)?;
         }
         if record.at < now {
-            let reason = "time is earlier than in the previous line";
-            return Err(LogError::new(file, number, reason));
+            let reason = match begins || line.contains("\"version\":") {
+                true => "a second recording or log begins here; expected one in each file",
+                false => "time is earlier than in the previous line",
+            };
+            return Err(error(reason.to_owned()));
         }
         now = record.at;
         lines.push(LogLine { number, record });
@@ -75,7 +130,7 @@ pub fn read_log(file: &str, text: &str) -> Result<Vec<LogLine>, LogError> {
     if lines.is_empty() {
         return Err(LogError::new(file, 1, "the log is empty"));
     }
-    Ok(lines)
+    Ok((lines, warning))
 }
 
 /// Refuses a line that names a version that this release cannot read. A log without one has version 1.

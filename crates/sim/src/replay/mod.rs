@@ -35,7 +35,7 @@ use quorate_engine::{Compat, NodeId};
 use crate::config::ClusterConfig;
 use crate::log::{LogError, LogEvent, LogLine};
 use crate::scenario::{Check, Operation, Place, SETTLE, Scenario};
-use candidate::Candidate;
+use candidate::{Archive, Candidate};
 use events::EventKind;
 
 /// A difference between the simulation and the recording.
@@ -100,6 +100,7 @@ pub fn replay(file: &str, lines: &[LogLine], compat: Compat) -> Result<Replay, L
     let added = added.map(|node| node.id).collect();
     let first = Candidate::new(config.clone(), compat, node, added);
     let mut candidates = vec![first.clone()];
+    let mut archive = Archive::default();
     for (number, event) in recorded_events.iter().enumerate() {
         let rest = &recorded_events[number..];
         let next = candidates
@@ -109,11 +110,14 @@ pub fn replay(file: &str, lines: &[LogLine], compat: Compat) -> Result<Replay, L
         // The sort is stable: the first candidate wins a tie.
         next.sort_by_key(Candidate::cost);
         next.truncate(CANDIDATES);
+        next.iter_mut()
+            .for_each(|candidate| candidate.archive(&mut archive));
         candidates = next;
     }
     // `after` always returns at least one candidate.
     let best = candidates.into_iter().next();
     let best = best.unwrap_or(first);
+    let (steps, deviations) = best.history(&archive);
     let scenario = Scenario {
         name: file.to_owned(),
         file: file.to_owned(),
@@ -123,20 +127,21 @@ pub fn replay(file: &str, lines: &[LogLine], compat: Compat) -> Result<Replay, L
         start: false,
         setup: best.setup,
         faults: Vec::new(),
-        steps: best.steps,
+        steps,
         exit_code: None,
         violations: Some(best.cluster.violations().len()),
         received: Vec::new(),
         allow: Vec::new(),
         date: None,
         settle: SETTLE,
+        warnings: Vec::new(),
         // The recording has the votes.
         qnetd: false,
     };
     Ok(Replay {
         scenario,
         node,
-        deviations: best.deviations,
+        deviations,
     })
 }
 

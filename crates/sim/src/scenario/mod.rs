@@ -48,6 +48,7 @@ use crate::client_event::ClientTrace;
 use crate::cluster::{Cluster, DaemonState, DeviceAction, OperationError};
 use crate::config::{ClusterConfig, Value};
 use crate::fault::{Fault, Function};
+use crate::input;
 
 /// A validated scenario: all nodes exist, and every operation is possible after the previous steps.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -86,6 +87,8 @@ pub struct Scenario {
     /// How much virtual time programs get before a step that waits until they are idle, if they wait with a
     /// timeout.
     pub settle: Duration,
+    /// Lines of the files that it names which have no effect.
+    pub warnings: Vec<String>,
 }
 
 /// The default of [`Scenario::settle`]: daemons commonly retry after a second or a few.
@@ -319,15 +322,23 @@ impl Scenario {
     ///
     /// If it can't be read or is invalid.
     pub fn load(path: &Path) -> Result<Self, ScenarioError> {
+        Self::load_with_text(path).map(|(scenario, _)| scenario)
+    }
+
+    /// Like [`Self::load`], with the text of the file: a pipe can be read only once.
+    ///
+    /// # Errors
+    ///
+    /// The same.
+    pub fn load_with_text(path: &Path) -> Result<(Self, String), ScenarioError> {
         let file = path.display().to_string();
-        let text = std::fs::read_to_string(path).map_err(|error| ScenarioError::Unreadable {
+        let text = input::text(path).map_err(|reason| ScenarioError::Unreadable {
             file: file.clone(),
-            reason: error.to_string(),
+            reason,
         })?;
-        let directory = path.parent().unwrap_or(Path::new(""));
-        let read =
-            |name: &str| std::fs::read(directory.join(name)).map_err(|error| error.to_string());
-        Scenario::parse(&file, &text, &read)
+        let directory = input::directory_of(path);
+        let read = |name: &str| input::bytes(&directory.join(name));
+        Ok((Scenario::parse(&file, &text, &read)?, text))
     }
 
     /// A line of the file.

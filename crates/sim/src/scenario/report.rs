@@ -96,11 +96,11 @@ impl Report {
         }
     }
 
-    /// The report in the Test Anything Protocol, version 14.
+    /// The report in the Test Anything Protocol, version 13: the `prove` of Debian 12 refuses 14.
     #[must_use]
     pub fn to_tap(&self) -> String {
         let mut tap = format!(
-            "TAP version 14\n# {}, seed {}\n1..{}\n",
+            "TAP version 13\n# {}, seed {}\n1..{}\n",
             one_line(&self.name),
             self.seed,
             self.checks.len()
@@ -132,7 +132,7 @@ impl Report {
         tap
     }
 
-    /// The report as a JUnit XML document.
+    /// The report as a JUnit XML document. The time of a check is the virtual time since the one before.
     #[must_use]
     pub fn to_junit(&self) -> String {
         let name = escape_xml(&self.name);
@@ -144,9 +144,11 @@ impl Report {
             self.failures().count(),
             self.seed
         );
+        let mut now = Duration::ZERO;
         for check in &self.checks {
             let title = escape_xml(&check.title());
-            let seconds = check.at.as_secs_f64();
+            let seconds = check.at.saturating_sub(now).as_secs_f64();
+            now = now.max(check.at);
             // Writing to a String cannot fail.
             let _ = write!(
                 xml,
@@ -210,7 +212,7 @@ mod tests {
     fn to_tap_escapes_text() {
         assert_eq!(
             report().to_tap(),
-            "TAP version 14\n# a <b>, seed 9\n1..2\nok 1 - a \\#.toml:3: node 1: quorate \\#1\n\
+            "TAP version 13\n# a <b>, seed 9\n1..2\nok 1 - a \\#.toml:3: node 1: quorate \\#1\n\
              not ok 2 - a \\#.toml:3: node 2\n  ---\n  message: \"\\\"x\\\"\\n\\u0001\"\n  output: \"node 1: a:\\n<last>\\n\"\n  \
              time_us: 1500000\n  ...\n"
         );
@@ -221,6 +223,7 @@ mod tests {
         let xml = report().to_junit();
         assert!(xml.contains("<testsuite name=\"a &lt;b&gt;\" tests=\"2\" failures=\"1\""));
         assert!(xml.contains("name=\"a #.toml:3: node 1: quorate #1\" time=\"1.500000\"/>\n"));
+        assert!(xml.contains("node 2\" time=\"0.000000\">\n"));
         assert!(xml.contains("<failure message=\"&quot;x&quot;&#10;\\u0001\"/>"));
         assert!(xml.contains("<system-out>node 1: a:&#10;&lt;last&gt;&#10;</system-out>"));
         assert!(!report().is_success());

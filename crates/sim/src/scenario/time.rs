@@ -2,9 +2,17 @@
 
 use std::time::Duration;
 
-/// Parses a number with an optional fraction and a unit: `us`, `ms`, `s`, `m` or `h`.
+/// Parses a time such as `1.5s`, `1m30s` or `2min`, to a microsecond.
 #[must_use]
 pub fn parse(text: &str) -> Option<Duration> {
+    with_fraction(text).or_else(|| {
+        let micros = humantime::parse_duration(text).ok()?.as_micros();
+        micros.try_into().ok().map(Duration::from_micros)
+    })
+}
+
+/// A number and one of `us`, `ms`, `s`, `m` and `h`. humantime refuses some fractions, such as `0.0001h`.
+fn with_fraction(text: &str) -> Option<Duration> {
     let digits = text.find(|c: char| !c.is_ascii_digit() && c != '.')?;
     let (number, unit) = text.split_at(digits);
     let micros: u64 = match unit.trim() {
@@ -35,13 +43,15 @@ mod tests {
         assert_eq!(parse("1.5s"), Some(Duration::from_millis(1500)));
         assert_eq!(parse("2 m"), Some(Duration::from_secs(120)));
         assert_eq!(parse("0.000001s"), Some(Duration::from_micros(1)));
+        assert_eq!(parse("1m30s"), Some(Duration::from_secs(90)));
+        assert_eq!(parse("2min"), Some(Duration::from_secs(120)));
         for wrong in [
             "",
             "5",
             "s",
             "1.s",
             "-1s",
-            "1 day",
+            "1 fortnight",
             "1.2.3s",
             "99999999999999999h",
         ] {

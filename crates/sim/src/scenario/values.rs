@@ -9,6 +9,7 @@ use serde::{Deserialize, Deserializer};
 use toml::Value;
 
 use super::error::ScenarioErrorKind;
+use crate::source_span::SourceSpan;
 
 /// A keyword. A value of another type becomes the empty string, so that the check of the keyword
 /// reports the permitted ones.
@@ -89,6 +90,21 @@ pub(super) fn ids(value: &Value) -> Option<Vec<NodeId>> {
         Some(id) => Some(vec![id]),
         None => list(value),
     }
+}
+
+/// The cause of an error of syntax that TOML's message misses.
+pub(super) fn mistyped(message: &str, place: &SourceSpan) -> Option<ScenarioErrorKind> {
+    let rest: String = place.text.chars().skip(place.column - 1).collect();
+    let reason = if rest.starts_with(['“', '”', '„', '‘', '’']) {
+        "has typographic quotes; expected straight ones (\")"
+    } else if rest.starts_with('\u{a0}') {
+        "has a no-break space; expected a space"
+    } else if message.contains("invalid date") {
+        "expected a number, a list such as [2, 3, 4], or text in quotes"
+    } else {
+        return None;
+    };
+    Some(ScenarioErrorKind::Toml(reason.to_owned()))
 }
 
 /// Rephrases an error of serde in TOML's terms instead of Rust's.

@@ -3,6 +3,7 @@
 mod expand;
 
 use std::collections::BTreeMap;
+use std::mem::take;
 use std::time::Duration;
 
 use quorate_engine::{ClientId, Compat, NodeId, Request, track};
@@ -36,6 +37,10 @@ impl TimeOffset {
     }
 }
 
+/// The steps and deviations of candidates for one event, each with the index of the entry before.
+#[derive(Debug, Default)]
+pub(super) struct Archive(Vec<(Option<usize>, Vec<Step>, Vec<Deviation>)>);
+
 /// A simulated cluster and the operations that led to its state.
 #[derive(Clone, Debug)]
 pub(super) struct Candidate {
@@ -53,8 +58,11 @@ pub(super) struct Candidate {
     /// A client of the recorded node that tracks votequorum.
     observer: Option<ClientId>,
     pub(super) setup: Vec<Operation>,
-    pub(super) steps: Vec<Step>,
-    pub(super) deviations: Vec<Deviation>,
+    /// Those since the last [`archive`](Self::archive).
+    steps: Vec<Step>,
+    deviations: Vec<Deviation>,
+    /// The last entry in the archive, and the number of deviations up to it.
+    archived: (Option<usize>, usize),
     /// The number of rings whose sequence numbers do not match.
     mismatched_rings: usize,
 }
@@ -80,13 +88,36 @@ impl Candidate {
             setup: Vec::new(),
             steps: Vec::new(),
             deviations: Vec::new(),
+            archived: (None, 0),
             mismatched_rings: 0,
         }
     }
 
     /// Lower is better.
     pub(super) fn cost(&self) -> (usize, usize) {
-        (self.deviations.len(), self.mismatched_rings)
+        (
+            self.archived.1 + self.deviations.len(),
+            self.mismatched_rings,
+        )
+    }
+
+    /// Moves the past out of the candidate, so that the cost of a copy does not grow with the recording.
+    pub(super) fn archive(&mut self, archive: &mut Archive) {
+        self.cluster.take_log();
+        let before = self.archived.0;
+        self.archived = (Some(archive.0.len()), self.cost().0);
+        archive
+            .0
+            .push((before, take(&mut self.steps), take(&mut self.deviations)));
+    }
+
+    /// All archived steps and deviations.
+    pub(super) fn history(&self, archive: &Archive) -> (Vec<Step>, Vec<Deviation>) {
+        let entries = std::iter::successors(self.archived.0, |at| archive.0[*at].0);
+        let entries: Vec<_> = entries.map(|at| &archive.0[at]).collect();
+        let entries = entries.iter().rev();
+        let steps = entries.clone().flat_map(|entry| entry.1.clone()).collect();
+        (steps, entries.flat_map(|entry| entry.2.clone()).collect())
     }
 
     /// The candidates after this event, at least one. `rest` begins with the event.

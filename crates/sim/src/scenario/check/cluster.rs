@@ -14,6 +14,7 @@ pub(super) struct Checked {
     pub(super) seed: u64,
     pub(super) compat: Compat,
     pub(super) start: bool,
+    pub(super) warnings: Vec<String>,
 }
 
 pub(super) fn cluster(
@@ -21,6 +22,7 @@ pub(super) fn cluster(
     raw: &Spanned<RawCluster>,
 ) -> Result<Checked, ScenarioError> {
     let cluster = raw.get_ref();
+    let mut warnings = Vec::new();
     let mut config = match (&cluster.nodes, &cluster.config) {
         (Some(nodes), None) => {
             let ids = node_ids(nodes.get_ref())
@@ -29,7 +31,8 @@ pub(super) fn cluster(
         }
         (None, Some(file)) => {
             let text = source.content(file)?;
-            ClusterConfig::parse_on(&machine(source, cluster)?, file.get_ref(), text)?
+            let machine = machine(source, cluster, &mut warnings)?;
+            ClusterConfig::parse_on(&machine, file.get_ref(), text)?
         }
         _ => return Err(source.error(raw.span(), ScenarioErrorKind::NodesOrConfig)),
     };
@@ -62,14 +65,19 @@ pub(super) fn cluster(
         seed: cluster.seed.unwrap_or(0),
         compat,
         start: cluster.start.unwrap_or(true),
+        warnings,
     })
 }
 
 /// The machine that `hosts` and `other_machine` describe.
-fn machine(source: Source<'_>, cluster: &RawCluster) -> Result<Machine, ScenarioError> {
+fn machine(
+    source: Source<'_>,
+    cluster: &RawCluster,
+    warnings: &mut Vec<String>,
+) -> Result<Machine, ScenarioError> {
     let mut machine = Machine::default();
     if let Some(file) = &cluster.hosts {
-        machine = machine.with_hosts(&String::from_utf8_lossy(&source.content(file)?));
+        (machine, *warnings) = machine.with_hosts_file(file.get_ref(), &source.content(file)?);
     }
     Ok(match cluster.other_machine {
         true => machine.other(),

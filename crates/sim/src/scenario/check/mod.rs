@@ -31,6 +31,8 @@ type Read<'a> = &'a dyn Fn(&str) -> Result<Vec<u8>, String>;
 struct Source<'a> {
     file: &'a str,
     text: &'a str,
+    /// The position of each line feed.
+    line_ends: &'a [usize],
     read: Read<'a>,
 }
 
@@ -50,10 +52,10 @@ impl Source<'_> {
     fn parse<T: DeserializeOwned>(&self) -> Result<T, ScenarioError> {
         toml::from_str(self.text).map_err(|error| {
             let span = error.span().unwrap_or(0..0);
-            without_keys(
-                self.error(span, values::explain(error.message())),
-                &OLD_KEYS,
-            )
+            let place = SourceSpan::of_span(self.file, self.text, span.clone());
+            let kind = values::mistyped(error.message(), &place);
+            let kind = kind.unwrap_or_else(|| values::explain(error.message()));
+            without_keys(self.error(span, kind), &OLD_KEYS)
         })
     }
 
@@ -64,8 +66,12 @@ impl Source<'_> {
     }
 
     fn line(&self, span: &Range<usize>) -> usize {
-        SourceSpan::of_span(self.file, self.text, span.clone()).line
+        self.line_ends.partition_point(|end| *end < span.start) + 1
     }
+}
+
+fn line_ends(text: &str) -> Vec<usize> {
+    text.match_indices('\n').map(|(at, _)| at).collect()
 }
 
 /// The key of the value at this position, or the name of the table.
@@ -110,7 +116,13 @@ impl State {
 type States = BTreeMap<NodeId, State>;
 
 pub(super) fn scenario(file: &str, text: &str, read: Read<'_>) -> Result<Scenario, ScenarioError> {
-    let source = Source { file, text, read };
+    let line_ends = &line_ends(text);
+    let source = Source {
+        file,
+        text,
+        line_ends,
+        read,
+    };
     let raw: RawScenario = source.parse()?;
     let cluster = cluster::cluster(source, &raw.cluster)?;
     let state = if cluster.start {
@@ -181,6 +193,7 @@ pub(super) fn scenario(file: &str, text: &str, read: Read<'_>) -> Result<Scenari
         allow,
         date: None,
         settle: settle.transpose()?.unwrap_or(SETTLE),
+        warnings: cluster.warnings,
     })
 }
 
@@ -191,7 +204,13 @@ pub(super) fn operation(
     read: Read<'_>,
     cluster: &Cluster,
 ) -> Result<Operation, ScenarioError> {
-    let source = Source { file, text, read };
+    let line_ends = &line_ends(text);
+    let source = Source {
+        file,
+        text,
+        line_ends,
+        read,
+    };
     let raw: RawStep = source
         .parse()
         .map_err(|error| without_keys(error, &TIMED_ONLY))?;
