@@ -55,4 +55,4 @@ runs:
           echo "$SCENARIO" > "$RUNNER_TEMP/scenario.toml"
           SCENARIO=$RUNNER_TEMP/scenario.toml
         fi
-        quorate run --scenario "$SCENARIO" --junit "$JUNIT" $OPTIONS -- sh -c "exec $PROGRAM"
+        quorate run --scenario "$SCENARIO" --junit "$JUNIT" $OPTIONS ${PROGRAM:+-- sh -c "$PROGRAM"}

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use quorate_engine::Compat;
 use quorate_sim::daemon::{DaemonError, SimDaemons};
+use quorate_sim::input;
 use quorate_sim::scenario::{Allowed, Scenario, ScenarioErrorKind, add_compat};
 
 #[derive(Debug, clap::Args)]
@@ -59,7 +60,7 @@ impl ClusterArguments {
         if self.allow_users && !nix::unistd::geteuid().is_root() {
             return Err("--allow-users: requires root".to_owned());
         }
-        let mut scenario = self.read()?;
+        let (mut scenario, _) = self.read()?;
         if let Some(seed) = self.seed {
             scenario.seed = seed;
         }
@@ -84,18 +85,20 @@ impl ClusterArguments {
     /// The name and text of the scenario, with absolute paths of the files that it names.
     pub(crate) fn scenario_text(&self) -> Result<(String, String), String> {
         // Reports errors with line and column.
-        self.read()?;
-        let (file, mut table, directory) = match &self.scenario {
-            Some(path) => {
-                let table = toml::from_str(&read_file(path)?).unwrap_or_default();
-                let directory = path.parent().unwrap_or(Path::new(""));
-                (path.display().to_string(), table, directory)
-            }
-            None => ("cluster".to_owned(), self.table(), Path::new("")),
+        let (_, text) = self.read()?;
+        let mut table = toml::from_str(&text).map_err(|error| error.to_string())?;
+        let (file, directory) = match &self.scenario {
+            Some(path) => (path.display().to_string(), input::directory_of(path)),
+            None => ("cluster".to_owned(), Path::new("")),
         };
         for name in file_names(&mut table) {
             let path = std::path::absolute(directory.join(&*name));
             let path = path.map_err(|error| format!("{name}: {error}"))?;
+            if !path.is_file() {
+                return Err(format!(
+                    "{name}: every run of a search reads it again; expected a regular file"
+                ));
+            }
             *name = path
                 .to_str()
                 .ok_or(format!("{name}: not UTF-8"))?
@@ -114,19 +117,27 @@ impl ClusterArguments {
         Ok((file, text))
     }
 
-    fn read(&self) -> Result<Scenario, String> {
-        let scenario = match &self.scenario {
-            Some(file) => Scenario::load(file),
+    /// The scenario and its text.
+    fn read(&self) -> Result<(Scenario, String), String> {
+        let read = match &self.scenario {
+            Some(file) => Scenario::load_with_text(file),
             None => {
                 let text = self.table().to_string();
                 // Only a scenario says how a program has to use corosync.
                 let allow = Allowed::ALL.to_vec();
-                let read = |name: &str| std::fs::read(name).map_err(|error| error.to_string());
+                // A name in a scenario is Unicode, that of an option need not be.
+                let read = |name: &str| {
+                    let mut options = self.config.iter().chain(&self.hosts);
+                    let option = options.find(|path| path.to_string_lossy() == name);
+                    input::bytes(option.map_or(Path::new(name), PathBuf::as_path))
+                };
                 Scenario::parse("cluster", &text, &read)
-                    .map(|scenario| Scenario { allow, ..scenario })
+                    .map(|scenario| (Scenario { allow, ..scenario }, text))
             }
         };
-        scenario.map_err(|error| error.render())
+        let (scenario, text) = read.map_err(|error| error.render())?;
+        scenario.warnings.iter().for_each(crate::output::warn);
+        Ok((scenario, text))
     }
 
     /// A scenario without steps.
@@ -146,17 +157,15 @@ impl ClusterArguments {
     }
 }
 
-fn read_file(path: &Path) -> Result<String, String> {
-    std::fs::read_to_string(path).map_err(|error| format!("{}: {error}", path.display()))
-}
-
 /// The file names in a scenario.
 fn file_names(table: &mut toml::Table) -> Vec<&mut String> {
     let mut names = Vec::new();
     for (key, value) in table.iter_mut() {
         let (words, tables) = match (key.as_str(), value) {
             ("cluster", cluster) => (&["config", "hosts"][..], vec![cluster]),
-            ("step", toml::Value::Array(steps)) => (&["reload"][..], steps.iter_mut().collect()),
+            ("step" | "setup" | "before", toml::Value::Array(steps)) => {
+                (&["reload"][..], steps.iter_mut().collect())
+            }
             _ => continue,
         };
         for table in tables.into_iter().filter_map(toml::Value::as_table_mut) {

@@ -8,6 +8,7 @@ mod cluster_arguments;
 mod confinement;
 mod control;
 mod environment;
+mod files;
 mod json;
 mod launch;
 mod not_preloaded;
@@ -20,6 +21,7 @@ mod serve;
 mod signals;
 mod status;
 mod timeline;
+mod values;
 mod watch;
 
 use clap::error::ErrorKind;

@@ -140,6 +140,11 @@ pub(crate) fn report(message: impl Display) {
     eprint(format_args!("quorate: {message}"));
 }
 
+/// Reports something that does not stop the command.
+pub(crate) fn warn(message: impl Display) {
+    report(format_args!("warning: {message}"));
+}
+
 /// Reports why the command fails, and returns its exit status.
 pub(crate) fn fail(message: impl Display, status: u8) -> ExitCode {
     report(message);

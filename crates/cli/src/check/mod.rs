@@ -96,11 +96,14 @@ impl From<&ConfigError> for FileError {
 pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode, CommandError> {
     let read = |path: &PathBuf| {
         let error = |error| format!("{}: {error}", path.display());
-        std::fs::read(path).map_err(|cause| CommandError::new(error(cause), crate::USAGE))
+        quorate_sim::input::bytes(path)
+            .map_err(|cause| CommandError::new(error(cause), crate::USAGE))
     };
     let mut machine = Machine::default();
     if let Some(hosts) = &arguments.hosts {
-        machine = machine.with_hosts(&String::from_utf8_lossy(&read(hosts)?));
+        let warnings;
+        (machine, warnings) = machine.with_hosts_file(&hosts.display().to_string(), &read(hosts)?);
+        warnings.iter().for_each(crate::output::warn);
     }
     if arguments.other_machine {
         machine = machine.other();

@@ -2,8 +2,6 @@
 
 use std::path::PathBuf;
 
-use quorate_control::step;
-
 #[derive(Debug, clap::Subcommand)]
 pub(super) enum Command {
     /// Starts corosync on nodes
@@ -22,9 +20,9 @@ pub(super) enum Command {
     Resume(Nodes),
     /// Partitions the network into groups of nodes: 1,2 3. Other nodes form one more group
     Partition {
-        /// Node ids, separated by commas
-        #[arg(required = true, value_name = "GROUP", value_parser = group)]
-        groups: Vec<Group>,
+        /// Ids or names of nodes, as in 1,2 or 2-4
+        #[arg(required = true, value_name = "GROUP")]
+        groups: Vec<String>,
     },
     /// Removes all network partitions
     Heal,
@@ -36,12 +34,12 @@ pub(super) enum Command {
     #[command(visible_alias = "set-votes")]
     Setvotes {
         /// The node id; 0 is the quorum device and requires --on
-        node: u32,
+        node: String,
         /// The votes
         votes: u32,
         /// The node that receives the request [default: the same node]
         #[arg(long, value_name = "NODE", required_if_eq("node", "0"))]
-        on: Option<u32>,
+        on: Option<String>,
     },
     /// Changes the expected votes, like corosync-quorumtool -e VOTES
     #[command(visible_alias = "set-expected")]
@@ -50,12 +48,12 @@ pub(super) enum Command {
         votes: u32,
         /// The node that receives the request [default: the first node that is up]
         #[arg(long, value_name = "NODE")]
-        on: Option<u32>,
+        on: Option<String>,
     },
     /// Controls a node's simulated quorum device
     Qdevice {
         /// The node
-        node: u32,
+        node: String,
         #[arg(value_enum)]
         action: Device,
     },
@@ -67,7 +65,7 @@ pub(super) enum Command {
     /// Sets a cmap key on a node, like corosync-cmapctl -s
     SetKey {
         /// The node
-        node: u32,
+        node: String,
         /// The key
         key: String,
         /// The value: a number or text
@@ -93,7 +91,7 @@ pub(super) enum Command {
     Step,
     /// Advances virtual time: 500ms, 10s, 2m
     Advance {
-        /// A number with unit us, ms, s, m or h; at most a day
+        /// A time such as 1.5s or 1m30s; at most a day
         #[arg(value_parser = time)]
         time: u64,
     },
@@ -104,7 +102,7 @@ pub(super) enum Command {
         limit: u64,
         /// Waits first until programs have connected to this node
         #[arg(long, value_name = "NODE")]
-        connected: Option<u32>,
+        connected: Option<String>,
         /// The number of connections
         #[arg(long, value_name = "N", default_value_t = 1, requires = "connected")]
         connections: u32,
@@ -123,15 +121,15 @@ pub(super) enum Command {
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Nodes {
-    /// Node ids
+    /// Ids or names of nodes, as in 2, 2,3 or 2-4
     #[arg(required = true, value_name = "NODE")]
-    pub(super) nodes: Vec<u32>,
+    pub(super) nodes: Vec<String>,
 }
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Link {
     /// The node id
-    pub(super) node: u32,
+    pub(super) node: String,
     /// The link's number
     pub(super) link: u8,
 }
@@ -152,16 +150,6 @@ pub(super) enum Device {
 pub(super) enum Switch {
     On,
     Off,
-}
-
-/// The nodes of one network partition.
-#[derive(Clone, Debug)]
-pub(super) struct Group(pub(super) Vec<u32>);
-
-fn group(word: &str) -> Result<Group, String> {
-    let groups =
-        step::groups([word]).map_err(|_| "expected node ids separated by commas, as in 1,2")?;
-    Ok(Group(groups.concat()))
 }
 
 fn time(text: &str) -> Result<u64, String> {

@@ -8,6 +8,7 @@ use quorate_control::{Client, ClusterName, Reply, Request, step};
 use super::ClusterSelection;
 use super::commands::{Command, Device, Switch};
 use crate::output::{self, CommandError};
+use crate::values::NodeNames;
 
 /// Control a served cluster.
 ///
@@ -53,7 +54,8 @@ pub(crate) fn ctl(arguments: &Ctl) -> Result<ExitCode, CommandError> {
 
 /// The command line, for error messages.
 fn command_line() -> String {
-    let mut rest = std::env::args().skip_while(|word| word != "ctl").skip(1);
+    let words = std::env::args_os().map(|word| word.to_string_lossy().into_owned());
+    let mut rest = words.skip_while(|word| word != "ctl").skip(1);
     let mut words = String::new();
     while let Some(word) = rest.next() {
         if word == "--name" {
@@ -67,7 +69,13 @@ fn command_line() -> String {
 }
 
 fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
+    let mut nodes = Nodes(&mut client);
+    let change = |step| Request::Change {
+        step,
+        files: BTreeMap::new(),
+    };
     let request = match command {
+        Command::List => unreachable!("it requires no cluster"),
         Command::Status { json } => {
             let status = client.status(0)?;
             let printed = match json {
@@ -85,16 +93,69 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
             connections,
         } => {
             let limit_ms = limit.div_ceil(1000);
-            match *connected {
+            match connected {
                 None => Request::Wait { limit_ms },
                 Some(node) => Request::WaitConnected {
-                    node,
+                    node: nodes.one(node)?,
                     connections: *connections,
                     limit_ms,
                 },
             }
         }
-        change => change_request(change, &mut client)?,
+        Command::Up(list) => change(step::nodes("up", &nodes.lists(&list.nodes)?.concat())),
+        Command::Kill(list) => change(step::nodes("kill", &nodes.lists(&list.nodes)?.concat())),
+        Command::Leave(list) => change(step::nodes("leave", &nodes.lists(&list.nodes)?.concat())),
+        Command::Restart(list) => {
+            change(step::nodes("restart", &nodes.lists(&list.nodes)?.concat()))
+        }
+        Command::PowerOff(list) => change(step::nodes(
+            "power_off",
+            &nodes.lists(&list.nodes)?.concat(),
+        )),
+        Command::Pause(list) => change(step::nodes("pause", &nodes.lists(&list.nodes)?.concat())),
+        Command::Resume(list) => change(step::nodes("resume", &nodes.lists(&list.nodes)?.concat())),
+        Command::Partition { groups } => change(step::partition(&nodes.lists(groups)?)),
+        Command::Heal => change("heal = true".to_owned()),
+        Command::LinkDown(link) => change(step::link(nodes.one(&link.node)?, link.link, false)),
+        Command::LinkUp(link) => change(step::link(nodes.one(&link.node)?, link.link, true)),
+        Command::Setvotes { node, votes, on } => {
+            let on = on.as_ref().map(|on| nodes.one(on)).transpose()?;
+            change(step::set_votes(nodes.one(node)?, *votes, on))
+        }
+        Command::Setexpected { votes, on } => {
+            let on = match on {
+                Some(node) => nodes.one(node)?,
+                None => {
+                    let nodes = client.status(u64::MAX)?.nodes;
+                    let up = nodes.iter().find(|node| node.running == "up");
+                    up.ok_or("no node is up".to_owned())?.id
+                }
+            };
+            change(step::set_expected(on, *votes))
+        }
+        Command::Qdevice { node, action } => {
+            let action = match action {
+                Device::Vote => "vote = true",
+                Device::Abstain => "vote = false",
+                Device::Stop => "stop = true",
+                Device::Unregister => "unregister = true",
+            };
+            change(step::qdevice(nodes.one(node)?, action))
+        }
+        Command::Reload { file } => {
+            let name = file.display().to_string();
+            let text = quorate_sim::input::bytes(file);
+            let text = text.map_err(|error| CommandError::new(error, crate::USAGE))?;
+            Request::Change {
+                step: step::reload(&name),
+                files: [(name, text)].into(),
+            }
+        }
+        Command::SetKey {
+            node, key, value, ..
+        } => change(step::set_key(nodes.one(node)?, key, value.as_deref())),
+        Command::Fault { fault, state } => change(step::fault(fault, *state == Switch::On)),
+        Command::Do { step } => change(step.clone()),
     };
     match client.ask(&request)? {
         Reply::Done {
@@ -104,57 +165,25 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
     }
 }
 
-fn change_request(command: &Command, client: &mut Client) -> Result<Request, CommandError> {
-    let mut files = BTreeMap::new();
-    let step = match command {
-        Command::Up(nodes) => step::nodes("up", &nodes.nodes),
-        Command::Kill(nodes) => step::nodes("kill", &nodes.nodes),
-        Command::Leave(nodes) => step::nodes("leave", &nodes.nodes),
-        Command::Restart(nodes) => step::nodes("restart", &nodes.nodes),
-        Command::PowerOff(nodes) => step::nodes("power_off", &nodes.nodes),
-        Command::Pause(nodes) => step::nodes("pause", &nodes.nodes),
-        Command::Resume(nodes) => step::nodes("resume", &nodes.nodes),
-        Command::Partition { groups } => {
-            let groups: Vec<_> = groups.iter().map(|group| group.0.clone()).collect();
-            step::partition(&groups)
-        }
-        Command::LinkDown(link) => step::link(link.node, link.link, false),
-        Command::LinkUp(link) => step::link(link.node, link.link, true),
-        Command::Setvotes { node, votes, on } => step::set_votes(*node, *votes, *on),
-        Command::Setexpected { votes, on } => {
-            let on = match on {
-                Some(node) => *node,
-                None => {
-                    let nodes = client.status(u64::MAX)?.nodes;
-                    let up = nodes.iter().find(|node| node.running == "up");
-                    up.ok_or("no node is up".to_owned())?.id
-                }
-            };
-            step::set_expected(on, *votes)
-        }
-        Command::Qdevice { node, action } => {
-            let action = match action {
-                Device::Vote => "vote = true",
-                Device::Abstain => "vote = false",
-                Device::Stop => "stop = true",
-                Device::Unregister => "unregister = true",
-            };
-            step::qdevice(*node, action)
-        }
-        Command::Reload { file } => {
-            let name = file.display().to_string();
-            let text = std::fs::read(file);
-            let text = text.map_err(|error| CommandError::new(error, crate::USAGE))?;
-            files.insert(name.clone(), text);
-            step::reload(&name)
-        }
-        Command::SetKey {
-            node, key, value, ..
-        } => step::set_key(*node, key, value.as_deref()),
-        Command::Fault { fault, state } => step::fault(fault, *state == Switch::On),
-        Command::Do { step } => step.clone(),
-        // The other commands do not change the cluster.
-        _ => "heal = true".to_owned(),
-    };
-    Ok(Request::Change { step, files })
+/// Reads the nodes of arguments. It asks the cluster only for names.
+struct Nodes<'a>(&'a mut Client);
+
+impl Nodes<'_> {
+    fn read<T>(
+        &mut self,
+        read: impl Fn(&NodeNames) -> Result<T, String>,
+    ) -> Result<T, CommandError> {
+        read(&NodeNames::default()).or_else(|_| {
+            let names = NodeNames::of_status(self.0.status(u64::MAX)?);
+            read(&names).map_err(|error| CommandError::new(error, crate::USAGE))
+        })
+    }
+
+    fn one(&mut self, word: &str) -> Result<u32, CommandError> {
+        self.read(|names| names.node(word))
+    }
+
+    fn lists(&mut self, words: &[String]) -> Result<Vec<Vec<u32>>, CommandError> {
+        self.read(|names| words.iter().map(|word| names.list(word)).collect())
+    }
 }

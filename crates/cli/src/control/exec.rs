@@ -8,6 +8,7 @@ use super::{ClusterSelection, is_run};
 use crate::confinement::{Confinement, warn_about_shell};
 use crate::not_preloaded::NotPreloaded;
 use crate::output::{self, CommandError};
+use crate::values::NodeNames;
 use crate::{environment, launch, preload};
 
 /// Run a program on a node of a served cluster.
@@ -20,7 +21,7 @@ pub(crate) struct Exec {
     cluster: ClusterSelection,
     /// The node [default: the first]
     #[arg(long, value_name = "NODE")]
-    node: Option<u32>,
+    node: Option<String>,
     #[command(flatten)]
     confinement: Confinement,
     /// The program and its arguments
@@ -37,17 +38,21 @@ pub(crate) struct Env {
     cluster: ClusterSelection,
     /// The node [default: the first]
     #[arg(value_name = "NODE")]
-    node: Option<u32>,
+    node: Option<String>,
     /// The node, as an option
     #[arg(long = "node", value_name = "NODE", conflicts_with = "node")]
-    option: Option<u32>,
+    option: Option<String>,
 }
 
 /// The directory of a node.
-fn run_dir(cluster: &ClusterSelection, node: Option<u32>) -> Result<PathBuf, CommandError> {
+fn run_dir(cluster: &ClusterSelection, node: Option<&String>) -> Result<PathBuf, CommandError> {
     let mut client = cluster.connect()?;
-    let node = match node {
-        Some(node) => node,
+    let node = match node.map(|word| (word, word.parse())) {
+        Some((_, Ok(id))) => id,
+        Some((name, Err(_))) => {
+            let named = NodeNames::of_status(client.status(u64::MAX)?).node(name);
+            named.map_err(|error| CommandError::new(error, crate::USAGE))?
+        }
         None => client
             .status(u64::MAX)?
             .nodes
@@ -61,7 +66,7 @@ fn run_dir(cluster: &ClusterSelection, node: Option<u32>) -> Result<PathBuf, Com
 }
 
 pub(crate) fn exec(arguments: &Exec) -> Result<ExitCode, CommandError> {
-    let run_dir = run_dir(&arguments.cluster, arguments.node)?;
+    let run_dir = run_dir(&arguments.cluster, arguments.node.as_ref())?;
     let cluster = run_dir.parent().unwrap_or(&run_dir);
     let variables = environment::of_program(&run_dir)?;
     // A run has confined all its programs together, and reports on them.
@@ -77,20 +82,29 @@ pub(crate) fn exec(arguments: &Exec) -> Result<ExitCode, CommandError> {
 }
 
 pub(crate) fn env(arguments: &Env) -> Result<ExitCode, CommandError> {
-    let run_dir = run_dir(&arguments.cluster, arguments.node.or(arguments.option))?;
+    let run_dir = run_dir(
+        &arguments.cluster,
+        arguments.node.as_ref().or(arguments.option.as_ref()),
+    )?;
     let variables = environment::of_node(&run_dir, &preload::lasting_library()?);
     if !run_dir.parent().is_some_and(is_run) {
         warn_about_shell();
     }
-    let lines = variables.map(|(name, value)| format!("export {name}={}\n", quoted(&value)));
-    output::print(lines.concat())?;
+    let lines = variables
+        .map(|(name, value)| [b"export ", name.as_bytes(), b"=", &quoted(&value), b"\n"].concat());
+    // For a shell, and so not escaped.
+    output::write_all(std::io::stdout(), &lines.concat())
+        .map_err(|error| format!("standard output: {error}"))?;
     Ok(ExitCode::SUCCESS)
 }
 
 /// Quotes a value for POSIX shells.
-fn quoted(value: &OsStr) -> String {
-    let value = value.to_string_lossy().replace('\'', "'\\''");
-    format!("'{value}'")
+fn quoted(value: &OsStr) -> Vec<u8> {
+    let parts: Vec<_> = value
+        .as_encoded_bytes()
+        .split(|byte| *byte == b'\'')
+        .collect();
+    [b"'", &parts.join(&b"'\\''"[..])[..], b"'"].concat()
 }
 
 #[cfg(test)]
@@ -100,7 +114,10 @@ mod tests {
     #[test]
     fn quoted_value_is_read_by_shell() {
         for text in ["/dev/shm/x", "a b", "it's", "$HOME `id` \"x\" \\"] {
-            let script = format!("printf %s {}", quoted(OsStr::new(text)));
+            let script = format!(
+                "printf %s {}",
+                String::from_utf8(quoted(OsStr::new(text))).unwrap()
+            );
             let output = std::process::Command::new("sh")
                 .args(["-c", &script])
                 .output()

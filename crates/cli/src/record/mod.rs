@@ -2,7 +2,7 @@
 
 mod connections;
 
-use std::fs::{File, OpenOptions};
+use std::fs::File;
 use std::io::Write as _;
 use std::os::fd::AsFd as _;
 use std::path::{Path, PathBuf};
@@ -29,10 +29,9 @@ pub(crate) struct Arguments {
     /// The recording; the file must not exist
     #[arg(long, value_name = "FILE")]
     log: PathBuf,
-    /// Milliseconds between queries of the votes, for changes without an event
-    #[arg(long, value_name = "MS", default_value_t = 1000,
-          value_parser = clap::value_parser!(u64).range(10..=3_600_000))]
-    interval: u64,
+    /// The time between queries of the votes, for changes without an event; a number is milliseconds
+    #[arg(long, value_name = "TIME", default_value = "1s", value_parser = crate::values::interval)]
+    interval: Duration,
 }
 
 const HELP: &str = "\
@@ -65,7 +64,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode, String> {
         options: options()?,
         termination: signals::block(&signals::termination())?,
         log: Log::create(&arguments.log)?,
-        interval: Duration::from_millis(arguments.interval),
+        interval: arguments.interval,
     };
     recorder.run()?;
     Ok(ExitCode::SUCCESS)
@@ -185,7 +184,7 @@ impl Log {
     /// Creates the file; an existing recording is never overwritten.
     fn create(path: &Path) -> Result<Self, String> {
         let name = path.display().to_string();
-        let file = OpenOptions::new().write(true).create_new(true).open(path);
+        let file = crate::files::create(path, false);
         let mut log = Self {
             file: file.map_err(|error| format!("{name}: {error}"))?,
             name,

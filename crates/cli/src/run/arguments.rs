@@ -1,16 +1,18 @@
 //! The arguments of `quorate run`.
 
-use std::ffi::{OsStr, OsString};
+use std::borrow::Cow;
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use quorate_engine::{Compat, NodeId};
+use quorate_sim::LogEvent;
 use quorate_sim::replay::{Deviation, Replay, replay};
 use quorate_sim::scenario::Scenario;
-use quorate_sim::{LogEvent, read_log};
 
 use crate::cluster_arguments::ClusterArguments;
 use crate::confinement::Confinement;
+use crate::values::{self, NodeNames};
 
 /// Run programs in a simulated cluster.
 ///
@@ -27,26 +29,26 @@ pub(crate) struct Arguments {
     replay: Option<PathBuf>,
     /// The node of the program [default: the first, or the recorded one]
     #[arg(long, value_name = "NODE")]
-    node: Option<u32>,
-    /// Run another program on this node; its command ends at the next --on or --
+    node: Option<String>,
+    /// Run another program on these nodes; its command ends at the next --on or --
     #[arg(long, value_name = "NODE> -- <COMMAND")]
-    on: Option<u32>,
+    on: Option<String>,
     /// How virtual time advances [default: idle with a scenario or a recording, otherwise real]
     #[arg(long, value_enum)]
     pace: Option<Pace>,
     /// Send SIGTERM to the programs when the scenario is over and they are idle
     #[arg(long)]
     pub(super) stop_at_end: bool,
-    /// Terminate the programs after this many seconds of real time, as a failed expectation
-    #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..))]
-    pub(super) timeout: Option<u64>,
+    /// Terminate the programs after this much real time, as a failed expectation; a number is seconds
+    #[arg(long, value_name = "TIME", value_parser = values::timeout)]
+    pub(super) timeout: Option<Duration>,
     /// Write all events to a file, as JSON lines
     #[arg(long, value_name = "FILE")]
     pub(super) log: Option<PathBuf>,
     /// Run twice with --pace idle and compare the events
     #[arg(long)]
     pub(super) check_determinism: bool,
-    /// Write the results as TAP 14
+    /// Write the results as TAP 13
     #[arg(long, value_name = "FILE")]
     pub(super) tap: Option<PathBuf>,
     /// Write the results as JUnit XML
@@ -157,9 +159,14 @@ impl Arguments {
         let nodes = scenario.config.nodes();
         // A configuration without nodes is refused when it is read.
         let first = nodes.first().map_or(NodeId(1), |node| node.id);
-        let main = self.node.map(NodeId).or(recorded).unwrap_or(first);
-        let commands = commands(&self.words, main, self.on.map(NodeId))?;
-        let named = self.node.map(|node| ("--node", NodeId(node)));
+        let names = NodeNames::of_config(&scenario.config);
+        let named = self.node.as_ref().map(|word| names.node(word)).transpose();
+        let named = named
+            .map_err(|error| format!("--node {error}"))?
+            .map(NodeId);
+        let main = named.or(recorded).unwrap_or(first);
+        let commands = commands(&self.words, main, self.on.as_deref(), &names)?;
+        let named = named.map(|node| ("--node", node));
         let others = commands.iter().map(|command| ("--on", command.node));
         let others = others.filter(|(_, node)| *node != main);
         let added = scenario.added_nodes();
@@ -184,8 +191,7 @@ impl Arguments {
 
     fn read_recording(&self, file: &Path) -> Result<Replay, String> {
         let name = file.display().to_string();
-        let text = std::fs::read_to_string(file).map_err(|error| format!("{name}: {error}"))?;
-        let lines = read_log(&name, &text).map_err(|error| error.to_string())?;
+        let lines = crate::files::read_log(file)?;
         let mut compat = Compat::default();
         self.cluster.add_compat(&mut compat)?;
         let mut replay = replay(&name, &lines, compat).map_err(|error| error.to_string())?;
@@ -200,9 +206,14 @@ impl Arguments {
 
 /// Splits the words after the first `--` into commands. `on` is the node of the first one, unless that is
 /// the main program.
-fn commands(words: &[OsString], main: NodeId, on: Option<NodeId>) -> Result<Vec<Command>, String> {
+fn commands(
+    words: &[OsString],
+    main: NodeId,
+    on: Option<&str>,
+    names: &NodeNames,
+) -> Result<Vec<Command>, String> {
     let mut others = Vec::new();
-    let mut node = on;
+    let mut node = on.map(Cow::from);
     let mut rest = words;
     while let Some(here) = node {
         let end = rest.iter().position(|word| word == "--" || word == "--on");
@@ -212,12 +223,14 @@ fn commands(words: &[OsString], main: NodeId, on: Option<NodeId>) -> Result<Vec<
                 "--on {here}: expected a command, as in --on {here} -- COMMAND"
             ));
         }
-        let words = command.to_vec();
-        others.push(Command { node: here, words });
+        for id in names.list(&here).map_err(|error| format!("--on {error}"))? {
+            let (node, words) = (NodeId(id), command.to_vec());
+            others.push(Command { node, words });
+        }
         (node, rest) = match further {
             [] => (None, further),
             [on, number, dashes, rest @ ..] if on == "--on" && dashes == "--" => {
-                (Some(number_of(number)?), rest)
+                (Some(number.to_string_lossy()), rest)
             }
             [on, ..] if on == "--on" => {
                 return Err(
@@ -236,21 +249,16 @@ fn commands(words: &[OsString], main: NodeId, on: Option<NodeId>) -> Result<Vec<
     Ok(all)
 }
 
-fn number_of(word: &OsStr) -> Result<NodeId, String> {
-    let number = word.to_str().and_then(|text| text.parse().ok());
-    let wrong = || format!("--on {}: expected a node id", word.to_string_lossy());
-    number.map(NodeId).ok_or_else(wrong)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn parse(text: &str, on: Option<u32>) -> Result<Vec<(u32, String)>, String> {
         let words: Vec<OsString> = text.split_whitespace().map(OsString::from).collect();
-        let commands = commands(&words, NodeId(1), on.map(NodeId))?;
+        let on = on.map(|node| node.to_string());
+        let commands = commands(&words, NodeId(1), on.as_deref(), &NodeNames::default())?;
         let shown = commands.into_iter().map(|command| {
-            let words = command.words.join(OsStr::new(" "));
+            let words = command.words.join(std::ffi::OsStr::new(" "));
             (command.node.0, words.into_string().unwrap())
         });
         Ok(shown.collect())

@@ -31,9 +31,12 @@ impl EventLog {
         let file = path.map(|path| {
             let name = path.display().to_string();
             let failed = |error: io::Error| format!("{name}: {error}");
-            let file = File::create(path).map_err(failed)?;
-            fcntl(&file, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))
-                .map_err(|error| failed(error.into()))?;
+            let file = crate::files::create(path, true).map_err(failed)?;
+            // The programs share the flags of standard output.
+            if !quorate_sim::input::is_standard(path) {
+                fcntl(&file, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))
+                    .map_err(|error| failed(error.into()))?;
+            }
             Ok::<_, String>(LogFile {
                 name,
                 file,

@@ -96,8 +96,7 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> Result<ExitCode, Failure> {
     let mut success = report_failures(&outcome.report);
     let other_failure = exit_status::report(&outcome.exits, &outcome.context, &mut outcome.report);
     let write = |file: &Option<PathBuf>, text: String| match file {
-        Some(file) => signals::unblocked(|| std::fs::write(file, text))?
-            .map_err(|error| format!("{}: {error}", file.display())),
+        Some(file) => signals::unblocked(|| crate::files::write(file, &text))?,
         None => Ok(()),
     };
     write(&arguments.tap, outcome.report.to_tap())?;

@@ -60,7 +60,7 @@ impl<'a> Runner<'a> {
         arguments: &Arguments,
         plan: &'a Plan,
     ) -> Self {
-        let timeout = arguments.timeout.map(Duration::from_secs);
+        let timeout = arguments.timeout;
         Self {
             server,
             scenario: &plan.scenario,

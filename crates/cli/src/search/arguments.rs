@@ -1,13 +1,15 @@
 //! The arguments of `quorate search`.
 
 use std::ffi::OsString;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use quorate_engine::NodeId;
 use quorate_sim::search::{BaseScenario, Generator, HistoryCheck, StepKind};
 
 use crate::cluster_arguments::ClusterArguments;
 use crate::confinement::Confinement;
+use crate::values::{self, NodeNames};
 
 /// Search for a cluster history that makes a program fail.
 ///
@@ -22,7 +24,7 @@ pub(crate) struct Arguments {
     pub(super) cluster: ClusterArguments,
     /// The node of the program [default: the first]
     #[arg(long, value_name = "NODE")]
-    pub(super) node: Option<u32>,
+    pub(super) node: Option<String>,
     /// The maximum number of runs
     #[arg(long, value_name = "N", default_value_t = 1000)]
     pub(super) runs: u64,
@@ -46,10 +48,9 @@ pub(crate) struct Arguments {
     /// The number of parallel runs [default: the number of processors; 1 with --check]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024))]
     jobs: Option<u16>,
-    /// Seconds of real time after which a run counts as hanging
-    #[arg(long, value_name = "SECONDS", default_value_t = 30,
-          value_parser = clap::value_parser!(u64).range(1..))]
-    pub(super) timeout: u64,
+    /// The real time after which a run counts as hanging; a number is seconds
+    #[arg(long, value_name = "TIME", default_value = "30", value_parser = values::timeout)]
+    pub(super) timeout: Duration,
     /// Write the scenario to a file instead of standard output
     #[arg(long, short, value_name = "FILE")]
     pub(super) output: Option<PathBuf>,
@@ -94,18 +95,18 @@ impl Arguments {
     /// The generator of histories.
     pub(super) fn generator(&self) -> Result<Generator, String> {
         let (file, text) = self.cluster.scenario_text()?;
-        let read = |name: &str| std::fs::read(name).map_err(|error| error.to_string());
+        let read = |name: &str| quorate_sim::input::bytes(Path::new(name));
         let base = BaseScenario::parse(&file, &text, &read).map_err(|error| error.render())?;
         let nodes = base.scenario().config.nodes();
         // A configuration without nodes is refused when it is read.
-        let node = self.node.map(NodeId);
-        let node = node
-            .or_else(|| nodes.first().map(|node| node.id))
-            .unwrap_or(NodeId(1));
-        if let Some(node) = self
+        let first = nodes.first().map_or(1, |node| node.id.0);
+        let names = NodeNames::of_config(&base.scenario().config);
+        let named = self
             .node
-            .filter(|id| !nodes.iter().any(|node| node.id.0 == *id))
-        {
+            .as_ref()
+            .map_or(Ok(first), |word| names.node(word));
+        let node = NodeId(named.map_err(|error| format!("--node {error}"))?);
+        if !nodes.iter().any(|known| known.id == node) {
             return Err(format!("--node {node}: is not in the cluster"));
         }
         let check = self.check.clone().map(|command| HistoryCheck {

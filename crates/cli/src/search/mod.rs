@@ -6,7 +6,7 @@
 mod arguments;
 mod test_run;
 
-use std::path::PathBuf;
+use std::ffi::OsString;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -17,8 +17,10 @@ use quorate_sim::scenario::{Check, Report};
 use quorate_sim::search::{Generator, History, shrink};
 use test_run::{Failed, Trial};
 
+use crate::files::write;
 use crate::output::{self, fail, report};
 use crate::run::{EXPECTATION, FAILED};
+use crate::values::timeout_text;
 
 /// The interval of progress messages.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
@@ -174,9 +176,6 @@ fn conclude(
     seed: u64,
     failure: Option<(&History, &Failed)>,
 ) -> Result<ExitCode, String> {
-    let write = |file: &PathBuf, text: String| {
-        std::fs::write(file, text).map_err(|error| format!("{}: {error}", file.display()))
-    };
     let scenario = failure.map(|(history, failed)| scenario(arguments, history, failed));
     if let Some(file) = &arguments.junit {
         let failed = failure.map(|(_, failed)| failed);
@@ -194,11 +193,11 @@ fn conclude(
             checks: vec![check],
             output: format!("{}\n{output}", scenario.as_deref().unwrap_or_default()),
         };
-        write(file, report.to_junit())?;
+        write(file, &report.to_junit())?;
     }
     match (scenario, &arguments.output) {
         (None, _) => return Ok(ExitCode::SUCCESS),
-        (Some(scenario), Some(file)) => write(file, scenario)?,
+        (Some(scenario), Some(file)) => write(file, &scenario)?,
         (Some(scenario), None) => output::print(scenario)?,
     }
     Ok(EXPECTATION.into())
@@ -206,15 +205,25 @@ fn conclude(
 
 /// The scenario that reproduces a failure.
 fn scenario(arguments: &Arguments, history: &History, failed: &Failed) -> String {
-    let node = arguments
-        .node
-        .map_or(String::new(), |node| format!(" --node {node}"));
-    let timeout = arguments.timeout;
-    let words = arguments.words.iter().map(|word| word.to_string_lossy());
+    let node = arguments.node.as_ref().map(OsString::from);
+    let node = node.map_or(String::new(), |node| format!(" --node {}", quoted(&node)));
+    let timeout = timeout_text(arguments.timeout);
+    let words: Vec<_> = arguments.words.iter().map(quoted).collect();
     format!(
         "# {}.\n#\n#   quorate run --scenario FILE --pace idle --stop-at-end --timeout {timeout}{node} -- {}\n\n{}",
-        failed.first(),
-        words.collect::<Vec<_>>().join(" "),
+        quorate_sim::escape(failed.first()),
+        words.join(" "),
         history.to_toml()
     )
+}
+
+/// A word for a shell, in one line of a comment: what that cannot hold is in the notation `$'\xNN'`.
+fn quoted(word: &OsString) -> String {
+    let plain = word
+        .to_str()
+        .filter(|text| !text.contains('\t') && quorate_sim::escape(text) == *text);
+    match plain.and_then(|text| shlex::try_quote(text).ok()) {
+        Some(text) => text.into_owned(),
+        None => format!("$'{}'", word.as_encoded_bytes().escape_ascii()),
+    }
 }

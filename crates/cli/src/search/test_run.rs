@@ -7,6 +7,7 @@ use std::process::{Output, Stdio};
 use super::Arguments;
 use crate::launch;
 use crate::run::{EXPECTATION, SEED, UNEXPECTED};
+use crate::values::timeout_text;
 
 /// The file from which a run reads its history.
 const SCENARIO: &str = "/dev/stdin";
@@ -46,9 +47,9 @@ impl Trial {
         ]
         .map(OsString::from)
         .to_vec();
-        all.extend(["--timeout".into(), arguments.timeout.to_string().into()]);
-        if let Some(node) = arguments.node {
-            all.extend(["--node".into(), node.to_string().into()]);
+        all.extend(["--timeout".into(), timeout_text(arguments.timeout).into()]);
+        if let Some(node) = &arguments.node {
+            all.extend(["--node".into(), node.into()]);
         }
         all.extend(["--scenario", SCENARIO, "--"].map(OsString::from));
         all.extend(arguments.words.iter().cloned());

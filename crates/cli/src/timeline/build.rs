@@ -1,6 +1,6 @@
 //! Builds the timeline from an event log.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
 use quorate_sim::{LogEvent, Record, View};
@@ -307,20 +307,38 @@ impl Builder {
     /// Joins rows of programs that did the same, between two changes of the cluster.
     fn join_repeated(&mut self) {
         let mut rows: Vec<Row> = Vec::new();
+        // The last row with these nodes and actions since the change.
+        let mut last: HashMap<(Vec<u32>, Vec<Action>), usize> = HashMap::new();
         for row in std::mem::take(&mut self.rows) {
-            let programs = rows.iter_mut().rev();
-            let mut programs = programs.take_while(|before| before.kind == Kind::Program);
-            let same = programs.find(|before| {
-                let together = before.nodes == row.nodes || row.at - before.at < MOMENT;
-                before.actions == row.actions && together
+            if row.kind != Kind::Program {
+                last = HashMap::new();
+                rows.push(row);
+                continue;
+            }
+            let recent = rows.iter().enumerate().rev();
+            let mut recent = recent.take_while(|(_, before)| {
+                before.kind == Kind::Program && row.at - before.at < MOMENT
             });
-            match same {
+            let key = (row.nodes.clone(), row.actions);
+            let together = recent
+                .find(|(_, before)| before.actions == key.1)
+                .map(|(index, _)| index);
+            let repeated = || {
+                last.get(&key)
+                    .copied()
+                    .filter(|index| rows[*index].nodes == key.0)
+            };
+            match together.or_else(repeated).map(|index| &mut rows[index]) {
                 Some(same) if same.nodes == row.nodes => {
                     let (times, _) = same.repeated.unwrap_or((1, same.at));
                     same.repeated = Some((times + 1, row.at));
                 }
                 Some(same) => join(&mut same.nodes, &row.nodes),
-                None => rows.push(row),
+                None => {
+                    let actions = key.1.clone();
+                    last.insert(key, rows.len());
+                    rows.push(Row { actions, ..row });
+                }
             }
         }
         self.rows = rows;

@@ -13,6 +13,7 @@ use std::process::ExitCode;
 use model::Timeline;
 use terminal::Style;
 
+use crate::files;
 use crate::output::Color;
 
 /// Draw the history of a cluster.
@@ -50,19 +51,14 @@ Examples:
 pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode, String> {
     let timeline = read(&arguments.log)?;
     match &arguments.svg {
-        Some(file) => {
-            let written = std::fs::write(file, svg::draw(&timeline));
-            written.map_err(|error| format!("{}: {error}", file.display()))?;
-        }
+        Some(file) => files::write(file, &svg::draw(&timeline))?,
         None => terminal::draw(&timeline, arguments.style()).print()?,
     }
     Ok(ExitCode::SUCCESS)
 }
 
 fn read(path: &Path) -> Result<Timeline, String> {
-    let name = path.display().to_string();
-    let text = std::fs::read_to_string(path).map_err(|error| format!("{name}: {error}"))?;
-    let lines = quorate_sim::read_log(&name, &text).map_err(|error| error.to_string())?;
+    let lines = files::read_log(path)?;
     let title = path.file_name().unwrap_or_default().to_string_lossy();
     Ok(build::timeline(
         &title,

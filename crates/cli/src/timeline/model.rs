@@ -55,7 +55,7 @@ pub(super) enum Kind {
 }
 
 /// `receives members 1 2, quorate`
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Action {
     pub(super) verb: &'static str,
     pub(super) objects: Vec<String>,

@@ -16,6 +16,7 @@ mod escapes;
 mod examples;
 mod faults;
 mod fence_virtd;
+mod files;
 mod fixture;
 mod groups;
 mod growth;
@@ -85,6 +86,7 @@ fn main() -> ExitCode {
     synchronization::run_all(&mut suite);
     environment::run_all(&mut suite);
     confinement::run_all(&mut suite);
+    files::run_all(&mut suite);
     escapes::run_all(&mut suite);
     search::run_all(&mut suite);
     qnetd::run_all(&mut suite);
