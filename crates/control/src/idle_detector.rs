@@ -203,8 +203,10 @@ impl Process {
                 }
                 family.extend(&thread.children);
             }
-            // A thread that was created before its creator was examined is counted now.
-            if self.task.metadata()?.nlink() == 2 + self.threads.len() as u64 {
+            // A thread that was created before its creator was examined is counted now. The count does not show that
+            // a new thread has replaced one that has exited.
+            let all_exist = self.threads.values().all(|thread| !thread.last.is_empty());
+            if all_exist && self.task.metadata()?.nlink() == 2 + self.threads.len() as u64 {
                 return Ok(result);
             }
             let found = threads(self.id);
