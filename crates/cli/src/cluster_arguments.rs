@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use quorate_engine::Compat;
 use quorate_sim::daemon::{DaemonError, SimDaemons};
 use quorate_sim::input;
@@ -65,6 +66,7 @@ impl ClusterArguments {
             scenario.seed = seed;
         }
         self.add_compat(&mut scenario.compat)?;
+        allow_open_files(scenario.config.nodes().len())?;
         Ok(scenario)
     }
 
@@ -154,6 +156,27 @@ impl ClusterArguments {
             cluster.insert("other_machine".to_owned(), true.into());
         }
         toml::Table::from_iter([("cluster".to_owned(), cluster.into())])
+    }
+}
+
+/// Raises the limit of open files if it is too low for this number of nodes.
+fn allow_open_files(nodes: usize) -> Result<(), String> {
+    const PER_NODE: u64 = 10;
+    const FOR_PROGRAMS: u64 = 1024;
+    let needed = PER_NODE * (nodes as u64 + 1);
+    match getrlimit(Resource::RLIMIT_NOFILE) {
+        Ok((_, hard)) if hard < needed => Err(format!(
+            "{nodes} nodes require {needed} open files, and the limit is {hard}; raise it with ulimit -n"
+        )),
+        Ok((soft, hard)) if soft < needed + 4 * PER_NODE => {
+            let raised = setrlimit(
+                Resource::RLIMIT_NOFILE,
+                hard.min(needed + FOR_PROGRAMS),
+                hard,
+            );
+            raised.map_err(|error| format!("the limit of open files: {error}"))
+        }
+        _ => Ok(()),
     }
 }
 

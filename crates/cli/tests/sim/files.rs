@@ -223,6 +223,11 @@ fn excess_is_refused_briefly() {
     ] {
         directory.assert_refused(&format!("quorate {words} /dev/zero"), "the limit of 16 MiB");
     }
+    directory.assert_refused(
+        "ulimit -n 1024; quorate run --nodes 2000 -- true",
+        "20010 open files",
+    );
+    printed(&directory.run("ulimit -Sn 100; quorate run -q --nodes 20 -- true"));
     directory.write("deep.conf", "a {\n".repeat(100_000));
     directory.assert_refused(
         "quorate check deep.conf",
