@@ -187,7 +187,7 @@ fn errors_name_place_reason_and_corosyncs_message() {
         ),
         (
             "\u{a0}a: 1\n".to_owned(),
-            "f:1:1: \u{a0}a: invalid key; expected 3 to 255 letters, digits or . _ - / :",
+            "f:1:1: \u{a0}a: invalid key; expected 3 to 255 letters, digits or . _ - / :; line 1 has a no-break space",
         ),
         (
             file("token: 10\n", NODE, ""),
