@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 
 use quorate_clock::programs::{CONNECTOR, SERVICES};
 use quorate_ipc::peer_credentials;
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 use rustix::net::sockopt::socket_type;
 use rustix::net::{
@@ -21,6 +22,12 @@ use rustix::net::{
 use rustix::process::geteuid;
 
 use crate::process::{ancestors, run_dir_of};
+
+/// How long an exiting process may take from losing its environment to closing its sockets.
+const EXIT_TIME: Timespec = Timespec {
+    tv_sec: 0,
+    tv_nsec: 500_000_000,
+};
 
 /// Serves the socket in a cluster's directory, in threads that last as long as the process.
 ///
@@ -96,6 +103,11 @@ fn serve(client: &OwnedFd, cluster: &Path) -> Result<(), Errno> {
         .filter_map(run_dir_of)
         .any(|dir| dir.starts_with(cluster))
     {
+        return Ok(());
+    }
+    // A listener that exits after its one connection can no longer be examined, and no longer be reached.
+    let mut closed = [PollFd::new(&socket, PollFlags::empty())];
+    if poll(&mut closed, Some(&EXIT_TIME))? > 0 {
         return Ok(());
     }
     shutdown(&socket, Shutdown::Both)?;
