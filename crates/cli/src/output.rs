@@ -44,16 +44,20 @@ impl Text {
         &self.0
     }
 
-    /// Writes it to standard output. A reader that has gone away is not an error.
+    /// Writes it to standard output.
     pub(crate) fn print(&self) -> Result<(), String> {
-        let mut stdout = io::stdout().lock();
-        let written = stdout.write_all(self.0.as_bytes());
-        match written.and_then(|()| stdout.flush()) {
-            Err(error) if error.kind() != ErrorKind::BrokenPipe => {
-                Err(format!("standard output: {error}"))
-            }
-            _ => Ok(()),
+        print_bytes(self.0.as_bytes())
+    }
+}
+
+/// Writes to standard output without escaping. A reader that has gone away is not an error.
+pub(crate) fn print_bytes(bytes: &[u8]) -> Result<(), String> {
+    let mut stdout = io::stdout().lock();
+    match stdout.write_all(bytes).and_then(|()| stdout.flush()) {
+        Err(error) if error.kind() != ErrorKind::BrokenPipe => {
+            Err(format!("standard output: {error}"))
         }
+        _ => Ok(()),
     }
 }
 

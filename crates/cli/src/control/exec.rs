@@ -93,8 +93,7 @@ pub(crate) fn env(arguments: &Env) -> Result<ExitCode, CommandError> {
     let lines = variables
         .map(|(name, value)| [b"export ", name.as_bytes(), b"=", &quoted(&value), b"\n"].concat());
     // For a shell, and so not escaped.
-    output::write_all(std::io::stdout(), &lines.concat())
-        .map_err(|error| format!("standard output: {error}"))?;
+    output::print_bytes(&lines.concat())?;
     Ok(ExitCode::SUCCESS)
 }
 
