@@ -330,6 +330,7 @@ static void differences(void)
 	cpg_handle_t cpg = open_cpg();
 	cmap_track_handle_t tracker;
 	cmap_handle_t cmap;
+	cs_error_t result;
 	void *zero_copy;
 
 	cmap_initialize(&cmap);
@@ -341,7 +342,11 @@ static void differences(void)
 	printf("deleted tracker: %s\n", cs_error_name(cmap_dispatch(cmap, CS_DISPATCH_ONE)));
 	cpg_zcb_alloc(cpg, MIB + 1, &zero_copy);
 	join(cpg, &(struct cpg_name){ 1, "z" });
-	SHOW("zero copy", MIB + 1, cpg_zcb_mcast_joined(cpg, CPG_TYPE_AGREED, zero_copy, MIB + 1));
+	/* Corosync interrupts a message in fragments when the join completes meanwhile. */
+	do {
+		result = cpg_zcb_mcast_joined(cpg, CPG_TYPE_AGREED, zero_copy, MIB + 1);
+	} while (result == CS_ERR_INTERRUPT || result == CS_ERR_TRY_AGAIN);
+	SHOW("zero copy", MIB + 1, result);
 	cpg_finalize(cpg);
 	printf("free: %s\n", cs_error_name(cpg_zcb_free(cpg, zero_copy)));
 }
