@@ -1,4 +1,4 @@
-//! Replaces the generated sections of `docs/performance.md`.
+//! Replaces the generated sections of `docs/internals/benchmarks.md`.
 
 use std::fs;
 use std::path::Path;

@@ -1,5 +1,5 @@
 //! `make bench-client`: compares the client libraries with the originals on one corosync. Writes its section of
-//! docs/performance.md and docs/performance.svg.
+//! docs/internals/benchmarks.md and docs/internals/benchmarks.svg.
 //! `cargo bench --bench client -- instructions` (or `latency`, `processors`, `scale`, `messages`) measures only that.
 //! Targets are printed, and are not part of the page.
 
@@ -100,9 +100,9 @@ fn main() {
         verdicts.push_str(&format!("\n{place}:\n\n{}", targets(rows)));
     }
     println!("{text}\n### Targets\n\n{verdicts}");
-    let docs = source_root().join("docs");
-    document::replace(&docs.join("performance.md"), "client", &text);
-    std::fs::write(docs.join("performance.svg"), chart::svg(&rows)).expect("docs can be written");
+    let docs = source_root().join("docs/internals");
+    document::replace(&docs.join("benchmarks.md"), "client", &text);
+    std::fs::write(docs.join("benchmarks.svg"), chart::svg(&rows)).expect("docs can be written");
 }
 
 fn print(rows: &[Row]) {

@@ -1,4 +1,4 @@
-//! The table in docs/performance.md.
+//! The table in docs/internals/benchmarks.md.
 
 use std::fmt::Write as _;
 

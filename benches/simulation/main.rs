@@ -1,5 +1,5 @@
 //! `make bench-sim`: compares the simulated cluster with `corosync-vqsim` and with real daemons. Writes its
-//! section of docs/performance.md.
+//! section of docs/internals/benchmarks.md.
 
 mod check;
 mod clients;
@@ -72,6 +72,6 @@ fn main() {
     text.push_str("\n### Check of a corosync.conf\n\n");
     text.push_str(&check::measure());
     println!("{text}");
-    let document = source_root().join("docs/performance.md");
+    let document = source_root().join("docs/internals/benchmarks.md");
     document::replace(&document, "simulation", &text);
 }

@@ -1,4 +1,4 @@
-//! Unusual host programs with the original library and with ours: both must behave as `docs/behaviour.md`
+//! Unusual host programs with the original library and with ours: both must behave as `docs/reference/differences-libraries.md`
 //! documents.
 
 use std::path::PathBuf;

@@ -39,9 +39,9 @@ fn main() -> ExitCode {
     suite.run()
 }
 
-/// The C program of `docs/simulation.md`.
+/// The C program of `docs/guide/tests-in-code.md`.
 fn documented_example_succeeds() {
-    let page = source_root().join("docs/simulation.md");
+    let page = source_root().join("docs/guide/tests-in-code.md");
     let page = std::fs::read_to_string(page).expect("committed");
     let (_, rest) = page.split_once("```c\n").expect("the page shows a program");
     let (code, _) = rest.split_once("```").expect("the program ends");

@@ -104,7 +104,7 @@ fn every_function_has_manual_page() {
 
 /// In a row of a status table, without the prefix that the table's head gives.
 fn status_tables_name_every_function() {
-    let text = fs::read_to_string(source_root().join("docs/libraries.md")).expect("text");
+    let text = fs::read_to_string(source_root().join("docs/reference/libraries.md")).expect("text");
     let rows = text.lines().filter(|line| line.starts_with("| `"));
     let named: BTreeSet<_> = rows
         .flat_map(|row| row.split('|').nth(1).unwrap_or_default().split('`'))
@@ -119,7 +119,7 @@ fn status_tables_name_every_function() {
         let short = short.unwrap_or(name);
         assert!(
             named.contains(short),
-            "{name} is in no table of docs/libraries.md"
+            "{name} is in no table of docs/reference/libraries.md"
         );
     }
 }

@@ -1,4 +1,4 @@
-//! The files of `docs/ci.md`, and `action.yml`, pass with a correct daemon and fail with a broken one.
+//! The files of `docs/guide/ci.md`, and `action.yml`, pass with a correct daemon and fail with a broken one.
 //!
 //! Their commands run as they are written, except that releases are downloaded from a directory, and that no packages
 //! are installed.
@@ -11,7 +11,7 @@ use quorate_testkit::compile::make;
 use quorate_testkit::{Requirements, Scratch, Suite, add_tests, source_root};
 use yaml_rust2::{Yaml, YamlLoader};
 
-const DOCUMENT: &str = include_str!("../../docs/ci.md");
+const DOCUMENT: &str = include_str!("../../docs/guide/ci.md");
 const ACTION: &str = include_str!("../../action.yml");
 const DOWNLOADS: &str = "https://github.com/quorate/quorate";
 

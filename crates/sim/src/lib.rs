@@ -25,40 +25,7 @@
 //! [`scenario`] runs scenarios written in TOML, [`search`] generates random ones, and [`replay`]
 //! makes one from a recording. [`daemon`] serves corosync's sockets to programs.
 //!
-//! # The model
-//!
-//! **Network.** Every node is in one group. Nodes in the same group reach each other if they are
-//! running and not paused. There are no one-way partitions and no lost packets.
-//!
-//! **Rings** (`totemsrp.c` of corosync 3.1). A starting node forms a ring of its own. A ring's
-//! representative is its lowest node id. Its sequence number is the highest one stored by a member,
-//! plus 4; a start adds 1 first. Members keep it across restarts.
-//!
-//! **Detection** uses the timeouts of the configuration (`totemconfig.c`):
-//!
-//! | event | detected after |
-//! |---|---|
-//! | crash, partition or pause | token timeout plus consensus timeout |
-//! | clean stop | 5 ms |
-//! | rings that reach each other | a random part of `merge` (200 ms), plus the consensus timeout if a node was just lost |
-//! | interruption shorter than the token timeout | not detected: the token is retransmitted |
-//! | interruption between both timeouts | `join` (50 ms): a new ring of the same nodes |
-//!
-//! All nodes of a group detect an event at the same time. A ring with a lost member delivers
-//! nothing until the next ring forms.
-//!
-//! **Order.** A token round takes 0.1 to 0.2 ms, as on a local network. Messages of a round are delivered to all members
-//! before the next one; undelivered messages are sent on the next ring. The order of senders
-//! follows corosync's token, with random delays, so that every order is possible.
-//!
-//! **Synchronization** has the phases of `sync.c`: the nodes exchange their lists of services, then
-//! synchronize and activate service by service, votequorum last.
-//!
-//! **Violations.** A paused or separated node may consider itself quorate until it detects the
-//! change, as on a real cluster, where only fencing helps. This is not a [violation](Violation).
-//!
-//! **Randomness** only concerns detection times and the token. [`Cluster::replay_rings`] replaces
-//! both by a recording.
+//! `docs/reference/limits.md` describes the model and what it leaves out.
 #![forbid(unsafe_code)]
 
 mod client_event;
