@@ -30,30 +30,25 @@
 
 mod client_event;
 mod cluster;
-pub mod config;
 pub mod daemon;
-mod escape;
 pub mod failures;
 pub mod fault;
-pub mod input;
 mod log;
 pub mod replay;
-mod rng;
 pub mod scenario;
 pub mod search;
 mod services;
-mod source_span;
 
 pub use client_event::{Argument, ClientEvent, ClientTrace, Delivered};
 pub use cluster::{
     Cluster, DEVICE_NAME, DaemonState, DeviceAction, OperationError, Output, OutputKind,
     RecordedRing, Violation, ViolationKind,
 };
-pub use escape::{escape, escape_xml};
 pub use log::format::notification;
 pub use log::{
     LOG_VERSION, LogError, LogEvent, LogLine, NodeView, OWN_FLAGS, Record, View, read_log,
     read_log_from,
 };
+pub use quorate_conf::{self as config, SourceSpan, escape, escape_xml, input};
+use quorate_random as rng;
 pub use services::cpg::CpgReply;
-pub use source_span::SourceSpan;

@@ -19,8 +19,9 @@ use std::sync::Mutex;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use configuration::{GATED, Random};
+use configuration::GATED;
 use quorate_engine::{Compat, NodeId, QuorumConfig};
+use quorate_random::Rng;
 use quorate_sim::config::ClusterConfig;
 use quorate_sim::{Cluster, DaemonState};
 use runner::{Settings, run_scenarios};
@@ -44,14 +45,14 @@ fn has_tie_breaker_list(config: &QuorumConfig) -> bool {
 }
 
 struct Scenario {
-    random: Random,
+    random: Rng,
     cluster: Cluster,
     partition_of: BTreeMap<u32, usize>,
 }
 
 impl Scenario {
     fn new(seed: u64) -> (Self, String) {
-        let mut random = Random(seed);
+        let mut random = Rng::new(seed);
         let quorum = loop {
             let group = random.pick(&GATED);
             let quorum = configuration::random(group, &mut random);

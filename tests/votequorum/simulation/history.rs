@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_random::Rng;
 use serde::{Deserialize, Serialize};
 
 use crate::configurations::Configuration;
@@ -134,25 +135,8 @@ impl World {
     }
 }
 
-struct Dice(u64);
-
-impl Dice {
-    /// Xorshift, with a multiplication to mix small seeds.
-    fn below(&mut self, limit: u32) -> u32 {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        let mixed = self.0.wrapping_mul(0x2545_F491_4F6C_DD1D) >> 33;
-        u32::try_from(mixed % u64::from(limit)).expect("it is below 2^32")
-    }
-
-    fn one_of(&mut self, nodes: &[u32]) -> Option<u32> {
-        if nodes.is_empty() {
-            return None;
-        }
-        let last = u32::try_from(nodes.len()).expect("few nodes");
-        Some(nodes[self.below(last) as usize])
-    }
+fn one_of(rng: &mut Rng, nodes: &[u32]) -> Option<u32> {
+    nodes.get(rng.below(nodes.len())).copied()
 }
 
 impl Configuration {
@@ -161,18 +145,18 @@ impl Configuration {
         if let Some(fixed) = self.fixed {
             return fixed();
         }
-        let mut dice = Dice(seed.wrapping_add(1).wrapping_mul(0x9E37_79B9_7F4A_7C15));
+        let mut rng = Rng::new(seed);
         let mut world = World::new(self);
         let mut history = vec![Operation::StartAll];
         world.apply(&history[0]);
         while history.len() <= STEPS {
-            let with_device = self.has_device() && dice.below(2) == 0;
-            let drawn = if self.first > 0 && dice.below(3) == 0 {
-                self.draw_reload(&mut dice, &world)
+            let with_device = self.has_device() && rng.below(2) == 0;
+            let drawn = if self.first > 0 && rng.below(3) == 0 {
+                self.draw_reload(&mut rng, &world)
             } else if with_device {
-                self.draw_for_device(&mut dice, &world)
+                self.draw_for_device(&mut rng, &world)
             } else {
-                self.draw(&mut dice, &world)
+                self.draw(&mut rng, &world)
             };
             if let Some(operation) = drawn {
                 world.apply(&operation);
@@ -183,49 +167,49 @@ impl Configuration {
     }
 
     /// A random operation; `None` if it is not possible in this state.
-    fn draw(&self, dice: &mut Dice, world: &World) -> Option<Operation> {
+    fn draw(&self, rng: &mut Rng, world: &World) -> Option<Operation> {
         let all: Vec<u32> = (1..=self.nodes()).collect();
         let running: Vec<u32> = world.running.iter().copied().collect();
         let is_down = |node: &u32| !running.contains(node) && world.listed.contains(node);
         let down: Vec<u32> = all.iter().copied().filter(is_down).collect();
         let sum = self.votes.iter().sum::<u32>();
-        match dice.below(10) {
-            0 if running.len() > 1 => Some(Operation::Kill(dice.one_of(&running)?)),
-            1 if running.len() > 1 => Some(Operation::Stop(dice.one_of(&running)?)),
-            2 | 3 => Some(Operation::Start(dice.one_of(&down)?)),
+        match rng.below(10) {
+            0 if running.len() > 1 => Some(Operation::Kill(one_of(rng, &running)?)),
+            1 if running.len() > 1 => Some(Operation::Stop(one_of(rng, &running)?)),
+            2 | 3 => Some(Operation::Start(one_of(rng, &down)?)),
             4 | 8 if world.together() && running.len() > 1 => {
                 let (left, right): (Vec<u32>, Vec<u32>) =
-                    all.iter().partition(|_| dice.below(2) == 0);
+                    all.iter().partition(|_| rng.below(2) == 0);
                 let cuts = |side: &[u32]| side.iter().any(|node| running.contains(node));
                 (cuts(&left) && cuts(&right)).then(|| Operation::Partition(vec![left, right]))
             }
             5 | 9 if !world.together() => Some(Operation::Heal),
             6 => Some(Operation::SetExpected {
-                on: dice.one_of(&running)?,
-                expected: 1 + dice.below(sum + 2),
+                on: one_of(rng, &running)?,
+                expected: 1 + rng.below(sum + 2),
             }),
             7 => Some(Operation::SetVotes {
-                on: dice.one_of(&running)?,
-                node: match self.has_device() && dice.below(3) == 0 {
+                on: one_of(rng, &running)?,
+                node: match self.has_device() && rng.below(3) == 0 {
                     true => 0,
-                    false => dice.one_of(&running)?,
+                    false => one_of(rng, &running)?,
                 },
-                votes: 1 + dice.below(4),
+                votes: 1 + rng.below(4),
             }),
             _ => None,
         }
     }
 
     /// Adds stopped nodes, and removes stopped or running ones.
-    fn draw_reload(&self, dice: &mut Dice, world: &World) -> Option<Operation> {
-        let on = dice.one_of(&world.listed_running())?;
+    fn draw_reload(&self, rng: &mut Rng, world: &World) -> Option<Operation> {
+        let on = one_of(rng, &world.listed_running())?;
         let is_possible = |node: &u32| world.listed.contains(node) || !world.running.contains(node);
         let others: Vec<u32> = (1..=self.nodes())
             .filter(|node| *node != on && is_possible(node))
             .collect();
         let mut nodes = world.listed.clone();
-        for _ in 0..=dice.below(2) {
-            let node = dice.one_of(&others)?;
+        for _ in 0..=rng.below(2) {
+            let node = one_of(rng, &others)?;
             if !nodes.remove(&node) {
                 nodes.insert(node);
             }
@@ -234,32 +218,32 @@ impl Configuration {
         world.together().then_some(Operation::Reload { on, nodes })
     }
 
-    fn draw_for_device(&self, dice: &mut Dice, world: &World) -> Option<Operation> {
+    fn draw_for_device(&self, rng: &mut Rng, world: &World) -> Option<Operation> {
         let has_device = |node: &u32| world.devices.contains_key(node);
         let running = world.running.iter().copied();
         let (with, without): (Vec<u32>, Vec<u32>) = running.partition(has_device);
-        match dice.below(8) {
+        match rng.below(8) {
             0..3 => Some(Operation::Register {
-                on: dice.one_of(&without)?,
-                vote: dice.below(4) > 0,
+                on: one_of(rng, &without)?,
+                vote: rng.below(4) > 0,
             }),
             3 | 4 => {
-                let on = dice.one_of(&with)?;
+                let on = one_of(rng, &with)?;
                 let vote = !world.devices[&on];
                 Some(Operation::Vote { on, vote })
             }
             5 => Some(Operation::MasterWins {
-                on: dice.one_of(&with)?,
-                allow: dice.below(3) > 0,
+                on: one_of(rng, &with)?,
+                allow: rng.below(3) > 0,
             }),
-            6 => Some(Operation::Unregister(dice.one_of(&with)?)),
+            6 => Some(Operation::Unregister(one_of(rng, &with)?)),
             _ => {
-                let on = dice.one_of(&with)?;
+                let on = one_of(rng, &with)?;
                 let others = world.running.iter().copied().filter(|&node| node != on);
                 let others: Vec<u32> = others.collect();
-                let and = match dice.below(2) {
+                let and = match rng.below(2) {
                     0 => None,
-                    _ => dice.one_of(&others),
+                    _ => one_of(rng, &others),
                 };
                 Some(Operation::LoseDevice { on, and })
             }

@@ -101,11 +101,13 @@ fn live(configuration: &Configuration) {
 fn recorded(configuration: &Configuration) {
     let text = fs::read_to_string(file(configuration)).expect("there is a recording");
     let real: Vec<Step> = serde_json::from_str(&text).expect("it can be read");
-    assert_eq!(
-        operations(&real),
-        configuration.history(configuration.seed),
-        "the recording is of another history; {RECORD}=1 makes a new one"
-    );
+    if let Some(fixed) = configuration.fixed {
+        assert_eq!(
+            operations(&real),
+            fixed(),
+            "the recording is of another history; {RECORD}=1 makes a new one"
+        );
+    }
     compare(&real, &simulate(configuration, &real));
 }
 

@@ -3,6 +3,7 @@
 use std::fmt::Write;
 
 use quorate_engine::{NodelistEntry, QuorumConfig};
+use quorate_random::Rng;
 
 /// `last_man_standing_window`, in milliseconds.
 pub(crate) const WINDOW_MS: u32 = 300;
@@ -38,32 +39,7 @@ pub(crate) const REPORTED: [Group; 4] = [
     Group::LastManStanding,
 ];
 
-/// SplitMix64.
-pub(crate) struct Random(pub(crate) u64);
-
-impl Random {
-    fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut z = self.0;
-        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        z ^ (z >> 31)
-    }
-
-    pub(crate) fn below(&mut self, limit: usize) -> usize {
-        usize::try_from(self.next() % u64::try_from(limit).unwrap()).unwrap()
-    }
-
-    pub(crate) fn chance(&mut self, percent: usize) -> bool {
-        self.below(100) < percent
-    }
-
-    pub(crate) fn pick<T: Copy>(&mut self, from: &[T]) -> T {
-        from[self.below(from.len())]
-    }
-}
-
-pub(crate) fn random(group: Group, random: &mut Random) -> QuorumConfig {
+pub(crate) fn random(group: Group, random: &mut Rng) -> QuorumConfig {
     let count = match group {
         Group::TwoNode => 2,
         Group::LastManStanding => 3 + random.below(4),

@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 use quorate_engine::{Compat, Input, NodeId, QuorumConfig, RingId};
+use quorate_random::Rng;
 
 use crate::cluster::{Cluster, SyncOrder};
-use crate::configuration::{self, Group, Random, WINDOW_MS};
+use crate::configuration::{self, Group, WINDOW_MS};
 use crate::simulator::State;
 
 const PARTITIONS: usize = 4;
@@ -32,7 +33,7 @@ enum Action {
 /// node's messages before it sends its own, which can decide which nodes are quorate. The scenario
 /// therefore keeps every cluster that is consistent with vqsim's output so far, mostly one.
 pub(crate) struct Scenario {
-    random: Random,
+    random: Rng,
     group: Group,
     config: QuorumConfig,
     candidates: Vec<Cluster>,
@@ -41,7 +42,7 @@ pub(crate) struct Scenario {
 
 impl Scenario {
     pub(crate) fn new(group: Group, seed: u64) -> Self {
-        let mut random = Random(seed);
+        let mut random = Rng::new(seed);
         let config = configuration::random(group, &mut random);
         let order = match group {
             Group::WaitForAll | Group::TieBreakerWaitForAll | Group::LastManStanding => {

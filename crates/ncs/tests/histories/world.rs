@@ -50,7 +50,7 @@ pub(crate) struct World {
     pub(crate) announced: u32,
     pub(crate) ledger: Ledger,
     pub(crate) tally: Tally,
-    pub(crate) random: u64,
+    pub(crate) random: quorate_random::Rng,
     pub(crate) serial: u64,
     /// A node on which no program has ever run, if there is one.
     pub(crate) idle_node: Option<u32>,
@@ -70,7 +70,7 @@ impl World {
             announced: 0,
             ledger: Ledger::default(),
             tally: Tally::default(),
-            random: seed | 1,
+            random: quorate_random::Rng::new(seed),
             serial: 0,
             idle_node: None,
             has_legacy: false,
@@ -88,12 +88,8 @@ impl World {
         world
     }
 
-    /// xorshift, so that histories are reproducible.
     pub(crate) fn below(&mut self, end: u64) -> u64 {
-        self.random ^= self.random << 13;
-        self.random ^= self.random >> 7;
-        self.random ^= self.random << 17;
-        (self.random >> 11) % end
+        self.random.below(end)
     }
 
     pub(crate) fn fresh(&mut self) -> u64 {
@@ -112,8 +108,7 @@ impl World {
     pub(crate) fn step(&mut self, op: Op) {
         match op {
             Op::Run { seed, steps } => {
-                self.random ^= seed;
-                self.random |= 1;
+                self.random = quorate_random::Rng::new(self.random.next_u64() ^ seed);
                 for _ in 0..steps {
                     self.run_one();
                 }

@@ -20,8 +20,8 @@ use super::error::{ScenarioError, ScenarioErrorKind};
 use super::raw::{OLD_KEYS, RawScenario, RawStep};
 use super::values::Word;
 use super::{Allowed, Operation, SETTLE, Scenario, time, values};
+use crate::SourceSpan;
 use crate::cluster::{Cluster, DaemonState};
-use crate::source_span::SourceSpan;
 
 /// Returns the content of a file.
 type Read<'a> = &'a dyn Fn(&str) -> Result<Vec<u8>, String>;

@@ -11,10 +11,13 @@ use super::timeouts::{MIN_HOLD, MIN_TIMEOUT, Parameters};
 
 /// `totem.transport`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub(crate) enum Transport {
+pub enum Transport {
+    /// kronosnet.
     #[default]
     Knet,
+    /// UDP unicast.
     Udpu,
+    /// UDP multicast.
     Udp,
 }
 

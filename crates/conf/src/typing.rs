@@ -233,14 +233,14 @@ pub(super) fn kind_of(key: &str) -> Kind {
 }
 
 /// Whether votequorum reads `quorum.NAME`.
-pub(crate) fn is_quorum_key(name: &str) -> bool {
+pub fn is_quorum_key(name: &str) -> bool {
     matches!(name, "auto_tie_breaker_node" | "device.model")
         || kind_of(&format!("quorum.{name}")) != Kind::Str
 }
 
 /// Converts a value for a key that is set at runtime. Other keys than those of corosync.conf are
 /// strings, or `u32` for a number; `quorum.cancel_wait_for_all` is a `u8`.
-pub(crate) fn key_value(key: &str, text: &str, is_number: bool) -> Result<Value, String> {
+pub fn key_value(key: &str, text: &str, is_number: bool) -> Result<Value, String> {
     let kind = match kind_of(key) {
         _ if key == "quorum.cancel_wait_for_all" => Kind::U8,
         Kind::Str if is_number => Kind::U32,

@@ -9,7 +9,7 @@ use serde::Serialize;
 
 /// Prefixes of the keys that a reload removes if they are no longer in the file, in the order of
 /// removal (`cfg.c` of corosync 3.1).
-pub(crate) const RELOADED: [&str; 6] = [
+pub const RELOADED: [&str; 6] = [
     "logging.",
     "totem.",
     "nodelist.",
@@ -76,7 +76,7 @@ const READ_ONLY: [&str; 24] = [
 
 /// Whether only corosync may change this key.
 #[must_use]
-pub(crate) fn is_read_only(key: &str) -> bool {
+pub fn is_read_only(key: &str) -> bool {
     READ_ONLY.contains(&key)
         || READ_ONLY_PREFIXES
             .iter()
@@ -110,7 +110,7 @@ pub enum Value {
 
 impl Value {
     /// A string of any bytes.
-    pub(crate) fn text(bytes: &[u8]) -> Self {
+    pub fn text(bytes: &[u8]) -> Self {
         match std::str::from_utf8(bytes) {
             Ok(text) => Value::from(text),
             Err(_) => Value::Other {
@@ -121,7 +121,7 @@ impl Value {
     }
 
     /// The type and the bytes in cmap's protocol; those of a string include its NUL.
-    pub(crate) fn encode(&self) -> (u8, Vec<u8>) {
+    pub fn encode(&self) -> (u8, Vec<u8>) {
         match self {
             Value::U8(number) => (value_type::U8, vec![*number]),
             Value::U16(number) => (value_type::U16, number.to_ne_bytes().to_vec()),
@@ -133,7 +133,8 @@ impl Value {
         }
     }
 
-    pub(crate) fn decode(kind: u8, bytes: &[u8]) -> Self {
+    /// The reverse of [`Self::encode`].
+    pub fn decode(kind: u8, bytes: &[u8]) -> Self {
         let typed = || {
             Some(match kind {
                 value_type::U8 => Value::U8(u8::from_ne_bytes(bytes.try_into().ok()?)),
@@ -250,7 +251,7 @@ impl Keys {
     }
 
     /// The keys that a reload of `file` does not remove.
-    pub(crate) fn kept(&self, file: &Keys) -> Self {
+    pub fn kept(&self, file: &Keys) -> Self {
         let kept = self.0.iter().filter(|(key, _)| {
             file.get(key).is_some() || !RELOADED.iter().any(|prefix| key.starts_with(prefix))
         });

@@ -1,33 +1,41 @@
 //! Reads corosync.conf, and accepts what corosync 3.1.7 accepts.
 //!
+//! Internal to Quorate: any release may change its interface.
+//!
 //! The file becomes the same cmap keys as in corosync, with the same types. Everything else is
 //! derived from these keys, at startup and when a key is changed at runtime. `problem` lists
 //! corosync's errors in the order of its checks.
+//!
+//! Scenarios and logs share its way to [read a file](input), to [name a place](SourceSpan) in one and to [quote](escape) it.
+#![forbid(unsafe_code)]
 
 mod accounts;
 mod advice;
 mod derive;
 mod error;
+mod escape;
+pub mod input;
 mod keys;
 mod logging;
 mod machine;
 mod parser;
 mod problem;
+mod source_span;
 mod start;
 mod timeouts;
 mod totem;
 mod typing;
 
 pub use advice::Advice;
-pub use derive::NodeConfig;
-pub(crate) use derive::quorum_config;
+pub use derive::{NodeConfig, quorum_config};
 pub use error::ConfigError;
-pub use keys::{Keys, Value};
-pub(crate) use keys::{RELOADED, is_read_only};
+pub use escape::{escape, escape_xml};
+pub use keys::{Keys, RELOADED, Value, is_read_only};
 pub use machine::Machine;
+pub use source_span::SourceSpan;
 pub use timeouts::Timing;
-pub(crate) use totem::Transport;
-pub(crate) use typing::{is_quorum_key, key_value};
+pub use totem::Transport;
+pub use typing::{is_quorum_key, key_value};
 
 use std::sync::Arc;
 
@@ -43,7 +51,8 @@ const MAX_ERRORS: usize = 100;
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct ClusterConfig {
     machine: Arc<Machine>,
-    pub(crate) keys: Keys,
+    /// The cmap keys.
+    pub keys: Keys,
     /// Keys of `totem.interface` that corosync adds at its start on the first node.
     generated: Vec<(String, Value)>,
     nodes: Vec<NodeConfig>,
@@ -89,7 +98,7 @@ impl ClusterConfig {
     }
 
     /// The keys of a file that corosync can read, even if it refuses them.
-    pub(crate) fn parse_keys(&self, text: &[u8]) -> Option<Keys> {
+    pub fn parse_keys(&self, text: &[u8]) -> Option<Keys> {
         let parsed = parser::parse(&self.machine, "", text).ok()?;
         parsed.errors.is_empty().then_some(parsed.keys)
     }
@@ -260,7 +269,7 @@ impl ClusterConfig {
     }
 
     /// Where its files and host names are.
-    pub(crate) fn machine(&self) -> &Machine {
+    pub fn machine(&self) -> &Machine {
         &self.machine
     }
 
@@ -283,18 +292,19 @@ impl ClusterConfig {
     }
 
     /// Keys of `totem.interface` that corosync adds at its start on this node.
-    pub(crate) fn interface_keys(&self, node: &NodeConfig) -> Vec<(String, Value)> {
+    pub fn interface_keys(&self, node: &NodeConfig) -> Vec<(String, Value)> {
         let mut keys = self.generated.clone();
         keys.extend(totem::bind_addresses(&self.keys, node.position));
         keys
     }
 
     /// `runtime.config.totem.*`.
-    pub(crate) fn runtime_keys(&self) -> Vec<(String, Value)> {
+    pub fn runtime_keys(&self) -> Vec<(String, Value)> {
         self.totem.runtime_keys()
     }
 
-    pub(crate) fn transport(&self) -> Transport {
+    /// `totem.transport`.
+    pub fn transport(&self) -> Transport {
         self.totem.transport
     }
 }

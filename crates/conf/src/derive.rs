@@ -82,7 +82,7 @@ pub(super) fn write_nodes(keys: &mut Keys, nodes: impl IntoIterator<Item = u32>)
 }
 
 /// votequorum's configuration. Keys of the wrong type are ignored.
-pub(crate) fn quorum_config(keys: &Keys) -> QuorumConfig {
+pub fn quorum_config(keys: &Keys) -> QuorumConfig {
     let on = |name: &str| keys.u8(&format!("quorum.{name}")).map(|value| value != 0);
     let number = |name: &str| keys.u32(&format!("quorum.{name}"));
     let default = QuorumConfig::default();
