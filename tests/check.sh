@@ -39,7 +39,7 @@ export work
 export -f run
 # The largest suites keep the processors busy. Of the others, those that mostly wait start first, beside one that computes.
 run_jobs 2 "$work"/{sim,host_programs,ncssdk}-*.job
-run_jobs 5 "$work"/{votequorum-,vqsim-,packaging-,hostile-,quorum-,cfg-,simulation-,}*.job
+run_jobs 5 "$work"/{votequorum-,vqsim-,packaging-,hostile-,quorum-,cfg-,}*.job
 cat "$work"/*.log* > "$work/all"
 
 # Rust's own harness cannot skip a test while it runs: such a test prints "skipped: REASON", and counts as passed there.

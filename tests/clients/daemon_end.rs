@@ -88,7 +88,7 @@ macro_rules! sessions {
     ($suite:expr, $($Session:ident: $Buffer:ident $(, $fragments:expr)?;)*) => {$(
         for (ipc_type, transport) in IpcType::ALL {
             let service = Service::$Session;
-            let name = format!("daemon_end/{}_{transport}_reports_end_after_events", service.name());
+            let name = format!("{}_{transport}_reports_end_after_events", service.name());
             let test = move || {
                 let session = || $Session::from(abandoned(service, ipc_type, $Session::start));
                 let mut buffer = $Buffer::new();

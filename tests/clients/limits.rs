@@ -19,14 +19,14 @@ pub(crate) fn run_all(suite: &mut Suite) {
         ("other_names", "device of 254: CS_OK\n"),
         ("bursts", "cmap: 250 of 250\n"),
     ] {
-        let name = format!("limits/{part}_return_same_results");
+        let name = format!("{part}_return_same_results");
         suite.test_with(&name, &needs, move || {
             let cluster = Cluster::builder().system("sched_rr: no").start();
             let text = run_with_both(cluster.node(1), &program("limits"), &[part]);
             assert!(text.contains(line), "{text}");
         });
     }
-    add_tests!(suite, &needs, "limits/", [listed_results_differ]);
+    add_tests!(suite, &needs, [listed_results_differ]);
 }
 
 fn listed_results_differ() {

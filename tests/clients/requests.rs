@@ -24,10 +24,9 @@ pub(crate) fn run_all(suite: &mut Suite) {
     add_tests!(
         suite,
         &needs,
-        "requests/",
         [every_function_sends_same_requests, listed_requests_differ]
     );
-    add_tests!(suite, "requests/", [program_calls_every_function]);
+    add_tests!(suite, [program_calls_every_function]);
 }
 
 /// The length and every field of a request. Numbers that each process chooses are left out, and long data is shortened.

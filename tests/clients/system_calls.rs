@@ -12,7 +12,6 @@ pub(crate) fn run_all(suite: &mut Suite) {
     add_tests!(
         suite,
         &needs.header("corosync/cpg.h"),
-        "system_calls/",
         [only_guard_and_peek_exceed_original]
     );
 }

@@ -10,7 +10,6 @@ pub(crate) fn run_all(suite: &mut Suite, needs: &Requirements) {
     add_tests!(
         suite,
         &needs,
-        "cmapctl/",
         [
             output_of_each_option_is_identical,
             tracked_changes_are_identical

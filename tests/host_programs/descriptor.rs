@@ -34,7 +34,6 @@ pub(super) fn run(suite: &mut Suite) {
     add_tests!(
         suite,
         &needs,
-        "descriptor/",
         [
             late_byte_leaves_descriptor_unreadable,
             forked_child_takes_each_queued_event_once,

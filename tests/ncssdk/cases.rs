@@ -21,7 +21,7 @@ pub(crate) fn run(suite: &mut Suite, needs: &Requirements) {
         ("ncs_exits", &EXITS),
     ] {
         for (case, expected) in list {
-            suite.test_on(&cluster, &format!("cases/{case}"), needs, move |cluster| {
+            suite.test_on(&cluster, case, needs, move |cluster| {
                 let node = running(cluster);
                 let command = node.command(program(program_name)).with_args([case]);
                 assert_eq!(run_program(cluster, command), *expected);
@@ -30,7 +30,7 @@ pub(crate) fn run(suite: &mut Suite, needs: &Requirements) {
     }
     suite.test_on(
         &cluster,
-        "cases/exception_propagates_through_dispatch",
+        "exception_propagates_through_dispatch",
         needs,
         |cluster| {
             let node = running(cluster);
@@ -43,7 +43,7 @@ pub(crate) fn run(suite: &mut Suite, needs: &Requirements) {
     let python = needs.clone().program("python3");
     suite.test_on(
         &cluster,
-        "cases/python_exits_after_register",
+        "python_exits_after_register",
         &python,
         |cluster| {
             let script = source_root().join("tests/ncssdk/exit_after_register.py");
@@ -56,7 +56,7 @@ pub(crate) fn run(suite: &mut Suite, needs: &Requirements) {
             }
         },
     );
-    suite.test_with("cases/register_during_callback_is_accepted", needs, || {
+    suite.test_with("register_during_callback_is_accepted", needs, || {
         let cluster = Cluster::builder().nodes(2).start();
         let command = cluster.node(1).command(program("ncs_threads"));
         let printed = run_program(
@@ -67,28 +67,18 @@ pub(crate) fn run(suite: &mut Suite, needs: &Requirements) {
         deregister NCS_SUCCESS NCS_SUCCESS, callbacks ended 1\n";
         assert_eq!(printed, expected);
     });
-    add_tests!(
-        suite,
-        needs,
-        "cases/",
-        [every_function_works_over_ipc_sockets]
-    );
+    add_tests!(suite, needs, [every_function_works_over_ipc_sockets]);
     suite.test_on(
         &cluster,
-        "cases/register_without_daemon_returns_not_member",
+        "register_without_daemon_returns_not_member",
         needs,
         |cluster| {
             let command = cluster.switch().space().command(program("ncs_calls"));
             assert_eq!(register_error(cluster, command), "NCS_NOT_MEMBER");
         },
     );
-    suite.test_on(
-        &cluster,
-        "cases/register_timeout_returns_failure",
-        needs,
-        limits,
-    );
-    add_tests!(suite, needs, "cases/", [node_id_above_32_is_not_supported]);
+    suite.test_on(&cluster, "register_timeout_returns_failure", needs, limits);
+    add_tests!(suite, needs, [node_id_above_32_is_not_supported]);
 }
 
 /// The node, with its daemon restarted if a case has killed it.

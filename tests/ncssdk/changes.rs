@@ -9,7 +9,6 @@ pub(crate) fn run(suite: &mut Suite, needs: &Requirements) {
     add_tests!(
         suite,
         needs,
-        "changes/",
         [
             killed_node_is_reported_to_all,
             stopped_node_counts_as_failed,

@@ -12,7 +12,6 @@ pub(crate) fn run(suite: &mut Suite, needs: &Requirements) {
     add_tests!(
         suite,
         needs,
-        "epoch_change/",
         [
             every_node_is_called_when_a_node_joins_or_leaves,
             handle_is_the_one_from_register,

@@ -15,7 +15,6 @@ pub(crate) fn run(suite: &mut Suite, needs: &Requirements) {
     add_tests!(
         suite,
         needs,
-        "limits/",
         [
             calls_time_out_when_daemon_is_suspended,
             query_returns_while_daemons_socket_is_full,

@@ -14,8 +14,8 @@ use quorate_testkit::{
 use crate::program;
 
 pub(crate) fn run(suite: &mut Suite, needs: &Requirements) {
-    add_tests!(suite, "locks/", [checker_detects_two_holders]);
-    add_tests!(suite, needs, "locks/", [no_two_holders_while_nodes_fail]);
+    add_tests!(suite, [checker_detects_two_holders]);
+    add_tests!(suite, needs, [no_two_holders_while_nodes_fail]);
 }
 
 const KEYS: u32 = 8;

@@ -15,7 +15,6 @@ pub(crate) fn run(suite: &mut Suite) {
     add_tests!(
         suite,
         &needs,
-        "command/",
         [
             works_when_copied_alone,
             works_from_archive_with_its_libraries,
@@ -29,7 +28,6 @@ pub(crate) fn run(suite: &mut Suite) {
         add_tests!(
             suite,
             &needs,
-            "command/",
             [
                 works_from_cargo_install_git,
                 works_from_cargo_install_path,
@@ -117,7 +115,7 @@ fn runs_program_with_address_sanitizer() {
         "install-command",
         &[format!("PREFIX={}", scratch.path().display())],
     );
-    let program = CProgram::new("start").source("tests/confinement/start.c");
+    let program = CProgram::new("start").source("tests/sim/commands/confinement/start.c");
     let program = program
         .flag("-fsanitize=address")
         .link("votequorum")

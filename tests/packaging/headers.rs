@@ -14,27 +14,17 @@ pub(crate) fn run(suite: &mut Suite) {
     let ours = Requirements::none().ours().program("cc").program("c++");
     let both = ours.clone().header("corosync/votequorum.h");
     suite.test_with(
-        "headers/compile_in_every_c_and_cxx_version",
+        "compile_in_every_c_and_cxx_version",
         &ours,
         compile_everywhere,
     );
-    suite.test_with(
-        "headers/compile_programs_of_original",
-        &both,
-        source_compatible,
-    );
-    suite.test_with("headers/types_have_layout_of_original", &both, layouts);
-    add_tests!(suite, &both, "headers/", [common_functions]);
-    add_tests!(
-        suite,
-        &ours,
-        "headers/",
-        [compile_without_corosync_and_libqb]
-    );
+    suite.test_with("compile_programs_of_original", &both, source_compatible);
+    suite.test_with("types_have_layout_of_original", &both, layouts);
+    add_tests!(suite, &both, [common_functions]);
+    add_tests!(suite, &ours, [compile_without_corosync_and_libqb]);
     add_tests!(
         suite,
         &both.clone().header("qb/qbhdb.h"),
-        "headers/",
         [names_work_as_with_original, macros_include_the_originals]
     );
 }

@@ -22,7 +22,6 @@ pub(crate) fn run(suite: &mut Suite) {
     add_tests!(
         suite,
         &needs,
-        "install/",
         [
             build_run_and_remove,
             destdir,

@@ -17,7 +17,6 @@ pub(crate) fn run(suite: &mut Suite) {
     add_tests!(
         suite,
         &needs,
-        "loading/",
         [
             program_linked_with_original_starts,
             program_linked_with_ours_starts,
@@ -27,7 +26,7 @@ pub(crate) fn run(suite: &mut Suite) {
         ]
     );
     suite.test_with(
-        "loading/plugin_finds_cs_strerror",
+        "plugin_finds_cs_strerror",
         &needs.program("pkg-config"),
         plugin_finds_cs_strerror,
     );

@@ -9,20 +9,16 @@ use crate::output_of;
 
 pub(crate) fn run(suite: &mut Suite) {
     let ours = Requirements::none().ours().program("cc").program("c++");
-    suite.test_with("ncssdk/header_accepts_types_of_program", &ours, own_types);
-    add_tests!(suite, &ours, "ncssdk/", [layout]);
+    suite.test_with("header_accepts_types_of_program", &ours, own_types);
+    add_tests!(suite, &ours, [layout]);
     suite.test_with(
-        "ncssdk/header_tells_novells_declarations_from_ours",
+        "header_tells_novells_declarations_from_ours",
         &ours,
         authors,
     );
-    suite.test_with(
-        "ncssdk/manual_page_lists_every_declaration",
-        &ours,
-        man_page,
-    );
+    suite.test_with("manual_page_lists_every_declaration", &ours, man_page);
     let readelf = ours.clone().program("readelf");
-    suite.test_with("ncssdk/dlclose_does_not_unload", &readelf, never_unloaded);
+    suite.test_with("dlclose_does_not_unload", &readelf, never_unloaded);
 }
 
 /// Identical types stand beside the header's; others of the same widths take their place.

@@ -21,7 +21,6 @@ pub(crate) fn run(suite: &mut Suite) {
     add_tests!(
         suite,
         &needs,
-        "rpm/",
         [packages_replace_corosynclib_without_its_files]
     );
 }

@@ -14,7 +14,6 @@ pub(crate) fn run(suite: &mut Suite) {
     add_tests!(
         suite,
         &needs,
-        "static_linking/",
         [c_program_with_rust_library_runs, rust_program_runs]
     );
 }

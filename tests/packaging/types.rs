@@ -15,13 +15,13 @@ pub(crate) fn run(suite: &mut Suite) {
         .program("abidiff")
         .program("cc")
         .header("corosync/votequorum.h");
-    suite.test_with("types/match_header", &needs, types_match_header);
+    suite.test_with("match_header", &needs, types_match_header);
     suite.test_with(
-        "types/of_original_are_unchanged",
+        "of_original_are_unchanged",
         &needs,
         original_types_are_unchanged,
     );
-    add_tests!(suite, &needs, "types/", [changes_are_detected]);
+    add_tests!(suite, &needs, [changes_are_detected]);
 }
 
 /// Our library as `make test-programs` builds it for this: the debug information has all types.

@@ -16,7 +16,6 @@ pub(crate) fn run_all(suite: &mut Suite) {
     add_tests!(
         suite,
         &needs,
-        "bindings/",
         [
             rust_corosync_output_is_identical,
             quorate_client_answers_like_original

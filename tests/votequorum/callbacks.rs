@@ -10,20 +10,15 @@ pub(crate) fn run_all(suite: &mut Suite) {
     let needs = Requirements::cluster()
         .program("corosync-quorumtool")
         .ours();
-    suite.test_with(
-        "callbacks/membership_changes_over_knet_are_identical",
-        &needs,
-        || membership_changes_are_identical(Transport::Knet),
-    );
-    suite.test_with(
-        "callbacks/membership_changes_over_udpu_are_identical",
-        &needs,
-        || membership_changes_are_identical(Transport::Udpu),
-    );
+    suite.test_with("membership_changes_over_knet_are_identical", &needs, || {
+        membership_changes_are_identical(Transport::Knet)
+    });
+    suite.test_with("membership_changes_over_udpu_are_identical", &needs, || {
+        membership_changes_are_identical(Transport::Udpu)
+    });
     add_tests!(
         suite,
         &needs,
-        "callbacks/",
         [dispatch_returns_library_error_when_daemon_exits]
     );
 }

@@ -13,7 +13,6 @@ pub(crate) fn run_all(suite: &mut Suite) {
     add_tests!(
         suite,
         &needs,
-        "calls/",
         [
             one_node_results_are_identical,
             socket_ipc_results_are_identical,

@@ -15,7 +15,6 @@ pub(crate) fn run_all(suite: &mut Suite) {
     add_tests!(
         suite,
         &needs,
-        "daemon/",
         [
             killed_daemon_returns_library_error,
             stopped_daemon_returns_library_error,

@@ -11,20 +11,14 @@ pub(crate) fn run_all(suite: &mut Suite) {
                   net {\nhost: 127.0.0.1\n}\n}";
     let cluster = SharedClusters::new(Cluster::builder().nodes(3).quorum(device));
     for name in tests_in(include_str!("manual_pages.c")) {
-        suite.test_on(
-            &cluster,
-            &format!("manual_pages/{name}"),
-            &needs,
-            move |cluster| {
-                let program = program("manual_pages");
-                let command = || cluster.node(1).command(&program).with_args([name]);
-                let [original, ours] =
-                    Library::BOTH.map(|library| cluster.outcome(library, command()));
-                assert!(
-                    original.is_good() && ours.is_good(),
-                    "original: {original}\nours: {ours}"
-                );
-            },
-        );
+        suite.test_on(&cluster, name, &needs, move |cluster| {
+            let program = program("manual_pages");
+            let command = || cluster.node(1).command(&program).with_args([name]);
+            let [original, ours] = Library::BOTH.map(|library| cluster.outcome(library, command()));
+            assert!(
+                original.is_good() && ours.is_good(),
+                "original: {original}\nours: {ours}"
+            );
+        });
     }
 }

@@ -8,7 +8,7 @@ use crate::compare::program;
 
 pub(crate) fn run_all(suite: &mut Suite) {
     let needs = Requirements::cluster().ours();
-    add_tests!(suite, &needs, "page_size/", [corosync_replies_with_any]);
+    add_tests!(suite, &needs, [corosync_replies_with_any]);
 }
 
 /// `tests/votequorum/page_size.c`.

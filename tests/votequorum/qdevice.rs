@@ -23,7 +23,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
         .program("corosync-qnetd")
         .ours();
     suite.test_with(
-        "qdevice/votes_after_partition_and_heal_are_identical",
+        "votes_after_partition_and_heal_are_identical",
         &needs,
         || {
             let [original, ours] = Library::BOTH.map(history);

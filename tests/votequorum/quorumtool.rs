@@ -22,7 +22,6 @@ pub(crate) fn run_all(suite: &mut Suite) {
     add_tests!(
         suite,
         &needs,
-        "quorumtool/",
         [
             output_of_each_option_is_identical,
             output_with_mixed_libraries_is_identical,

@@ -14,7 +14,7 @@ use crate::compare::assert_same;
 
 pub(crate) fn run_all(suite: &mut Suite) {
     let needs = Requirements::cluster().program("sbd").ours();
-    suite.test_with("sbd/results_of_its_calls_are_identical", &needs, || {
+    suite.test_with("results_of_its_calls_are_identical", &needs, || {
         let [original, ours] = Library::BOTH.map(history);
         assert_same("results of sbd's calls", &original, &ours);
     });

@@ -23,7 +23,6 @@ pub(crate) fn run_all(suite: &mut Suite) {
     add_tests!(
         suite,
         &needs,
-        "testkit/",
         [
             dropped_cluster_leaves_nothing,
             panicking_test_leaves_nothing,

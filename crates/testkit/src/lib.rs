@@ -10,7 +10,9 @@
 
 mod config;
 
+pub mod any_cluster;
 pub mod cluster;
+pub mod command;
 pub mod compare;
 pub mod compile;
 pub mod daemon;
@@ -24,6 +26,7 @@ pub mod process;
 pub mod random;
 pub mod requirements;
 pub mod scratch;
+pub mod setting;
 pub mod suite;
 pub mod wait;
 pub mod watcher;

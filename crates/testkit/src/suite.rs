@@ -1,7 +1,12 @@
 //! Test suites on `libtest-mimic`, for tests that may be skipped: they need real daemons, a
 //! compiler or other programs.
+//!
+//! The name of a test starts with the file that adds it, relative to the suite's `main.rs`:
+//! `programs/pacemaker/one_node_behaves_the_same` is in `programs/pacemaker.rs`.
 
 use std::env;
+use std::panic::Location;
+use std::path::Path;
 use std::process::{Command, ExitCode};
 use std::thread;
 
@@ -42,6 +47,8 @@ const IS_ALONE: &str = "QUORATE_TEST_IS_ALONE";
 #[derive(Debug)]
 pub struct Suite {
     arguments: Arguments,
+    /// The directory of the suite's `main.rs`.
+    directory: &'static Path,
     tests: Vec<Trial>,
     /// Whether each test has a process of its own.
     separate: bool,
@@ -50,6 +57,7 @@ pub struct Suite {
 impl Suite {
     /// An empty suite. It understands the arguments of Rust's own test programs.
     #[must_use]
+    #[track_caller]
     pub fn from_arguments() -> Self {
         let mut arguments = Arguments::from_args();
         let processors = thread::available_parallelism().map_or(1, usize::from);
@@ -58,6 +66,7 @@ impl Suite {
             .get_or_insert(PER_PROCESSOR * processors);
         Self {
             arguments,
+            directory: caller().parent().expect("a file has a directory"),
             tests: Vec::new(),
             separate: false,
         }
@@ -66,6 +75,7 @@ impl Suite {
     /// An empty suite whose tests run in a process each, because they count what the whole process
     /// holds: descriptors, threads, memory.
     #[must_use]
+    #[track_caller]
     pub fn with_processes() -> Self {
         Self {
             separate: env::var_os(IS_ALONE).is_none(),
@@ -74,6 +84,7 @@ impl Suite {
     }
 
     /// Adds a test.
+    #[track_caller]
     pub fn test<O: Into<Outcome>>(
         &mut self,
         name: &str,
@@ -83,13 +94,18 @@ impl Suite {
     }
 
     /// Adds a test that is skipped if this machine lacks something it needs.
+    #[track_caller]
     pub fn test_with<O: Into<Outcome>>(
         &mut self,
         name: &str,
         needs: &Requirements,
         body: impl FnOnce() -> O + Send + 'static,
     ) {
-        let (needs, separate) = (needs.clone(), self.separate.then(|| name.to_owned()));
+        let file = caller().strip_prefix(self.directory);
+        let name = full_name(file.expect("the test is in the suite's directory"), name);
+        let is_new = self.tests.iter().all(|test| test.name() != name);
+        assert!(is_new, "two tests have the name {name}");
+        let (needs, separate) = (needs.clone(), self.separate.then(|| name.clone()));
         self.tests.push(Trial::ignorable_test(name, move || {
             let outcome = match needs.check() {
                 Err(missing) => Outcome::Skipped(missing),
@@ -103,6 +119,7 @@ impl Suite {
     }
 
     /// Adds a test that runs on a cluster which other tests of the suite may have used.
+    #[track_caller]
     pub fn test_on<O: Into<Outcome>>(
         &mut self,
         cluster: &SharedClusters,
@@ -121,22 +138,38 @@ impl Suite {
     }
 }
 
-/// Adds functions to a [`Suite`] as tests of the same name. Requirements and a prefix are optional:
-/// `add_tests!(suite, &needs, "header/", [one, two])`.
+/// Adds functions to a [`Suite`] as tests of the same name. Requirements are optional:
+/// `add_tests!(suite, &needs, [one, two])`.
 #[macro_export]
 macro_rules! add_tests {
     ($suite:expr, [$($test:ident),+ $(,)?]) => {
         $($suite.test(stringify!($test), $test);)+
     };
-    ($suite:expr, $prefix:literal, [$($test:ident),+ $(,)?]) => {
-        $($suite.test(concat!($prefix, stringify!($test)), $test);)+
-    };
     ($suite:expr, $needs:expr, [$($test:ident),+ $(,)?]) => {
         $($suite.test_with(stringify!($test), $needs, $test);)+
     };
-    ($suite:expr, $needs:expr, $prefix:literal, [$($test:ident),+ $(,)?]) => {
-        $($suite.test_with(concat!($prefix, stringify!($test)), $needs, $test);)+
-    };
+}
+
+#[track_caller]
+fn caller() -> &'static Path {
+    Path::new(Location::caller().file())
+}
+
+/// The name of a test that this file of a suite adds.
+#[track_caller]
+fn full_name(file: &Path, name: &str) -> String {
+    let module = file.with_extension("");
+    let parts = module.iter().filter_map(|part| part.to_str());
+    let mut parts: Vec<_> = parts
+        .filter(|part| !["main", "mod"].contains(part))
+        .collect();
+    let is_repeated = |(prefix, _)| parts.contains(&prefix);
+    assert!(
+        !name.split_once('/').is_some_and(is_repeated),
+        "{name}: the suite adds the prefix, write the name without it"
+    );
+    parts.push(name);
+    parts.join("/")
 }
 
 /// Runs a test of this program in a new process.
@@ -183,6 +216,14 @@ fn completion(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn name_starts_with_file() {
+        let name = |file| full_name(Path::new(file), "one");
+        assert_eq!(name("programs/dlm.rs"), "programs/dlm/one");
+        assert_eq!(name("original/mod.rs"), "original/one");
+        assert_eq!(name("main.rs"), "one");
+    }
 
     #[test]
     fn skipped_test_fails_if_all_tests_are_required() {

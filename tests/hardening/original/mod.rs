@@ -43,7 +43,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
         if traced::CASES.iter().any(|case| case.0 == name) {
             needs = needs.program("strace");
         }
-        suite.test_with(&format!("original/{name}"), &needs, move || {
+        suite.test_with(name, &needs, move || {
             let cluster = Cluster::builder().start();
             let node = cluster.node(1);
             let attacker = Attacker::start(node, name);
@@ -51,7 +51,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
         });
     }
     suite.test_with(
-        &format!("original/{}", requests::DEVICE),
+        requests::DEVICE,
         &Requirements::cluster(),
         requests::reply_to_disconnected_qdevice_crashes_daemon,
     );

@@ -15,13 +15,13 @@ use std::sync::{Arc, Mutex};
 use zerocopy::IntoBytes;
 
 pub(crate) fn run(suite: &mut Suite) {
-    suite.test("floods/endless_key_list_ends_with_error", || {
+    suite.test("endless_key_list_ends_with_error", || {
         assert_no_leaks(endless_key_list)
     });
-    suite.test("floods/permanent_flow_control_returns_error", || {
+    suite.test("permanent_flow_control_returns_error", || {
         assert_no_leaks(flow_control)
     });
-    suite.test("floods/full_socket_returns_timeout", || {
+    suite.test("full_socket_returns_timeout", || {
         assert_no_leaks(full_socket)
     });
 }

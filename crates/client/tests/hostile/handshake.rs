@@ -30,13 +30,9 @@ const ERRNOS: [i32; 6] = [-1, -11, -13, -24, -28, -38];
 pub(crate) fn run(suite: &mut Suite) {
     for (ipc_type, name) in IpcType::ALL {
         let mut test = |what: &str, act: fn(IpcType)| {
-            suite.test_with(
-                &format!("handshake/{what}{name}"),
-                &ipc_type.needs(),
-                move || {
-                    ipc_type.run_in_network(|| assert_no_leaks(|| act(ipc_type)));
-                },
-            );
+            suite.test_with(&format!("{what}{name}"), &ipc_type.needs(), move || {
+                ipc_type.run_in_network(|| assert_no_leaks(|| act(ipc_type)));
+            });
         };
         test("invalid_fields_with_", invalid_fields);
         test("random_faults_with_", random_faults);
@@ -45,12 +41,10 @@ pub(crate) fn run(suite: &mut Suite) {
             test("damaged_ring_headers_with_", damaged_headers);
         }
     }
-    suite.test("handshake/closed_at_every_byte", || {
+    suite.test("closed_at_every_byte", || {
         assert_no_leaks(closed_at_every_byte);
     });
-    suite.test("handshake/never_answered", || {
-        assert_no_leaks(never_answered)
-    });
+    suite.test("never_answered", || assert_no_leaks(never_answered));
 }
 
 /// Passes the response to each client through `spoil`; the counter is the number of the next client.

@@ -22,13 +22,9 @@ const RANDOM_CONVERSATIONS: usize = 1000;
 pub(crate) fn run(suite: &mut Suite) {
     for (ipc_type, name) in IpcType::ALL {
         let mut test = |what: &str, act: fn(IpcType)| {
-            suite.test_with(
-                &format!("messages/{what}{name}"),
-                &ipc_type.needs(),
-                move || {
-                    ipc_type.run_in_network(|| assert_no_leaks(|| act(ipc_type)));
-                },
-            );
+            suite.test_with(&format!("{what}{name}"), &ipc_type.needs(), move || {
+                ipc_type.run_in_network(|| assert_no_leaks(|| act(ipc_type)));
+            });
         };
         test("each_fault_through_", each_fault);
         test("random_faults_through_", random_faults);

@@ -1,0 +1,152 @@
+//! `quorate check`.
+
+use std::fs;
+use std::process::Output;
+
+use quorate_testkit::command::{config_with, printed, quorate_command};
+use quorate_testkit::{Scratch, Suite, add_tests};
+
+pub(crate) fn run_all(suite: &mut Suite) {
+    add_tests!(
+        suite,
+        [
+            file_with_errors_lists_all_of_them,
+            four_nodes_with_ffsplit_survive_two_nodes,
+            two_node_cluster_has_two_quorate_sides,
+            json_has_every_case,
+            strict_fails_with_advice,
+        ]
+    );
+}
+
+/// Runs the command on a cluster of equal nodes.
+fn check(nodes: usize, quorum: &str, options: &[&str]) -> Output {
+    let scratch = Scratch::new("check");
+    let file = config_with(&scratch, nodes, quorum);
+    let file = file.to_str().expect("a scratch directory is UTF-8");
+    quorate_command("check", &[options, &[file]].concat())
+}
+
+/// The lines after the name of the file.
+fn text(output: &Output) -> String {
+    let text = printed(output);
+    let long = text.lines().skip(1).find(|line| line.chars().count() > 80);
+    assert_eq!(long, None);
+    let (first, rest) = text.split_once('\n').expect("several lines");
+    assert!(
+        first.ends_with("corosync.conf: valid, corosync starts with it"),
+        "{first}"
+    );
+    rest.to_owned()
+}
+
+const FFSPLIT: &str =
+    "device {\nmodel: net\nvotes: 1\nnet {\nhost: qnetd\nalgorithm: ffsplit\n}\n}";
+
+fn file_with_errors_lists_all_of_them() {
+    let scratch = Scratch::new("check");
+    let file = scratch.path().join("corosync.conf");
+    let config = "totem {\n    version: 3\n    token: 5s\n}\nnodelist {\n    node {\n        \
+                  ring0_addr: 10.0.0.1\n        nodeid: 1\n    }\n}\nquorum {\n    \
+                  provider: corosync_votequorum\n    two_node: 1\n    device {\n        \
+                  model: net\n    }\n}\n";
+    fs::write(&file, config).expect("it can be written");
+    let name = file.to_str().expect("a scratch directory is UTF-8");
+    let output = quorate_command("check", &[name]);
+    assert_eq!(output.status.code(), Some(2));
+    let expected = "\
+FILE: corosync refuses it: 3 errors
+  3:12: totem.token: expected a number from 0 to 4294967295, found '5s'
+      corosync: Value of key \"totem.token\" is expected to be integer in range
+      (0..4294967295), but \"5s\" was given
+  2:14: totem.version: expected 2
+      corosync: This totem parser can only parse version 2 configurations.
+  13:15: quorum.two_node: cannot be combined with quorum.device; remove one of
+         them
+      corosync -t accepts it, but the daemon says: configuration error: two_node
+      and quorum device cannot be configured at the same time!
+";
+    let found = String::from_utf8_lossy(&output.stdout).replace(name, "FILE");
+    assert_eq!(found, expected);
+}
+
+fn four_nodes_with_ffsplit_survive_two_nodes() {
+    let expected = "
+Cluster quorate
+    4 nodes, 5 votes, 1 of them from the quorum device; quorum is 3
+  + survives any 2 nodes, at once or one after another
+  + a split 2 | 2 keeps the side with node 1
+  + any other split keeps the larger side
+  + without the quorum device, survives any 1 node
+
+Advice
+  ! nodelist.node.ring1_addr: with a single link, one switch or cable can split
+    the cluster; add a second network, unless the first is redundant by itself
+
+Failure                               Quorate                Without quorum
+any 1 node                            3 nodes                -
+uneven split                          the larger side        the smaller side
+split into halves                     2 nodes, with node 1   2 nodes
+the only link                         -                      4 single nodes
+the quorum device                     4 nodes                -
+any 2 nodes                           2 nodes                -
+any 1 node and the only link          -                      3 single nodes
+any 1 node and the quorum device      3 nodes                -
+the only link and the quorum device   -                      4 single nodes
+";
+    assert_eq!(text(&check(4, FFSPLIT, &[])), expected);
+}
+
+fn two_node_cluster_has_two_quorate_sides() {
+    let text = text(&check(2, "two_node: 1", &["--color", "never"]));
+    for line in [
+        "  + survives any 1 node\n",
+        "  ! a split 1 | 1 leaves TWO quorate sides: only fencing helps\n",
+        "split into halves                     2 single nodes         SPLIT BRAIN\n",
+    ] {
+        assert!(text.contains(line), "{text}");
+    }
+}
+
+fn json_has_every_case() {
+    let json = printed(&check(3, "", &["--json"]));
+    let verdict: serde_json::Value = serde_json::from_str(&json).expect("JSON");
+    assert_eq!(verdict["valid"], true);
+    let failures = &verdict["failures"];
+    assert_eq!(
+        (&failures["votes"], &failures["quorum"]),
+        (&3.into(), &2.into())
+    );
+    let cases = failures["cases"].as_array().expect("a list");
+    let has = |failures: serde_json::Value, at_once: bool, quorate: serde_json::Value| {
+        let is_it =
+            |case: &&serde_json::Value| case["failures"] == failures && case["at_once"] == at_once;
+        let case = cases.iter().find(is_it).expect("every case is there");
+        assert_eq!(case["quorate"], quorate);
+    };
+    has(
+        serde_json::json!([{"node": 2}]),
+        false,
+        serde_json::json!([[1, 3]]),
+    );
+    has(
+        serde_json::json!([{"node": 2}, {"node": 3}]),
+        true,
+        serde_json::json!([]),
+    );
+    has(
+        serde_json::json!([{"node": 3}, {"node": 2}]),
+        false,
+        serde_json::json!([]),
+    );
+    has(
+        serde_json::json!([{"split": [1, 3]}]),
+        false,
+        serde_json::json!([[1, 3]]),
+    );
+}
+
+fn strict_fails_with_advice() {
+    let status = |options: &[&str]| check(4, "", options).status.code();
+    assert_eq!((status(&[]), status(&["--strict"])), (Some(0), Some(1)));
+}

@@ -1,0 +1,245 @@
+//! Files as people save them, nodes and times as they type them, and the limits of both.
+
+use std::fs;
+use std::process::{Command, Output};
+
+use quorate_testkit::command::{config, errors, executable, finish, printed, spawn};
+use quorate_testkit::{Requirements, Scratch, Suite, add_tests};
+
+const SCENARIO: &str = "# ü\n[cluster]\nnodes = 3\n[[step]]\nat = \"1m30s\"\nkill = 3\n[[step]]\nexpect = { node = 1, votes = 2 }\n";
+
+pub(crate) fn run_all(suite: &mut Suite) {
+    add_tests!(
+        suite,
+        &Requirements::none().program("bash").program("prove"),
+        [
+            encodings_give_same_result,
+            cut_log_is_read_with_warning,
+            hosts_are_read_or_reported,
+            invisible_cause_is_named,
+            pipes_work_as_files,
+            nodes_have_lists_ranges_and_names,
+            found_scenario_keeps_any_argument,
+            excess_is_refused_briefly,
+            prove_accepts_report
+        ]
+    );
+}
+
+/// A directory with `s.toml` and `corosync.conf`.
+struct Directory(Scratch);
+
+impl Directory {
+    fn new() -> Self {
+        let directory = Self(Scratch::new("files"));
+        directory.write("s.toml", SCENARIO);
+        config(&directory.0, 4);
+        directory
+    }
+
+    fn write(&self, name: &str, content: impl AsRef<[u8]>) {
+        fs::write(self.0.path().join(name), content).expect("a file");
+    }
+
+    fn read(&self, name: &str) -> String {
+        fs::read_to_string(self.0.path().join(name)).expect("it was written")
+    }
+
+    fn run(&self, script: &str) -> Output {
+        let script = format!("quorate() {{ \"$0\" \"$@\"; }}\n{script}");
+        let mut command = Command::new("bash");
+        command.args(["-ec", &script, executable()]);
+        finish(spawn(command.current_dir(self.0.path())))
+    }
+
+    #[track_caller]
+    fn assert_refused(&self, script: &str, part: &str) {
+        let output = self.run(script);
+        let text = String::from_utf8_lossy(&output.stdout).into_owned() + &errors(&output);
+        assert!(
+            matches!(output.status.code(), Some(1 | 2 | 64)),
+            "{script}: {text}"
+        );
+        assert!(text.contains(part), "{script}: {text}");
+        assert!(text.len() < 50_000, "{script}: {} bytes", text.len());
+    }
+}
+
+fn variants(text: &str) -> [Vec<u8>; 5] {
+    let marked = format!("\u{feff}{text}").replace('\n', "\r\n");
+    [
+        format!("\u{feff}{text}").into(),
+        text.replace('\n', "\r\n").into(),
+        marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        marked.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+        text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+    ]
+}
+
+fn encodings_give_same_result() {
+    let directory = Directory::new();
+    let (run, draw) = (
+        "quorate run -q --scenario s.toml --log -",
+        "quorate timeline log",
+    );
+    let log = printed(&directory.run(run));
+    directory.write("log", &log);
+    let picture = printed(&directory.run(draw));
+    assert!(picture.contains("killed"), "{picture}");
+    for (scenario, saved_log) in variants(SCENARIO).into_iter().zip(variants(&log)) {
+        directory.write("s.toml", scenario);
+        directory.write("log", saved_log);
+        assert_eq!(printed(&directory.run(run)), log);
+        assert_eq!(printed(&directory.run(draw)), picture);
+    }
+    for words in ["run --scenario", "run --replay", "timeline", "check"] {
+        let script = format!("gzip < s.toml > packed; quorate {words} packed");
+        directory.assert_refused(&script, "packed: is compressed with gzip");
+    }
+}
+
+fn cut_log_is_read_with_warning() {
+    let directory = Directory::new();
+    let log = printed(&directory.run("quorate run -q --scenario s.toml --log - | tee log"));
+    let whole = printed(&directory.run("quorate timeline log"));
+    let warning = format!("log:{}: the log is cut off", log.lines().count() + 1);
+    for end in [&b"{\"time_us\":9"[..], b"{\"text\":\"\xc3", &[0; 5000]] {
+        directory.write("log", [log.as_bytes(), end].concat());
+        let output = directory.run("quorate timeline log");
+        assert_eq!(printed(&output), whole);
+        assert!(errors(&output).contains(&warning), "{}", errors(&output));
+    }
+    directory.write("log", log.repeat(2));
+    directory.assert_refused("quorate timeline log", "a second recording or log begins");
+}
+
+fn hosts_are_read_or_reported() {
+    let directory = Directory::new();
+    let named = directory
+        .read("corosync.conf")
+        .replace("10.77.0.1", "first.invalid");
+    directory.write("corosync.conf", named);
+    for hosts in variants("10.1.0.1 first.invalid\n# none\n10.1.0 second\n") {
+        directory.write("hosts", hosts);
+        for words in [
+            "check corosync.conf --hosts hosts",
+            "run -q --config corosync.conf --hosts hosts -- true",
+        ] {
+            let output = directory.run(&format!("quorate {words}"));
+            printed(&output);
+            let warning = "hosts:3: the line is ignored; expected an address and names";
+            assert_eq!(errors(&output), format!("quorate: warning: {warning}\n"));
+        }
+    }
+}
+
+fn invisible_cause_is_named() {
+    let directory = Directory::new();
+    let clean = directory.read("corosync.conf");
+    let [marked, _, utf16, ..] = variants(&clean);
+    let spaced = clean.replace("version: 2", "version:\u{a0}2").into();
+    for (text, cause) in [
+        (marked, "byte order mark"),
+        (utf16, "UTF-16"),
+        (spaced, "a no-break space"),
+    ] {
+        directory.write("bad.conf", text);
+        directory.assert_refused("quorate check bad.conf", cause);
+    }
+    directory.write("nul.conf", [clean.as_bytes(), &[0; 3000]].concat());
+    printed(&directory.run("quorate check nul.conf"));
+    for (step, cause) in [
+        ("kill = 2-4", "a list such as [2, 3, 4]"),
+        ("at = “10s”", "typographic quotes"),
+    ] {
+        directory.write("s.toml", format!("cluster.nodes = 4\n[[step]]\n{step}\n"));
+        directory.assert_refused("quorate run --scenario s.toml", cause);
+    }
+}
+
+fn pipes_work_as_files() {
+    let directory = Directory::new();
+    let script = "quorate run -q --scenario - --log - < s.toml | quorate timeline - --svg -";
+    assert!(printed(&directory.run(script)).contains("<svg"));
+    printed(&directory.run("quorate check <(cat corosync.conf)"));
+    directory.write(
+        "s.toml",
+        "cluster.config = 'corosync.conf'\n[[setup]]\nreload = 'corosync.conf'\n",
+    );
+    for scenario in ["<(cat s.toml)", "s.toml"] {
+        let output = directory.run(&format!(
+            "quorate search --runs 1 --scenario {scenario} -- false"
+        ));
+        let found = String::from_utf8_lossy(&output.stdout);
+        assert_eq!(
+            found.matches("/corosync.conf").count(),
+            2,
+            "{found}{}",
+            errors(&output)
+        );
+    }
+    directory.assert_refused(
+        "quorate search --config <(cat corosync.conf) -- true",
+        "expected a regular file",
+    );
+}
+
+fn nodes_have_lists_ranges_and_names() {
+    let directory = Directory::new();
+    let script = r#"quorate run -q --config corosync.conf --node node2 --timeout 2min -- sh -ec '
+        echo ${QUORATE_RUN_DIR##*/}
+        quorate ctl kill 3-4; quorate ctl up node3,4; quorate ctl partition node1,2 3-4
+        quorate exec --node node4 -- sh -c "echo \${QUORATE_RUN_DIR##*/}"
+        quorate ctl status --json | tr -d " \n" | grep -o "\"groups\":[][0-9,]*]"'"#;
+    assert_eq!(
+        printed(&directory.run(script)),
+        "node2\nnode4\n\"groups\":[[1,2],[3,4]]\n"
+    );
+    directory.assert_refused("quorate run -q -- quorate ctl kill 3-1", "as in 1,2 or 2-4");
+    directory.assert_refused(
+        "quorate run --node gamma -- true",
+        "the id or the name of a node",
+    );
+}
+
+fn found_scenario_keeps_any_argument() {
+    let directory = Directory::new();
+    let script = r#"words=(sh -c 'printf "%s|" "$@" > seen; false' sh 'a b' "it's" $'x\n[y\x01' $'\xff' '')
+        quorate search --runs 1 --timeout 1m -o FILE -- "${words[@]}" || mv seen first
+        eval "$(sed -n 's/^#   //p' FILE)" || cmp first seen"#;
+    printed(&directory.run(script));
+}
+
+fn excess_is_refused_briefly() {
+    let directory = Directory::new();
+    for words in [
+        "run --scenario",
+        "run --replay",
+        "run --config",
+        "timeline",
+        "check",
+    ] {
+        directory.assert_refused(&format!("quorate {words} /dev/zero"), "the limit of 16 MiB");
+    }
+    directory.assert_refused(
+        "ulimit -n 1024; quorate run --nodes 2000 -- true",
+        "20010 open files",
+    );
+    printed(&directory.run("ulimit -Sn 100; quorate run -q --nodes 20 -- true"));
+    directory.write("deep.conf", "a {\n".repeat(100_000));
+    directory.assert_refused(
+        "quorate check deep.conf",
+        "128:1: the names of the open sections",
+    );
+    directory.write("s.toml", format!("cluster.nodes = {}", "[".repeat(100_000)));
+    directory.assert_refused("quorate run --scenario s.toml", "s.toml:1:");
+    directory.assert_refused(
+        "quorate run --timeout 18446744073709551615 -- true",
+        "at most",
+    );
+}
+
+fn prove_accepts_report() {
+    let script = "quorate run -q --scenario s.toml --tap s.tap; prove --exec cat s.tap";
+    assert!(printed(&Directory::new().run(script)).contains("Result: PASS"));
+}

@@ -1,0 +1,192 @@
+//! Clusters whose node list changes while they run behave as real ones.
+
+use std::fs;
+use std::path::PathBuf;
+
+use quorate_testkit::any_cluster::{AnyCluster, without_date_and_ring};
+use quorate_testkit::command::{config_of, errors, printed, quorate};
+use quorate_testkit::compare::assert_same;
+use quorate_testkit::{Cluster, Requirements, Scratch, Suite, add_tests};
+
+use crate::commands::serve::ServedCluster;
+
+pub(crate) fn run_all(suite: &mut Suite) {
+    let none = Requirements::none();
+    add_tests!(suite, &none, [ctl_starts_only_listed_nodes]);
+    let tool = none.program("corosync-quorumtool");
+    add_tests!(suite, &tool, [program_waits_on_node_that_is_added]);
+    let needs = Requirements::cluster()
+        .program("corosync-quorumtool")
+        .program("corosync-cfgtool")
+        .program("corosync-cmapctl");
+    add_tests!(
+        suite,
+        &needs,
+        [reload_has_same_effect, refused_reload_has_same_effect]
+    );
+}
+
+/// What the node's tools print, without the counters of this node's own history.
+fn state(cluster: &AnyCluster, node: u32) -> String {
+    if let AnyCluster::Real(cluster) = cluster {
+        cluster.node(node).wait_links_measured(1);
+    }
+    let script = "corosync-quorumtool -s; corosync-cfgtool -n; \
+        corosync-cmapctl | grep -E '^(nodelist|runtime.members.*status)'";
+    let text = printed(&cluster.run(node, &["sh", "-c", script]));
+    format!("node {node}:\n{}", without_date_and_ring(&text))
+}
+
+/// Two nodes become three; then node 2 is removed.
+fn play(cluster: &AnyCluster, write: &dyn Fn(&str)) -> String {
+    let mut text = String::new();
+    let mut reload = |nodes: &str, on| {
+        write(nodes);
+        text += &printed(&cluster.run(on, &["corosync-cfgtool", "-R"]));
+    };
+    cluster.wait_members(&[1, 2], true);
+    reload("1 2 3", 1);
+    cluster.up(3);
+    cluster.wait_members(&[1, 2, 3], true);
+    reload("1 3", 3);
+    cluster.wait_members(&[1, 3], true);
+    cluster.wait_status(2, &["Quorate:          No\n"]);
+    // Node 3 may have dropped its link to node 2 before knet sent the request there.
+    reload("1 3", 2);
+    let grown = [1, 3].map(|node| state(cluster, node)).concat();
+    let removed = cluster.wait_status(2, &["Nodes:            1\n"]);
+    text + &grown + &removed
+}
+
+fn reload_has_same_effect() {
+    let ids = |nodes: &str| -> Vec<u32> {
+        let ids = nodes.split(' ').map(str::parse);
+        ids.collect::<Result<_, _>>().expect("numbers")
+    };
+    let real = Cluster::builder().nodes(3).prepare();
+    real.write_node_list(&[1, 2], "");
+    for node in [1, 2] {
+        real.node(node).start();
+    }
+    let real = AnyCluster::Real(real);
+    let AnyCluster::Real(cluster) = &real else {
+        return;
+    };
+    let expected = play(&real, &|nodes| cluster.write_node_list(&ids(nodes), ""));
+
+    let scratch = Scratch::new("growth");
+    let config = config_of(&scratch, &[1, 2], "");
+    let simulated = AnyCluster::simulated("growth", &config);
+    let played = play(&simulated, &|nodes| {
+        drop(config_of(&scratch, &ids(nodes), ""))
+    });
+    assert!(
+        expected.contains("nodelist.node.1.nodeid (u32) = 3"),
+        "{expected}"
+    );
+    assert_same("a cluster that grows and shrinks", &expected, &played);
+}
+
+/// Changes of a file, all but the first of which corosync refuses.
+const CHANGES: [(&str, &str); 7] = [
+    ("cluster_name: quorate", "cluster_name: other"),
+    ("ring0_addr: 10.77.0.2", "ring0_addr: 10.77.0.7"),
+    ("ring0_addr: 10.77.0.1", "ring0_addr: 10.77.0.9"),
+    ("crypto_cipher: none", "crypto_cipher: 3des"),
+    ("nodeid: 1\n", "nodeid: 1\nring1_addr: 10.77.1.1\n"),
+    ("token: 1000", "token: 10"),
+    (
+        "token: 1000",
+        "token: 1000\nconsensus: 20\n}\nnodelist {\nnode {\nnodeid: 3\nname: n3\nring0_addr: 10.77.0.3\n}",
+    ),
+];
+
+fn refused_reload_has_same_effect() {
+    let play = |cluster: &AnyCluster, files: &[PathBuf]| {
+        let texts = files
+            .iter()
+            .map(|file| fs::read_to_string(file).expect("text"));
+        let texts: Vec<String> = texts.collect();
+        let mut printed = String::new();
+        for (from, to) in CHANGES {
+            for (file, text) in files.iter().zip(&texts) {
+                assert!(text.contains(from), "{text}");
+                let text = text.replace(from, to).replace("two_node: 1", "");
+                fs::write(file, text).expect("it can be written");
+            }
+            let script = "exec 2>&1; corosync-cfgtool -R; echo status $?; corosync-quorumtool -s; \
+                corosync-cmapctl | grep -E '^(totem|nodelist|quorum)' | grep -v bindnetaddr";
+            let output = cluster.run(1, &["sh", "-c", script]);
+            let output = without_date_and_ring(&String::from_utf8_lossy(&output.stdout));
+            printed += &format!("{to}:\n{output}");
+            for (file, text) in files.iter().zip(&texts) {
+                fs::write(file, text).expect("it can be written");
+            }
+            cluster.run(1, &["corosync-cfgtool", "-R"]);
+        }
+        printed
+    };
+    let real = Cluster::builder().nodes(2).quorum("two_node: 1").start();
+    let files = [1, 2].map(|node| real.node(node).config_path());
+    let expected = play(&AnyCluster::Real(real), &files);
+    // Not the exit status, which is 0 with the tool of corosync 3.1.9.
+    assert_eq!(
+        expected.matches("Could not reload").count(),
+        6,
+        "{expected}"
+    );
+    let scratch = Scratch::new("refused");
+    let file = config_of(&scratch, &[1, 2], "two_node: 1");
+    let simulated = AnyCluster::simulated("refused", &file);
+    assert_same("refused reloads", &expected, &play(&simulated, &[file]));
+}
+
+fn ctl_starts_only_listed_nodes() {
+    let scratch = Scratch::new("growth");
+    let write = |nodes: &[u32]| config_of(&scratch, nodes, "");
+    let file = write(&[1, 2]);
+    let file = file.to_str().expect("text");
+    let cluster = ServedCluster::start("growth", &["--pace", "manual", "--config", file]);
+    let refused = |words: &[&str], reason: &str| {
+        let output = cluster.ctl(words);
+        assert!(
+            errors(&output).contains(reason),
+            "{words:?}: {}",
+            errors(&output)
+        );
+    };
+    refused(&["up", "3"], "node 3 is not in the cluster");
+    write(&[1, 2, 3, 7]);
+    printed(&cluster.ctl(&["reload", file]));
+    cluster.run_ctl("up 3 7");
+    cluster.run_ctl("wait");
+    assert_eq!(cluster.node(4)["members"], serde_json::json!([1, 2, 3, 7]));
+    printed(&cluster.exec("7", &["true"]));
+    write(&[1, 2, 7]);
+    printed(&cluster.ctl(&["reload", file]));
+    cluster.run_ctl("wait");
+    assert_eq!(cluster.node(3)["members"], serde_json::json!([3]));
+    assert_eq!(cluster.node(1)["expected_votes"], 3);
+    cluster.run_ctl("kill 3");
+    refused(&["up", "3"], "node 3 is not in the cluster");
+    fs::write(file, "nonsense").expect("it can be written");
+    assert_eq!(cluster.ctl(&["reload", file]).status.code(), Some(64));
+    assert_eq!(cluster.status()["groups"], serde_json::json!([[1, 2, 7]]));
+}
+
+/// The program starts before its node is in the configuration.
+fn program_waits_on_node_that_is_added() {
+    let scratch = Scratch::new("added");
+    let second = config_of(&scratch, &[1, 2], "");
+    let second = fs::read(&second).expect("it was written");
+    fs::write(scratch.path().join("two.conf"), second).expect("it can be written");
+    config_of(&scratch, &[1], "");
+    let scenario = scratch.path().join("scenario.toml");
+    let steps = "[cluster]\nconfig = \"corosync.conf\"\n[[step]]\nreload = \"two.conf\"\n[[step]]\nup = 2\n";
+    fs::write(&scenario, steps).expect("it can be written");
+    let scenario = scenario.to_str().expect("text");
+    let script = "until corosync-quorumtool -s | grep -q 'Nodes:            2'; do sleep 0.1; done; echo joined";
+    let options = ["--quiet", "--scenario", scenario, "--node", "2", "--"];
+    let output = quorate(&[&options[..], &["sh", "-c", script]].concat());
+    assert_eq!(printed(&output), "joined\n");
+}

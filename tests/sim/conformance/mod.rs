@@ -1,0 +1,33 @@
+//! A simulated cluster behaves as a real one: each test runs both and compares them.
+
+mod cfg;
+mod check_statements;
+mod cpg;
+mod daemon_end;
+mod growth;
+mod histories;
+mod keys;
+mod links;
+mod ncssdk;
+mod qdevice_extra_info;
+mod synchronization;
+mod tools;
+mod users;
+pub(crate) mod votequorum;
+
+pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
+    cfg::run_all(suite);
+    check_statements::run_all(suite);
+    cpg::run_all(suite);
+    daemon_end::run_all(suite);
+    growth::run_all(suite);
+    histories::run_all(suite);
+    keys::run_all(suite);
+    links::run_all(suite);
+    ncssdk::run_all(suite);
+    qdevice_extra_info::run_all(suite);
+    synchronization::run_all(suite);
+    tools::run_all(suite);
+    users::run_all(suite);
+    votequorum::run_all(suite);
+}

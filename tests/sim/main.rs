@@ -1,0 +1,21 @@
+//! Tests of the simulator, through the command `quorate`.
+
+mod commands;
+mod conformance;
+mod programs;
+mod scenarios;
+mod virtual_time;
+
+use std::process::ExitCode;
+
+use quorate_testkit::Suite;
+
+fn main() -> ExitCode {
+    let mut suite = Suite::from_arguments();
+    commands::run_all(&mut suite);
+    scenarios::run_all(&mut suite);
+    conformance::run_all(&mut suite);
+    virtual_time::run_all(&mut suite);
+    programs::run_all(&mut suite);
+    suite.run()
+}

@@ -1,0 +1,15 @@
+//! The steps and expectations of scenarios, with programs that go through them.
+
+mod checks;
+mod daemons;
+mod expectations;
+mod faults;
+mod received;
+
+pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
+    checks::run_all(suite);
+    daemons::run_all(suite);
+    expectations::run_all(suite);
+    faults::run_all(suite);
+    received::run_all(suite);
+}
