@@ -18,7 +18,7 @@ fn main() {
         println!("no figures: {why}");
         return;
     }
-    let cluster = Cluster::builder().nodes(3).start();
+    let cluster = Cluster::builder().system("sched_rr: yes").nodes(3).start();
     let mut others: Vec<_> = cluster.nodes()[1..].iter().map(Watcher::start).collect();
 
     let mut command = cluster.node(1).command(program());

@@ -20,9 +20,6 @@ use measure::Pair;
 use report::{Row, table, targets};
 use scale::Many;
 
-/// With real-time priority, a busy corosync can starve the machine.
-const SYSTEM: &str = "sched_rr: no";
-
 fn main() {
     let needs = Requirements::cluster()
         .ours()
@@ -34,7 +31,7 @@ fn main() {
         std::process::exit(1);
     }
     let program = driver::program();
-    let cluster = Cluster::builder().system(SYSTEM).start();
+    let cluster = Cluster::builder().start();
     let node = cluster.node(1);
     let asked = |what: &str| std::env::args().any(|argument| argument == what);
     if asked("instructions") {
@@ -113,10 +110,7 @@ fn print(rows: &[Row]) {
 /// its own processor only with udpu.
 fn messages(knet: &Node, program: &Path) -> [(&'static str, Vec<Row>); 2] {
     let shared = Pair::start(knet, program).messages(knet);
-    let cluster = Cluster::builder()
-        .system(SYSTEM)
-        .transport(Transport::Udpu)
-        .start();
+    let cluster = Cluster::builder().transport(Transport::Udpu).start();
     let udpu = cluster.node(1);
     driver::pin(udpu, "0");
     let separate = Pair::start_on("1", udpu, program).messages(udpu);

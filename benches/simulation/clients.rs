@@ -182,7 +182,7 @@ fn real(cluster: &Cluster, count: usize) -> Figures {
 }
 
 pub(crate) fn measure() -> Vec<Row> {
-    let cluster = Cluster::builder().nodes(3).start();
+    let cluster = Cluster::builder().system("sched_rr: yes").nodes(3).start();
     let mut classes = vec![Class::Normal];
     classes.extend(may_be_real_time().then_some(Class::RealTime));
     let mut rows = Vec::new();

@@ -74,7 +74,11 @@ fn floods(nodes: usize, start: impl Fn(usize) -> Member) -> Vec<f64> {
 }
 
 fn real(nodes: usize, program: &Path) -> Vec<f64> {
-    let cluster = Cluster::builder().nodes(nodes).token(TOKEN).start();
+    let cluster = Cluster::builder()
+        .system("sched_rr: yes")
+        .nodes(nodes)
+        .token(TOKEN)
+        .start();
     floods(nodes, |id| {
         let mut command = cluster.node(id as u32).command(program);
         command.stdin(Stdio::piped()).stdout(Stdio::piped());

@@ -37,7 +37,10 @@ fn simulated() -> f64 {
 }
 
 fn real() -> f64 {
-    let cluster = Cluster::builder().nodes(3).prepare();
+    let cluster = Cluster::builder()
+        .system("sched_rr: yes")
+        .nodes(3)
+        .prepare();
     let start = Instant::now();
     for node in cluster.nodes() {
         node.launch();

@@ -42,7 +42,7 @@ fn trace(node: &Node, library: Library) -> BTreeMap<String, Vec<Vec<String>>> {
 
 /// Compares the cheapest time of each use, because the scheduler decides how often a call waits.
 fn only_guard_and_peek_exceed_original() {
-    let cluster = Cluster::builder().system("sched_rr: no").start();
+    let cluster = Cluster::builder().start();
     let [original, ours] = Library::BOTH.map(|library| trace(cluster.node(1), library));
     // Each use, and how often it enters the guard, not counting once more after each wait for a reply.
     for (name, guards) in [

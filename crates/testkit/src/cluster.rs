@@ -74,7 +74,8 @@ impl Builder {
         self
     }
 
-    /// Adds lines to the `system` section, `qb_ipc_type: socket` for example.
+    /// Adds lines to the `system` section, `qb_ipc_type: socket` for example. The daemons have real-time
+    /// priority only with `sched_rr: yes`.
     pub fn system(mut self, lines: &str) -> Self {
         self.settings.system.push_str(lines);
         self.settings.system.push('\n');

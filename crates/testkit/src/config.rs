@@ -58,9 +58,14 @@ impl Settings {
             "quorum {{\nprovider: corosync_votequorum\n{}\n}}",
             self.quorum
         );
+        // With real-time priority, a busy corosync can starve the machine.
+        let priority = match self.system.contains("sched_rr") {
+            true => "",
+            false => "sched_rr: no\n",
+        };
         let _ = writeln!(
             text,
-            "system {{\nstate_dir: {}\nmove_to_root_cgroup: no\n{}\n}}",
+            "system {{\nstate_dir: {}\nmove_to_root_cgroup: no\n{priority}{}\n}}",
             state.display(),
             self.system
         );

@@ -48,7 +48,12 @@ fn main() {
         words.is_empty() || words.iter().any(|word| name.contains(word.as_str()))
     };
     let corosync = match Requirements::cluster().check() {
-        Ok(()) => Some(quorate_testkit::Cluster::builder().nodes(2).start()),
+        Ok(()) => Some(
+            quorate_testkit::Cluster::builder()
+                .system("sched_rr: yes")
+                .nodes(2)
+                .start(),
+        ),
         Err(why) => {
             eprintln!("without corosync: {why}");
             None
