@@ -285,7 +285,7 @@ test: test-programs ## run the tests that need neither root nor packages that ar
 check: deps ## run the tests, the random ones in their short form; with QUORATE_REQUIRE_ALL=1 a skipped test is a failure
 	@$(MAKE) --no-print-directory test
 
-bench: bench-client bench-ncs bench-sim ## run all benchmarks and update docs/internals/benchmarks.md
+bench: bench-client bench-ncs bench-sim ## run all benchmarks and update the pages on performance
 
 bench-client: libraries ## compare the client libraries with the originals on a real daemon
 	@$(CARGO) bench --quiet --package quorate --bench client

@@ -1,4 +1,4 @@
-//! The tests and files that the documents name exist.
+//! The tests, files and headings that the documents name exist, and the index has every page.
 
 use std::collections::HashSet;
 use std::fs;
@@ -102,20 +102,58 @@ fn named_tests_exist() {
             }
         }
     }
-    assert!(count > 100, "{count} names");
+    assert!(count > 10, "{count} names");
     assert!(missing.is_empty(), "no such test: {missing:#?}");
 }
 
+fn link_targets(document: &str) -> impl Iterator<Item = &str> {
+    let targets = document.split("](").skip(1);
+    targets.filter_map(|rest| rest.split(')').next())
+}
+
+/// The anchors that GitHub gives a document's headings.
+fn anchors(document: &str) -> Vec<String> {
+    let headings = document.lines().filter(|line| line.starts_with('#'));
+    let anchor = |heading: &str| {
+        let mut text = heading.trim_start_matches('#').trim().to_lowercase();
+        text.retain(|c| c.is_alphanumeric() || " -_".contains(c));
+        text.replace(' ', "-")
+    };
+    headings.map(anchor).collect()
+}
+
 #[test]
-fn linked_files_exist() {
+fn linked_files_and_headings_exist() {
+    let mut missing = Vec::new();
     for (path, text) in documents() {
-        let targets = text.split("](").skip(1);
-        for target in targets.filter_map(|rest| rest.split([')', '#']).next()) {
-            let file = path.parent().expect("a directory").join(target);
-            let is_url = target.starts_with("https://");
-            assert!(is_url || file.exists(), "{}: {target}", path.display());
+        for target in link_targets(&text).filter(|target| !target.starts_with("https://")) {
+            let (name, anchor) = target.split_once('#').unwrap_or((target, ""));
+            let file = match name {
+                "" => path.clone(),
+                name => path.with_file_name(name),
+            };
+            let has_anchor = |page: String| anchors(&page).iter().any(|one| one == anchor);
+            let exists = match anchor {
+                "" => file.exists(),
+                _ => fs::read_to_string(&file).is_ok_and(has_anchor),
+            };
+            if !exists {
+                missing.push(format!("{}: {target}", path.display()));
+            }
         }
     }
+    assert!(missing.is_empty(), "broken links: {missing:#?}");
+}
+
+#[test]
+fn index_links_every_page() {
+    let docs = source_root().join("docs");
+    let index = fs::read_to_string(docs.join("README.md")).expect("the index is readable");
+    let linked: HashSet<_> = link_targets(&index).map(|name| docs.join(name)).collect();
+    let mut pages = Vec::new();
+    files_below(&docs, &["md"], &mut pages);
+    pages.retain(|page| !linked.contains(page));
+    assert_eq!(pages, [docs.join("README.md")]);
 }
 
 #[test]

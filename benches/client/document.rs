@@ -1,10 +1,17 @@
-//! Replaces the generated sections of `docs/internals/benchmarks.md`.
+//! Replaces the generated sections of the pages on performance.
 
 use std::fs;
-use std::path::Path;
+
+use quorate_testkit::source_root;
+
+/// The full tables.
+pub(crate) const BENCHMARKS: &str = "docs/internals/benchmarks.md";
+/// The summary for users.
+pub(crate) const PERFORMANCE: &str = "docs/reference/performance.md";
 
 /// Replaces the text between `<!-- begin NAME -->` and `<!-- end NAME -->`.
-pub(crate) fn replace(path: &Path, name: &str, text: &str) {
+pub(crate) fn replace(page: &str, name: &str, text: &str) {
+    let path = &source_root().join(page);
     let whole = fs::read_to_string(path).unwrap_or_else(|why| panic!("{}: {why}", path.display()));
     let (begin, end) = (
         format!("<!-- begin {name} -->"),

@@ -1,5 +1,5 @@
-//! `make bench-client`: compares the client libraries with the originals on one corosync. Writes its section of
-//! docs/internals/benchmarks.md and docs/internals/benchmarks.svg.
+//! `make bench-client`: compares the client libraries with the originals on one corosync. Writes its sections of
+//! the pages on performance, and docs/internals/benchmarks.svg.
 //! `cargo bench --bench client -- instructions` (or `latency`, `processors`, `scale`, `messages`) measures only that.
 //! Targets are printed, and are not part of the page.
 
@@ -17,7 +17,7 @@ use std::path::Path;
 use std::process::{Child, Command};
 
 use measure::Pair;
-use report::{Row, table, targets};
+use report::{Row, summary, table, targets};
 use scale::Many;
 
 fn main() {
@@ -84,7 +84,7 @@ fn main() {
 
     let mut text = table(&rows);
     text.push_str(&format!(
-        "\nSystem calls per getinfo, original and ours: {by_name}. {guard}\n\n![Every ratio of the table](performance.svg)\n\n"
+        "\nSystem calls per getinfo, original and ours: {by_name}. {guard}\n\n![Every ratio of the table](benchmarks.svg)\n\n"
     ));
     text.push_str("### Many connections, many threads\n\n");
     text.push_str(&table(&threads));
@@ -97,9 +97,46 @@ fn main() {
         verdicts.push_str(&format!("\n{place}:\n\n{}", targets(rows)));
     }
     println!("{text}\n### Targets\n\n{verdicts}");
-    let docs = source_root().join("docs/internals");
-    document::replace(&docs.join("benchmarks.md"), "client", &text);
-    std::fs::write(docs.join("benchmarks.svg"), chart::svg(&rows)).expect("docs can be written");
+    document::replace(document::BENCHMARKS, "client", &text);
+    let chart = source_root().join("docs/internals/benchmarks.svg");
+    std::fs::write(chart, chart::svg(&rows)).expect("docs can be written");
+    let [(_, udpu), (_, knet)] = &messages;
+    document::replace(
+        document::PERFORMANCE,
+        "client",
+        &for_users(&rows, udpu, knet),
+    );
+}
+
+fn for_users(rows: &[Row], udpu: &[Row], knet: &[Row]) -> String {
+    summary(&[
+        (
+            "a call, with corosync on another CPU",
+            rows,
+            "getinfo on two processors, median",
+        ),
+        (
+            "a call, with corosync on the same CPU",
+            rows,
+            "getinfo, median",
+        ),
+        (
+            "receiving a burst of 2,500 events",
+            rows,
+            "votequorum: burst of 2,500 events, until the last callback",
+        ),
+        (
+            "connecting and disconnecting",
+            rows,
+            "initialize + finalize",
+        ),
+        ("sending messages of 64 bytes", udpu, "64 bytes, sending"),
+        (
+            "sending and receiving messages of 1,000 bytes, with knet",
+            knet,
+            "1000 bytes, one thread sends and receives",
+        ),
+    ])
 }
 
 fn print(rows: &[Row]) {

@@ -1,4 +1,4 @@
-//! The table in docs/internals/benchmarks.md.
+//! Tables of comparisons with the originals.
 
 use std::fmt::Write as _;
 
@@ -26,6 +26,15 @@ impl Unit {
             Self::Bytes => format!("{number:.0} B"),
             Self::Number => digits(number),
             Self::Percent => format!("{number:.0} %"),
+        }
+    }
+
+    /// Shows long times in a larger unit.
+    fn show_scaled(self, number: f64) -> String {
+        match self {
+            Self::Microseconds if number >= 1e9 => format!("{} s", digits(number / 1e9)),
+            Self::Microseconds if number >= 1e6 => format!("{} ms", digits(number / 1e6)),
+            _ => self.show(number),
         }
     }
 }
@@ -79,6 +88,24 @@ impl Row {
         self.unit != Unit::PerSecond
     }
 
+    /// The ratio of a time or rate in words; bold if ours is slower.
+    fn speed_text(&self) -> String {
+        let speed = if self.less_is_better() {
+            1.0 / self.ratio.middle
+        } else {
+            self.ratio.middle
+        };
+        let factor = speed.max(1.0 / speed);
+        let places = usize::from(factor < 10.0);
+        if factor < 1.0 + self.noise.unwrap_or(0.0).max(0.05) {
+            "as fast".to_owned()
+        } else if speed > 1.0 {
+            format!("{factor:.places$} times as fast")
+        } else {
+            format!("**{factor:.places$} times as slow**")
+        }
+    }
+
     fn noise_text(&self) -> String {
         let percent = |noise: f64| format!("{:.0} %", 100.0 * noise);
         self.noise.map(percent).unwrap_or_default()
@@ -121,6 +148,22 @@ pub(crate) fn table(rows: &[Row]) -> String {
             let _ = write!(text, " {} |", row.noise_text());
         }
         text.push('\n');
+    }
+    text
+}
+
+/// A Markdown table for users. Each line is a label, and the row with this name among these rows.
+pub(crate) fn summary(lines: &[(&str, &[Row], &str)]) -> String {
+    let mut text = String::from("| | original | Quorate | Quorate is |\n|---|---|---|---|\n");
+    for (label, rows, what) in lines {
+        let row = rows.iter().find(|row| row.what == *what);
+        let row = row.unwrap_or_else(|| panic!("'{what}' was not measured"));
+        let [theirs, ours] = [row.theirs, row.ours].map(|number| row.unit.show_scaled(number));
+        let _ = writeln!(
+            text,
+            "| {label} | {theirs} | {ours} | {} |",
+            row.speed_text()
+        );
     }
     text
 }

@@ -164,7 +164,8 @@ fn rows(nodes: usize, theirs: &[Vec<f64>], ours: &[Vec<f64>]) -> Vec<Row> {
     floods.enumerate().map(row).collect()
 }
 
-pub(crate) fn measure() -> String {
+/// The table, and its rows.
+pub(crate) fn measure() -> (String, Vec<Row>) {
     let program = program();
     let (mut measured, mut notes) = (Vec::new(), String::new());
     for nodes in NODES {
@@ -186,5 +187,5 @@ pub(crate) fn measure() -> String {
             measured.extend(rows(nodes, &theirs, &ours));
         }
     }
-    table(&measured) + &notes
+    (table(&measured) + &notes, measured)
 }

@@ -1,5 +1,5 @@
 //! `make bench-sim`: compares the simulated cluster with `corosync-vqsim` and with real daemons. Writes its
-//! section of docs/internals/benchmarks.md.
+//! sections of the pages on performance.
 
 mod check;
 mod clients;
@@ -18,9 +18,9 @@ mod vqsim;
 
 use std::env;
 
-use quorate_testkit::{Requirements, source_root};
+use quorate_testkit::Requirements;
 
-use report::table;
+use report::{Row, summary, table};
 
 fn main() {
     let arguments: Vec<String> = env::args().skip(1).collect();
@@ -37,7 +37,7 @@ fn main() {
         .header("corosync/cpg.h");
     // A single measurement is printed, not written to the document.
     if arguments.iter().any(|argument| argument == "cpg") {
-        return println!("{}", cpg::measure());
+        return println!("{}", cpg::measure().0);
     }
     if arguments
         .iter()
@@ -68,10 +68,36 @@ fn main() {
     text.push_str("\n### A minute of virtual time\n\n");
     text.push_str(&virtual_time::measure());
     text.push_str("\n### CPG messages\n\n");
-    text.push_str(&cpg::measure());
+    let (cpg_table, cpg_rows) = cpg::measure();
+    text.push_str(&cpg_table);
     text.push_str("\n### Check of a corosync.conf\n\n");
     text.push_str(&check::measure());
     println!("{text}");
-    let document = source_root().join("docs/internals/benchmarks.md");
-    document::replace(&document, "simulation", &text);
+    document::replace(document::BENCHMARKS, "simulation", &text);
+    document::replace(
+        document::PERFORMANCE,
+        "simulation",
+        &for_users(&rows, &cpg_rows),
+    );
+}
+
+fn for_users(rows: &[Row], cpg: &[Row]) -> String {
+    summary(&[
+        (
+            "starting three nodes, until they are quorate",
+            rows,
+            "start of three nodes until quorate",
+        ),
+        ("a call of one client", rows, "1 client: getinfo, median"),
+        (
+            "calls of 1,000 clients",
+            rows,
+            "1000 clients: getinfo, total",
+        ),
+        (
+            "three nodes all send messages of 1,000 bytes",
+            cpg,
+            "3 nodes, all send, messages of 1000 bytes",
+        ),
+    ])
 }

@@ -153,7 +153,7 @@ fn every_function_sends_same_requests() {
     assert_same("requests", &original, &record(Library::Ours, "same"));
 }
 
-/// The rows of "Requests" in docs/reference/differences-libraries.md: a part of the program, and what only the original and only ours sends.
+/// The entries of "Requests" in docs/reference/differences-libraries.md: a part of the program, and what only the original and only ours sends.
 fn listed_requests_differ() {
     for (part, of_original, of_ours) in [
         ("first-map", "SetCurrentMap { map: 0 }", "cmap 1048576"),

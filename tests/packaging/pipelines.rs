@@ -1,7 +1,7 @@
 //! The files of `docs/guide/ci.md`, and `action.yml`, pass with a correct daemon and fail with a broken one.
 //!
-//! Their commands run as they are written, except that releases are downloaded from a directory, and that no packages
-//! are installed.
+//! Their commands run as they are written, except that releases are downloaded from a directory, that `cargo install` takes the
+//! command from there too, and that no packages are installed.
 
 use std::fs;
 use std::path::Path;
@@ -14,6 +14,8 @@ use yaml_rust2::{Yaml, YamlLoader};
 const DOCUMENT: &str = include_str!("../../docs/guide/ci.md");
 const ACTION: &str = include_str!("../../action.yml");
 const DOWNLOADS: &str = "https://github.com/quorate/quorate";
+const INSTALL: &str =
+    "cargo install --locked --root tools --git https://github.com/quorate/quorate quorate-cli";
 
 /// Its only argument, `--foreground`, becomes the name of its state file.
 const DAEMON: &str = include_str!("../../examples/quorumd/quorumd.c");
@@ -34,7 +36,12 @@ fn pipelines_fail_only_with_broken_daemon() {
     make("dist", &[format!("DIST={}", latest.display())]);
     let crash = r#"if (running && !quorate) { fputs("last words\n", stderr); exit(3); }"#;
     let broken = DAEMON.replace("(void)nodes;", crash);
-    for script in [github(), gitlab(), jenkins()] {
+    let download = file("replaces `cargo install`");
+    let pipelines = [github("cluster.yml"), gitlab(), jenkins()].map(|script| {
+        assert!(script.contains(INSTALL), "{script}");
+        script.replace(INSTALL, download)
+    });
+    for script in pipelines.into_iter().chain([github("cluster-action.yml")]) {
         let (status, output, report) = run_pipeline(&script, server.path(), DAEMON);
         assert_eq!(status, Some(0), "{script}\n{output}");
         assert_eq!(output.matches("service started").count(), 2, "{output}");
@@ -89,8 +96,8 @@ fn text(value: &Yaml) -> &str {
     text.unwrap_or_else(|| panic!("expected text, found {value:?}"))
 }
 
-fn github() -> String {
-    let workflow = parse(file("cluster.yml"));
+fn github(name: &str) -> String {
+    let workflow = parse(file(name));
     let this_action = concat!("quorate/quorate@v", env!("CARGO_PKG_VERSION"));
     let mut script = String::new();
     for step in workflow["jobs"]["cluster"]["steps"].clone() {
