@@ -35,9 +35,9 @@ pub fn scenario(data: &[u8]) {
     }
     let mut cluster = Cluster::new(ClusterConfig::with_nodes(1..=3), Default::default(), 1);
     for line in text.lines().take(8) {
-        match Operation::parse(FILE, line, &read, &cluster) {
+        match quorate_sim::scenario::parse_operation(FILE, line, &read, cluster.situation()) {
             Err(error) => assert!(!error.to_string().is_empty()),
-            Ok(operation) => drop(operation.apply(&mut cluster)),
+            Ok(operation) => drop(cluster.operate(&operation)),
         }
     }
 }
@@ -48,7 +48,7 @@ fn play(scenario: &Scenario) {
     if scenario.config.nodes().len() > 6 {
         return;
     }
-    let Ok(mut cluster) = scenario.cluster() else {
+    let Ok(mut cluster) = quorate_sim::scenario::start(&scenario) else {
         return;
     };
     let mut player = Player::new(scenario);

@@ -58,7 +58,6 @@ impl ClusterName {
     }
 
     /// The name of a new server's directory for `SimDaemons::named`.
-    #[cfg(feature = "server")]
     pub(crate) fn server_name(&self) -> String {
         let path = self.directory();
         let name = path.file_name().unwrap_or_default().to_string_lossy();

@@ -7,12 +7,10 @@ use crate::cluster_name::PREFIX;
 use crate::{Client, ClientError, ClusterName};
 
 /// The old name of [`TestCluster`](crate::TestCluster).
-#[cfg(feature = "server")]
 #[deprecated(note = "use `TestCluster`")]
 pub type Served = crate::TestCluster;
 
 /// The old name of [`DriverError`](crate::DriverError).
-#[cfg(feature = "server")]
 #[deprecated(note = "use `DriverError`")]
 pub type LiveError = crate::DriverError;
 

@@ -11,7 +11,9 @@ use std::time::{Duration, Instant, SystemTime};
 use quorate_engine::NodeId;
 use quorate_sim::daemon::{ClientProcess, DaemonError, SimDaemons};
 use quorate_sim::fault::Call;
-use quorate_sim::scenario::{Check, CheckCommand, CommandResult, Due, Player, Report, Scenario};
+use quorate_sim::scenario::{
+    Check, CheckCommand, CommandResult, Due, Player, Report, Scenario, set_up,
+};
 use quorate_sim::{Cluster, LogEvent, OperationError, Record};
 use thiserror::Error;
 
@@ -52,18 +54,6 @@ pub enum DriverError {
 
 /// Receives the events of the cluster before the programs do. An error says why a log is incomplete.
 pub type EventLog<'a> = Box<dyn FnMut(&[Record]) -> Result<(), String> + 'a>;
-
-/// The cluster of a scenario, all of whose nodes are down.
-#[must_use]
-pub fn new_cluster(scenario: &Scenario) -> Cluster {
-    let mut cluster = Cluster::new(scenario.config.clone(), scenario.compat, scenario.seed);
-    cluster.add_nodes(scenario.added_nodes());
-    cluster.set_faults(scenario.faults.clone());
-    if scenario.qnetd {
-        cluster.start_qnetd();
-    }
-    cluster
-}
 
 /// A simulated cluster with its scenario, its programs and its clock.
 pub struct Driver<'a> {
@@ -157,15 +147,9 @@ impl<'a> Driver<'a> {
             limit: None,
             stops_when_idle: false,
         };
-        if scenario.start {
-            driver.with_cluster(|cluster, _| cluster.start_all())??;
-            driver.with_cluster(|cluster, _| cluster.run_until_idle())?;
-        }
-        for operation in &scenario.setup {
-            driver.with_cluster(|cluster, _| cluster.run_until_idle())?;
-            driver.with_cluster(|cluster, _| operation.apply(cluster))??;
-            driver.with_cluster(|cluster, _| cluster.run_until_idle())?;
-        }
+        set_up(scenario, |change| {
+            Ok::<_, DriverError>(driver.with_cluster(|cluster, _| change(cluster))??)
+        })?;
         driver.player.begin(driver.daemons.cluster().now());
         driver.set_anchor();
         Ok(driver)

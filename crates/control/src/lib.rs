@@ -25,54 +25,37 @@
 //! cluster's current state ([`quorate_sim::scenario::Operation`]).
 #![forbid(unsafe_code)]
 
-#[cfg(feature = "server")]
 mod advance;
 mod client;
 mod cluster_name;
-#[cfg(feature = "server")]
 mod connector;
-#[cfg(feature = "server")]
 mod control_socket;
 mod deprecated;
-#[cfg(feature = "server")]
 mod driver;
-#[cfg(feature = "server")]
 mod idle_detector;
-mod message;
-#[cfg(feature = "server")]
 pub mod process;
 mod protocol;
-#[cfg(feature = "server")]
 mod real_time;
-#[cfg(feature = "server")]
 mod real_wait;
-#[cfg(feature = "server")]
 mod requests;
-#[cfg(feature = "server")]
 mod server;
 pub mod step;
-#[cfg(feature = "server")]
 mod test_cluster;
-#[cfg(feature = "server")]
 mod virtual_clock;
 
-#[cfg(feature = "server")]
 pub use advance::IDLE_POLL;
 pub use client::{CONNECT_INTERVAL, Client, ClientError};
 pub use cluster_name::{ClusterName, ClusterNameError, SOCKET, base};
-#[cfg(feature = "server")]
 pub use connector::start_connector;
 pub use deprecated::*;
-#[cfg(feature = "server")]
-pub use driver::{Driver, DriverError, EventLog, Pace, new_cluster};
+pub use driver::{Driver, DriverError, EventLog, Pace};
 pub use message::{
     Connection, ErrorKind, Event, NodeStatus, Qdevice, Refusal, Reply, Request, RingId, Status,
 };
-#[cfg(feature = "server")]
+pub use protocol::with_old_keys;
+use quorate_scenario::message;
+pub use quorate_sim::scenario::new_cluster;
 pub use real_time::RealTimeNotice;
-#[cfg(feature = "server")]
 pub use server::ClusterServer;
-#[cfg(feature = "server")]
 pub use test_cluster::TestCluster;
-#[cfg(feature = "server")]
 pub use virtual_clock::Activity;

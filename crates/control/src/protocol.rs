@@ -35,19 +35,17 @@ struct WithOldKeys<'a, T> {
     connected: &'a [Connection],
 }
 
-impl Status {
-    /// The status for serialization, with `idle` and `connections` also under their old names.
-    #[must_use]
-    pub fn with_old_keys(&self) -> impl Serialize {
-        self.old_keys_after(self)
-    }
+/// A status for serialization, with `idle` and `connections` also under their old names.
+#[must_use]
+pub fn with_old_keys(status: &Status) -> impl Serialize {
+    old_keys_after(status, status)
+}
 
-    fn old_keys_after<'a, T>(&'a self, message: &'a T) -> WithOldKeys<'a, T> {
-        WithOldKeys {
-            message,
-            quiet: self.idle,
-            connected: &self.connections,
-        }
+fn old_keys_after<'a, T>(status: &'a Status, message: &'a T) -> WithOldKeys<'a, T> {
+    WithOldKeys {
+        message,
+        quiet: status.idle,
+        connected: &status.connections,
     }
 }
 
@@ -122,7 +120,6 @@ pub(crate) fn parse_reply(line: &[u8], version: Version) -> io::Result<Reply> {
 }
 
 /// Parses a request of any known version; the error is the text of the refusal.
-#[cfg(feature = "server")]
 pub(crate) fn parse_request(line: &[u8]) -> Result<Request, String> {
     let invalid = |error: serde_json::Error| format!("invalid request: {error}");
     let mut object: Object = serde_json::from_slice(line).map_err(invalid)?;
@@ -148,7 +145,6 @@ pub(crate) fn parse_request(line: &[u8]) -> Result<Request, String> {
 }
 
 /// A reply that clients of all versions understand: they ignore unknown fields.
-#[cfg(feature = "server")]
 pub(crate) fn reply_line(reply: &Reply) -> Vec<u8> {
     #[derive(Serialize)]
     struct Versioned<'a> {
@@ -159,12 +155,12 @@ pub(crate) fn reply_line(reply: &Reply) -> Vec<u8> {
     let version = VERSION;
     let versioned = Versioned { reply, version };
     match reply {
-        Reply::Status(status) => line(&status.old_keys_after(&versioned)),
+        Reply::Status(status) => line(&old_keys_after(status, &versioned)),
         _ => line(&versioned),
     }
 }
 
-#[cfg(all(test, feature = "server"))]
+#[cfg(test)]
 mod tests {
     use super::*;
 

@@ -10,7 +10,7 @@ use quorate_proto::votequorum::{
     VOTEQUORUM_INFO_QDEVICE_REGISTERED,
 };
 use quorate_sim::daemon::SimDaemons;
-use quorate_sim::scenario::{Operation, ScenarioError, ScenarioErrorKind};
+use quorate_sim::scenario::{Operation, ScenarioError, ScenarioErrorKind, parse_operation};
 use quorate_sim::{Cluster, DaemonState, OperationError};
 
 use crate::control_socket::ConnectionId;
@@ -94,10 +94,11 @@ impl ClusterServer<'_> {
             let text = files.get(name).cloned();
             text.ok_or("its content is missing".to_owned())
         };
-        let operation = match Operation::parse("control", step, &read, self.driver.cluster()) {
-            Ok(operation) => operation,
-            Err(error) => return Ok(Reply::refused(kind_of(&error), error.reason())),
-        };
+        let operation =
+            match parse_operation("control", step, &read, self.driver.cluster().situation()) {
+                Ok(operation) => operation,
+                Err(error) => return Ok(Reply::refused(kind_of(&error), error.reason())),
+            };
         let applied = self
             .driver
             .with_cluster(|cluster, _| apply(&operation, cluster))?;
@@ -156,7 +157,7 @@ fn apply(operation: &Operation, cluster: &mut Cluster) -> Result<(), Refusal> {
     let status = match operation {
         Operation::SetVotes { on, node, votes } => cluster.set_votes(*on, *node, *votes),
         Operation::SetExpected { on, votes } => cluster.set_expected(*on, *votes),
-        other => other.apply(cluster).map(|()| CsError::CS_OK),
+        other => cluster.operate(other).map(|()| CsError::CS_OK),
     };
     let (kind, text) = match status {
         Ok(CsError::CS_OK) => return Ok(()),

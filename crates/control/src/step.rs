@@ -94,7 +94,7 @@ fn text(text: &str) -> String {
     quoted + "\""
 }
 
-#[cfg(all(test, feature = "server"))]
+#[cfg(test)]
 mod tests {
     use super::*;
     use quorate_engine::{Compat, NodeId};
@@ -107,7 +107,7 @@ mod tests {
         let mut cluster = Cluster::new(config, Compat::default(), 0);
         cluster.start_all().unwrap();
         let read = |name: &str| Err(format!("{name}: no such file"));
-        let parsed = Operation::parse("step", step, &read, &cluster);
+        let parsed = quorate_scenario::parse_operation("step", step, &read, cluster.situation());
         parsed.unwrap_or_else(|error| panic!("{}", error.render()))
     }
 

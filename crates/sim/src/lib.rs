@@ -28,7 +28,7 @@
 //! `docs/reference/limits.md` describes the model and what it leaves out.
 #![forbid(unsafe_code)]
 
-mod client_event;
+mod apply;
 mod cluster;
 pub mod daemon;
 pub mod failures;
@@ -39,7 +39,7 @@ pub mod scenario;
 pub mod search;
 mod services;
 
-pub use client_event::{Argument, ClientEvent, ClientTrace, Delivered};
+pub use client_event::{ClientEvent, ClientTrace, Delivered};
 pub use cluster::{
     Cluster, DEVICE_NAME, DaemonState, DeviceAction, OperationError, Output, OutputKind,
     RecordedRing, Violation, ViolationKind,
@@ -51,4 +51,6 @@ pub use log::{
 };
 pub use quorate_conf::{self as config, SourceSpan, escape, escape_xml, input};
 use quorate_random as rng;
+pub use quorate_scenario::api::Argument;
+use quorate_scenario::client_event;
 pub use services::cpg::CpgReply;

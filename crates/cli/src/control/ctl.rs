@@ -79,7 +79,7 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
         Command::Status { json } => {
             let status = client.status(0)?;
             let printed = match json {
-                true => crate::json::print(&status.with_old_keys()),
+                true => crate::json::print(&quorate_control::with_old_keys(&status)),
                 false => crate::watch::served::page(&status).text().print(),
             };
             return printed.map_err(Into::into);

@@ -27,7 +27,7 @@ fn read(title: &str, log: &str) -> Timeline {
 fn simulated(nodes: u32, steps: &str) -> Timeline {
     let text = format!("[cluster]\nnodes = {nodes}\n{steps}");
     let scenario = Scenario::parse("test", &text, &|_| Err(String::new())).unwrap();
-    let (_, cluster) = scenario.run().unwrap();
+    let (_, cluster) = quorate_sim::scenario::run(&scenario).unwrap();
     build::timeline("log.jsonl", cluster.log().iter())
 }
 

@@ -1,6 +1,7 @@
 //! The simulated quorum device of a node: a scenario decides on its vote, or a simulated
 //! `corosync-qnetd`.
 
+pub use quorate_scenario::DeviceAction;
 use std::time::Duration;
 
 use quorate_engine::{ClientId, Input, NodeId, Notification, Reply, Request, RingId, track};
@@ -14,25 +15,6 @@ use crate::log::LogEvent;
 
 /// The name under which `corosync-qdevice` registers.
 pub const DEVICE_NAME: &[u8] = b"Qdevice";
-
-/// An operation on a node's simulated quorum device. Like `corosync-qdevice`, it registers, polls
-/// at half of its timeout, and polls at once after a membership change.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum DeviceAction {
-    /// Starts and registers the device.
-    Start {
-        /// Whether it votes for its node.
-        vote: bool,
-    },
-    /// Changes the device's vote.
-    Vote(bool),
-    /// Sets `votequorum_qdevice_master_wins`.
-    MasterWins(bool),
-    /// Kills the device; it stays registered.
-    Stop,
-    /// Unregisters and stops the device.
-    Unregister,
-}
 
 /// The delay between a membership change and the device's poll. A real device asks its server
 /// first, which takes from milliseconds to its timeouts.

@@ -1,5 +1,6 @@
 //! The state of one node: persistent data and the running daemon.
 
+pub use quorate_scenario::DaemonState;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -9,27 +10,6 @@ use super::device::Device;
 use super::send_queue::SendQueue;
 use crate::config::{ClusterConfig, Keys, NodeConfig};
 use crate::services::cpg;
-
-/// The state of a node's corosync.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub enum DaemonState {
-    /// Not running.
-    #[default]
-    Down,
-    /// Running.
-    Up,
-    /// Stopping cleanly, but still in the membership.
-    Leaving,
-    /// Stopped by SIGSTOP.
-    Paused,
-}
-
-impl DaemonState {
-    /// Whether other nodes get replies from it.
-    pub(super) fn is_reachable(self) -> bool {
-        matches!(self, DaemonState::Up | DaemonState::Leaving)
-    }
-}
 
 /// Identifies a ring within the simulation; ring ids are not always unique.
 pub(super) type RingKey = u64;

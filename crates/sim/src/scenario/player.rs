@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use quorate_engine::NodeId;
 
-use super::condition::{COMMAND_TIMEOUT, RETRY_INTERVAL};
-use super::report::{Check, Report};
-use super::{
-    CheckCommand, CommandResult, Condition, ConditionKind, EventExpectation, Scenario, Step,
-    Trigger, When,
+use quorate_scenario::condition::{COMMAND_TIMEOUT, RETRY_INTERVAL};
+use quorate_scenario::{
+    Check, CheckCommand, CommandResult, Condition, ConditionKind, EventExpectation, Report,
+    Scenario, Step, Trigger, When,
 };
+
+use super::compare::{differences, nodes_in};
 use crate::client_event::ClientTrace;
 use crate::cluster::Cluster;
 use crate::fault::Call;
@@ -369,7 +370,7 @@ impl<'a> Player<'a> {
 
     fn carry_out(&mut self, cluster: &mut Cluster, step: &Step) {
         if let Some(operation) = &step.operation {
-            if let Err(error) = operation.apply(cluster) {
+            if let Err(error) = cluster.operate(operation) {
                 let failure = Some(error.to_string());
                 self.check(cluster, step.line, "the step is carried out", failure);
             }
@@ -378,8 +379,8 @@ impl<'a> Player<'a> {
             }
         }
         for expectation in &step.expect {
-            for node in expectation.nodes_in(cluster) {
-                let differences = expectation.differences(cluster, node);
+            for node in nodes_in(expectation, cluster) {
+                let differences = differences(expectation, cluster, node);
                 let failure = (!differences.is_empty()).then(|| differences.join("; "));
                 let name = format!("node {node}: {expectation}");
                 self.check(cluster, expectation.line, &name, failure);

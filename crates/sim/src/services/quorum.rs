@@ -5,12 +5,11 @@ use std::collections::BTreeMap;
 use quorate_engine::{self as engine, NodeId};
 use quorate_ipc::server::{ConnId, Server};
 use quorate_proto::CsError::*;
-use quorate_proto::quorum::{Event, Request, RingId, reply_id, request_id as id};
+use quorate_proto::quorum::{Event, Request, RingId, reply_id};
 use quorate_proto::{BadRequest, WordReply, status};
 use zerocopy::IntoBytes;
 
-use super::{Api, EventParts, ring_id};
-use crate::client_event::Argument;
+use super::ring_id;
 
 /// `QUORUM_SET`: a quorum provider (votequorum) is configured.
 const QUORUM_SET: u32 = 1;
@@ -18,53 +17,6 @@ const QUORUM_SET: u32 = 1;
 const TRACK_NOW: u32 = 1 | 2;
 /// `CS_TRACK_CHANGES` or `CS_TRACK_CHANGES_ONLY`: notify of changes.
 const TRACK_CHANGES: u32 = 2 | 4;
-
-pub(super) const API: Api = Api {
-    initialize: "quorum_initialize",
-    functions: &[
-        ("quorum_getquorate", id::GET_QUORATE),
-        ("quorum_trackstart", id::TRACK_START),
-        ("quorum_trackstop", id::TRACK_STOP),
-        // Sent by old and new versions of quorum_initialize right after connecting.
-        ("quorum_model_initialize", id::GET_TYPE),
-        ("quorum_model_initialize", id::MODEL_GET_TYPE),
-    ],
-    events: &[
-        ("quorum", &["quorate", "members", "ring"]),
-        ("nodelist", &["ring", "members", "joined", "left"]),
-    ],
-    decode_event,
-};
-
-fn decode_event(bytes: &[u8]) -> Option<EventParts> {
-    Some(match Event::decode(&mut bytes.to_vec()).ok()?? {
-        // Model 0 has no ring id.
-        Event::Notification {
-            quorate, members, ..
-        } => {
-            let members = Argument::nodes(members);
-            ("quorum", vec![Argument::Flag(quorate), members])
-        }
-        Event::Quorum {
-            quorate,
-            ring,
-            members,
-        } => {
-            let (quorate, members) = (Argument::Flag(quorate), Argument::nodes(members));
-            ("quorum", vec![quorate, members, Argument::ring(ring)])
-        }
-        Event::NodeList {
-            ring,
-            members,
-            joined,
-            left,
-        } => {
-            let lists = [members, joined, left].map(Argument::nodes);
-            let ring = [Argument::ring(ring)];
-            ("nodelist", ring.into_iter().chain(lists).collect())
-        }
-    })
-}
 
 /// The quorum service of one node.
 #[derive(Debug, Default)]

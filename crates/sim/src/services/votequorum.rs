@@ -4,69 +4,13 @@ use quorate_engine as engine;
 use quorate_ipc::server::{ConnId, Server};
 use quorate_proto::CsError::*;
 use quorate_proto::votequorum::{Event, ExtraInfoReply, InfoReply, Node, Request, reply_id};
-use quorate_proto::{BadRequest, status, votequorum::request_id as id};
+use quorate_proto::{BadRequest, status};
 use zerocopy::IntoBytes;
 
 use engine::{NodeId, Notification, Reply};
 
-use super::{Api, EventParts, ring_id};
-use crate::client_event::Argument;
+use super::ring_id;
 use crate::log::format;
-
-pub(super) const API: Api = Api {
-    initialize: "votequorum_initialize",
-    functions: &[
-        ("votequorum_getinfo", id::GET_INFO),
-        ("votequorum_setexpected", id::SET_EXPECTED),
-        ("votequorum_setvotes", id::SET_VOTES),
-        ("votequorum_trackstart", id::TRACK_START),
-        ("votequorum_trackstop", id::TRACK_STOP),
-        ("votequorum_qdevice_register", id::REGISTER),
-        ("votequorum_qdevice_unregister", id::UNREGISTER),
-        ("votequorum_qdevice_update", id::UPDATE),
-        ("votequorum_qdevice_poll", id::POLL),
-        ("votequorum_qdevice_master_wins", id::MASTER_WINS),
-        ("votequorum_set_qdevice_extra_info", id::SET_EXTRA_INFO),
-        ("votequorum_get_qdevice_extra_info", id::GET_EXTRA_INFO),
-    ],
-    events: &[
-        ("quorum", &["quorate", "members", "nodes"]),
-        ("nodelist", &["ring", "members"]),
-        ("expectedvotes", &["votes"]),
-        ("extra_info", &["from", "info"]),
-    ],
-    decode_event,
-};
-
-fn decode_event(bytes: &[u8]) -> Option<EventParts> {
-    const MEMBER: u32 = 1;
-    Some(match Event::decode(&mut bytes.to_vec()).ok()?? {
-        Event::Quorum { quorate, nodes, .. } => {
-            let ids = |only_members: bool| {
-                // Node 0 is the quorum device.
-                let nodes = nodes
-                    .iter()
-                    .filter(|node| node.nodeid != 0 && (!only_members || node.state == MEMBER));
-                let mut ids: Vec<_> = nodes.map(|node| node.nodeid).collect();
-                ids.sort_unstable();
-                Argument::Nodes(ids)
-            };
-            let quorate = Argument::Flag(quorate != 0);
-            ("quorum", vec![quorate, ids(true), ids(false)])
-        }
-        Event::NodeList { ring, members, .. } => {
-            let members = Argument::nodes(members);
-            ("nodelist", vec![Argument::ring(ring), members])
-        }
-        Event::ExpectedVotes { expected_votes, .. } => {
-            ("expectedvotes", vec![Argument::number(expected_votes)])
-        }
-        Event::ExtraInfo { nodeid, info, .. } => {
-            let from = Argument::number(nodeid);
-            ("extra_info", vec![from, Argument::text(info)])
-        }
-    })
-}
 
 /// Decodes a client's request for the engine.
 pub(crate) fn decode(bytes: &[u8]) -> Result<engine::Request, BadRequest> {

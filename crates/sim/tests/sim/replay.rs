@@ -104,7 +104,7 @@ fn record_from(first: usize, config: &ClusterConfig, operations: &[Operation]) -
         if number >= first {
             recorder.record_state(&mut cluster);
         }
-        if operation.apply(&mut cluster).is_ok() {
+        if cluster.operate(operation).is_ok() {
             cluster.run_until_idle();
         }
     }
@@ -121,7 +121,7 @@ fn check(replay: &Replay) {
     assert_eq!(replay.deviations, []);
     assert_eq!(replay.node, HERE);
     let scenario = &replay.scenario;
-    let mut cluster = scenario.cluster().unwrap();
+    let mut cluster = quorate_sim::scenario::start(scenario).unwrap();
     let mut player = Player::new(scenario);
     for _ in &scenario.steps {
         player.run_step(&mut cluster);

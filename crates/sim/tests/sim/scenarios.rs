@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 use quorate_engine::NodeId;
-use quorate_sim::scenario::{Due, Operation, Player, Scenario, ScenarioError};
+use quorate_sim::scenario::{Due, Player, Scenario, ScenarioError};
 
 use crate::ms;
 
@@ -44,7 +44,7 @@ pub(crate) fn parse(text: &str) -> Result<Scenario, ScenarioError> {
 
 fn failures(text: &str) -> Vec<String> {
     let scenario = parse(text).unwrap_or_else(|error| panic!("{}", error.render()));
-    let (report, _) = scenario.run().expect("a valid configuration");
+    let (report, _) = quorate_sim::scenario::run(&scenario).expect("a valid configuration");
     let line = |check: &quorate_sim::scenario::Check| {
         format!(
             "{:?} {}: {}",
@@ -273,7 +273,7 @@ fn scenario_setup_runs_before_steps() {
         [[step]]\npace = \"idle\"\nexpect = { members = [1, 2], votes = 6, expected = 7 }\n\
         [[step]]\npace = \"idle\"\nup = 3\nexpect = { members = [1, 2, 3] }\n";
     assert_eq!(failures(text), Vec::<String>::new());
-    let (_, cluster) = parse(text).unwrap().run().unwrap();
+    let (_, cluster) = quorate_sim::scenario::run(&parse(text).unwrap()).unwrap();
     assert_eq!(
         cluster.engine(NodeId(1)).unwrap().ring().to_string(),
         "1.64"
@@ -642,7 +642,7 @@ fn errors_for_wrong_types_name_no_rust_types() {
 #[test]
 fn player_reports_exit_code_of_program() {
     let scenario = parse(SPLIT_BRAIN).unwrap();
-    let mut cluster = scenario.cluster().unwrap();
+    let mut cluster = quorate_sim::scenario::start(&scenario).unwrap();
     let mut player = Player::new(&scenario);
     assert_eq!(player.due(), Due::Idle);
     player.run_step(&mut cluster);
@@ -665,10 +665,11 @@ fn player_reports_exit_code_of_program() {
 fn operation_parse_checks_state_of_cluster() {
     let mut cluster = crate::cluster(&[1, 1, 1], &[]);
     let mut act = |text: &str| {
-        let operation = Operation::parse("ctl", text, &no_files, &cluster);
+        let operation =
+            quorate_sim::scenario::parse_operation("ctl", text, &no_files, cluster.situation());
         let operation = operation.map_err(|error| error.reason())?;
-        operation
-            .apply(&mut cluster)
+        cluster
+            .operate(&operation)
             .map_err(|error| error.to_string())
     };
     assert_eq!(act("kill = [2]"), Ok(()));

@@ -45,7 +45,7 @@ fn generated_histories_are_valid_scenarios() {
             assert!((1..=12).contains(&history.len()), "{}", history.len());
             let scenario = scenario(&history);
             assert!(scenario.steps.len() > history.len());
-            let (report, _) = scenario.run().unwrap();
+            let (report, _) = quorate_sim::scenario::run(&scenario).unwrap();
             let failed: Vec<_> = report.failures().collect();
             assert!(failed.is_empty(), "{failed:?}\n{}", history.to_toml());
         }
@@ -81,7 +81,7 @@ fn generator_uses_only_given_kinds() {
 
 /// Whether node 1 lost quorum by the failure of others, not by a partition.
 fn lost_by_failures(history: &History) -> bool {
-    let (_, mut cluster) = scenario(history).run().unwrap();
+    let (_, mut cluster) = quorate_sim::scenario::run(&scenario(history)).unwrap();
     cluster.run_until_idle();
     let down = cluster
         .nodes()

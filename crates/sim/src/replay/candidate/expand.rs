@@ -100,7 +100,7 @@ impl Candidate {
     fn prepare(&mut self, operations: &[Operation]) {
         for operation in operations {
             // A node that does not start leads to a deviation.
-            let _ = operation.apply(&mut self.cluster);
+            let _ = self.cluster.operate(operation);
             self.cluster.run_until_settled();
             self.setup.push(operation.clone());
         }

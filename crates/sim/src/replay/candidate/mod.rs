@@ -173,7 +173,7 @@ impl Candidate {
             }
         }
         for operation in operations.iter().cloned() {
-            if let Err(error) = operation.apply(&mut next.cluster) {
+            if let Err(error) = next.cluster.operate(&operation) {
                 let (line, text) = (event.line, error.to_string());
                 next.deviations.push(Deviation {
                     line,
@@ -214,7 +214,7 @@ impl Candidate {
         let begin = cluster.now();
         for operation in operations {
             // `perform` reports errors.
-            let _ = operation.apply(&mut cluster);
+            let _ = cluster.operate(operation);
         }
         cluster.run_until_settled();
         let is_notified = |kind: &OutputKind| match kind {

@@ -10,44 +10,17 @@ use std::time::Duration;
 use quorate_engine::NodeId;
 use quorate_ipc::server::{ConnId, Server};
 use quorate_proto::CsError::{self, *};
-use quorate_proto::cfg::{Event, Request, RingStatusReply, reply_id, request_id as id};
+use quorate_proto::cfg::{Event, Request, RingStatusReply, reply_id};
 use quorate_proto::{BadRequest, WordReply, status};
 use shutdown::{Action, Shutdown};
 use zerocopy::IntoBytes;
 
-use super::{Api, EventParts};
 use crate::Cluster;
-use crate::client_event::Argument;
 use crate::config::{ClusterConfig, Keys, Value};
 use crate::services::cmap::map::Map;
 
 /// Default of `cfg.shutdown_timeout` in milliseconds.
 const SHUTDOWN_TIMEOUT: u32 = 5000;
-
-pub(super) const API: Api = Api {
-    initialize: "corosync_cfg_initialize",
-    functions: &[
-        ("corosync_cfg_ring_status_get", id::RING_STATUS_GET),
-        ("corosync_cfg_ring_reenable", id::RING_REENABLE),
-        ("corosync_cfg_kill_node", id::KILL_NODE),
-        ("corosync_cfg_try_shutdown", id::TRY_SHUTDOWN),
-        ("corosync_cfg_replyto_shutdown", id::REPLY_TO_SHUTDOWN),
-        ("corosync_cfg_get_node_addrs", id::GET_NODE_ADDRS),
-        ("corosync_cfg_local_get", id::LOCAL_GET),
-        ("corosync_cfg_reload_config", id::RELOAD_CONFIG),
-        ("corosync_cfg_reopen_log_files", id::REOPEN_LOG_FILES),
-        ("corosync_cfg_node_status_get", id::NODE_STATUS_GET),
-        ("corosync_cfg_trackstart", id::TRACK_START),
-        ("corosync_cfg_trackstop", id::TRACK_STOP),
-    ],
-    events: &[("shutdown", &["flags"])],
-    decode_event,
-};
-
-fn decode_event(bytes: &[u8]) -> Option<EventParts> {
-    let Event { flags, .. } = Event::decode(bytes).ok()??;
-    Some(("shutdown", vec![Argument::number(flags)]))
-}
 
 /// What the service needs of the node and the cluster to handle a request.
 pub(crate) struct Context<'a> {

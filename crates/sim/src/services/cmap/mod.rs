@@ -9,14 +9,11 @@ use std::collections::BTreeMap;
 use quorate_ipc::server::{ConnId, Server};
 use quorate_proto::CsError::{self, *};
 use quorate_proto::cmap::{
-    Entry, Event, GetReply, KEY_MAX, NextReply, Request, VALUE_MAX, reply_id, request_id as id,
-    track, value_type,
+    Entry, GetReply, KEY_MAX, NextReply, Request, VALUE_MAX, reply_id, track, value_type,
 };
 use quorate_proto::{BadRequest, HandleReply, status};
 use zerocopy::IntoBytes;
 
-use super::{Api, EventParts};
-use crate::client_event::Argument;
 use crate::config::{Value, is_read_only};
 use map::{Map, Tracker};
 use statistics::Statistics;
@@ -29,36 +26,6 @@ const MAPS: u32 = 2;
 const HANDLES: usize = 1024;
 /// Maximum size of a map, names and values, in bytes. corosync has no limit.
 const MAP_BYTES: usize = 64 << 20;
-
-pub(super) const API: Api = Api {
-    initialize: "cmap_initialize",
-    functions: &[
-        ("cmap_set", id::SET),
-        ("cmap_delete", id::DELETE),
-        ("cmap_get", id::GET),
-        // Also sent by cmap_dec.
-        ("cmap_inc", id::ADJUST_INT),
-        ("cmap_iter_init", id::ITER_INIT),
-        ("cmap_iter_next", id::ITER_NEXT),
-        ("cmap_iter_finalize", id::ITER_FINALIZE),
-        ("cmap_track_add", id::TRACK_ADD),
-        ("cmap_track_delete", id::TRACK_DELETE),
-        ("cmap_initialize_map", id::SET_CURRENT_MAP),
-    ],
-    events: &[("notify", &["key", "change"])],
-    decode_event,
-};
-
-fn decode_event(bytes: &[u8]) -> Option<EventParts> {
-    let Event { name, change, .. } = Event::decode(bytes).ok()??;
-    let change = match change {
-        track::DELETE => "deleted",
-        track::MODIFY => "modified",
-        _ => "added",
-    };
-    let key = Argument::text(name);
-    Some(("notify", vec![key, Argument::Text(change.to_owned())]))
-}
 
 /// The cmap service of one node.
 #[derive(Debug, Default)]

@@ -5,8 +5,8 @@ use std::fmt;
 use quorate_engine::NodeId;
 use thiserror::Error;
 
-use crate::SourceSpan;
-use crate::config::ConfigError;
+use quorate_conf::ConfigError;
+use quorate_conf::SourceSpan;
 
 /// An invalid scenario. `Display` is one line, `FILE:LINE:COLUMN: KEY: REASON`;
 /// [`render`](Self::render) adds the source line.

@@ -5,10 +5,8 @@ use std::fmt;
 
 use quorate_engine::NodeId;
 use quorate_ipc::Service;
-use quorate_proto::votequorum::RingId;
 
-use crate::log::Spaced;
-use crate::services::{SERVICES, api};
+use crate::api::{Argument, SERVICES, api};
 
 /// An event of a service, as its callback receives it.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -19,19 +17,6 @@ pub struct ClientEvent {
     pub name: &'static str,
     /// The callback's arguments by name; contexts and process ids are left out.
     pub arguments: Vec<(&'static str, Argument)>,
-}
-
-/// An argument of a callback.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Argument {
-    /// A truth value.
-    Flag(bool),
-    /// A number.
-    Number(u64),
-    /// A string, or bytes decoded as UTF-8.
-    Text(String),
-    /// Node ids.
-    Nodes(Vec<u32>),
 }
 
 /// An event sent to a client.
@@ -103,7 +88,7 @@ impl ClientEvent {
     }
 
     /// The event without its service.
-    pub(crate) fn summary(&self) -> String {
+    fn summary(&self) -> String {
         let arguments = self.arguments.iter();
         let arguments: Vec<_> = arguments
             .map(|(name, value)| format!("{name} {value}"))
@@ -113,7 +98,8 @@ impl ClientEvent {
 
     /// The event with the length of a program's message in place of its text, which may be long and
     /// vary between runs.
-    pub(crate) fn log_text(mut self) -> String {
+    #[must_use]
+    pub fn log_text(mut self) -> String {
         for argument in &mut self.arguments {
             if let ("message", Argument::Text(text)) = argument {
                 *argument = ("bytes", Argument::Number(text.len() as u64));
@@ -127,39 +113,6 @@ impl ClientEvent {
 impl fmt::Display for ClientEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {}", self.service.name(), self.summary())
-    }
-}
-
-impl Argument {
-    pub(crate) fn number(number: u32) -> Self {
-        Argument::Number(number.into())
-    }
-
-    pub(crate) fn nodes(ids: &[u32]) -> Self {
-        Argument::Nodes(ids.to_vec())
-    }
-
-    /// A ring id as corosync prints it.
-    pub(crate) fn ring(ring: RingId) -> Self {
-        Argument::Text(format!("{:x}.{:x}", ring.nodeid, ring.seq))
-    }
-
-    /// A string without its terminating NUL.
-    pub(crate) fn text(bytes: &[u8]) -> Self {
-        let bytes = bytes.strip_suffix(&[0]).unwrap_or(bytes);
-        Argument::Text(String::from_utf8_lossy(bytes).into_owned())
-    }
-}
-
-impl fmt::Display for Argument {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Argument::Flag(flag) => write!(f, "{flag}"),
-            Argument::Number(number) => write!(f, "{number}"),
-            Argument::Text(text) => write!(f, "{text:?}"),
-            Argument::Nodes(ids) if ids.is_empty() => f.write_str("none"),
-            Argument::Nodes(ids) => write!(f, "{}", Spaced(ids)),
-        }
     }
 }
 

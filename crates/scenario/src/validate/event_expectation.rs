@@ -7,12 +7,13 @@ use quorate_ipc::Service;
 use toml::{Spanned, Value};
 
 use super::{Source, States};
-use crate::client_event::{Argument, arguments_of, events_of};
+use crate::api::Argument;
+use crate::client_event::{arguments_of, events_of};
+use crate::error::{ScenarioError, ScenarioErrorKind};
+use crate::event_expectation::{EventExpectation, ExpectedEvent};
 use crate::fault::service_named;
-use crate::scenario::error::{ScenarioError, ScenarioErrorKind};
-use crate::scenario::event_expectation::{EventExpectation, ExpectedEvent};
-use crate::scenario::raw::RawEvent;
-use crate::scenario::values::number;
+use crate::raw::RawEvent;
+use crate::values::number;
 
 /// `received` or `received_exactly` in the file.
 pub(super) type RawEventList = Option<Spanned<Vec<Spanned<RawEvent>>>>;

@@ -67,9 +67,9 @@ pub enum Reply {
     Refused(Refusal),
 }
 
-#[cfg(feature = "server")]
 impl Reply {
-    pub(crate) fn refused(kind: ErrorKind, text: impl Into<String>) -> Self {
+    /// A [`Refusal`].
+    pub fn refused(kind: ErrorKind, text: impl Into<String>) -> Self {
         Self::Refused(Refusal::new(kind, text))
     }
 }
@@ -84,10 +84,10 @@ pub struct Refusal {
     pub text: String,
 }
 
-#[cfg(feature = "server")]
 impl Refusal {
-    pub(crate) fn new(kind: ErrorKind, text: impl Into<String>) -> Self {
-        let text = quorate_sim::escape(&text.into()).into_owned();
+    /// Escapes the text.
+    pub fn new(kind: ErrorKind, text: impl Into<String>) -> Self {
+        let text = quorate_conf::escape(&text.into()).into_owned();
         Self { kind, text }
     }
 }

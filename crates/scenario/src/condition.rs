@@ -9,10 +9,10 @@ use quorate_engine::NodeId;
 pub(super) const WITHIN: Duration = Duration::from_secs(10);
 
 /// The virtual time between two attempts of a command.
-pub(super) const RETRY_INTERVAL: Duration = Duration::from_millis(500);
+pub const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The virtual time that a command may take.
-pub(super) const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
+pub const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A condition that must hold within a time after its step.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -6,7 +6,8 @@ use std::fmt;
 use quorate_engine::NodeId;
 use quorate_ipc::Service;
 
-use crate::client_event::{Argument, ClientEvent, Delivered};
+use crate::api::Argument;
+use crate::client_event::{ClientEvent, Delivered};
 
 /// The maximum number of received events in a failure.
 const SHOWN: usize = 20;
@@ -54,7 +55,8 @@ impl ExpectedEvent {
 impl EventExpectation {
     /// Returns the first difference, or `None`. `connected` are the nodes to which programs have
     /// connected.
-    pub(super) fn difference(
+    #[must_use]
+    pub fn difference(
         &self,
         received: &[Delivered],
         connected: &BTreeSet<NodeId>,

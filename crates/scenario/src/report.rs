@@ -4,7 +4,7 @@ use std::fmt::{self, Write as _};
 use std::time::Duration;
 
 use super::CommandResult;
-use crate::{escape, escape_xml};
+use quorate_conf::{escape, escape_xml};
 
 /// A checked expectation.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -10,13 +10,13 @@ use toml::{Spanned, Value};
 use super::cluster::plain_text;
 use super::faults::FaultChecker;
 use super::{Source, State, States};
-use crate::cluster::DeviceAction;
-use crate::config::{ClusterConfig, NodeConfig, key_value};
+use crate::error::{ScenarioError, ScenarioErrorKind};
 use crate::fault::Fault;
-use crate::scenario::error::{ScenarioError, ScenarioErrorKind};
-use crate::scenario::raw::{RawDevice, RawKey, RawStep};
-use crate::scenario::values::{Groups, Word, ids};
-use crate::scenario::{Operation, Step, When, time};
+use crate::operation::DeviceAction;
+use crate::raw::{RawDevice, RawKey, RawStep};
+use crate::values::{Groups, Word, ids};
+use crate::{Operation, Step, When, time};
+use quorate_conf::{ClusterConfig, NodeConfig, key_value};
 
 pub(super) struct Checker<'a> {
     pub(super) source: Source<'a>,

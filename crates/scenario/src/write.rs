@@ -6,8 +6,8 @@ use std::time::Duration;
 use quorate_engine::NodeId;
 
 use super::{Operation, Step, When};
-use crate::cluster::DeviceAction;
-use crate::config::Value;
+use crate::operation::DeviceAction;
+use quorate_conf::Value;
 
 impl Step {
     /// The step as a table `[[step]]`, without its expectations. `None` for a reload, which

@@ -9,7 +9,7 @@ use serde::{Deserialize, Deserializer};
 use toml::Value;
 
 use super::error::ScenarioErrorKind;
-use crate::SourceSpan;
+use quorate_conf::SourceSpan;
 
 /// A keyword. A value of another type becomes the empty string, so that the check of the keyword
 /// reports the permitted ones.

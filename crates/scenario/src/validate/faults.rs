@@ -7,11 +7,11 @@ use quorate_engine::NodeId;
 use toml::{Spanned, Value};
 
 use super::{Source, States};
+use crate::error::{ScenarioError, ScenarioErrorKind};
 use crate::fault::{Action, CallFilter, Fault, Function, connect_errno, service_named};
-use crate::scenario::error::{ScenarioError, ScenarioErrorKind};
-use crate::scenario::raw::{RawCall, RawFault};
-use crate::scenario::values::{Word, ids};
-use crate::scenario::{Trigger, time};
+use crate::raw::{RawCall, RawFault};
+use crate::values::{Word, ids};
+use crate::{Trigger, time};
 
 /// More events would exceed any queue.
 const BURST_MAX: u32 = 10_000;

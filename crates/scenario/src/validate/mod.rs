@@ -10,6 +10,7 @@ pub use cluster::add_compat;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::path::Path;
 
 use quorate_engine::NodeId;
 
@@ -20,8 +21,9 @@ use super::error::{ScenarioError, ScenarioErrorKind};
 use super::raw::{OLD_KEYS, RawScenario, RawStep};
 use super::values::Word;
 use super::{Allowed, Operation, SETTLE, Scenario, time, values};
-use crate::SourceSpan;
-use crate::cluster::{Cluster, DaemonState};
+use crate::fault::Fault;
+use crate::operation::DaemonState;
+use quorate_conf::{ClusterConfig, SourceSpan, input};
 
 /// Returns the content of a file.
 type Read<'a> = &'a dyn Fn(&str) -> Result<Vec<u8>, String>;
@@ -115,7 +117,48 @@ impl State {
 /// The state of all nodes after the steps checked so far.
 type States = BTreeMap<NodeId, State>;
 
-pub(super) fn scenario(file: &str, text: &str, read: Read<'_>) -> Result<Scenario, ScenarioError> {
+impl Scenario {
+    /// Parses a scenario. `file` is its name in errors; `read` returns the content of files that it
+    /// names.
+    ///
+    /// # Errors
+    ///
+    /// If the scenario is invalid.
+    pub fn parse(
+        file: &str,
+        text: &str,
+        read: &dyn Fn(&str) -> Result<Vec<u8>, String>,
+    ) -> Result<Self, ScenarioError> {
+        scenario(file, text, read)
+    }
+
+    /// Reads a scenario from a file. Other files are relative to its directory.
+    ///
+    /// # Errors
+    ///
+    /// If it can't be read or is invalid.
+    pub fn load(path: &Path) -> Result<Self, ScenarioError> {
+        Self::load_with_text(path).map(|(scenario, _)| scenario)
+    }
+
+    /// Like [`Self::load`], with the text of the file: a pipe can be read only once.
+    ///
+    /// # Errors
+    ///
+    /// The same.
+    pub fn load_with_text(path: &Path) -> Result<(Self, String), ScenarioError> {
+        let file = path.display().to_string();
+        let text = input::text(path).map_err(|reason| ScenarioError::Unreadable {
+            file: file.clone(),
+            reason,
+        })?;
+        let directory = input::directory_of(path);
+        let read = |name: &str| input::bytes(&directory.join(name));
+        Ok((Scenario::parse(&file, &text, &read)?, text))
+    }
+}
+
+fn scenario(file: &str, text: &str, read: Read<'_>) -> Result<Scenario, ScenarioError> {
     let line_ends = &line_ends(text);
     let source = Source {
         file,
@@ -197,12 +240,23 @@ pub(super) fn scenario(file: &str, text: &str, read: Read<'_>) -> Result<Scenari
     })
 }
 
+/// A cluster, as far as it decides whether an operation is possible.
+#[derive(Clone, Debug)]
+pub struct Situation {
+    /// The state of each node.
+    pub nodes: BTreeMap<NodeId, DaemonState>,
+    /// The configuration.
+    pub config: ClusterConfig,
+    /// The faults.
+    pub faults: Vec<Fault>,
+}
+
 /// Reads one operation that is possible in the cluster's current state.
-pub(super) fn operation(
+pub fn parse_operation(
     file: &str,
     text: &str,
     read: Read<'_>,
-    cluster: &Cluster,
+    cluster: Situation,
 ) -> Result<Operation, ScenarioError> {
     let line_ends = &line_ends(text);
     let source = Source {
@@ -214,19 +268,17 @@ pub(super) fn operation(
     let raw: RawStep = source
         .parse()
         .map_err(|error| without_keys(error, &TIMED_ONLY))?;
-    let state = |node| match cluster.daemon_state(node) {
+    let state = |node| match cluster.nodes.get(&node) {
         Some(DaemonState::Up) => State::Up,
         Some(DaemonState::Paused) => State::Paused,
         Some(DaemonState::Leaving | DaemonState::Down) | None => State::Down,
     };
-    let states = cluster.nodes().map(|node| (node, state(node))).collect();
-    steps::operation(
-        source,
-        &raw,
-        &cluster.faults.list(),
-        states,
-        cluster.config(),
-    )
+    let states = cluster
+        .nodes
+        .keys()
+        .map(|&node| (node, state(node)))
+        .collect();
+    steps::operation(source, &raw, &cluster.faults, states, &cluster.config)
 }
 
 /// Keys that are only permitted in the steps of a file.

@@ -4,10 +4,10 @@ use quorate_engine::{Compat, NodeId};
 use toml::{Spanned, Value};
 
 use super::Source;
-use crate::config::{ClusterConfig, Machine, is_quorum_key};
-use crate::scenario::error::{ScenarioError, ScenarioErrorKind};
-use crate::scenario::raw::RawCluster;
-use crate::scenario::values::number;
+use crate::error::{ScenarioError, ScenarioErrorKind};
+use crate::raw::RawCluster;
+use crate::values::number;
+use quorate_conf::{ClusterConfig, Machine, is_quorum_key};
 
 pub(super) struct Checked {
     pub(super) config: ClusterConfig,

@@ -6,14 +6,12 @@ use toml::Spanned;
 
 use super::event_expectation::event_expectations;
 use super::steps::Checker;
-use crate::cluster::DaemonState;
-use crate::scenario::condition::WITHIN;
-use crate::scenario::error::{ScenarioError, ScenarioErrorKind};
-use crate::scenario::raw::{RawExpectation, RawStep};
-use crate::scenario::values::{Ids, ids};
-use crate::scenario::{
-    CheckCommand, Condition, ConditionKind, EventExpectation, Expectation, time,
-};
+use crate::condition::WITHIN;
+use crate::error::{ScenarioError, ScenarioErrorKind};
+use crate::operation::DaemonState;
+use crate::raw::{RawExpectation, RawStep};
+use crate::values::{Ids, ids};
+use crate::{CheckCommand, Condition, ConditionKind, EventExpectation, Expectation, time};
 
 impl Checker<'_> {
     /// The conditions that the step waits for.

@@ -44,7 +44,7 @@ pub(super) struct RawCluster {
     pub(super) quorum: BTreeMap<String, Spanned<Value>>,
     /// Host names for `config`, in the form of `/etc/hosts`.
     pub(super) hosts: Option<Spanned<String>>,
-    /// Whether `config` is for other machines; see [`Machine::other`](crate::config::Machine::other).
+    /// Whether `config` is for other machines; see [`Machine::other`](quorate_conf::Machine::other).
     #[serde(default)]
     pub(super) other_machine: bool,
     /// Whether all nodes start at time 0 (default true).

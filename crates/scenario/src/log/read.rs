@@ -6,7 +6,7 @@ use std::time::Duration;
 use thiserror::Error;
 
 use super::{LOG_VERSION, LogEvent, Record};
-use crate::input::MAX_SIZE;
+use quorate_conf::input::MAX_SIZE;
 
 /// A record with its line number.
 #[derive(Clone, PartialEq, Eq, Debug)]

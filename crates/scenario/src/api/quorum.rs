@@ -1,0 +1,52 @@
+//! The functions and events of libquorum.
+
+use quorate_proto::quorum::{Event, request_id as id};
+
+use super::table::{Api, Argument, EventParts};
+
+pub(super) const API: Api = Api {
+    initialize: "quorum_initialize",
+    functions: &[
+        ("quorum_getquorate", id::GET_QUORATE),
+        ("quorum_trackstart", id::TRACK_START),
+        ("quorum_trackstop", id::TRACK_STOP),
+        // Sent by old and new versions of quorum_initialize right after connecting.
+        ("quorum_model_initialize", id::GET_TYPE),
+        ("quorum_model_initialize", id::MODEL_GET_TYPE),
+    ],
+    events: &[
+        ("quorum", &["quorate", "members", "ring"]),
+        ("nodelist", &["ring", "members", "joined", "left"]),
+    ],
+    decode_event,
+};
+
+fn decode_event(bytes: &[u8]) -> Option<EventParts> {
+    Some(match Event::decode(&mut bytes.to_vec()).ok()?? {
+        // Model 0 has no ring id.
+        Event::Notification {
+            quorate, members, ..
+        } => {
+            let members = Argument::nodes(members);
+            ("quorum", vec![Argument::Flag(quorate), members])
+        }
+        Event::Quorum {
+            quorate,
+            ring,
+            members,
+        } => {
+            let (quorate, members) = (Argument::Flag(quorate), Argument::nodes(members));
+            ("quorum", vec![quorate, members, Argument::ring(ring)])
+        }
+        Event::NodeList {
+            ring,
+            members,
+            joined,
+            left,
+        } => {
+            let lists = [members, joined, left].map(Argument::nodes);
+            let ring = [Argument::ring(ring)];
+            ("nodelist", ring.into_iter().chain(lists).collect())
+        }
+    })
+}

@@ -1,0 +1,69 @@
+//! How a service's functions and events are described.
+
+use std::fmt;
+
+use quorate_proto::votequorum::RingId;
+
+use crate::log::Spaced;
+
+/// A service's part of corosync's C API.
+pub(crate) struct Api {
+    /// The function that connects.
+    pub(crate) initialize: &'static str,
+    /// The functions that send a request, with its id.
+    pub(crate) functions: &'static [(&'static str, i32)],
+    /// The callbacks, without the service's name, `_fn` and `_notify`, with their arguments;
+    /// contexts and process ids are left out.
+    pub(crate) events: &'static [(&'static str, &'static [&'static str])],
+    /// Decodes the message of a callback; `None` if it is something else.
+    pub(crate) decode_event: fn(&[u8]) -> Option<EventParts>,
+}
+
+/// A callback and its arguments, in the order of [`Api::events`].
+pub(crate) type EventParts = (&'static str, Vec<Argument>);
+
+/// An argument of a callback.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Argument {
+    /// A truth value.
+    Flag(bool),
+    /// A number.
+    Number(u64),
+    /// A string, or bytes decoded as UTF-8.
+    Text(String),
+    /// Node ids.
+    Nodes(Vec<u32>),
+}
+
+impl Argument {
+    pub(crate) fn number(number: u32) -> Self {
+        Argument::Number(number.into())
+    }
+
+    pub(crate) fn nodes(ids: &[u32]) -> Self {
+        Argument::Nodes(ids.to_vec())
+    }
+
+    /// A ring id as corosync prints it.
+    pub(crate) fn ring(ring: RingId) -> Self {
+        Argument::Text(format!("{:x}.{:x}", ring.nodeid, ring.seq))
+    }
+
+    /// A string without its terminating NUL.
+    pub(crate) fn text(bytes: &[u8]) -> Self {
+        let bytes = bytes.strip_suffix(&[0]).unwrap_or(bytes);
+        Argument::Text(String::from_utf8_lossy(bytes).into_owned())
+    }
+}
+
+impl fmt::Display for Argument {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Argument::Flag(flag) => write!(f, "{flag}"),
+            Argument::Number(number) => write!(f, "{number}"),
+            Argument::Text(text) => write!(f, "{text:?}"),
+            Argument::Nodes(ids) if ids.is_empty() => f.write_str("none"),
+            Argument::Nodes(ids) => write!(f, "{}", Spaced(ids)),
+        }
+    }
+}

@@ -1,0 +1,214 @@
+//! Fault injection: errors, delays and lost replies of a simulated corosync.
+//!
+//! A [`Fault`] selects calls and says what happens to them.
+
+use std::fmt;
+use std::time::Duration;
+
+use quorate_engine::NodeId;
+use quorate_ipc::Service;
+use quorate_proto::CsError;
+
+use crate::api::{MCAST, SERVICES, api};
+
+/// A function of corosync's C API that sends the daemon a request.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Function {
+    /// Its service.
+    pub service: Service,
+    /// Its name in C.
+    pub name: &'static str,
+}
+
+impl Function {
+    /// The function with this name; `None` if it does not exist or sends no request.
+    #[must_use]
+    pub fn named(name: &str) -> Option<Self> {
+        let of_service = |service| {
+            let requests = api(service).functions.iter().map(|(name, _)| *name);
+            let names = [api(service).initialize].into_iter().chain(requests);
+            names.map(move |name| Function { service, name })
+        };
+        let mut all = SERVICES.into_iter().flat_map(of_service);
+        all.find(|function| function.name == name)
+    }
+
+    /// The function that connects to a service, such as `votequorum_initialize`.
+    #[must_use]
+    pub fn connecting(service: Service) -> Self {
+        let name = api(service).initialize;
+        Function { service, name }
+    }
+
+    /// The function that sends this request; `None` if the service does not know the request.
+    #[must_use]
+    pub fn of_request(service: Service, bytes: &[u8]) -> Option<Self> {
+        let id = i32::from_ne_bytes(*bytes.first_chunk()?);
+        let mut functions = api(service).functions.iter();
+        let (name, _) = functions.find(|(_, request)| *request == id)?;
+        Some(Function { service, name })
+    }
+
+    /// Whether it connects.
+    #[must_use]
+    pub fn connects(self) -> bool {
+        self == Function::connecting(self.service)
+    }
+
+    /// Whether the client receives events after it; `None` if it changes nothing.
+    #[must_use]
+    pub fn subscribes(self) -> Option<bool> {
+        let ends_with = |words: [&str; 3]| words.iter().any(|word| self.name.ends_with(word));
+        match self.name {
+            _ if ends_with(["_trackstart", "_track_add", "_join"]) => Some(true),
+            _ if ends_with(["_trackstop", "_track_delete", "_leave"]) => Some(false),
+            _ => None,
+        }
+    }
+
+    /// Whether the daemon replies to it.
+    #[must_use]
+    pub fn has_reply(self) -> bool {
+        self.name != MCAST
+    }
+}
+
+/// The service with this name.
+pub(crate) fn service_named(name: &str) -> Option<Service> {
+    SERVICES.into_iter().find(|service| service.name() == name)
+}
+
+/// A fault that is applied to clients' calls.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Fault {
+    /// The name that steps of a scenario use; empty if none does.
+    pub name: String,
+    /// The nodes; empty for all.
+    pub nodes: Vec<NodeId>,
+    /// The service; `None` for all.
+    pub service: Option<Service>,
+    /// The function; `None` for all.
+    pub function: Option<Function>,
+    /// Which of the matching calls.
+    pub calls: CallFilter,
+    /// Whether it is on at the start.
+    pub on: bool,
+    /// What happens to the call.
+    pub action: Action,
+}
+
+/// Selects calls by their number, counted over all clients from 1 when the fault is switched on.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum CallFilter {
+    /// The first and the last.
+    Range(u64, u64),
+    /// Every n-th.
+    Every(u64),
+    /// Each with this probability in millionths.
+    Probability(u32),
+}
+
+/// What happens to a call.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Action {
+    /// It is not executed and returns this error.
+    Error(CsError),
+    /// It reaches the daemon after this virtual time.
+    Delay(Duration),
+    /// It is not executed, and the connection is closed.
+    DropRequest,
+    /// It is executed, and the connection is closed in place of the reply.
+    DropReply,
+    /// It is executed, and the reply is held until the fault is switched off.
+    Stall,
+    /// Before it is executed, all connections to the service on that node receive their last events
+    /// again, this many times.
+    Burst(u32),
+    /// Calls are not affected; events are held until the fault is switched off.
+    HoldEvents,
+}
+
+/// A client's call, as it reaches the daemon.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Call {
+    /// The node of the daemon.
+    pub node: NodeId,
+    /// The function.
+    pub function: Function,
+}
+
+impl Fault {
+    /// Whether it applies to this service on this node.
+    #[must_use]
+    pub fn concerns(&self, node: NodeId, service: Service) -> bool {
+        let of_function = self.function.map(|function| function.service);
+        (self.nodes.is_empty() || self.nodes.contains(&node))
+            && self.service.or(of_function).is_none_or(|s| s == service)
+    }
+
+    /// Whether it counts this call.
+    #[must_use]
+    pub fn matches(&self, call: &Call) -> bool {
+        let Call { node, function } = *call;
+        let possible = match self.action {
+            Action::HoldEvents => false,
+            // A fault of all functions applies to those that the action is possible for.
+            Action::Error(error) if function.connects() => connect_errno(error).is_some(),
+            Action::Error(_) => function.has_reply(),
+            Action::Stall | Action::DropReply => function.has_reply() && !function.connects(),
+            Action::Delay(_) | Action::DropRequest | Action::Burst(_) => !function.connects(),
+        };
+        possible
+            && self.concerns(node, function.service)
+            && self.function.is_none_or(|own| own == function)
+    }
+}
+
+/// Completes a sentence that begins with the function's name.
+impl fmt::Display for Action {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Action::Error(error) => write!(f, "returns {}", error),
+            Action::Delay(time) => write!(f, "is delayed by {time:?}"),
+            Action::DropRequest => write!(f, "closes the connection without being executed"),
+            Action::DropReply => write!(f, "closes the connection in place of its reply"),
+            Action::Stall => write!(f, "receives no reply"),
+            Action::Burst(times) => write!(f, "repeats the last events {times} times"),
+            Action::HoldEvents => write!(f, "has its events held"),
+        }
+    }
+}
+
+/// The errno in the handshake that makes a client library return `error`.
+#[must_use]
+pub fn connect_errno(error: CsError) -> Option<i32> {
+    match error {
+        CsError::CS_ERR_TRY_AGAIN => Some(libc::EAGAIN),
+        CsError::CS_ERR_ACCESS => Some(libc::EACCES),
+        CsError::CS_ERR_LIBRARY => Some(libc::EMFILE),
+        CsError::CS_ERR_NOT_SUPPORTED => Some(libc::ENOSYS),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn function_is_found_by_name_and_request() {
+        for service in SERVICES {
+            for (name, id) in api(service).functions {
+                let function = Function::of_request(service, &id.to_ne_bytes()).unwrap();
+                assert_eq!((function.service, function.name), (service, *name));
+                assert_eq!(Function::named(name), Some(function));
+                assert!(!function.connects());
+            }
+            let connecting = Function::connecting(service);
+            assert_eq!(Function::named(connecting.name), Some(connecting));
+            assert!(connecting.connects());
+        }
+        assert_eq!(Function::named("votequorum_finalize"), None);
+        assert_eq!(Function::of_request(Service::Cmap, &[0, 0]), None);
+    }
+}

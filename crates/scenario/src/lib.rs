@@ -1,0 +1,51 @@
+//! What can be said about a cluster: operations, scenarios, the event log and control messages. Nothing here runs one.
+//!
+//! Internal to Quorate, except [`Scenario::parse`], [`Scenario::load`] and the [messages](message): any release may change
+//! the rest.
+//!
+//! Scenarios are written in TOML. quorate-scenario(5) describes all keys.
+//!
+//! ```toml
+//! [cluster]
+//! nodes = 3
+//!
+//! [[step]]
+//! pace = "idle"
+//! partition = [[1], [2, 3]]
+//!
+//! [[step]]
+//! pace = "idle"
+//! expect = [
+//!     { node = 1, quorate = false, members = [1] },
+//!     { node = [2, 3], quorate = true, votes = 2 },
+//! ]
+//! ```
+#![forbid(unsafe_code)]
+
+pub mod api;
+pub mod client_event;
+pub mod condition;
+mod error;
+mod event_expectation;
+pub mod expectation;
+pub mod fault;
+pub mod log;
+pub mod message;
+mod operation;
+mod raw;
+mod report;
+mod scenario;
+mod time;
+mod validate;
+mod values;
+mod write;
+
+pub use condition::{CheckCommand, CommandResult, Condition, ConditionKind};
+pub use error::{ScenarioError, ScenarioErrorKind};
+pub use event_expectation::{EventExpectation, ExpectedEvent};
+pub use expectation::Expectation;
+pub use operation::*;
+pub use report::{Check, Place, Report};
+pub use scenario::*;
+pub use time::parse as parse_time;
+pub use validate::{Situation, add_compat, parse_operation};

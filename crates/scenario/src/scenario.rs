@@ -1,0 +1,159 @@
+//! A validated scenario and its steps.
+
+use std::time::{Duration, SystemTime};
+
+use quorate_conf::ClusterConfig;
+use quorate_engine::{Compat, NodeId};
+
+use crate::condition::{Condition, ConditionKind};
+use crate::event_expectation::EventExpectation;
+use crate::expectation::Expectation;
+use crate::fault::{Fault, Function};
+use crate::operation::Operation;
+use crate::report::Place;
+
+/// A validated scenario: all nodes exist, and every operation is possible after the previous steps.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Scenario {
+    /// Its name.
+    pub name: String,
+    /// The file's name in errors.
+    pub file: String,
+    /// The cluster's configuration.
+    pub config: ClusterConfig,
+    /// The seed of all random decisions.
+    pub seed: u64,
+    /// Enabled behaviour of the original.
+    pub compat: Compat,
+    /// Whether all nodes start at time 0.
+    pub start: bool,
+    /// Whether a quorum device of model `net` votes as `corosync-qnetd` decides.
+    pub qnetd: bool,
+    /// Operations before programs start, each on an idle cluster.
+    pub setup: Vec<Operation>,
+    /// Faults for the requests of programs.
+    pub faults: Vec<Fault>,
+    /// The steps.
+    pub steps: Vec<Step>,
+    /// The expected exit code of the program.
+    pub exit_code: Option<i32>,
+    /// The expected number of violated invariants; `None` for any.
+    pub violations: Option<usize>,
+    /// The events that programs are expected to have received in the end.
+    pub received: Vec<EventExpectation>,
+    /// How programs may end that would otherwise have failed.
+    pub allow: Vec<Allowed>,
+    /// What the programs' clocks show at the beginning, the present if `None`.
+    pub date: Option<SystemTime>,
+    /// How much virtual time programs get before a step that waits until they are idle, if they wait with a
+    /// timeout.
+    pub settle: Duration,
+    /// Lines of the files that it names which have no effect.
+    pub warnings: Vec<String>,
+}
+
+/// The default of [`Scenario::settle`]: daemons commonly retry after a second or a few.
+pub const SETTLE: Duration = Duration::from_secs(5);
+
+/// Behaviour of a program that is a failure unless the scenario allows it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Allowed {
+    /// It never connects to corosync.
+    NoConnection,
+    /// It loses corosync and does not connect again.
+    LostConnection,
+    /// It reads none of the events that it is sent.
+    UnreadEvents,
+}
+
+impl Allowed {
+    /// All of them.
+    pub const ALL: [Self; 3] = [Self::NoConnection, Self::LostConnection, Self::UnreadEvents];
+
+    /// Its name in scenarios.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::NoConnection => "no-connection",
+            Self::LostConnection => "lost-connection",
+            Self::UnreadEvents => "unread-events",
+        }
+    }
+}
+
+/// A step.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Step {
+    /// Its first line.
+    pub line: usize,
+    /// The time.
+    pub when: When,
+    /// The operation, if there is one.
+    pub operation: Option<Operation>,
+    /// The expected state of nodes after it.
+    pub expect: Vec<Expectation>,
+    /// The events that programs are expected to have received.
+    pub received: Vec<EventExpectation>,
+    /// The conditions that must hold before the next step, in this order.
+    pub conditions: Vec<Condition>,
+}
+
+/// The time of a step.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum When {
+    /// A virtual time.
+    At(Duration),
+    /// A time after the previous step.
+    After(Duration),
+    /// When the cluster and all programs are idle.
+    Idle,
+    /// When a program calls a function, before corosync handles the call.
+    Call(Trigger),
+}
+
+/// A call that a step waits for.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Trigger {
+    /// The nodes of the program; empty for all nodes.
+    pub nodes: Vec<NodeId>,
+    /// The function.
+    pub function: Function,
+    /// The number of the call, counted from 1 after the previous step.
+    pub nth: u64,
+}
+
+impl Scenario {
+    /// A line of the file.
+    #[must_use]
+    pub fn place(&self, line: usize) -> Place {
+        Place {
+            file: self.file.clone(),
+            line,
+        }
+    }
+
+    /// Whether it expects events of programs.
+    #[must_use]
+    pub fn expects_events(&self) -> bool {
+        let mut steps = self.steps.iter();
+        !self.received.is_empty() || steps.any(|step| !step.received.is_empty())
+    }
+
+    /// The nodes of the configurations that steps load.
+    #[must_use]
+    pub fn added_nodes(&self) -> Vec<NodeId> {
+        let steps = self.steps.iter().filter_map(|step| step.operation.as_ref());
+        let nodes = steps.flat_map(|operation| match operation {
+            Operation::Reload(_, config) => config.nodes(),
+            _ => &[],
+        });
+        nodes.map(|node| node.id).collect()
+    }
+
+    /// Whether steps have commands, which only `quorate run` runs.
+    #[must_use]
+    pub fn has_commands(&self) -> bool {
+        let mut conditions = self.steps.iter().flat_map(|step| &step.conditions);
+        conditions.any(|condition| matches!(condition.kind, ConditionKind::Command(_)))
+    }
+}

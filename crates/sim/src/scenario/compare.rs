@@ -1,0 +1,84 @@
+//! Compares the state of nodes with an expectation.
+
+use std::fmt;
+
+use quorate_engine::NodeId;
+use quorate_scenario::expectation::{Expectation, text};
+
+use crate::cluster::{Cluster, DaemonState};
+
+/// The nodes that are checked.
+pub(super) fn nodes_in(expectation: &Expectation, cluster: &Cluster) -> Vec<NodeId> {
+    if expectation.nodes.is_empty() {
+        let is_up = |node: &NodeId| cluster.daemon_state(*node) == Some(DaemonState::Up);
+        cluster.nodes().filter(is_up).collect()
+    } else {
+        expectation.nodes.clone()
+    }
+}
+
+/// Returns the differences; empty if the expectation holds.
+pub(super) fn differences(
+    expectation: &Expectation,
+    cluster: &Cluster,
+    node: NodeId,
+) -> Vec<String> {
+    let mut differences = Vec::new();
+    let state = cluster.daemon_state(node).unwrap_or(DaemonState::Down);
+    differ(&mut differences, "state", expectation.state, state);
+    let expects_more = Expectation {
+        line: 0,
+        nodes: Vec::new(),
+        state: None,
+        ..expectation.clone()
+    } != Expectation::default();
+    let engine = cluster.engine(node);
+    let Some((engine, info)) = engine.and_then(|e| Some((e, e.node_info(node)?))) else {
+        if expects_more {
+            differences.push("the node is down".to_owned());
+        }
+        return differences;
+    };
+    differ(
+        &mut differences,
+        "quorate",
+        expectation.quorate,
+        engine.is_quorate(),
+    );
+    differ(
+        &mut differences,
+        "votes",
+        expectation.votes,
+        info.total_votes,
+    );
+    differ(
+        &mut differences,
+        "expected",
+        expectation.expected,
+        info.expected_votes,
+    );
+    differ(&mut differences, "quorum", expectation.quorum, info.quorum);
+    let members = engine.members().to_vec();
+    differ(
+        &mut differences,
+        "members",
+        expectation.members.clone(),
+        members,
+    );
+    differences
+}
+
+fn differ<T: PartialEq + fmt::Debug>(
+    differences: &mut Vec<String>,
+    name: &str,
+    expected: Option<T>,
+    found: T,
+) {
+    if let Some(expected) = expected.filter(|expected| *expected != found) {
+        differences.push(format!(
+            "{name}: expected {}, found {}",
+            text(&expected),
+            text(&found)
+        ));
+    }
+}
