@@ -303,8 +303,8 @@ check-instrumented: ## run the tests that compile the crates again: fuzz targets
 check-long: ## run long versions of the random and load tests
 	QUORATE_LONG=1 $(MAKE) check
 	QUORATE_NCS_HISTORIES=100000 $(CARGO) test --release -p quorate-ncs --test histories -- --nocapture
-	QUORATE_VQSIM_SEED=$$(date +%s)000000 QUORATE_VQSIM_STEPS=10000 $(CARGO) test --release -p quorate-engine --test vqsim -- --nocapture
-	QUORATE_CONFIGURATIONS=20 $(CARGO) test --release -p quorate-sim --test configuration -- random --nocapture
+	QUORATE_VQSIM_SEED=$$(date +%s)000000 QUORATE_VQSIM_STEPS=10000 $(CARGO) test --release --test sim -- vqsim/engine --nocapture
+	QUORATE_CONFIGURATIONS=20 $(CARGO) test --release -p quorate-conf --test verdicts -- random --nocapture
 	QUORATE_SIMULATION_SEED=$$(date +%s) QUORATE_SIMULATION_HISTORIES=200 $(CARGO) test --release --test sim -- histories/random
 	$(CARGO) bench -p quorate-sim --bench hostile
 	QUORATE_SOAK_SECONDS=60 $(CARGO) test --test host_programs -- soak

@@ -5,13 +5,11 @@
 
 mod chart;
 mod count;
-mod document;
 mod driver;
-mod figures;
 mod measure;
-mod report;
 mod scale;
 
+use quorate_testkit::bench::{document, figures, report};
 use quorate_testkit::{Cluster, Library, Node, Requirements, Transport, source_root};
 use std::path::Path;
 use std::process::{Child, Command};

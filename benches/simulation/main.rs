@@ -4,14 +4,7 @@
 mod check;
 mod clients;
 mod cpg;
-#[path = "../client/document.rs"]
-mod document;
-#[path = "../client/figures.rs"]
-mod figures;
 mod growth;
-#[path = "../client/report.rs"]
-#[allow(dead_code, reason = "this bench sets no targets against the original")]
-mod report;
 mod startup;
 mod virtual_time;
 mod vqsim;
@@ -19,6 +12,7 @@ mod vqsim;
 use std::env;
 
 use quorate_testkit::Requirements;
+use quorate_testkit::bench::{document, figures, report};
 
 use report::{Row, summary, table};
 

@@ -1,17 +1,12 @@
 //! The same steps with `corosync-vqsim`: one node crashes or returns, until all nodes report it.
 
-#[path = "../../crates/engine/tests/vqsim/simulator.rs"]
-#[allow(dead_code, reason = "the engine's tests compare more of it")]
-mod simulator;
-
 use std::fmt::Write as _;
 use std::panic;
-use std::path::Path;
 use std::time::{Duration, Instant};
 
 use crate::figures::{Ratio, digits, median};
 use crate::growth::{change, ready};
-use simulator::Simulator;
+use quorate_testkit::vqsim::Simulator;
 
 const SIZES: [u32; 4] = [3, 32, 384, 2000];
 const ROUNDS: usize = 12;
@@ -36,7 +31,8 @@ fn until(simulator: &mut Simulator, start: Instant, last: u32) -> Option<f64> {
     let expected = last as usize;
     loop {
         let state = simulator.show();
-        let settled = |(_, _, _, members): &simulator::NodeView| members.len() == expected;
+        let settled =
+            |(_, _, _, members): &quorate_testkit::vqsim::NodeView| members.len() == expected;
         if state.len() == expected && state.values().all(settled) {
             return Some(start.elapsed().as_secs_f64());
         }
@@ -59,11 +55,7 @@ fn step(simulator: &mut Simulator, nodes: u32, down: bool) -> Option<f64> {
 /// Alternating steps with both, in seconds: ours, vqsim.
 fn both(nodes: u32) -> Option<(Vec<f64>, Vec<f64>)> {
     let mut cluster = ready(nodes);
-    let mut simulator = Simulator::start(
-        Path::new("corosync-vqsim"),
-        u64::from(nodes),
-        &config(nodes),
-    );
+    let mut simulator = Simulator::start(&config(nodes));
     until(&mut simulator, Instant::now(), nodes)?;
     let (mut ours, mut theirs) = (Vec::new(), Vec::new());
     for round in 0..ROUNDS {

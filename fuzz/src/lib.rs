@@ -5,7 +5,8 @@ mod cluster;
 mod decoders;
 mod group;
 mod input;
-#[path = "../../crates/ipc/tests/fixture/raw_client.rs"]
+#[path = "../../crates/testkit/src/hostile/raw_client.rs"]
+#[expect(dead_code, reason = "the tests use more of it")]
 mod raw;
 mod text;
 mod wire;

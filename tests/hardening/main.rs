@@ -6,8 +6,6 @@ use quorate_testkit::Suite;
 
 mod memory;
 mod original;
-#[path = "../../crates/ipc/tests/fixture/raw_client.rs"]
-mod raw;
 
 fn main() -> ExitCode {
     let mut arguments = std::env::args().skip(1);

@@ -2,13 +2,34 @@
 
 use quorate_ipc::server::{ClientInfo, ConnId, Limits, Server, ServerEvent};
 use quorate_ipc::{Connection, Credentials, Endpoint, Error, Options, Service};
+use quorate_testkit::{Requirements, Suite, add_tests};
 use std::fs::{self, DirBuilder};
-use std::io::Write;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::PathBuf;
+use std::process::ExitCode;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread::{JoinHandle, spawn};
 use std::time::Duration;
+
+fn main() -> ExitCode {
+    let mut suite = Suite::from_arguments();
+    add_tests!(
+        suite,
+        [
+            messages_to_disconnected_client_are_dropped,
+            event_larger_than_message_size_disconnects,
+            paused_socket_answers_after_resume,
+            one_server_listens_in_several_run_directories,
+            refused_client_receives_errno,
+            credentials_carry_process_user_and_group,
+            held_messages_arrive_after_release,
+            disconnect_reports_unread_events
+        ]
+    );
+    let root = Requirements::none().root();
+    add_tests!(suite, &root, [credentials_carry_real_user_and_group]);
+    suite.run()
+}
 
 /// A private run directory, which also holds the rings.
 struct RunDir(PathBuf);
@@ -84,7 +105,6 @@ fn votequorum(dir: &RunDir) -> (Server, ConnId, Connection) {
 }
 
 /// libqb's weakness 8: a deferred reply to a disconnected client uses freed memory.
-#[test]
 fn messages_to_disconnected_client_are_dropped() {
     let dir = RunDir::new();
     let (mut server, gone, client) = votequorum(&dir);
@@ -123,7 +143,6 @@ fn messages_to_disconnected_client_are_dropped() {
     ));
 }
 
-#[test]
 fn event_larger_than_message_size_disconnects() {
     let dir = RunDir::new();
     let (mut server, conn, _client) = votequorum(&dir);
@@ -141,7 +160,6 @@ fn event_larger_than_message_size_disconnects() {
 }
 
 /// Like a daemon stopped by SIGSTOP.
-#[test]
 fn paused_socket_answers_after_resume() {
     let (dir, active) = (RunDir::new(), RunDir::new());
     let mut server = dir.server();
@@ -178,7 +196,6 @@ fn paused_socket_answers_after_resume() {
     late.join().unwrap().unwrap();
 }
 
-#[test]
 fn one_server_listens_in_several_run_directories() {
     let (one, two) = (RunDir::new(), RunDir::new());
     let mut server = one.server();
@@ -203,7 +220,6 @@ fn one_server_listens_in_several_run_directories() {
     assert_eq!(server.connections().len(), 3);
 }
 
-#[test]
 fn refused_client_receives_errno() {
     let dir = RunDir::new();
     let mut server = dir.server();
@@ -223,8 +239,7 @@ fn refused_client_receives_errno() {
     assert!(server.all_idle());
 }
 
-#[test]
-fn credentials_carry_real_user_and_group() {
+fn credentials_carry_process_user_and_group() {
     let dir = RunDir::new();
     let mut server = dir.server();
     server.bind_dir(&dir.0, Service::Cfg).unwrap();
@@ -234,12 +249,13 @@ fn credentials_carry_real_user_and_group() {
     let (_, credentials, client) = connected(&dir, &mut server, Service::Cfg);
     assert_eq!(credentials, Credentials { pid, uid, gid });
     drop(client);
-    if uid != 0 {
-        assert!(std::env::var_os("QUORATE_REQUIRE_ALL").is_none());
-        writeln!(std::io::stdout(), "skipped: not root").unwrap();
-        return;
-    }
     next(&mut server, |_| Ok(()));
+}
+
+fn credentials_carry_real_user_and_group() {
+    let dir = RunDir::new();
+    let mut server = dir.server();
+    server.bind_dir(&dir.0, Service::Cfg).unwrap();
     let endpoint = Endpoint::RunDir(dir.0.clone());
     let client = spawn(move || {
         // SAFETY: the raw calls change this thread's ids, not the process's.
@@ -261,7 +277,6 @@ fn credentials_carry_real_user_and_group() {
 }
 
 /// While replies and events are held, the connection is idle. After the release they arrive in order.
-#[test]
 fn held_messages_arrive_after_release() {
     let dir = RunDir::new();
     let (mut server, conn, client) = votequorum(&dir);
@@ -308,7 +323,6 @@ fn held_messages_arrive_after_release() {
 }
 
 /// A disconnect reports how many events the client has not read.
-#[test]
 fn disconnect_reports_unread_events() {
     let dir = RunDir::new();
     let (mut server, conn, client) = votequorum(&dir);

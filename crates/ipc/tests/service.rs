@@ -6,10 +6,31 @@ use fixture::*;
 use quorate_ipc::client::Wait;
 use quorate_ipc::server::Limits;
 use quorate_ipc::{Connection, Error};
-use std::io::{Read, Write};
+use quorate_testkit::{Outcome, Suite, add_tests};
+use std::io::Read;
 use std::os::unix::fs::FileExt;
+use std::process::ExitCode;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
+
+fn main() -> ExitCode {
+    let mut suite = Suite::from_arguments();
+    add_tests!(
+        suite,
+        [
+            requests_of_all_sizes_get_reply,
+            events_arrive_in_order_before_reply,
+            events_beyond_ring_size_all_arrive,
+            server_is_idle_after_client_received_everything,
+            event_with_unread_notification_is_not_idle,
+            flow_control_stops_and_resumes_requests,
+            call_after_server_close_returns_disconnected,
+            requests_sent_before_disconnect_are_handled,
+            thousand_clients_get_replies
+        ]
+    );
+    suite.run()
+}
 
 fn events_request(count: u32) -> Vec<u8> {
     request(EVENTS, &count.to_ne_bytes())
@@ -31,7 +52,6 @@ fn take_events(client: &Connection, count: u32) {
     }
 }
 
-#[test]
 fn requests_of_all_sizes_get_reply() {
     let server = TestServer::start(Limits::default());
     let client = server.client();
@@ -41,7 +61,6 @@ fn requests_of_all_sizes_get_reply() {
     }
 }
 
-#[test]
 fn events_arrive_in_order_before_reply() {
     let server = TestServer::start(Limits::default());
     let client = server.client();
@@ -52,7 +71,6 @@ fn events_arrive_in_order_before_reply() {
     }
 }
 
-#[test]
 fn events_beyond_ring_size_all_arrive() {
     let server = TestServer::start(Limits::default());
     let client = server.client();
@@ -63,7 +81,6 @@ fn events_beyond_ring_size_all_arrive() {
     assert_eq!(wait, Wait::Nothing);
 }
 
-#[test]
 fn server_is_idle_after_client_received_everything() {
     let server = TestServer::start(Limits::default());
     let client = server.client();
@@ -77,7 +94,6 @@ fn server_is_idle_after_client_received_everything() {
     eventually(idle);
 }
 
-#[test]
 fn event_with_unread_notification_is_not_idle() {
     let server = TestServer::start(Limits::default());
     let mut client = server.hostile();
@@ -97,7 +113,6 @@ fn event_with_unread_notification_is_not_idle() {
     eventually(idle);
 }
 
-#[test]
 fn flow_control_stops_and_resumes_requests() {
     let server = TestServer::start(Limits::default());
     let (client, controller) = (server.client(), server.client());
@@ -118,7 +133,6 @@ fn flow_control_stops_and_resumes_requests() {
     assert!(is_served(&client));
 }
 
-#[test]
 fn call_after_server_close_returns_disconnected() {
     let server = TestServer::start(Limits::default());
     let (client, closer) = (server.client(), server.client());
@@ -132,7 +146,6 @@ fn call_after_server_close_returns_disconnected() {
     eventually(|| (server.ring_dirs().len() == 1).then_some(()));
 }
 
-#[test]
 fn requests_sent_before_disconnect_are_handled() {
     let server = TestServer::start(Limits::default());
     for n in 1..=50 {
@@ -146,17 +159,10 @@ fn requests_sent_before_disconnect_are_handled() {
 }
 
 /// Each connection needs one descriptor of the client and seven of the server.
-#[test]
-fn thousand_clients_get_replies() {
+fn thousand_clients_get_replies() -> Outcome {
     const CLIENTS: usize = 1000;
     if !enough_descriptors(CLIENTS as u64 * 8 + 200) {
-        assert!(std::env::var_os("QUORATE_REQUIRE_ALL").is_none());
-        writeln!(
-            std::io::stdout(),
-            "skipped: this process may not open 8,200 files"
-        )
-        .unwrap();
-        return;
+        return Outcome::Skipped("this process may not open 8,200 files".into());
     }
     let server = TestServer::start(Limits::default());
     let clients: Vec<_> = (0..CLIENTS).map(|_| server.client()).collect();
@@ -170,6 +176,7 @@ fn thousand_clients_get_replies() {
     assert_eq!(server.ring_dirs().len(), CLIENTS);
     drop(clients);
     eventually(|| server.ring_dirs().is_empty().then_some(()));
+    Outcome::Passed
 }
 
 /// Raises the soft limit to the hard limit.

@@ -11,12 +11,20 @@
 mod config;
 
 pub mod any_cluster;
+#[expect(missing_docs)]
+pub mod bench;
 pub mod cluster;
 pub mod command;
 pub mod compare;
 pub mod compile;
+#[expect(missing_docs)]
+pub mod conf_files;
 pub mod daemon;
+#[expect(missing_docs)]
+pub mod engines;
 pub mod host_program;
+#[expect(missing_docs)]
+pub mod hostile;
 pub mod library;
 pub mod namespace;
 pub mod network;
@@ -28,6 +36,8 @@ pub mod requirements;
 pub mod scratch;
 pub mod setting;
 pub mod suite;
+#[expect(missing_docs)]
+pub mod vqsim;
 pub mod wait;
 pub mod watcher;
 

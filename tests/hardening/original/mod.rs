@@ -16,10 +16,9 @@ use std::process::{ExitCode, Stdio};
 
 use quorate_ipc::Service;
 use quorate_proto::votequorum;
+use quorate_testkit::hostile::raw_client::RawClient;
 use quorate_testkit::{Cluster, Node, Process, Requirements, Suite, wait_until};
 use zerocopy::IntoBytes as _;
-
-use crate::raw::RawClient;
 
 /// The argument that makes this program an attacker.
 pub(crate) const ATTACK: &str = "--attack";

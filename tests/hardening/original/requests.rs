@@ -8,12 +8,12 @@ use std::time::Duration;
 
 use quorate_ipc::Service;
 use quorate_proto::votequorum;
+use quorate_testkit::hostile::raw_client::{COMMITTED, RawClient, SEMAPHORE};
 use quorate_testkit::random::rounds;
 use quorate_testkit::{Cluster, Node, wait_until};
 use zerocopy::IntoBytes as _;
 
 use super::{Attacker, Case, Held, connect, daemon_crashes, descriptors, send_getinfo, stream};
-use crate::raw::{COMMITTED, RawClient, SEMAPHORE};
 
 pub(super) const DEVICE: &str = "8_reply_to_disconnected_qdevice_uses_freed_memory";
 pub(super) const CASES: [Case; 5] = [

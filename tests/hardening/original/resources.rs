@@ -2,11 +2,11 @@
 
 use quorate_ipc::Service;
 use quorate_proto::cmap;
+use quorate_testkit::hostile::raw_client::RawClient;
 use quorate_testkit::{Node, wait_until};
 use zerocopy::IntoBytes as _;
 
 use super::{Attacker, Case, Held, LARGE, connect, descriptors, memory, stream};
-use crate::raw::RawClient;
 
 pub(super) const CASES: [Case; 4] = [
     (

@@ -8,10 +8,10 @@ use std::time::{Duration, Instant};
 
 use quorate_ipc::Service;
 use quorate_proto::votequorum;
+use quorate_testkit::hostile::raw_client::{DATA_PATH, HEADER_PATH, WORD_SIZE, WRITE_INDEX};
 use zerocopy::IntoBytes as _;
 
 use super::{Case, Held, VICTIM, connect, daemon_crashes, send_getinfo};
-use crate::raw::{DATA_PATH, HEADER_PATH, WORD_SIZE, WRITE_INDEX};
 
 pub(super) const CASES: [Case; 4] = [
     ("3_rewritten_indexes_crash_daemon", rewrite, daemon_crashes),

@@ -13,9 +13,9 @@ use std::time::{Duration, Instant};
 use quorate_ipc::Service;
 use quorate_proto::cmap;
 use quorate_testkit::Process;
+use quorate_testkit::hostile::raw_client::handshake;
 
 use super::{Case, Held, LARGE, VICTIM, connect, stream};
-use crate::raw::handshake;
 
 pub(super) const CASES: [Case; 2] = [
     (

@@ -1,18 +1,14 @@
 //! The keys in cmap after a start are those of a real node, for random valid corosync.conf files.
 
 #[allow(dead_code, reason = "only valid files are made here")]
-#[path = "../../../crates/sim/tests/configuration/files.rs"]
-mod files;
-
 use std::collections::BTreeSet;
 use std::fs;
 use std::process::Command;
 use std::sync::Arc;
 
 use quorate_testkit::command::{executable, finish, printed, spawn};
+use quorate_testkit::conf_files::{ADDRESSES, HOSTS, valid, write_files};
 use quorate_testkit::{NodeSpace, Random, Requirements, Scratch, Suite};
-
-use files::{ADDRESSES, HOSTS, valid, write_files};
 
 pub(crate) fn run_all(suite: &mut Suite) {
     let needs = Requirements::cluster().root().program("corosync-cmapctl");

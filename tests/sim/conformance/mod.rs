@@ -14,6 +14,7 @@ mod synchronization;
 mod tools;
 mod users;
 pub(crate) mod votequorum;
+mod vqsim;
 
 pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     cfg::run_all(suite);
@@ -30,4 +31,5 @@ pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     tools::run_all(suite);
     users::run_all(suite);
     votequorum::run_all(suite);
+    vqsim::run_all(suite);
 }

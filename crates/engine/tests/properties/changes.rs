@@ -3,8 +3,7 @@
 use proptest::collection::vec;
 use proptest::prelude::*;
 use quorate_engine::QuorumConfig;
-
-use crate::cluster::Cluster;
+use quorate_testkit::engines::Cluster;
 
 pub(crate) const NODES: u32 = 5;
 

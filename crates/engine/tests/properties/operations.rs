@@ -6,9 +6,9 @@ use proptest::prelude::*;
 use quorate_engine::{
     ClientId, DeviceConfig, Effect, Input, NodeId, NodelistEntry, QuorumConfig, Request, RingId,
 };
+use quorate_testkit::engines::Cluster;
 
 use crate::changes::{Change, NODES, apply, change};
-use crate::cluster::Cluster;
 
 pub(crate) fn node_list(votes: &[u32]) -> Vec<NodelistEntry> {
     (1..)

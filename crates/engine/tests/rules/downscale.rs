@@ -3,8 +3,8 @@
 use quorate_engine::NodeState::{Dead, Leaving, Member};
 use quorate_engine::{Compat, Effect, Input, KeyValue, NodeId, QuorumConfig, RingId};
 use quorate_proto::CsError;
+use quorate_testkit::engines::{Cluster, node_list, quorum};
 
-use crate::cluster::{Cluster, node_list, quorum};
 use crate::{set_expected, track};
 
 fn downscale(nodes: u32) -> QuorumConfig {

@@ -3,8 +3,8 @@
 use quorate_engine::{Compat, EXTRA_INFO_MAX, NodeId, Notification, Reply, Request};
 use quorate_proto::CsError;
 use quorate_proto::votequorum::VOTEQUORUM_INFO_QDEVICE_HAS_EXTRA_INFO;
+use quorate_testkit::engines::Cluster;
 
-use crate::cluster::Cluster;
 use crate::qdevice::{NAME, config, flags, register, unregister};
 use crate::track;
 

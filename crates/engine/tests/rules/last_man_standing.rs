@@ -3,8 +3,8 @@
 use quorate_engine::{Effect, Input, LogLevel, NodeId, QuorumConfig, RingId, Timer};
 use quorate_proto::CsError;
 use quorate_proto::votequorum::VOTEQUORUM_INFO_LAST_MAN_STANDING;
+use quorate_testkit::engines::Cluster;
 
-use crate::cluster::Cluster;
 use crate::{quorate, set_votes, track, with_votes};
 
 fn config(nodes: u32) -> QuorumConfig {

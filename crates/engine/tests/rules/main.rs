@@ -1,7 +1,5 @@
 //! votequorum's rules, with traces of real clusters.
 
-#[path = "../cluster/mod.rs"]
-mod cluster;
 mod configuration;
 mod downscale;
 mod extra_info;
@@ -15,8 +13,7 @@ mod votes;
 mod wait_for_all;
 
 use quorate_engine::{NodeId, QuorumConfig, Request};
-
-use cluster::Cluster;
+use quorate_testkit::engines::Cluster;
 
 /// A node list of nodes 1, 2, 3, … with these votes.
 fn with_votes(votes: &[u32]) -> QuorumConfig {

@@ -5,8 +5,8 @@ use quorate_engine::{
     ClientId, Effect, Input, NodeId, Notification, QuorumConfig, Reply, Request, RingId,
 };
 use quorate_proto::CsError;
+use quorate_testkit::engines::{Cluster, node_list, quorum};
 
-use crate::cluster::{Cluster, node_list, quorum};
 use crate::{set_expected, set_votes, track};
 
 fn three() -> Cluster {

@@ -6,8 +6,8 @@ use quorate_engine::{
 };
 use quorate_proto::CsError;
 use quorate_proto::votequorum::{VOTEQUORUM_INFO_QDEVICE_REGISTERED, VOTEQUORUM_INFO_QUORATE};
+use quorate_testkit::engines::Cluster;
 
-use crate::cluster::Cluster;
 use crate::quorate;
 
 pub(crate) const NAME: &[u8] = b"Qdevice";

@@ -2,8 +2,8 @@
 
 use quorate_engine::{ClientId, Effect, Input, LogLevel, NodeId, Request, RingId};
 use quorate_proto::CsError;
+use quorate_testkit::engines::{Cluster, node_list};
 
-use crate::cluster::{Cluster, node_list};
 use crate::qdevice::{NAME, config, poll, register};
 use crate::track;
 

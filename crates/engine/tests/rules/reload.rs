@@ -8,8 +8,8 @@ use quorate_proto::votequorum::{
     VOTEQUORUM_INFO_AUTO_TIE_BREAKER, VOTEQUORUM_INFO_QUORATE, VOTEQUORUM_INFO_TWONODE,
     VOTEQUORUM_INFO_WAIT_FOR_ALL,
 };
+use quorate_testkit::engines::Cluster;
 
-use crate::cluster::Cluster;
 use crate::qdevice::{NAME, config as with_device, poll, register};
 use crate::{set_expected, with_votes};
 

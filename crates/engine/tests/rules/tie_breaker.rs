@@ -1,8 +1,8 @@
 //! `auto_tie_breaker`.
 
 use quorate_engine::{Input, KeyValue, NodeId, QuorumConfig};
+use quorate_testkit::engines::Cluster;
 
-use crate::cluster::Cluster;
 use crate::quorate;
 
 fn config(nodes: u32, node: Option<&str>) -> QuorumConfig {

@@ -4,8 +4,8 @@ use quorate_engine::{
     ClientId, Compat, Input, NodeFlags, NodeId, Notification, QuorumConfig, Request,
 };
 use quorate_proto::CsError;
+use quorate_testkit::engines::{Cluster, SyncOrder};
 
-use crate::cluster::{Cluster, SyncOrder};
 use crate::{quorate, set_expected, set_votes, track, with_votes};
 
 #[test]

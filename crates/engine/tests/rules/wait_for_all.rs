@@ -2,8 +2,8 @@
 
 use quorate_engine::{Input, Message, NodeFlags, NodeId, QuorumConfig};
 use quorate_proto::CsError;
+use quorate_testkit::engines::Cluster;
 
-use crate::cluster::Cluster;
 use crate::{quorate, set_expected};
 
 fn config(nodes: u32) -> QuorumConfig {

@@ -5,21 +5,15 @@
 //! All of them share the machine's processors. For comparison the client also calls a daemon that
 //! is not attacked while another one is: that latency is due to the machine.
 
-#[path = "../../tests/hostile/attacks.rs"]
-mod attacks;
 mod daemons;
-#[path = "../../tests/hostile/fixture.rs"]
-mod fixture;
 mod latencies;
 mod processes;
-#[path = "../../../ipc/tests/fixture/raw_client.rs"]
-mod raw;
 
 use std::env;
 
 use quorate_testkit::Requirements;
+use quorate_testkit::hostile::attacks::{self, Attack};
 
-use attacks::Attack;
 use daemons::{Class, Daemon, Simulated};
 use latencies::Latencies;
 

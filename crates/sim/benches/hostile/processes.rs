@@ -5,14 +5,16 @@ use std::io::{BufRead as _, BufReader, Write as _, stdin, stdout};
 use std::os::fd::AsFd as _;
 use std::time::{Duration, Instant};
 
-use quorate_engine::NodeId;
+use quorate_engine::{Compat, NodeId};
 use quorate_ipc::Endpoint;
 use quorate_sim::Cluster;
+use quorate_sim::config::ClusterConfig;
+use quorate_sim::daemon::SimDaemons;
 use quorate_testkit::Process;
+use quorate_testkit::hostile::attacks;
+use quorate_testkit::hostile::good_client::GoodClient;
 
-use crate::attacks;
 use crate::daemons::Daemon;
-use crate::fixture::{GoodClient, two_nodes};
 use crate::latencies::Round;
 
 /// First argument of a child process; the second is its role.
@@ -43,7 +45,10 @@ pub(crate) fn run_role(arguments: &[String]) -> bool {
 
 /// Prints its run directory and serves until its input is closed.
 fn serve() {
-    let mut daemons = two_nodes();
+    let cluster = Cluster::new(ClusterConfig::with_nodes(1..=2), Compat::default(), 1);
+    let mut daemons = SimDaemons::new(cluster, "/dev/shm".as_ref()).unwrap();
+    daemons.with_cluster(Cluster::start_all).unwrap().unwrap();
+    daemons.with_cluster(Cluster::run_until_idle).unwrap();
     println!("{}", daemons.run_dir(NodeId(1)).display());
     daemons
         .watch_fd(stdin().as_fd())
@@ -75,7 +80,7 @@ fn attack(name: &str, first: usize) {
 /// Connects, waits for a line of input and calls all services repeatedly. Prints for each round, in
 /// nanoseconds, the longest latency and how long client and daemon waited for a processor.
 fn client(daemon: &str) {
-    let mut client = GoodClient::at(&Endpoint::from_environment());
+    let mut client = GoodClient::new(&Endpoint::from_environment());
     println!("{READY}");
     stdin().read_line(&mut String::new()).expect("a line");
     let waited = || ["self", daemon].map(waited).iter().sum::<u64>();

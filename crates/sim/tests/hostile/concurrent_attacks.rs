@@ -2,16 +2,17 @@
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
+use quorate_testkit::hostile::attacks::ALL;
+use quorate_testkit::hostile::good_client::GoodClient;
 use quorate_testkit::random::is_long;
 
-use crate::attacks::ALL;
-use crate::fixture::{GoodClient, TestDaemon};
+use crate::fixture::TestDaemon;
 
 /// Two attackers at a time, until the good client was served often enough.
 #[test]
 fn clients_are_served_during_attacks() {
     let daemon = TestDaemon::start();
-    let mut good_client = GoodClient::new(&daemon);
+    let mut good_client = GoodClient::new(&daemon.endpoint());
     for (name, attack) in ALL {
         let (stop, rounds) = (AtomicBool::new(false), AtomicUsize::new(0));
         std::thread::scope(|scope| {

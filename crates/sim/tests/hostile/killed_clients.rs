@@ -6,17 +6,18 @@ use std::time::Duration;
 
 use quorate_ipc::{Endpoint, Service};
 use quorate_proto::votequorum;
+use quorate_testkit::hostile::good_client::{GoodClient, word};
 use quorate_testkit::random::is_long;
 use zerocopy::IntoBytes;
 
-use crate::fixture::{GoodClient, TestDaemon, word};
+use crate::fixture::TestDaemon;
 
 /// corosync sends the late reply to a freed connection. Here it is dropped
 /// and the device is unregistered.
 #[test]
 fn qdevice_register_disconnect_before_reply_unregisters() {
     let daemon = TestDaemon::start_with_stopped_time();
-    let mut good_client = GoodClient::new(&daemon);
+    let mut good_client = GoodClient::new(&daemon.endpoint());
     for _ in 0..100 {
         let mut attacker = daemon.hostile(Service::VoteQuorum);
         attacker.put_request(votequorum::Register::new(b"Qdevice").as_bytes());
@@ -32,18 +33,14 @@ fn qdevice_register_disconnect_before_reply_unregisters() {
     good_client.check_replies();
 }
 
-/// Set in the child process of the next test.
+/// Set in the child process of the next test, to the daemon's directory.
 const TALK: &str = "QUORATE_TEST_TALK";
 
 /// Runs in the child: sends all kinds of requests until it is killed.
-#[test]
-fn child_attacks_until_killed() {
-    let Some(run_dir) = std::env::var_os(TALK) else {
-        return;
-    };
+fn attack_until_killed(run_dir: std::ffi::OsString) {
     let endpoint = Endpoint::RunDir(run_dir.into());
     for round in 0.. {
-        for (_, attack) in crate::attacks::ALL {
+        for (_, attack) in quorate_testkit::hostile::attacks::ALL {
             attack(&endpoint, round);
         }
     }
@@ -51,7 +48,10 @@ fn child_attacks_until_killed() {
 
 fn attacker(daemon: &TestDaemon) -> Child {
     Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", "killed_clients::child_attacks_until_killed"])
+        .args([
+            "--exact",
+            "killed_clients::client_killed_at_any_moment_leaves_nothing",
+        ])
         .env(TALK, daemon.run_dir())
         .stdout(Stdio::null())
         .spawn()
@@ -60,8 +60,11 @@ fn attacker(daemon: &TestDaemon) -> Child {
 
 #[test]
 fn client_killed_at_any_moment_leaves_nothing() {
+    if let Some(run_dir) = std::env::var_os(TALK) {
+        return attack_until_killed(run_dir);
+    }
     let daemon = TestDaemon::start();
-    let mut good_client = GoodClient::new(&daemon);
+    let mut good_client = GoodClient::new(&daemon.endpoint());
     for n in (0..40).step_by(if is_long() { 1 } else { 5 }) {
         let mut child = attacker(&daemon);
         // Until it has connected, and then for a different number of requests each time.

@@ -2,10 +2,11 @@
 
 use quorate_ipc::Service;
 use quorate_proto::{cfg, cmap, cpg, quorum, votequorum};
+use quorate_testkit::hostile::good_client::{GoodClient, word};
+use quorate_testkit::hostile::raw_client::RawClient;
 use zerocopy::{Immutable, IntoBytes};
 
-use crate::fixture::{GoodClient, TestDaemon, word};
-use crate::raw::RawClient;
+use crate::fixture::TestDaemon;
 
 /// The last but one is libqb's disconnect request.
 const VALUES: [u32; 8] = [
@@ -151,7 +152,7 @@ fn check(reply: &[u8]) {
 
 fn send_malformed(service: Service) {
     let daemon = TestDaemon::start();
-    let mut good_client = GoodClient::new(&daemon);
+    let mut good_client = GoodClient::new(&daemon.endpoint());
     let (mut accepted, mut rejected, mut closed) = (0, 0, 0);
     let mut attacker = None;
     for good in requests(service) {

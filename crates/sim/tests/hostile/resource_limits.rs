@@ -3,10 +3,11 @@
 use quorate_ipc::Service;
 use quorate_proto::CsError::{self, *};
 use quorate_proto::{cmap, status, votequorum};
+use quorate_testkit::hostile::good_client::{GoodClient, word};
+use quorate_testkit::hostile::raw_client::RawClient;
 use zerocopy::IntoBytes;
 
-use crate::fixture::{GoodClient, TestDaemon, word};
-use crate::raw::RawClient;
+use crate::fixture::TestDaemon;
 
 fn error(reply: Option<Vec<u8>>) -> CsError {
     CsError::from_reply(word(&reply.expect("the connection stays"), 16) as i32)
@@ -17,7 +18,7 @@ fn error(reply: Option<Vec<u8>>) -> CsError {
 #[test]
 fn tracker_that_reads_no_events_is_disconnected() {
     let daemon = TestDaemon::start();
-    let mut good_client = GoodClient::new(&daemon);
+    let mut good_client = GoodClient::new(&daemon.endpoint());
     let mut idle_client = daemon.hostile(Service::Cmap);
     assert_eq!(
         error(idle_client.ask(cmap::TrackAdd::new(b"", 15, 1).as_bytes())),
@@ -45,13 +46,17 @@ fn tracker_that_reads_no_events_is_disconnected() {
 #[test]
 fn client_that_reads_no_replies_is_disconnected() {
     let daemon = TestDaemon::start();
-    let mut good_client = GoodClient::new(&daemon);
+    let mut good_client = GoodClient::new(&daemon.endpoint());
     let mut idle_client = daemon.hostile(Service::Cmap);
     daemon.wait_for_connections(GoodClient::CONNECTIONS + 1);
     let mut requests = 0;
     while daemon.connections() == GoodClient::CONNECTIONS + 1 {
         // The last ones taken may still be counted.
-        if idle_client.request.get(crate::raw::SEMAPHORE) < 32 {
+        if idle_client
+            .request
+            .get(quorate_testkit::hostile::raw_client::SEMAPHORE)
+            < 32
+        {
             // The reply is as long as the request allows.
             idle_client.put_request(cmap::Get::new(b"totem.version", 60_000).as_bytes());
             idle_client.notify(1);
@@ -77,7 +82,7 @@ fn count_until_no_memory(client: &mut RawClient, request: &[u8]) -> usize {
 #[test]
 fn cmap_handles_beyond_limit_return_no_memory() {
     let daemon = TestDaemon::start();
-    let mut good_client = GoodClient::new(&daemon);
+    let mut good_client = GoodClient::new(&daemon.endpoint());
     let mut attacker = daemon.hostile(Service::Cmap);
     let list = cmap::IterInit::new(b"");
     assert_eq!(count_until_no_memory(&mut attacker, list.as_bytes()), 1024);
@@ -120,7 +125,7 @@ fn cmap_set_too_long_value_returns_invalid_param() {
 #[test]
 fn cmap_set_beyond_size_limit_returns_no_memory() {
     let daemon = TestDaemon::start();
-    let mut good_client = GoodClient::new(&daemon);
+    let mut good_client = GoodClient::new(&daemon.endpoint());
     let mut attacker = daemon.hostile(Service::Cmap);
     let value = vec![7; 16 << 10];
     let keys = (0..10_000).find(|n| {
@@ -141,7 +146,7 @@ fn cmap_set_beyond_size_limit_returns_no_memory() {
 #[test]
 fn votequorum_requests_beyond_backlog_return_no_resources() {
     let daemon = TestDaemon::start_with_stopped_time();
-    let mut good_client = GoodClient::new(&daemon);
+    let mut good_client = GoodClient::new(&daemon.endpoint());
     let mut attacker = daemon.hostile(Service::VoteQuorum);
     let request = votequorum::SetVotes::new(1, 2);
     let taken =

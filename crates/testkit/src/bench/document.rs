@@ -2,15 +2,15 @@
 
 use std::fs;
 
-use quorate_testkit::source_root;
+use crate::source_root;
 
 /// The full tables.
-pub(crate) const BENCHMARKS: &str = "docs/internals/benchmarks.md";
+pub const BENCHMARKS: &str = "docs/internals/benchmarks.md";
 /// The summary for users.
-pub(crate) const PERFORMANCE: &str = "docs/reference/performance.md";
+pub const PERFORMANCE: &str = "docs/reference/performance.md";
 
 /// Replaces the text between `<!-- begin NAME -->` and `<!-- end NAME -->`.
-pub(crate) fn replace(page: &str, name: &str, text: &str) {
+pub fn replace(page: &str, name: &str, text: &str) {
     let path = &source_root().join(page);
     let whole = fs::read_to_string(path).unwrap_or_else(|why| panic!("{}: {why}", path.display()));
     let (begin, end) = (

@@ -4,28 +4,20 @@
 //! The engine's comparison covers more configurations, and ring ids. Those differ here: vqsim names a
 //! ring after the node that joined its partition first, and starts nodes within a partition.
 
-#[path = "../../engine/tests/vqsim/configuration.rs"]
-#[expect(dead_code, reason = "the engine's comparison has more groups")]
-mod configuration;
-#[path = "../../engine/tests/vqsim/runner.rs"]
-mod runner;
-#[path = "../../engine/tests/vqsim/simulator.rs"]
-#[expect(dead_code, reason = "this test polls the state itself")]
-mod simulator;
-
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 use std::sync::Mutex;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use configuration::GATED;
 use quorate_engine::{Compat, NodeId, QuorumConfig};
 use quorate_random::Rng;
 use quorate_sim::config::ClusterConfig;
 use quorate_sim::{Cluster, DaemonState};
-use runner::{Settings, run_scenarios};
-use simulator::{Simulator, State};
+use quorate_testkit::vqsim::{Simulator, State};
+use quorate_testkit::{Requirements, Suite, add_tests};
+
+use super::configuration::{self, GATED};
+use super::{Settings, run_scenarios};
 
 const STEPS_PER_SCENARIO: usize = 20;
 const PARTITIONS: usize = 3;
@@ -36,6 +28,10 @@ const SETTLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Quorate and members, by node.
 type Views = BTreeMap<u32, (bool, Vec<u32>)>;
+
+pub(crate) fn run_all(suite: &mut Suite, needs: &Requirements) {
+    add_tests!(suite, needs, [cluster_equals_corosync_vqsim]);
+}
 
 /// A list decides by the previous ring. vqsim forms all rings again with every `move`; totem and the
 /// simulated cluster only those that change.
@@ -167,9 +163,9 @@ fn shown(simulator: &mut Simulator, ours: &Views) -> Views {
 }
 
 /// The number of steps that agreed, and the first difference.
-fn run(seed: u64, vqsim: &Path) -> (usize, Option<String>) {
+fn run(seed: u64) -> (usize, Option<String>) {
     let (mut scenario, file) = Scenario::new(seed);
-    let mut simulator = Simulator::start(vqsim, seed, &file);
+    let mut simulator = Simulator::start(&file);
     let mut history = format!("seed {seed}\n{file}");
     for step in 0..=STEPS_PER_SCENARIO {
         if step > 0 {
@@ -189,14 +185,11 @@ fn run(seed: u64, vqsim: &Path) -> (usize, Option<String>) {
     (STEPS_PER_SCENARIO, None)
 }
 
-#[test]
 fn cluster_equals_corosync_vqsim() {
-    let Some(settings) = Settings::from_env(300) else {
-        return;
-    };
+    let settings = Settings::from_env(300);
     let differences = Mutex::new(Vec::new());
     run_scenarios(settings.steps, |number, _| {
-        let (compared, difference) = run(settings.seed.wrapping_add(number), &settings.vqsim);
+        let (compared, difference) = run(settings.seed.wrapping_add(number));
         differences.lock().expect("no panic").extend(difference);
         compared
     });

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use quorate_engine::{Compat, Input, NodeId, QuorumConfig, RingId};
 use quorate_random::Rng;
+use quorate_testkit::engines::{Cluster, SyncOrder};
+use quorate_testkit::vqsim::State;
 
-use crate::cluster::{Cluster, SyncOrder};
-use crate::configuration::{self, Group, WINDOW_MS};
-use crate::simulator::State;
+use super::configuration::{self, Group, WINDOW_MS};
 
 const PARTITIONS: usize = 4;
 /// A scenario ends early beyond this many possible states.

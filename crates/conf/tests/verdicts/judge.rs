@@ -4,10 +4,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::{fmt, fs};
 
-use quorate_sim::config::{ClusterConfig, ConfigError, Machine};
+use quorate_conf::{ClusterConfig, ConfigError, Machine};
+use quorate_testkit::conf_files::{ADDRESSES, HOSTS, write_files};
 use quorate_testkit::{NodeSpace, Scratch};
-
-use super::files::{ADDRESSES, HOSTS, write_files};
 
 /// The simulation's verdict.
 pub(crate) enum Verdict {

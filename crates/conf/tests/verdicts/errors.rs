@@ -1,8 +1,7 @@
 //! Errors in corosync.conf files, by the checks of corosync that find them.
 
 use quorate_testkit::Random;
-
-use super::files::{Section, valid};
+use quorate_testkit::conf_files::{Section, valid};
 
 /// An error: changes a file so that it is mostly invalid.
 type Break = fn(&mut Section, &mut Random);

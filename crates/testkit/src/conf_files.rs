@@ -5,18 +5,18 @@
 use std::fs;
 use std::path::Path;
 
-use quorate_testkit::Random;
+use crate::Random;
 
 /// A section of a corosync.conf, or the file itself.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Section {
-    pub(super) name: String,
-    pub(super) lines: Vec<String>,
-    pub(super) sections: Vec<Section>,
+pub struct Section {
+    pub name: String,
+    pub lines: Vec<String>,
+    pub sections: Vec<Section>,
 }
 
 /// Host names that the generated files use, in the form of `/etc/hosts`.
-pub(crate) const HOSTS: &str = "\
+pub const HOSTS: &str = "\
 127.0.0.1 localhost
 10.0.0.1 db-one
 10.0.0.2 db-two
@@ -31,7 +31,7 @@ fd00::1 both-one
 ";
 
 /// Shell commands that give a machine the addresses of the first node.
-pub(crate) const ADDRESSES: &str = "\
+pub const ADDRESSES: &str = "\
 for link in 0 1 2; do
     for host in 1 9; do
         ip address add 10.0.$link.$host/24 dev lo
@@ -41,7 +41,7 @@ done
 ";
 
 /// Creates the files and directories that the generated files name.
-pub(crate) fn write_files(directory: &Path) {
+pub fn write_files(directory: &Path) {
     let write = |name: &str, size: usize| {
         fs::write(directory.join(name), vec![b'k'; size]).expect("a file can be written");
     };
@@ -52,7 +52,7 @@ pub(crate) fn write_files(directory: &Path) {
 }
 
 impl Section {
-    pub(super) fn new(name: &str, lines: &[&str]) -> Self {
+    pub fn new(name: &str, lines: &[&str]) -> Self {
         Section {
             name: name.to_owned(),
             lines: lines.iter().map(|line| (*line).to_owned()).collect(),
@@ -61,7 +61,7 @@ impl Section {
     }
 
     /// The section with this path, such as `quorum.device`; it is added if it is missing.
-    pub(super) fn at(&mut self, path: &str) -> &mut Self {
+    pub fn at(&mut self, path: &str) -> &mut Self {
         if path.is_empty() {
             return self;
         }
@@ -77,17 +77,17 @@ impl Section {
         self.sections[index].at(rest)
     }
 
-    pub(super) fn set(&mut self, key: &str, value: &str) -> &mut Self {
+    pub fn set(&mut self, key: &str, value: &str) -> &mut Self {
         self.remove(key);
         self.add(&format!("{key}: {value}"))
     }
 
-    pub(super) fn add(&mut self, line: &str) -> &mut Self {
+    pub fn add(&mut self, line: &str) -> &mut Self {
         self.lines.push(line.to_owned());
         self
     }
 
-    pub(super) fn remove(&mut self, key: &str) -> Option<String> {
+    pub fn remove(&mut self, key: &str) -> Option<String> {
         let prefix = format!("{key}:");
         let index = self
             .lines
@@ -96,17 +96,17 @@ impl Section {
         Some(self.lines.remove(index)[prefix.len()..].trim().to_owned())
     }
 
-    pub(super) fn get(&self, key: &str) -> Option<&str> {
+    pub fn get(&self, key: &str) -> Option<&str> {
         let mut lines = self.lines.iter();
         lines.find_map(|line| Some(line.strip_prefix(key)?.strip_prefix(':')?.trim()))
     }
 
-    pub(super) fn nodes(&mut self) -> &mut Vec<Section> {
+    pub fn nodes(&mut self) -> &mut Vec<Section> {
         &mut self.at("nodelist").sections
     }
 
     /// A random node.
-    pub(super) fn node(&mut self, random: &mut Random) -> &mut Section {
+    pub fn node(&mut self, random: &mut Random) -> &mut Section {
         let nodes = self.nodes();
         if nodes.is_empty() {
             nodes.push(Section::new("node", &[]));
@@ -116,7 +116,7 @@ impl Section {
     }
 
     /// A random section.
-    pub(super) fn any(&mut self, random: &mut Random) -> &mut Section {
+    pub fn any(&mut self, random: &mut Random) -> &mut Section {
         if self.sections.is_empty() || random.below(3) == 0 && !self.name.is_empty() {
             return self;
         }
@@ -125,7 +125,7 @@ impl Section {
     }
 
     /// The name that the first node's machine has.
-    pub(crate) fn hostname(&self) -> String {
+    pub fn hostname(&self) -> String {
         let mut lists = self
             .sections
             .iter()
@@ -139,13 +139,13 @@ impl Section {
     }
 
     /// The file's text.
-    pub(crate) fn text(&self) -> String {
+    pub fn text(&self) -> String {
         let mut text = String::new();
         self.write(&mut text, 0);
         text
     }
 
-    pub(super) fn write(&self, text: &mut String, depth: usize) {
+    pub fn write(&self, text: &mut String, depth: usize) {
         let indent = "    ".repeat(depth);
         for line in &self.lines {
             text.extend([&indent, &line[..], "\n"]);
@@ -159,7 +159,7 @@ impl Section {
 }
 
 /// A valid file.
-pub(crate) fn valid(random: &mut Random) -> Section {
+pub fn valid(random: &mut Random) -> Section {
     let mut file = Section::default();
     let transport = random.pick(&["knet", "knet", "", "udpu", "udp"]);
     let knet = matches!(transport, "knet" | "");

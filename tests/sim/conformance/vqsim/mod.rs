@@ -1,43 +1,38 @@
-//! Runs comparisons with `corosync-vqsim`, configured by the environment.
+//! Comparisons with `corosync-vqsim`, which runs corosync's own votequorum.
 //!
 //! `QUORATE_VQSIM_STEPS` sets the number of compared steps and `QUORATE_VQSIM_SEED` selects the scenarios.
-//! `QUORATE_REQUIRE_ALL=1` makes a missing `corosync-vqsim` a failure.
 
-use std::io::Write as _;
-use std::path::PathBuf;
+mod cluster;
+mod configuration;
+mod engine;
+mod scenario;
+
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::thread;
+
+use quorate_testkit::{Requirements, Suite};
 
 /// vqsim mostly sleeps; this many processes keep about one processor busy.
 const WORKERS: usize = 6;
 
-pub(crate) struct Settings {
-    /// The path of `corosync-vqsim`.
-    pub(crate) vqsim: PathBuf,
-    pub(crate) seed: u64,
-    pub(crate) steps: usize,
+pub(crate) fn run_all(suite: &mut Suite) {
+    let needs = Requirements::none().program("corosync-vqsim");
+    cluster::run_all(suite, &needs);
+    engine::run_all(suite, &needs);
+}
+
+struct Settings {
+    seed: u64,
+    steps: usize,
 }
 
 impl Settings {
-    /// Returns `None` if `corosync-vqsim` is not installed.
-    pub(crate) fn from_env(default_steps: usize) -> Option<Settings> {
-        let path = std::env::var_os("PATH").unwrap_or_default();
-        let vqsim = std::env::split_paths(&path)
-            .map(|dir| dir.join("corosync-vqsim"))
-            .find(|file| file.is_file());
-        let Some(vqsim) = vqsim else {
-            // Not println!, whose output the harness hides.
-            let line = b"skipped: corosync-vqsim is not installed\n";
-            std::io::stdout().write_all(line).unwrap();
-            let required = std::env::var_os("QUORATE_REQUIRE_ALL").is_some();
-            assert!(!required, "corosync-vqsim is required");
-            return None;
-        };
+    fn from_env(default_steps: usize) -> Settings {
         let seed = number("QUORATE_VQSIM_SEED").unwrap_or(0);
         let steps =
             number("QUORATE_VQSIM_STEPS").map_or(default_steps, |steps| steps.try_into().unwrap());
         println!("QUORATE_VQSIM_SEED={seed} QUORATE_VQSIM_STEPS={steps}");
-        Some(Settings { vqsim, seed, steps })
+        Settings { seed, steps }
     }
 }
 
@@ -48,7 +43,7 @@ fn number(variable: &str) -> Option<u64> {
 
 /// Runs numbered scenarios in parallel until they have compared `steps` steps. `run` gets the
 /// scenario's number and the steps left, and returns the steps compared.
-pub(crate) fn run_scenarios(steps: usize, run: impl Fn(u64, usize) -> usize + Sync) {
+fn run_scenarios(steps: usize, run: impl Fn(u64, usize) -> usize + Sync) {
     let next = AtomicU64::new(0);
     let done = AtomicUsize::new(0);
     thread::scope(|scope| {

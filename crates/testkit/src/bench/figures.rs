@@ -3,7 +3,7 @@
 use std::fmt;
 
 /// A quantile.
-pub(crate) fn percentile(numbers: &[f64], share: f64) -> f64 {
+pub fn percentile(numbers: &[f64], share: f64) -> f64 {
     assert!(!numbers.is_empty(), "nothing was measured");
     let mut sorted = numbers.to_vec();
     sorted.sort_by(f64::total_cmp);
@@ -11,21 +11,21 @@ pub(crate) fn percentile(numbers: &[f64], share: f64) -> f64 {
 }
 
 /// The median.
-pub(crate) fn median(numbers: &[f64]) -> f64 {
+pub fn median(numbers: &[f64]) -> f64 {
     percentile(numbers, 0.5)
 }
 
 /// Ratio of ours to the original: median and interquartile range of the rounds.
 #[derive(Clone, Copy)]
-pub(crate) struct Ratio {
-    pub(crate) middle: f64,
-    pub(crate) low: f64,
-    pub(crate) high: f64,
+pub struct Ratio {
+    pub middle: f64,
+    pub low: f64,
+    pub high: f64,
 }
 
 impl Ratio {
     /// Ratio of measurements of the same rounds.
-    pub(crate) fn of(ours: &[f64], theirs: &[f64]) -> Self {
+    pub fn of(ours: &[f64], theirs: &[f64]) -> Self {
         assert_eq!(ours.len(), theirs.len(), "as many rounds of each");
         let all: Vec<f64> = ours.iter().zip(theirs).map(|(a, b)| a / b).collect();
         Self {
@@ -36,7 +36,7 @@ impl Ratio {
     }
 
     /// Ratio of rates instead of times.
-    pub(crate) fn inverse(self) -> Self {
+    pub fn inverse(self) -> Self {
         Self {
             middle: 1.0 / self.middle,
             low: 1.0 / self.high,
@@ -46,7 +46,7 @@ impl Ratio {
 }
 
 /// Formats a number with three significant digits.
-pub(crate) fn digits(number: f64) -> String {
+pub fn digits(number: f64) -> String {
     let places = match number.abs() {
         n if n >= 100.0 => 0,
         n if n >= 10.0 => 1,

@@ -12,7 +12,7 @@ use quorate_ipc::{Endpoint, Service};
 use quorate_proto::{cmap, votequorum};
 use zerocopy::IntoBytes;
 
-use crate::raw::{
+use super::raw_client::{
     COMMITTED, READ_INDEX, RawClient, SEMAPHORE, WORD_SIZE, WRITE_INDEX, connect_socket,
 };
 
@@ -25,9 +25,9 @@ const SERVICES: [Service; 4] = [
 ];
 
 /// Name and function of an attack.
-pub(crate) type Attack = (&'static str, fn(&Endpoint, usize));
+pub type Attack = (&'static str, fn(&Endpoint, usize));
 
-pub(crate) const ALL: [Attack; 10] = [
+pub const ALL: [Attack; 10] = [
     ("nothing", |_, _| std::thread::yield_now()),
     ("half-open connections", half_open),
     ("connects and disconnects", reconnect),

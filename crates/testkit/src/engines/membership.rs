@@ -8,13 +8,13 @@ use super::{Cluster, Ring, SyncOrder};
 
 impl Cluster {
     /// Forms a ring of each group. The other nodes form new rings without them.
-    pub(crate) fn partition(&mut self, groups: &[&[u32]]) {
+    pub fn partition(&mut self, groups: &[&[u32]]) {
         self.form_groups(groups);
         self.settle();
     }
 
     /// As `partition`, but without delivering the messages of the new rings.
-    pub(crate) fn form_groups(&mut self, groups: &[&[u32]]) {
+    pub fn form_groups(&mut self, groups: &[&[u32]]) {
         let named: BTreeSet<u32> = groups
             .iter()
             .flat_map(|group| group.iter().copied())
@@ -49,7 +49,7 @@ impl Cluster {
         }
     }
 
-    pub(crate) fn heal(&mut self) {
+    pub fn heal(&mut self) {
         let all = self.nodes();
         if !all.is_empty() {
             self.partition(&[&all]);
@@ -75,7 +75,7 @@ impl Cluster {
     /// Nodes run the process phase in waves; the messages of a wave are delivered before the next
     /// one. A real ring has one wave: messages are sent when the token returns, after all nodes
     /// have run the phase.
-    pub(crate) fn form(&mut self, id: RingId, members: &[u32], waves: &[Vec<u32>]) {
+    pub fn form(&mut self, id: RingId, members: &[u32], waves: &[Vec<u32>]) {
         let mut queue = VecDeque::new();
         for ring in &mut self.rings {
             if ring.members.iter().any(|member| members.contains(member)) {
@@ -119,7 +119,7 @@ impl Cluster {
     }
 
     /// Delivers all messages and runs the activate phase of rings that are ready.
-    pub(crate) fn settle(&mut self) {
+    pub fn settle(&mut self) {
         loop {
             while self.deliver_one() {}
             let ready = self
@@ -135,7 +135,7 @@ impl Cluster {
     }
 
     /// Delivers one message to all members of its ring.
-    pub(crate) fn deliver_one(&mut self) -> bool {
+    pub fn deliver_one(&mut self) -> bool {
         (0..self.rings.len()).any(|ring| self.deliver_on(ring))
     }
 

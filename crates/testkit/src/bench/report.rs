@@ -2,11 +2,11 @@
 
 use std::fmt::Write as _;
 
-use crate::figures::{Ratio, digits};
+use super::figures::{Ratio, digits};
 
 /// Units, as the driver measures them.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Unit {
+pub enum Unit {
     /// Measured in nanoseconds.
     Microseconds,
     /// Measured in nanoseconds, shown as a rate.
@@ -41,7 +41,7 @@ impl Unit {
 
 /// Target of a ratio of ours to the original.
 #[derive(Clone, Copy)]
-pub(crate) enum Bound {
+pub enum Bound {
     AtMost(f64),
     AtLeast(f64),
     /// Target of our number instead of the ratio.
@@ -49,19 +49,19 @@ pub(crate) enum Bound {
 }
 
 /// One line of the table.
-pub(crate) struct Row {
-    pub(crate) what: String,
+pub struct Row {
+    pub what: String,
     unit: Unit,
     theirs: f64,
     ours: f64,
-    pub(crate) ratio: Ratio,
-    pub(crate) target: Option<Bound>,
+    pub ratio: Ratio,
+    pub target: Option<Bound>,
     /// How far the original differs from itself, as a share.
-    pub(crate) noise: Option<f64>,
+    pub noise: Option<f64>,
 }
 
 impl Row {
-    pub(crate) fn new(what: &str, unit: Unit, theirs: f64, ours: f64, ratio: Ratio) -> Self {
+    pub fn new(what: &str, unit: Unit, theirs: f64, ours: f64, ratio: Ratio) -> Self {
         let ratio = if unit == Unit::PerSecond {
             ratio.inverse()
         } else {
@@ -78,13 +78,13 @@ impl Row {
         }
     }
 
-    pub(crate) fn target(mut self, bound: Bound) -> Self {
+    pub fn target(mut self, bound: Bound) -> Self {
         self.target = Some(bound);
         self
     }
 
     /// Whether less is better.
-    pub(crate) fn less_is_better(&self) -> bool {
+    pub fn less_is_better(&self) -> bool {
         self.unit != Unit::PerSecond
     }
 
@@ -132,7 +132,7 @@ impl Row {
 }
 
 /// A Markdown table, with a column for the noise if it was measured.
-pub(crate) fn table(rows: &[Row]) -> String {
+pub fn table(rows: &[Row]) -> String {
     let has_noise = rows.iter().any(|row| row.noise.is_some());
     let (head, rule) = if has_noise {
         (" noise |", "---|")
@@ -153,7 +153,7 @@ pub(crate) fn table(rows: &[Row]) -> String {
 }
 
 /// A Markdown table for users. Each line is a label, and the row with this name among these rows.
-pub(crate) fn summary(lines: &[(&str, &[Row], &str)]) -> String {
+pub fn summary(lines: &[(&str, &[Row], &str)]) -> String {
     let mut text = String::from("| | original | Quorate | Quorate is |\n|---|---|---|---|\n");
     for (label, rows, what) in lines {
         let row = rows.iter().find(|row| row.what == *what);
@@ -169,7 +169,7 @@ pub(crate) fn summary(lines: &[(&str, &[Row], &str)]) -> String {
 }
 
 /// A Markdown table of the rows that have a target, and whether they meet it within their noise.
-pub(crate) fn targets(rows: &[Row]) -> String {
+pub fn targets(rows: &[Row]) -> String {
     let mut text =
         String::from("| | ours / original | noise | target | met |\n|---|---|---|---|---|\n");
     for row in rows {

@@ -5,28 +5,23 @@
 //! affects `wait_for_all` and `last_man_standing`, which are therefore compared in vqsim's order,
 //! and whose differences are reported without failing the test. `QUORATE_VQSIM_VERBOSE` prints them.
 
-mod cluster;
-#[path = "vqsim/configuration.rs"]
-mod configuration;
-#[path = "vqsim/runner.rs"]
-mod runner;
-#[path = "vqsim/scenario.rs"]
-mod scenario;
-#[path = "vqsim/simulator.rs"]
-mod simulator;
-
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use configuration::{GATED, Group, REPORTED};
-use runner::{Settings, run_scenarios};
-use scenario::Scenario;
-use simulator::Simulator;
+use quorate_testkit::vqsim::Simulator;
+use quorate_testkit::{Requirements, Suite, add_tests};
+
+use super::configuration::{GATED, Group, REPORTED};
+use super::scenario::Scenario;
+use super::{Settings, run_scenarios};
 
 const STEPS_PER_SCENARIO: usize = 25;
 const DEFAULT_STEPS: usize = 200;
+
+pub(crate) fn run_all(suite: &mut Suite, needs: &Requirements) {
+    add_tests!(suite, needs, [quorum_equals_corosync_vqsim]);
+}
 
 #[derive(Debug, Default)]
 struct Tally {
@@ -45,7 +40,7 @@ fn compare(groups: &[Group], steps: usize, settings: &Settings) -> BTreeMap<Grou
     run_scenarios(steps, |number, left| {
         let group = groups[usize::try_from(number).unwrap() % groups.len()];
         let seed = settings.seed.wrapping_add(number);
-        let tally = run(group, seed, STEPS_PER_SCENARIO.min(left), &settings.vqsim);
+        let tally = run(group, seed, STEPS_PER_SCENARIO.min(left));
         let steps = tally.steps;
         results.lock().unwrap().entry(group).or_default().add(tally);
         steps
@@ -64,13 +59,13 @@ impl Tally {
 }
 
 /// Runs a scenario up to the first difference.
-fn run(group: Group, seed: u64, steps: usize, vqsim: &Path) -> Tally {
+fn run(group: Group, seed: u64, steps: usize) -> Tally {
     let mut tally = Tally {
         scenarios: 1,
         ..Tally::default()
     };
     let mut scenario = Scenario::new(group, seed);
-    let mut simulator = Simulator::start(vqsim, seed, &scenario.config_file());
+    let mut simulator = Simulator::start(&scenario.config_file());
     let mut history = format!("{group:?}, seed {seed}\n{}", scenario.config_file());
     // How long a differing state may still change. In the reported groups, some stay different.
     let timeout = Duration::from_secs(if REPORTED.contains(&group) { 4 } else { 60 });
@@ -113,12 +108,9 @@ fn report(title: &str, results: &BTreeMap<Group, Tally>) -> usize {
     all
 }
 
-#[test]
 fn quorum_equals_corosync_vqsim() {
-    let Some(settings) = Settings::from_env(DEFAULT_STEPS) else {
-        return;
-    };
-    let Settings { seed, steps, .. } = settings;
+    let settings = Settings::from_env(DEFAULT_STEPS);
+    let Settings { seed, steps } = settings;
     let reported = compare(&REPORTED, steps / 10, &settings);
     report("reported", &reported);
     if std::env::var_os("QUORATE_VQSIM_VERBOSE").is_some() {

@@ -3,38 +3,37 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
-use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use crate::Scratch;
+
 /// Quorate, ring representative, ring sequence number and members of a node.
-pub(crate) type NodeView = (bool, u32, u64, Vec<u32>);
+pub type NodeView = (bool, u32, u64, Vec<u32>);
 /// The views of all nodes that are up.
-pub(crate) type State = BTreeMap<u32, NodeView>;
+pub type State = BTreeMap<u32, NodeView>;
 
 /// The time limit for a reply, for a busy machine.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(60);
 
-pub(crate) struct Simulator {
+pub struct Simulator {
     child: Child,
     stdin: ChildStdin,
     lines: Receiver<String>,
-    directory: PathBuf,
+    _directory: Scratch,
 }
 
 impl Simulator {
     /// Starts vqsim and waits for its first status block.
-    pub(crate) fn start(program: &Path, seed: u64, config: &str) -> Self {
-        let name = format!("quorate-vqsim-{}-{seed}", std::process::id());
-        let directory = std::env::temp_dir().join(name);
-        fs::create_dir_all(&directory).expect("a temporary directory");
+    pub fn start(config: &str) -> Self {
+        let directory = Scratch::new("vqsim");
         // vqsim rejects file names of eight or more characters.
-        fs::write(directory.join("c"), config).expect("a configuration file");
-        let mut child = Command::new(program)
+        fs::write(directory.path().join("c"), config).expect("a configuration file");
+        let mut child = Command::new("corosync-vqsim")
             .args(["-c", "c"])
-            .current_dir(&directory)
+            .current_dir(directory.path())
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::null())
@@ -54,26 +53,26 @@ impl Simulator {
             child,
             stdin,
             lines,
-            directory,
+            _directory: directory,
         };
         simulator.read_block();
         simulator
     }
 
     /// Runs a command. The state that vqsim prints after it may be stale.
-    pub(crate) fn command(&mut self, command: &str) {
+    pub fn command(&mut self, command: &str) {
         writeln!(self.stdin, "{command}").expect("corosync-vqsim reads");
         self.read_block();
     }
 
     /// The current state, which may still change.
-    pub(crate) fn show(&mut self) -> State {
+    pub fn show(&mut self) -> State {
         writeln!(self.stdin, "show").expect("corosync-vqsim reads");
         self.read_block()
     }
 
     /// The state after every node has been in an expected ring for `settle_ms`, or at the timeout.
-    pub(crate) fn settled_state(
+    pub fn settled_state(
         &mut self,
         expected: &BTreeSet<State>,
         settle_ms: u64,
@@ -124,7 +123,6 @@ impl Drop for Simulator {
         // Its node processes end only with this command.
         let _ = writeln!(self.stdin, "exit");
         let _ = self.child.wait();
-        let _ = fs::remove_dir_all(&self.directory);
     }
 }
 

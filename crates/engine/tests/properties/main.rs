@@ -14,18 +14,15 @@
 //! Under the same conditions all nodes agree on quorum after a merge; with `wait_for_all` only if
 //! all nodes are up, because an interrupted synchronization can leave a node waiting.
 
-#[path = "properties/changes.rs"]
 mod changes;
-mod cluster;
-#[path = "properties/operations.rs"]
 mod operations;
 
 use changes::{Change, NODES, apply, change};
-use cluster::{Cluster, SyncOrder};
 use operations::{any_config, apply_op, node_list, op};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use quorate_engine::{Compat, Effect, Engine, NodeId, Notification, QuorumConfig, RingId};
+use quorate_testkit::engines::{Cluster, SyncOrder};
 
 /// The rings with at least one quorate node.
 fn quorate_rings(cluster: &Cluster) -> Vec<RingId> {

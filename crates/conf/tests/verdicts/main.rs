@@ -1,7 +1,6 @@
 //! The verdicts on corosync.conf are those of `corosync -t` and of the daemon.
 
 mod errors;
-mod files;
 mod judge;
 
 use std::collections::BTreeMap;
@@ -10,9 +9,9 @@ use std::process::ExitCode;
 use std::{env, fs};
 
 use errors::{ERRORS, with_errors};
-use files::{valid, write_files};
 use judge::{Judge, simulated_verdict};
-use quorate_sim::config::ConfigError;
+use quorate_conf::ConfigError;
+use quorate_testkit::conf_files::{valid, write_files};
 use quorate_testkit::{Random, Requirements, Scratch, Suite, add_tests, source_root};
 
 fn main() -> ExitCode {
@@ -106,7 +105,7 @@ fn count_required(rule: &str) -> bool {
 }
 
 fn recorded() -> PathBuf {
-    source_root().join("crates/sim/tests/configuration/recorded")
+    source_root().join("crates/conf/tests/verdicts/recorded")
 }
 
 fn recorded_files_get_corosyncs_verdict() {

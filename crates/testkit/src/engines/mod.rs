@@ -1,7 +1,5 @@
 //! A cluster of engines for tests: rings, ordered delivery, synchronization phases and timers.
 
-#![allow(dead_code, reason = "each test program uses a part of it")]
-
 mod membership;
 
 use quorate_proto::CsError;
@@ -31,7 +29,7 @@ struct TestNode {
 
 /// Every operation runs until all messages are delivered, unless it says otherwise.
 #[derive(Clone, PartialEq, Debug)]
-pub(crate) struct Cluster {
+pub struct Cluster {
     nodes: BTreeMap<u32, TestNode>,
     rings: Vec<Ring>,
     barriers: BTreeMap<u32, u32>,
@@ -39,12 +37,12 @@ pub(crate) struct Cluster {
     order: SyncOrder,
     now_ms: u64,
     /// The index of the member of a new ring that gets the token first.
-    pub(crate) first_sender: usize,
+    pub first_sender: usize,
 }
 
 /// When a synchronization ends.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum SyncOrder {
+pub enum SyncOrder {
     /// After the messages of the process phase are delivered.
     Corosync,
     /// Directly after a node's process phase, before its messages are delivered.
@@ -67,7 +65,7 @@ fn timer_of(key: u8) -> Timer {
 }
 
 impl Cluster {
-    pub(crate) fn empty(compat: Compat, order: SyncOrder) -> Self {
+    pub fn empty(compat: Compat, order: SyncOrder) -> Self {
         Cluster {
             nodes: BTreeMap::new(),
             rings: Vec::new(),
@@ -80,11 +78,11 @@ impl Cluster {
     }
 
     /// Starts all nodes of the node list in one ring.
-    pub(crate) fn of(config: &QuorumConfig) -> Self {
+    pub fn of(config: &QuorumConfig) -> Self {
         Cluster::with_compat(config, Compat::default())
     }
 
-    pub(crate) fn with_compat(config: &QuorumConfig, compat: Compat) -> Self {
+    pub fn with_compat(config: &QuorumConfig, compat: Compat) -> Self {
         let mut cluster = Cluster::empty(compat, SyncOrder::Corosync);
         let nodes: Vec<_> = config.nodelist.iter().map(|entry| entry.node.0).collect();
         for &node in &nodes {
@@ -97,7 +95,7 @@ impl Cluster {
     }
 
     /// Starts a node, alone in its ring.
-    pub(crate) fn start(&mut self, node: u32, config: QuorumConfig) -> Result<(), StartError> {
+    pub fn start(&mut self, node: u32, config: QuorumConfig) -> Result<(), StartError> {
         self.boot(node, config)?;
         self.form(
             RingId {
@@ -112,7 +110,7 @@ impl Cluster {
     }
 
     /// Starts a node without forming a ring.
-    pub(crate) fn boot(&mut self, node: u32, config: QuorumConfig) -> Result<(), StartError> {
+    pub fn boot(&mut self, node: u32, config: QuorumConfig) -> Result<(), StartError> {
         let barrier = self.barriers.get(&node).copied().unwrap_or(0);
         let (engine, effects) = Engine::start(NodeId(node), config, self.compat, barrier)?;
         let node_state = TestNode {
@@ -129,20 +127,20 @@ impl Cluster {
         Ok(())
     }
 
-    pub(crate) fn is_up(&self, node: u32) -> bool {
+    pub fn is_up(&self, node: u32) -> bool {
         self.nodes.contains_key(&node)
     }
 
-    pub(crate) fn nodes(&self) -> Vec<u32> {
+    pub fn nodes(&self) -> Vec<u32> {
         self.nodes.keys().copied().collect()
     }
 
-    pub(crate) fn partitions(&self) -> Vec<Vec<u32>> {
+    pub fn partitions(&self) -> Vec<Vec<u32>> {
         self.rings.iter().map(|ring| ring.members.clone()).collect()
     }
 
     /// Kills a node; the remaining members form a new ring.
-    pub(crate) fn crash(&mut self, node: u32) {
+    pub fn crash(&mut self, node: u32) {
         let rest = self.kill(node);
         if !rest.is_empty() {
             self.partition(&[&rest]);
@@ -150,7 +148,7 @@ impl Cluster {
     }
 
     /// Kills a node without a membership change, and returns the remaining members.
-    pub(crate) fn kill(&mut self, node: u32) -> Vec<u32> {
+    pub fn kill(&mut self, node: u32) -> Vec<u32> {
         self.nodes.remove(&node);
         let ring = self.ring_of(node);
         self.rings[ring].members.retain(|&id| id != node);
@@ -160,7 +158,7 @@ impl Cluster {
     }
 
     /// Stops a node cleanly.
-    pub(crate) fn leave(&mut self, node: u32) {
+    pub fn leave(&mut self, node: u32) {
         self.handle_and_settle(node, Input::Leave);
         self.crash(node);
     }
@@ -178,7 +176,7 @@ impl Cluster {
     }
 
     /// Passes an input to a node without delivering the messages it multicasts.
-    pub(crate) fn handle(&mut self, node: u32, input: Input) -> Vec<Effect> {
+    pub fn handle(&mut self, node: u32, input: Input) -> Vec<Effect> {
         let effects = self
             .nodes
             .get_mut(&node)
@@ -190,14 +188,14 @@ impl Cluster {
     }
 
     /// Passes an input to a node and delivers all messages.
-    pub(crate) fn handle_and_settle(&mut self, node: u32, input: Input) -> Vec<Effect> {
+    pub fn handle_and_settle(&mut self, node: u32, input: Input) -> Vec<Effect> {
         let effects = self.handle(node, input);
         self.settle();
         effects
     }
 
     /// Sends a request and returns its reply, which may follow other replies.
-    pub(crate) fn request(&mut self, node: u32, client: u64, request: Request) -> Reply {
+    pub fn request(&mut self, node: u32, client: u64, request: Request) -> Reply {
         self.handle(
             node,
             Input::Request {
@@ -219,7 +217,7 @@ impl Cluster {
             .expect("a reply")
     }
 
-    pub(crate) fn status(&mut self, node: u32, request: Request) -> CsError {
+    pub fn status(&mut self, node: u32, request: Request) -> CsError {
         match self.request(node, 1, request) {
             Reply::Status(status) => status,
             other => panic!("not a status: {other:?}"),
@@ -257,7 +255,7 @@ impl Cluster {
     }
 
     /// Advances the time and expires timers.
-    pub(crate) fn advance(&mut self, ms: u64) {
+    pub fn advance(&mut self, ms: u64) {
         let until = self.now_ms + ms;
         loop {
             let due = self
@@ -291,28 +289,28 @@ impl Cluster {
             .expect("every node is in a ring")
     }
 
-    pub(crate) fn engine(&self, node: u32) -> &Engine {
+    pub fn engine(&self, node: u32) -> &Engine {
         &self.nodes[&node].engine
     }
 
-    pub(crate) fn is_stable(&self) -> bool {
+    pub fn is_stable(&self) -> bool {
         self.rings
             .iter()
             .all(|ring| !ring.syncing && ring.queue.is_empty())
     }
 
-    pub(crate) fn quorate(&self, node: u32) -> bool {
+    pub fn quorate(&self, node: u32) -> bool {
         self.engine(node).is_quorate()
     }
 
-    pub(crate) fn info(&self, node: u32) -> NodeInfo {
+    pub fn info(&self, node: u32) -> NodeInfo {
         self.engine(node)
             .node_info(NodeId(node))
             .expect("the local node is known")
     }
 
     /// `(expected votes, total votes, quorum, quorate)`.
-    pub(crate) fn votes(&self, node: u32) -> (u32, u32, u32, bool) {
+    pub fn votes(&self, node: u32) -> (u32, u32, u32, bool) {
         let info = self.info(node);
         (
             info.expected_votes,
@@ -322,23 +320,23 @@ impl Cluster {
         )
     }
 
-    pub(crate) fn barrier(&self, node: u32) -> Option<u32> {
+    pub fn barrier(&self, node: u32) -> Option<u32> {
         self.barriers.get(&node).copied()
     }
 
     /// Returns the node's other effects since the last call.
-    pub(crate) fn events(&mut self, node: u32) -> Vec<Effect> {
+    pub fn events(&mut self, node: u32) -> Vec<Effect> {
         std::mem::take(&mut self.nodes.get_mut(&node).expect("the node is up").events)
     }
 
-    pub(crate) fn forget_events(&mut self) {
+    pub fn forget_events(&mut self) {
         for node_state in self.nodes.values_mut() {
             node_state.events.clear();
         }
     }
 
     /// Returns the node's notifications since the last call.
-    pub(crate) fn notifications(&mut self, node: u32) -> Vec<Notification> {
+    pub fn notifications(&mut self, node: u32) -> Vec<Notification> {
         let events = self.events(node).into_iter();
         events
             .filter_map(|event| match event {
@@ -349,7 +347,7 @@ impl Cluster {
     }
 }
 
-pub(crate) fn quorum(quorate: bool, nodes: &[(u32, NodeState)]) -> Notification {
+pub fn quorum(quorate: bool, nodes: &[(u32, NodeState)]) -> Notification {
     let entry = |&(node, state): &(u32, NodeState)| quorate_engine::NodeEntry {
         node: NodeId(node),
         state,
@@ -360,7 +358,7 @@ pub(crate) fn quorum(quorate: bool, nodes: &[(u32, NodeState)]) -> Notification 
     }
 }
 
-pub(crate) fn node_list(node: u32, seq: u64, members: &[u32]) -> Notification {
+pub fn node_list(node: u32, seq: u64, members: &[u32]) -> Notification {
     let ring = RingId {
         node: NodeId(node),
         seq,

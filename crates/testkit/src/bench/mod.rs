@@ -1,0 +1,5 @@
+//! Figures and tables of the benchmarks.
+
+pub mod document;
+pub mod figures;
+pub mod report;
