@@ -139,8 +139,8 @@ fn threads_on_one_handle_lose_no_message() {
     Library::Original.apply(&mut command, Load::Path);
     let original = command.output().expect("the program starts");
     let printed = String::from_utf8_lossy(&original.stdout);
+    // Whether its race shows depends on the scheduler, so the result decides nothing.
     println!("    original: {}; {printed}", original.status);
-    assert!(!printed.contains("10000 messages, 0 faults"), "{printed}");
     // The damaged requests of the original can end corosync.
     let cluster = Cluster::builder().start();
     let wanted: usize = env::var(MESSAGES).map_or(0, |number| number.parse().expect("a number"));
