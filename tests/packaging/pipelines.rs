@@ -7,6 +7,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use quorate_testkit::command::executable;
 use quorate_testkit::compile::make;
 use quorate_testkit::{Requirements, Scratch, Suite, add_tests, source_root};
 use yaml_rust2::{Yaml, YamlLoader};
@@ -28,14 +29,77 @@ pub(crate) fn run(suite: &mut Suite) {
         .program("cc")
         .program("curl");
     add_tests!(suite, &needs, [pipelines_fail_only_with_broken_daemon]);
+    let needs = needs.file(executable());
+    add_tests!(
+        suite,
+        &needs,
+        [
+            action_program_may_set_variables,
+            action_program_may_change_directory,
+            action_without_program_checks_scenario
+        ]
+    );
+}
+
+fn action_program_may_set_variables() {
+    assert_action_runs("FOO=1 ./d", "FOO=1 in .\n");
+}
+
+fn action_program_may_change_directory() {
+    assert_action_runs("cd x && ./d", "FOO= in x\n");
+}
+
+fn action_without_program_checks_scenario() {
+    for (quorate, expected) in [(false, 0), (true, 123)] {
+        let (status, output, report) = run_action("", quorate, DAEMON);
+        assert_eq!(status, Some(expected), "{output}");
+        assert_eq!(report.contains("<failure"), expected != 0, "{report}");
+    }
+}
+
+/// The program prints `line`, follows the scenario, and decides the result.
+fn assert_action_runs(program: &str, line: &str) {
+    let (status, output, report) = run_action(program, false, DAEMON);
+    assert_eq!(status, Some(0), "{output}");
+    assert!(output.contains(line), "{output}");
+    assert_eq!(output.matches("service started").count(), 2, "{output}");
+    assert!(report.contains(r#"failures="0""#), "{report}");
+
+    let (status, output, report) = run_action(program, false, &broken_daemon());
+    assert_ne!(status, Some(0), "{output}");
+    assert!(report.contains("last words"), "{output}\n{report}");
+}
+
+/// Runs the action's last step with the command under test. The scenario expects `quorate` of an isolated node.
+fn run_action(program: &str, quorate: bool, daemon: &str) -> (Option<i32>, String, String) {
+    // `d` and `x/d` say how they were started, and become the daemon.
+    const PREPARE: &str = r#"make my_daemon; mkdir x bin; export TOP=$PWD RUNNER_TEMP=$PWD
+        printf '%s\n' '#!/bin/sh' 'echo "FOO=$FOO in $(realpath --relative-to="$TOP" .)"' \
+            'exec "$TOP/my_daemon" state' | tee d > x/d
+        chmod +x d x/d; PATH=$PWD/bin:$PATH"#;
+    let scenario = format!(
+        "[cluster]\nnodes = 3\n[[step]]\npartition = [[1], [2, 3]]\n\
+        [[step]]\nexpect = {{ node = 1, quorate = {quorate} }}\n[[step]]\nheal = true"
+    );
+    let mut inputs = format!("scenario: {scenario:?}\n");
+    if !program.is_empty() {
+        inputs += &format!("program: {program:?}");
+    }
+    let step = action_step(1, &parse(&inputs));
+    let script = format!("{PREPARE}\nln -s '{}' bin/quorate\n{step}", executable());
+    run_pipeline(&script, Path::new(""), daemon)
+}
+
+/// Exits when it loses quorum.
+fn broken_daemon() -> String {
+    let crash = r#"if (running && !quorate) { fputs("last words\n", stderr); exit(3); }"#;
+    DAEMON.replace("(void)nodes;", crash)
 }
 
 fn pipelines_fail_only_with_broken_daemon() {
     let server = Scratch::new("releases");
     let latest = server.path().join("releases/latest/download");
     make("dist", &[format!("DIST={}", latest.display())]);
-    let crash = r#"if (running && !quorate) { fputs("last words\n", stderr); exit(3); }"#;
-    let broken = DAEMON.replace("(void)nodes;", crash);
     let download = file("replaces `cargo install`");
     let pipelines = [github("cluster.yml"), gitlab(), jenkins()].map(|script| {
         assert!(script.contains(INSTALL), "{script}");
@@ -47,7 +111,7 @@ fn pipelines_fail_only_with_broken_daemon() {
         assert_eq!(output.matches("service started").count(), 2, "{output}");
         assert!(report.contains(r#"failures="0""#), "{report}");
 
-        let (status, output, report) = run_pipeline(&script, server.path(), &broken);
+        let (status, output, report) = run_pipeline(&script, server.path(), &broken_daemon());
         assert_ne!(status, Some(0), "{script}\n{output}");
         assert!(report.contains("<failure"), "{output}\n{report}");
         assert!(report.contains("last words"), "{report}");
@@ -112,22 +176,34 @@ fn github(name: &str) -> String {
 
 /// Each step has its own shell, with the `PATH` that earlier steps have asked for.
 fn action(inputs: &Yaml) -> String {
-    let action = parse(ACTION);
     let mut script = String::from(
         "mkdir runner; export RUNNER_TEMP=$PWD/runner GITHUB_PATH=$PWD/runner/path GITHUB_ENV=$PWD/runner/env\n",
     );
-    for step in action["runs"]["steps"].clone() {
-        script += "(\n";
-        for (variable, value) in step["env"].as_hash().expect("it has variables") {
-            let name = text(value).trim_start_matches("${{ inputs.");
-            let name = name.trim_end_matches(" }}");
-            let value = inputs[name].borrowed_or(&action["inputs"][name]["default"]);
-            script += &format!("export {}='{}'\n", text(variable), text(value));
-        }
-        script += text(&step["run"]);
-        script += ")\nPATH=$(cat \"$GITHUB_PATH\"):$PATH\n";
+    for number in 0..parse(ACTION)["runs"]["steps"].clone().into_iter().count() {
+        script += &action_step(number, inputs);
+        script += "PATH=$(cat \"$GITHUB_PATH\"):$PATH\n";
     }
     script
+}
+
+/// An input that is not given and has no default is empty.
+fn action_step(number: usize, inputs: &Yaml) -> String {
+    let action = parse(ACTION);
+    let step = &action["runs"]["steps"][number];
+    let mut script = String::from("(\n");
+    for (variable, value) in step["env"].as_hash().expect("it has variables") {
+        let name = text(value).trim_start_matches("${{ inputs.");
+        let name = name.trim_end_matches(" }}");
+        let input = &action["inputs"][name];
+        assert!(!input.is_badvalue(), "the action has no input {name}");
+        let value = inputs[name].borrowed_or(&input["default"]).as_str();
+        script += &format!(
+            "export {}='{}'\n",
+            text(variable),
+            value.unwrap_or_default()
+        );
+    }
+    script + text(&step["run"]) + ")\n"
 }
 
 fn gitlab() -> String {
