@@ -249,8 +249,13 @@ check-deb: deb ## test the packages in a chroot; requires root and debootstrap
 deps: ## install the Debian packages that the tests require; without root, print the command
 	@tests/deps.sh
 
+# Every shell script, except those with findings from before this check.
+UNCHECKED_SCRIPTS := .ci/arch .ci/glibc .ci/msrv fuzz/run.sh tests/deps.sh
+SCRIPTS = $(filter-out $(UNCHECKED_SCRIPTS),$(shell git ls-files | xargs awk '/^.!.*[\/ ](ba)?sh( |$$)/ { print FILENAME } { nextfile }'))
+
 lint: cargo-deny ## check format, lints, documentation, and the dependencies' licenses and sources
 	$(CARGO) fmt --all --check
+	shellcheck $(SCRIPTS)
 	$(DENY) check licenses bans sources
 	$(CARGO) clippy --workspace --all-targets -- -D warnings
 	RUSTDOCFLAGS=-Dwarnings $(CARGO) doc --workspace --no-deps --quiet

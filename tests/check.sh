@@ -11,7 +11,7 @@ if [ "${1:-}" = --save-job ]; then
     exit
 fi
 
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/.." || exit
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
@@ -31,6 +31,7 @@ run documentation cargo test --workspace --no-fail-fast \
     --config "target.'cfg(unix)'.runner = ['$PWD/tests/check.sh', '--save-job', '$work']" -- "$@"
 
 # run_jobs COUNT JOB...: runs those that have not run yet, COUNT at once.
+# shellcheck disable=SC2016 # the inner shell expands $work
 run_jobs() {
     basename --suffix=.job "${@:2}" | awk '!seen[$0]++' |
         xargs --max-procs="$1" -I{} bash -c 'run {} bash "$work/{}.job" && rm "$work/{}.job"' || exit
