@@ -31,24 +31,31 @@
 mod apply;
 mod cluster;
 pub mod daemon;
+mod delivery;
 pub mod failures;
 pub mod fault;
 mod log;
+mod membership;
+mod network;
+mod node;
+mod qdevice;
 pub mod replay;
 pub mod scenario;
 pub mod search;
 mod services;
+mod timeline;
 
 pub use client_event::{ClientEvent, ClientTrace, Delivered};
 pub use cluster::{
-    Cluster, DEVICE_NAME, DaemonState, DeviceAction, OperationError, Output, OutputKind,
-    RecordedRing, Violation, ViolationKind,
+    Cluster, DEVICE_NAME, DaemonState, DeviceAction, OperationError, Output, OutputKind, Violation,
+    ViolationKind,
 };
 pub use log::format::notification;
 pub use log::{
     LOG_VERSION, LogError, LogEvent, LogLine, NodeView, OWN_FLAGS, Record, View, read_log,
     read_log_from,
 };
+pub use membership::RecordedRing;
 pub use quorate_conf::{self as config, SourceSpan, escape, escape_xml, input};
 use quorate_random as rng;
 pub use quorate_scenario::api::Argument;

@@ -1,90 +1,28 @@
-//! Clients of votequorum, and the cluster's outputs for clients and services.
+//! What the daemons need to serve clients: connections, requests, outputs, timers and faults.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_engine::{ClientId, Input, NodeId, Notification, Reply, Request, RingId};
-use quorate_proto::CsError;
+use quorate_engine::{ClientId, Input, NodeId, Request};
+use quorate_ipc::Service;
+use quorate_proto::cpg;
 
-use super::{Cluster, OperationError};
-use crate::config::{Keys, Value};
-use crate::log::LogEvent;
-use crate::log::format;
-use crate::services::votequorum::notification_text;
+use super::{Cluster, OperationError, Output};
+use crate::config::NodeConfig;
+use crate::fault::{Fault, Faults};
+use crate::log::{LogEvent, format};
+use crate::node::Node;
+use crate::services::cmap::statistics::Counters;
+use crate::services::cpg::CpgReply;
+use crate::timeline::Event;
 
-/// An output of a node.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Output {
-    /// The virtual time.
-    pub at: Duration,
-    /// The node.
-    pub node: NodeId,
-    /// The content.
-    pub kind: OutputKind,
-}
-
-/// What a node sends to its clients and services. The first three concern clients, the others are
-/// sent for [subscribed](Cluster::subscribe) nodes.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub enum OutputKind {
-    /// The reply to a request.
-    Reply {
-        /// The client.
-        client: ClientId,
-        /// The reply.
-        reply: Reply,
-    },
-    /// A notification of votequorum.
-    Notify {
-        /// The client.
-        client: ClientId,
-        /// The context of its `trackstart`.
-        context: u64,
-        /// The notification.
-        notification: Notification,
-    },
-    /// An event of a service other than votequorum.
-    Event {
-        /// The client.
-        client: ClientId,
-        /// The encoded message.
-        message: Vec<u8>,
-    },
-    /// A notification for clients of the quorum service.
-    Quorum {
-        /// The ring.
-        ring: RingId,
-        /// Its members.
-        members: Vec<NodeId>,
-        /// Those that come from the same ring as this node: corosync's transitional ring.
-        stayed: Vec<u32>,
-        /// Whether they are quorate.
-        quorate: bool,
-    },
-    /// A configuration key or a key of `runtime.votequorum` was set or removed.
-    Key {
-        /// Its name.
-        key: String,
-        /// Its value; `None` if it was removed.
-        value: Option<Value>,
-    },
-    /// The node has reloaded its configuration.
-    Reloaded {
-        /// The number that [`reload`](Cluster::reload) returned.
-        number: u64,
-        /// The node's keys, or `None` if it can't read the file.
-        keys: Option<Arc<Keys>>,
-        /// Whether it accepts the file.
-        accepted: bool,
-    },
-    /// A timer of a service has expired; see [`start_timer`](Cluster::start_timer).
-    TimerExpired(u64),
-    /// The node's corosync has started.
-    Started,
-    /// The node's corosync has stopped or was killed.
-    Stopped,
-    /// The node's corosync was paused (`true`) or resumed.
-    Paused(bool),
+/// What the owner of a cluster has asked for, or has not taken yet.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Waiting {
+    pub(super) new_nodes: Vec<NodeId>,
+    pub(super) powered_off: Vec<NodeId>,
+    /// The number of scheduled [`Event::Wakeup`].
+    pub(super) wakeups: usize,
+    pub(super) has_tick: bool,
 }
 
 impl Cluster {
@@ -94,23 +32,28 @@ impl Cluster {
     ///
     /// If the node is unknown or down.
     pub fn connect(&mut self, node: NodeId) -> Result<ClientId, OperationError> {
-        let index = self.running_index(node)?;
-        let client = ClientId(self.number());
-        self.nodes[index].clients.insert(client);
-        self.clients.insert(client, index);
-        Ok(client)
+        Ok(self.on(self.running(node)?, |corosync| {
+            corosync.connect(Service::VoteQuorum)
+        }))
+    }
+
+    /// Connects a client to cpg on a node. Its events are in the [outputs](Self::take_outputs) if
+    /// the node is [subscribed](Self::subscribe).
+    ///
+    /// # Errors
+    ///
+    /// If the node is unknown or down.
+    pub fn connect_cpg(&mut self, node: NodeId) -> Result<ClientId, OperationError> {
+        Ok(self.on(self.running(node)?, |corosync| {
+            corosync.connect(Service::Cpg)
+        }))
     }
 
     /// Closes the connection of a client of votequorum or cpg, if it is open.
     pub fn disconnect(&mut self, client: ClientId) {
-        let Some(index) = self.clients.remove(&client) else {
-            return;
-        };
-        if self.nodes[index].clients.remove(&client) {
-            self.handle_when_resumed(index, Input::Disconnect { client });
+        if let Some(node) = self.services.node_of(client) {
+            self.on(node, |corosync| corosync.disconnect(client));
             self.check_invariants();
-        } else {
-            self.with_cpg(index, |cpg, outbox| cpg.disconnect(client, outbox));
         }
     }
 
@@ -121,23 +64,44 @@ impl Cluster {
     ///
     /// If the connection is closed.
     pub fn request(&mut self, client: ClientId, request: Request) -> Result<(), OperationError> {
-        let index = *self
-            .clients
-            .get(&client)
-            .ok_or(OperationError::UnknownClient(client.0))?;
+        let node = self.node_of(client)?;
         self.invariants.request(&request);
-        let registers = matches!(request, Request::QdeviceRegister { .. });
-        let text = format::request(&request);
         let event = LogEvent::Request {
             client: client.0,
-            request: text,
+            request: format::request(&request),
         };
-        self.record(Some(index), event);
-        if !(registers && self.replaces_qnetd(client, &request)) {
-            self.handle_when_resumed(index, Input::Request { client, request });
+        self.timeline.record(node, event);
+        if !self.with_devices(|devices, cx| devices.defers(client, &request, cx)) {
+            self.on(node, |corosync| {
+                corosync.handle_when_resumed(Input::Request { client, request })
+            });
         }
         self.check_invariants();
         Ok(())
+    }
+
+    /// Passes a request to cpg and returns its reply. A multicast message is delivered later.
+    ///
+    /// # Errors
+    ///
+    /// If the connection is closed, or the node is paused.
+    pub fn request_cpg(
+        &mut self,
+        client: ClientId,
+        request: &cpg::Request<'_>,
+    ) -> Result<CpgReply, OperationError> {
+        let node = self.active(self.node_of(client)?.id())?;
+        let reply = self.on(node, |corosync| {
+            corosync.with_cpg(|cpg, outbox| cpg.handle_request(client, request, outbox))
+        });
+        reply
+            .flatten()
+            .ok_or(OperationError::UnknownClient(client.0))
+    }
+
+    fn node_of(&self, client: ClientId) -> Result<Node, OperationError> {
+        let node = self.services.node_of(client);
+        node.ok_or(OperationError::UnknownClient(client.0))
     }
 
     /// Adds the node's state changes to the [outputs](Self::take_outputs): membership, quorum,
@@ -147,105 +111,108 @@ impl Cluster {
     ///
     /// If the node is unknown.
     pub fn subscribe(&mut self, node: NodeId) -> Result<(), OperationError> {
-        let index = self.index(node).ok_or(OperationError::UnknownNode(node))?;
-        self.nodes[index].subscribed = true;
+        self.services.subscribe(self.known(node)?);
         Ok(())
+    }
+
+    /// Removes and returns the outputs since the last call.
+    pub fn take_outputs(&mut self) -> Vec<Output> {
+        std::mem::take(&mut self.services.outbox.to_clients)
+    }
+
+    /// Removes and returns the nodes that were added since the last call, at first all.
+    pub fn take_new_nodes(&mut self) -> Vec<NodeId> {
+        std::mem::take(&mut self.waiting.new_nodes)
+    }
+
+    /// Removes and returns the nodes that were powered off.
+    pub fn take_powered_off(&mut self) -> Vec<NodeId> {
+        std::mem::take(&mut self.waiting.powered_off)
     }
 
     /// The number of votequorum's messages that wait for the token; 0 for an unknown node.
     #[must_use]
     pub fn backlog(&self, node: NodeId) -> usize {
-        let index = self.index(node);
-        index.map_or(0, |index| self.nodes[index].send_queue.backlog())
+        self.known(node)
+            .map_or(0, |node| self.delivery.backlog(node))
     }
 
-    /// Removes and returns the outputs since the last call.
-    pub fn take_outputs(&mut self) -> Vec<Output> {
-        std::mem::take(&mut self.outputs)
+    /// Whether the node refuses cpg requests because its ring synchronizes or its send queue is
+    /// full.
+    #[must_use]
+    pub fn is_flow_controlled(&self, node: NodeId) -> bool {
+        self.known(node)
+            .is_ok_and(|node| self.delivery.is_flow_controlled(node))
     }
 
-    /// Sends a request over a connection of its own, as `corosync-quorumtool` does, and returns
-    /// votequorum's result.
-    pub(super) fn request_once(
-        &mut self,
-        node: NodeId,
-        request: Request,
-    ) -> Result<CsError, OperationError> {
-        self.active_index(node)?;
-        let client = self.connect(node)?;
-        self.request(client, request)?;
-        let mut result = None;
-        self.outputs.retain(|output| match &output.kind {
-            OutputKind::Reply {
-                client: to,
-                reply: Reply::Status(status),
-            } if *to == client => {
-                result = Some(*status);
-                false
-            }
-            _ => true,
-        });
-        self.disconnect(client);
-        // votequorum replies to these requests at once, with a status.
-        result.ok_or(OperationError::Down(node))
+    /// Starts a timer of a service and returns its number for [`TimerExpired`](super::OutputKind::TimerExpired). A
+    /// stopped node loses it; a paused node gets it when it is resumed.
+    ///
+    /// # Errors
+    ///
+    /// If the node is unknown or down.
+    pub fn start_timer(&mut self, node: NodeId, after: Duration) -> Result<u64, OperationError> {
+        Ok(self.on(self.running(node)?, |corosync| corosync.start_timer(after)))
     }
 
-    pub(super) fn on_reply(&mut self, index: usize, client: ClientId, reply: Reply) {
-        let text = format::reply(&reply);
-        let event = LogEvent::Reply {
-            client: client.0,
-            reply: text,
-        };
-        self.record(Some(index), event);
-        if self.is_device(index, client) {
-            self.on_device_reply(index, &reply);
-        } else {
-            self.client_output(index, client, OutputKind::Reply { client, reply });
+    /// Cancels a timer, if it is running.
+    pub fn cancel_timer(&mut self, node: NodeId, number: u64) {
+        if let Ok(node) = self.known(node) {
+            self.on(node, |corosync| corosync.cancel_timer(number));
         }
     }
 
-    pub(super) fn on_notification(
-        &mut self,
-        index: usize,
-        client: ClientId,
-        context: u64,
-        notification: Notification,
-    ) {
-        if self.is_device(index, client) {
-            self.on_device_notification(index, &notification);
-            return;
-        }
-        let text = notification_text(context, &notification);
-        let event = LogEvent::Notification {
-            client: client.0,
-            notification: text,
-        };
-        self.record(Some(index), event);
-        let kind = OutputKind::Notify {
-            client,
-            context,
-            notification,
-        };
-        self.client_output(index, client, kind);
+    /// Replaces the injected faults, which apply to clients of
+    /// [`SimDaemons`](crate::daemon::SimDaemons).
+    pub fn set_faults(&mut self, faults: Vec<Fault>) {
+        self.faults = Faults::new(faults, self.seed);
     }
 
-    fn client_output(&mut self, index: usize, client: ClientId, kind: OutputKind) {
-        if self.clients.contains_key(&client) {
-            self.output(index, kind);
+    /// Switches all faults with this name on or off. Calls are counted from the time of switching
+    /// on.
+    pub fn switch_fault(&mut self, name: &str, on: bool) {
+        let action = if on { "switched on" } else { "switched off" };
+        let text = format!("{name}: {action}");
+        self.timeline
+            .record(None, LogEvent::Fault { client: None, text });
+        self.faults.switch(name, on);
+    }
+
+    /// Schedules an event at this time; the cluster is not idle before.
+    pub(crate) fn wake_at(&mut self, at: Duration) {
+        self.waiting.wakeups += 1;
+        self.timeline.at(at, Event::Wakeup);
+    }
+
+    /// Schedules an event at this time, unless there is one before. The cluster may be idle before.
+    pub(crate) fn tick_at(&mut self, at: Duration) {
+        if !std::mem::replace(&mut self.waiting.has_tick, true) {
+            self.timeline.at(at, Event::Tick);
         }
     }
 
-    pub(super) fn state_output(&mut self, index: usize, kind: OutputKind) {
-        if self.nodes[index].subscribed {
-            self.output(index, kind);
-        }
+    /// Logs an event of a program's connection to a node.
+    pub(crate) fn record_on(&mut self, node: NodeId, event: LogEvent) {
+        self.timeline.record(self.network.node(node), event);
     }
 
-    fn output(&mut self, index: usize, kind: OutputKind) {
-        self.outputs.push(Output {
-            at: self.now,
-            node: self.nodes[index].id,
-            kind,
-        });
+    pub(crate) fn number(&mut self) -> u64 {
+        self.timeline.number()
+    }
+
+    /// A node's own entry in the configuration that it runs with.
+    pub(crate) fn own_entry(&self, node: NodeId) -> Option<&NodeConfig> {
+        self.services.config(self.network.node(node)?).entry()
+    }
+
+    /// All nodes that the cluster has had or will have.
+    pub(crate) fn known_nodes(&self) -> impl Iterator<Item = NodeId> {
+        self.network.nodes().map(Node::id)
+    }
+
+    /// What a node's totem has counted.
+    pub(crate) fn counters(&self, node: NodeId) -> Counters {
+        let counters = self.known(node).map(|node| self.delivery.counters(node));
+        counters.unwrap_or_default()
     }
 }

@@ -4,13 +4,15 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
 
-use quorate_engine::{NodeId, QuorumConfig, Request, RingId};
+use quorate_engine::{Engine, NodeId, QuorumConfig, Request, RingId};
 use thiserror::Error;
 
-use super::Cluster;
-use super::node::RingKey;
-use super::topology::Ring;
+use crate::delivery::Delivery;
 use crate::log::LogEvent;
+use crate::membership::{Membership, NewRing, Ring, RingKey};
+use crate::node::Node;
+use crate::services::Services;
+use crate::timeline::Timeline;
 
 /// A violated invariant. The same configuration, operations and seed reproduce it at the same time.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
@@ -69,8 +71,9 @@ impl fmt::Display for Rings<'_> {
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct InvariantChecker {
-    violations: Vec<Violation>,
+pub(super) struct Invariants {
+    seed: u64,
+    pub(super) violations: Vec<Violation>,
     due: bool,
     /// Whether votequorum's rules guarantee agreement on quorum and expected votes.
     guaranteed: bool,
@@ -79,8 +82,8 @@ pub(super) struct InvariantChecker {
     disagreeing: BTreeSet<RingKey>,
 }
 
-impl InvariantChecker {
-    pub(super) fn new(config: &QuorumConfig) -> Self {
+impl Invariants {
+    pub(super) fn new(config: &QuorumConfig, seed: u64) -> Self {
         let sum: u64 = config
             .nodelist
             .iter()
@@ -95,7 +98,8 @@ impl InvariantChecker {
             || config.allow_downscale
             || config.expected_votes_tracking
             || config.device.is_some();
-        InvariantChecker {
+        Invariants {
+            seed,
             violations: Vec::new(),
             due: false,
             // The engine's vote arithmetic saturates at 32 bits.
@@ -125,112 +129,97 @@ impl InvariantChecker {
             _ => {}
         }
     }
-}
 
-impl Cluster {
-    /// The violations in the order of detection. An ongoing violation is listed once, with the time
-    /// of its beginning and its current extent.
-    #[must_use]
-    pub fn violations(&self) -> &[Violation] {
-        &self.invariants.violations
+    pub(super) fn check_sequence(&mut self, new: &NewRing, timeline: &mut Timeline) {
+        for (member, old) in new.ring.members.iter().zip(&new.before) {
+            let (node, before, after) = (member.id(), old.stored_seq, new.ring.id.seq);
+            if after <= before {
+                self.violated(
+                    ViolationKind::RingSeqDecreased {
+                        node,
+                        before,
+                        after,
+                    },
+                    timeline,
+                );
+            }
+        }
     }
 
-    fn violated(&mut self, kind: ViolationKind) {
-        let text = kind.to_string();
-        self.record(None, LogEvent::Violation { text });
-        self.invariants.violations.push(Violation {
-            at: self.now,
-            seed: self.seed,
-            kind,
-        });
-    }
-
-    pub(super) fn ring_seq_decreased(&mut self, index: usize, before: u64, after: u64) {
-        let node = self.nodes[index].id;
-        self.violated(ViolationKind::RingSeqDecreased {
-            node,
-            before,
-            after,
-        });
-    }
-
-    pub(super) fn check_invariants(&mut self) {
-        if !std::mem::take(&mut self.invariants.due) {
+    pub(super) fn check(
+        &mut self,
+        membership: &Membership,
+        delivery: &Delivery,
+        services: &Services,
+        timeline: &mut Timeline,
+    ) {
+        if !std::mem::take(&mut self.due) {
             return;
         }
-        let complete: Vec<RingKey> = self
-            .rings
-            .iter()
-            .filter(|(_, ring)| !ring.is_stalled() && ring.sync.is_none())
-            .map(|(&key, _)| key)
-            .collect();
-        self.check_exclusion(&complete);
-        for &key in &complete {
-            self.check_agreement(key);
-        }
-    }
-
-    fn check_exclusion(&mut self, complete: &[RingKey]) {
-        let quorate = |ring: &Ring| ring.members.iter().any(|&m| self.nodes[m].is_quorate());
-        let now: BTreeSet<_> = complete
-            .iter()
-            .copied()
-            .filter(|key| quorate(&self.rings[key]))
-            .collect();
-        if now.len() < 2 {
-            self.invariants.two_quorate.clear();
-            return;
-        }
-        // A subset is the rest of a reported violation.
-        if now.is_subset(&self.invariants.two_quorate) {
-            return;
-        }
-        let name = |key: &RingKey| {
-            let ring = &self.rings[key];
-            let members = ring.members.iter().map(|&m| self.nodes[m].id).collect();
-            (ring.id, members)
+        let complete = || {
+            membership
+                .working_rings()
+                .filter(|ring| delivery.is_synchronized(ring))
         };
-        let kind = ViolationKind::TwoQuorate(now.iter().map(name).collect());
-        let continues = !std::mem::replace(&mut self.invariants.two_quorate, now).is_empty();
+        let is_quorate = |&member: &Node| services.engine(member).is_some_and(Engine::is_quorate);
+        let quorate = complete().filter(|ring| ring.members.iter().any(is_quorate));
+        self.check_exclusion(&quorate.collect::<Vec<_>>(), timeline);
+        for ring in complete().filter(|ring| delivery.is_idle(ring)) {
+            self.check_agreement(ring, services, timeline);
+        }
+    }
+
+    fn violated(&mut self, kind: ViolationKind, timeline: &mut Timeline) {
+        let text = kind.to_string();
+        timeline.record(None, LogEvent::Violation { text });
+        let (at, seed) = (timeline.now(), self.seed);
+        self.violations.push(Violation { at, seed, kind });
+    }
+
+    fn check_exclusion(&mut self, quorate: &[&Ring], timeline: &mut Timeline) {
+        if quorate.len() < 2 {
+            return self.two_quorate.clear();
+        }
+        let keys: BTreeSet<_> = quorate.iter().map(|ring| ring.key).collect();
+        // A subset is the rest of a reported violation.
+        if keys.is_subset(&self.two_quorate) {
+            return;
+        }
+        let rings = quorate.iter().map(|ring| (ring.id, ring.member_ids()));
+        let kind = ViolationKind::TwoQuorate(rings.collect());
+        let continues = !std::mem::replace(&mut self.two_quorate, keys).is_empty();
         let is_exclusion = |v: &&mut Violation| matches!(v.kind, ViolationKind::TwoQuorate(_));
-        let known = self
-            .invariants
+        match self
             .violations
             .iter_mut()
-            .rev()
-            .find(is_exclusion);
-        match known.filter(|_| continues) {
+            .rfind(is_exclusion)
+            .filter(|_| continues)
+        {
             // Partitions complete their membership changes microseconds apart.
             Some(known) => {
                 let text = kind.to_string();
                 known.kind = kind;
-                self.record(None, LogEvent::Violation { text });
+                timeline.record(None, LogEvent::Violation { text });
             }
-            None => self.violated(kind),
+            None => self.violated(kind, timeline),
         }
     }
 
-    fn check_agreement(&mut self, key: RingKey) {
-        let ring = &self.rings[&key];
-        let first = ring.members[0];
-        let delivered = ring
-            .members
-            .iter()
-            .all(|&m| self.nodes[m].send_queue.is_empty());
-        if !delivered || self.invariants.disagreeing.contains(&key) {
+    fn check_agreement(&mut self, ring: &Ring, services: &Services, timeline: &mut Timeline) {
+        if self.disagreeing.contains(&ring.key) {
             return;
         }
         // With wait_for_all, a node that missed an interrupted change may wait until all nodes are
         // up.
-        let quorum_guaranteed = self.invariants.guaranteed
-            && (!self.invariants.waits_for_all || ring.members.len() == self.file_ids.len());
-        let view = |m: usize| {
-            let engine = self.nodes[m].engine.as_ref()?;
+        let has_all = ring.members.len() == services.file().ids.len();
+        let quorum_guaranteed = self.guaranteed && (!self.waits_for_all || has_all);
+        let view = |member: Node| {
+            let engine = services.engine(member)?;
             let quorate = quorum_guaranteed.then(|| engine.is_quorate());
-            let guaranteed = self.invariants.guaranteed;
-            let expected = guaranteed.then(|| engine.local_node().expected_votes);
+            let expected = self.guaranteed.then(|| engine.local_node().expected_votes);
             Some((engine.ring(), quorate, expected))
         };
+        let first = ring.members[0];
         let reference = view(first);
         let other = ring.members.iter().find(|&&m| view(m) != reference);
         let Some(&other) = other else { return };
@@ -247,10 +236,10 @@ impl Cluster {
         };
         let kind = ViolationKind::Disagreement {
             ring: ring.id,
-            nodes: (self.nodes[first].id, self.nodes[other].id),
+            nodes: (first.id(), other.id()),
             what,
         };
-        self.invariants.disagreeing.insert(key);
-        self.violated(kind);
+        self.disagreeing.insert(ring.key);
+        self.violated(kind, timeline);
     }
 }

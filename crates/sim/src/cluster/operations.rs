@@ -1,19 +1,14 @@
-//! Operations on nodes and the network: start, stop, pause, partition.
+//! Operations on nodes, their quorum devices and the network.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
-use quorate_engine::{ConfigError, Engine, Input, NodeId};
+use quorate_engine::{ConfigError, NodeId};
 use thiserror::Error;
 
-use super::clients::OutputKind;
-use super::{Cluster, DaemonState, Event};
+use super::{Cluster, DaemonState, DeviceAction};
 use crate::log::LogEvent;
-use crate::log::format;
-use crate::services::cpg;
-
-/// The time from a clean stop to the end of the process: enough token rounds for its last messages.
-const STOP_TIME: Duration = Duration::from_millis(2);
+use crate::node::Node;
+use crate::services::Exit;
 
 /// An operation failed and changed nothing.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
@@ -67,30 +62,38 @@ pub enum OperationError {
 }
 
 impl Cluster {
-    pub(super) fn running_index(&self, node: NodeId) -> Result<usize, OperationError> {
-        let index = self.index(node).ok_or(OperationError::UnknownNode(node))?;
-        if self.nodes[index].running == DaemonState::Down {
-            return Err(OperationError::Down(node));
-        }
-        Ok(index)
+    pub(super) fn known(&self, id: NodeId) -> Result<Node, OperationError> {
+        self.network.node(id).ok_or(OperationError::UnknownNode(id))
     }
 
-    /// The index of a node that is running and not paused.
-    pub(super) fn active_index(&self, node: NodeId) -> Result<usize, OperationError> {
-        let index = self.running_index(node)?;
-        match self.nodes[index].running {
-            DaemonState::Paused => Err(OperationError::Paused(node)),
-            _ => Ok(index),
-        }
+    pub(super) fn running(&self, id: NodeId) -> Result<Node, OperationError> {
+        self.unless(self.known(id)?, DaemonState::Down, OperationError::Down)
     }
 
-    /// The index of a node that is neither paused nor stopping.
-    fn up_index(&self, node: NodeId) -> Result<usize, OperationError> {
-        let index = self.active_index(node)?;
-        match self.nodes[index].running {
-            DaemonState::Leaving => Err(OperationError::Down(node)),
-            _ => Ok(index),
+    /// A node that is running and not paused.
+    pub(super) fn active(&self, id: NodeId) -> Result<Node, OperationError> {
+        self.unless(
+            self.running(id)?,
+            DaemonState::Paused,
+            OperationError::Paused,
+        )
+    }
+
+    /// A node that is running, and neither paused nor stopping.
+    fn staying(&self, id: NodeId) -> Result<Node, OperationError> {
+        self.unless(self.active(id)?, DaemonState::Leaving, OperationError::Down)
+    }
+
+    fn unless(
+        &self,
+        node: Node,
+        state: DaemonState,
+        error: fn(NodeId) -> OperationError,
+    ) -> Result<Node, OperationError> {
+        if self.network.state(node) == state {
+            return Err(error(node.id()));
         }
+        Ok(node)
     }
 
     /// Starts corosync on a node. The node forms a ring of its own, which merges with the others
@@ -100,43 +103,23 @@ impl Cluster {
     ///
     /// If the node is unknown or up, or its configuration is invalid.
     pub fn up(&mut self, node: NodeId) -> Result<(), OperationError> {
-        let index = self.index(node).ok_or(OperationError::UnknownNode(node))?;
-        if self.nodes[index].running != DaemonState::Down {
+        if self.running(node).is_ok() {
             return Err(OperationError::AlreadyUp(node));
         }
-        if !self.file_ids.contains(&node) {
+        if !self.services.file().ids.contains(&node) {
             return Err(OperationError::UnknownNode(node));
         }
-        let barrier = self.nodes[index].stored_barrier;
-        let config = self.file_quorum.clone();
-        let (engine, effects) =
-            Engine::start(node, config, self.compat, barrier).map_err(|refused| {
-                for line in refused.log {
-                    self.log_daemon(index, format::level(line.level), line.text);
-                }
-                let reason = refused.error.to_string();
-                self.record(Some(index), LogEvent::StartFailed { reason });
-                OperationError::Refused {
-                    node,
-                    error: refused.error,
-                }
-            })?;
-        self.record(Some(index), LogEvent::Started);
-        let state = &mut self.nodes[index];
-        state.running = DaemonState::Up;
-        state.engine = Some(engine);
-        state.cpg = Some(cpg::Node::new(node.0));
-        // As in `totemsrp.c`. Gives a node that restarts unnoticed a new ring id.
-        state.stored_seq += 1;
-        self.state_output(index, OutputKind::Started);
-        for effect in effects {
-            self.apply(index, effect);
+        let refused = |error| OperationError::Refused { node, error };
+        let node = self.known(node)?;
+        self.on(node, |corosync| corosync.start())
+            .map_err(refused)?;
+        self.network.set_state(node, DaemonState::Up);
+        self.membership.started(node);
+        if self.recording.is_none() {
+            self.form(&[node], None);
         }
-        if !self.replay.is_on() {
-            self.form(&[index]);
-        }
-        self.start_following_device(index);
-        self.connections_changed();
+        self.with_devices(|devices, cx| devices.node_started(node, cx));
+        self.network_changed();
         Ok(())
     }
 
@@ -146,7 +129,7 @@ impl Cluster {
     ///
     /// If the configuration is invalid.
     pub fn start_all(&mut self) -> Result<(), OperationError> {
-        let nodes = self.file.nodes().iter().map(|node| node.id);
+        let nodes = self.config().nodes().iter().map(|node| node.id);
         for node in nodes.collect::<Vec<_>>() {
             match self.up(node) {
                 Ok(()) | Err(OperationError::AlreadyUp(_)) => {}
@@ -160,9 +143,8 @@ impl Cluster {
     /// has a number higher by 4 or more. On a real node, failed attempts to form a ring have this
     /// effect. Does nothing if the node is unknown.
     pub fn raise_ring_seq(&mut self, node: NodeId, number: u64) {
-        if let Some(index) = self.index(node) {
-            let stored = &mut self.nodes[index].stored_seq;
-            *stored = number.max(*stored);
+        if let Some(node) = self.network.node(node) {
+            self.membership.raise_seq(node, number);
         }
     }
 
@@ -172,9 +154,7 @@ impl Cluster {
     ///
     /// If the node is unknown or down.
     pub fn kill(&mut self, node: NodeId) -> Result<(), OperationError> {
-        let index = self.running_index(node)?;
-        self.record(Some(index), LogEvent::Killed);
-        self.daemon_stopped(index);
+        self.exit(self.running(node)?, Exit::Killed);
         Ok(())
     }
 
@@ -196,13 +176,8 @@ impl Cluster {
     /// If the node is unknown or down.
     pub fn power_off(&mut self, node: NodeId) -> Result<(), OperationError> {
         self.kill(node)?;
-        self.powered_off.push(node);
+        self.waiting.powered_off.push(node);
         Ok(())
-    }
-
-    /// Removes and returns the nodes that were powered off.
-    pub fn take_powered_off(&mut self) -> Vec<NodeId> {
-        std::mem::take(&mut self.powered_off)
     }
 
     /// Stops a node's corosync cleanly (SIGTERM). The others form a new ring at once.
@@ -211,35 +186,11 @@ impl Cluster {
     ///
     /// If the node is unknown, down or paused.
     pub fn leave(&mut self, node: NodeId) -> Result<(), OperationError> {
-        let index = self.up_index(node)?;
-        self.record(Some(index), LogEvent::Leaving);
-        self.nodes[index].running = DaemonState::Leaving;
-        self.handle(index, Input::Leave);
-        self.with_cpg(index, cpg::Node::disconnect_all);
-        let generation = self.number();
-        self.nodes[index].stopping = generation;
-        self.queue
-            .push(self.now + STOP_TIME, Event::Stop { index, generation });
+        let node = self.staying(node)?;
+        self.network.set_state(node, DaemonState::Leaving);
+        self.on(node, |corosync| corosync.leave());
         self.check_invariants();
         Ok(())
-    }
-
-    pub(super) fn finish_stop(&mut self, index: usize, generation: u64) {
-        let state = &self.nodes[index];
-        if state.running == DaemonState::Leaving && state.stopping == generation {
-            self.record(Some(index), LogEvent::Stopped);
-            self.announce_leave(index);
-            self.daemon_stopped(index);
-        }
-    }
-
-    pub(super) fn daemon_stopped(&mut self, index: usize) {
-        self.clients.retain(|_, node| *node != index);
-        self.leave_qnetd(index);
-        self.nodes[index].clear_process_state();
-        self.read_file(index);
-        self.state_output(index, OutputKind::Stopped);
-        self.connections_changed();
     }
 
     /// Pauses a node's corosync (SIGSTOP). Requests wait; the others form a new ring after the
@@ -249,11 +200,10 @@ impl Cluster {
     ///
     /// If the node is unknown, down, stopping or paused.
     pub fn pause(&mut self, node: NodeId) -> Result<(), OperationError> {
-        let index = self.up_index(node)?;
-        self.record(Some(index), LogEvent::Paused);
-        self.nodes[index].running = DaemonState::Paused;
-        self.state_output(index, OutputKind::Paused(true));
-        self.changed();
+        let node = self.staying(node)?;
+        self.network.set_state(node, DaemonState::Paused);
+        self.on(node, |corosync| corosync.pause());
+        self.update_rings();
         Ok(())
     }
 
@@ -263,18 +213,13 @@ impl Cluster {
     ///
     /// If the node is unknown, down or not paused.
     pub fn resume(&mut self, node: NodeId) -> Result<(), OperationError> {
-        let index = self.running_index(node)?;
-        if self.nodes[index].running != DaemonState::Paused {
-            return Err(OperationError::NotPaused(node));
+        let node = self.running(node)?;
+        if self.network.state(node) != DaemonState::Paused {
+            return Err(OperationError::NotPaused(node.id()));
         }
-        self.record(Some(index), LogEvent::Resumed);
-        self.nodes[index].running = DaemonState::Up;
-        self.state_output(index, OutputKind::Paused(false));
-        for input in std::mem::take(&mut self.nodes[index].deferred_inputs) {
-            self.handle(index, input);
-        }
-        self.deliver_missed_timers(index);
-        self.changed();
+        self.network.set_state(node, DaemonState::Up);
+        self.on(node, |corosync| corosync.resume());
+        self.update_rings();
         Ok(())
     }
 
@@ -285,67 +230,104 @@ impl Cluster {
     ///
     /// If a node is unknown or listed twice.
     pub fn partition(&mut self, groups: &[Vec<NodeId>]) -> Result<(), OperationError> {
-        let mut group_of = BTreeMap::new();
+        let mut named = BTreeMap::new();
         for (number, group) in groups.iter().enumerate() {
             for &node in group {
-                let index = self.index(node).ok_or(OperationError::UnknownNode(node))?;
-                if group_of.insert(index, number).is_some() {
+                if named.insert(self.known(node)?, number).is_some() {
                     return Err(OperationError::InTwoGroups(node));
                 }
             }
         }
+        self.network.partition(&named, groups.len());
         let names = |group: &Vec<NodeId>| group.iter().map(|node| node.0).collect();
-        let event = LogEvent::Partitioned {
-            groups: groups.iter().map(names).collect(),
-        };
-        self.record(None, event);
-        self.partitions = groups.len() + 1;
-        for (index, node) in self.nodes.iter_mut().enumerate() {
-            node.partition = group_of.get(&index).copied().unwrap_or(groups.len());
-        }
-        self.regrouped();
+        let groups = groups.iter().map(names).collect();
+        self.repartitioned(LogEvent::Partitioned { groups });
         Ok(())
     }
 
     /// Ends all partitions.
     pub fn heal(&mut self) {
-        self.record(None, LogEvent::Healed);
-        self.partitions = 1;
-        for node in &mut self.nodes {
-            node.partition = 0;
+        self.network.partition(&BTreeMap::new(), 0);
+        self.repartitioned(LogEvent::Healed);
+    }
+
+    fn repartitioned(&mut self, event: LogEvent) {
+        self.timeline.record(None, event);
+        self.membership.cancel_next_rings();
+        self.network_changed();
+    }
+
+    /// Cuts a link of a node, or restores it. A node is only lost when it has no link left.
+    ///
+    /// # Errors
+    ///
+    /// If the node is unknown or has no such link.
+    pub fn set_link(&mut self, node: NodeId, link: u8, up: bool) -> Result<(), OperationError> {
+        let known = self.known(node)?;
+        if self
+            .services
+            .config(known)
+            .links()
+            .checked_shr(link.into())
+            .unwrap_or(0)
+            & 1
+            == 0
+        {
+            return Err(OperationError::NoLink { node, link });
         }
-        self.regrouped();
+        self.network.set_link(known, link, up);
+        let event = if up {
+            LogEvent::LinkUp { link }
+        } else {
+            LogEvent::LinkDown { link }
+        };
+        self.timeline.record(known, event);
+        self.network_changed();
+        Ok(())
     }
 
     /// The nodes that reach each other, including those that are down.
     #[must_use]
     pub fn groups(&self) -> Vec<Vec<NodeId>> {
         let mut groups: BTreeMap<usize, Vec<NodeId>> = BTreeMap::new();
-        for node in self.ascending().map(|index| &self.nodes[index]) {
-            groups.entry(node.group).or_default().push(node.id);
+        for node in self.listed_or_running() {
+            groups
+                .entry(self.network.group(node))
+                .or_default()
+                .push(node.id());
         }
         groups.into_values().collect()
     }
 
-    /// Partitions, links or node lists may have changed.
-    pub(super) fn connections_changed(&mut self) {
-        if self.regroup() {
-            self.pending_merges.clear();
-            self.ring_times.clear();
+    /// Starts or stops the quorum device of a node, or changes its vote.
+    ///
+    /// # Errors
+    ///
+    /// If the node is unknown, down or paused, or the device does not run.
+    pub fn device(&mut self, node: NodeId, action: DeviceAction) -> Result<(), OperationError> {
+        let node = self.active(node)?;
+        if !self.with_devices(|devices, cx| devices.act(node, action, cx)) {
+            return Err(OperationError::NoDevice(node.id()));
         }
-        self.changed();
-    }
-
-    pub(super) fn regrouped(&mut self) {
-        self.regroup();
-        // Group numbers have a new meaning.
-        self.pending_merges.clear();
-        self.ring_times.clear();
-        self.changed();
-    }
-
-    fn changed(&mut self) {
-        self.topology_changed();
         self.check_invariants();
+        Ok(())
+    }
+
+    /// Gives every node of a cluster with a quorum device of model `net` a `corosync-qdevice`, which
+    /// starts with the node, and follows a `corosync-qnetd` outside of the cluster. They end when
+    /// a program registers a quorum device. Must be called before any node starts.
+    pub fn start_qnetd(&mut self) {
+        self.devices.start_qnetd(&self.services.file().keys);
+    }
+
+    /// Whether the devices follow a simulated `corosync-qnetd`.
+    #[must_use]
+    pub fn has_qnetd(&self) -> bool {
+        self.devices.has_qnetd()
+    }
+
+    /// Disconnects all devices from the simulated `corosync-qnetd`, or connects them again.
+    pub fn set_qnetd_reachable(&mut self, reachable: bool) {
+        self.with_devices(|devices, cx| devices.set_qnetd_reachable(reachable, cx));
     }
 }

@@ -1,15 +1,14 @@
-//! Administrative changes: votes, expected votes, reload, cmap keys.
+//! What administrators do with corosync's tools: votes, reload, cmap keys, remote kill and shutdown.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use quorate_engine::{Input, NodeId, QuorumConfig, Request};
+use quorate_engine::{NodeId, Reply, Request};
 use quorate_proto::CsError;
 
-use super::clients::OutputKind;
-use super::send_queue::{Payload, Refusal};
-use super::{Cluster, DaemonState, OperationError};
-use crate::config::{ClusterConfig, Keys, Value, is_read_only, quorum_config};
-use crate::log::LogEvent;
+use super::{Cluster, DaemonState, OperationError, OutputKind};
+use crate::config::{ClusterConfig, Keys, Value, is_read_only};
+use crate::services::{ConfigFile, Message, Refusal, cfg};
 
 impl Cluster {
     /// `corosync-quorumtool -n NODE -v VOTES` on node `at`; node 0 is the quorum device. Returns
@@ -33,10 +32,33 @@ impl Cluster {
     ///
     /// If `at` is unknown, down or paused.
     pub fn set_expected(&mut self, at: NodeId, votes: u32) -> Result<CsError, OperationError> {
-        let request = Request::SetExpected {
-            expected_votes: votes,
-        };
-        self.request_once(at, request)
+        let expected_votes = votes;
+        self.request_once(at, Request::SetExpected { expected_votes })
+    }
+
+    /// Sends a request over a connection of its own, as `corosync-quorumtool` does, and returns
+    /// votequorum's result.
+    fn request_once(&mut self, node: NodeId, request: Request) -> Result<CsError, OperationError> {
+        self.active(node)?;
+        let client = self.connect(node)?;
+        self.request(client, request)?;
+        let mut result = None;
+        self.services
+            .outbox
+            .to_clients
+            .retain(|output| match &output.kind {
+                OutputKind::Reply {
+                    client: to,
+                    reply: Reply::Status(status),
+                } if *to == client => {
+                    result = Some(*status);
+                    false
+                }
+                _ => true,
+            });
+        self.disconnect(client);
+        // votequorum replies to these requests at once, with a status.
+        result.ok_or(OperationError::Down(node))
     }
 
     /// Replaces corosync.conf on all nodes and runs `corosync-cfgtool -R` on node `at`. The nodes
@@ -48,53 +70,9 @@ impl Cluster {
     ///
     /// If `at` is unknown, down or paused.
     pub fn reload(&mut self, at: NodeId, config: ClusterConfig) -> Result<u64, OperationError> {
-        let index = self.active_index(at)?;
+        self.active(at)?;
         self.replace_config(config);
-        let number = self.number();
-        let refusal = None;
-        self.send(index, Payload::Reload { number, refusal });
-        self.check_invariants();
-        Ok(number)
-    }
-
-    /// Replaces corosync.conf on all nodes, which read it when they start.
-    pub fn replace_config(&mut self, config: ClusterConfig) {
-        self.timing = config.timing();
-        self.file_keys = Arc::new(config.keys().clone());
-        self.file_quorum = quorum_config(&self.file_keys);
-        self.invariants.suspend();
-        let ids = super::ids(&config);
-        if ids != *self.file_ids {
-            self.file_ids = Arc::new(ids);
-        }
-        self.file = Arc::new(config);
-        for index in 0..self.nodes.len() {
-            if self.nodes[index].running == DaemonState::Down {
-                self.read_file(index);
-            }
-        }
-        self.add_nodes(Vec::from_iter(self.file_ids.iter().copied()));
-    }
-
-    /// The node reads the file at its start.
-    pub(super) fn read_file(&mut self, index: usize) {
-        let node = &mut self.nodes[index];
-        node.read(&self.file, &self.file_ids);
-        node.keys = Arc::clone(&self.file_keys);
-    }
-
-    /// votequorum's configuration of a running node.
-    fn quorum_config(&self, index: usize) -> QuorumConfig {
-        let node = &self.nodes[index];
-        let mut config = quorum_config(&node.keys);
-        let positions = node.config.nodes().iter().map(|entry| entry.position);
-        let own = node.entry().map(|entry| entry.position);
-        // The id in the file may have changed.
-        let own = own.and_then(|own| positions.clone().position(|position| position == own));
-        if let Some(entry) = own.and_then(|own| config.nodelist.get_mut(own)) {
-            entry.node = node.id;
-        }
-        config
+        self.multicast_reload(at, None)
     }
 
     /// As [`reload`](Self::reload) with a corosync.conf that the nodes refuse with this error. They
@@ -110,59 +88,31 @@ impl Cluster {
         error: String,
         keys: Option<Keys>,
     ) -> Result<u64, OperationError> {
-        let index = self.active_index(at)?;
-        let number = self.number();
         let keys = keys.map(Arc::new);
-        let refusal = Some(Refusal { error, keys });
-        self.send(index, Payload::Reload { number, refusal });
+        self.multicast_reload(at, Some(Refusal { error, keys }))
+    }
+
+    fn multicast_reload(
+        &mut self,
+        at: NodeId,
+        refusal: Option<Refusal>,
+    ) -> Result<u64, OperationError> {
+        self.active(at)?;
+        let number = self.timeline.number();
+        self.multicast(at, Message::Reload { number, refusal })?;
         Ok(number)
     }
 
-    pub(super) fn reload_node(
-        &mut self,
-        index: usize,
-        from: NodeId,
-        number: u64,
-        refusal: Option<&Refusal>,
-    ) {
-        let text = format!("Config reload requested by node {from}");
-        self.log_daemon(index, "notice", text);
-        if let Some(Refusal { error, keys }) = refusal {
-            let text = format!("Unable to reload config file: {error}");
-            self.log_daemon(index, "error", text);
-            let node = &mut self.nodes[index];
-            if let Some(file) = keys {
-                node.keys = Arc::new(node.keys.kept(file));
-            }
-            let (keys, accepted) = (keys.as_ref().map(|_| Arc::clone(&node.keys)), false);
-            let output = OutputKind::Reloaded {
-                number,
-                keys,
-                accepted,
-            };
-            self.state_output(index, output);
-            return;
-        }
-        self.record(Some(index), LogEvent::Reload);
-        let (keys, refused) = self.nodes[index].keys.reloaded(&self.file_keys);
-        for key in refused {
-            let text =
-                format!("Modified entry '{key}' in corosync.conf cannot be changed at run-time");
-            self.log_daemon(index, "notice", text);
-        }
-        let node = &mut self.nodes[index];
-        node.reload(&self.file, &self.file_ids);
-        node.keys = Arc::new(keys);
-        let keys = Some(Arc::clone(&node.keys));
-        let output = OutputKind::Reloaded {
-            number,
-            keys,
-            accepted: true,
-        };
-        self.state_output(index, output);
-        let config = self.quorum_config(index);
-        self.handle(index, Input::Reload(Box::new(config)));
-        self.reloaded = self.index(from);
+    /// Replaces corosync.conf on all nodes, which read it when they start.
+    pub fn replace_config(&mut self, config: ClusterConfig) {
+        self.membership.timing = config.timing();
+        self.invariants.suspend();
+        let file = ConfigFile::new(config);
+        let ids = Arc::clone(&file.ids);
+        let is_down = |node: &_| self.network.state(*node) == DaemonState::Down;
+        self.services
+            .replace_file(file, self.network.nodes().filter(is_down));
+        self.add_nodes(ids.iter().copied());
     }
 
     /// Sets a cmap key on a node, as `corosync-cmapctl -s` does, or removes it (`None`). votequorum
@@ -177,44 +127,79 @@ impl Cluster {
         key: &str,
         value: Option<Value>,
     ) -> Result<(), OperationError> {
-        let index = self.active_index(node)?;
+        let node = self.active(node)?;
         if is_read_only(key) {
             return Err(OperationError::ReadOnlyKey(key.to_owned()));
         }
-        let cancels = key == "quorum.cancel_wait_for_all";
-        let keys = Arc::make_mut(&mut self.nodes[index].keys);
-        let set_to_one = cancels && value.as_ref().is_some_and(|value| *value == Value::U8(1));
-        match value.clone() {
-            Some(_) if set_to_one => {
-                let _ = keys.set(key, Value::U8(0));
-            }
-            Some(value) => {
-                keys.set(key, value).map_err(OperationError::KeyName)?;
-            }
-            None => {
-                keys.remove(key);
-            }
-        }
+        let result = self.on(node, |corosync| corosync.set_key(key, value));
+        result.map_err(OperationError::KeyName)?;
         self.invariants.suspend();
-        let text = value.as_ref().map(Value::to_string);
-        let event = LogEvent::Key {
-            key: key.to_owned(),
-            value: text,
-        };
-        self.record(Some(index), event);
-        let key_output = |value| OutputKind::Key {
-            key: key.to_owned(),
-            value,
-        };
-        self.state_output(index, key_output(value));
-        if set_to_one {
-            self.state_output(index, key_output(Some(Value::U8(0))));
-            self.handle(index, Input::CancelWaitForAll);
-        } else if !cancels && (key.starts_with("quorum.") || key.starts_with("nodelist.")) {
-            let config = self.quorum_config(index);
-            self.handle(index, Input::Reload(Box::new(config)));
-        }
         self.check_invariants();
         Ok(())
+    }
+
+    /// `corosync-cfgtool -k NODE` on node `at`: kills the node's corosync when the message is
+    /// delivered. Does nothing if the node is in another ring.
+    ///
+    /// # Errors
+    ///
+    /// If `at` is unknown, down or paused.
+    pub fn kill_over_ring(
+        &mut self,
+        at: NodeId,
+        node: NodeId,
+        reason: &str,
+    ) -> Result<(), OperationError> {
+        let reason = reason.to_owned();
+        self.multicast(at, Message::Kill { node, reason })
+    }
+
+    /// `corosync-cfgtool -H` on a node: it [leaves](Self::leave) when its message is delivered.
+    ///
+    /// # Errors
+    ///
+    /// If the node is unknown, down or paused.
+    pub fn shut_down(&mut self, node: NodeId) -> Result<(), OperationError> {
+        self.multicast(node, Message::ShutDown)
+    }
+
+    fn multicast(&mut self, at: NodeId, message: Message) -> Result<(), OperationError> {
+        self.on(self.active(at)?, |corosync| corosync.multicast(message));
+        Ok(())
+    }
+}
+
+impl cfg::Totem for Cluster {
+    fn running_config(&self, node: NodeId) -> &ClusterConfig {
+        Cluster::running_config(self, node)
+    }
+
+    fn is_link_up(&self, one: NodeId, other: NodeId, link: usize) -> bool {
+        let both = self.network.node(one).zip(self.network.node(other));
+        both.is_some_and(|(one, other)| self.network.is_link_up(one, other, link))
+    }
+
+    fn send_kill(&mut self, at: NodeId, node: NodeId, reason: &str) -> bool {
+        self.kill_over_ring(at, node, reason).is_ok()
+    }
+
+    fn send_shutdown(&mut self, at: NodeId) {
+        // Fails only if the node has stopped already.
+        drop(self.shut_down(at));
+    }
+
+    fn send_reload(&mut self, at: NodeId, file: Option<cfg::FileRead>) -> Option<u64> {
+        match file.unwrap_or_else(|| Ok(self.config().clone())) {
+            Ok(config) => self.reload(at, config).ok(),
+            Err((error, keys)) => self.reload_invalid(at, error, keys).ok(),
+        }
+    }
+
+    fn start_timer(&mut self, node: NodeId, after: Duration) -> Option<u64> {
+        Cluster::start_timer(self, node, after).ok()
+    }
+
+    fn cancel_timer(&mut self, node: NodeId, number: u64) {
+        Cluster::cancel_timer(self, node, number);
     }
 }

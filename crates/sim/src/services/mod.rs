@@ -1,10 +1,25 @@
 //! corosync's services.
+//!
+//! votequorum and cpg exchange messages over the ring; their state on all nodes is [`Services`],
+//! a part of the cluster. cfg, cmap and quorum answer a node's clients, and belong to its daemon.
 
 pub(crate) mod cfg;
 pub(crate) mod cmap;
+mod configuration;
+mod corosync;
 pub(crate) mod cpg;
+mod message;
+mod output;
+mod process;
 pub(crate) mod quorum;
+mod state;
 pub(crate) mod votequorum;
+
+pub(crate) use configuration::ConfigFile;
+pub(crate) use corosync::Corosync;
+pub(crate) use message::{Message, Outgoing, Phase, Refusal};
+pub use output::{Output, OutputKind};
+pub(crate) use state::{Exit, Services};
 
 use quorate_engine::RingId;
 pub(crate) use quorate_scenario::api::SERVICES;

@@ -15,17 +15,31 @@ use quorate_proto::{BadRequest, WordReply, status};
 use shutdown::{Action, Shutdown};
 use zerocopy::IntoBytes;
 
-use crate::Cluster;
 use crate::config::{ClusterConfig, Keys, Value};
 use crate::services::cmap::map::Map;
 
 /// Default of `cfg.shutdown_timeout` in milliseconds.
 const SHUTDOWN_TIMEOUT: u32 = 5000;
 
+/// What the service asks of the cluster. Functions that send fail if the node is down or paused.
+pub(crate) trait Totem {
+    fn running_config(&self, node: NodeId) -> &ClusterConfig;
+    fn is_link_up(&self, one: NodeId, other: NodeId, link: usize) -> bool;
+    fn send_kill(&mut self, at: NodeId, node: NodeId, reason: &str) -> bool;
+    fn send_shutdown(&mut self, at: NodeId);
+    /// Reloads this file, or the one on the disks, and returns the number of the reload.
+    fn send_reload(&mut self, at: NodeId, file: Option<FileRead>) -> Option<u64>;
+    fn start_timer(&mut self, node: NodeId, after: Duration) -> Option<u64>;
+    fn cancel_timer(&mut self, node: NodeId, number: u64);
+}
+
+/// A configuration, or the error and the keys of a file that corosync refuses.
+pub(crate) type FileRead = Result<ClusterConfig, (String, Option<Keys>)>;
+
 /// What the service needs of the node and the cluster to handle a request.
 pub(crate) struct Context<'a> {
     pub(crate) server: &'a mut Server,
-    pub(crate) cluster: &'a mut Cluster,
+    pub(crate) cluster: &'a mut dyn Totem,
     pub(crate) local: NodeId,
     pub(crate) map: &'a Map,
     /// Members of the node's ring.
@@ -146,8 +160,7 @@ impl Cfg {
                     context.server.reply(client, reply);
                 }
                 Action::StartTimer => self.shutdown_timer = context.start_shutdown_timer(),
-                // Fails only if the node has stopped already.
-                Action::ShutDown => drop(context.cluster.shut_down(context.local)),
+                Action::ShutDown => context.cluster.send_shutdown(context.local),
             }
         }
         if !self.shutdown.is_open() {
@@ -170,10 +183,8 @@ impl Context<'_> {
             return CS_ERR_NOT_EXIST;
         }
         let reason = String::from_utf8_lossy(reason);
-        let sent = self
-            .cluster
-            .kill_over_ring(self.local, NodeId(node), &reason);
-        sent.map_or(CS_ERR_TRY_AGAIN, |()| CS_OK)
+        let is_sent = self.cluster.send_kill(self.local, NodeId(node), &reason);
+        if is_sent { CS_OK } else { CS_ERR_TRY_AGAIN }
     }
 
     /// The configuration that the node runs with.
@@ -183,15 +194,8 @@ impl Context<'_> {
 
     /// Starts a reload and returns its number; `None` if the node is down.
     fn reload(&mut self) -> Option<u64> {
-        let config = match self.file {
-            Some(file) => read_config(self.config(), file),
-            None => Ok(self.cluster.config().clone()),
-        };
-        let sent = match config {
-            Ok(config) => self.cluster.reload(self.local, config),
-            Err((error, keys)) => self.cluster.reload_invalid(self.local, error, keys),
-        };
-        sent.ok()
+        let file = self.file.map(|file| read_config(self.config(), file));
+        self.cluster.send_reload(self.local, file)
     }
 
     fn start_shutdown_timer(&mut self) -> Option<u64> {
@@ -200,15 +204,11 @@ impl Context<'_> {
             _ => SHUTDOWN_TIMEOUT,
         };
         let after = Duration::from_millis(timeout.into());
-        self.cluster.start_timer(self.local, after).ok()
+        self.cluster.start_timer(self.local, after)
     }
 }
 
-/// Returns the error and the keys of a file that corosync refuses.
-fn read_config(
-    running: &ClusterConfig,
-    file: &Path,
-) -> Result<ClusterConfig, (String, Option<Keys>)> {
+fn read_config(running: &ClusterConfig, file: &Path) -> FileRead {
     let name = file.display().to_string();
     let text = std::fs::read(file).map_err(|error| (format!("{name}: {error}"), None))?;
     let config = running.reload(&name, &text);

@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 use quorate_ipc::Service;
 use quorate_proto::cmap::value_type as kind;
 
-use crate::cluster::Counters;
 use crate::config::Value;
 use crate::services::cfg::link_status::KnetLink;
 
@@ -192,6 +191,19 @@ fn add(keys: &mut Statistics, prefix: &str, names: &[Names]) {
             set(keys, format!("{prefix}.{name}"), zero.clone());
         }
     }
+}
+
+/// What totem counts since a node's start.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Counters {
+    pub(crate) sent: u64,
+    /// Messages of all members, as in corosync.
+    pub(crate) received: u64,
+    /// Tokens received on rings that were not idle.
+    pub(crate) tokens: u64,
+    pub(crate) rings: u64,
+    /// Rings whose first token this node sent.
+    pub(crate) rings_as_representative: u64,
 }
 
 /// A node's totem.

@@ -6,7 +6,7 @@ use quorate_engine::ClientId;
 use quorate_proto::cpg::{Address, Event};
 
 use super::node::{Client, Name, Node, Process, State};
-use super::{Content, Outbox};
+use super::{Content, Message, Outbox};
 
 /// `cpg_reason_t`.
 pub(super) mod reason {
@@ -45,12 +45,16 @@ impl Node {
         self.processes.retain(|process| !is_it(process));
     }
 
-    /// Multicasts the node's own processes for the synchronization.
-    pub(crate) fn multicast_processes(&self, outbox: &mut Outbox) {
-        let ring = self.ring.seq;
-        for process in self.processes.iter().filter(|other| other.node == self.id) {
-            outbox.multicast(&process.group, process.pid, Content::Process { ring });
-        }
+    /// The messages that list the node's own processes for the synchronization.
+    pub(crate) fn own_processes(&self) -> impl Iterator<Item = Message> {
+        let own = self.processes.iter().filter(|other| other.node == self.id);
+        own.map(|process| Message {
+            group: Name::clone(&process.group),
+            pid: process.pid,
+            content: Content::Process {
+                ring: self.ring.seq,
+            },
+        })
     }
 
     /// All nodes of the ring have multicast their processes.

@@ -1,40 +1,15 @@
 //! The messages of a node that wait for the token.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
 
-use quorate_engine::{Message, NodeId, RingId};
+use crate::services::Message;
 
-use crate::config::Keys;
-use crate::services::cpg;
-
-/// A message on a ring.
-#[derive(Clone, PartialEq, Eq, Debug)]
+/// What a node sends on a ring.
+#[derive(Clone, Debug)]
 pub(super) enum Payload {
-    /// votequorum's message.
-    Engine(Message),
-    /// cpg's message.
-    Cpg(cpg::Message),
-    /// The list of a node's services, which starts a synchronization.
-    ServiceList(RingId),
-    /// A node has finished its part of one service's synchronization.
-    Barrier(RingId),
-    /// `corosync-cfgtool -R`: every node of the ring reloads corosync.conf, or refuses it.
-    Reload {
-        number: u64,
-        refusal: Option<Refusal>,
-    },
-    /// `corosync-cfgtool -k`: a node exits at once.
-    Kill { node: NodeId, reason: String },
-    /// `corosync-cfgtool -H`: the sender stops cleanly.
-    ShutDown,
-}
-
-/// Why corosync refuses a file, and its keys if it can be read.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct Refusal {
-    pub(super) error: String,
-    pub(super) keys: Option<Arc<Keys>>,
+    Message(Message),
+    /// The node has finished its part of a phase of the synchronization.
+    Barrier,
 }
 
 /// The size of a cpg message's headers, approximately as in corosync.
@@ -43,6 +18,10 @@ const HEADER_BYTES: usize = 220;
 /// The maximum size of cpg's messages per token, as much as Gigabit Ethernet carries in its round; a
 /// larger message is sent alone. totem limits the number of packets (`max_messages`, 17).
 const MAX_BYTES_PER_TOKEN: usize = 12 << 10;
+
+/// corosync refuses requests once totem's queue of 4 MiB is three quarters full
+/// (`TOTEM_Q_LEVEL_CRITICAL` in `totempg.c`).
+const CRITICAL: usize = 3 << 20;
 
 /// Messages that wait for the token. As in totem, those that are queued when a ring breaks are sent
 /// after the synchronization of the next one.
@@ -54,17 +33,18 @@ pub(super) struct SendQueue {
     bytes: usize,
     /// Number of votequorum's messages.
     backlog: usize,
+    is_synchronizing: bool,
 }
 
 fn bytes(payload: &Payload) -> usize {
     match payload {
-        Payload::Cpg(message) => message.size() + HEADER_BYTES,
+        Payload::Message(Message::Cpg(message)) => message.size() + HEADER_BYTES,
         _ => 0,
     }
 }
 
 fn is_votequorums(payload: &Payload) -> bool {
-    matches!(payload, Payload::Engine(_))
+    matches!(payload, Payload::Message(Message::VoteQuorum(_)))
 }
 
 impl SendQueue {
@@ -74,8 +54,11 @@ impl SendQueue {
         self.now.push_back(payload);
     }
 
-    /// Queues a message behind all others, for after the synchronization.
-    pub(super) fn push_later(&mut self, payload: Payload) {
+    /// Queues a message that has to wait for the end of a synchronization.
+    pub(super) fn push_after_sync(&mut self, payload: Payload) {
+        if !self.is_synchronizing {
+            return self.push(payload);
+        }
         self.bytes += bytes(&payload);
         self.later.push_back(payload);
     }
@@ -90,9 +73,9 @@ impl SendQueue {
         self.backlog
     }
 
-    /// The size of cpg's messages.
-    pub(super) fn bytes(&self) -> usize {
-        self.bytes
+    /// Whether the node refuses cpg requests.
+    pub(super) fn is_flow_controlled(&self) -> bool {
+        self.is_synchronizing || self.bytes >= CRITICAL
     }
 
     /// Removes the messages that are sent with the current token.
@@ -118,19 +101,25 @@ impl SendQueue {
 
     /// Drops messages that belong to the broken ring or to its synchronization, and keeps the others for
     /// after the next one.
-    pub(super) fn on_ring_broken(&mut self, synchronizing: bool) {
+    pub(super) fn on_ring_broken(&mut self) {
+        let synchronizing = self.is_synchronizing;
         for payload in std::mem::take(&mut self.now) {
             match payload {
-                Payload::ServiceList(_) | Payload::Barrier(_) => {}
-                Payload::Cpg(_) if synchronizing => self.bytes -= bytes(&payload),
+                Payload::Barrier => {}
+                Payload::Message(Message::Cpg(_)) if synchronizing => self.bytes -= bytes(&payload),
                 payload if synchronizing => self.now.push_back(payload),
                 payload => self.later.push_back(payload),
             }
         }
     }
 
+    pub(super) fn on_new_ring(&mut self) {
+        self.is_synchronizing = true;
+    }
+
     /// Releases messages that were queued for after the synchronization.
     pub(super) fn on_synchronized(&mut self) {
+        self.is_synchronizing = false;
         self.later.append(&mut self.now);
         std::mem::swap(&mut self.later, &mut self.now);
     }

@@ -1,0 +1,385 @@
+//! The simulated quorum devices, which are clients of votequorum: a scenario decides on their
+//! votes, or a simulated `corosync-qnetd`.
+
+mod qnetd;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use quorate_engine::{ClientId, Input, NodeId, Notification, Reply, Request, RingId, track};
+use quorate_proto::CsError;
+use quorate_scenario::DeviceAction;
+
+use crate::config::{Keys, quorum_config};
+use crate::log::LogEvent;
+use crate::node::Node;
+use crate::services::{Corosync, OutputKind, Services};
+use crate::timeline::{Event, Timeline};
+use qnetd::{Algorithm, Qnetd, Votes};
+
+/// The name under which `corosync-qdevice` registers.
+pub const DEVICE_NAME: &[u8] = b"Qdevice";
+
+/// The delay between a membership change and the device's poll. A real device asks its server
+/// first, which takes from milliseconds to its timeouts.
+const DECISION_TIME: Duration = Duration::from_millis(10);
+
+/// The interval in which programs try to replace the devices.
+const RETRY: Duration = Duration::from_millis(1);
+
+#[derive(Clone, Debug)]
+struct Device {
+    client: ClientId,
+    /// `None` while it waits for `corosync-qnetd`, and does not poll.
+    vote: Option<bool>,
+    /// Whether `corosync-qnetd` decides.
+    follows_qnetd: bool,
+    registered: bool,
+    /// The ring and members of the last node list notification.
+    ring: RingId,
+    members: Vec<NodeId>,
+    quorate: bool,
+    /// The number of the scheduled poll; others are ignored.
+    next_poll: u64,
+    /// The vote has changed and has not been sent.
+    vote_pending: bool,
+}
+
+/// The other parts of the cluster.
+pub(crate) struct Context<'a> {
+    pub(crate) services: &'a mut Services,
+    pub(crate) timeline: &'a mut Timeline,
+}
+
+impl Context<'_> {
+    fn on(&mut self, node: Node) -> Corosync<'_> {
+        self.services.on(node, self.timeline)
+    }
+
+    fn record(&mut self, node: Node, action: &str) {
+        let action = action.to_owned();
+        self.timeline.record(node, LogEvent::Qdevice { action });
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Devices {
+    devices: BTreeMap<Node, Device>,
+    qnetd: Option<Qnetd>,
+    is_qnetd_reachable: bool,
+    /// Programs that register quorum devices, and wait until the simulated ones have ended.
+    registrations: Vec<(ClientId, Request)>,
+}
+
+impl Devices {
+    /// Returns false if the action requires a device, and none runs.
+    pub(crate) fn act(&mut self, node: Node, action: DeviceAction, cx: &mut Context<'_>) -> bool {
+        match (action, self.devices.contains_key(&node)) {
+            (DeviceAction::Start { vote }, false) => self.start(node, Some(vote), cx),
+            (_, false) => return false,
+            (DeviceAction::Start { vote } | DeviceAction::Vote(vote), true) => {
+                cx.record(node, if vote { "votes" } else { "does not vote" });
+                self.leave_qnetd(node, cx);
+                self.change_vote(node, vote, Duration::ZERO, cx);
+            }
+            (DeviceAction::MasterWins(allow), true) => {
+                let verb = if allow { "enables" } else { "disables" };
+                cx.record(node, &format!("{verb} master_wins"));
+                let name = DEVICE_NAME.to_vec();
+                self.request(node, Request::QdeviceMasterWins { name, allow }, cx);
+            }
+            (DeviceAction::Stop, true) => {
+                cx.record(node, "stops");
+                self.remove(node, cx);
+            }
+            (DeviceAction::Unregister, true) => self.unregister(node, cx),
+        }
+        true
+    }
+
+    pub(crate) fn start_qnetd(&mut self, keys: &Keys) {
+        self.qnetd = Qnetd::new(keys);
+        self.is_qnetd_reachable = true;
+    }
+
+    pub(crate) fn has_qnetd(&self) -> bool {
+        self.qnetd.is_some()
+    }
+
+    pub(crate) fn set_qnetd_reachable(&mut self, reachable: bool, cx: &mut Context<'_>) {
+        if self.qnetd.is_none() || reachable == self.is_qnetd_reachable {
+            return;
+        }
+        self.is_qnetd_reachable = reachable;
+        self.qnetd = Qnetd::new(&cx.services.file().keys);
+        for node in self.nodes_with(|device| device.follows_qnetd && device.registered) {
+            if reachable {
+                self.report_members(node, cx);
+                self.report_quorum(node, cx);
+            } else if !self.votes_without_qnetd(node, &cx.services.config(node).keys) {
+                self.change_vote(node, false, Duration::ZERO, cx);
+            }
+        }
+    }
+
+    /// Whether no device is about to send a new vote, and no program waits to replace one.
+    pub(crate) fn is_settled(&self) -> bool {
+        self.registrations.is_empty() && !self.devices.values().any(|device| device.vote_pending)
+    }
+
+    /// A device that follows `corosync-qnetd` starts with its node.
+    pub(crate) fn node_started(&mut self, node: Node, cx: &mut Context<'_>) {
+        if self.qnetd.is_some() {
+            self.start(node, None, cx);
+        }
+    }
+
+    pub(crate) fn node_stopped(&mut self, node: Node, cx: &mut Context<'_>) {
+        self.leave_qnetd(node, cx);
+        self.devices.remove(&node);
+    }
+
+    /// Ends all devices that follow `corosync-qnetd` if a program registers its own. Returns
+    /// whether the request has to wait until they have unregistered on all nodes.
+    pub(crate) fn defers(
+        &mut self,
+        client: ClientId,
+        request: &Request,
+        cx: &mut Context<'_>,
+    ) -> bool {
+        if !matches!(request, Request::QdeviceRegister { .. }) {
+            return false;
+        }
+        if self.qnetd.take().is_some() {
+            for node in self.nodes_with(|device| device.follows_qnetd) {
+                self.unregister(node, cx);
+            }
+            cx.timeline.after(Duration::ZERO, Event::Register);
+        } else if self.registrations.is_empty() {
+            return false;
+        }
+        self.registrations.push((client, request.clone()));
+        true
+    }
+
+    /// Passes the requests that wait to votequorum, once all messages are delivered.
+    pub(crate) fn register_programs(&mut self, is_delivered: bool, cx: &mut Context<'_>) {
+        if !is_delivered {
+            return cx.timeline.after(RETRY, Event::Register);
+        }
+        for (client, request) in std::mem::take(&mut self.registrations) {
+            // It may have disconnected.
+            if let Some(node) = cx.services.node_of(client) {
+                cx.on(node)
+                    .handle_when_resumed(Input::Request { client, request });
+            }
+        }
+    }
+
+    /// Handles the replies and notifications that votequorum has sent to devices.
+    pub(crate) fn dispatch(&mut self, cx: &mut Context<'_>) {
+        while !cx.services.outbox.to_devices.is_empty() {
+            for (node, output) in std::mem::take(&mut cx.services.outbox.to_devices) {
+                match output {
+                    OutputKind::Reply { reply, .. } => self.on_reply(node, &reply, cx),
+                    OutputKind::Notify { notification, .. } => {
+                        self.on_notification(node, notification, cx)
+                    }
+                    _ => {}
+                }
+            }
+        }
+    }
+
+    pub(crate) fn poll(&mut self, node: Node, number: u64, cx: &mut Context<'_>) {
+        let device = self.devices.get_mut(&node);
+        let Some(device) = device.filter(|device| device.next_poll == number) else {
+            return;
+        };
+        device.vote_pending = false;
+        let Some(cast_vote) = device.vote else {
+            return;
+        };
+        // While the node is paused, the device waits for its last reply.
+        if device.registered && !cx.on(node).is_paused() {
+            let (name, ring) = (DEVICE_NAME.to_vec(), device.ring);
+            self.request(
+                node,
+                Request::QdevicePoll {
+                    name,
+                    cast_vote,
+                    ring,
+                },
+                cx,
+            );
+        }
+        let config = quorum_config(&cx.services.config(node).keys).device;
+        let timeout = Duration::from_millis(config.unwrap_or_default().timeout.into());
+        self.schedule_poll(node, timeout / 2, cx);
+    }
+
+    fn nodes_with(&self, is_wanted: impl Fn(&Device) -> bool) -> Vec<Node> {
+        let wanted = self.devices.iter().filter(|(_, device)| is_wanted(device));
+        wanted.map(|(node, _)| *node).collect()
+    }
+
+    /// With lms and `wait_for_all`, a device of a quorate node continues to vote until the next
+    /// notification.
+    fn votes_without_qnetd(&self, node: Node, keys: &Keys) -> bool {
+        let is_lms = self
+            .qnetd
+            .iter()
+            .any(|qnetd| qnetd.algorithm == Algorithm::Lms);
+        is_lms && self.devices[&node].quorate && keys.u8("quorum.wait_for_all") == Some(1)
+    }
+
+    /// The device of a node no longer follows `corosync-qnetd`.
+    fn leave_qnetd(&mut self, node: Node, cx: &mut Context<'_>) {
+        let device = self.devices.get_mut(&node);
+        let follows = device.is_some_and(|device| std::mem::take(&mut device.follows_qnetd));
+        if let Some(qnetd) = self.qnetd.as_mut().filter(|_| follows) {
+            let votes = qnetd.disconnect(node.id());
+            self.apply_votes(votes, cx);
+        }
+    }
+
+    fn report_members(&mut self, node: Node, cx: &mut Context<'_>) {
+        let (Some(qnetd), Some(device)) = (&mut self.qnetd, self.devices.get_mut(&node)) else {
+            return;
+        };
+        device.vote = None;
+        device.vote_pending = false;
+        let listed = quorum_config(&cx.services.config(node).keys).nodelist;
+        let listed = listed.into_iter().map(|entry| entry.node).collect();
+        let votes = qnetd.membership(node.id(), listed, device.ring, device.members.clone());
+        self.apply_votes(votes, cx);
+    }
+
+    fn report_quorum(&mut self, node: Node, cx: &mut Context<'_>) {
+        if let Some(qnetd) = &mut self.qnetd {
+            let votes = qnetd.quorum(node.id());
+            self.apply_votes(votes, cx);
+        }
+    }
+
+    /// As ffsplit does, first takes votes, and then gives them.
+    fn apply_votes(&mut self, votes: Votes, cx: &mut Context<'_>) {
+        for (id, vote) in votes {
+            let wait = DECISION_TIME * if vote { 2 } else { 1 };
+            if let Some(&node) = self.devices.keys().find(|node| node.id() == id) {
+                self.change_vote(node, vote, wait, cx);
+            }
+        }
+    }
+
+    fn change_vote(&mut self, node: Node, vote: bool, wait: Duration, cx: &mut Context<'_>) {
+        let device = self.devices.get_mut(&node);
+        if let Some(device) =
+            device.filter(|device| !device.follows_qnetd || device.vote != Some(vote))
+        {
+            device.vote = Some(vote);
+            device.vote_pending = true;
+            self.schedule_poll(node, wait, cx);
+        }
+    }
+
+    /// Without a vote, the device follows `corosync-qnetd`.
+    fn start(&mut self, node: Node, vote: Option<bool>, cx: &mut Context<'_>) {
+        let action = match vote {
+            Some(true) => "starts and votes",
+            Some(false) => "starts and does not vote",
+            None => "starts and follows corosync-qnetd",
+        };
+        cx.record(node, action);
+        let device = Device {
+            client: cx.on(node).connect_device(),
+            vote,
+            follows_qnetd: vote.is_none(),
+            registered: false,
+            ring: RingId::default(),
+            members: Vec::new(),
+            quorate: false,
+            next_poll: 0,
+            vote_pending: false,
+        };
+        self.devices.insert(node, device);
+        let name = DEVICE_NAME.to_vec();
+        self.request(node, Request::QdeviceRegister { name }, cx);
+    }
+
+    fn unregister(&mut self, node: Node, cx: &mut Context<'_>) {
+        cx.record(node, "unregisters");
+        let name = DEVICE_NAME.to_vec();
+        self.request(node, Request::QdeviceUnregister { name }, cx);
+        self.remove(node, cx);
+    }
+
+    fn remove(&mut self, node: Node, cx: &mut Context<'_>) {
+        self.leave_qnetd(node, cx);
+        if let Some(device) = self.devices.remove(&node) {
+            cx.on(node).disconnect(device.client);
+        }
+    }
+
+    fn request(&mut self, node: Node, request: Request, cx: &mut Context<'_>) {
+        if let Some(&Device { client, .. }) = self.devices.get(&node) {
+            cx.on(node).handle(Input::Request { client, request });
+            self.dispatch(cx);
+        }
+    }
+
+    fn on_reply(&mut self, node: Node, reply: &Reply, cx: &mut Context<'_>) {
+        // A poll with an outdated ring id fails; the device polls again for the new ring.
+        let Some(device) = self
+            .devices
+            .get_mut(&node)
+            .filter(|device| !device.registered)
+        else {
+            return;
+        };
+        if *reply == Reply::Status(CsError::CS_OK) {
+            device.registered = true;
+            let (context, flags) = (0, track::CHANGES);
+            self.request(node, Request::TrackStart { context, flags }, cx);
+        } else {
+            cx.record(node, "is refused and gives up");
+            self.remove(node, cx);
+        }
+    }
+
+    fn on_notification(&mut self, node: Node, notification: Notification, cx: &mut Context<'_>) {
+        let Some(device) = self.devices.get_mut(&node) else {
+            return;
+        };
+        let is_connected = device.follows_qnetd && self.is_qnetd_reachable;
+        match notification {
+            Notification::NodeList { ring, members } => {
+                (device.ring, device.members) = (ring, members);
+                if is_connected {
+                    return self.report_members(node, cx);
+                }
+                if device.follows_qnetd {
+                    device.vote = Some(false);
+                }
+                device.vote_pending = true;
+                self.schedule_poll(node, DECISION_TIME, cx);
+            }
+            Notification::Quorum { quorate, .. } => {
+                device.quorate = quorate;
+                if is_connected {
+                    self.report_quorum(node, cx);
+                } else if device.follows_qnetd {
+                    self.change_vote(node, false, DECISION_TIME, cx);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn schedule_poll(&mut self, node: Node, wait: Duration, cx: &mut Context<'_>) {
+        if let Some(device) = self.devices.get_mut(&node) {
+            device.next_poll = cx.timeline.number();
+            cx.timeline.after(wait, Event::Poll(node, device.next_poll));
+        }
+    }
+}

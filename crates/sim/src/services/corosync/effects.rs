@@ -1,0 +1,192 @@
+//! Calls cpg and votequorum, which are state machines, and applies their effects.
+
+use std::time::Duration;
+
+use quorate_engine::{ClientId, Effect, Input, NodeId, Request};
+use quorate_ipc::Service;
+
+use super::Corosync;
+use crate::client_event::ClientEvent;
+use crate::config::Value;
+use crate::log::{LogEvent, format};
+use crate::services::message::{Message, Outgoing};
+use crate::services::output::{Output, OutputKind};
+use crate::services::process::slot;
+use crate::services::{cpg, votequorum};
+use crate::timeline::Event;
+
+impl Corosync<'_> {
+    /// Calls a function with cpg, and sends its events and messages.
+    pub(crate) fn with_cpg<R>(
+        &mut self,
+        call: impl FnOnce(&mut cpg::Node, &mut cpg::Outbox) -> R,
+    ) -> Option<R> {
+        let mut outbox = cpg::Outbox::default();
+        let result = call(self.state.process.cpg.as_mut()?, &mut outbox);
+        for (client, message) in outbox.events {
+            if let Some(event) = ClientEvent::decode(Service::Cpg, &message) {
+                self.record_notification(client, event.log_text());
+            }
+            self.publish(OutputKind::Event { client, message });
+        }
+        for message in outbox.messages {
+            self.send(Outgoing::AfterSync(Message::Cpg(message)));
+        }
+        Some(result)
+    }
+
+    /// Passes an input to votequorum, and applies its effects.
+    pub(crate) fn handle(&mut self, input: Input) {
+        let process = &mut self.state.process;
+        let Some(engine) = &mut process.engine else {
+            return;
+        };
+        if let Input::Request {
+            client,
+            request: Request::QdevicePoll { .. },
+        } = input
+        {
+            process.polling_client = Some(client);
+        }
+        for effect in engine.handle(input) {
+            self.apply(effect);
+        }
+    }
+
+    /// As [`handle`](Self::handle), after the node is resumed if it is paused.
+    pub(crate) fn handle_when_resumed(&mut self, input: Input) {
+        match &mut self.state.process.paused {
+            Some(deferred) => deferred.inputs.push(input),
+            None => self.handle(input),
+        }
+    }
+
+    pub(super) fn apply(&mut self, effect: Effect) {
+        match effect {
+            Effect::Multicast(message) => {
+                let text = format::message(&message);
+                self.record(LogEvent::Multicast { message: text });
+                self.multicast(Message::VoteQuorum(message));
+            }
+            Effect::Notify {
+                client,
+                context,
+                notification,
+            } => {
+                if self.state.process.device_client != Some(client) {
+                    let text = votequorum::notification_text(context, &notification);
+                    self.record_notification(client, text);
+                }
+                self.send_to(
+                    client,
+                    OutputKind::Notify {
+                        client,
+                        context,
+                        notification,
+                    },
+                );
+            }
+            Effect::Reply { client, reply } => {
+                self.record(LogEvent::Reply {
+                    client: client.0,
+                    reply: format::reply(&reply),
+                });
+                self.send_to(client, OutputKind::Reply { client, reply });
+            }
+            Effect::QuorumChanged {
+                ring,
+                members,
+                quorate,
+            } => {
+                self.record_quorum(members.len(), quorate);
+                self.outbox.has_quorum_changed = true;
+                let stayed = self.state.process.stayed.clone();
+                self.publish(OutputKind::Quorum {
+                    ring,
+                    members,
+                    stayed,
+                    quorate,
+                });
+            }
+            Effect::SyncDone => {
+                self.state.process.owes_barrier = false;
+                self.send(Outgoing::Barrier);
+            }
+            Effect::SyncWait => self.record(LogEvent::SyncWaitsForQdevice),
+            Effect::SyncReleased if self.state.process.owes_barrier => {
+                self.handle(Input::SyncProcess)
+            }
+            Effect::SyncReleased => {}
+            Effect::SetTimer { timer, after_ms } => {
+                let number = self.timeline.number();
+                self.state.process.timers[slot(timer)] = Some(number);
+                let after = Duration::from_millis(after_ms.into());
+                self.timeline
+                    .after(after, Event::Timer(self.node, timer, number));
+            }
+            Effect::CancelTimer(timer) => self.state.process.timers[slot(timer)] = None,
+            Effect::PersistBarrier(barrier) => self.state.stored_barrier = barrier,
+            Effect::SetRuntimeKey { name, value } => {
+                self.publish_key(format!("runtime.votequorum.{name}"), Some(value.into()));
+            }
+            Effect::Log(line) => self.log(format::level(line.level), line.text),
+        }
+    }
+
+    pub(super) fn send(&mut self, outgoing: Outgoing) {
+        self.outbox.to_totem.push((self.node, outgoing));
+    }
+
+    fn send_to(&mut self, client: ClientId, kind: OutputKind) {
+        if self.state.process.device_client == Some(client) {
+            self.outbox.to_devices.push((self.node, kind));
+        } else if self.clients.contains_key(&client) {
+            self.output(kind);
+        }
+    }
+
+    pub(super) fn publish(&mut self, kind: OutputKind) {
+        if self.state.is_subscribed {
+            self.output(kind);
+        }
+    }
+
+    pub(super) fn publish_key(&mut self, key: String, value: Option<Value>) {
+        self.publish(OutputKind::Key { key, value });
+    }
+
+    fn output(&mut self, kind: OutputKind) {
+        let (at, node) = (self.timeline.now(), self.node.id());
+        self.outbox.to_clients.push(Output { at, node, kind });
+    }
+
+    pub(super) fn record(&mut self, event: LogEvent) {
+        self.timeline.record(self.node, event);
+    }
+
+    fn record_notification(&mut self, ClientId(client): ClientId, notification: String) {
+        self.record(LogEvent::Notification {
+            client,
+            notification,
+        });
+    }
+
+    fn record_quorum(&mut self, members: usize, quorate: bool) {
+        let engine = self.state.process.engine.as_ref();
+        if let Some(info) = engine.and_then(|engine| engine.node_info(NodeId::QDEVICE)) {
+            self.record(LogEvent::Quorum {
+                quorate,
+                members,
+                votes: info.total_votes,
+                expected: info.expected_votes,
+                quorum: info.quorum,
+            });
+        }
+    }
+
+    /// Logs a line of corosync's own log.
+    pub(super) fn log(&mut self, level: &'static str, text: String) {
+        let level = level.into();
+        self.record(LogEvent::Log { level, text });
+    }
+}

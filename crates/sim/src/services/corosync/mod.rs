@@ -1,0 +1,207 @@
+//! The entry points of one node's services: start and stop, timers, and clients.
+
+mod effects;
+mod ring;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_engine::{ClientId, Compat, ConfigError, Engine, Input, Timer};
+use quorate_ipc::Service;
+
+use super::configuration::{ConfigFile, RunningConfig};
+use super::cpg;
+use super::output::OutputKind;
+use super::process::{Deferred, Process, slot};
+use super::state::{Exit, NodeState, Outbox, Services};
+use crate::config::Value;
+use crate::log::{LogEvent, format};
+use crate::node::Node;
+use crate::timeline::{Event, Timeline};
+
+/// The time from a clean stop to the end of the process: enough token rounds for its last messages.
+const STOP_TIME: Duration = Duration::from_millis(2);
+
+/// The services of one node. Calls do nothing while it is down.
+pub(crate) struct Corosync<'a> {
+    node: Node,
+    state: &'a mut NodeState,
+    compat: Compat,
+    file: &'a ConfigFile,
+    clients: &'a mut BTreeMap<ClientId, Node>,
+    outbox: &'a mut Outbox,
+    timeline: &'a mut Timeline,
+}
+
+impl Services {
+    pub(crate) fn on<'a>(&'a mut self, node: Node, timeline: &'a mut Timeline) -> Corosync<'a> {
+        Corosync {
+            node,
+            state: &mut self.nodes[node],
+            compat: self.compat,
+            file: &self.file,
+            clients: &mut self.clients,
+            outbox: &mut self.outbox,
+            timeline,
+        }
+    }
+}
+
+impl Corosync<'_> {
+    pub(crate) fn start(&mut self) -> Result<(), ConfigError> {
+        let (id, config) = (self.node.id(), self.file.quorum.clone());
+        let started = Engine::start(id, config, self.compat, self.state.stored_barrier);
+        let (engine, effects) = started.map_err(|refused| {
+            for line in refused.log {
+                self.log(format::level(line.level), line.text);
+            }
+            let reason = refused.error.to_string();
+            self.record(LogEvent::StartFailed { reason });
+            refused.error
+        })?;
+        self.record(LogEvent::Started);
+        self.state.process.engine = Some(engine);
+        self.state.process.cpg = Some(cpg::Node::new(id.0));
+        self.publish(OutputKind::Started);
+        effects.into_iter().for_each(|effect| self.apply(effect));
+        Ok(())
+    }
+
+    /// Begins a clean stop, which ends with [`Event::Stop`].
+    pub(crate) fn leave(&mut self) {
+        self.record(LogEvent::Leaving);
+        self.handle(Input::Leave);
+        self.with_cpg(cpg::Node::disconnect_all);
+        let number = self.timeline.number();
+        self.state.process.stopping = Some(number);
+        self.timeline
+            .after(STOP_TIME, Event::Stop(self.node, number));
+    }
+
+    pub(crate) fn is_stopping(&self, number: u64) -> bool {
+        self.state.process.stopping == Some(number)
+    }
+
+    pub(crate) fn exit(&mut self, exit: Exit) {
+        self.record(match exit {
+            Exit::Killed => LogEvent::Killed,
+            Exit::Clean => LogEvent::Stopped,
+        });
+        self.clients.retain(|_, node| *node != self.node);
+        self.state.process = Process::default();
+        self.state.config = RunningConfig::new(self.node.id(), self.file);
+        self.publish(OutputKind::Stopped);
+    }
+
+    pub(crate) fn pause(&mut self) {
+        self.record(LogEvent::Paused);
+        self.state.process.paused = Some(Deferred::default());
+        self.publish(OutputKind::Paused(true));
+    }
+
+    pub(crate) fn is_paused(&self) -> bool {
+        self.state.process.paused.is_some()
+    }
+
+    pub(crate) fn resume(&mut self) {
+        self.record(LogEvent::Resumed);
+        self.publish(OutputKind::Paused(false));
+        let deferred = self.state.process.paused.take().unwrap_or_default();
+        deferred
+            .inputs
+            .into_iter()
+            .for_each(|input| self.handle(input));
+        for number in deferred.service_timers {
+            self.publish(OutputKind::TimerExpired(number));
+        }
+    }
+
+    pub(crate) fn start_timer(&mut self, after: Duration) -> u64 {
+        let number = self.timeline.number();
+        self.state.process.service_timers.insert(number);
+        self.timeline
+            .after(after, Event::ServiceTimer(self.node, number));
+        number
+    }
+
+    /// Returns whether the timer was running.
+    pub(crate) fn cancel_timer(&mut self, number: u64) -> bool {
+        self.state.process.service_timers.remove(&number)
+    }
+
+    pub(crate) fn service_timer_expired(&mut self, number: u64) {
+        if self.cancel_timer(number) {
+            match &mut self.state.process.paused {
+                Some(deferred) => deferred.service_timers.push(number),
+                None => self.publish(OutputKind::TimerExpired(number)),
+            }
+        }
+    }
+
+    pub(crate) fn timer_expired(&mut self, timer: Timer, number: u64) {
+        let armed = &mut self.state.process.timers[slot(timer)];
+        if armed.take_if(|armed| *armed == number).is_some() {
+            if !self.is_paused() {
+                let timer = format::timer(timer).into();
+                self.record(LogEvent::Timer { timer });
+            }
+            self.handle_when_resumed(Input::TimerExpired(timer));
+        }
+    }
+
+    /// Connects a client to cpg or votequorum.
+    pub(crate) fn connect(&mut self, service: Service) -> ClientId {
+        let client = ClientId(self.timeline.number());
+        self.clients.insert(client, self.node);
+        if service == Service::Cpg {
+            self.with_cpg(|cpg, _| cpg.connect(client));
+        } else {
+            self.state.process.clients.insert(client);
+        }
+        client
+    }
+
+    /// Connects the simulated quorum device, whose outputs go to [`Outbox::to_devices`].
+    pub(crate) fn connect_device(&mut self) -> ClientId {
+        let client = self.connect(Service::VoteQuorum);
+        *self.state.process.device_client.insert(client)
+    }
+
+    pub(crate) fn disconnect(&mut self, client: ClientId) {
+        self.clients.remove(&client);
+        self.state
+            .process
+            .device_client
+            .take_if(|device| *device == client);
+        if self.state.process.clients.remove(&client) {
+            self.handle_when_resumed(Input::Disconnect { client });
+        } else {
+            self.with_cpg(|cpg, outbox| cpg.disconnect(client, outbox));
+        }
+    }
+
+    /// Sets or removes a key of the configuration. Fails if its name is invalid.
+    pub(crate) fn set_key(&mut self, key: &str, value: Option<Value>) -> Result<(), String> {
+        let is_cancel_key = key == "quorum.cancel_wait_for_all";
+        let cancels = is_cancel_key && value == Some(Value::U8(1));
+        let keys = Arc::make_mut(&mut self.state.config.keys);
+        match value.clone() {
+            Some(_) if cancels => drop(keys.set(key, Value::U8(0))),
+            Some(value) => drop(keys.set(key, value)?),
+            None => drop(keys.remove(key)),
+        }
+        self.record(LogEvent::Key {
+            key: key.to_owned(),
+            value: value.as_ref().map(Value::to_string),
+        });
+        self.publish_key(key.to_owned(), value);
+        if cancels {
+            self.publish_key(key.to_owned(), Some(Value::U8(0)));
+            self.handle(Input::CancelWaitForAll);
+        } else if !is_cancel_key && (key.starts_with("quorum.") || key.starts_with("nodelist.")) {
+            self.handle(Input::Reload(Box::new(self.state.config.quorum())));
+        }
+        Ok(())
+    }
+}

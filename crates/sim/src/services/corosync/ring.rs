@@ -1,0 +1,144 @@
+//! What totem calls on a node: the synchronization of a new ring, and the receipt of messages.
+
+use std::sync::Arc;
+
+use quorate_engine::{Engine, Input, NodeId, RingId};
+
+use super::Corosync;
+use crate::log::LogEvent;
+use crate::node::Node;
+use crate::services::message::{Message, Outgoing, Phase, Refusal};
+use crate::services::output::OutputKind;
+use crate::services::state::Exit;
+use crate::services::{cpg, ring_id};
+
+impl Corosync<'_> {
+    pub(crate) fn multicast(&mut self, message: Message) {
+        self.send(Outgoing::Multicast(message));
+    }
+
+    /// A ring has formed. `stayed` are the members that come from the same ring as this node.
+    pub(crate) fn sync_init(&mut self, ring: RingId, members: &[NodeId], stayed: Vec<u32>) {
+        self.state.process.owes_barrier = false;
+        if self
+            .state
+            .process
+            .engine
+            .as_ref()
+            .is_some_and(Engine::is_syncing)
+        {
+            self.handle(Input::SyncAbort);
+        }
+        let ids: Vec<u32> = members.iter().map(|node| node.0).collect();
+        self.with_cpg(|cpg, _| cpg.ring_changed(ring_id(ring), &ids, &stayed));
+        self.state.process.stayed = stayed;
+        let members = members.to_vec();
+        self.handle(Input::SyncInit { ring, members });
+        self.sync_process(Phase::ServiceLists);
+    }
+
+    /// Sends the node's part of a phase.
+    pub(crate) fn sync_process(&mut self, phase: Phase) {
+        match phase {
+            Phase::ServiceLists => {}
+            Phase::Cpg => {
+                let cpg = self.state.process.cpg.iter();
+                for message in Vec::from_iter(cpg.flat_map(cpg::Node::own_processes)) {
+                    self.multicast(Message::Cpg(message));
+                }
+            }
+            // votequorum may wait for its quorum device before it is done.
+            Phase::VoteQuorum => return self.handle(Input::SyncProcess),
+        }
+        self.send(Outgoing::Barrier);
+    }
+
+    /// All members have finished a phase.
+    pub(crate) fn sync_activate(&mut self, phase: Phase) {
+        match phase {
+            Phase::ServiceLists => {}
+            Phase::Cpg => {
+                self.with_cpg(cpg::Node::sync_activated);
+                self.state.process.owes_barrier = true;
+            }
+            Phase::VoteQuorum => self.handle(Input::SyncActivate),
+        }
+    }
+
+    /// Passes messages, with their senders, to the services.
+    pub(crate) fn deliver<'m>(&mut self, messages: impl Iterator<Item = (Node, &'m Message)>) {
+        let mut messages = messages.peekable();
+        while let Some((from, message)) = messages.next() {
+            match message {
+                Message::VoteQuorum(first) => {
+                    // Most have no effect, and are much faster in a batch.
+                    let more = std::iter::from_fn(|| match *messages.peek()? {
+                        (from, Message::VoteQuorum(next)) => {
+                            messages.next().and(Some((from.id(), next)))
+                        }
+                        _ => None,
+                    });
+                    let batch = std::iter::once((from.id(), first)).chain(more);
+                    let engine = self.state.process.engine.as_mut();
+                    let effects = engine.map(|engine| engine.deliver_until_effect(batch));
+                    effects
+                        .into_iter()
+                        .flatten()
+                        .for_each(|effect| self.apply(effect));
+                }
+                Message::Cpg(message) => {
+                    self.with_cpg(|cpg, outbox| cpg.deliver(from.id().0, message, outbox));
+                }
+                Message::Reload { number, refusal } => self.reload(from, *number, refusal.as_ref()),
+                Message::Kill { node, reason } if *node == self.node.id() => {
+                    self.log("notice", format!("Killed by node {} : {reason}", from.id()));
+                    self.outbox.exits.push((self.node, Exit::Killed));
+                }
+                Message::Kill { .. } => {}
+                Message::ShutDown => {
+                    self.log(
+                        "notice",
+                        format!("Node {} was shut down by sysadmin", from.id()),
+                    );
+                    if from == self.node {
+                        self.outbox.exits.push((from, Exit::Clean));
+                    }
+                }
+            }
+        }
+    }
+
+    fn reload(&mut self, from: Node, number: u64, refusal: Option<&Refusal>) {
+        self.log(
+            "notice",
+            format!("Config reload requested by node {}", from.id()),
+        );
+        let mut is_readable = true;
+        if let Some(Refusal { error, keys }) = refusal {
+            self.log("error", format!("Unable to reload config file: {error}"));
+            match keys {
+                Some(file) => self.state.config.keys = Arc::new(self.state.config.keys.kept(file)),
+                None => is_readable = false,
+            }
+        } else {
+            self.record(LogEvent::Reload);
+            let (keys, refused) = self.state.config.keys.reloaded(&self.file.keys);
+            for key in refused {
+                let text = format!(
+                    "Modified entry '{key}' in corosync.conf cannot be changed at run-time"
+                );
+                self.log("notice", text);
+            }
+            self.state.config.reload(self.file, keys);
+        }
+        self.publish(OutputKind::Reloaded {
+            number,
+            keys: is_readable.then(|| Arc::clone(&self.state.config.keys)),
+            accepted: refusal.is_none(),
+        });
+        if refusal.is_none() {
+            self.handle(Input::Reload(Box::new(self.state.config.quorum())));
+            self.outbox.reloaded_by = Some(from);
+        }
+    }
+}

@@ -1,0 +1,63 @@
+//! The state of a running corosync, which is lost with its process.
+
+use std::collections::BTreeSet;
+
+use quorate_engine::{ClientId, Engine, Input, Timer};
+
+use super::cpg;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Process {
+    /// Both are `None` while the node is down.
+    pub(super) engine: Option<Engine>,
+    pub(super) cpg: Option<cpg::Node>,
+    /// The members of its ring that come from the same ring as this node.
+    pub(super) stayed: Vec<u32>,
+    /// votequorum's phase has begun, and this node has not finished it.
+    pub(super) owes_barrier: bool,
+    /// Clients of votequorum.
+    pub(super) clients: BTreeSet<ClientId>,
+    /// The one that sent the last `votequorum_qdevice_poll`.
+    pub(super) polling_client: Option<ClientId>,
+    /// The one that is the simulated quorum device.
+    pub(super) device_client: Option<ClientId>,
+    /// The number of each running timer of votequorum.
+    pub(super) timers: [Option<u64>; 2],
+    /// Running timers of other services.
+    pub(super) service_timers: BTreeSet<u64>,
+    pub(super) paused: Option<Deferred>,
+    /// The number of its clean stop.
+    pub(super) stopping: Option<u64>,
+}
+
+/// What a paused node handles when it is resumed.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Deferred {
+    pub(super) inputs: Vec<Input>,
+    pub(super) service_timers: Vec<u64>,
+}
+
+/// The index into [`Process::timers`].
+pub(super) fn slot(timer: Timer) -> usize {
+    match timer {
+        Timer::LastManStanding => 0,
+        Timer::Qdevice => 1,
+    }
+}
+
+impl Process {
+    /// Whether it is stopping, or a timeout is running that nothing will restart: that of a quorum
+    /// device whose process has disconnected, or that of a service.
+    pub(super) fn awaits_timeout(&self) -> bool {
+        let polls = self
+            .polling_client
+            .is_some_and(|client| self.clients.contains(&client));
+        self.stopping.is_some()
+            || (self.awaits(Timer::Qdevice) && !polls)
+            || (self.paused.is_none() && !self.service_timers.is_empty())
+    }
+
+    pub(super) fn awaits(&self, timer: Timer) -> bool {
+        self.paused.is_none() && self.timers[slot(timer)].is_some()
+    }
+}

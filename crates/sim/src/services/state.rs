@@ -1,0 +1,114 @@
+//! The state of the services that exchange messages, on all nodes.
+
+use std::collections::BTreeMap;
+
+use quorate_engine::{ClientId, Compat, Engine, NodeId, Timer};
+
+use super::configuration::{ConfigFile, RunningConfig};
+use super::message::Outgoing;
+use super::output::{Output, OutputKind};
+use super::process::Process;
+use crate::node::{Node, PerNode};
+
+/// votequorum, cpg and the configuration of all nodes. [`on`](Self::on) calls those of one node.
+/// They know neither rings nor each other: what they send waits here until it is taken.
+#[derive(Clone, Debug)]
+pub(crate) struct Services {
+    pub(crate) compat: Compat,
+    pub(super) file: ConfigFile,
+    pub(super) nodes: PerNode<NodeState>,
+    pub(super) clients: BTreeMap<ClientId, Node>,
+    pub(crate) outbox: Outbox,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct NodeState {
+    pub(super) config: RunningConfig,
+    pub(super) process: Process,
+    pub(super) is_subscribed: bool,
+    /// On disk: the barrier of `expected_votes_tracking`.
+    pub(super) stored_barrier: u32,
+}
+
+/// The results of calls, by their receivers.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Outbox {
+    pub(crate) to_totem: Vec<(Node, Outgoing)>,
+    pub(crate) to_clients: Vec<Output>,
+    pub(crate) to_devices: Vec<(Node, OutputKind)>,
+    /// Nodes that a delivered message tells to exit.
+    pub(crate) exits: Vec<(Node, Exit)>,
+    /// The node that asked for the last reload.
+    pub(crate) reloaded_by: Option<Node>,
+    pub(crate) has_quorum_changed: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Exit {
+    Killed,
+    Clean,
+}
+
+impl Services {
+    pub(crate) fn new(file: ConfigFile, compat: Compat) -> Self {
+        Services {
+            compat,
+            file,
+            nodes: PerNode::default(),
+            clients: BTreeMap::new(),
+            outbox: Outbox::default(),
+        }
+    }
+
+    /// A new node is subscribed if the first one is.
+    pub(crate) fn add(&mut self, id: NodeId) {
+        let state = NodeState {
+            config: RunningConfig::new(id, &self.file),
+            process: Process::default(),
+            is_subscribed: self.nodes.values().take(1).any(|first| first.is_subscribed),
+            stored_barrier: 0,
+        };
+        self.nodes.add(id, state);
+    }
+
+    pub(crate) fn subscribe(&mut self, node: Node) {
+        self.nodes[node].is_subscribed = true;
+    }
+
+    pub(crate) fn file(&self) -> &ConfigFile {
+        &self.file
+    }
+
+    /// Replaces corosync.conf, which these nodes will read when they start.
+    pub(crate) fn replace_file(&mut self, file: ConfigFile, down: impl Iterator<Item = Node>) {
+        self.file = file;
+        down.for_each(|node| self.nodes[node].config.read(&self.file));
+    }
+
+    pub(crate) fn config(&self, node: Node) -> &RunningConfig {
+        &self.nodes[node].config
+    }
+
+    pub(crate) fn engine(&self, node: Node) -> Option<&Engine> {
+        self.nodes[node].process.engine.as_ref()
+    }
+
+    /// The node of a client whose connection is open.
+    pub(crate) fn node_of(&self, client: ClientId) -> Option<Node> {
+        self.clients.get(&client).copied()
+    }
+
+    /// Whether a node is stopping, or waits for a lost quorum device or for a shutdown vote.
+    pub(crate) fn awaits_timeout(&self) -> bool {
+        self.nodes
+            .values()
+            .any(|node| node.process.awaits_timeout())
+    }
+
+    /// Whether a `last_man_standing_window` is running.
+    pub(crate) fn awaits_last_man_standing(&self) -> bool {
+        self.nodes
+            .values()
+            .any(|node| node.process.awaits(Timer::LastManStanding))
+    }
+}

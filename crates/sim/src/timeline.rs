@@ -1,0 +1,101 @@
+//! Virtual time: the events that are scheduled, and the log of those that have happened.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use quorate_engine::Timer;
+
+use crate::log::{LogEvent, Record};
+use crate::node::Node;
+use crate::rng::Rng;
+
+/// A scheduled event. None is ever removed: its owner ignores one whose number is outdated.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Event {
+    /// The token of the ring with this key has completed a round.
+    Rotate(u64),
+    /// The nodes of a group form a ring.
+    Form { group: usize },
+    /// A recorded ring forms.
+    Recorded(u64),
+    /// A timer of votequorum expires.
+    Timer(Node, Timer, u64),
+    /// A timer of another service expires.
+    ServiceTimer(Node, u64),
+    /// A node that is stopping cleanly has stopped.
+    Stop(Node, u64),
+    /// The simulated quorum device polls.
+    Poll(Node, u64),
+    /// Programs can register quorum devices.
+    Register,
+    /// A fault's delay ends.
+    Wakeup,
+    /// A client may have waited for this time.
+    Tick,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Timeline {
+    now: Duration,
+    /// By their time, and the order in which they were scheduled.
+    events: BTreeMap<(Duration, u64), Event>,
+    scheduled: u64,
+    last_number: u64,
+    /// Decides how long things take.
+    pub(crate) rng: Rng,
+    pub(crate) log: Vec<Record>,
+}
+
+impl Timeline {
+    pub(crate) fn new(seed: u64) -> Self {
+        Timeline {
+            now: Duration::ZERO,
+            events: BTreeMap::new(),
+            scheduled: 0,
+            last_number: 0,
+            rng: Rng::new(seed),
+            log: Vec::new(),
+        }
+    }
+
+    pub(crate) fn now(&self) -> Duration {
+        self.now
+    }
+
+    /// A new number for a ring, timer or client.
+    pub(crate) fn number(&mut self) -> u64 {
+        self.last_number += 1;
+        self.last_number
+    }
+
+    pub(crate) fn at(&mut self, at: Duration, event: Event) {
+        self.scheduled += 1;
+        self.events.insert((at, self.scheduled), event);
+    }
+
+    pub(crate) fn after(&mut self, delay: Duration, event: Event) {
+        self.at(self.now + delay, event);
+    }
+
+    pub(crate) fn next_at(&self) -> Option<Duration> {
+        self.events.first_key_value().map(|((at, _), _)| *at)
+    }
+
+    /// Advances to the next event and removes it.
+    pub(crate) fn pop(&mut self) -> Option<Event> {
+        let ((at, _), event) = self.events.pop_first()?;
+        self.now = at;
+        Some(event)
+    }
+
+    /// Advances to a time before the next event, unless it has passed.
+    pub(crate) fn advance_to(&mut self, time: Duration) {
+        self.now = self.now.max(time);
+    }
+
+    /// Logs an event of a node, or of the whole cluster.
+    pub(crate) fn record(&mut self, node: impl Into<Option<Node>>, event: LogEvent) {
+        let (at, node) = (self.now, node.into().map(Node::id));
+        self.log.push(Record { at, node, event });
+    }
+}
