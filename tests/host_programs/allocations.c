@@ -2,7 +2,7 @@
  * Each allocation of each function fails in turn, with all later ones. The function returns, and the connection still
  * works. The program replaces malloc() for the library.
  */
-#include "host.h"
+#include "each_service.h"
 #include "failing.h"
 
 static service_t service;
@@ -40,13 +40,11 @@ static long fail_each_allocation(int (*call)(int), int argument)
 	}
 }
 
-int main(void)
+TEST(failed_allocations_return_no_memory)
 {
 	struct resources before = resources_held();
 
 	is_of_program = 1;
-	name_library(SERVICE_SYMBOL);
-	alarm(time_limit());
 	service = opened();
 	check(fail_each_allocation(connect_and_close, 0) > 0, "allocations fail");
 	check_result(service_track(service), "request an event");
@@ -55,5 +53,4 @@ int main(void)
 	}
 	check_usable(service);
 	check_nothing_lost(&before);
-	return 0;
 }

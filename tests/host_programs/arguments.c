@@ -1,12 +1,13 @@
 /* Invalid arguments, and output parameters of calls that fail. */
-#include "cases.h"
+#include "one_service.h"
 
-static void initialize_null_handle_returns_invalid_param(void)
+TEST(initialize_null_handle_returns_invalid_param,
+     .original = CRASHES, .ours = "CS_ERR_INVALID_PARAM\n")
 {
 	printf("%s\n", cs_error_name(votequorum_initialize(NULL, &all_callbacks)));
 }
 
-static void initialize_null_callbacks_is_accepted(void)
+TEST(initialize_null_callbacks_is_accepted, .both = "CS_OK CS_OK CS_OK\n")
 {
 	votequorum_handle_t handle;
 
@@ -15,7 +16,8 @@ static void initialize_null_callbacks_is_accepted(void)
 	printf(" %s\n", cs_error_name(votequorum_dispatch(handle, CS_DISPATCH_ALL)));
 }
 
-static void initialize_null_callback_members_are_skipped(void)
+TEST(initialize_null_callback_members_are_skipped,
+     .both = "CS_OK CS_OK CS_OK CS_OK CS_ERR_TRY_AGAIN\n")
 {
 	votequorum_callbacks_t none = {NULL, NULL, NULL};
 	votequorum_handle_t handle;
@@ -27,54 +29,65 @@ static void initialize_null_callback_members_are_skipped(void)
 	printf(" %s\n", cs_error_name(votequorum_dispatch(handle, CS_DISPATCH_ONE_NONBLOCKING)));
 }
 
-static void getinfo_null_info_returns_invalid_param(void)
+TEST(getinfo_null_info_returns_invalid_param, .original = CRASHES, .ours = "CS_ERR_INVALID_PARAM\n")
 {
 	printf("%s\n", cs_error_name(votequorum_getinfo(opened(), 0, NULL)));
 }
 
-static void fd_get_null_fd_returns_invalid_param(void)
+TEST(fd_get_null_fd_returns_invalid_param, .original = CRASHES, .ours = "CS_ERR_INVALID_PARAM\n")
 {
 	printf("%s\n", cs_error_name(votequorum_fd_get(opened(), NULL)));
 }
 
-static void context_get_null_context_returns_invalid_param(void)
+TEST(context_get_null_context_returns_invalid_param,
+     .original = CRASHES, .ours = "CS_ERR_INVALID_PARAM\n")
 {
 	printf("%s\n", cs_error_name(votequorum_context_get(opened(), NULL)));
 }
 
-static void qdevice_register_null_name_returns_invalid_param(void)
+TEST(qdevice_register_null_name_returns_invalid_param,
+     .original = CRASHES, .ours = "CS_ERR_INVALID_PARAM\n")
 {
 	printf("%s\n", cs_error_name(votequorum_qdevice_register(opened(), NULL)));
 }
 
-static void qdevice_unregister_null_name_returns_invalid_param(void)
+TEST(qdevice_unregister_null_name_returns_invalid_param,
+     .original = CRASHES, .ours = "CS_ERR_INVALID_PARAM\n")
 {
 	printf("%s\n", cs_error_name(votequorum_qdevice_unregister(opened(), NULL)));
 }
 
-static void qdevice_update_null_old_name_returns_invalid_param(void)
+TEST(qdevice_update_null_old_name_returns_invalid_param,
+     .original = CRASHES, .ours = "CS_ERR_INVALID_PARAM\n")
 {
 	printf("%s\n", cs_error_name(votequorum_qdevice_update(opened(), NULL, "x")));
 }
 
-static void qdevice_update_null_new_name_returns_invalid_param(void)
+TEST(qdevice_update_null_new_name_returns_invalid_param,
+     .original = CRASHES, .ours = "CS_ERR_INVALID_PARAM\n")
 {
 	printf("%s\n", cs_error_name(votequorum_qdevice_update(opened(), "x", NULL)));
 }
 
-static void qdevice_poll_null_name_returns_invalid_param(void)
+TEST(qdevice_poll_null_name_returns_invalid_param,
+     .original = CRASHES, .ours = "CS_ERR_INVALID_PARAM\n")
 {
 	votequorum_ring_id_t ring = {1, 1};
 
 	printf("%s\n", cs_error_name(votequorum_qdevice_poll(opened(), NULL, 1, ring)));
 }
 
-static void qdevice_master_wins_null_name_returns_invalid_param(void)
+TEST(qdevice_master_wins_null_name_returns_invalid_param,
+     .original = CRASHES, .ours = "CS_ERR_INVALID_PARAM\n")
 {
 	printf("%s\n", cs_error_name(votequorum_qdevice_master_wins(opened(), NULL, 1)));
 }
 
-static void invalid_argument_is_reported_before_bad_handle(void)
+TEST(invalid_argument_is_reported_before_bad_handle,
+     .original = "CS_ERR_BAD_HANDLE CS_ERR_BAD_HANDLE CS_ERR_BAD_HANDLE CS_ERR_INVALID_PARAM "
+	         "CS_ERR_INVALID_PARAM\n",
+     .ours = "CS_ERR_INVALID_PARAM CS_ERR_INVALID_PARAM CS_ERR_INVALID_PARAM "
+	     "CS_ERR_INVALID_PARAM CS_ERR_INVALID_PARAM\n")
 {
 	votequorum_ring_id_t ring = {1, 1};
 
@@ -85,7 +98,11 @@ static void invalid_argument_is_reported_before_bad_handle(void)
 	printf(" %s\n", cs_error_name(votequorum_dispatch(7, (cs_dispatch_flags_t)5)));
 }
 
-static void failed_call_writes_no_output(void)
+TEST(failed_call_writes_no_output,
+     .original = "CS_ERR_NOT_EXIST written CS_ERR_BAD_HANDLE untouched CS_ERR_BAD_HANDLE "
+	         "untouched\n",
+     .ours = "CS_ERR_NOT_EXIST untouched CS_ERR_BAD_HANDLE untouched CS_ERR_BAD_HANDLE "
+	     "untouched\n")
 {
 	struct votequorum_info info, before;
 	votequorum_handle_t handle = opened();
@@ -104,7 +121,7 @@ static void failed_call_writes_no_output(void)
 }
 
 /* What the caller had in the field before, behind the end of the name. */
-static void getinfo_device_name_is_padded_with_zeros(void)
+TEST(getinfo_device_name_is_padded_with_zeros, .both = "CS_OK 0 zeros\n")
 {
 	struct votequorum_info info;
 	size_t size = sizeof(info.qdevice_name), at;
@@ -119,16 +136,21 @@ static void getinfo_device_name_is_padded_with_zeros(void)
 	printf(" %s\n", at == size ? "zeros" : "others");
 }
 
-/* Run where no daemon is: the socket's namespace is another one. */
-static void initialize_without_daemon_writes_no_handle(void)
+TEST(initialize_without_daemon_writes_no_handle,
+     .original = "CS_ERR_LIBRARY written\n", .ours = "CS_ERR_LIBRARY untouched\n")
 {
 	votequorum_handle_t handle = 0x1234;
 
+	/* environment.rs names a directory without a daemon instead. */
+	if (getenv("QUORATE_RUN_DIR") == NULL) {
+		daemon_order("kill");
+	}
 	printf("%s", cs_error_name(votequorum_initialize(&handle, &all_callbacks)));
 	printf(" %s\n", handle == 0x1234 ? "untouched" : "written");
 }
 
-static void handle_with_wildcard_check_is_refused(void)
+TEST(handle_with_wildcard_check_is_refused,
+     .original = "shape CS_OK\n", .ours = "shape CS_ERR_BAD_HANDLE\n")
 {
 	votequorum_handle_t handle = opened();
 	unsigned node;
@@ -137,7 +159,7 @@ static void handle_with_wildcard_check_is_refused(void)
 	printf(" %s\n", cs_error_name(info_of(handle | 0xffffffff00000000ULL, 0, &node)));
 }
 
-static void initialize_leaves_random_sequence_alone(void)
+TEST(initialize_leaves_random_sequence_alone, .original = "shifted\n", .ours = "same\n")
 {
 	long expected, got;
 
@@ -148,25 +170,3 @@ static void initialize_leaves_random_sequence_alone(void)
 	got = random();
 	printf("%s\n", got == expected ? "same" : "shifted");
 }
-
-const struct one_case argument_cases[] = {
-	CASE(initialize_null_handle_returns_invalid_param),
-	CASE(initialize_null_callbacks_is_accepted),
-	CASE(initialize_null_callback_members_are_skipped),
-	CASE(getinfo_null_info_returns_invalid_param),
-	CASE(fd_get_null_fd_returns_invalid_param),
-	CASE(context_get_null_context_returns_invalid_param),
-	CASE(qdevice_register_null_name_returns_invalid_param),
-	CASE(qdevice_unregister_null_name_returns_invalid_param),
-	CASE(qdevice_update_null_old_name_returns_invalid_param),
-	CASE(qdevice_update_null_new_name_returns_invalid_param),
-	CASE(qdevice_poll_null_name_returns_invalid_param),
-	CASE(qdevice_master_wins_null_name_returns_invalid_param),
-	CASE(invalid_argument_is_reported_before_bad_handle),
-	CASE(failed_call_writes_no_output),
-	CASE(getinfo_device_name_is_padded_with_zeros),
-	CASE(initialize_without_daemon_writes_no_handle),
-	CASE(handle_with_wildcard_check_is_refused),
-	CASE(initialize_leaves_random_sequence_alone),
-	END,
-};

@@ -1,5 +1,5 @@
 /* Functions called in callbacks, and cancelled threads. */
-#include "cases.h"
+#include "one_service.h"
 
 #include <malloc.h>
 
@@ -13,7 +13,7 @@ static void finalizing(votequorum_handle_t handle, uint64_t context, votequorum_
 	printf("finalize %s ", cs_error_name(votequorum_finalize(handle)));
 }
 
-static void finalize_in_callback_ends_dispatch(void)
+TEST(finalize_in_callback_ends_dispatch, .both = "finalize CS_OK dispatch CS_ERR_BAD_HANDLE\n")
 {
 	votequorum_callbacks_t callbacks = {on_quorum, on_expected, finalizing};
 	votequorum_handle_t handle;
@@ -53,7 +53,9 @@ static void calls_all(votequorum_handle_t handle, uint64_t context, votequorum_r
 	depth--;
 }
 
-static void callback_may_call_every_function(void)
+TEST(callback_may_call_every_function,
+     .both = "CS_OK CS_OK CS_OK CS_OK CS_OK CS_OK CS_ERR_NAME_NOT_FOUND CS_OK, quorum at "
+	     "depth 1, nested CS_OK, dispatch CS_OK CS_ERR_TRY_AGAIN\n")
 {
 	votequorum_callbacks_t callbacks = {inner_quorum, NULL, calls_all};
 	votequorum_handle_t handle;
@@ -102,7 +104,9 @@ static const char *more_than(size_t before)
 }
 
 /* More than the socket has room for notification bytes. */
-static void events_beyond_ring_size_are_kept_in_order(void)
+TEST(events_beyond_ring_size_are_kept_in_order,
+     .both = "not kept, 9 by one, then readable 1, in order 12000, not 0, not kept, then "
+	     "CS_ERR_TRY_AGAIN, readable 0, usable 1\n")
 {
 	votequorum_callbacks_t callbacks = {count_quorum, NULL, count_nodes};
 	struct pollfd ready = {.events = POLLIN};
@@ -141,7 +145,7 @@ static void *cancelled(void *argument)
 	return NULL;
 }
 
-static void cancelled_dispatch_loses_nothing(void)
+TEST(cancelled_dispatch_loses_nothing, .both = "cancelled usable 1 finalize CS_OK\n")
 {
 	pthread_t thread;
 	void *result;
@@ -168,7 +172,7 @@ static void *asks_when_cancelled(void *argument)
 	return NULL;
 }
 
-static void cancelled_getinfo_leaves_connection_usable(void)
+TEST(cancelled_getinfo_leaves_connection_usable, .both = "cancelled, usable 1\n")
 {
 	pthread_t thread;
 	void *result;
@@ -179,12 +183,3 @@ static void cancelled_getinfo_leaves_connection_usable(void)
 	printf("%s, usable %d\n", result == PTHREAD_CANCELED ? "cancelled" : "returned",
 	       usable(shared));
 }
-
-const struct one_case callback_cases[] = {
-	CASE(finalize_in_callback_ends_dispatch),
-	CASE(callback_may_call_every_function),
-	CASE(events_beyond_ring_size_are_kept_in_order),
-	CASE(cancelled_dispatch_loses_nothing),
-	CASE(cancelled_getinfo_leaves_connection_usable),
-	END,
-};

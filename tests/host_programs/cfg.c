@@ -1,5 +1,5 @@
 /* libcfg where it differs from the original. */
-#include "cases.h"
+#include "one_service.h"
 #include "resources.h"
 
 #include <corosync/cfg.h>
@@ -16,18 +16,22 @@ static void connect_cfg(void)
 	}
 }
 
-static void cfg_initialize_null_handle_returns_invalid_param(void)
+TEST(cfg_initialize_null_handle_returns_invalid_param,
+     .original = CRASHES, .ours = "CS_ERR_INVALID_PARAM\n")
 {
 	printf("%s\n", cs_error_name(corosync_cfg_initialize(NULL, NULL)));
 }
 
-static void cfg_kill_node_null_reason_returns_invalid_param(void)
+TEST(cfg_kill_node_null_reason_returns_invalid_param,
+     .original = CRASHES, .ours = "CS_ERR_INVALID_PARAM\n")
 {
 	connect_cfg();
 	printf("%s\n", cs_error_name(corosync_cfg_kill_node(connection, 99, NULL)));
 }
 
-static void cfg_replyto_shutdown_leaks_nothing(void)
+TEST(cfg_replyto_shutdown_leaks_nothing,
+     .original = "CS_OK CS_OK lost: descriptors 1, rings 9, memory none\n",
+     .ours = "CS_OK CS_OK lost: descriptors 0, rings 0, memory none\n")
 {
 	struct resources before = resources_held();
 
@@ -37,7 +41,8 @@ static void cfg_replyto_shutdown_leaks_nothing(void)
 	print_lost(&before);
 }
 
-static void cfg_dispatch_unknown_flag_returns_invalid_param(void)
+TEST(cfg_dispatch_unknown_flag_returns_invalid_param,
+     .original = HANGS, .ours = "CS_ERR_INVALID_PARAM\n")
 {
 	connect_cfg();
 	printf("%s\n", cs_error_name(corosync_cfg_dispatch(connection, (cs_dispatch_flags_t)0)));
@@ -50,7 +55,8 @@ static void *dispatch_cfg(void *unused)
 	return (void *)(intptr_t)corosync_cfg_dispatch(connection, CS_DISPATCH_BLOCKING);
 }
 
-static void cfg_finalize_ends_blocking_dispatch(void)
+TEST(cfg_finalize_ends_blocking_dispatch,
+     .original = HANGS, .ours = "finalize CS_OK dispatch CS_ERR_BAD_HANDLE\n")
 {
 	pthread_t thread;
 	void *result;
@@ -78,7 +84,8 @@ static void *use_cfg(void *unused)
 	return (void *)(intptr_t)corosync_cfg_dispatch(connection, CS_DISPATCH_ALL);
 }
 
-static void cfg_functions_work_on_64_kib_stack(void)
+TEST(cfg_functions_work_on_64_kib_stack,
+     .original = CRASHES, .ours = "1 addresses, 1 links, CS_OK\n")
 {
 	pthread_attr_t attributes;
 	pthread_t thread;
@@ -93,13 +100,3 @@ static void cfg_functions_work_on_64_kib_stack(void)
 	pthread_join(thread, &result);
 	printf("%s\n", cs_error_name((int)(intptr_t)result));
 }
-
-const struct one_case cfg_cases[] = {
-	CASE(cfg_initialize_null_handle_returns_invalid_param),
-	CASE(cfg_kill_node_null_reason_returns_invalid_param),
-	CASE(cfg_replyto_shutdown_leaks_nothing),
-	CASE(cfg_dispatch_unknown_flag_returns_invalid_param),
-	CASE(cfg_finalize_ends_blocking_dispatch),
-	CASE(cfg_functions_work_on_64_kib_stack),
-	END,
-};

@@ -2,7 +2,7 @@
  * The system time jumps ahead by an hour between a function's clock_gettime() and its sleep. This program
  * replaces clock_gettime() for the library.
  */
-#include "cases.h"
+#include "one_service.h"
 
 #include <sys/syscall.h>
 #include <sys/time.h>
@@ -32,31 +32,22 @@ int gettimeofday(struct timeval *restrict now, void *restrict zone)
 	return result;
 }
 
-static void *ask_once(void *argument)
-{
-	unsigned node;
-
-	(void)argument;
-	entered = gettid();
-	return (void *)(intptr_t)info_of(shared, 0, &node);
-}
-
-int main(int count, char **arguments)
+/* The original computes by that clock when to check that the daemon lives: in two seconds, which are an hour then. */
+TEST(clock_change_does_not_delay_notice_of_daemon_death,
+     .original = "getinfo 1\n" HANGS, .ours = "getinfo 1\nin flight CS_ERR_LIBRARY\n")
 {
 	pthread_t thread;
 	void *result;
 
-	start();
-	alarm((unsigned)atoi(arguments[count - 1]));
+	alarm(time_limit() + 5);
 	shared = opened();
 	ahead = 3600;
 	printf("getinfo %d\n", usable(shared));
-	tell("stop");
+	daemon_order("stop");
 	pthread_create(&thread, NULL, ask_once, NULL);
 	wait_asleep(&entered);
-	tell("kill");
+	daemon_order("kill");
 	pthread_join(thread, &result);
 	printf("in flight %s\n", cs_error_name((int)(intptr_t)result));
 	fprintf(stderr, "the clock of the day was asked for %d times\n", asked);
-	return 0;
 }

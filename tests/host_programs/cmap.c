@@ -1,5 +1,5 @@
 /* libcmap where it differs from the original. What all libraries have in common is tested by host.c. */
-#include "cases.h"
+#include "one_service.h"
 #include "resources.h"
 
 #include <corosync/cmap.h>
@@ -18,18 +18,21 @@ static void connect_cmap(void)
 	}
 }
 
-static void cmap_initialize_null_handle_returns_invalid_param(void)
+TEST(cmap_initialize_null_handle_returns_invalid_param,
+     .original = CRASHES, .ours = "CS_ERR_INVALID_PARAM\n")
 {
 	printf("%s\n", cs_error_name(cmap_initialize(NULL)));
 }
 
-static void cmap_fd_get_null_fd_returns_invalid_param(void)
+TEST(cmap_fd_get_null_fd_returns_invalid_param,
+     .original = CRASHES, .ours = "CS_ERR_INVALID_PARAM\n")
 {
 	connect_cmap();
 	printf("%s\n", cs_error_name(cmap_fd_get(connection, NULL)));
 }
 
-static void cmap_get_without_room_writes_nothing(void)
+TEST(cmap_get_without_room_writes_nothing,
+     .original = "CS_OK written\n", .ours = "CS_ERR_INVALID_PARAM untouched\n")
 {
 	char text[TEXT + 1] = {0}, value[2 * TEXT], untouched[2 * TEXT];
 	size_t len = 0;
@@ -46,7 +49,7 @@ static void cmap_get_without_room_writes_nothing(void)
 	cmap_delete(connection, "test.text");
 }
 
-static void cmap_get_into_large_buffer_returns(void)
+TEST(cmap_get_into_large_buffer_returns, .original = HANGS, .ours = "CS_OK\n")
 {
 	static char value[1094000];
 	size_t len = sizeof(value);
@@ -55,13 +58,16 @@ static void cmap_get_into_large_buffer_returns(void)
 	printf("%s\n", cs_error_name(cmap_get(connection, "totem.version", value, &len, NULL)));
 }
 
-static void cmap_dispatch_unknown_flag_returns_invalid_param(void)
+TEST(cmap_dispatch_unknown_flag_returns_invalid_param,
+     .original = HANGS, .ours = "CS_ERR_INVALID_PARAM\n")
 {
 	connect_cmap();
 	printf("%s\n", cs_error_name(cmap_dispatch(connection, (cs_dispatch_flags_t)0)));
 }
 
-static void cmap_iter_init_long_prefix_leaks_nothing(void)
+TEST(cmap_iter_init_long_prefix_leaks_nothing,
+     .original = "CS_ERR_NAME_TOO_LONG CS_OK lost: descriptors 1, rings 9, memory none\n",
+     .ours = "CS_ERR_NAME_TOO_LONG CS_OK lost: descriptors 0, rings 0, memory none\n")
 {
 	struct resources before = resources_held();
 	char prefix[300] = {0};
@@ -74,7 +80,9 @@ static void cmap_iter_init_long_prefix_leaks_nothing(void)
 	print_lost(&before);
 }
 
-static void cmap_initialize_unknown_map_leaks_nothing(void)
+TEST(cmap_initialize_unknown_map_leaks_nothing,
+     .original = "CS_ERR_NOT_EXIST lost: descriptors 1, rings 9, memory none\n",
+     .ours = "CS_ERR_NOT_EXIST lost: descriptors 0, rings 0, memory none\n")
 {
 	struct resources before = resources_held();
 	cmap_handle_t handle;
@@ -90,7 +98,8 @@ static void *dispatch_cmap(void *unused)
 	return (void *)(intptr_t)cmap_dispatch(connection, CS_DISPATCH_BLOCKING);
 }
 
-static void cmap_finalize_ends_blocking_dispatch(void)
+TEST(cmap_finalize_ends_blocking_dispatch,
+     .original = HANGS, .ours = "finalize CS_OK dispatch CS_ERR_BAD_HANDLE\n")
 {
 	pthread_t thread;
 	void *result;
@@ -127,7 +136,7 @@ static void *use_cmap(void *unused)
 	return (void *)(intptr_t)cmap_dispatch(connection, CS_DISPATCH_ALL);
 }
 
-static void cmap_functions_work_on_64_kib_stack(void)
+TEST(cmap_functions_work_on_64_kib_stack, .original = CRASHES, .ours = "16383 16384 bytes CS_OK\n")
 {
 	pthread_attr_t attributes;
 	pthread_t thread;
@@ -174,7 +183,7 @@ static void *track_key(void *key)
 	return (void *)(intptr_t)(changes == 500);
 }
 
-static void cmap_tracks_in_threads_report_each_change(void)
+TEST(cmap_tracks_in_threads_report_each_change, .ours = "complete in 4 threads\n")
 {
 	static char keys[4][8] = {"test.a", "test.b", "test.c", "test.d"};
 	pthread_t threads[4];
@@ -191,17 +200,3 @@ static void cmap_tracks_in_threads_report_each_change(void)
 	}
 	printf("complete in %d threads\n", complete);
 }
-
-const struct one_case cmap_cases[] = {
-	CASE(cmap_initialize_null_handle_returns_invalid_param),
-	CASE(cmap_fd_get_null_fd_returns_invalid_param),
-	CASE(cmap_get_without_room_writes_nothing),
-	CASE(cmap_get_into_large_buffer_returns),
-	CASE(cmap_dispatch_unknown_flag_returns_invalid_param),
-	CASE(cmap_iter_init_long_prefix_leaks_nothing),
-	CASE(cmap_initialize_unknown_map_leaks_nothing),
-	CASE(cmap_finalize_ends_blocking_dispatch),
-	CASE(cmap_functions_work_on_64_kib_stack),
-	CASE(cmap_tracks_in_threads_report_each_change),
-	END,
-};

@@ -1,5 +1,5 @@
 /* libcpg where it differs from the original. */
-#include "cases.h"
+#include "one_service.h"
 #include "resources.h"
 
 #include <corosync/cpg.h>
@@ -70,12 +70,15 @@ static void join_and_wait(const char *text)
 	wait_changes(changes + 1);
 }
 
-static void cpg_initialize_null_handle_returns_invalid_param(void)
+TEST(cpg_initialize_null_handle_returns_invalid_param,
+     .original = CRASHES, .ours = "CS_ERR_INVALID_PARAM\n")
 {
 	printf("%s\n", cs_error_name(cpg_initialize(NULL, NULL)));
 }
 
-static void cpg_initialize_unknown_flags_leaks_nothing(void)
+TEST(cpg_initialize_unknown_flags_leaks_nothing,
+     .original = "CS_ERR_INVALID_PARAM lost: descriptors 1, rings 9, memory none\n",
+     .ours = "CS_ERR_INVALID_PARAM lost: descriptors 0, rings 0, memory none\n")
 {
 	struct resources before = resources_held();
 	cpg_model_v1_data_t data = {.flags = 2};
@@ -85,13 +88,14 @@ static void cpg_initialize_unknown_flags_leaks_nothing(void)
 	print_lost(&before);
 }
 
-static void cpg_dispatch_unknown_flag_returns_invalid_param(void)
+TEST(cpg_dispatch_unknown_flag_returns_invalid_param,
+     .original = HANGS, .ours = "CS_ERR_INVALID_PARAM\n")
 {
 	connect_cpg(NULL);
 	printf("%s\n", cs_error_name(cpg_dispatch(connection, (cs_dispatch_flags_t)0)));
 }
 
-static void cpg_mcast_many_parts_arrives(void)
+TEST(cpg_mcast_many_parts_arrives, .original = CRASHES, .ours = "CS_OK 100000 bytes\n")
 {
 	static char part[PART];
 	struct iovec parts[PARTS];
@@ -107,7 +111,8 @@ static void cpg_mcast_many_parts_arrives(void)
 	printf("%zu bytes\n", received);
 }
 
-static void cpg_large_message_without_callback_is_skipped(void)
+TEST(cpg_large_message_without_callback_is_skipped,
+     .original = CRASHES, .ours = "CS_OK CS_OK CS_OK\n")
 {
 	static char message[LARGE];
 	struct iovec part = {message, LARGE};
@@ -122,7 +127,7 @@ static void cpg_large_message_without_callback_is_skipped(void)
 	printf("\n");
 }
 
-static void cpg_leave_other_name_leaves_joined_group(void)
+TEST(cpg_leave_other_name_leaves_joined_group, .original = HANGS, .ours = "CS_OK CS_OK\n")
 {
 	struct cpg_name group = named("joined"), other = named("other");
 
@@ -134,7 +139,8 @@ static void cpg_leave_other_name_leaves_joined_group(void)
 	printf("%s\n", cs_error_name(join(&group)));
 }
 
-static void cpg_join_empty_name_returns_invalid_param(void)
+TEST(cpg_join_empty_name_returns_invalid_param,
+     .original = "CS_OK\n", .ours = "CS_ERR_INVALID_PARAM\n")
 {
 	struct cpg_name group = {.length = 0};
 
@@ -142,7 +148,7 @@ static void cpg_join_empty_name_returns_invalid_param(void)
 	printf("%s\n", cs_error_name(join(&group)));
 }
 
-static void cpg_join_other_group_after_leave_returns_exist(void)
+TEST(cpg_join_other_group_after_leave_returns_exist, .original = HANGS, .ours = "CS_ERR_EXIST\n")
 {
 	struct cpg_name group = named("first"), other = named("second");
 
@@ -160,7 +166,8 @@ static void *dispatch_cpg(void *unused)
 	return (void *)(intptr_t)cpg_dispatch(connection, CS_DISPATCH_BLOCKING);
 }
 
-static void cpg_finalize_ends_blocking_dispatch(void)
+TEST(cpg_finalize_ends_blocking_dispatch,
+     .original = HANGS, .ours = "finalize CS_OK dispatch CS_ERR_BAD_HANDLE\n")
 {
 	pthread_t thread;
 	void *result;
@@ -192,7 +199,8 @@ static void *use_cpg(void *unused)
 	return (void *)(intptr_t)cpg_dispatch(connection, CS_DISPATCH_ALL);
 }
 
-static void cpg_functions_work_on_64_kib_stack(void)
+TEST(cpg_functions_work_on_64_kib_stack,
+     .original = CRASHES, .ours = "1 members, 1500000 bytes, CS_OK\n")
 {
 	pthread_attr_t attributes;
 	pthread_t thread;
@@ -228,7 +236,7 @@ static void *list_groups(void *unused)
 	return (void *)(intptr_t)complete;
 }
 
-static void cpg_lists_in_threads_are_complete(void)
+TEST(cpg_lists_in_threads_are_complete, .ours = "complete in 4 threads\n")
 {
 	pthread_t threads[4];
 	int complete = 0;
@@ -246,18 +254,3 @@ static void cpg_lists_in_threads_are_complete(void)
 	}
 	printf("complete in %d threads\n", complete);
 }
-
-const struct one_case cpg_cases[] = {
-	CASE(cpg_initialize_null_handle_returns_invalid_param),
-	CASE(cpg_initialize_unknown_flags_leaks_nothing),
-	CASE(cpg_dispatch_unknown_flag_returns_invalid_param),
-	CASE(cpg_mcast_many_parts_arrives),
-	CASE(cpg_large_message_without_callback_is_skipped),
-	CASE(cpg_leave_other_name_leaves_joined_group),
-	CASE(cpg_join_empty_name_returns_invalid_param),
-	CASE(cpg_join_other_group_after_leave_returns_exist),
-	CASE(cpg_finalize_ends_blocking_dispatch),
-	CASE(cpg_functions_work_on_64_kib_stack),
-	CASE(cpg_lists_in_threads_are_complete),
-	END,
-};

@@ -11,14 +11,14 @@ use quorate_proto::status;
 use quorate_testkit::daemon::{
     Channel, CorrectReplies, FakeConnection, FakeDaemon, IpcType, MessageType, header,
 };
-use quorate_testkit::{CProgram, Library, Requirements, Suite};
+use quorate_testkit::{Library, Requirements, Suite};
 
 use super::malformed_replies::lead;
 
 /// The most members that corosync sends.
 const MOST: u32 = 384;
 
-pub(super) fn run(suite: &mut Suite) {
+pub(super) fn run_all(suite: &mut Suite) {
     let needs = Requirements::none()
         .program("cc")
         .ours()
@@ -68,10 +68,7 @@ fn run_both(
 }
 
 fn program() -> PathBuf {
-    CProgram::new("cpg_messages")
-        .source("tests/host_programs/cpg_messages.c")
-        .link("cpg")
-        .build()
+    super::program("cpg_messages").link("cpg").build()
 }
 
 fn text(bytes: &[u8]) -> String {

@@ -1,5 +1,5 @@
 /* corosync is stopped and killed, by commands to the harness. */
-#include "cases.h"
+#include "one_service.h"
 
 #include <glob.h>
 #include <signal.h>
@@ -10,23 +10,32 @@ static void timed(const char *what, cs_error_t result, int64_t since)
 	printf("%s %s\n", what, cs_error_name(result));
 }
 
-static void stopped_daemon_returns_timeout(void)
+TEST(stopped_daemon_returns_timeout,
+     .original = HANGS,
+     .ours = "getinfo CS_ERR_TIMEOUT\n"
+	     "getinfo again CS_ERR_TIMEOUT\n"
+	     "initialize CS_ERR_TIMEOUT\n"
+	     "trackstop CS_ERR_NOT_EXIST\n"
+	     "getinfo CS_OK node 1\n"
+	     "getinfo of unknown node CS_ERR_NOT_EXIST\n"
+	     "finalize CS_OK\n")
 {
-	votequorum_handle_t handle = opened();
-	votequorum_handle_t fresh;
+	votequorum_handle_t handle, fresh;
 	struct votequorum_info info;
 	unsigned node;
 	cs_error_t result;
 	int64_t since;
 
-	tell("stop");
+	setenv("QUORATE_TIMEOUT_MS", "200", 1);
+	handle = opened();
+	daemon_order("stop");
 	since = now_ms();
 	timed("getinfo", info_of(handle, 0, &node), since);
 	since = now_ms();
 	timed("getinfo again", info_of(handle, 99, &node), since);
 	since = now_ms();
 	timed("initialize", votequorum_initialize(&fresh, NULL), since);
-	tell("continue");
+	daemon_order("continue");
 	/* Answers to the calls that gave up are on their way; none may be taken for this one's. */
 	do {
 		result = votequorum_trackstop(handle);
@@ -39,34 +48,28 @@ static void stopped_daemon_returns_timeout(void)
 	printf("finalize %s\n", cs_error_name(votequorum_finalize(handle)));
 }
 
-static void *ask_once(void *argument)
-{
-	unsigned node;
-
-	(void)argument;
-	entered = gettid();
-	return (void *)(intptr_t)info_of(shared, 0, &node);
-}
-
 /* The harness stops the daemon, so that the call is in flight, and kills it then. */
-static void daemon_killed_during_call_returns_library(void)
+TEST(daemon_killed_during_call_returns_library, .both = "getinfo CS_ERR_LIBRARY\nfinalize CS_OK\n")
 {
 	pthread_t thread;
 	void *result;
 	int64_t since;
 
 	shared = opened();
-	tell("stop");
+	daemon_order("stop");
 	pthread_create(&thread, NULL, ask_once, NULL);
 	wait_asleep(&entered);
-	tell("kill");
+	daemon_order("kill");
 	since = now_ms();
 	pthread_join(thread, &result);
 	timed("getinfo", (cs_error_t)(intptr_t)result, since);
 	printf("finalize %s\n", cs_error_name(votequorum_finalize(shared)));
 }
 
-static void daemon_killed_during_dispatch_returns_library(void)
+TEST(daemon_killed_during_dispatch_returns_library,
+     .both = "dispatch CS_ERR_LIBRARY\n"
+	     "poll 1 hangup 1\n"
+	     "getinfo 0 dispatch CS_ERR_LIBRARY finalize CS_OK\n")
 {
 	pthread_t thread;
 	void *result;
@@ -78,7 +81,7 @@ static void daemon_killed_during_dispatch_returns_library(void)
 	votequorum_fd_get(shared, &fd);
 	pthread_create(&thread, NULL, dispatch_blocking, NULL);
 	wait_asleep(&entered);
-	tell("kill");
+	daemon_order("kill");
 	since = now_ms();
 	pthread_join(thread, &result);
 	timed("dispatch", (cs_error_t)(intptr_t)result, since);
@@ -91,28 +94,36 @@ static void daemon_killed_during_dispatch_returns_library(void)
 }
 
 /* SIGPIPE has its default action here, which ends a process that writes to a dead socket. */
-static void daemon_killed_raises_no_sigpipe(void)
+TEST(daemon_killed_raises_no_sigpipe, .both = "getinfo CS_ERR_LIBRARY\n")
 {
 	votequorum_handle_t handle = opened();
 	unsigned node;
 
 	signal(SIGPIPE, SIG_DFL);
-	tell("kill");
+	daemon_order("kill");
 	printf("getinfo %s\n", cs_error_name(info_of(handle, 0, &node)));
 }
 
-static void daemon_killed_with_queued_events_delivers_them(void)
+TEST(daemon_killed_with_queued_events_delivers_them,
+     .original = "CS_OK\ndispatch CS_ERR_LIBRARY\nagain CS_ERR_LIBRARY\n",
+     .ours = "CS_OK\n"
+	     "  event nodes context=0 ring=1.+0 nodes=1\n"
+	     "  event quorum context=0 quorate=1 nodes=1:1\n"
+	     "dispatch CS_ERR_LIBRARY\n"
+	     "again CS_ERR_LIBRARY\n")
 {
 	votequorum_handle_t handle = opened();
 
 	printf("%s\n", cs_error_name(votequorum_trackstart(handle, 0, CS_TRACK_CURRENT)));
-	tell("kill");
+	daemon_order("kill");
 	printf("dispatch %s\n", cs_error_name(votequorum_dispatch(handle, CS_DISPATCH_ALL)));
 	printf("again %s\n", cs_error_name(votequorum_dispatch(handle, CS_DISPATCH_ALL)));
 }
 
 /* The directory of a connection is named after the daemon, the client and a descriptor. */
-static void daemon_killed_leaves_no_files(void)
+TEST(daemon_killed_leaves_no_files,
+     .original = "finalize CS_OK directories 1 then 1\n",
+     .ours = "finalize CS_OK directories 1 then 0\n")
 {
 	votequorum_handle_t handle = opened();
 	char pattern[64];
@@ -123,19 +134,9 @@ static void daemon_killed_leaves_no_files(void)
 	glob(pattern, 0, NULL, &found);
 	before = found.gl_pathc;
 	globfree(&found);
-	tell("kill");
+	daemon_order("kill");
 	printf("finalize %s", cs_error_name(votequorum_finalize(handle)));
 	glob(pattern, 0, NULL, &found);
 	printf(" directories %zu then %zu\n", before, found.gl_pathc);
 	globfree(&found);
 }
-
-const struct one_case daemon_cases[] = {
-	CASE(stopped_daemon_returns_timeout),
-	CASE(daemon_killed_during_call_returns_library),
-	CASE(daemon_killed_during_dispatch_returns_library),
-	CASE(daemon_killed_with_queued_events_delivers_them),
-	CASE(daemon_killed_leaves_no_files),
-	CASE(daemon_killed_raises_no_sigpipe),
-	END,
-};

@@ -2,7 +2,7 @@
 //! `CS_DISPATCH_ONE` blocks if the descriptor was readable without an event.
 //!
 //! Corosync writes an event to the ring and then sends its notification byte; it can be preempted in between. Scripts
-//! fix the order of its steps and those of the program (`descriptor.c`):
+//! fix the order of its steps and those of the program (`programs/descriptor.c`):
 //!
 //! | step | the daemon | step | the program |
 //! |---|---|---|---|
@@ -20,7 +20,7 @@ use quorate_proto::{CsError, status};
 use quorate_testkit::compare::assert_same;
 use quorate_testkit::daemon::{FakeDaemon, IpcType, MessageType};
 use quorate_testkit::random::rounds;
-use quorate_testkit::{CProgram, Library, Random, Suite, add_tests};
+use quorate_testkit::{Library, Random, Suite, add_tests};
 use zerocopy::IntoBytes as _;
 
 use super::malformed_replies::lead;
@@ -28,7 +28,7 @@ use super::malformed_replies::lead;
 /// More events than ours leaves in a mapped ring (128), and fewer than the 278 bytes that a socket holds.
 const MANY: usize = 200;
 
-pub(super) fn run(suite: &mut Suite) {
+pub(super) fn run_all(suite: &mut Suite) {
     let needs = IpcType::SystemRings.needs().program("cc").ours();
     let needs = needs.header("corosync/votequorum.h");
     add_tests!(
@@ -108,8 +108,7 @@ fn compare(script: &str) {
 
 /// What the program prints with the original and with ours, for mapped rings and for those of other daemons.
 fn outputs(script: &str) -> Vec<(String, String)> {
-    let program = CProgram::new("descriptor").source("tests/host_programs/descriptor.c");
-    let program = program.link("votequorum").build();
+    let program = super::program("descriptor").link("votequorum").build();
     let mut outputs = Vec::new();
     for ipc_type in [IpcType::SystemRings, IpcType::Rings] {
         ipc_type.run_in_network(|| {

@@ -7,21 +7,36 @@ use std::sync::LazyLock;
 
 use quorate_testkit::compare::assert_same;
 use quorate_testkit::{
-    CProgram, Cluster, Ended, Library, Node, Requirements, SharedClusters, Suite, source_root,
+    Cluster, Ended, HostTest, Library, Node, Requirements, SharedClusters, Suite, add_tests,
+    source_root,
 };
 
-use super::{PROGRAM, run_program, running};
+use super::{run_program, running};
 
 /// Linked statically, because the loader ignores LD_LIBRARY_PATH in set-user-ID programs.
 static STATIC_PROGRAM: LazyLock<PathBuf> = LazyLock::new(|| {
-    CProgram::new("set-user-id")
-        .source("tests/host_programs/initialize.c")
+    super::program("initialize")
         .ours()
         .link(":libvotequorum.a")
         .build()
 });
 
-pub(super) fn run(suite: &mut Suite, needs: &Requirements, cluster: &SharedClusters) {
+const EVERY_FUNCTION: &str = "callback_may_call_every_function";
+const INITIALIZE: &str = "initialize_succeeds";
+const WITHOUT_DAEMON: &str = "initialize_without_daemon_writes_no_handle";
+
+pub(super) fn run_all(suite: &mut Suite, needs: &Requirements, cluster: &SharedClusters) {
+    add_tests!(
+        suite,
+        needs,
+        [delayed_threads_get_their_replies_through_sockets]
+    );
+    // As in a container: the daemon does not see the process id that the program believes to have.
+    let name = "initialize_in_other_pid_namespace_succeeds";
+    suite.test_on(cluster, name, needs, |cluster| {
+        let unshare = ["unshare", "--pid", "--fork", "--mount-proc"];
+        HostTest::named(EVERY_FUNCTION, None).run_under(cluster, &unshare);
+    });
     suite.test_with(
         "sockets_in_file_system_are_found",
         needs,
@@ -77,6 +92,16 @@ pub(super) fn run(suite: &mut Suite, needs: &Requirements, cluster: &SharedClust
     );
 }
 
+fn delayed_threads_get_their_replies_through_sockets() {
+    let cluster = Cluster::builder().system("qb_ipc_type: socket").start();
+    HostTest::named("delayed_threads_get_their_replies", Some("votequorum")).run(&cluster);
+}
+
+/// The command line of a `TEST`.
+fn words(test: &str) -> [PathBuf; 2] {
+    [HostTest::named(test, None).program().build(), test.into()]
+}
+
 /// Runs a command in the node and returns what it printed.
 fn shell(node: &Node, script: &str) -> String {
     let output = node
@@ -119,23 +144,14 @@ fn sockets_in_the_file_system() {
         !sockets.contains("@votequorum"),
         "the daemon listens to an abstract socket: {sockets}"
     );
-    for library in Library::BOTH {
-        let mut command = node.command(&*PROGRAM);
-        command.args(["callback_may_call_every_function", "60"]);
-        let (ended, printed, errors) = run_program(node, command, library);
-        assert_eq!(ended, Ended::Normally, "{library:?}: {printed}{errors}");
-        assert!(
-            printed.ends_with("dispatch CS_OK CS_ERR_TRY_AGAIN\n"),
-            "{library:?}: {printed}"
-        );
-    }
+    HostTest::named(EVERY_FUNCTION, None).run(&cluster);
 }
 
 fn not_admitted(node: &Node) {
     for library in Library::BOTH {
         let mut command = node.command("setpriv");
         command.args(["--reuid=65534", "--regid=65534", "--clear-groups"]);
-        command.arg(&*PROGRAM).args(["initialize_only", "60"]);
+        command.args(words(INITIALIZE));
         let (_, printed, _) = run_program(node, command, library);
         assert_eq!(printed, "CS_ERR_ACCESS\n", "{library:?}");
     }
@@ -148,10 +164,7 @@ fn real_and_effective_user() {
         .section("uidgid {\n    uid: nobody\n}\n")
         .start();
     let node = cluster.node(1);
-    let program = CProgram::new("set_user_id")
-        .source("tests/host_programs/set_user_id.c")
-        .link("votequorum")
-        .build();
+    let program = super::program("set_user_id").link("votequorum").build();
     let [original, ours] = Library::BOTH.map(|library| {
         let (ended, printed, errors) = run_program(node, node.command(&program), library);
         assert_eq!(ended, Ended::Normally, "{library:?}: {errors}");
@@ -173,9 +186,7 @@ fn real_and_effective_user() {
 
 /// While corosync is down, any user can bind its abstract socket and name files of root in the handshake.
 fn somebody_else_listens(node: &Node) {
-    let daemon = CProgram::new("fake_daemon")
-        .source("tests/host_programs/fake_daemon.c")
-        .build();
+    let daemon = super::program("fake_daemon").build();
     let space = Cluster::builder().nodes(1).prepare();
     let mut listening = space.node(1).command("setpriv");
     listening
@@ -188,8 +199,8 @@ fn somebody_else_listens(node: &Node) {
         .read_line(&mut printed)
         .expect("text");
     assert_eq!(printed, "listening\n");
-    let mut command = space.node(1).command(&*PROGRAM);
-    command.args(["initialize_only", "60"]);
+    let mut command = space.node(1).command("env");
+    command.args(words(INITIALIZE));
     let (ended, printed, errors) = run_program(node, command, Library::Ours);
     assert_eq!(
         (ended, printed.as_str()),
@@ -219,9 +230,7 @@ fn run_dir_with_raised_rights(node: &Node) {
 fn other_libraries_with_raised_rights(node: &Node) {
     let lib = source_root().join("build/lib").display().to_string();
     let flags = ["-L", "-Wl,-rpath,"].map(|flag| format!("{flag}{lib}"));
-    let program = CProgram::new("set_group_id")
-        .source("tests/host_programs/set_group_id.c")
-        .include(&source_root().join("include"));
+    let program = super::program("set_group_id").include(&source_root().join("include"));
     let program = flags
         .iter()
         .fold(program, |program, flag| program.flag(flag));
@@ -248,9 +257,9 @@ fn other_libraries_with_raised_rights(node: &Node) {
 }
 
 fn no_daemon_in_run_dir(node: &Node) {
-    let mut command = node.command(&*PROGRAM);
+    let mut command = node.command("env");
     command
-        .args(["initialize_without_daemon_writes_no_handle", "60"])
+        .args(words(WITHOUT_DAEMON))
         .env("QUORATE_RUN_DIR", "/nowhere");
     let (_, printed, _) = run_program(node, command, Library::Ours);
     assert_eq!(printed, "CS_ERR_LIBRARY untouched\n");
@@ -266,9 +275,9 @@ fn foreign_run_dir(node: &Node) {
         ("chown 0 /run/open", "CS_ERR_LIBRARY untouched\n"),
     ] {
         shell(node, script);
-        let mut command = node.command(&*PROGRAM);
+        let mut command = node.command("env");
         command
-            .args(["initialize_without_daemon_writes_no_handle", "60"])
+            .args(words(WITHOUT_DAEMON))
             .env("QUORATE_RUN_DIR", "/run/open");
         assert_eq!(
             run_program(node, command, Library::Ours).1,

@@ -1,5 +1,5 @@
 /* The process executes another program while the library is at work. */
-#include "host.h"
+#include "each_service.h"
 
 static service_t called, dispatched;
 

@@ -1,5 +1,5 @@
 /* The process or a thread ends while the library is at work. */
-#include "host.h"
+#include "each_service.h"
 
 static void exit_7(void)
 {

@@ -1,5 +1,5 @@
 /* Forked children of a process with a connection. */
-#include "cases.h"
+#include "one_service.h"
 
 #include <sys/wait.h>
 
@@ -50,21 +50,23 @@ static int grandchild(void)
 	return in_child(child_asks);
 }
 
-static void forked_child_exit_leaves_parent_usable(void)
+TEST(forked_child_exit_leaves_parent_usable, .both = "child 0 usable 1\n")
 {
 	shared = opened();
 	printf("child %d", in_child(child_exits));
 	printf(" usable %d\n", usable(shared));
 }
 
-static void forked_child_finalize_leaves_parent_usable(void)
+TEST(forked_child_finalize_leaves_parent_usable,
+     .original = "child CS_OK usable 0\n", .ours = "child CS_OK usable 1\n")
 {
 	shared = opened();
 	printf("child %s", cs_error_name(in_child(child_finalizes)));
 	printf(" usable %d\n", usable(shared));
 }
 
-static void forked_child_call_on_inherited_handle(void)
+TEST(forked_child_call_on_inherited_handle,
+     .both = "getinfo CS_OK dispatch CS_ERR_TRY_AGAIN grandchild CS_OK usable 1\n")
 {
 	shared = opened();
 	printf("getinfo %s", cs_error_name(in_child(child_asks)));
@@ -73,7 +75,7 @@ static void forked_child_call_on_inherited_handle(void)
 	printf(" usable %d\n", usable(shared));
 }
 
-static void forked_child_opens_own_connection(void)
+TEST(forked_child_opens_own_connection, .both = "child usable 1 usable 1\n")
 {
 	shared = opened();
 	printf("child usable %d", in_child(child_opens_its_own));
@@ -139,7 +141,7 @@ static void *contend(void *argument)
 	return NULL;
 }
 
-static void forked_child_with_threads_opens_own_connection(void)
+TEST(forked_child_with_threads_opens_own_connection, .ours = "0 children failed\n")
 {
 	pthread_t threads[4];
 	int right = 0;
@@ -159,7 +161,7 @@ static void forked_child_with_threads_opens_own_connection(void)
 }
 
 /* A child must never wait for a lock that a thread of its parent held. */
-static void fork_while_threads_call_never_blocks_child(void)
+TEST(fork_while_threads_call_never_blocks_child, .ours = "200 of 200 children right, usable 1\n")
 {
 	pthread_t threads[3];
 	int right = 0;
@@ -206,7 +208,8 @@ static void forking(votequorum_handle_t handle, uint64_t context, votequorum_rin
 	printf("child's dispatch %s, ", cs_error_name(WIFEXITED(status) ? WEXITSTATUS(status) : -1));
 }
 
-static void fork_in_callback_child_returns_to_dispatch(void)
+TEST(fork_in_callback_child_returns_to_dispatch,
+     .ours = "child's dispatch CS_OK, dispatch CS_OK usable 1\n")
 {
 	votequorum_callbacks_t callbacks = {on_quorum_after, NULL, forking};
 	votequorum_handle_t handle;
@@ -250,7 +253,16 @@ static void in_state(const char *name, votequorum_handle_t handle)
 }
 
 /* States of the connection at the moment of the fork. */
-static void fork_in_every_connection_state(void)
+TEST(fork_in_every_connection_state,
+     .both = "no connection: child CS_ERR_BAD_HANDLE CS_OK, parent CS_ERR_BAD_HANDLE\n"
+	     "opened: child CS_OK CS_OK, parent CS_OK\n"
+	     "events queued: child CS_OK CS_OK, parent CS_OK\n"
+	     "  event nodes context=0x7 ring=1.+0 nodes=1\n"
+	     "  event quorum context=0x7 quorate=1 nodes=1:1\n"
+	     "dispatched: child CS_OK CS_OK, parent CS_OK\n"
+	     "another thread waits: child CS_OK CS_OK, parent CS_OK\n"
+	     "daemon killed: child CS_ERR_LIBRARY CS_ERR_LIBRARY, parent CS_ERR_LIBRARY\n"
+	     "finalized: child CS_ERR_BAD_HANDLE CS_ERR_LIBRARY, parent CS_ERR_BAD_HANDLE\n")
 {
 	pthread_t thread;
 	void *result;
@@ -265,21 +277,9 @@ static void fork_in_every_connection_state(void)
 	pthread_create(&thread, NULL, dispatch_blocking, NULL);
 	wait_asleep(&entered);
 	in_state("another thread waits", shared);
-	tell("kill");
+	daemon_order("kill");
 	pthread_join(thread, &result);
 	in_state("daemon killed", shared);
 	votequorum_finalize(shared);
 	in_state("finalized", shared);
 }
-
-const struct one_case fork_cases[] = {
-	CASE(forked_child_exit_leaves_parent_usable),
-	CASE(forked_child_finalize_leaves_parent_usable),
-	CASE(forked_child_call_on_inherited_handle),
-	CASE(forked_child_opens_own_connection),
-	CASE(fork_in_every_connection_state),
-	CASE(fork_while_threads_call_never_blocks_child),
-	CASE(forked_child_with_threads_opens_own_connection),
-	CASE(fork_in_callback_child_returns_to_dispatch),
-	END,
-};

@@ -2,10 +2,9 @@
  * The socket for notification bytes stays full, like that of a stopped daemon. Shows whether a call sleeps
  * or retries in a busy loop.
  */
-#include "common.h"
+#include "one_service.h"
 
 #include <errno.h>
-#include <pthread.h>
 #include <stdatomic.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
@@ -37,14 +36,16 @@ static void *watch(void *caller)
 	return NULL;
 }
 
-int main(void)
+TEST(getinfo_with_full_socket_returns_timeout,
+     .original = "initialize CS_OK\nspun\ngetinfo CS_OK\n",
+     .ours = "initialize CS_OK\nwaited\ngetinfo CS_ERR_TIMEOUT\n")
 {
 	votequorum_handle_t handle;
 	struct votequorum_info info;
 	pthread_t watcher, caller = pthread_self();
 	cs_error_t result;
 
-	start();
+	setenv("QUORATE_TIMEOUT_MS", "2000", 1);
 	printf("initialize %s\n", cs_error_name(votequorum_initialize(&handle, NULL)));
 	full = 1;
 	pthread_create(&watcher, NULL, watch, &caller);
@@ -52,5 +53,4 @@ int main(void)
 	returned = 1;
 	pthread_join(watcher, NULL);
 	printf("getinfo %s\n", cs_error_name(result));
-	return 0;
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use quorate_ipc::Service;
 use quorate_testkit::daemon::{FakeConnection, FakeDaemon, Fault, IpcType, serve_client};
 use quorate_testkit::random::rounds;
-use quorate_testkit::{CProgram, Library, Load, Random, Suite, source_root, wait, wait_until};
+use quorate_testkit::{Library, Load, Random, Suite, source_root, wait, wait_until};
 
 pub(super) const SERVICES: [Service; 4] = [
     Service::VoteQuorum,
@@ -22,7 +22,7 @@ pub(super) const SERVICES: [Service; 4] = [
 /// What a program prints that has lost nothing, but has met with refusals.
 const NOTHING_LOST: &str = "some failed, lost: descriptors 0, rings 0, memory none\n";
 
-pub(super) fn run(suite: &mut Suite) {
+pub(super) fn run_all(suite: &mut Suite) {
     let needs = |ipc_type: IpcType| ipc_type.needs().program("cc").ours();
     for (ipc_type, name) in IpcType::ALL {
         let mut test = |what, of: &'static str, library: &'static str, all: usize| {
@@ -66,8 +66,7 @@ pub(super) fn run(suite: &mut Suite) {
 
 pub(super) fn program(name: &str, library: &str) -> PathBuf {
     let directory = Library::Ours.find().expect("checked before");
-    CProgram::new(name)
-        .source(&format!("tests/host_programs/{name}.c"))
+    super::program(name)
         .include(&source_root().join("include"))
         .flag(&format!("-L{}", directory.display()))
         .flag("-rdynamic")

@@ -1,5 +1,5 @@
 /* Children use the connection that they inherit, at the same time as their parent. */
-#include "host.h"
+#include "each_service.h"
 
 #include <poll.h>
 #include <spawn.h>

@@ -2,7 +2,7 @@
  * siglongjmp() from signal handlers and thread cancellation end calls at random instructions. The handle
  * still works afterwards, in all threads.
  */
-#include "host.h"
+#include "each_service.h"
 
 #include <poll.h>
 #include <setjmp.h>

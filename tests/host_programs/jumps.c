@@ -2,7 +2,7 @@
  * longjmp() out of the library's stack frames. Their resources leak, as with the original; the handle
  * still works.
  */
-#include "host.h"
+#include "each_service.h"
 
 #include <setjmp.h>
 

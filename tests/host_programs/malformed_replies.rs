@@ -5,11 +5,11 @@ use std::process::Command;
 
 use quorate_proto::votequorum::ExtraInfoReply;
 use quorate_testkit::daemon::{FakeDaemon, IpcType, MessageType};
-use quorate_testkit::{CProgram, Library, Load, Requirements, Suite};
+use quorate_testkit::{Library, Load, Requirements, Suite};
 
 use super::hostile::{SERVICES, program};
 
-pub(super) fn run(suite: &mut Suite) {
+pub(super) fn run_all(suite: &mut Suite) {
     let needs = Requirements::none().program("cc").ours();
     suite.test_with(
         "extra_info_longer_than_message_returns_library",
@@ -50,10 +50,7 @@ fn original_refused() {
             );
         }
     });
-    let program = CProgram::new("original_clients")
-        .source("tests/host_programs/original_clients.c")
-        .link("quorum")
-        .build();
+    let program = super::program("original_clients").link("quorum").build();
     let mut command = Command::new(program);
     lead(&mut command, Library::Original, &daemon);
     let output = command.output().expect("the program starts");

@@ -1,10 +1,8 @@
 /*
  * Each allocation of votequorum_initialize() in turn fails, with all later ones. The program replaces
  * malloc() for the library.
- * Usage: memory [again] [alone]; again: in later connections of the process instead of the first; alone:
- * later allocations succeed.
  */
-#include "common.h"
+#include "one_service.h"
 #include "resources.h"
 #include "failing.h"
 
@@ -17,7 +15,8 @@ static void count_quorum(votequorum_handle_t handle, uint64_t context, uint32_t 
 	seen++;
 }
 
-int main(int count, char **arguments)
+/* `again`: in later connections of the process instead of the first. */
+static void fail_each_allocation(bool again)
 {
 	votequorum_callbacks_t callbacks = {.votequorum_quorum_notify_fn = count_quorum};
 	votequorum_handle_t handle;
@@ -28,10 +27,8 @@ int main(int count, char **arguments)
 	int before;
 
 	is_of_program = 1;
-	start();
 	printf("lines are buffered now\n");
-	only_one = strcmp(arguments[count - 1], "alone") == 0;
-	if (count > 1 && strcmp(arguments[1], "again") == 0) {
+	if (again) {
 		printf("again");
 		printf(" %s", cs_error_name(votequorum_initialize(&handle, &callbacks)));
 		printf(" %s\n", cs_error_name(votequorum_finalize(handle)));
@@ -52,7 +49,7 @@ int main(int count, char **arguments)
 		if (descriptors() != before) {
 			printf("allocation %ld: %d descriptors\n", allocations,
 			       descriptors() - before);
-			return 0;
+			return;
 		}
 	}
 	printf("some allocations %d, refused with", allocations > 3);
@@ -63,7 +60,7 @@ int main(int count, char **arguments)
 	}
 	printf(", initialize %s\n", cs_error_name(result));
 	if (result != CS_OK) {
-		return 0;
+		return;
 	}
 	only_one = 0;
 	countdown = 0;
@@ -84,5 +81,35 @@ int main(int count, char **arguments)
 		printf(" %s", cs_error_name(results[i]));
 	}
 	printf(", %u events, %ld allocations\n", seen, failed);
-	return 0;
+}
+
+#define FIRST "lines are buffered now\n"
+#define AGAIN FIRST "again CS_OK CS_OK\n"
+#define REFUSED                                                                                    \
+	"some allocations 1, refused with CS_ERR_NO_MEMORY, initialize CS_OK\n"                    \
+	"without memory: CS_OK CS_OK CS_OK CS_ERR_NAME_NOT_FOUND CS_OK CS_OK CS_OK CS_OK, "        \
+	"1 events, 0 allocations\n"
+
+/* Without memory for its first connection, the original never makes one. */
+TEST(initialize_out_of_memory_returns_no_memory, .ours = FIRST REFUSED,
+     .original = FIRST "some allocations 0, refused with CS_ERR_LIBRARY, initialize CS_ERR_LIBRARY\n")
+{
+	fail_each_allocation(false);
+}
+
+TEST(later_initialize_out_of_memory_returns_no_memory, .both = AGAIN REFUSED)
+{
+	fail_each_allocation(true);
+}
+
+TEST(initialize_with_one_failed_allocation_returns_no_memory, .ours = FIRST REFUSED)
+{
+	only_one = 1;
+	fail_each_allocation(false);
+}
+
+TEST(later_initialize_with_one_failed_allocation_returns_no_memory, .both = AGAIN REFUSED)
+{
+	only_one = 1;
+	fail_each_allocation(true);
 }

@@ -1,5 +1,5 @@
 /* Everything that an ordinary program does, also in sandboxes (sandboxes.rs). */
-#include "host.h"
+#include "each_service.h"
 
 static int events;
 

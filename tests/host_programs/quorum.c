@@ -1,5 +1,5 @@
 /* libquorum where it differs from the original. What all libraries have in common is tested by host.c. */
-#include "cases.h"
+#include "one_service.h"
 
 #include <corosync/quorum.h>
 #include <sys/ioctl.h>
@@ -23,35 +23,40 @@ static void connect_quorum(void)
 	}
 }
 
-static void quorum_initialize_null_handle_returns_invalid_param(void)
+TEST(quorum_initialize_null_handle_returns_invalid_param,
+     .original = CRASHES, .ours = "CS_ERR_INVALID_PARAM\n")
 {
 	printf("%s\n", cs_error_name(quorum_initialize(NULL, NULL, NULL)));
 }
 
-static void quorum_getquorate_null_result_returns_invalid_param(void)
+TEST(quorum_getquorate_null_result_returns_invalid_param,
+     .original = CRASHES, .ours = "CS_ERR_INVALID_PARAM\n")
 {
 	connect_quorum();
 	printf("%s\n", cs_error_name(quorum_getquorate(connection, NULL)));
 }
 
-static void quorum_fd_get_null_fd_returns_invalid_param(void)
+TEST(quorum_fd_get_null_fd_returns_invalid_param,
+     .original = CRASHES, .ours = "CS_ERR_INVALID_PARAM\n")
 {
 	connect_quorum();
 	printf("%s\n", cs_error_name(quorum_fd_get(connection, NULL)));
 }
 
-static void quorum_context_get_null_context_returns_invalid_param(void)
+TEST(quorum_context_get_null_context_returns_invalid_param,
+     .original = CRASHES, .ours = "CS_ERR_INVALID_PARAM\n")
 {
 	connect_quorum();
 	printf("%s\n", cs_error_name(quorum_context_get(connection, NULL)));
 }
 
-/* Run where no daemon is. */
-static void quorum_initialize_without_daemon_writes_no_result(void)
+TEST(quorum_initialize_without_daemon_writes_no_result,
+     .original = "CS_ERR_LIBRARY written 9\n", .ours = "CS_ERR_LIBRARY untouched 9\n")
 {
 	quorum_handle_t handle = 0x1234;
 	uint32_t type = 9;
 
+	daemon_order("kill");
 	printf("%s", cs_error_name(quorum_initialize(&handle, NULL, &type)));
 	printf(" %s %u\n", handle == 0x1234 ? "untouched" : "written", type);
 }
@@ -62,7 +67,8 @@ static void *dispatch_quorum(void *flags)
 	return (void *)(intptr_t)quorum_dispatch(connection, (cs_dispatch_flags_t)(intptr_t)flags);
 }
 
-static void quorum_finalize_ends_blocking_dispatch(void)
+TEST(quorum_finalize_ends_blocking_dispatch,
+     .original = HANGS, .ours = "finalize CS_OK dispatch CS_ERR_BAD_HANDLE\n")
 {
 	pthread_t thread;
 	void *result;
@@ -76,7 +82,8 @@ static void quorum_finalize_ends_blocking_dispatch(void)
 	printf(" dispatch %s\n", cs_error_name((int)(intptr_t)result));
 }
 
-static void quorum_dispatch_works_on_64_kib_stack(void)
+TEST(quorum_dispatch_works_on_64_kib_stack,
+     .original = CRASHES, .ours = "quorate 1 nodes 1 CS_OK\n")
 {
 	pthread_attr_t attributes;
 	pthread_t thread;
@@ -100,7 +107,7 @@ static void quorum_dispatch_works_on_64_kib_stack(void)
 #define SOCKET_FULL 500
 
 /* Corosync sends the notification bytes that did not fit into the socket at once, out of a buffer of the message size. */
-static void quorum_unread_events_cause_no_overread_in_daemon(void)
+TEST(quorum_unread_events_cause_no_overread_in_daemon, .both = "less than 1 MiB at once\n")
 {
 	int fd, bytes, most = 0;
 
@@ -116,15 +123,3 @@ static void quorum_unread_events_cause_no_overread_in_daemon(void)
 	}
 	printf("%s than 1 MiB at once\n", most > MESSAGE_SIZE ? "more" : "less");
 }
-
-const struct one_case quorum_cases[] = {
-	CASE(quorum_initialize_null_handle_returns_invalid_param),
-	CASE(quorum_getquorate_null_result_returns_invalid_param),
-	CASE(quorum_fd_get_null_fd_returns_invalid_param),
-	CASE(quorum_context_get_null_context_returns_invalid_param),
-	CASE(quorum_initialize_without_daemon_writes_no_result),
-	CASE(quorum_finalize_ends_blocking_dispatch),
-	CASE(quorum_dispatch_works_on_64_kib_stack),
-	CASE(quorum_unread_events_cause_no_overread_in_daemon),
-	END,
-};

@@ -1,5 +1,5 @@
 /* Sandboxes and emulators refuse system calls. Only those without which there is no connection may matter. */
-#include "host.h"
+#include "each_service.h"
 
 #include <errno.h>
 #include <linux/filter.h>

@@ -4,9 +4,8 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use quorate_testkit::host_test::assert_checks_hold;
 use quorate_testkit::{CProgram, NodeCommand, Requirements, SharedClusters, Suite, source_root};
-
-use super::services::compare;
 
 const PYTHON: &str = "/usr/bin/python3";
 
@@ -21,25 +20,19 @@ const RUNTIMES: [(&str, &[&str], Build); 5] = [
     ("runtime_rust", &["rustc"], rust),
 ];
 
-pub(super) fn run(suite: &mut Suite, needs: &Requirements, cluster: &SharedClusters) {
+pub(super) fn run_all(suite: &mut Suite, needs: &Requirements, cluster: &SharedClusters) {
     for (name, programs, build) in RUNTIMES {
         let needs = programs
             .iter()
             .fold(needs.clone(), |needs, program| needs.program(program));
-        suite.test_on(
-            cluster,
-            &format!("votequorum/{name}"),
-            &needs,
-            move |cluster| {
-                let directory = quorate_testkit::compile::output_directory().join(name);
-                std::fs::create_dir_all(&directory)
-                    .expect("a directory can be made beside the tests");
-                let words = build(&directory);
-                compare(cluster, |node| -> NodeCommand {
-                    node.command(&words[0]).with_args(&words[1..])
-                });
-            },
-        );
+        suite.test_on(cluster, name, &needs, move |cluster| {
+            let directory = quorate_testkit::compile::output_directory().join(name);
+            std::fs::create_dir_all(&directory).expect("a directory can be made beside the tests");
+            let words = build(&directory);
+            assert_checks_hold(cluster, |node| -> NodeCommand {
+                node.command(&words[0]).with_args(&words[1..])
+            });
+        });
     }
 }
 

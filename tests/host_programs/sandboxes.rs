@@ -5,12 +5,12 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use quorate_testkit::host_test::SERVICES;
 use quorate_testkit::{
-    CProgram, Cluster, Library, Load, Node, Requirements, SharedClusters, Suite,
+    Cluster, HostTest, Library, Load, Node, Requirements, SharedClusters, Suite,
 };
 
 use super::running;
-use super::services::{SERVICES, compare, program};
 
 /// Docker's default profile, as Podman installs it.
 const CONTAINER_PROFILE: &str = "/usr/share/containers/seccomp.json";
@@ -19,7 +19,7 @@ const TEST: &str = "ordinary_use";
 
 const KILL: &str = "SECCOMP_RET_KILL_PROCESS";
 
-pub(super) fn run(suite: &mut Suite, needs: &Requirements, cluster: &SharedClusters) {
+pub(super) fn run_all(suite: &mut Suite, needs: &Requirements, cluster: &SharedClusters) {
     let systemd = needs.clone().program("systemd-analyze");
     let container = needs.clone().file(CONTAINER_PROFILE);
     let strace = needs.clone().program("strace");
@@ -29,12 +29,12 @@ pub(super) fn run(suite: &mut Suite, needs: &Requirements, cluster: &SharedClust
         ("container", container, "SECCOMP_RET_ERRNO | EPERM"),
     ] {
         for service in SERVICES {
-            let name = format!("{service}/sandbox_{sandbox}");
+            let name = format!("sandbox_{sandbox}/{service}");
             suite.test_on(cluster, &name, &needs, move |cluster| {
                 check(cluster, service, sandbox, refusal, &allowed_by(sandbox));
             });
         }
-        let name = format!("ncssdk/sandbox_{sandbox}");
+        let name = format!("sandbox_{sandbox}/ncssdk");
         suite.test_on(cluster, &name, &needs, move |cluster| {
             let name = format!("ncssdk-{sandbox}");
             let sandbox = build(cluster, &name, refusal, &allowed_by(sandbox));
@@ -47,7 +47,7 @@ pub(super) fn run(suite: &mut Suite, needs: &Requirements, cluster: &SharedClust
             ("ENOSYS", "SECCOMP_RET_ERRNO | ENOSYS"),
             ("SIGSYS", KILL),
         ] {
-            let name = format!("{service}/sandbox_original_system_calls_else_{other}");
+            let name = format!("sandbox_original_system_calls_else_{other}/{service}");
             suite.test_on(cluster, &name, &strace, move |cluster| {
                 let calls = original_system_calls(running(cluster), service);
                 check(cluster, service, other, refusal, &calls);
@@ -57,22 +57,21 @@ pub(super) fn run(suite: &mut Suite, needs: &Requirements, cluster: &SharedClust
 }
 
 /// Runs the test with both libraries under a filter that lets these system calls pass.
-fn check(cluster: &Cluster, service: &str, sandbox: &str, refusal: &str, calls: &BTreeSet<String>) {
+fn check(
+    cluster: &Cluster,
+    service: &'static str,
+    sandbox: &str,
+    refusal: &str,
+    calls: &BTreeSet<String>,
+) {
     let sandbox = build(cluster, &format!("{service}-{sandbox}"), refusal, calls);
-    compare(cluster, |node| {
-        let mut command = node.command(&sandbox);
-        command.arg(program(service)).arg(TEST);
-        command
-    });
+    let test = HostTest::named(TEST, Some(service));
+    test.run_under(cluster, &[sandbox.to_str().expect("text")]);
 }
 
 /// There is no original to compare with.
 fn check_ncssdk(node: &Node, sandbox: &Path) {
-    let program = CProgram::new("ordinary_ncs")
-        .ours()
-        .source("tests/host_programs/ordinary_ncs.c")
-        .link("ncssdk")
-        .build();
+    let program = super::program("ordinary_ncs").ours().link("ncssdk").build();
     let mut command = node.command(sandbox);
     command.arg(program);
     Library::Ours.apply(&mut command, Load::Path);
@@ -90,8 +89,7 @@ fn build(cluster: &Cluster, name: &str, refusal: &str, calls: &BTreeSet<String>)
     let lines = calls.iter();
     let lines = lines.map(|name| format!("#ifdef SYS_{name}\nSYS_{name},\n#endif\n"));
     fs::write(&list, lines.collect::<String>()).expect("a file can be written");
-    CProgram::new("sandbox")
-        .source("tests/host_programs/sandbox.c")
+    super::program("sandbox")
         .flag(&format!("-DALLOWED=\"{}\"", list.display()))
         .flag(&format!("-DREFUSAL={refusal}"))
         .build()
@@ -136,13 +134,14 @@ fn container_profile() -> BTreeSet<String> {
 }
 
 /// What strace sees of the original library. Which calls it makes is partly a matter of timing.
-fn original_system_calls(node: &Node, service: &str) -> BTreeSet<String> {
+fn original_system_calls(node: &Node, service: &'static str) -> BTreeSet<String> {
     let trace = node.directory().join("trace");
     let mut text = String::new();
     for test in [TEST, TEST, TEST, "exit_while_threads_call"] {
         let mut command = node.command("strace");
         command.args(["-f", "-qq", "-o"]).arg(&trace);
-        command.arg(program(service)).arg(test);
+        let program = HostTest::named(test, Some(service)).program();
+        command.arg(program.build()).arg(test);
         Library::Original.apply(&mut command, Load::Path);
         let output = command.output().expect("strace runs");
         assert!(output.status.success(), "{output:?}");

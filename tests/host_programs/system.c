@@ -1,6 +1,6 @@
 /* Signals, and limits of descriptors, memory and /dev/shm. */
 #include "resources.h"
-#include "cases.h"
+#include "one_service.h"
 #include "shared_memory.h"
 #include "signals.h"
 
@@ -8,14 +8,15 @@
 #include <glob.h>
 #include <sys/resource.h>
 
-static void initialize_only(void)
+TEST(initialize_succeeds, .both = "CS_OK\n")
 {
 	votequorum_handle_t handle;
 
 	printf("%s\n", cs_error_name(votequorum_initialize(&handle, &all_callbacks)));
 }
 
-static void initialize_interrupted_by_signals_succeeds(void)
+TEST(initialize_interrupted_by_signals_succeeds,
+     .original = "some failed, signals\n", .ours = "none failed, signals\n")
 {
 	int failed = 0;
 
@@ -35,7 +36,7 @@ static void initialize_interrupted_by_signals_succeeds(void)
 }
 
 /* Two events come with each trackstart; waiting for the second is interrupted many times. */
-static void calls_interrupted_by_signals_succeed(void)
+TEST(calls_interrupted_by_signals_succeed, .both = "none failed, signals\n")
 {
 	votequorum_handle_t handle;
 	int failed = votequorum_initialize(&handle, NULL) != CS_OK;
@@ -53,7 +54,9 @@ static void calls_interrupted_by_signals_succeed(void)
 	printf("%s, signals\n", failed ? "some failed" : "none failed");
 }
 
-static void initialize_without_descriptors_returns_library(void)
+TEST(initialize_without_descriptors_returns_library,
+     .original = "CS_ERR_LIBRARY stdin closed, some lost, at last CS_ERR_LIBRARY\n",
+     .ours = "CS_ERR_LIBRARY stdin open, none lost, at last CS_OK\n")
 {
 	struct rlimit limit = {0, 0};
 	votequorum_handle_t handle;
@@ -86,7 +89,9 @@ static void initialize_without_descriptors_returns_library(void)
 }
 
 /* With no page of address space left, with one left, and so on: every mapping fails once. */
-static void initialize_without_address_space_returns_no_memory(void)
+TEST(initialize_without_address_space_returns_no_memory,
+     .original = "some without memory, descriptors lost: some, at last CS_OK\n",
+     .ours = "some without memory, descriptors lost: none, at last CS_OK\n")
 {
 	struct rlimit limit = {0, RLIM_INFINITY};
 	votequorum_handle_t handle = opened();
@@ -120,7 +125,8 @@ static void initialize_without_address_space_returns_no_memory(void)
 }
 
 /* A program that may not write to files, on pain of SIGXFSZ. */
-static void initialize_with_file_size_limit_0_succeeds(void)
+TEST(initialize_with_file_size_limit_0_succeeds,
+     .ours = "initialize CS_OK, usable 1, descriptors lost 0\n")
 {
 	struct rlimit usual, none;
 	votequorum_handle_t handle;
@@ -142,7 +148,7 @@ static void initialize_with_file_size_limit_0_succeeds(void)
 }
 
 /* What a program is given that is executed by one with a connection. */
-static void executed_program_inherits_no_descriptor(void)
+TEST(executed_program_inherits_no_descriptor, .both = "executed 1, sockets 0\n")
 {
 	char line[256];
 	int sockets = 0;
@@ -157,7 +163,7 @@ static void executed_program_inherits_no_descriptor(void)
 }
 
 /* Two processes that have both made none. */
-static void handles_are_not_predictable(void)
+TEST(handles_are_not_predictable, .original = "predictable\n", .ours = "random\n")
 {
 	votequorum_handle_t handle, other;
 	int ends[2];
@@ -176,7 +182,7 @@ static void handles_are_not_predictable(void)
 	printf("%s\n", handle == other ? "predictable" : "random");
 }
 
-static void connection_uses_3120_kib_of_shared_memory(void)
+TEST(connection_uses_3120_kib_of_shared_memory, .both = "3120 KiB\n")
 {
 	unsigned long before = shared_memory_used();
 	votequorum_handle_t handle = opened();
@@ -186,7 +192,8 @@ static void connection_uses_3120_kib_of_shared_memory(void)
 }
 
 /* Another process truncates the ring files by their names. */
-static void truncated_ring_file_does_no_harm(void)
+TEST(truncated_ring_file_does_no_harm,
+     .original = CRASHES, .ours = "directories 1, names 0, usable 1\n")
 {
 	votequorum_handle_t handle = opened();
 	char pattern[80];
@@ -208,7 +215,7 @@ static void truncated_ring_file_does_no_harm(void)
 
 /* Only root has another way to a file without a name, as a root's daemon in corosync's place would
  * have that kept a descriptor: corosync keeps none. */
-static void ring_file_truncated_by_root_raises_sigbus(void)
+TEST(ring_file_truncated_by_root_raises_sigbus, .both = CRASHES)
 {
 	votequorum_handle_t handle = opened();
 	FILE *maps = fopen("/proc/self/maps", "r");
@@ -232,7 +239,7 @@ static void ring_file_truncated_by_root_raises_sigbus(void)
 }
 
 /* How often this process has mapped the data of rings. */
-static void connection_maps_three_rings(void)
+TEST(connection_maps_three_rings, .original = "data 6, usable 1\n", .ours = "data 3, usable 1\n")
 {
 	votequorum_handle_t handle = opened();
 	FILE *maps = fopen("/proc/self/maps", "r");
@@ -247,7 +254,8 @@ static void connection_maps_three_rings(void)
 }
 
 /* There is room in /dev/shm, which only this node sees, for the first of a connection's files. */
-static void initialize_with_full_dev_shm_returns_no_space(void)
+TEST(initialize_with_full_dev_shm_returns_no_space,
+     .both = "initialize CS_ERR_NO_SPACE, then usable 1, nothing left over\n")
 {
 	unsigned long before = shared_memory_used();
 	votequorum_handle_t handle;
@@ -283,31 +291,14 @@ static void without_shared_memory(int read_only)
 	printf(", descriptors lost %d\n", lost + descriptors());
 }
 
-static void initialize_without_dev_shm_returns_not_exist(void)
+TEST(initialize_without_dev_shm_returns_not_exist,
+     .both = "initialize CS_ERR_NOT_EXIST, descriptors lost 0\n")
 {
 	without_shared_memory(0);
 }
 
-static void initialize_with_read_only_dev_shm_returns_library(void)
+TEST(initialize_with_read_only_dev_shm_returns_library,
+     .both = "initialize CS_ERR_LIBRARY, descriptors lost 0\n")
 {
 	without_shared_memory(1);
 }
-
-const struct one_case system_cases[] = {
-	CASE(initialize_only),
-	CASE(initialize_interrupted_by_signals_succeeds),
-	CASE(calls_interrupted_by_signals_succeed),
-	CASE(initialize_without_descriptors_returns_library),
-	CASE(initialize_without_address_space_returns_no_memory),
-	CASE(initialize_with_file_size_limit_0_succeeds),
-	CASE(executed_program_inherits_no_descriptor),
-	CASE(connection_uses_3120_kib_of_shared_memory),
-	CASE(initialize_with_full_dev_shm_returns_no_space),
-	CASE(initialize_without_dev_shm_returns_not_exist),
-	CASE(initialize_with_read_only_dev_shm_returns_library),
-	CASE(truncated_ring_file_does_no_harm),
-	CASE(ring_file_truncated_by_root_raises_sigbus),
-	CASE(connection_maps_three_rings),
-	CASE(handles_are_not_predictable),
-	END,
-};

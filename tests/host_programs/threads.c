@@ -1,5 +1,5 @@
 /* Several threads on one handle, and threads with a small stack. */
-#include "cases.h"
+#include "one_service.h"
 
 #include <sys/mman.h>
 
@@ -20,7 +20,8 @@ static void *ask(void *argument)
 	return NULL;
 }
 
-static void getinfo_from_two_threads_answers_each(void)
+TEST(getinfo_from_two_threads_answers_each,
+     .original = "wrong answers\n", .ours = "right answers\n")
 {
 	pthread_t threads[2];
 	unsigned nodes[2] = {0, 99};
@@ -35,7 +36,8 @@ static void getinfo_from_two_threads_answers_each(void)
 	printf("%s\n", wrong ? "wrong answers" : "right answers");
 }
 
-static void finalize_ends_blocking_dispatch(void)
+TEST(finalize_ends_blocking_dispatch,
+     .original = HANGS, .ours = "finalize CS_OK dispatch CS_ERR_BAD_HANDLE\n")
 {
 	pthread_t thread;
 	void *result;
@@ -69,7 +71,12 @@ static void *with_small_stack(void *argument)
 	return NULL;
 }
 
-static void calls_work_on_64_kib_stack(void)
+TEST(calls_work_on_64_kib_stack,
+     .original = CRASHES,
+     .ours = "CS_OK CS_OK CS_ERR_NOT_EXIST CS_ERR_NOT_EXIST CS_OK\n"
+	     "  event nodes context=0 ring=1.+0 nodes=1\n"
+	     "  event quorum context=0 quorate=1 nodes=1:1\n"
+	     "CS_OK\n")
 {
 	pthread_attr_t attributes;
 	pthread_t thread;
@@ -134,7 +141,7 @@ static void *do_nothing(void *argument)
 	return argument;
 }
 
-static void calls_use_at_most_16_kib_of_stack(void)
+TEST(calls_use_at_most_16_kib_of_stack, .original = CRASHES, .ours = "16 KiB or less\n")
 {
 	/* A thread needs some for itself. */
 	size_t own = stack_used(do_nothing);
@@ -143,11 +150,3 @@ static void calls_use_at_most_16_kib_of_stack(void)
 	fprintf(stderr, "stack: %zu bytes\n", used);
 	printf("%s\n", used <= 16 * 1024 ? "16 KiB or less" : "more than 16 KiB");
 }
-
-const struct one_case thread_cases[] = {
-	CASE(getinfo_from_two_threads_answers_each),
-	CASE(finalize_ends_blocking_dispatch),
-	CASE(calls_work_on_64_kib_stack),
-	CASE(calls_use_at_most_16_kib_of_stack),
-	END,
-};

@@ -1,15 +1,27 @@
 /* A package upgrade renames another file over the library's while the program runs. */
-#include "host.h"
+#include "each_service.h"
 
-TEST(library_replaced)
+#include <errno.h>
+
+/* Starts the test again in its own mount namespace, with a writable overlay on the library's directory. */
+static void enter_overlay(void)
+{
+	execlp("unshare", "unshare", "--mount", "sh", "-ec",
+	       "o=/run/overlay; mkdir -p $o; mount -t tmpfs none $o; mkdir $o/upper $o/work\n"
+	       "mount -t overlay none $LD_LIBRARY_PATH \\\n"
+	       "    -o lowerdir=$LD_LIBRARY_PATH,upperdir=$o/upper,workdir=$o/work\n"
+	       "LIBRARY_IN_OVERLAY=1 exec $0 library_replaced",
+	       program_invocation_name, (char *)NULL);
+}
+
+static void replace_library(void)
 {
 	struct resources before = resources_held();
 	service_t service = opened();
 	char command[3 * PATH_MAX];
 	Dl_info where;
 
-	/* The harness sets this where the library's directory is an overlay of its own. */
-	if (getenv("LIBRARY_IN_OVERLAY") == NULL || dladdr(dlsym(RTLD_DEFAULT, SERVICE_SYMBOL), &where) == 0) {
+	if (dladdr(dlsym(RTLD_DEFAULT, SERVICE_SYMBOL), &where) == 0) {
 		check(false, "a library that can be replaced");
 		return;
 	}
@@ -23,4 +35,13 @@ TEST(library_replaced)
 	check(exited_with(in_child(exit_connected), 7), "exit status of a child that connects");
 	check_usable(service);
 	check_nothing_lost(&before);
+}
+
+TEST(library_replaced)
+{
+	if (getenv("LIBRARY_IN_OVERLAY") == NULL) {
+		enter_overlay();
+	} else {
+		replace_library();
+	}
 }

@@ -1,6 +1,13 @@
 /*
- * A minimal C test framework: each TEST prints "ok WHAT" or "not ok WHAT" for each check. The Rust
- * harness finds the names in the source and runs each test in its own process.
+ * A minimal C test framework. The Rust harness finds each TEST in the source and runs it in its own process.
+ *
+ *	TEST(name) { ... }			prints "ok WHAT" or "not ok WHAT" for each check()
+ *
+ * In tests/host_programs a test may declare its whole output instead:
+ *
+ *	TEST(name, .both = "CS_OK\n")		with the original library and with ours
+ *	TEST(name, .original = CRASHES, .ours = "CS_ERR_INVALID_PARAM\n")
+ *	TEST(name, .ours = "CS_OK\n")		the original does not run, because its result varies
  */
 #ifndef QUORATE_TESTS_TEST_H
 #define QUORATE_TESTS_TEST_H
@@ -14,21 +21,26 @@
 struct test {
 	const char *name;
 	void (*run)(void);
+	const char *original, *ours, *both;
 	struct test *next;
 };
+
+/* The end of the process, after the output that precedes the macro and any other. */
+#define CRASHES "(crashes)"
+#define HANGS "(hangs)"
 
 /* One list for all files of the program. */
 __attribute__((weak)) struct test *tests;
 
-#define TEST(name)                                                                                 \
-	static void name(void);                                                                    \
-	__attribute__((constructor)) static void register_##name(void)                             \
+#define TEST(function, ...)                                                                        \
+	static void function(void);                                                                \
+	__attribute__((constructor)) static void register_##function(void)                         \
 	{                                                                                          \
-		static struct test test = {#name, name, NULL};                                     \
+		static struct test test = {.name = #function, .run = function, __VA_ARGS__};       \
 		test.next = tests;                                                                 \
 		tests = &test;                                                                     \
 	}                                                                                          \
-	static void name(void)
+	static void function(void)
 
 static inline void check(bool holds, const char *what)
 {
@@ -43,18 +55,41 @@ static inline unsigned time_limit(void)
 	return seconds == NULL ? 300 : (unsigned)atoi(seconds);
 }
 
-/* Runs the test that the program's only argument names. */
+/* Has the harness stop, continue or kill the daemon. */
+static inline void daemon_order(const char *order)
+{
+	char line[16];
+
+	printf("%s\n", order);
+	fflush(stdout);
+	if (fgets(line, sizeof(line), stdin) == NULL) {
+		exit(2);
+	}
+}
+
+/* Runs the test that the first argument names. With a second one, prints its declared output instead. */
 static inline int run_test(int count, char **arguments)
 {
-	alarm(time_limit());
-	for (struct test *test = tests; count == 2 && test != NULL; test = test->next) {
-		if (strcmp(arguments[1], test->name) == 0) {
-			test->run();
-			return 0;
-		}
+	struct test *test = tests;
+
+	while (count > 1 && test != NULL && strcmp(arguments[1], test->name) != 0) {
+		test = test->next;
 	}
-	fprintf(stderr, "usage: %s TEST\n", arguments[0]);
-	return 64;
+	if (count < 2 || test == NULL) {
+		fprintf(stderr, "usage: %s TEST [original|ours]\n", arguments[0]);
+		return 64;
+	}
+	if (count == 2) {
+		alarm(time_limit());
+		test->run();
+	} else if (test->both != NULL) {
+		fputs(test->both, stdout);
+	} else {
+		const char *declared = strcmp(arguments[2], "ours") == 0 ? test->ours : test->original;
+
+		fputs(declared == NULL ? "" : declared, stdout);
+	}
+	return 0;
 }
 
 #endif

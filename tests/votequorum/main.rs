@@ -10,6 +10,7 @@ mod calls;
 mod compare;
 mod daemon;
 mod manual_pages;
+mod model;
 mod page_size;
 mod qdevice;
 mod quorumtool;
@@ -27,6 +28,7 @@ fn main() -> ExitCode {
     testkit::run_all(&mut suite);
     calls::run_all(&mut suite);
     manual_pages::run_all(&mut suite);
+    model::run_all(&mut suite);
     page_size::run_all(&mut suite);
     callbacks::run_all(&mut suite);
     daemon::run_all(&mut suite);

@@ -131,10 +131,10 @@ impl CProgram {
     }
 }
 
-/// The names in `TEST(name)` of a C program that uses `tests/include/test.h`.
+/// The names in `TEST(name, ...)` of a C program that uses `tests/include/test.h`.
 pub fn tests_in(source: &str) -> impl Iterator<Item = &str> {
     let lines = source.lines();
-    lines.filter_map(|line| line.strip_prefix("TEST(")?.strip_suffix(')'))
+    lines.filter_map(|line| line.strip_prefix("TEST(")?.split([',', ')']).next())
 }
 
 /// Directory of compiled test programs, in cargo's target directory.

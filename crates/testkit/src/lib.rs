@@ -23,6 +23,7 @@ pub mod daemon;
 #[expect(missing_docs)]
 pub mod engines;
 pub mod host_program;
+pub mod host_test;
 #[expect(missing_docs)]
 pub mod hostile;
 pub mod library;
@@ -44,6 +45,7 @@ pub mod watcher;
 pub use cluster::{Builder, Cluster, SharedClusters, Transport};
 pub use compile::CProgram;
 pub use host_program::{Ended, ProgramOutcome};
+pub use host_test::HostTest;
 pub use library::{Library, Load};
 pub use namespace::{NodeCommand, NodeSpace};
 pub use nix::sys::signal::Signal;

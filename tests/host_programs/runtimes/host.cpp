@@ -4,7 +4,7 @@
 #include <stdexcept>
 #include <thread>
 extern "C" {
-#include "../host.h"
+#include "../each_service.h"
 }
 #include <sys/time.h>
 

@@ -5,7 +5,7 @@ package main
 #cgo LDFLAGS: -lvotequorum
 #define _GNU_SOURCE
 #define SERVICE "services/votequorum.h"
-#include "../host.h"
+#include "../each_service.h"
 
 static int connect_call_close(void)
 {

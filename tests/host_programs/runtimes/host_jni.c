@@ -1,6 +1,6 @@
 /* What Host.java does in native code. */
 #define SERVICE "services/votequorum.h"
-#include "../host.h"
+#include "../each_service.h"
 
 #include <jni.h>
 

@@ -8,12 +8,12 @@ typedef corosync_cfg_handle_t service_t;
 
 #define SERVICE_SYMBOL "corosync_cfg_initialize"
 
-static int service_open(service_t *service)
+UNUSED static int service_open(service_t *service)
 {
 	return corosync_cfg_initialize(service, NULL);
 }
 
-static int service_call(service_t service)
+UNUSED static int service_call(service_t service)
 {
 	unsigned node = 0;
 	cs_error_t result = corosync_cfg_local_get(service, &node);
@@ -21,7 +21,7 @@ static int service_call(service_t service)
 	return result == CS_OK && node != 1 ? CS_ERR_MESSAGE_ERROR : result;
 }
 
-static int service_track(service_t service)
+UNUSED static int service_track(service_t service)
 {
 	return corosync_cfg_trackstart(service, 0);
 }
@@ -45,7 +45,7 @@ static cs_error_t get_ring_status(service_t service)
 
 enum { SERVICE_FUNCTIONS = 7 };
 
-static int service_function(service_t service, int number)
+UNUSED static int service_function(service_t service, int number)
 {
 	struct corosync_cfg_node_status_v1 status;
 	corosync_cfg_node_address_t addresses[8];
@@ -69,7 +69,7 @@ static int service_function(service_t service, int number)
 	}
 }
 
-static int service_close(service_t service)
+UNUSED static int service_close(service_t service)
 {
 	return corosync_cfg_finalize(service);
 }

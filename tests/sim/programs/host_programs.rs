@@ -1,18 +1,10 @@
-//! The cases of `tests/host_programs` with a simulated daemon, whose rings are accessed by system
+//! The tests of `tests/host_programs` with a simulated daemon, whose rings are accessed by system
 //! calls on the program's descriptors.
 
-use std::path::{Path, PathBuf};
-use std::sync::LazyLock;
-
 use quorate_testkit::command::{as_nobody, config, executable};
-use quorate_testkit::{Library, Requirements, Scratch, Suite, wait};
+use quorate_testkit::{HostTest, Library, Requirements, Scratch, Suite};
 
-#[path = "../../host_programs/cases.rs"]
-#[allow(dead_code, reason = "the original is not run here")]
-mod cases;
-use cases::{CASES, Ends};
-
-/// The cases that concern the connection and require no changes of the cluster.
+/// The tests that concern the connection and require no changes of the cluster.
 const HERE: [&str; 17] = [
     "getinfo_from_two_threads_answers_each",
     "finalize_ends_blocking_dispatch",
@@ -33,21 +25,12 @@ const HERE: [&str; 17] = [
     "initialize_without_address_space_returns_no_memory",
 ];
 
-static PROGRAM: LazyLock<PathBuf> =
-    LazyLock::new(|| cases::program("cases-simulated").ours().build());
-
 pub(crate) fn run_all(suite: &mut Suite) {
     let needs = Requirements::none().program("cc").ours();
     for name in HERE {
-        let case = CASES.iter().find(|case| case.name == name);
-        let Some(Ends::With(expected)) = case.map(|case| case.ours) else {
-            panic!("{name} is a case, and ends");
-        };
-        suite.test_with(name, &needs, move || {
-            assert_eq!(printed(name), expected);
-        });
+        suite.test_with(name, &needs, move || run(name, None));
     }
-    // Cases whose result differs, because the rings are not mapped.
+    // Tests whose result differs, because the rings are not mapped.
     for (name, expected) in [
         ("connection_maps_three_rings", "data 0, usable 1\n"),
         (
@@ -55,31 +38,32 @@ pub(crate) fn run_all(suite: &mut Suite) {
             "initialize CS_ERR_LIBRARY, usable 0, descriptors lost 0\n",
         ),
     ] {
-        suite.test_with(name, &needs, move || {
-            assert_eq!(printed(name), expected);
-        });
+        suite.test_with(name, &needs, move || run(name, Some(expected)));
     }
 }
 
-/// Returns the output of a case that runs as nobody.
-fn printed(case: &str) -> String {
+/// Runs a test as nobody. It prints `expected`, or else what it declares.
+fn run(name: &str, expected: Option<&str>) {
+    let test = HostTest::named(name, None);
+    let program = test.program().ours().build();
+    let declared = test.declared(&program, Library::Ours);
     let scratch = Scratch::new("hosts");
-    let path = Library::Ours.find().expect("checked before");
+    let libraries = Library::Ours.find().expect("checked before");
     let output = as_nobody(executable())
         .args(["run", "--quiet", "--compat", "corosync-3.1", "--config"])
         .arg(config(&scratch, 1))
-        .args(["--", "env", &library(&path)])
-        .arg(&*PROGRAM)
-        // The seconds after which it ends itself by SIGALRM.
-        .args([case, &wait::LIMIT.as_secs().to_string()])
+        .args([
+            "--",
+            "env",
+            &format!("LD_LIBRARY_PATH={}", libraries.display()),
+        ])
+        .arg(program)
+        .arg(name)
         .output()
         .expect("it runs");
     let errors = String::from_utf8_lossy(&output.stderr);
     let errors = Library::Ours.check_first_line(&errors);
     assert!(output.status.success(), "{}: {errors}", output.status);
-    String::from_utf8_lossy(&output.stdout).into_owned()
-}
-
-fn library(path: &Path) -> String {
-    format!("LD_LIBRARY_PATH={}", path.display())
+    let printed = String::from_utf8_lossy(&output.stdout);
+    assert_eq!(Some(&*printed), expected.or(declared.as_deref()));
 }

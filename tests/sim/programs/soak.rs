@@ -13,7 +13,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
 
 fn soak() {
     let program = CProgram::new("soak-simulated")
-        .source("tests/host_programs/soak.c")
+        .source("tests/host_programs/programs/soak.c")
         .ours()
         .link("votequorum")
         .build();

@@ -7,6 +7,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 #include "rounds.h"
+#include "test.h"
 
 struct plugin {
 	void *library;
@@ -31,12 +32,6 @@ static struct plugin load(const char *path)
 	*(void **)&plugin.listen = dlsym(plugin.library, "plugin_listen");
 	*(void **)&plugin.stop = dlsym(plugin.library, "plugin_stop");
 	return plugin;
-}
-
-static void check(bool holds, const char *what)
-{
-	printf("%s %s\n", holds ? "ok" : "not ok", what);
-	fflush(stdout);
 }
 
 static void *use_and_stay(void *plugin)

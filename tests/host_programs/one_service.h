@@ -1,23 +1,13 @@
-/* Shared by the files with cases, each of which has a table of its cases. */
-#ifndef QUORATE_TESTS_CASES_H
-#define QUORATE_TESTS_CASES_H
+/* For tests that call the functions of a library by name. Their file is linked with all five libraries. */
+#ifndef QUORATE_TESTS_ONE_SERVICE_H
+#define QUORATE_TESTS_ONE_SERVICE_H
 
 #include "asleep.h"
 #include "common.h"
 #include "rounds.h"
+#include "test.h"
 
 #include <pthread.h>
-
-struct one_case {
-	const char *name;
-	void (*run)(void);
-};
-
-#define CASE(name) {#name, name}
-#define END {NULL, NULL}
-
-extern const struct one_case argument_cases[], thread_cases[], callback_cases[], fork_cases[],
-	system_cases[], daemon_cases[], quorum_cases[], cmap_cases[], cfg_cases[], cpg_cases[];
 
 UNUSED static votequorum_handle_t opened(void)
 {
@@ -49,18 +39,6 @@ UNUSED static int usable(votequorum_handle_t handle)
 	return info_of(handle, 0, &node) == CS_OK && node == 1;
 }
 
-/* Has the harness do something to the daemon. */
-UNUSED static void tell(const char *text)
-{
-	char line[16];
-
-	printf("%s\n", text);
-	fflush(stdout);
-	if (fgets(line, sizeof(line), stdin) == NULL) {
-		exit(2);
-	}
-}
-
 UNUSED static votequorum_handle_t shared;
 
 UNUSED static volatile int entered;
@@ -70,6 +48,15 @@ UNUSED static void *dispatch_blocking(void *argument)
 	(void)argument;
 	entered = gettid();
 	return (void *)(intptr_t)votequorum_dispatch(shared, CS_DISPATCH_BLOCKING);
+}
+
+UNUSED static void *ask_once(void *argument)
+{
+	unsigned node;
+
+	(void)argument;
+	entered = gettid();
+	return (void *)(intptr_t)info_of(shared, 0, &node);
 }
 
 #endif

@@ -1,5 +1,5 @@
 /* A plugin that is linked with the library, for a program that is not: plugins.c. */
-#include "host.h"
+#include "../each_service.h"
 
 static service_t service;
 static pthread_t listener;

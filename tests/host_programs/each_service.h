@@ -1,6 +1,5 @@
 /*
- * Host programs: what a program may do to a client library. Each TEST runs for every service, with our
- * library, and in the long form with the original as well.
+ * For tests that apply to the client library of every service. Their file is compiled once for each.
  *
  * SERVICE is a header of services/, which defines:
  *
@@ -17,8 +16,8 @@
  *	service_fd(service)			the descriptor to poll
  *	service_close(service)			disconnects
  */
-#ifndef QUORATE_TESTS_HOST_H
-#define QUORATE_TESTS_HOST_H
+#ifndef QUORATE_TESTS_EACH_SERVICE_H
+#define QUORATE_TESTS_EACH_SERVICE_H
 
 #include <limits.h>
 #include <pthread.h>
@@ -133,18 +132,6 @@ UNUSED static void limit_time(void)
 	pthread_sigmask(SIG_BLOCK, &all, &before);
 	thread(exit_late, NULL);
 	pthread_sigmask(SIG_SETMASK, &before, NULL);
-}
-
-/* Has the harness stop, continue or kill the daemon. */
-UNUSED static void daemon_order(const char *order)
-{
-	char line[16];
-
-	printf("%s\n", order);
-	fflush(stdout);
-	if (fgets(line, sizeof(line), stdin) == NULL) {
-		exit(2);
-	}
 }
 
 #endif
