@@ -35,7 +35,7 @@ pub fn scenario(data: &[u8]) {
     }
     let mut cluster = Cluster::new(ClusterConfig::with_nodes(1..=3), Default::default(), 1);
     for line in text.lines().take(8) {
-        match quorate_sim::scenario::parse_operation(FILE, line, &read, cluster.situation()) {
+        match cluster.situation().parse(FILE, line, &read) {
             Err(error) => assert!(!error.to_string().is_empty()),
             Ok(operation) => drop(cluster.operate(&operation)),
         }

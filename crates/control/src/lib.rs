@@ -22,7 +22,7 @@
 //! is a reply; replies have the order of the requests.
 //!
 //! A change of the cluster is a step of a scenario (`kill = 3`), checked by the same code against the
-//! cluster's current state ([`quorate_sim::scenario::Operation`]).
+//! cluster's current state ([`quorate_scenario::Operation`]).
 #![forbid(unsafe_code)]
 
 mod advance;
@@ -39,7 +39,6 @@ mod real_time;
 mod real_wait;
 mod requests;
 mod server;
-pub mod step;
 mod test_cluster;
 mod virtual_clock;
 

@@ -10,8 +10,8 @@ use quorate_proto::votequorum::{
     VOTEQUORUM_INFO_QDEVICE_REGISTERED,
 };
 use quorate_sim::daemon::SimDaemons;
-use quorate_sim::scenario::{Operation, ScenarioError, ScenarioErrorKind, parse_operation};
-use quorate_sim::{Cluster, DaemonState, OperationError};
+use quorate_sim::scenario::{Operation, ScenarioError, ScenarioErrorKind};
+use quorate_sim::{Cluster, OperationError};
 
 use crate::control_socket::ConnectionId;
 use crate::driver::{DriverError, Pace};
@@ -94,11 +94,15 @@ impl ClusterServer<'_> {
             let text = files.get(name).cloned();
             text.ok_or("its content is missing".to_owned())
         };
-        let operation =
-            match parse_operation("control", step, &read, self.driver.cluster().situation()) {
-                Ok(operation) => operation,
-                Err(error) => return Ok(Reply::refused(kind_of(&error), error.reason())),
-            };
+        let operation = match self
+            .driver
+            .cluster()
+            .situation()
+            .parse("control", step, &read)
+        {
+            Ok(operation) => operation,
+            Err(error) => return Ok(Reply::refused(kind_of(&error), error.reason())),
+        };
         let applied = self
             .driver
             .with_cluster(|cluster, _| apply(&operation, cluster))?;
@@ -154,12 +158,7 @@ fn kind_of(error: &ScenarioError) -> ErrorKind {
 
 /// Applies an operation. Unlike in a scenario, a refusal by votequorum is an error.
 fn apply(operation: &Operation, cluster: &mut Cluster) -> Result<(), Refusal> {
-    let status = match operation {
-        Operation::SetVotes { on, node, votes } => cluster.set_votes(*on, *node, *votes),
-        Operation::SetExpected { on, votes } => cluster.set_expected(*on, *votes),
-        other => cluster.operate(other).map(|()| CsError::CS_OK),
-    };
-    let (kind, text) = match status {
+    let (kind, text) = match cluster.operate(operation) {
         Ok(CsError::CS_OK) => return Ok(()),
         Ok(refused) => (
             ErrorKind::State,
@@ -172,18 +171,13 @@ fn apply(operation: &Operation, cluster: &mut Cluster) -> Result<(), Refusal> {
 }
 
 fn node_status(cluster: &Cluster, node: NodeId, name: String) -> NodeStatus {
-    let running = match cluster.daemon_state(node) {
-        Some(DaemonState::Up) => "up",
-        Some(DaemonState::Leaving) => "leaving",
-        Some(DaemonState::Paused) => "paused",
-        Some(DaemonState::Down) | None => "down",
-    };
+    let running = cluster.daemon_state(node).unwrap_or_default();
     let engine = cluster.engine(node);
     let state = engine.and_then(|engine| Some(engine_status(engine, &engine.node_info(node)?)));
     NodeStatus {
         id: node.0,
         name,
-        running: running.to_owned(),
+        running: running.to_string(),
         ..state.unwrap_or_default()
     }
 }

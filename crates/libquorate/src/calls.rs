@@ -1,19 +1,30 @@
 //! Operations on nodes, network, votes, configuration and virtual time.
 
-use std::collections::BTreeMap;
 use std::ffi::CStr;
 
 use libc::{c_char, c_int};
-use quorate_control::{Reply, Request, step};
+use quorate_control::{Reply, Request};
+use quorate_scenario::{
+    Device, DeviceAction, ExpectedVotes, Key, NodeId, NodeNames, Operation, Votes,
+};
 
 use crate::error::{Error, status};
-use crate::registry;
 use crate::types::{quorate_error_t, quorate_t};
+use crate::{query, registry};
 
-/// Runs a scenario step.
+/// Runs an operation.
 #[inline(always)]
-fn change(function: &str, cluster: *mut quorate_t, step: impl Fn() -> String) -> quorate_error_t {
-    status(function, || registry::find(cluster)?.change(&step()))
+fn change(
+    function: &str,
+    cluster: *mut quorate_t,
+    operation: impl Fn() -> Operation,
+) -> quorate_error_t {
+    ask(function, cluster, || Request::from(&operation()))
+}
+
+fn device(node: u32, action: DeviceAction) -> Operation {
+    let node = NodeId(node);
+    Operation::Qdevice(Device { node, action })
 }
 
 /// Carries out a request.
@@ -42,7 +53,7 @@ pub(crate) fn text<'a>(name: &str, string: *const c_char) -> Result<&'a str, Err
 /// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: it is up
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn quorate_up(cluster: *mut quorate_t, node: u32) -> quorate_error_t {
-    change("quorate_up", cluster, || step::nodes("up", &[node]))
+    change("quorate_up", cluster, || Operation::Up(vec![NodeId(node)]))
 }
 
 /// Kills corosync on a node (SIGKILL). Its connections are closed; the other nodes notice after the
@@ -51,7 +62,9 @@ pub extern "C-unwind" fn quorate_up(cluster: *mut quorate_t, node: u32) -> quora
 /// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: it is down
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn quorate_kill(cluster: *mut quorate_t, node: u32) -> quorate_error_t {
-    change("quorate_kill", cluster, || step::nodes("kill", &[node]))
+    change("quorate_kill", cluster, || {
+        Operation::Kill(vec![NodeId(node)])
+    })
 }
 
 /// Shuts corosync down on a node: it announces that it leaves, and is down two milliseconds later.
@@ -59,7 +72,9 @@ pub extern "C-unwind" fn quorate_kill(cluster: *mut quorate_t, node: u32) -> quo
 /// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: it is down or paused
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn quorate_leave(cluster: *mut quorate_t, node: u32) -> quorate_error_t {
-    change("quorate_leave", cluster, || step::nodes("leave", &[node]))
+    change("quorate_leave", cluster, || {
+        Operation::Leave(vec![NodeId(node)])
+    })
 }
 
 /// Kills and restarts corosync on a node before the other nodes notice.
@@ -68,7 +83,7 @@ pub extern "C-unwind" fn quorate_leave(cluster: *mut quorate_t, node: u32) -> qu
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn quorate_restart(cluster: *mut quorate_t, node: u32) -> quorate_error_t {
     change("quorate_restart", cluster, || {
-        step::nodes("restart", &[node])
+        Operation::Restart(vec![NodeId(node)])
     })
 }
 
@@ -78,7 +93,9 @@ pub extern "C-unwind" fn quorate_restart(cluster: *mut quorate_t, node: u32) -> 
 /// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: it is not up
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn quorate_pause(cluster: *mut quorate_t, node: u32) -> quorate_error_t {
-    change("quorate_pause", cluster, || step::nodes("pause", &[node]))
+    change("quorate_pause", cluster, || {
+        Operation::Pause(vec![NodeId(node)])
+    })
 }
 
 /// Resumes a suspended node.
@@ -86,7 +103,9 @@ pub extern "C-unwind" fn quorate_pause(cluster: *mut quorate_t, node: u32) -> qu
 /// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: it is not paused
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn quorate_resume(cluster: *mut quorate_t, node: u32) -> quorate_error_t {
-    change("quorate_resume", cluster, || step::nodes("resume", &[node]))
+    change("quorate_resume", cluster, || {
+        Operation::Resume(vec![NodeId(node)])
+    })
 }
 
 /// Partitions the network into groups of nodes. Nodes that are not named form one more group.
@@ -104,14 +123,16 @@ pub unsafe extern "C-unwind" fn quorate_partition(
     groups: *const c_char,
 ) -> quorate_error_t {
     status("quorate_partition", || {
-        let cluster = registry::find(cluster)?;
-        let groups = step::groups(text("groups", groups)?.split_whitespace());
-        let groups = groups.map_err(|word| {
-            Error::invalid(format!(
-                "{word}: expected node ids separated by commas, as in 1,2"
-            ))
-        })?;
-        cluster.change(&step::partition(&groups))
+        let names = NodeNames::of_status(query::all(cluster)?);
+        let group = |word| Ok(names.list(word)?.into_iter().map(NodeId).collect());
+        let groups: Result<_, String> = text("groups", groups)?
+            .split_whitespace()
+            .map(group)
+            .collect();
+        let operation = Operation::Partition(groups.map_err(Error::invalid)?);
+        registry::find(cluster)?
+            .ask(&Request::from(&operation))
+            .map(drop)
     })
 }
 
@@ -120,7 +141,7 @@ pub unsafe extern "C-unwind" fn quorate_partition(
 /// @return QUORATE_OK
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn quorate_heal(cluster: *mut quorate_t) -> quorate_error_t {
-    change("quorate_heal", cluster, || "heal = true".to_owned())
+    change("quorate_heal", cluster, || Operation::Heal)
 }
 
 /// Changes the votes of a node, like 'corosync-quorumtool -n NODE -v VOTES' on that node. The other
@@ -135,7 +156,8 @@ pub extern "C-unwind" fn quorate_set_votes(
     votes: u32,
 ) -> quorate_error_t {
     change("quorate_set_votes", cluster, || {
-        step::set_votes(node, votes, None)
+        let (node, on) = (NodeId(node), None);
+        Operation::SetVotes(Votes { node, votes, on })
     })
 }
 
@@ -150,7 +172,8 @@ pub extern "C-unwind" fn quorate_set_expected(
     votes: u32,
 ) -> quorate_error_t {
     change("quorate_set_expected", cluster, || {
-        step::set_expected(node, votes)
+        let node = NodeId(node);
+        Operation::SetExpected(ExpectedVotes { node, votes })
     })
 }
 
@@ -166,7 +189,7 @@ pub extern "C-unwind" fn quorate_qdevice_vote(
     vote: c_int,
 ) -> quorate_error_t {
     change("quorate_qdevice_vote", cluster, || {
-        step::qdevice(node, &format!("vote = {}", vote != 0))
+        device(node, DeviceAction::Start { vote: vote != 0 })
     })
 }
 
@@ -179,7 +202,7 @@ pub extern "C-unwind" fn quorate_qdevice_stop(
     node: u32,
 ) -> quorate_error_t {
     change("quorate_qdevice_stop", cluster, || {
-        step::qdevice(node, "stop = true")
+        device(node, DeviceAction::Stop)
     })
 }
 
@@ -194,7 +217,7 @@ pub extern "C-unwind" fn quorate_qdevice_unregister(
     node: u32,
 ) -> quorate_error_t {
     change("quorate_qdevice_unregister", cluster, || {
-        step::qdevice(node, "unregister = true")
+        device(node, DeviceAction::Unregister)
     })
 }
 
@@ -218,11 +241,7 @@ pub unsafe extern "C-unwind" fn quorate_reload(
         let file = text("file", file)?;
         let content = std::fs::read(file);
         let content = content.map_err(|error| Error::invalid(format!("{file}: {error}")))?;
-        cluster.ask(&Request::Change {
-            step: step::reload(file),
-            files: BTreeMap::from([(file.to_owned(), content)]),
-        })?;
-        Ok(())
+        cluster.ask(&Request::reload(file, content)).map(drop)
     })
 }
 
@@ -250,7 +269,8 @@ pub unsafe extern "C-unwind" fn quorate_set_key(
             true => None,
             false => Some(text("value", value)?),
         };
-        cluster.change(&step::set_key(node, key, value))
+        let operation = Operation::SetKey(Key::new(NodeId(node), key, value));
+        cluster.ask(&Request::from(&operation)).map(drop)
     })
 }
 

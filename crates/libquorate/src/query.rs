@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use libc::{c_char, c_int};
 use quorate_control::{NodeStatus, Reply, Request, Status};
+use quorate_scenario::DaemonState;
 
 use crate::error::{Error, attempt, status};
 use crate::registry;
@@ -13,7 +14,7 @@ use crate::types::{
     quorate_error_t, quorate_node, quorate_node_t, quorate_ring_id, quorate_running, quorate_t,
 };
 
-fn all(cluster: *const quorate_t) -> Result<Status, Error> {
+pub(crate) fn all(cluster: *const quorate_t) -> Result<Status, Error> {
     let events_after = u64::MAX;
     match registry::find(cluster)?.ask(&Request::Status { events_after })? {
         Reply::Status(status) => Ok(*status),
@@ -61,11 +62,11 @@ pub unsafe extern "C-unwind" fn quorate_get_node(
         let known = one(cluster, node)?;
         let found = quorate_node {
             node_id: known.id,
-            running: match known.running.as_str() {
-                "up" => quorate_running::QUORATE_UP,
-                "leaving" => quorate_running::QUORATE_LEAVING,
-                "paused" => quorate_running::QUORATE_PAUSED,
-                _ => quorate_running::QUORATE_DOWN,
+            running: match known.state() {
+                DaemonState::Up => quorate_running::QUORATE_UP,
+                DaemonState::Leaving => quorate_running::QUORATE_LEAVING,
+                DaemonState::Paused => quorate_running::QUORATE_PAUSED,
+                DaemonState::Down => quorate_running::QUORATE_DOWN,
             },
             is_quorate: known.quorate.into(),
             members: u32::try_from(known.members.len()).unwrap_or(u32::MAX),

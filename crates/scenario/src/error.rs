@@ -8,6 +8,8 @@ use thiserror::Error;
 use quorate_conf::ConfigError;
 use quorate_conf::SourceSpan;
 
+use crate::state::DaemonState;
+
 /// An invalid scenario. `Display` is one line, `FILE:LINE:COLUMN: KEY: REASON`;
 /// [`render`](Self::render) adds the source line.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
@@ -147,7 +149,7 @@ pub enum ScenarioErrorKind {
         /// The node.
         node: NodeId,
         /// Its state.
-        state: &'static str,
+        state: DaemonState,
     },
     /// A link that the node does not have.
     #[error("node {0} has no link {1}")]
@@ -161,6 +163,9 @@ pub enum ScenarioErrorKind {
     /// Not exactly one of `value` and `delete`.
     #[error("requires exactly one of value and delete")]
     ValueOrDelete,
+    /// A value that no key of corosync has.
+    #[error("expected a number or a text")]
+    Literal,
     /// An empty expectation.
     #[error("expects nothing; add a condition")]
     NoExpectation,

@@ -20,6 +20,12 @@ pub struct Function {
     pub name: &'static str,
 }
 
+impl serde::Serialize for Function {
+    fn serialize<S: serde::Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        to.serialize_str(self.name)
+    }
+}
+
 impl Function {
     /// The function with this name; `None` if it does not exist or sends no request.
     #[must_use]

@@ -5,6 +5,9 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
+use crate::operation::{Operation, Reload};
+use crate::state::DaemonState;
+
 /// A request.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(tag = "request", rename_all = "snake_case", deny_unknown_fields)]
@@ -48,6 +51,25 @@ pub enum Request {
     },
     /// Stops the cluster. The connection is closed when all its files are removed.
     Stop,
+}
+
+/// The request for an operation that names no file.
+impl From<&Operation> for Request {
+    fn from(operation: &Operation) -> Self {
+        let (step, files) = (operation.to_string(), BTreeMap::new());
+        Self::Change { step, files }
+    }
+}
+
+impl Request {
+    /// The request to reload a corosync.conf with this name and content.
+    #[must_use]
+    pub fn reload(file: &str, content: Vec<u8>) -> Self {
+        Self::Change {
+            step: Operation::Reload(Reload::of(file)).to_string(),
+            files: [(file.to_owned(), content)].into(),
+        }
+    }
 }
 
 /// A reply.
@@ -168,6 +190,14 @@ pub struct NodeStatus {
     pub flags: u32,
     /// The quorum device, if one is registered.
     pub qdevice: Option<Qdevice>,
+}
+
+impl NodeStatus {
+    /// [`Self::running`] as a type. A state that this release does not know counts as down.
+    #[must_use]
+    pub fn state(&self) -> DaemonState {
+        DaemonState::named(&self.running).unwrap_or_default()
+    }
 }
 
 /// The id of a ring.

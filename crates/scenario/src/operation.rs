@@ -1,103 +1,286 @@
-//! What can be done to a cluster.
+//! What can be done to a cluster, and in which state of its nodes.
+//!
+//! One definition reads and writes an operation for scenarios, `quorate ctl`, the control socket, libquorate and
+//! `quorate search`: a variant is a key of a step, and its content is the key's value.
 
-use quorate_conf::{ClusterConfig, Value};
+use std::fmt;
+
+use quorate_conf::{ClusterConfig, Value, key_value};
 use quorate_engine::NodeId;
+use serde::{Deserialize, Serialize};
 
-/// The state of a node's corosync.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub enum DaemonState {
-    /// Not running.
-    #[default]
-    Down,
-    /// Running.
-    Up,
-    /// Stopping cleanly, but still in the membership.
-    Leaving,
-    /// Stopped by SIGSTOP.
-    Paused,
+use crate::error::ScenarioErrorKind;
+use crate::state::DaemonState::{self, Down, Leaving, Paused, Up};
+use crate::values::{self, Literal, groups, node, nodes, only_true, optional_node};
+
+/// An operation of a step. `Display` writes it as in a scenario: `kill = 3`.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Operation {
+    /// Starts corosync.
+    Up(#[serde(with = "nodes")] Vec<NodeId>),
+    /// Kills corosync (SIGKILL).
+    Kill(#[serde(with = "nodes")] Vec<NodeId>),
+    /// Stops corosync cleanly (SIGTERM).
+    Leave(#[serde(with = "nodes")] Vec<NodeId>),
+    /// Kills corosync and starts it at once.
+    Restart(#[serde(with = "nodes")] Vec<NodeId>),
+    /// Kills corosync and the programs on the nodes.
+    PowerOff(#[serde(with = "nodes")] Vec<NodeId>),
+    /// Pauses corosync (SIGSTOP).
+    Pause(#[serde(with = "nodes")] Vec<NodeId>),
+    /// Resumes corosync (SIGCONT).
+    Resume(#[serde(with = "nodes")] Vec<NodeId>),
+    /// Splits the network into these groups.
+    Partition(#[serde(with = "groups")] Vec<Vec<NodeId>>),
+    /// Ends all partitions.
+    #[serde(with = "only_true")]
+    Heal,
+    /// Cuts a link of a node.
+    LinkDown(Link),
+    /// Restores a link of a node.
+    LinkUp(Link),
+    /// Changes the votes of a node.
+    SetVotes(Votes),
+    /// Changes the expected votes.
+    SetExpected(ExpectedVotes),
+    /// Controls a node's quorum device.
+    Qdevice(Device),
+    /// Replaces corosync.conf on all nodes and reloads it.
+    Reload(Reload),
+    /// Sets or removes a cmap key.
+    SetKey(Key),
+    /// Raises a node's stored ring sequence number.
+    #[serde(alias = "ring_number")]
+    RingSeq(RingSeq),
+    /// Switches the faults of this name on.
+    FaultOn(String),
+    /// Switches them off.
+    FaultOff(String),
 }
 
-impl DaemonState {
-    /// Whether other nodes get replies from it.
+/// Which state of its nodes an operation requires and leaves.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Transition {
+    /// The nodes.
+    pub nodes: Vec<NodeId>,
+    /// Each must be in one of these states.
+    pub from: &'static [DaemonState],
+    /// Their state afterwards; `None` if it stays.
+    pub to: Option<DaemonState>,
+}
+
+impl Operation {
+    /// The table that the validator, the search and the cluster follow.
     #[must_use]
-    pub fn is_reachable(self) -> bool {
-        matches!(self, DaemonState::Up | DaemonState::Leaving)
+    pub fn transition(&self) -> Transition {
+        const ANY: &[DaemonState] = DaemonState::ALL;
+        const RUNNING: &[DaemonState] = &[Up, Leaving, Paused];
+        const ANSWERING: &[DaemonState] = &[Up, Leaving];
+        let (nodes, from, to): (_, &[_], _) = match self {
+            Self::Up(nodes) => (nodes.clone(), &[Down], Some(Up)),
+            Self::Kill(nodes) | Self::PowerOff(nodes) => (nodes.clone(), RUNNING, Some(Down)),
+            Self::Leave(nodes) => (nodes.clone(), &[Up], Some(Down)),
+            Self::Restart(nodes) => (nodes.clone(), RUNNING, Some(Up)),
+            Self::Pause(nodes) => (nodes.clone(), &[Up], Some(Paused)),
+            Self::Resume(nodes) => (nodes.clone(), &[Paused], Some(Up)),
+            Self::Partition(groups) => (groups.concat(), ANY, None),
+            Self::LinkDown(Link { node, .. })
+            | Self::LinkUp(Link { node, .. })
+            | Self::RingSeq(RingSeq { node, .. }) => (vec![*node], ANY, None),
+            Self::SetVotes(votes) => (vec![votes.sender()], ANSWERING, None),
+            Self::SetExpected(ExpectedVotes { node, .. })
+            | Self::Qdevice(Device { node, .. })
+            | Self::SetKey(Key { node, .. }) => (vec![*node], ANSWERING, None),
+            Self::Heal | Self::Reload(_) | Self::FaultOn(_) | Self::FaultOff(_) => {
+                (Vec::new(), ANY, None)
+            }
+        };
+        Transition { nodes, from, to }
+    }
+
+    /// Its nodes, if it does the same to each node of a list.
+    pub fn nodes_mut(&mut self) -> Option<&mut Vec<NodeId>> {
+        match self {
+            Self::Up(nodes)
+            | Self::Kill(nodes)
+            | Self::Leave(nodes)
+            | Self::Restart(nodes)
+            | Self::PowerOff(nodes)
+            | Self::Pause(nodes)
+            | Self::Resume(nodes) => Some(nodes),
+            Self::Partition(_)
+            | Self::Heal
+            | Self::LinkDown(_)
+            | Self::LinkUp(_)
+            | Self::SetVotes(_)
+            | Self::SetExpected(_)
+            | Self::Qdevice(_)
+            | Self::Reload(_)
+            | Self::SetKey(_)
+            | Self::RingSeq(_)
+            | Self::FaultOn(_)
+            | Self::FaultOff(_) => None,
+        }
     }
 }
 
-/// An operation of a step.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Operation {
-    /// Starts corosync.
-    Up(Vec<NodeId>),
-    /// Kills corosync (SIGKILL).
-    Kill(Vec<NodeId>),
-    /// Stops corosync cleanly (SIGTERM).
-    Leave(Vec<NodeId>),
-    /// Kills corosync and starts it at once.
-    Restart(Vec<NodeId>),
-    /// Kills corosync and the programs on the nodes.
-    PowerOff(Vec<NodeId>),
-    /// Pauses corosync (SIGSTOP).
-    Pause(Vec<NodeId>),
-    /// Resumes corosync (SIGCONT).
-    Resume(Vec<NodeId>),
-    /// Splits the network into these groups.
-    Partition(Vec<Vec<NodeId>>),
-    /// Ends all partitions.
-    Heal,
-    /// Cuts a link of a node, or restores it.
-    Link {
-        /// The node.
-        node: NodeId,
-        /// The link's number.
-        link: u8,
-        /// Whether it works.
-        up: bool,
-    },
-    /// Changes the votes of a node.
-    SetVotes {
-        /// The node that sends the request.
-        on: NodeId,
-        /// The node.
-        node: NodeId,
-        /// Its votes.
-        votes: u32,
-    },
-    /// Changes the expected votes.
-    SetExpected {
-        /// The node that sends the request.
-        on: NodeId,
-        /// The expected votes.
-        votes: u32,
-    },
-    /// Controls a node's quorum device.
-    Device(NodeId, DeviceAction),
-    /// Replaces corosync.conf on all nodes and reloads it on a node's ring, unless the node is down.
-    Reload(NodeId, Box<ClusterConfig>),
-    /// Sets or removes a cmap key.
-    SetKey {
-        /// The node.
-        node: NodeId,
-        /// The key.
-        key: String,
-        /// Its value, or `None` to remove it.
-        value: Option<Value>,
-    },
-    /// Raises a node's stored ring sequence number.
-    RingSeq {
-        /// The node.
-        node: NodeId,
-        /// The sequence number.
-        seq: u64,
-    },
-    /// Switches faults on or off.
-    Fault {
-        /// Their name.
-        name: String,
-        /// Whether to switch them on.
-        on: bool,
-    },
+impl fmt::Display for Operation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        values::write_key(self, f)
+    }
+}
+
+/// A link of a node.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, expecting = "a table like { node = 2, link = 1 }")]
+pub struct Link {
+    /// The node.
+    #[serde(with = "node")]
+    pub node: NodeId,
+    /// The link's number.
+    pub link: u8,
+}
+
+/// The votes of a node.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(
+    deny_unknown_fields,
+    expecting = "a table like { node = 1, votes = 2 }"
+)]
+pub struct Votes {
+    /// The node; 0 is the quorum device.
+    #[serde(with = "node")]
+    pub node: NodeId,
+    /// Its votes.
+    pub votes: u32,
+    /// The node that sends the request, if it is another one.
+    #[serde(
+        default,
+        with = "optional_node",
+        skip_serializing_if = "Option::is_none"
+    )]
+    pub on: Option<NodeId>,
+}
+
+impl Votes {
+    /// The node that sends the request.
+    #[must_use]
+    pub fn sender(&self) -> NodeId {
+        self.on.unwrap_or(self.node)
+    }
+}
+
+/// The expected votes of a cluster.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(
+    deny_unknown_fields,
+    expecting = "a table like { node = 1, votes = 2 }"
+)]
+pub struct ExpectedVotes {
+    /// The node that sends the request.
+    #[serde(with = "node")]
+    pub node: NodeId,
+    /// The expected votes.
+    pub votes: u32,
+}
+
+/// A stored ring sequence number.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, expecting = "a table like { node = 1, seq = 96 }")]
+pub struct RingSeq {
+    /// The node.
+    #[serde(with = "node")]
+    pub node: NodeId,
+    /// The sequence number.
+    #[serde(alias = "number")]
+    pub seq: u64,
+}
+
+/// A new corosync.conf.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct Reload {
+    /// The file's name.
+    pub file: String,
+    /// Once it is validated: the node on whose ring it is reloaded unless the node is down, and the content.
+    #[serde(skip)]
+    pub loaded: Option<(NodeId, Box<ClusterConfig>)>,
+}
+
+impl Reload {
+    /// A file that has not been read.
+    #[must_use]
+    pub fn of(file: impl Into<String>) -> Self {
+        let (file, loaded) = (file.into(), None);
+        Self { file, loaded }
+    }
+
+    /// The nodes of its node list.
+    pub fn nodes(&self) -> impl Iterator<Item = NodeId> {
+        let nodes = self.loaded.iter().flat_map(|(_, config)| config.nodes());
+        nodes.map(|node| node.id)
+    }
+}
+
+/// A change of a cmap key.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(
+    deny_unknown_fields,
+    expecting = "a table like { node = 1, key = \"quorum.expected_votes\", value = 3 }"
+)]
+pub struct Key {
+    #[serde(with = "node")]
+    node: NodeId,
+    key: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    value: Option<Literal>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    delete: Option<bool>,
+}
+
+impl Key {
+    /// Sets a key, or removes it. A value that looks like a number is one.
+    #[must_use]
+    pub fn new(node: NodeId, key: &str, value: Option<&str>) -> Self {
+        let literal = |text: &str| {
+            text.parse()
+                .map_or(Literal::Text(text.into()), Literal::Number)
+        };
+        Self {
+            node,
+            key: key.to_owned(),
+            value: value.map(literal),
+            delete: value.is_none().then_some(true),
+        }
+    }
+
+    /// The node, the key, and its value with the key's type; `None` removes the key.
+    ///
+    /// # Errors
+    ///
+    /// If the value does not fit the key.
+    pub fn typed(&self) -> Result<(NodeId, &str, Option<Value>), ScenarioErrorKind> {
+        let value = match (&self.value, self.delete) {
+            (None, Some(true)) => None,
+            (Some(Literal::Number(number)), None) => Some((number.to_string(), true)),
+            (Some(Literal::Text(text)), None) => Some((text.clone(), false)),
+            _ => return Err(ScenarioErrorKind::ValueOrDelete),
+        };
+        let value = value.map(|(text, is_number)| key_value(&self.key, &text, is_number));
+        let value = value.transpose().map_err(ScenarioErrorKind::Key)?;
+        Ok((self.node, &self.key, value))
+    }
+}
+
+/// An action of a node's quorum device.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(try_from = "DeviceTable", into = "DeviceTable")]
+pub struct Device {
+    /// The node.
+    pub node: NodeId,
+    /// The action.
+    pub action: DeviceAction,
 }
 
 /// An operation on a node's simulated quorum device. Like `corosync-qdevice`, it registers, polls
@@ -117,4 +300,51 @@ pub enum DeviceAction {
     Stop,
     /// Unregisters and stops the device.
     Unregister,
+}
+
+/// A [`Device`] in a scenario, with one of the optional keys.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(
+    deny_unknown_fields,
+    expecting = "a table like { node = 1, vote = true }"
+)]
+struct DeviceTable {
+    #[serde(with = "node")]
+    node: NodeId,
+    vote: Option<bool>,
+    master_wins: Option<bool>,
+    stop: Option<bool>,
+    unregister: Option<bool>,
+}
+
+impl TryFrom<DeviceTable> for Device {
+    type Error = ScenarioErrorKind;
+
+    fn try_from(table: DeviceTable) -> Result<Self, Self::Error> {
+        let action = match (table.vote, table.master_wins, table.stop, table.unregister) {
+            (Some(vote), None, None, None) => DeviceAction::Start { vote },
+            (None, Some(allow), None, None) => DeviceAction::MasterWins(allow),
+            (None, None, Some(true), None) => DeviceAction::Stop,
+            (None, None, None, Some(true)) => DeviceAction::Unregister,
+            _ => return Err(ScenarioErrorKind::Device),
+        };
+        let node = table.node;
+        Ok(Self { node, action })
+    }
+}
+
+impl From<Device> for DeviceTable {
+    fn from(Device { node, action }: Device) -> Self {
+        let mut table = Self {
+            node,
+            ..Self::default()
+        };
+        match action {
+            DeviceAction::Start { vote } | DeviceAction::Vote(vote) => table.vote = Some(vote),
+            DeviceAction::MasterWins(allow) => table.master_wins = Some(allow),
+            DeviceAction::Stop => table.stop = Some(true),
+            DeviceAction::Unregister => table.unregister = Some(true),
+        }
+        table
+    }
 }

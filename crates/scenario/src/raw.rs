@@ -6,11 +6,13 @@ use std::fmt;
 use serde::de::value::{MapAccessDeserializer, SeqAccessDeserializer};
 use serde::de::{MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
+use toml::de::{DeTable, DeValue};
 use toml::{Spanned, Value};
 
-use super::values::{Groups, Id, Ids, Word};
+use crate::operation::Operation;
+use crate::values::{Id, Ids, Word};
 
-/// The aliases below: keys of earlier releases, which error messages do not offer.
+/// The aliases: keys of earlier releases, which error messages do not offer.
 pub(super) const OLD_KEYS: [&str; 4] = ["before", "number", "ring_number", "running"];
 
 /// An expected event of a program.
@@ -94,26 +96,6 @@ pub(super) struct RawStep {
     pub(super) after: Option<Spanned<Word>>,
     pub(super) pace: Option<Spanned<Word>>,
     pub(super) on_call: Option<Spanned<RawCall>>,
-    pub(super) up: Option<Spanned<Value>>,
-    pub(super) kill: Option<Spanned<Value>>,
-    pub(super) leave: Option<Spanned<Value>>,
-    pub(super) restart: Option<Spanned<Value>>,
-    pub(super) power_off: Option<Spanned<Value>>,
-    pub(super) pause: Option<Spanned<Value>>,
-    pub(super) resume: Option<Spanned<Value>>,
-    pub(super) partition: Option<Spanned<Groups>>,
-    pub(super) heal: Option<Spanned<bool>>,
-    pub(super) link_down: Option<Spanned<RawLink>>,
-    pub(super) link_up: Option<Spanned<RawLink>>,
-    pub(super) set_votes: Option<Spanned<RawVotes>>,
-    pub(super) set_expected: Option<Spanned<RawExpected>>,
-    pub(super) qdevice: Option<Spanned<RawDevice>>,
-    pub(super) reload: Option<Spanned<String>>,
-    pub(super) set_key: Option<Spanned<RawKey>>,
-    #[serde(alias = "ring_number")]
-    pub(super) ring_seq: Option<Spanned<RawRingSeq>>,
-    pub(super) fault_on: Option<Spanned<Word>>,
-    pub(super) fault_off: Option<Spanned<Word>>,
     pub(super) expect: Option<Spanned<RawExpectations>>,
     pub(super) connected: Option<Spanned<Value>>,
     pub(super) check: Option<Spanned<String>>,
@@ -121,68 +103,55 @@ pub(super) struct RawStep {
     pub(super) node: Option<Spanned<Id>>,
     /// The time for `connected` and `check`.
     pub(super) within: Option<Spanned<Word>>,
+    /// All other keys; see [`gather_operations`].
+    #[serde(default, rename = "")]
+    pub(super) operations: Vec<Spanned<Operation>>,
 }
 
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields, expecting = "a table like { node = 2, link = 1 }")]
-pub(super) struct RawLink {
-    pub(super) node: Id,
-    pub(super) link: u8,
+/// The keys of a step that are not operations.
+pub(super) const STEP_KEYS: [&str; 9] = [
+    "at",
+    "after",
+    "pace",
+    "on_call",
+    "expect",
+    "connected",
+    "check",
+    "node",
+    "within",
+];
+
+/// Moves the operations of a step to [`RawStep::operations`], in the order of the file. `#[serde(flatten)]` would lose
+/// their places.
+pub(super) fn gather_operations(step: &mut DeTable<'_>) {
+    let keys = std::mem::take(step).into_iter();
+    let (own, mut others): (Vec<_>, Vec<_>) =
+        keys.partition(|(key, _)| STEP_KEYS.contains(&&**key.get_ref()));
+    others.sort_by_key(|(key, _)| key.span().start);
+    let operations = others.into_iter().map(|(key, value)| {
+        Spanned::new(
+            value.span(),
+            DeValue::Table(DeTable::from_iter([(key, value)])),
+        )
+    });
+    let operations = Spanned::new(0..0, DeValue::Array(operations.collect()));
+    step.extend(own);
+    step.insert(Spanned::new(0..0, "".into()), operations);
 }
 
-/// Sent from the node `on`, by default from `node` itself.
-#[derive(Debug, Deserialize)]
-#[serde(
-    deny_unknown_fields,
-    expecting = "a table like { node = 1, votes = 2 }"
-)]
-pub(super) struct RawVotes {
-    pub(super) node: Id,
-    pub(super) votes: u32,
-    pub(super) on: Option<Id>,
-}
-
-#[derive(Debug, Deserialize)]
-#[serde(
-    deny_unknown_fields,
-    expecting = "a table like { node = 1, votes = 2 }"
-)]
-pub(super) struct RawExpected {
-    pub(super) node: Id,
-    pub(super) votes: u32,
-}
-
-#[derive(Debug, Deserialize)]
-#[serde(
-    deny_unknown_fields,
-    expecting = "a table like { node = 1, vote = true }"
-)]
-pub(super) struct RawDevice {
-    pub(super) node: Id,
-    pub(super) vote: Option<bool>,
-    pub(super) master_wins: Option<bool>,
-    pub(super) stop: Option<bool>,
-    pub(super) unregister: Option<bool>,
-}
-
-#[derive(Debug, Deserialize)]
-#[serde(
-    deny_unknown_fields,
-    expecting = "a table like { node = 1, key = \"quorum.expected_votes\", value = 3 }"
-)]
-pub(super) struct RawKey {
-    pub(super) node: Id,
-    pub(super) key: String,
-    pub(super) value: Option<Value>,
-    pub(super) delete: Option<bool>,
-}
-
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields, expecting = "a table like { node = 1, seq = 96 }")]
-pub(super) struct RawRingSeq {
-    pub(super) node: Id,
-    #[serde(alias = "number")]
-    pub(super) seq: u64,
+/// Applies [`gather_operations`] to the steps of a scenario.
+pub(super) fn gather_operations_of_steps(scenario: &mut DeTable<'_>) {
+    for (key, steps) in scenario.iter_mut() {
+        if let ("step" | "setup" | "before", DeValue::Array(steps)) =
+            (&**key.get_ref(), steps.get_mut())
+        {
+            for step in steps.iter_mut() {
+                if let DeValue::Table(step) = step.get_mut() {
+                    gather_operations(step);
+                }
+            }
+        }
+    }
 }
 
 #[derive(Debug, Deserialize)]

@@ -1,16 +1,20 @@
 //! A validated scenario and its steps.
 
+use std::fmt;
 use std::time::{Duration, SystemTime};
 
 use quorate_conf::ClusterConfig;
 use quorate_engine::{Compat, NodeId};
+use serde::{Serialize, Serializer};
 
 use crate::condition::{Condition, ConditionKind};
 use crate::event_expectation::EventExpectation;
 use crate::expectation::Expectation;
 use crate::fault::{Fault, Function};
-use crate::operation::Operation;
+use crate::operation::{Operation, Reload};
 use crate::report::Place;
+use crate::time;
+use crate::values::{self, nodes};
 
 /// A validated scenario: all nodes exist, and every operation is possible after the previous steps.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -98,28 +102,54 @@ pub struct Step {
     pub conditions: Vec<Condition>,
 }
 
-/// The time of a step.
-#[derive(Clone, PartialEq, Eq, Debug)]
+/// The time of a step. `Display` writes it as in a scenario: `after = "1s"`.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+#[serde(rename_all = "snake_case")]
 pub enum When {
     /// A virtual time.
-    At(Duration),
+    At(#[serde(with = "time")] Duration),
     /// A time after the previous step.
-    After(Duration),
+    After(#[serde(with = "time")] Duration),
     /// When the cluster and all programs are idle.
+    #[serde(rename = "pace", serialize_with = "idle")]
     Idle,
     /// When a program calls a function, before corosync handles the call.
+    #[serde(rename = "on_call")]
     Call(Trigger),
 }
 
+fn idle<S: Serializer>(to: S) -> Result<S::Ok, S::Error> {
+    to.serialize_str("idle")
+}
+
+impl fmt::Display for When {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        values::write_key(self, f)
+    }
+}
+
+impl Step {
+    /// The step as a table `[[step]]`, without its expectations and conditions.
+    #[must_use]
+    pub fn to_toml(&self) -> String {
+        let operation = self
+            .operation
+            .iter()
+            .map(|operation| format!("{operation}\n"));
+        format!("[[step]]\n{}\n{}", self.when, String::from_iter(operation))
+    }
+}
+
 /// A call that a step waits for.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct Trigger {
-    /// The nodes of the program; empty for all nodes.
-    pub nodes: Vec<NodeId>,
     /// The function.
     pub function: Function,
     /// The number of the call, counted from 1 after the previous step.
     pub nth: u64,
+    /// The nodes of the program; empty for all nodes.
+    #[serde(rename = "node", with = "nodes", skip_serializing_if = "Vec::is_empty")]
+    pub nodes: Vec<NodeId>,
 }
 
 impl Scenario {
@@ -143,11 +173,11 @@ impl Scenario {
     #[must_use]
     pub fn added_nodes(&self) -> Vec<NodeId> {
         let steps = self.steps.iter().filter_map(|step| step.operation.as_ref());
-        let nodes = steps.flat_map(|operation| match operation {
-            Operation::Reload(_, config) => config.nodes(),
-            _ => &[],
+        let reloads = steps.filter_map(|operation| match operation {
+            Operation::Reload(reload) => Some(reload),
+            _ => None,
         });
-        nodes.map(|node| node.id).collect()
+        reloads.flat_map(Reload::nodes).collect()
     }
 
     /// Whether steps have commands, which only `quorate run` runs.

@@ -11,6 +11,16 @@ pub fn parse(text: &str) -> Option<Duration> {
     })
 }
 
+/// Writes a time in the largest of `s`, `ms` and `us` that is exact.
+pub(crate) fn serialize<S: serde::Serializer>(time: &Duration, to: S) -> Result<S::Ok, S::Error> {
+    let micros = time.as_micros();
+    to.serialize_str(&match (micros % 1_000_000, micros % 1000) {
+        (0, _) => format!("{}s", micros / 1_000_000),
+        (_, 0) => format!("{}ms", micros / 1000),
+        _ => format!("{micros}us"),
+    })
+}
+
 /// A number and one of `us`, `ms`, `s`, `m` and `h`. humantime refuses some fractions, such as `0.0001h`.
 fn with_fraction(text: &str) -> Option<Duration> {
     let digits = text.find(|c: char| !c.is_ascii_digit() && c != '.')?;

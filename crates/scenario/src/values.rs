@@ -1,15 +1,14 @@
-//! Values of scenarios with errors in TOML's terms instead of Rust's.
+//! Reads and writes the values of scenarios.
 
 use std::fmt;
 use std::ops::Deref;
 
 use quorate_engine::NodeId;
 use serde::de::Error;
-use serde::{Deserialize, Deserializer};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use toml::Value;
 
 use super::error::ScenarioErrorKind;
-use quorate_conf::SourceSpan;
 
 /// A keyword. A value of another type becomes the empty string, so that the check of the keyword
 /// reports the permitted ones.
@@ -24,9 +23,13 @@ pub(super) struct Id(pub(super) NodeId);
 #[derive(Debug)]
 pub(super) struct Ids(pub(super) Vec<NodeId>);
 
-/// Lists of node ids.
-#[derive(Debug)]
-pub(super) struct Groups(pub(super) Vec<Vec<NodeId>>);
+/// The value of a key of corosync.conf or cmap, where `true` and `false` are 1 and 0.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+#[serde(untagged)]
+pub(super) enum Literal {
+    Number(i64),
+    Text(String),
+}
 
 impl Deref for Word {
     type Target = str;
@@ -55,11 +58,78 @@ impl<'de> Deserialize<'de> for Ids {
     }
 }
 
-impl<'de> Deserialize<'de> for Groups {
+impl<'de> Deserialize<'de> for Literal {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let lists = |value: &Value| value.as_array()?.iter().map(list).collect();
-        read_value(deserializer, lists, ScenarioErrorKind::Groups).map(Groups)
+        let read = |value: &Value| match value {
+            Value::Integer(number) => Some(Self::Number(*number)),
+            Value::Boolean(on) => Some(Self::Number((*on).into())),
+            Value::String(text) => Some(Self::Text(text.clone())),
+            _ => None,
+        };
+        read_value(deserializer, read, ScenarioErrorKind::Literal)
     }
+}
+
+/// Defines a module for `#[serde(with = …)]` by a function that reads a TOML value and one that returns what to write.
+macro_rules! spelling {
+    ($name:ident: $type:ty, $read:expr, $error:ident, $write:expr) => {
+        pub(super) mod $name {
+            use super::*;
+
+            pub(crate) fn deserialize<'de, D: Deserializer<'de>>(
+                from: D,
+            ) -> Result<$type, D::Error> {
+                read_value(from, $read, ScenarioErrorKind::$error)
+            }
+
+            pub(crate) fn serialize<S: Serializer>(
+                value: &$type,
+                to: S,
+            ) -> Result<S::Ok, S::Error> {
+                let write: fn(&$type) -> Value = $write;
+                write(value).serialize(to)
+            }
+        }
+    };
+}
+
+spelling!(node: NodeId, id, Id, |node| node.0.into());
+spelling!(optional_node: Option<NodeId>, |value| id(value).map(Some), Id, |node| node.unwrap_or_default().0.into());
+spelling!(nodes: Vec<NodeId>, ids, Ids, |nodes| match nodes[..] {
+    [node] => node.0.into(),
+    _ => array(nodes),
+});
+spelling!(groups: Vec<Vec<NodeId>>, |value| value.as_array()?.iter().map(list).collect(), Groups, |groups| {
+    Value::Array(groups.iter().map(|group| array(group)).collect())
+});
+
+/// An operation without an argument: `heal = true`.
+pub(super) mod only_true {
+    use super::*;
+
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<(), D::Error> {
+        let read = |value: &Value| value.as_bool()?.then_some(());
+        read_value(from, read, ScenarioErrorKind::OnlyTrue)
+    }
+
+    pub(crate) fn serialize<S: Serializer>(to: S) -> Result<S::Ok, S::Error> {
+        to.serialize_bool(true)
+    }
+}
+
+fn array(nodes: &[NodeId]) -> Value {
+    Value::Array(nodes.iter().map(|node| node.0.into()).collect())
+}
+
+/// Writes a variant of an enum as a key with its value, and tables in that value inline.
+pub(super) fn write_key(variant: &impl Serialize, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    let mut table = String::new();
+    let written = variant.serialize(toml::ser::ValueSerializer::new(&mut table));
+    written.map_err(|_| fmt::Error)?;
+    let key = table
+        .strip_prefix('{')
+        .and_then(|key| key.strip_suffix('}'));
+    f.write_str(key.ok_or(fmt::Error)?.trim())
 }
 
 /// Reads a value, or fails with this error.
@@ -90,57 +160,4 @@ pub(super) fn ids(value: &Value) -> Option<Vec<NodeId>> {
         Some(id) => Some(vec![id]),
         None => list(value),
     }
-}
-
-/// The cause of an error of syntax that TOML's message misses.
-pub(super) fn mistyped(message: &str, place: &SourceSpan) -> Option<ScenarioErrorKind> {
-    let rest: String = place.text.chars().skip(place.column - 1).collect();
-    let reason = if rest.starts_with(['“', '”', '„', '‘', '’']) {
-        "has typographic quotes; expected straight ones (\")"
-    } else if rest.starts_with('\u{a0}') {
-        "has a no-break space; expected a space"
-    } else if message.contains("invalid date") {
-        "expected a number, a list such as [2, 3, 4], or text in quotes"
-    } else {
-        return None;
-    };
-    Some(ScenarioErrorKind::Toml(reason.to_owned()))
-}
-
-/// Rephrases an error of serde in TOML's terms instead of Rust's.
-pub(super) fn explain(message: &str) -> ScenarioErrorKind {
-    let message = message.replace('`', "").replace('\n', "; ");
-    if let Some((key, expected)) = message
-        .strip_prefix("unknown field ")
-        .and_then(|rest| rest.split_once(", "))
-    {
-        return ScenarioErrorKind::Key(format!("{key}: unknown key; {expected}"));
-    }
-    if let Some(key) = message.strip_prefix("missing field ") {
-        return ScenarioErrorKind::Toml(format!("requires the key {key}"));
-    }
-    if let Some(key) = message.strip_prefix("duplicate field ") {
-        return ScenarioErrorKind::Key(format!(
-            "{key}: also given by its old name; use only {key}"
-        ));
-    }
-    let wrong = ["invalid type: ", "invalid value: ", "invalid length "];
-    let wrong = wrong.iter().find_map(|start| message.strip_prefix(start));
-    let Some((found, expected)) = wrong.and_then(|text| text.rsplit_once(", expected ")) else {
-        return ScenarioErrorKind::Toml(message);
-    };
-    let number = |max: &dyn fmt::Display| format!("a number from 0 to {max}");
-    let expected = match expected {
-        "a string" => "text in quotes".to_owned(),
-        "a boolean" => "true or false".to_owned(),
-        "a sequence" if found == "map" => "a list of tables: [[…]] or [{ … }]".to_owned(),
-        "a sequence" => "a list".to_owned(),
-        "a map" => "a table".to_owned(),
-        "u32" => number(&u32::MAX),
-        // TOML's largest number.
-        "u64" => number(&i64::MAX),
-        "i32" | "f64" => "a number".to_owned(),
-        other => other.to_owned(),
-    };
-    ScenarioErrorKind::Toml(format!("expected {expected}"))
 }

@@ -1,5 +1,7 @@
 //! Applies an [`Operation`] to a cluster.
 
+use quorate_engine::NodeId;
+use quorate_proto::CsError;
 use quorate_scenario::{DaemonState, Operation, Situation};
 
 use crate::cluster::{Cluster, OperationError};
@@ -8,7 +10,11 @@ impl Cluster {
     /// What decides which operations are possible now.
     #[must_use]
     pub fn situation(&self) -> Situation {
-        let state = |node| Some((node, self.daemon_state(node)?));
+        // A node that is leaving cannot be relied on.
+        let state = |node| match self.daemon_state(node)? {
+            DaemonState::Leaving => Some((node, DaemonState::Down)),
+            state => Some((node, state)),
+        };
         Situation {
             nodes: self.nodes().filter_map(state).collect(),
             config: self.config().clone(),
@@ -16,47 +22,68 @@ impl Cluster {
         }
     }
 
-    /// Runs an operation.
+    /// Runs an operation. Returns the answer of votequorum, if the operation is a request to it.
     ///
     /// # Errors
     ///
-    /// If it is not possible in the cluster's state. A request that votequorum rejects is not an
-    /// error.
-    pub fn operate(&mut self, operation: &Operation) -> Result<(), OperationError> {
+    /// If it is not possible in the cluster's state.
+    pub fn operate(&mut self, operation: &Operation) -> Result<CsError, OperationError> {
+        self.permits(operation)?;
         match operation {
-            Operation::Up(nodes) => nodes.iter().try_for_each(|&node| self.up(node)),
-            Operation::Kill(nodes) => nodes.iter().try_for_each(|&node| self.kill(node)),
-            Operation::Leave(nodes) => nodes.iter().try_for_each(|&node| self.leave(node)),
-            Operation::Restart(nodes) => nodes.iter().try_for_each(|&node| self.restart(node)),
-            Operation::PowerOff(nodes) => nodes.iter().try_for_each(|&node| self.power_off(node)),
-            Operation::Pause(nodes) => nodes.iter().try_for_each(|&node| self.pause(node)),
-            Operation::Resume(nodes) => nodes.iter().try_for_each(|&node| self.resume(node)),
-            Operation::Partition(groups) => self.partition(groups),
-            Operation::Heal => {
-                self.heal();
-                Ok(())
-            }
-            Operation::Link { node, link, up } => self.set_link(*node, *link, *up),
-            Operation::SetVotes { on, node, votes } => self.set_votes(*on, *node, *votes).map(drop),
-            Operation::SetExpected { on, votes } => self.set_expected(*on, *votes).map(drop),
-            Operation::Device(node, action) => self.device(*node, *action),
-            Operation::Reload(node, config) => {
-                let config = (**config).clone();
-                if self.daemon_state(*node) == Some(DaemonState::Down) {
-                    self.replace_config(config);
-                    return Ok(());
+            Operation::Up(nodes) => self.on_each(nodes, Self::up)?,
+            Operation::Kill(nodes) => self.on_each(nodes, Self::kill)?,
+            Operation::Leave(nodes) => self.on_each(nodes, Self::leave)?,
+            Operation::Restart(nodes) => self.on_each(nodes, Self::restart)?,
+            Operation::PowerOff(nodes) => self.on_each(nodes, Self::power_off)?,
+            Operation::Pause(nodes) => self.on_each(nodes, Self::pause)?,
+            Operation::Resume(nodes) => self.on_each(nodes, Self::resume)?,
+            Operation::Partition(groups) => self.partition(groups)?,
+            Operation::Heal => self.heal(),
+            Operation::LinkDown(link) => self.set_link(link.node, link.link, false)?,
+            Operation::LinkUp(link) => self.set_link(link.node, link.link, true)?,
+            Operation::SetVotes(set) => return self.set_votes(set.sender(), set.node, set.votes),
+            Operation::SetExpected(set) => return self.set_expected(set.node, set.votes),
+            Operation::Qdevice(device) => self.device(device.node, device.action)?,
+            Operation::Reload(reload) => {
+                let unread =
+                    || OperationError::Invalid(format!("{} has not been read", reload.file));
+                let (node, config) = reload.loaded.clone().ok_or_else(unread)?;
+                match self.daemon_state(node) {
+                    Some(DaemonState::Down) => self.replace_config(*config),
+                    _ => drop(self.reload(node, *config)?),
                 }
-                self.reload(*node, config).map(|_| ())
             }
-            Operation::SetKey { node, key, value } => self.set_key(*node, key, value.clone()),
-            Operation::RingSeq { node, seq } => {
-                self.raise_ring_seq(*node, *seq);
-                Ok(())
+            Operation::SetKey(key) => {
+                let (node, key, value) = key
+                    .typed()
+                    .map_err(|error| OperationError::Invalid(error.to_string()))?;
+                self.set_key(node, key, value)?;
             }
-            Operation::Fault { name, on } => {
-                self.switch_fault(name, *on);
-                Ok(())
+            Operation::RingSeq(ring) => self.raise_ring_seq(ring.node, ring.seq),
+            Operation::FaultOn(name) => self.switch_fault(name, true),
+            Operation::FaultOff(name) => self.switch_fault(name, false),
+        }
+        Ok(CsError::CS_OK)
+    }
+
+    /// Examines all nodes of an operation first, so that it is not half done.
+    fn permits(&self, operation: &Operation) -> Result<(), OperationError> {
+        let transition = operation.transition();
+        for node in transition.nodes {
+            match self.daemon_state(node) {
+                Some(state) if transition.from.contains(&state) => {}
+                Some(state) => return Err(OperationError::State(node, state)),
+                None => return Err(OperationError::UnknownNode(node)),
             }
         }
+        Ok(())
+    }
+
+    fn on_each(
+        &mut self,
+        nodes: &[NodeId],
+        change: fn(&mut Self, NodeId) -> Result<(), OperationError>,
+    ) -> Result<(), OperationError> {
+        nodes.iter().try_for_each(|&node| change(self, node))
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
+use quorate_sim::scenario::Scenario;
 use quorate_testkit::command::{printed, quorate, quorate_command};
 use quorate_testkit::{Scratch, Suite, source_root};
 
@@ -84,49 +85,53 @@ fn manual_lists_every_command_and_option() {
     }
 }
 
-/// The section that describes the fields of each type of the parser.
-const KEYS: [(&str, &str); 13] = [
-    ("RawScenario", "FILE"),
-    ("RawCluster", "CLUSTER"),
-    ("RawFault", "FAULTS"),
-    ("RawCall", "STEPS"),
-    ("RawStep", "STEPS"),
-    ("RawLink", "STEPS"),
-    ("RawVotes", "STEPS"),
-    ("RawExpected", "STEPS"),
-    ("RawDevice", "STEPS"),
-    ("RawKey", "STEPS"),
-    ("RawRingSeq", "STEPS"),
-    ("RawExpectation", "EXPECTATIONS"),
-    ("RawFinal", "FINAL EXPECTATIONS"),
+/// Each table of a scenario, with `?` in place of a key, and the section that describes its keys.
+const TABLES: [(&str, &str); 6] = [
+    ("?", "FILE"),
+    ("[cluster]\n?", "CLUSTER"),
+    ("[[fault]]\n?", "FAULTS"),
+    ("[[step]]\n?", "STEPS"),
+    ("[[step]]\nexpect = { ? }", "EXPECTATIONS"),
+    ("[expect]\n?", "FINAL EXPECTATIONS"),
 ];
 
+/// The keys that the parser offers in place of an unknown one; none if no table is expected there.
+fn offered(table: &str) -> Vec<String> {
+    let text = table.replace('?', "unknown = 1");
+    let error =
+        Scenario::parse("keys", &text, &|name| Err(name.to_owned())).expect_err("an unknown key");
+    let reason = error.reason();
+    let keys = reason
+        .strip_prefix("unknown: unknown key; expected ")
+        .unwrap_or_default();
+    let words = keys.trim_start_matches("one of ").split([',', ' ']);
+    words
+        .filter(|word| !["", "or"].contains(word))
+        .map(str::to_owned)
+        .collect()
+}
+
 fn manual_lists_every_scenario_key() {
-    let source = source_root().join("crates/sim/src/scenario/raw.rs");
-    let source = fs::read_to_string(source).expect("the parser is there");
     let page = page("quorate-scenario.5");
     let sections = parts(&page, ".SH ");
-    let parsed: Vec<_> = parts(&source, "pub(super) struct ")
-        .into_iter()
-        .filter_map(|(name, text)| Some((name.strip_suffix(" {")?, text.split("\n}").next()?)))
-        .collect();
-    let names: BTreeSet<_> = parsed.iter().map(|(name, _)| *name).collect();
-    assert_eq!(names, KEYS.iter().map(|(name, _)| *name).collect());
-    let mut known: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
-    for (name, fields) in parsed {
-        let heading = KEYS.iter().find(|(known, _)| *known == name);
-        let (_, heading) = heading.expect("known");
-        let section = sections.iter().find(|(title, _)| title == heading);
-        let (_, text) = section.expect("the section is there");
-        let keys: BTreeSet<_> = fields
-            .lines()
-            .filter_map(|line| line.trim().strip_prefix("pub(super) ")?.split(':').next())
-            .collect();
-        assert!(keys.len() > 1, "{name}: {keys:?}");
-        for key in &keys {
-            assert!(bold(text).contains(key), "{name}: {key} in {heading}");
+    let mut known: BTreeMap<&str, BTreeSet<String>> = BTreeMap::new();
+    for (table, heading) in TABLES {
+        let mut keys = offered(table);
+        assert!(keys.len() > 1, "{table}: {keys:?}");
+        if table == "[[step]]\n?" {
+            let inner = keys.iter().filter(|key| *key != "expect");
+            let inner: Vec<_> = inner
+                .flat_map(|key| offered(&format!("[[step]]\n{key} = {{ ? }}")))
+                .collect();
+            assert!(inner.iter().any(|key| key == "master_wins"), "{inner:?}");
+            keys.extend(inner);
         }
-        known.entry(*heading).or_default().extend(keys);
+        let section = sections.iter().find(|(title, _)| *title == heading);
+        let (_, text) = section.expect("the section is there");
+        for key in &keys {
+            assert!(bold(text).contains(key.as_str()), "{key} in {heading}");
+        }
+        known.entry(heading).or_default().extend(keys);
     }
     for (heading, keys) in known {
         let (_, text) = sections

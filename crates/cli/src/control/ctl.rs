@@ -1,12 +1,15 @@
 //! `quorate ctl`: controls a served cluster.
 
-use std::collections::BTreeMap;
 use std::process::ExitCode;
 
-use quorate_control::{Client, ClusterName, Reply, Request, step};
+use quorate_control::{Client, ClusterName, Reply, Request};
+use quorate_engine::NodeId;
+use quorate_scenario::{
+    self as scenario, DaemonState, DeviceAction, ExpectedVotes, Key, Operation, Votes,
+};
 
 use super::ClusterSelection;
-use super::commands::{Command, Device, Switch};
+use super::commands::{self, Command, Device, Switch};
 use crate::output::{self, CommandError};
 use crate::values::NodeNames;
 
@@ -70,10 +73,7 @@ fn command_line() -> String {
 
 fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
     let mut nodes = Nodes(&mut client);
-    let change = |step| Request::Change {
-        step,
-        files: BTreeMap::new(),
-    };
+    let change = |operation| Request::from(&operation);
     let request = match command {
         Command::List => unreachable!("it requires no cluster"),
         Command::Status { json } => {
@@ -96,66 +96,68 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
             match connected {
                 None => Request::Wait { limit_ms },
                 Some(node) => Request::WaitConnected {
-                    node: nodes.one(node)?,
+                    node: nodes.one(node)?.0,
                     connections: *connections,
                     limit_ms,
                 },
             }
         }
-        Command::Up(list) => change(step::nodes("up", &nodes.lists(&list.nodes)?.concat())),
-        Command::Kill(list) => change(step::nodes("kill", &nodes.lists(&list.nodes)?.concat())),
-        Command::Leave(list) => change(step::nodes("leave", &nodes.lists(&list.nodes)?.concat())),
-        Command::Restart(list) => {
-            change(step::nodes("restart", &nodes.lists(&list.nodes)?.concat()))
-        }
-        Command::PowerOff(list) => change(step::nodes(
-            "power_off",
-            &nodes.lists(&list.nodes)?.concat(),
-        )),
-        Command::Pause(list) => change(step::nodes("pause", &nodes.lists(&list.nodes)?.concat())),
-        Command::Resume(list) => change(step::nodes("resume", &nodes.lists(&list.nodes)?.concat())),
-        Command::Partition { groups } => change(step::partition(&nodes.lists(groups)?)),
-        Command::Heal => change("heal = true".to_owned()),
-        Command::LinkDown(link) => change(step::link(nodes.one(&link.node)?, link.link, false)),
-        Command::LinkUp(link) => change(step::link(nodes.one(&link.node)?, link.link, true)),
-        Command::Setvotes { node, votes, on } => {
-            let on = on.as_ref().map(|on| nodes.one(on)).transpose()?;
-            change(step::set_votes(nodes.one(node)?, *votes, on))
-        }
-        Command::Setexpected { votes, on } => {
-            let on = match on {
+        Command::Up(list) => change(Operation::Up(nodes.all(list)?)),
+        Command::Kill(list) => change(Operation::Kill(nodes.all(list)?)),
+        Command::Leave(list) => change(Operation::Leave(nodes.all(list)?)),
+        Command::Restart(list) => change(Operation::Restart(nodes.all(list)?)),
+        Command::PowerOff(list) => change(Operation::PowerOff(nodes.all(list)?)),
+        Command::Pause(list) => change(Operation::Pause(nodes.all(list)?)),
+        Command::Resume(list) => change(Operation::Resume(nodes.all(list)?)),
+        Command::Partition { groups } => change(Operation::Partition(nodes.lists(groups)?)),
+        Command::Heal => change(Operation::Heal),
+        Command::LinkDown(link) => change(Operation::LinkDown(nodes.link(link)?)),
+        Command::LinkUp(link) => change(Operation::LinkUp(nodes.link(link)?)),
+        Command::Setvotes { node, votes, on } => change(Operation::SetVotes(Votes {
+            node: nodes.one(node)?,
+            votes: *votes,
+            on: on.as_ref().map(|on| nodes.one(on)).transpose()?,
+        })),
+        &Command::Setexpected { votes, ref on } => {
+            let node = match on {
                 Some(node) => nodes.one(node)?,
                 None => {
                     let nodes = client.status(u64::MAX)?.nodes;
-                    let up = nodes.iter().find(|node| node.running == "up");
-                    up.ok_or("no node is up".to_owned())?.id
+                    let up = nodes.iter().find(|node| node.state() == DaemonState::Up);
+                    NodeId(up.ok_or("no node is up".to_owned())?.id)
                 }
             };
-            change(step::set_expected(on, *votes))
+            change(Operation::SetExpected(ExpectedVotes { node, votes }))
         }
-        Command::Qdevice { node, action } => {
-            let action = match action {
-                Device::Vote => "vote = true",
-                Device::Abstain => "vote = false",
-                Device::Stop => "stop = true",
-                Device::Unregister => "unregister = true",
-            };
-            change(step::qdevice(nodes.one(node)?, action))
-        }
+        Command::Qdevice { node, action } => change(Operation::Qdevice(scenario::Device {
+            node: nodes.one(node)?,
+            action: match action {
+                Device::Vote => DeviceAction::Start { vote: true },
+                Device::Abstain => DeviceAction::Start { vote: false },
+                Device::Stop => DeviceAction::Stop,
+                Device::Unregister => DeviceAction::Unregister,
+            },
+        })),
         Command::Reload { file } => {
-            let name = file.display().to_string();
             let text = quorate_sim::input::bytes(file);
             let text = text.map_err(|error| CommandError::new(error, crate::USAGE))?;
-            Request::Change {
-                step: step::reload(&name),
-                files: [(name, text)].into(),
-            }
+            Request::reload(&file.to_string_lossy(), text)
         }
         Command::SetKey {
             node, key, value, ..
-        } => change(step::set_key(nodes.one(node)?, key, value.as_deref())),
-        Command::Fault { fault, state } => change(step::fault(fault, *state == Switch::On)),
-        Command::Do { step } => change(step.clone()),
+        } => change(Operation::SetKey(Key::new(
+            nodes.one(node)?,
+            key,
+            value.as_deref(),
+        ))),
+        Command::Fault { fault, state } => change(match state {
+            Switch::On => Operation::FaultOn(fault.clone()),
+            Switch::Off => Operation::FaultOff(fault.clone()),
+        }),
+        Command::Do { step } => Request::Change {
+            step: step.clone(),
+            files: Default::default(),
+        },
     };
     match client.ask(&request)? {
         Reply::Done {
@@ -179,11 +181,22 @@ impl Nodes<'_> {
         })
     }
 
-    fn one(&mut self, word: &str) -> Result<u32, CommandError> {
-        self.read(|names| names.node(word))
+    fn one(&mut self, word: &str) -> Result<NodeId, CommandError> {
+        self.read(|names| names.node(word).map(NodeId))
     }
 
-    fn lists(&mut self, words: &[String]) -> Result<Vec<Vec<u32>>, CommandError> {
-        self.read(|names| words.iter().map(|word| names.list(word)).collect())
+    fn lists(&mut self, words: &[String]) -> Result<Vec<Vec<NodeId>>, CommandError> {
+        let list =
+            |names: &NodeNames, word| Ok(names.list(word)?.into_iter().map(NodeId).collect());
+        self.read(|names| words.iter().map(|word| list(names, word)).collect())
+    }
+
+    fn all(&mut self, list: &commands::Nodes) -> Result<Vec<NodeId>, CommandError> {
+        Ok(self.lists(&list.nodes)?.concat())
+    }
+
+    fn link(&mut self, link: &commands::Link) -> Result<scenario::Link, CommandError> {
+        let (node, link) = (self.one(&link.node)?, link.link);
+        Ok(scenario::Link { node, link })
     }
 }

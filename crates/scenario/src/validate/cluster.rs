@@ -3,7 +3,7 @@
 use quorate_engine::{Compat, NodeId};
 use toml::{Spanned, Value};
 
-use super::Source;
+use super::source::Source;
 use crate::error::{ScenarioError, ScenarioErrorKind};
 use crate::raw::RawCluster;
 use crate::values::number;
@@ -18,7 +18,7 @@ pub(super) struct Checked {
 }
 
 pub(super) fn cluster(
-    source: Source<'_>,
+    source: &Source<'_>,
     raw: &Spanned<RawCluster>,
 ) -> Result<Checked, ScenarioError> {
     let cluster = raw.get_ref();
@@ -71,7 +71,7 @@ pub(super) fn cluster(
 
 /// The machine that `hosts` and `other_machine` describe.
 fn machine(
-    source: Source<'_>,
+    source: &Source<'_>,
     cluster: &RawCluster,
     warnings: &mut Vec<String>,
 ) -> Result<Machine, ScenarioError> {
@@ -114,7 +114,7 @@ fn set_votes(config: &mut ClusterConfig, value: &Value) -> Option<()> {
 }
 
 /// A value as in corosync.conf, where `true` and `false` are 1 and 0.
-pub(super) fn plain_text(value: &Value) -> Option<String> {
+fn plain_text(value: &Value) -> Option<String> {
     match value {
         Value::Integer(number) => Some(number.to_string()),
         Value::Boolean(on) => Some(u8::from(*on).to_string()),

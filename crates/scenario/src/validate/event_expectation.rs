@@ -6,7 +6,8 @@ use quorate_engine::NodeId;
 use quorate_ipc::Service;
 use toml::{Spanned, Value};
 
-use super::{Source, States};
+use super::situation::States;
+use super::source::Source;
 use crate::api::Argument;
 use crate::client_event::{arguments_of, events_of};
 use crate::error::{ScenarioError, ScenarioErrorKind};
@@ -20,7 +21,7 @@ pub(super) type RawEventList = Option<Spanned<Vec<Spanned<RawEvent>>>>;
 
 /// Validates the lists of events of a table.
 pub(super) fn event_expectations(
-    source: Source<'_>,
+    source: &Source<'_>,
     known: &States,
     nodes: &[NodeId],
     lists: [(&RawEventList, bool); 2],

@@ -6,19 +6,20 @@ use std::ops::Range;
 use quorate_engine::NodeId;
 use toml::{Spanned, Value};
 
-use super::{Source, States};
+use super::situation::States;
+use super::source::Source;
 use crate::error::{ScenarioError, ScenarioErrorKind};
 use crate::fault::{Action, CallFilter, Fault, Function, connect_errno, service_named};
 use crate::raw::{RawCall, RawFault};
+use crate::scenario::Trigger;
 use crate::values::{Word, ids};
-use crate::{Trigger, time};
 
 /// More events would exceed any queue.
 const BURST_MAX: u32 = 10_000;
 
 #[derive(Clone, Copy)]
 pub(super) struct FaultChecker<'a> {
-    pub(super) source: Source<'a>,
+    pub(super) source: &'a Source<'a>,
     pub(super) nodes: &'a States,
 }
 
@@ -111,10 +112,7 @@ impl FaultChecker<'_> {
             actions.push(Action::Error(error));
         }
         if let Some(text) = &fault.delay {
-            let Some(time) = time::parse(text.get_ref()) else {
-                return self.error(text.span(), ScenarioErrorKind::Time);
-            };
-            actions.push(Action::Delay(time));
+            actions.push(Action::Delay(self.source.time(text)?));
         }
         if let Some(what) = &fault.drop {
             actions.push(match &**what.get_ref() {

@@ -16,6 +16,12 @@ pub enum OperationError {
     /// The configuration has no such node.
     #[error("node {0} is not in the node list")]
     UnknownNode(NodeId),
+    /// The node's state does not permit the operation.
+    #[error("node {0} is {1}")]
+    State(NodeId, DaemonState),
+    /// The operation has not been validated, and is not valid.
+    #[error("{0}")]
+    Invalid(String),
     /// The node is down.
     #[error("node {0} is down")]
     Down(NodeId),

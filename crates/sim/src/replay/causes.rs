@@ -7,7 +7,7 @@ use quorate_engine::NodeId;
 use super::events::{EventKind, Observation, RecordedEvent};
 use crate::cluster::DeviceAction;
 use crate::log::View;
-use crate::scenario::Operation;
+use crate::scenario::{Device, ExpectedVotes, Operation, Votes};
 
 /// The quorum device's flags in `votequorum_info.flags`.
 const REGISTERED: u32 = 64;
@@ -70,10 +70,12 @@ pub(super) fn set_votes(here: NodeId, before: &View, observation: &Observation) 
         let old = before.nodes.iter().find(|old| old.id == node.id);
         old.is_some_and(|old| old.votes != node.votes)
     });
-    let set = changed.map(|node| Operation::SetVotes {
-        on: here,
-        node: NodeId(node.id),
-        votes: node.votes,
+    let set = changed.map(|node| {
+        Operation::SetVotes(Votes {
+            on: Some(here),
+            node: NodeId(node.id),
+            votes: node.votes,
+        })
     });
     set.collect()
 }
@@ -84,10 +86,11 @@ pub(super) fn votes(here: NodeId, before: &View, observation: &Observation) -> V
         return vec![Vec::new()];
     };
     let votes = set_votes(here, before, observation);
-    let expected = (now.expected != before.expected).then_some(Operation::SetExpected {
-        on: here,
-        votes: now.expected,
-    });
+    let expected =
+        (now.expected != before.expected).then_some(Operation::SetExpected(ExpectedVotes {
+            node: here,
+            votes: now.expected,
+        }));
     let expected: Vec<_> = expected.into_iter().collect();
     let both = [votes.clone(), expected.clone()].concat();
     let mut options = vec![Vec::new()];
@@ -123,7 +126,10 @@ pub(super) fn devices(before: &View, observation: &Observation) -> Vec<Operation
         } else {
             continue;
         };
-        operations.push(Operation::Device(NodeId(node.id), action));
+        operations.push(Operation::Qdevice(Device {
+            node: NodeId(node.id),
+            action,
+        }));
     }
     operations
 }

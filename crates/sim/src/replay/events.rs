@@ -6,10 +6,9 @@ use std::time::Duration;
 use quorate_engine::NodeId;
 
 use super::config;
-use crate::config::key_value;
 use crate::log::format::{ParsedNotification as Parsed, parse_notification};
 use crate::log::{LogError, LogEvent, LogLine, View};
-use crate::scenario::Operation;
+use crate::scenario::{Key, Operation, Reload};
 
 /// An event of the recorded node, and its first line in the recording.
 #[derive(Clone, PartialEq, Debug)]
@@ -142,7 +141,8 @@ impl Parser<'_> {
         keys: &BTreeMap<String, String>,
     ) -> Result<(), LogError> {
         let config = Box::new(config(self.file, line, keys)?);
-        self.operation(line, at, Operation::Reload(self.node, config));
+        let (file, loaded) = (self.file.to_owned(), Some((self.node, config)));
+        self.operation(line, at, Operation::Reload(Reload { file, loaded }));
         Ok(())
     }
 
@@ -224,13 +224,10 @@ impl Parser<'_> {
         if self.reloading {
             return Ok(());
         }
-        let is_number = |text: &str| text.parse::<u32>().is_ok();
-        let value = value
-            .map(|text| key_value(key, text, is_number(text)))
-            .transpose();
-        let value = value.map_err(|error| LogError::new(self.file, line, error))?;
-        let (node, key) = (self.node, key.to_owned());
-        self.operation(line, at, Operation::SetKey { node, key, value });
+        let key = Key::new(self.node, key, value);
+        key.typed()
+            .map_err(|error| LogError::new(self.file, line, error.to_string()))?;
+        self.operation(line, at, Operation::SetKey(key));
         Ok(())
     }
 }

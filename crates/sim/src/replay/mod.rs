@@ -94,10 +94,10 @@ pub fn replay(file: &str, lines: &[LogLine], compat: Compat) -> Result<Replay, L
     let (node, config) = subject(file, lines)?;
     let recorded_events = events::recorded_events(file, lines, node)?;
     let added = recorded_events.iter().flat_map(|event| match &event.event {
-        EventKind::Operation(Operation::Reload(_, config)) => config.nodes(),
-        _ => &[],
+        EventKind::Operation(Operation::Reload(reload)) => reload.nodes().collect(),
+        _ => Vec::new(),
     });
-    let added = added.map(|node| node.id).collect();
+    let added = added.collect();
     let first = Candidate::new(config.clone(), compat, node, added);
     let mut candidates = vec![first.clone()];
     let mut archive = Archive::default();

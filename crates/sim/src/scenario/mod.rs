@@ -44,7 +44,7 @@ pub fn set_up<E>(
         apply(until_idle)?;
     }
     for operation in &scenario.setup {
-        apply(&|cluster| cluster.operate(operation))?;
+        apply(&|cluster| cluster.operate(operation).map(drop))?;
         apply(until_idle)?;
     }
     Ok(())

@@ -11,7 +11,7 @@ use super::state::State;
 use crate::cluster::DaemonState;
 use crate::fault::Function;
 use crate::rng::Rng;
-use crate::scenario::{Operation, When};
+use crate::scenario::{ExpectedVotes, Operation, Votes, When};
 
 /// A generator of random histories.
 #[derive(Clone, Debug)]
@@ -138,19 +138,21 @@ impl RandomSteps {
             }
             StepKind::Partition if self.below(2) == 0 => Operation::Heal,
             StepKind::Partition => self.partition(&state.all())?,
-            StepKind::SetVotes => Operation::SetVotes {
-                on: self.one(&up)?,
+            StepKind::SetVotes => Operation::SetVotes(Votes {
+                on: Some(self.one(&up)?),
                 node: self.one(&up)?,
                 votes: self.0.under(4) as u32,
-            },
-            StepKind::SetExpected => Operation::SetExpected {
-                on: self.one(&up)?,
+            }),
+            StepKind::SetExpected => Operation::SetExpected(ExpectedVotes {
+                node: self.one(&up)?,
                 votes: 1 + self.0.under(2 * state.all().len() as u64) as u32,
-            },
+            }),
             StepKind::Fault => {
                 let name = FAULTS[self.below(FAULTS.len())].0.to_owned();
-                let on = !state.faults.contains(&name);
-                Operation::Fault { name, on }
+                match state.faults.contains(&name) {
+                    true => Operation::FaultOff(name),
+                    false => Operation::FaultOn(name),
+                }
             }
         })
     }

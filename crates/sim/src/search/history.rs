@@ -6,7 +6,7 @@ use std::time::Duration;
 use quorate_engine::NodeId;
 
 use super::generate::fault_tables;
-use super::state::State;
+use super::state::{State, switch};
 use crate::cluster::DaemonState;
 use crate::scenario::{Operation, Scenario, ScenarioError, Step, When};
 
@@ -67,17 +67,15 @@ impl History {
     #[must_use]
     pub fn to_toml(&self) -> String {
         let is_used = |name: &str| {
-            let switches = |step: &Step| matches!(&step.operation, Some(Operation::Fault { name: used, .. }) if used == name);
-            self.steps.iter().any(switches)
+            let operations = self.steps.iter().filter_map(|step| step.operation.as_ref());
+            operations.filter_map(switch).any(|(used, _)| used == name)
         };
         let check = self.base.check.as_ref();
         let command = check.map(|check| toml::Value::from(check.command.as_str()));
         let mut state = self.base.state();
         let mut steps = Vec::new();
         for step in self.steps.iter().cloned().chain(self.ending()) {
-            let Some(mut text) = step.to_toml() else {
-                continue;
-            };
+            let mut text = step.to_toml();
             if let Some(operation) = &step.operation {
                 state.carry_out(operation);
             }
@@ -105,7 +103,7 @@ impl History {
         let up = check.filter(|check| down.contains(&check.node));
         let up = up.map(|check| Operation::Up(vec![check.node]));
         let off = state.faults.into_iter();
-        let off = off.map(|name| Operation::Fault { name, on: false });
+        let off = off.map(Operation::FaultOff);
         off.chain(resume)
             .chain(up)
             .map(|operation| step(When::Idle, operation))

@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::history::History;
-use super::state::nodes_mut;
-use crate::scenario::{Operation, Step, When};
+use crate::scenario::{Operation, Step, Votes, When};
 
 /// Removes and simplifies steps as long as `fails` returns `true`. Every history is tried once.
 ///
@@ -139,28 +138,20 @@ fn simpler_operations(operation: &Operation) -> Vec<Operation> {
                 }
             }
         }
-        Operation::SetVotes { on, node, votes } => {
-            let fewer = [0, 1].into_iter().filter(|fewer| fewer < votes);
-            all.extend(fewer.map(|votes| Operation::SetVotes {
-                on: *on,
-                node: *node,
-                votes,
-            }));
-            if on != node {
-                let on = *node;
-                all.push(Operation::SetVotes {
-                    on,
-                    node: *node,
-                    votes: *votes,
-                });
-            }
+        Operation::SetVotes(set) => {
+            let fewer = [0, 1].into_iter().filter(|fewer| *fewer < set.votes);
+            all.extend(fewer.map(|votes| Operation::SetVotes(Votes { votes, ..*set })));
+            all.extend(
+                set.on
+                    .map(|_| Operation::SetVotes(Votes { on: None, ..*set })),
+            );
         }
         _ => {}
     }
-    let count = nodes_mut(&mut operation.clone()).map_or(0, |nodes| nodes.len());
+    let count = operation.clone().nodes_mut().map_or(0, |nodes| nodes.len());
     for left_out in (0..count).filter(|_| count > 1) {
         let mut fewer = operation.clone();
-        nodes_mut(&mut fewer).map(|nodes| nodes.remove(left_out));
+        fewer.nodes_mut().map(|nodes| nodes.remove(left_out));
         all.push(fewer);
     }
     all

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use quorate_engine::NodeId;
 
 use crate::cluster::DaemonState;
-use crate::scenario::Operation;
+use crate::scenario::{Operation, Transition};
 
 #[derive(Clone, Debug)]
 pub(super) struct State {
@@ -26,58 +26,41 @@ impl State {
 
     /// The operation restricted to nodes in a suitable state, or `None` if it has no effect.
     pub(super) fn possible(&self, operation: &Operation) -> Option<Operation> {
-        let is = |node: &NodeId, state| self.nodes.get(node) == Some(&state);
-        let allowed: &dyn Fn(&NodeId) -> bool = match operation {
-            Operation::Up(_) => &|node| is(node, DaemonState::Down),
-            Operation::Kill(_) | Operation::Restart(_) | Operation::PowerOff(_) => {
-                &|node| self.nodes.contains_key(node) && !is(node, DaemonState::Down)
-            }
-            Operation::Leave(_) | Operation::Pause(_) => &|node| is(node, DaemonState::Up),
-            Operation::Resume(_) => &|node| is(node, DaemonState::Paused),
-            Operation::SetVotes { on, .. } | Operation::SetExpected { on, .. } => {
-                return is(on, DaemonState::Up).then(|| operation.clone());
-            }
-            Operation::Fault { name, on } => {
-                return (self.faults.contains(name) != *on).then(|| operation.clone());
-            }
-            other => return Some(other.clone()),
+        if let Some((name, on)) = switch(operation) {
+            return (self.faults.contains(name) != on).then(|| operation.clone());
+        }
+        let transition = operation.transition();
+        let is_ready = |node: &NodeId| {
+            self.nodes
+                .get(node)
+                .is_some_and(|state| transition.from.contains(state))
         };
         let mut operation = operation.clone();
-        let nodes = nodes_mut(&mut operation)?;
-        nodes.retain(allowed);
-        (!nodes.is_empty()).then_some(operation)
+        let possible = match operation.nodes_mut() {
+            Some(nodes) => {
+                nodes.retain(is_ready);
+                !nodes.is_empty()
+            }
+            None => transition.nodes.iter().all(is_ready),
+        };
+        possible.then_some(operation)
     }
 
     pub(super) fn carry_out(&mut self, operation: &Operation) {
-        let (nodes, state) = match operation {
-            Operation::Up(nodes) | Operation::Restart(nodes) | Operation::Resume(nodes) => {
-                (nodes, DaemonState::Up)
-            }
-            Operation::Kill(nodes) | Operation::Leave(nodes) | Operation::PowerOff(nodes) => {
-                (nodes, DaemonState::Down)
-            }
-            Operation::Pause(nodes) => (nodes, DaemonState::Paused),
-            Operation::Fault { name, on } => {
-                self.faults.retain(|other| other != name);
-                self.faults.extend(on.then(|| name.clone()));
-                return;
-            }
-            _ => return,
-        };
-        self.nodes.extend(nodes.iter().map(|node| (*node, state)));
+        if let Some((name, on)) = switch(operation) {
+            self.faults.retain(|other| other != name);
+            self.faults.extend(on.then(|| name.clone()));
+        }
+        let Transition { nodes, to, .. } = operation.transition();
+        self.nodes
+            .extend(nodes.into_iter().filter_map(|node| Some((node, to?))));
     }
 }
 
-/// The nodes of an operation that changes the state of nodes.
-pub(super) fn nodes_mut(operation: &mut Operation) -> Option<&mut Vec<NodeId>> {
-    match operation {
-        Operation::Up(nodes)
-        | Operation::Kill(nodes)
-        | Operation::Leave(nodes)
-        | Operation::Restart(nodes)
-        | Operation::PowerOff(nodes)
-        | Operation::Pause(nodes)
-        | Operation::Resume(nodes) => Some(nodes),
-        _ => None,
-    }
+/// The fault that an operation switches, and whether on.
+pub(super) fn switch(operation: &Operation) -> Option<(&String, bool)> {
+    let (Operation::FaultOn(name) | Operation::FaultOff(name)) = operation else {
+        return None;
+    };
+    Some((name, matches!(operation, Operation::FaultOn(_))))
 }

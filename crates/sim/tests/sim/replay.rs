@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use quorate_engine::{ClientId, Compat, NodeId, Request};
 use quorate_sim::config::ClusterConfig;
 use quorate_sim::replay::{Replay, replay};
-use quorate_sim::scenario::{Operation, Player};
+use quorate_sim::scenario::{ExpectedVotes, Operation, Player, Votes};
 use quorate_sim::{Cluster, DaemonState, LogEvent, LogLine, Record, View};
 use quorate_testkit::random::is_long;
 
@@ -140,11 +140,11 @@ fn ids(nodes: &[u32]) -> Vec<NodeId> {
 
 fn set_votes(node: u32, votes: u32) -> Operation {
     let node = NodeId(node);
-    Operation::SetVotes {
-        on: node,
+    Operation::SetVotes(Votes {
+        on: Some(node),
         node,
         votes,
-    }
+    })
 }
 
 #[test]
@@ -159,7 +159,7 @@ fn replay_of_history_has_no_deviation() {
             Operation::Partition(vec![ids(&[1]), ids(&[2, 3])]),
             Operation::Heal,
             set_votes(3, 2),
-            Operation::SetExpected { on, votes: 5 },
+            Operation::SetExpected(ExpectedVotes { node: on, votes: 5 }),
             Operation::Leave(ids(&[3])),
             Operation::Up(ids(&[3])),
             Operation::Kill(ids(&[1])),
@@ -285,9 +285,11 @@ fn topology(nodes: u32) -> impl Strategy<Value = Operation> {
 
 fn votes(nodes: u32) -> impl Strategy<Value = Operation> {
     let node = 1..=nodes;
-    let expected = |(node, votes)| Operation::SetExpected {
-        on: NodeId(node),
-        votes,
+    let expected = |(node, votes)| {
+        Operation::SetExpected(ExpectedVotes {
+            node: NodeId(node),
+            votes,
+        })
     };
     prop_oneof![
         (node.clone(), 0..4u32).prop_map(|(node, votes)| set_votes(node, votes)),

@@ -665,11 +665,11 @@ fn player_reports_exit_code_of_program() {
 fn operation_parse_checks_state_of_cluster() {
     let mut cluster = crate::cluster(&[1, 1, 1], &[]);
     let mut act = |text: &str| {
-        let operation =
-            quorate_sim::scenario::parse_operation("ctl", text, &no_files, cluster.situation());
+        let operation = cluster.situation().parse("ctl", text, &no_files);
         let operation = operation.map_err(|error| error.reason())?;
         cluster
             .operate(&operation)
+            .map(drop)
             .map_err(|error| error.to_string())
     };
     assert_eq!(act("kill = [2]"), Ok(()));

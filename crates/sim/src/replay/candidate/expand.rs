@@ -8,7 +8,7 @@ use super::{Candidate, TimeOffset, ids};
 use crate::cluster::DaemonState;
 use crate::replay::causes;
 use crate::replay::events::{Observation, RecordedEvent};
-use crate::scenario::Operation;
+use crate::scenario::{Operation, RingSeq};
 
 /// votequorum's state LEAVING.
 const LEAVING: u32 = 3;
@@ -75,7 +75,7 @@ impl Candidate {
             let operations = std::mem::take(&mut start.setup);
             start.cluster = self.cluster.clone();
             let node = self.node;
-            start.prepare(&[Operation::RingSeq { node, seq }]);
+            start.prepare(&[Operation::RingSeq(RingSeq { node, seq })]);
             start.prepare(&operations);
         }
         let candidates = causes::votes(self.node, &view, observation).into_iter();

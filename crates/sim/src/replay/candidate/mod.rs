@@ -13,7 +13,7 @@ use super::{Deviation, compare};
 use crate::cluster::{Cluster, OutputKind};
 use crate::config::ClusterConfig;
 use crate::log::View;
-use crate::scenario::{Expectation, Operation, Step, When};
+use crate::scenario::{Expectation, Operation, RingSeq, Step, When};
 use crate::services::votequorum::notification_text;
 
 /// The time between steps. Programs that act in between change random decisions, but not the order
@@ -169,7 +169,7 @@ impl Candidate {
             };
             if number > simulated_seq && !operations.is_empty() {
                 let (node, seq) = (self.node, number.saturating_sub(distance));
-                operations.insert(0, Operation::RingSeq { node, seq });
+                operations.insert(0, Operation::RingSeq(RingSeq { node, seq }));
             }
         }
         for operation in operations.iter().cloned() {

@@ -1,0 +1,181 @@
+//! Whether an operation is possible, and what it leaves behind.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use quorate_conf::{ClusterConfig, NodeConfig};
+use quorate_engine::NodeId;
+use toml::Spanned;
+
+use super::source::{Read, Source};
+use crate::error::{ScenarioError, ScenarioErrorKind};
+use crate::fault::Fault;
+use crate::operation::{Link, Operation, Reload, Transition};
+use crate::raw::{RawStep, gather_operations};
+use crate::state::DaemonState;
+
+/// The state of each node.
+pub(super) type States = BTreeMap<NodeId, DaemonState>;
+
+/// A cluster, as far as it decides whether an operation is possible.
+#[derive(Clone, Debug)]
+pub struct Situation {
+    /// The state of each node.
+    pub nodes: BTreeMap<NodeId, DaemonState>,
+    /// The configuration.
+    pub config: ClusterConfig,
+    /// The faults.
+    pub faults: Vec<Fault>,
+}
+
+impl Situation {
+    /// Parses an operation as in a scenario, `kill = 3`. `file` is its name in errors; `read` returns the content of
+    /// files that it names.
+    ///
+    /// # Errors
+    ///
+    /// If it is not exactly one operation, or not possible now.
+    pub fn parse(
+        mut self,
+        file: &str,
+        text: &str,
+        read: Read<'_>,
+    ) -> Result<Operation, ScenarioError> {
+        let source = Source::new(file, text, read);
+        let step: RawStep = source.parse(gather_operations, &[])?;
+        self.only_operation(&source, &step, 0..text.len())
+    }
+
+    /// The operation of a step that may have nothing else.
+    pub(super) fn only_operation(
+        &mut self,
+        source: &Source<'_>,
+        step: &RawStep,
+        whole: Range<usize>,
+    ) -> Result<Operation, ScenarioError> {
+        let timed = step.at.is_some() || step.after.is_some() || step.pace.is_some();
+        let waits = step.connected.is_some() || step.check.is_some();
+        if timed || waits || step.on_call.is_some() || step.expect.is_some() {
+            return Err(source.error(whole, ScenarioErrorKind::OnlyOperation));
+        }
+        let operation = self.operation(source, step)?;
+        operation.ok_or_else(|| source.error(whole, ScenarioErrorKind::Empty))
+    }
+
+    /// Validates the operation of a step, and takes on its result.
+    pub(super) fn operation(
+        &mut self,
+        source: &Source<'_>,
+        step: &RawStep,
+    ) -> Result<Option<Operation>, ScenarioError> {
+        let written = match &step.operations[..] {
+            [] => return Ok(None),
+            [one] => one,
+            [_, second, ..] => {
+                return Err(source.error(second.span(), ScenarioErrorKind::SecondOperation));
+            }
+        };
+        let (mut operation, span) = (written.get_ref().clone(), written.span());
+        let placed = |kind| source.error(span.clone(), kind);
+        self.follow(&operation.transition()).map_err(placed)?;
+        match &mut operation {
+            Operation::LinkDown(link) | Operation::LinkUp(link) => {
+                self.has_link(*link).map_err(placed)?
+            }
+            Operation::SetVotes(votes) if votes.node != NodeId::QDEVICE => {
+                self.state(votes.node).map_err(placed)?;
+            }
+            Operation::Reload(reload) => self.load(source, reload, &span)?,
+            Operation::SetKey(key) => drop(key.typed().map_err(placed)?),
+            Operation::FaultOn(name) | Operation::FaultOff(name) => {
+                if name.is_empty() || !self.faults.iter().any(|fault| fault.name == *name) {
+                    return Err(placed(ScenarioErrorKind::UnknownFault));
+                }
+            }
+            Operation::Up(_)
+            | Operation::Kill(_)
+            | Operation::Leave(_)
+            | Operation::Restart(_)
+            | Operation::PowerOff(_)
+            | Operation::Pause(_)
+            | Operation::Resume(_)
+            | Operation::Partition(_)
+            | Operation::Heal
+            | Operation::SetVotes(_)
+            | Operation::SetExpected(_)
+            | Operation::Qdevice(_)
+            | Operation::RingSeq(_) => {}
+        }
+        Ok(Some(operation))
+    }
+
+    pub(super) fn state(&self, node: NodeId) -> Result<DaemonState, ScenarioErrorKind> {
+        let state = self.nodes.get(&node).copied();
+        state.ok_or(ScenarioErrorKind::UnknownNode(node))
+    }
+
+    fn follow(&mut self, transition: &Transition) -> Result<(), ScenarioErrorKind> {
+        let mut named = BTreeSet::new();
+        for &node in &transition.nodes {
+            let state = self.state(node)?;
+            if !named.insert(node) {
+                return Err(ScenarioErrorKind::Twice(node));
+            }
+            if !transition.from.contains(&state) {
+                return Err(ScenarioErrorKind::State { node, state });
+            }
+            let starts = state == DaemonState::Down && transition.to == Some(DaemonState::Up);
+            if starts && self.config.node(node).is_none() {
+                return Err(ScenarioErrorKind::UnknownNode(node));
+            }
+            self.nodes.insert(node, transition.to.unwrap_or(state));
+        }
+        Ok(())
+    }
+
+    fn has_link(&self, Link { node, link }: Link) -> Result<(), ScenarioErrorKind> {
+        let mut links = self
+            .config
+            .node(node)
+            .into_iter()
+            .flat_map(NodeConfig::links);
+        let found = links.any(|(number, _)| number == usize::from(link));
+        found
+            .then_some(())
+            .ok_or(ScenarioErrorKind::Link(node, link))
+    }
+
+    /// Reads the file, and chooses the node that reloads it.
+    fn load(
+        &mut self,
+        source: &Source<'_>,
+        reload: &mut Reload,
+        span: &Range<usize>,
+    ) -> Result<(), ScenarioError> {
+        let text = source.content(&Spanned::new(span.clone(), reload.file.clone()))?;
+        let nodes_in = |wanted| {
+            self.nodes
+                .iter()
+                .filter(move |(_, state)| **state == wanted)
+                .map(|(node, _)| *node)
+        };
+        let up = nodes_in(DaemonState::Up).find(|node| self.config.node(*node).is_some());
+        let at = up.or(nodes_in(DaemonState::Down).next());
+        self.config = match up {
+            Some(_) => self.config.reload(&reload.file, text)?,
+            None => ClusterConfig::parse_on(self.config.machine(), &reload.file, text)?,
+        };
+        self.nodes
+            .retain(|node, state| *state != DaemonState::Down || self.config.node(*node).is_some());
+        for node in self.config.nodes() {
+            self.nodes.entry(node.id).or_insert(DaemonState::Down);
+        }
+        let Some(at) = at else {
+            let first = self.nodes.first_key_value();
+            let kind = first.map(|(&node, &state)| ScenarioErrorKind::State { node, state });
+            return Err(source.error(span.clone(), kind.unwrap_or(ScenarioErrorKind::Nodes)));
+        };
+        reload.loaded = Some((at, Box::new(self.config.clone())));
+        Ok(())
+    }
+}

@@ -1,0 +1,170 @@
+//! The text of a scenario, and errors that name a place in it.
+
+use std::fmt;
+use std::ops::Range;
+use std::time::Duration;
+
+use quorate_conf::SourceSpan;
+use serde::de::DeserializeOwned;
+use toml::Spanned;
+use toml::de::{DeTable, Deserializer};
+
+use crate::error::{ScenarioError, ScenarioErrorKind};
+use crate::raw::OLD_KEYS;
+use crate::time;
+use crate::values::Word;
+
+/// Returns the content of a file.
+pub(super) type Read<'a> = &'a dyn Fn(&str) -> Result<Vec<u8>, String>;
+
+/// A file and its text.
+pub(super) struct Source<'a> {
+    file: &'a str,
+    text: &'a str,
+    /// The position of each line feed.
+    line_ends: Vec<usize>,
+    pub(super) read: Read<'a>,
+}
+
+impl<'a> Source<'a> {
+    pub(super) fn new(file: &'a str, text: &'a str, read: Read<'a>) -> Self {
+        let line_ends = text.match_indices('\n').map(|(at, _)| at).collect();
+        Self {
+            file,
+            text,
+            line_ends,
+            read,
+        }
+    }
+
+    pub(super) fn error(&self, span: Range<usize>, kind: ScenarioErrorKind) -> ScenarioError {
+        let key = match kind.names_key() {
+            true => None,
+            false => key_of(self.text, span.start),
+        };
+        ScenarioError::Scenario {
+            key: key.map(Box::from),
+            place: Box::new(SourceSpan::of_span(self.file, self.text, span)),
+            kind,
+        }
+    }
+
+    /// Reads the text as a `T`, after `prepare` has rearranged it. `more_keys` are permitted beside an operation.
+    pub(super) fn parse<T: DeserializeOwned>(
+        &self,
+        prepare: fn(&mut DeTable<'_>),
+        more_keys: &[&str],
+    ) -> Result<T, ScenarioError> {
+        let parsed = DeTable::parse(self.text).and_then(|mut table| {
+            prepare(table.get_mut());
+            T::deserialize(Deserializer::from(table))
+        });
+        parsed.map_err(|error| {
+            let span = error.span().unwrap_or(0..0);
+            let place = SourceSpan::of_span(self.file, self.text, span.clone());
+            let kind = mistyped(error.message(), &place);
+            self.error(
+                span,
+                kind.unwrap_or_else(|| explain(error.message(), more_keys)),
+            )
+        })
+    }
+
+    pub(super) fn time(&self, text: &Spanned<Word>) -> Result<Duration, ScenarioError> {
+        time::parse(text.get_ref()).ok_or_else(|| self.error(text.span(), ScenarioErrorKind::Time))
+    }
+
+    /// The content of a file that it names.
+    pub(super) fn content(&self, file: &Spanned<String>) -> Result<Vec<u8>, ScenarioError> {
+        let content = (self.read)(file.get_ref());
+        content.map_err(|reason| self.error(file.span(), ScenarioErrorKind::File(reason)))
+    }
+
+    pub(super) fn line(&self, span: &Range<usize>) -> usize {
+        self.line_ends.partition_point(|end| *end < span.start) + 1
+    }
+}
+
+/// The key of the value at this position, or the name of the table.
+fn key_of(text: &str, at: usize) -> Option<&str> {
+    let header = text.get(at..)?.trim_start_matches('[');
+    if header.len() < text.len() - at && header.starts_with(char::is_alphabetic) {
+        return header.split([']', '\n']).next();
+    }
+    let mut closed = 0_usize;
+    let equals = text[..at].rfind(|c| {
+        match c {
+            ']' | '}' => closed += 1,
+            '[' | '{' => closed = closed.saturating_sub(1),
+            _ => {}
+        }
+        c == '=' && closed == 0
+    })?;
+    let is_other = |c: char| !(c.is_alphanumeric() || "_-.\"".contains(c));
+    let key = text[..equals].trim_end().rsplit(is_other).next();
+    key.filter(|key| !key.is_empty())
+}
+
+/// The cause of an error of syntax that TOML's message misses.
+fn mistyped(message: &str, place: &SourceSpan) -> Option<ScenarioErrorKind> {
+    let rest: String = place.text.chars().skip(place.column - 1).collect();
+    let reason = if rest.starts_with(['“', '”', '„', '‘', '’']) {
+        "has typographic quotes; expected straight ones (\")"
+    } else if rest.starts_with('\u{a0}') {
+        "has a no-break space; expected a space"
+    } else if message.contains("invalid date") {
+        "expected a number, a list such as [2, 3, 4], or text in quotes"
+    } else {
+        return None;
+    };
+    Some(ScenarioErrorKind::Toml(reason.to_owned()))
+}
+
+/// Rephrases an error of serde in TOML's terms instead of Rust's.
+fn explain(message: &str, more_keys: &[&str]) -> ScenarioErrorKind {
+    let message = message.replace('`', "").replace('\n', "; ");
+    for (start, more) in [("unknown field ", &[][..]), ("unknown variant ", more_keys)] {
+        let Some((key, expected)) = message
+            .strip_prefix(start)
+            .and_then(|rest| rest.split_once(", "))
+        else {
+            continue;
+        };
+        let expected = match expected.strip_prefix("expected one of ") {
+            Some(keys) => {
+                let keys = keys.split(", ").filter(|key| !OLD_KEYS.contains(key));
+                let keys: Vec<_> = more.iter().copied().chain(keys).collect();
+                format!("expected one of {}", keys.join(", "))
+            }
+            None => expected.to_owned(),
+        };
+        return ScenarioErrorKind::Key(format!("{key}: unknown key; {expected}"));
+    }
+    if let Some(key) = message.strip_prefix("missing field ") {
+        return ScenarioErrorKind::Toml(format!("requires the key {key}"));
+    }
+    if let Some(key) = message.strip_prefix("duplicate field ") {
+        return ScenarioErrorKind::Key(format!(
+            "{key}: also given by its old name; use only {key}"
+        ));
+    }
+    let wrong = ["invalid type: ", "invalid value: ", "invalid length "];
+    let wrong = wrong.iter().find_map(|start| message.strip_prefix(start));
+    let Some((found, expected)) = wrong.and_then(|text| text.rsplit_once(", expected ")) else {
+        return ScenarioErrorKind::Toml(message);
+    };
+    let number = |max: &dyn fmt::Display| format!("a number from 0 to {max}");
+    let expected = match expected {
+        "a string" => "text in quotes".to_owned(),
+        "a boolean" => "true or false".to_owned(),
+        "a sequence" if found == "map" => "a list of tables: [[…]] or [{ … }]".to_owned(),
+        "a sequence" => "a list".to_owned(),
+        "a map" => "a table".to_owned(),
+        "u32" => number(&u32::MAX),
+        // TOML's largest number.
+        "u64" => number(&i64::MAX),
+        "i32" | "f64" => "a number".to_owned(),
+        other => other.to_owned(),
+    };
+    ScenarioErrorKind::Toml(format!("expected {expected}"))
+}
