@@ -10,7 +10,7 @@ use std::ffi::{CString, OsStr, OsString};
 use std::io;
 use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitCode};
+use std::process::{Child, Command};
 use std::time::Duration;
 
 use nix::errno::Errno;
@@ -23,6 +23,7 @@ use nix::unistd::{AccessFlags, Pid, access, alarm, getppid};
 use quorate_control::process::{children, with_descendants};
 
 use crate::environment::{RUN_DIR, Variable};
+use crate::exit::{CommandError, Exit};
 use crate::not_preloaded::NotPreloaded;
 use crate::{output, signals};
 
@@ -31,9 +32,6 @@ pub(crate) const TERMINATION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Makes `quorate launch` kill all processes of its program at once.
 pub(crate) const KILL: Signal = Signal::SIGALRM;
-
-pub(crate) const NOT_RUNNABLE: u8 = 126;
-pub(crate) const NOT_FOUND: u8 = 127;
 
 /// This program, even if its file has been replaced.
 pub(crate) const SELF: &str = "/proc/self/exe";
@@ -84,22 +82,19 @@ pub(crate) fn command(node: Option<u32>, variables: &[Variable], words: &[OsStri
     command
 }
 
-pub(crate) fn launch(arguments: &Launch) -> ExitCode {
+pub(crate) fn launch(arguments: &Launch) -> Result<Exit, CommandError> {
     // Without it, the program still ends with a parent that is not killed.
     let _ = set_pdeathsig(Signal::SIGTERM);
-    match supervise(&arguments.words, &arguments.env, Some(arguments.parent)) {
-        Ok(code) => code.into(),
-        Err(error) => {
-            let node = arguments.node.map(|node| format!("node {node}: "));
-            let node = node.unwrap_or_default();
-            let program = arguments.words[0].to_string_lossy();
-            output::report(format_args!("{node}{program}: {error}"));
-            match error.kind() {
-                io::ErrorKind::NotFound => NOT_FOUND.into(),
-                _ => NOT_RUNNABLE.into(),
-            }
-        }
-    }
+    supervise(&arguments.words, &arguments.env, Some(arguments.parent)).map_err(|error| {
+        let node = arguments.node.map(|node| format!("node {node}: "));
+        let node = node.unwrap_or_default();
+        let program = arguments.words[0].to_string_lossy();
+        let exit = match error.kind() {
+            io::ErrorKind::NotFound => Exit::NotFound,
+            _ => Exit::NotRunnable,
+        };
+        CommandError::new(format_args!("{node}{program}: {error}"), exit)
+    })
 }
 
 /// Runs a program to its end and forwards signals to it; then ends the processes that it left behind. Returns
@@ -108,14 +103,16 @@ pub(crate) fn supervise(
     words: &[OsString],
     variables: &[OsString],
     parent: Option<u32>,
-) -> io::Result<u8> {
+) -> io::Result<Exit> {
     set_child_subreaper(true)?;
     let orphaned = || parent.is_some_and(|parent| getppid().as_raw() as u32 != parent);
     if orphaned() {
-        return Ok(NOT_RUNNABLE);
+        return Ok(Exit::NotRunnable);
     }
     let mut mask = SigSet::thread_get_mask()?;
-    let signals = signals::supervised();
+    // Those that are forwarded to the program, SIGCHLD, and KILL.
+    let mut signals = signals::termination_and_children();
+    signals.extend([Signal::SIGQUIT, Signal::SIGUSR1, Signal::SIGUSR2, KILL]);
     signals.thread_block()?;
     signals.iter().for_each(|signal| mask.remove(signal));
     let program = spawn(words, variables, &mask)?;
@@ -133,7 +130,7 @@ pub(crate) fn supervise(
                 Ok(WaitStatus::StillAlive) => break,
                 Ok(_) | Err(Errno::EINTR) => {}
                 // There are no children left.
-                Err(_) => return Ok(code.unwrap_or(NOT_RUNNABLE)),
+                Err(_) => return Ok(code.map_or(Exit::NotRunnable, Exit::Program)),
             }
         }
         let ending = code.is_some() || orphaned();
@@ -147,7 +144,7 @@ pub(crate) fn supervise(
             Ok(Signal::SIGCHLD) | Err(_) => {}
             Ok(KILL) if remaining.killed => {
                 output::report("some processes of the program cannot be killed");
-                return Ok(code.unwrap_or(NOT_RUNNABLE));
+                return Ok(code.map_or(Exit::NotRunnable, Exit::Program));
             }
             Ok(KILL) => remaining.kill(),
             Ok(signal) if !ending && !orphaned() && info.ssi_code != signals::FROM_TERMINAL => {

@@ -8,10 +8,12 @@ mod cluster_arguments;
 mod confinement;
 mod control;
 mod environment;
+mod exit;
 mod files;
 mod json;
 mod launch;
 mod not_preloaded;
+mod observer;
 mod output;
 mod preload;
 mod record;
@@ -29,6 +31,8 @@ use clap::{Parser, Subcommand};
 use nix::sys::resource::{Resource, getrlimit};
 use nix::sys::signal::{SigSet, SigmaskHow};
 use std::process::ExitCode;
+
+use exit::{CommandError, Exit};
 
 /// Test programs in simulated corosync clusters, and observe real ones.
 #[derive(Debug, Parser)]
@@ -55,23 +59,25 @@ enum Command {
     Launch(launch::Launch),
 }
 
-/// The exit status for invalid arguments: `EX_USAGE` of sysexits.h.
-const USAGE: u8 = 64;
-
 /// The stack that the command needs.
 const STACK: usize = 8 << 20;
 
 fn main() -> ExitCode {
     let limit = getrlimit(Resource::RLIMIT_STACK);
-    if limit.is_ok_and(|(soft, _)| soft < STACK as u64 / 4) {
-        return run_with_large_stack();
-    }
-    run_command()
+    let result = match limit.is_ok_and(|(soft, _)| soft < STACK as u64 / 4) {
+        true => run_with_large_stack(),
+        false => run_command(),
+    };
+    let failed = |error: CommandError| {
+        output::report(error.message);
+        error.exit
+    };
+    result.unwrap_or_else(failed).into()
 }
 
 /// Runs the command in a thread, because a program may start it with a small `RLIMIT_STACK`. Only that
 /// thread receives signals.
-fn run_with_large_stack() -> ExitCode {
+fn run_with_large_stack() -> Result<Exit, CommandError> {
     let blocked = SigSet::all().thread_swap_mask(SigmaskHow::SIG_SETMASK);
     let thread = std::thread::Builder::new()
         .stack_size(STACK)
@@ -80,22 +86,18 @@ fn run_with_large_stack() -> ExitCode {
             let _ = blocked.map(|before| before.thread_set_mask());
             run_command()
         });
-    let result = thread.map(|thread| thread.join());
-    match result {
-        Ok(Ok(code)) => code,
-        Ok(Err(_)) => run::FAILED.into(),
-        Err(error) => output::fail(error, run::FAILED),
-    }
+    let ended = thread.map_err(CommandError::internal)?.join();
+    ended.unwrap_or(Ok(Exit::Internal))
 }
 
-fn run_command() -> ExitCode {
+fn run_command() -> Result<Exit, CommandError> {
     let arguments = match Arguments::try_parse() {
         Ok(arguments) => arguments,
         Err(error) => {
             if !error.use_stderr() {
                 // Help or version.
                 let _ = error.print();
-                return ExitCode::SUCCESS;
+                return Ok(Exit::Success);
             }
             output::eprint(error.render());
             let takes_programs = ["run", "search", "exec"].map(Some);
@@ -105,13 +107,13 @@ fn run_command() -> ExitCode {
             {
                 output::eprint("\nA program and its arguments follow '--'.");
             }
-            return USAGE.into();
+            return Ok(Exit::Usage);
         }
     };
-    let result = match arguments.command {
-        Command::Run(arguments) => return run::run(&arguments),
-        Command::Search(arguments) => return search::run(&arguments),
-        Command::Launch(arguments) => return launch::launch(&arguments),
+    match arguments.command {
+        Command::Run(arguments) => run::run(&arguments),
+        Command::Search(arguments) => search::run(&arguments),
+        Command::Launch(arguments) => launch::launch(&arguments),
         Command::Check(arguments) => check::run(&arguments),
         Command::Record(arguments) => record::run(&arguments).map_err(Into::into),
         Command::Serve(arguments) => serve::run(&arguments),
@@ -121,6 +123,5 @@ fn run_command() -> ExitCode {
         Command::Watch(arguments) => watch::run(&arguments).map_err(Into::into),
         Command::Status(arguments) => status::run(&arguments).map_err(Into::into),
         Command::Timeline(arguments) => timeline::run(&arguments).map_err(Into::into),
-    };
-    result.unwrap_or_else(|error| output::fail(error.message, error.status))
+    }
 }

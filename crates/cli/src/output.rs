@@ -4,7 +4,6 @@
 use std::fmt::{Display, Write as _};
 use std::io::{self, ErrorKind, IsTerminal as _, Write};
 use std::os::fd::AsFd;
-use std::process::ExitCode;
 
 use quorate_sim::escape;
 
@@ -147,33 +146,6 @@ pub(crate) fn report(message: impl Display) {
 /// Reports something that does not stop the command.
 pub(crate) fn warn(message: impl Display) {
     report(format_args!("warning: {message}"));
-}
-
-/// Reports why the command fails, and returns its exit status.
-pub(crate) fn fail(message: impl Display, status: u8) -> ExitCode {
-    report(message);
-    status.into()
-}
-
-/// Why a subcommand fails.
-#[derive(Debug)]
-pub(crate) struct CommandError {
-    pub(crate) message: String,
-    /// The exit status.
-    pub(crate) status: u8,
-}
-
-impl CommandError {
-    pub(crate) fn new(message: impl Display, status: u8) -> Self {
-        let message = message.to_string();
-        Self { message, status }
-    }
-}
-
-impl From<String> for CommandError {
-    fn from(message: String) -> Self {
-        Self { message, status: 1 }
-    }
 }
 
 /// `{1 2} {3}`

@@ -21,15 +21,6 @@ pub(crate) fn termination_and_children() -> SigSet {
     signals
 }
 
-/// The signals that `quorate launch` reads: those that it forwards to its program, SIGCHLD, and
-/// [`KILL`](crate::launch::KILL).
-pub(crate) fn supervised() -> SigSet {
-    let mut signals = termination_and_children();
-    signals.extend([Signal::SIGQUIT, Signal::SIGUSR1, Signal::SIGUSR2]);
-    signals.add(crate::launch::KILL);
-    signals
-}
-
 /// `SI_KERNEL`: a signal from the terminal, which programs receive as well.
 pub(crate) const FROM_TERMINAL: i32 = 128;
 

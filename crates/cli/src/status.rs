@@ -1,14 +1,15 @@
 //! `quorate status`, and its snapshot of the cluster.
 
 use std::collections::BTreeMap;
-use std::process::ExitCode;
 
 use quorate_client::{Cmap, Error, Value, VoteQuorum};
+use quorate_proto::NodeState;
 use quorate_proto::votequorum::*;
 use quorate_sim::NodeView;
 use serde::Serialize;
 
-use crate::record::{Queried, query};
+use crate::exit::Exit;
+use crate::observer::{self, Queried, connection_error, query};
 use crate::watch::page::{ABSENT, BAD, GOOD, PLAIN, Page, Row, WARNING};
 use crate::{control, json};
 
@@ -26,10 +27,8 @@ pub(crate) struct Arguments {
     json: bool,
 }
 
-const NOT_QUORATE: u8 = 2;
-
-pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode, String> {
-    let mut options = crate::record::options()?;
+pub(crate) fn run(arguments: &Arguments) -> Result<Exit, String> {
+    let mut options = observer::options()?;
     options.timeout = control::timeout();
     let connected = VoteQuorum::connect(&options).and_then(|votequorum| {
         let cmap = Cmap::connect(&options)?;
@@ -42,21 +41,10 @@ pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode, String> {
         snapshot.page().text().print()?;
     }
     Ok(if snapshot.quorate {
-        ExitCode::SUCCESS
+        Exit::Success
     } else {
-        NOT_QUORATE.into()
+        Exit::NotQuorate
     })
-}
-
-/// The message for a failed connection to corosync.
-pub(crate) fn connection_error(error: &Error) -> String {
-    let reason = error.to_string();
-    let hint = if reason.starts_with("connect: ") {
-        "; is corosync running?"
-    } else {
-        ""
-    };
-    format!("corosync: {reason}{hint}")
 }
 
 /// The bits of `votequorum_info.flags` with the names that users know.
@@ -103,7 +91,8 @@ pub(crate) struct Snapshot {
 struct Node {
     id: u32,
     name: Option<String>,
-    state: &'static str,
+    #[serde(serialize_with = "serialize_state")]
+    state: NodeState,
     votes: u32,
     /// The flags of its quorum device.
     qdevice: Vec<&'static str>,
@@ -123,12 +112,7 @@ impl Snapshot {
         let node = |node: &NodeView| Node {
             id: node.id,
             name: names.remove(&node.id),
-            state: match node.state {
-                1 => "member",
-                2 => "dead",
-                3 => "leaving",
-                _ => "unknown",
-            },
+            state: node.state.into(),
             votes: node.votes,
             qdevice: flags(node.device),
         };
@@ -188,17 +172,30 @@ impl Snapshot {
             flags if flags.is_empty() => flags,
             flags => format!(" [{flags}]"),
         };
-        let (id, state, votes) = (node.id, node.state, node.votes);
+        let (id, state, votes) = (node.id, state_name(node.state), node.votes);
         Row {
-            style: match state {
-                "member" => PLAIN,
-                "leaving" => WARNING,
-                _ => ABSENT,
+            style: match node.state {
+                NodeState::Member => PLAIN,
+                NodeState::Leaving => WARNING,
+                NodeState::Dead | NodeState::Unset => ABSENT,
             },
             line: format!("{id:>10} {state:<8} {votes:>5}  {name}{local}{device}"),
             short: format!("{id:>10} {state:<8} {votes}"),
         }
     }
+}
+
+fn state_name(state: NodeState) -> &'static str {
+    match state {
+        NodeState::Member => "member",
+        NodeState::Dead => "dead",
+        NodeState::Leaving => "leaving",
+        NodeState::Unset => "unknown",
+    }
+}
+
+fn serialize_state<S: serde::Serializer>(state: &NodeState, to: S) -> Result<S::Ok, S::Error> {
+    to.serialize_str(state_name(*state))
 }
 
 fn text(cmap: &Cmap, key: &str) -> Result<Option<String>, Error> {

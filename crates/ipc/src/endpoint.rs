@@ -136,7 +136,7 @@ impl Endpoint {
                     // The daemon is down: the same error as for an abstract socket.
                     Some(libc::ENOENT) => {
                         let refused = io::Error::from_raw_os_error(libc::ECONNREFUSED);
-                        Error::system("connect", refused)
+                        Error::system(crate::error::CONNECT, refused)
                     }
                     _ => error,
                 })

@@ -56,6 +56,12 @@ pub enum Error {
 }
 
 impl Error {
+    /// Whether no daemon has accepted the connection.
+    #[must_use]
+    pub fn is_unreachable(&self) -> bool {
+        matches!(self, Self::System { what: CONNECT, .. })
+    }
+
     pub(crate) fn last_os(what: &'static str) -> Self {
         Self::system(what, io::Error::last_os_error())
     }
@@ -72,3 +78,6 @@ impl Error {
         }
     }
 }
+
+/// The operation of [`Error::System`] that connects to the daemon.
+pub(crate) const CONNECT: &str = "connect";

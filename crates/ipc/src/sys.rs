@@ -151,7 +151,7 @@ impl Address {
 
 pub(crate) fn connect(fd: BorrowedFd<'_>, address: &Address) -> Result<(), Error> {
     // SAFETY: the address is initialized and at least `len` bytes long.
-    check("connect", || unsafe {
+    check(crate::error::CONNECT, || unsafe {
         libc::connect(fd.as_raw_fd(), address.as_ptr(), address.len)
     })
 }

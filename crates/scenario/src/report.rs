@@ -19,6 +19,8 @@ pub struct Check {
     pub failure: Option<String>,
     /// The result of the command, if the check is one.
     pub command: Option<CommandResult>,
+    /// What [`Self::summary()`] says, if the failure has details that depend on the history.
+    pub summary: Option<String>,
 }
 
 /// A line of a file.
@@ -50,6 +52,28 @@ pub struct Report {
 }
 
 impl Check {
+    /// A check without a place and a command.
+    #[must_use]
+    pub fn new(name: impl Into<String>, at: Duration, failure: Option<String>) -> Self {
+        Self {
+            name: name.into(),
+            place: None,
+            at,
+            failure,
+            command: None,
+            summary: None,
+        }
+    }
+
+    /// The failure without time, place and output: the same for the same failure in another history.
+    #[must_use]
+    pub fn summary(&self) -> String {
+        let failure = self.failure.as_deref().unwrap_or_default();
+        self.summary
+            .clone()
+            .unwrap_or_else(|| format!("{}: {failure}", self.name))
+    }
+
     fn title(&self) -> String {
         match &self.place {
             Some(place) => format!("{place}: {}", self.name),
@@ -196,6 +220,7 @@ mod tests {
             at: Duration::from_millis(1500),
             failure: failure.map(str::to_owned),
             command: None,
+            summary: None,
         };
         Report {
             name: "a <b>".to_owned(),

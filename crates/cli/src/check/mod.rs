@@ -5,13 +5,13 @@ mod rows;
 mod summary;
 
 use std::path::PathBuf;
-use std::process::ExitCode;
 
 use quorate_sim::config::{Advice, ClusterConfig, ConfigError, Machine};
 use quorate_sim::failures::{Failures, simulate_failures};
 use serde::Serialize;
 
-use crate::output::{Color, CommandError};
+use crate::exit::{CommandError, Exit};
+use crate::output::Color;
 
 /// Check a corosync.conf, and show which failures its cluster survives.
 ///
@@ -54,9 +54,6 @@ Examples:
   quorate check --other-machine --strict production.conf
   quorate check --json corosync.conf | jq '.failures.cases[] | select(.quorate | length > 1)'";
 
-const ADVICE: u8 = 1;
-const REFUSED: u8 = 2;
-
 /// The result, as in the output of `--json`.
 #[derive(Debug, Serialize)]
 struct Verdict {
@@ -93,11 +90,10 @@ impl From<&ConfigError> for FileError {
     }
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode, CommandError> {
+pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     let read = |path: &PathBuf| {
         let error = |error| format!("{}: {error}", path.display());
-        quorate_sim::input::bytes(path)
-            .map_err(|cause| CommandError::new(error(cause), crate::USAGE))
+        quorate_sim::input::bytes(path).map_err(|cause| CommandError::usage(error(cause)))
     };
     let mut machine = Machine::default();
     if let Some(hosts) = &arguments.hosts {
@@ -117,9 +113,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode, CommandError> {
         report::report(&verdict, config.as_ref().ok(), arguments.color.is_on()).print()?;
     }
     Ok(match verdict {
-        Verdict { valid: false, .. } => REFUSED.into(),
-        verdict if arguments.strict && !verdict.advice.is_empty() => ADVICE.into(),
-        _ => ExitCode::SUCCESS,
+        Verdict { valid: false, .. } => Exit::Refused,
+        verdict if arguments.strict && !verdict.advice.is_empty() => Exit::Advice,
+        _ => Exit::Success,
     })
 }
 

@@ -1,7 +1,5 @@
 //! `quorate ctl`: controls a served cluster.
 
-use std::process::ExitCode;
-
 use quorate_control::{Client, ClusterName, Reply, Request};
 use quorate_engine::NodeId;
 use quorate_scenario::{
@@ -10,7 +8,8 @@ use quorate_scenario::{
 
 use super::ClusterSelection;
 use super::commands::{self, Command, Device, Switch};
-use crate::output::{self, CommandError};
+use crate::exit::{CommandError, Exit};
+use crate::output;
 use crate::values::NodeNames;
 
 /// Control a served cluster.
@@ -38,21 +37,21 @@ Examples:
   quorate ctl do 'set_votes = { node = 2, votes = 3, on = 1 }'
   quorate ctl status --json | jq '.nodes[] | select(.quorate) | .id'";
 
-pub(crate) fn ctl(arguments: &Ctl) -> Result<ExitCode, CommandError> {
+pub(crate) fn ctl(arguments: &Ctl) -> Result<Exit, CommandError> {
     if let Command::List = arguments.command {
         // A server that was killed has left its directory.
         let names = ClusterName::all()
             .into_iter()
             .filter(|name| Client::find(name, super::timeout()).is_ok());
         output::print(names.map(|name| format!("{name}\n")).collect::<String>())?;
-        return Ok(ExitCode::SUCCESS);
+        return Ok(Exit::Success);
     }
     let client = arguments.cluster.connect()?;
     let done = run(&arguments.command, client).map_err(|mut error| {
         error.message = format!("{}: {}", command_line(), error.message);
         error
     });
-    done.map(|()| ExitCode::SUCCESS)
+    done.map(|()| Exit::Success)
 }
 
 /// The command line, for error messages.
@@ -140,7 +139,7 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
         })),
         Command::Reload { file } => {
             let text = quorate_sim::input::bytes(file);
-            let text = text.map_err(|error| CommandError::new(error, crate::USAGE))?;
+            let text = text.map_err(CommandError::usage)?;
             Request::reload(&file.to_string_lossy(), text)
         }
         Command::SetKey {
@@ -177,7 +176,7 @@ impl Nodes<'_> {
     ) -> Result<T, CommandError> {
         read(&NodeNames::default()).or_else(|_| {
             let names = NodeNames::of_status(self.0.status(u64::MAX)?);
-            read(&names).map_err(|error| CommandError::new(error, crate::USAGE))
+            read(&names).map_err(CommandError::usage)
         })
     }
 

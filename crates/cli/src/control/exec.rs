@@ -2,12 +2,12 @@
 
 use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
-use std::process::ExitCode;
 
 use super::{ClusterSelection, is_run};
 use crate::confinement::{Confinement, warn_about_shell};
+use crate::exit::{CommandError, Exit};
 use crate::not_preloaded::NotPreloaded;
-use crate::output::{self, CommandError};
+use crate::output;
 use crate::values::NodeNames;
 use crate::{environment, launch, preload};
 
@@ -51,7 +51,7 @@ fn run_dir(cluster: &ClusterSelection, node: Option<&String>) -> Result<PathBuf,
         Some((_, Ok(id))) => id,
         Some((name, Err(_))) => {
             let named = NodeNames::of_status(client.status(u64::MAX)?).node(name);
-            named.map_err(|error| CommandError::new(error, crate::USAGE))?
+            named.map_err(CommandError::usage)?
         }
         None => client
             .status(u64::MAX)?
@@ -61,11 +61,11 @@ fn run_dir(cluster: &ClusterSelection, node: Option<&String>) -> Result<PathBuf,
     };
     client.run_dir(node).ok_or_else(|| {
         let message = format!("node {node} is not in the cluster");
-        CommandError::new(message, crate::USAGE)
+        CommandError::usage(message)
     })
 }
 
-pub(crate) fn exec(arguments: &Exec) -> Result<ExitCode, CommandError> {
+pub(crate) fn exec(arguments: &Exec) -> Result<Exit, CommandError> {
     let run_dir = run_dir(&arguments.cluster, arguments.node.as_ref())?;
     let cluster = run_dir.parent().unwrap_or(&run_dir);
     let variables = environment::of_program(&run_dir)?;
@@ -77,11 +77,10 @@ pub(crate) fn exec(arguments: &Exec) -> Result<ExitCode, CommandError> {
     let line = launch::command_line(None, &variables, &arguments.words);
     let code = launch::supervise(&line, &[], None);
     not_preloaded.iter().for_each(NotPreloaded::report);
-    let code = code.map_err(|error| CommandError::new(error, launch::NOT_RUNNABLE))?;
-    Ok(code.into())
+    code.map_err(|error| CommandError::new(error, Exit::NotRunnable))
 }
 
-pub(crate) fn env(arguments: &Env) -> Result<ExitCode, CommandError> {
+pub(crate) fn env(arguments: &Env) -> Result<Exit, CommandError> {
     let run_dir = run_dir(
         &arguments.cluster,
         arguments.node.as_ref().or(arguments.option.as_ref()),
@@ -94,7 +93,7 @@ pub(crate) fn env(arguments: &Env) -> Result<ExitCode, CommandError> {
         .map(|(name, value)| [b"export ", name.as_bytes(), b"=", &quoted(&value), b"\n"].concat());
     // For a shell, and so not escaped.
     output::print_bytes(&lines.concat())?;
-    Ok(ExitCode::SUCCESS)
+    Ok(Exit::Success)
 }
 
 /// Quotes a value for POSIX shells.

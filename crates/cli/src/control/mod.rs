@@ -14,10 +14,7 @@ use quorate_client::Options;
 use quorate_control::{Client, ClientError, ClusterName, ErrorKind};
 
 use crate::environment::own_run_dir;
-use crate::output::CommandError;
-
-/// EX_UNAVAILABLE of sysexits.h.
-const NO_CLUSTER: u8 = 69;
+use crate::exit::{CommandError, Exit};
 
 /// How long a server may take to reply, unless QUORATE_TIMEOUT_MS is set.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -66,9 +63,9 @@ pub(crate) fn timeout() -> Option<Duration> {
 impl From<ClientError> for CommandError {
     fn from(error: ClientError) -> Self {
         let status = match &error {
-            ClientError::NoSuchCluster(_) | ClientError::NotServed(_) => NO_CLUSTER,
-            ClientError::Refused(refusal) if refusal.kind == ErrorKind::Invalid => crate::USAGE,
-            _ => 1,
+            ClientError::NoSuchCluster(_) | ClientError::NotServed(_) => Exit::NoCluster,
+            ClientError::Refused(refusal) if refusal.kind == ErrorKind::Invalid => Exit::Usage,
+            _ => Exit::Failure,
         };
         Self::new(error, status)
     }

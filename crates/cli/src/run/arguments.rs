@@ -59,7 +59,7 @@ pub(crate) struct Arguments {
     pub(super) quiet: bool,
     #[command(flatten)]
     pub(super) confinement: Confinement,
-    /// The caller has confined this process, or warned
+    /// The caller has confined this process or warned, and reads the result from standard output
     #[arg(long, hide = true)]
     pub(super) in_search: bool,
     /// The program and its arguments

@@ -48,19 +48,17 @@ impl ExitContext {
 pub(super) fn early_exit(exits: &[ProgramExit], context: &ExitContext) -> Option<Check> {
     let main = exits.first().filter(|_| context.main == Some(0))?;
     let missed = context.missed()?;
-    Some(Check {
-        name: format!(
+    Some(Check::new(
+        format!(
             "node {}: {}: runs until the scenario is over",
             main.node, main.program
         ),
-        place: None,
-        at: main.status.map_or(context.at, |(_, at)| at),
-        failure: Some(format!(
+        main.status.map_or(context.at, |(_, at)| at),
+        Some(format!(
             "it ended with 0, and {missed}; a daemon has to stay in the foreground; [expect] exit_code = 0 \
              permits this"
         )),
-        command: None,
-    })
+    ))
 }
 
 /// Reports the programs that failed, on standard error and in the report. Returns
@@ -114,13 +112,11 @@ impl ProgramExit {
     }
 
     fn check(&self, success: bool, over: Duration) -> Check {
-        Check {
-            name: format!("node {}: {}: exits successfully", self.node, self.program),
-            place: None,
-            at: self.status.map_or(over, |(_, at)| at),
-            failure: (!success).then(|| format!("it {}", self.describe())),
-            command: None,
-        }
+        Check::new(
+            format!("node {}: {}: exits successfully", self.node, self.program),
+            self.status.map_or(over, |(_, at)| at),
+            (!success).then(|| format!("it {}", self.describe())),
+        )
     }
 
     /// `ended with 139 (SIGSEGV)`

@@ -7,12 +7,12 @@ mod event_log;
 mod exit_status;
 mod program_output;
 mod programs;
+mod result;
 mod runner;
 mod usage;
 
 use std::cell::RefCell;
 use std::path::PathBuf;
-use std::process::ExitCode;
 use std::time::Duration;
 
 pub(crate) use arguments::Arguments;
@@ -28,22 +28,13 @@ use quorate_control::{ClusterServer, Pace, base, new_cluster};
 use quorate_sim::Record;
 use quorate_sim::daemon::SimDaemons;
 use quorate_sim::scenario::Report;
+pub(crate) use result::{FailedCheck, RunResult};
 use runner::Runner;
 
+use crate::exit::{CommandError, Exit};
 use crate::not_preloaded::NotPreloaded;
-use crate::output::{self, fail};
+use crate::output;
 use crate::signals;
-
-/// The exit status if an expectation did not hold.
-pub(crate) const EXPECTATION: u8 = 123;
-/// The exit status if quorate itself failed.
-pub(crate) const FAILED: u8 = 125;
-
-/// The beginning of a line about an expectation that did not hold; the virtual time follows.
-pub(crate) const UNEXPECTED: &str = "quorate: expectation failed at ";
-
-/// The beginning of the line that names the seed of such a run.
-pub(crate) const SEED: &str = "quorate: seed ";
 
 /// An error of the operating system or of quorate itself.
 #[derive(Debug)]
@@ -68,22 +59,20 @@ struct Outcome {
     trace: Trace,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> ExitCode {
-    let plan = match arguments.plan() {
-        Ok(plan) => plan,
-        Err(message) => return fail(message, crate::USAGE),
-    };
-    match run_plan(arguments, &plan) {
-        Ok(code) => code,
-        Err(Failure(message)) => fail(message, FAILED),
-    }
+pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
+    let plan = arguments.plan().map_err(CommandError::usage)?;
+    run_plan(arguments, &plan).map_err(|Failure(message)| CommandError::internal(message))
 }
 
-fn run_plan(arguments: &Arguments, plan: &Plan) -> Result<ExitCode, Failure> {
+fn run_plan(arguments: &Arguments, plan: &Plan) -> Result<Exit, Failure> {
     let log = EventLog::open(arguments.quiet, arguments.log.as_deref())?;
     if !arguments.in_search && (!plan.commands.is_empty() || plan.scenario.has_commands()) {
         arguments.confinement.apply();
     }
+    let search = arguments
+        .in_search
+        .then(result::take_standard_output)
+        .transpose()?;
     // Adopts the programs of a launch process that was killed.
     set_child_subreaper(true)?;
     let signals = signals::block(&signals::termination_and_children())?;
@@ -93,8 +82,17 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> Result<ExitCode, Failure> {
     let deviations = plan.deviations.iter();
     let deviations = deviations.map(|deviation| deviation.check(file));
     outcome.report.checks.extend(deviations);
-    let mut success = report_failures(&outcome.report);
+    let mut success = match search {
+        Some(_) => outcome.report.is_success(),
+        None => report_failures(&outcome.report),
+    };
     let other_failure = exit_status::report(&outcome.exits, &outcome.context, &mut outcome.report);
+    if let Some(search) = search {
+        serde_json::to_writer(
+            std::io::BufWriter::new(search),
+            &RunResult::of(&outcome.report),
+        )?;
+    }
     let write = |file: &Option<PathBuf>, text: String| match file {
         Some(file) => signals::unblocked(|| crate::files::write(file, &text))?,
         None => Ok(()),
@@ -115,21 +113,24 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> Result<ExitCode, Failure> {
     }
     let expected = plan.scenario.exit_code.is_some();
     Ok(match outcome.code {
-        _ if !success => EXPECTATION.into(),
-        _ if outcome.log_failed => FAILED.into(),
-        Some(code) if !expected && code != 0 => (code as u8).into(),
-        _ => other_failure.map_or(ExitCode::SUCCESS, |code| (code as u8).into()),
+        _ if !success => Exit::Expectation,
+        _ if outcome.log_failed => Exit::Internal,
+        Some(code) if !expected && code != 0 => Exit::Program(code as u8),
+        _ => other_failure.map_or(Exit::Success, |code| Exit::Program(code as u8)),
     })
 }
 
 /// Reports the expectations that did not hold; returns whether all did.
 pub(crate) fn report_failures(report: &Report) -> bool {
     for check in report.failures() {
-        output::eprint(format_args!("{UNEXPECTED}{:?}: {check}", check.at));
+        output::eprint(format_args!(
+            "quorate: expectation failed at {:?}: {check}",
+            check.at
+        ));
     }
     let success = report.is_success();
     if !success {
-        output::eprint(format_args!("{SEED}{}", report.seed));
+        output::eprint(format_args!("quorate: seed {}", report.seed));
     }
     success
 }

@@ -123,13 +123,11 @@ impl<'a> Runner<'a> {
         self.end_programs()?;
         let mut report = self.server.driver.report(code);
         if let Some((limit, _)) = self.timeout {
-            report.checks.push(Check {
-                name: format!("the program ends within {limit:?} of real time"),
-                place: None,
+            report.checks.push(Check::new(
+                format!("the program ends within {limit:?} of real time"),
                 at,
-                failure: self.timed_out.then(|| "it was still running".to_owned()),
-                command: None,
-            });
+                self.timed_out.then(|| "it was still running".to_owned()),
+            ));
         }
         report.checks.extend(self.misuse.take().unwrap_or_default());
         report.checks.extend(early_exit(&exits, &context));

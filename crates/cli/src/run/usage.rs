@@ -58,15 +58,13 @@ impl Usage {
                 continue;
             }
             let (name, failure, word) = (misuse.name, misuse.failure, allowed.name());
-            failures.push(Check {
-                name: format!("node {}: {}: {name}", program.node, program.name),
-                place: None,
-                at: misuse.at.unwrap_or(now),
-                failure: Some(format!(
+            failures.push(Check::new(
+                format!("node {}: {}: {name}", program.node, program.name),
+                misuse.at.unwrap_or(now),
+                Some(format!(
                     "{failure}; [expect] allow = [\"{word}\"] permits this"
                 )),
-                command: None,
-            });
+            ));
         }
         failures
     }

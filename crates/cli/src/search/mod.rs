@@ -7,7 +7,6 @@ mod arguments;
 mod test_run;
 
 use std::ffi::OsString;
-use std::process::ExitCode;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
@@ -17,9 +16,9 @@ use quorate_sim::scenario::{Check, Report};
 use quorate_sim::search::{Generator, History, shrink};
 use test_run::{Failed, Trial};
 
+use crate::exit::{CommandError, Exit};
 use crate::files::write;
-use crate::output::{self, fail, report};
-use crate::run::{EXPECTATION, FAILED};
+use crate::output::{self, report};
 use crate::values::timeout_text;
 
 /// The interval of progress messages.
@@ -35,18 +34,12 @@ struct Found {
     failed: Failed,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> ExitCode {
-    let generator = match arguments.generator() {
-        Ok(generator) => generator,
-        Err(message) => return fail(message, crate::USAGE),
-    };
-    match search(arguments, &generator) {
-        Ok(code) => code,
-        Err(message) => fail(message, FAILED),
-    }
+pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
+    let generator = arguments.generator().map_err(CommandError::usage)?;
+    search(arguments, &generator).map_err(CommandError::internal)
 }
 
-fn search(arguments: &Arguments, generator: &Generator) -> Result<ExitCode, String> {
+fn search(arguments: &Arguments, generator: &Generator) -> Result<Exit, String> {
     arguments.confinement.apply();
     let trial = Trial::new(arguments);
     let seed = arguments.seed();
@@ -175,17 +168,15 @@ fn conclude(
     arguments: &Arguments,
     seed: u64,
     failure: Option<(&History, &Failed)>,
-) -> Result<ExitCode, String> {
+) -> Result<Exit, String> {
     let scenario = failure.map(|(history, failed)| scenario(arguments, history, failed));
     if let Some(file) = &arguments.junit {
         let failed = failure.map(|(_, failed)| failed);
-        let check = Check {
-            name: format!("none of {} runs fails", arguments.runs),
-            place: None,
-            at: Duration::ZERO,
-            failure: failed.map(|failed| failed.first().to_owned()),
-            command: None,
-        };
+        let check = Check::new(
+            format!("none of {} runs fails", arguments.runs),
+            Duration::ZERO,
+            failed.map(|failed| failed.first().to_owned()),
+        );
         let output = failed.map_or("", |failed| &failed.output);
         let report = Report {
             name: "quorate search".to_owned(),
@@ -196,11 +187,11 @@ fn conclude(
         write(file, &report.to_junit())?;
     }
     match (scenario, &arguments.output) {
-        (None, _) => return Ok(ExitCode::SUCCESS),
+        (None, _) => return Ok(Exit::Success),
         (Some(scenario), Some(file)) => write(file, &scenario)?,
         (Some(scenario), None) => output::print(scenario)?,
     }
-    Ok(EXPECTATION.into())
+    Ok(Exit::Expectation)
 }
 
 /// The scenario that reproduces a failure.

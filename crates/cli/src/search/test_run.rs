@@ -6,7 +6,7 @@ use std::process::{Output, Stdio};
 
 use super::Arguments;
 use crate::launch;
-use crate::run::{EXPECTATION, SEED, UNEXPECTED};
+use crate::run::{FailedCheck, RunResult};
 use crate::values::timeout_text;
 
 /// The file from which a run reads its history.
@@ -59,31 +59,21 @@ impl Trial {
     /// Returns `None` if the run succeeds.
     pub(super) fn run(&self, scenario: &str) -> Result<Option<Failed>, String> {
         let output = self.output(scenario).map_err(|error| error.to_string())?;
-        let printed = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
-        let code = output
-            .status
-            .code()
-            .and_then(|code| u8::try_from(code).ok());
-        match code {
-            Some(0) => Ok(None),
-            Some(EXPECTATION) => {
-                let lines = printed[1].lines();
-                let why = lines
-                    .clone()
-                    .filter_map(|line| line.strip_prefix(UNEXPECTED));
-                let is_reported =
-                    |line: &str| line.starts_with(UNEXPECTED) || line.starts_with(SEED);
-                let others = lines.filter(|line| !is_reported(line));
-                let others: String = others.map(|line| format!("{line}\n")).collect();
+        let mut printed = String::from_utf8_lossy(&output.stderr).into_owned();
+        let result = serde_json::from_slice::<RunResult>(&output.stdout);
+        match result.map(|result| result.failures) {
+            Ok(failures) if !failures.is_empty() => {
+                printed.extend(failures.iter().map(|failure| failure.output.as_str()));
+                let why = failures
+                    .into_iter()
+                    .map(|FailedCheck { summary, .. }| summary);
                 Ok(Some(Failed {
-                    why: why.map(without_place).collect(),
-                    output: format!("{}{others}", printed[0]),
+                    why: why.collect(),
+                    output: printed,
                 }))
             }
-            _ => Err(format!(
-                "a run exited with {}: {}",
-                output.status, printed[1]
-            )),
+            Ok(_) if output.status.success() => Ok(None),
+            _ => Err(format!("a run exited with {}: {printed}", output.status)),
         }
     }
 
@@ -98,45 +88,5 @@ impl Trial {
             let _ = stdin.write_all(scenario.as_bytes());
         }
         child.wait_with_output()
-    }
-}
-
-/// `1.5s: /dev/stdin:3: node 1: quorate: …` → `node 1: quorate: …`
-fn without_place(line: &str) -> String {
-    let (_, rest) = line.split_once(": ").unwrap_or(("", line));
-    let place = rest.strip_prefix(SCENARIO);
-    let rest = match place.and_then(|rest| rest.split_once(": ")) {
-        Some((_, rest)) => rest,
-        None => rest,
-    };
-    // The details differ in a shorter history.
-    match rest.split_once(" violations of the invariants: ") {
-        Some(_) => "the invariants are violated".to_owned(),
-        None => rest.to_owned(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn without_place_removes_time_and_line() {
-        for (line, expected) in [
-            (
-                "1.5s: /dev/stdin:3: node 1: quorate: a: b",
-                "node 1: quorate: a: b",
-            ),
-            (
-                "2s: the program ends with 0: it ended with 1",
-                "the program ends with 0: it ended with 1",
-            ),
-            (
-                "0ns: 0 violations of the invariants: found 1: at 3s, seed 4: two",
-                "the invariants are violated",
-            ),
-        ] {
-            assert_eq!(without_place(line), expected);
-        }
     }
 }

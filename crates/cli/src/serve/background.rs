@@ -1,16 +1,17 @@
 //! `quorate serve --detach`: the server in a background process.
 
 use std::io::Read as _;
-use std::process::{Command, ExitCode, Stdio};
+use std::process::{Command, Stdio};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, dup2_stderr, dup2_stdin, dup2_stdout, getppid};
 
-use crate::run::{FAILED, Failure};
+use crate::exit::Exit;
+use crate::run::Failure;
 
 /// Starts the server and returns when it is ready or has failed. It holds none of the starter's
 /// descriptors, and is not its child.
-pub(super) fn start(owner: Option<i32>) -> Result<ExitCode, Failure> {
+pub(super) fn start(owner: Option<i32>) -> Result<Exit, Failure> {
     let words = std::env::args_os()
         .skip(1)
         .map(|word| match word == "--detach" {
@@ -35,7 +36,7 @@ pub(super) fn start(owner: Option<i32>) -> Result<ExitCode, Failure> {
     if output.is_empty() {
         let status = child.wait()?;
         let code = status.code().and_then(|code| u8::try_from(code).ok());
-        return Ok(code.unwrap_or(FAILED).into());
+        return Ok(code.map_or(Exit::Internal, Exit::Program));
     }
     // As the owner is still this process's parent, the server has found the right one.
     if owner.is_some_and(|owner| getppid().as_raw() != owner) {
@@ -45,7 +46,7 @@ pub(super) fn start(owner: Option<i32>) -> Result<ExitCode, Failure> {
     }
     // Standard output may be closed.
     let _ = crate::output::print(String::from_utf8_lossy(&output));
-    Ok(ExitCode::SUCCESS)
+    Ok(Exit::Success)
 }
 
 /// Redirects the standard streams to `/dev/null`.

@@ -5,7 +5,6 @@ mod background;
 use std::fmt::Write as _;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::path::PathBuf;
-use std::process::ExitCode;
 use std::time::Duration;
 
 use nix::unistd::getppid;
@@ -17,8 +16,9 @@ use quorate_sim::daemon::DaemonError;
 use quorate_sim::scenario::Scenario;
 
 use crate::cluster_arguments::ClusterArguments;
-use crate::output::{self, CommandError};
-use crate::run::{EXPECTATION, EventLog, FAILED, Failure, report_failures};
+use crate::exit::{CommandError, Exit};
+use crate::output;
+use crate::run::{EventLog, Failure, report_failures};
 use crate::signals;
 
 /// Serve a simulated cluster to programs in other terminals.
@@ -92,24 +92,24 @@ fn speed(text: &str) -> Result<f64, &'static str> {
     speed.ok_or("expected a number from 0.001 to 1000")
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode, CommandError> {
+pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     let result = if arguments.detach {
         background::start(arguments.owner)
     } else {
         let scenario = arguments.cluster.scenario();
-        let scenario = scenario.map_err(|error| CommandError::new(error, crate::USAGE))?;
+        let scenario = scenario.map_err(CommandError::usage)?;
         if scenario.has_commands() {
             let reason =
                 "only 'quorate run' and 'quorate search' run the commands of steps (check)";
             let message = format!("{}: {reason}", scenario.file);
-            return Err(CommandError::new(message, crate::USAGE));
+            return Err(CommandError::usage(message));
         }
         serve(arguments, &scenario)
     };
-    result.map_err(|Failure(message)| CommandError::new(message, FAILED))
+    result.map_err(|Failure(message)| CommandError::internal(message))
 }
 
-fn serve(arguments: &Arguments, scenario: &Scenario) -> Result<ExitCode, Failure> {
+fn serve(arguments: &Arguments, scenario: &Scenario) -> Result<Exit, Failure> {
     if arguments.detached {
         nix::unistd::setsid()?;
     }
@@ -153,9 +153,9 @@ fn serve(arguments: &Arguments, scenario: &Scenario) -> Result<ExitCode, Failure
     }
     let success = report_failures(&server.driver.report(None));
     Ok(match success {
-        false => EXPECTATION.into(),
-        true if server.driver.log_error().is_some() => FAILED.into(),
-        true => ExitCode::SUCCESS,
+        false => Exit::Expectation,
+        true if server.driver.log_error().is_some() => Exit::Internal,
+        true => Exit::Success,
     })
 }
 

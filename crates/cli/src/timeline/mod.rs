@@ -8,11 +8,11 @@ mod terminal;
 mod tests;
 
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 
 use model::Timeline;
 use terminal::Style;
 
+use crate::exit::Exit;
 use crate::files;
 use crate::output::Color;
 
@@ -48,13 +48,13 @@ Examples:
   quorate timeline run.jsonl
   quorate timeline run.jsonl --svg run.svg";
 
-pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode, String> {
+pub(crate) fn run(arguments: &Arguments) -> Result<Exit, String> {
     let timeline = read(&arguments.log)?;
     match &arguments.svg {
         Some(file) => files::write(file, &svg::draw(&timeline))?,
         None => terminal::draw(&timeline, arguments.style()).print()?,
     }
-    Ok(ExitCode::SUCCESS)
+    Ok(Exit::Success)
 }
 
 fn read(path: &Path) -> Result<Timeline, String> {

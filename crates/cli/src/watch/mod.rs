@@ -5,7 +5,6 @@ pub(crate) mod served;
 mod terminal;
 
 use std::io::IsTerminal as _;
-use std::process::ExitCode;
 use std::sync::mpsc::sync_channel;
 use std::thread;
 use std::time::{Duration, SystemTime};
@@ -15,9 +14,10 @@ use quorate_control::Client;
 use quorate_sim::LogEvent;
 
 use crate::control::ClusterSelection;
-use crate::record::{self, Connections};
+use crate::exit::Exit;
+use crate::observer::{self, Connections, connection_error};
 use crate::signals;
-use crate::status::connection_error;
+use crate::status::Snapshot;
 use page::Page;
 
 /// Show a served cluster or the local corosync, continuously.
@@ -66,7 +66,7 @@ impl Source {
                 Err(_) => {}
             }
         }
-        Ok(Source::Corosync(record::options()?, None))
+        Ok(Source::Corosync(observer::options()?, None))
     }
 
     /// Updates the page, or marks it as outdated and returns the error.
@@ -117,9 +117,10 @@ fn update_from_corosync(
             event => add_event(page, &event.to_string()),
         }
     }
+    let (votequorum, cmap) = connections.sessions();
     *page = Page {
         events: std::mem::take(&mut page.events),
-        ..connections.snapshot()?.page()
+        ..Snapshot::take(votequorum, cmap)?.page()
     };
     Ok(())
 }
@@ -132,7 +133,7 @@ fn add_event(page: &mut Page, text: &str) {
     page.events.drain(..surplus);
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode, String> {
+pub(crate) fn run(arguments: &Arguments) -> Result<Exit, String> {
     let mut source = Source::new(&arguments.cluster, arguments.corosync)?;
     let mut page = Page {
         title: " quorate".to_owned(),
@@ -142,7 +143,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode, String> {
     if arguments.once || !std::io::stdout().is_terminal() {
         source.update(&mut page)?;
         page.text().print()?;
-        return Ok(ExitCode::SUCCESS);
+        return Ok(Exit::Success);
     }
     // Before any thread is started.
     let termination = signals::block(&signals::termination())?;
@@ -161,5 +162,5 @@ pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode, String> {
         }
     });
     terminal::show(first, &pages, &termination)?;
-    Ok(ExitCode::SUCCESS)
+    Ok(Exit::Success)
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_control::{Connection, NodeStatus, Status};
+use quorate_scenario::DaemonState;
 use ratatui::style::Style;
 
 use super::page::{ABSENT, BAD, GOOD, PLAIN, Page, Row, WARNING};
@@ -64,7 +65,10 @@ fn program_name(connection: &Connection) -> String {
 }
 
 fn facts(status: &Status) -> Vec<(Style, String)> {
-    let up = status.nodes.iter().filter(|node| node.running != "down");
+    let up = status
+        .nodes
+        .iter()
+        .filter(|node| node.state() != DaemonState::Down);
     let quorate = status.nodes.iter().filter(|node| node.quorate).count();
     let activity = if status.idle { "" } else { ", not idle" };
     let (up, all) = (up.count(), status.nodes.len());
@@ -98,7 +102,7 @@ fn facts(status: &Status) -> Vec<(Style, String)> {
 
 fn row(node: &NodeStatus, width: usize, programs: &str) -> Row {
     let (id, running) = (node.id, node.running.as_str());
-    if running == "down" {
+    if node.state() == DaemonState::Down {
         let line = format!("{id:>width$} down");
         return Row {
             style: ABSENT,
@@ -106,10 +110,10 @@ fn row(node: &NodeStatus, width: usize, programs: &str) -> Row {
             line,
         };
     }
-    let (style, state) = match running {
-        "up" if node.quorate => (GOOD, "quorate"),
-        "up" => (BAD, "NOT QUO."),
-        other => (WARNING, other),
+    let (style, state) = match node.state() {
+        DaemonState::Up if node.quorate => (GOOD, "quorate"),
+        DaemonState::Up => (BAD, "NOT QUO."),
+        _ => (WARNING, running),
     };
     let quorate = if node.quorate { "yes" } else { "NO" };
     let votes = format!("{}/{}", node.total_votes, node.quorum);

@@ -54,14 +54,15 @@ impl Deviation {
     #[must_use]
     pub fn check(&self, file: &str) -> Check {
         Check {
-            name: "the simulation reproduces the recording".to_owned(),
             place: Some(Place {
                 file: file.to_owned(),
                 line: self.line,
             }),
-            at: self.at,
-            failure: Some(self.text.clone()),
-            command: None,
+            ..Check::new(
+                "the simulation reproduces the recording".to_owned(),
+                self.at,
+                Some(self.text.clone()),
+            )
         }
     }
 }

@@ -257,11 +257,9 @@ impl<'a> Player<'a> {
     ) {
         if let Some((condition, others)) = self.conditions.split_first() {
             self.checks.push(Check {
-                name: condition.to_string(),
                 place: Some(self.scenario.place(condition.line)),
-                at: now,
-                failure,
                 command,
+                ..Check::new(condition.to_string(), now, failure)
             });
             self.conditions = others;
             self.attempt = Attempt::Due;
@@ -360,11 +358,12 @@ impl<'a> Player<'a> {
     ) {
         let new = received.events.get(checked..).unwrap_or_default();
         self.checks.extend(expected.iter().map(|expected| Check {
-            name: expected.to_string(),
             place: Some(self.scenario.place(expected.line)),
-            at,
-            failure: expected.difference(new, &received.connected),
-            command: None,
+            ..Check::new(
+                expected.to_string(),
+                at,
+                expected.difference(new, &received.connected),
+            )
         }));
     }
 
@@ -390,11 +389,8 @@ impl<'a> Player<'a> {
 
     fn check(&mut self, cluster: &Cluster, line: usize, name: &str, failure: Option<String>) {
         self.checks.push(Check {
-            name: name.to_owned(),
             place: Some(self.scenario.place(line)),
-            at: cluster.now(),
-            failure,
-            command: None,
+            ..Check::new(name.to_owned(), cluster.now(), failure)
         });
     }
 
@@ -407,18 +403,14 @@ impl<'a> Player<'a> {
         if !self.final_events_checked {
             self.check_final_events(cluster.now(), &nothing);
         }
-        let mut judge = |name: &str, failure| {
-            self.checks.push(Check {
-                name: name.to_owned(),
-                place: None,
-                at: cluster.now(),
-                failure,
-                command: None,
-            });
-        };
+        let now = cluster.now();
         if let (Some(expected), Some(code)) = (self.scenario.exit_code, exit_code) {
             let failure = (expected != code).then(|| format!("it ended with {code}"));
-            judge(&format!("the program ends with {expected}"), failure);
+            self.checks.push(Check::new(
+                format!("the program ends with {expected}"),
+                now,
+                failure,
+            ));
         }
         if let Some(expected) = self.scenario.violations {
             let violations = cluster.violations();
@@ -428,7 +420,10 @@ impl<'a> Player<'a> {
                 format!("found {found}: {}", texts.join("; "))
             });
             let name = format!("{expected} violations of the invariants");
-            judge(&name, failure);
+            self.checks.push(Check {
+                summary: Some("the invariants are violated".to_owned()),
+                ..Check::new(name, now, failure)
+            });
         }
         Report {
             name: self.scenario.name.clone(),

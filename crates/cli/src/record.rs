@@ -1,22 +1,20 @@
 //! `quorate record`: records the events of a real node.
 
-mod connections;
-
 use std::fs::File;
 use std::io::Write as _;
 use std::os::fd::AsFd as _;
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 use std::time::{Duration, Instant, SystemTime};
 
 use nix::sys::signalfd::SignalFd;
-use quorate_client::{Endpoint, Error, IpcError, Options, wait};
+use quorate_client::{Error, IpcError, Options, wait};
 use quorate_engine::NodeId;
 use quorate_sim::{LogEvent, Record, View};
 
+use crate::exit::Exit;
+use crate::observer::{Connections, options};
 use crate::output::report;
 use crate::signals;
-pub(crate) use connections::{Connections, Queried, query};
 
 /// Record the events that the local corosync sends to its clients.
 ///
@@ -47,19 +45,7 @@ Examples:
   quorate timeline incident.jsonl
   quorate run --replay incident.jsonl --pace idle -- ./my_program";
 
-/// The timeout for replies, unless QUORATE_TIMEOUT_MS is set: a stopped daemon must not block the
-/// command.
-const TIMEOUT: Duration = Duration::from_secs(2);
-
-/// The options of a connection that continues when the daemon stops.
-pub(crate) fn options() -> Result<Options, String> {
-    let mut options = Options::from_environment().map_err(|error| error.to_string())?;
-    options.timeout.get_or_insert(TIMEOUT);
-    options.endpoint = Endpoint::with_run_dir(crate::environment::own_run_dir().map(Into::into));
-    Ok(options)
-}
-
-pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode, String> {
+pub(crate) fn run(arguments: &Arguments) -> Result<Exit, String> {
     let recorder = Recorder {
         options: options()?,
         termination: signals::block(&signals::termination())?,
@@ -67,7 +53,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode, String> {
         interval: arguments.interval,
     };
     recorder.run()?;
-    Ok(ExitCode::SUCCESS)
+    Ok(Exit::Success)
 }
 
 /// The interval of connection attempts.

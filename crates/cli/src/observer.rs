@@ -7,12 +7,32 @@ use std::time::Duration;
 use quorate_client::raw::EventBuffer;
 use quorate_client::votequorum::{Event, Info, InfoFlags, RingId};
 use quorate_client::{
-    Cmap, Error, NodeId, NodeState, Options, Quorum, TrackFlags, Value, VoteQuorum, Wait, quorum,
-    wait,
+    Cmap, Endpoint, Error, NodeId, NodeState, Options, Quorum, TrackFlags, Value, VoteQuorum, Wait,
+    quorum, wait,
 };
 use quorate_sim::{LogEvent, NodeView, OWN_FLAGS, View, notification};
 
-use crate::status::Snapshot;
+/// The timeout for replies, unless QUORATE_TIMEOUT_MS is set: a stopped daemon must not block the
+/// command.
+const TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The options of a connection that continues when the daemon stops.
+pub(crate) fn options() -> Result<Options, String> {
+    let mut options = Options::from_environment().map_err(|error| error.to_string())?;
+    options.timeout.get_or_insert(TIMEOUT);
+    options.endpoint = Endpoint::with_run_dir(crate::environment::own_run_dir().map(Into::into));
+    Ok(options)
+}
+
+/// The message for a failed connection to corosync.
+pub(crate) fn connection_error(error: &Error) -> String {
+    match error {
+        Error::Ipc(cause) if cause.is_unreachable() => {
+            format!("corosync: {error}; is corosync running?")
+        }
+        _ => format!("corosync: {error}"),
+    }
+}
 
 /// The number of the tracking connection in the log.
 const CLIENT: u64 = 1;
@@ -69,8 +89,9 @@ impl Connections {
         Ok(query(&self.queries)?.view)
     }
 
-    pub(crate) fn snapshot(&self) -> Result<Snapshot, Error> {
-        Snapshot::take(&self.queries, &self.cmap)
+    /// The sessions for queries.
+    pub(crate) fn sessions(&self) -> (&VoteQuorum, &Cmap) {
+        (&self.queries, &self.cmap)
     }
 
     /// The next event, if there is one.

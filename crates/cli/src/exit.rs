@@ -1,0 +1,79 @@
+//! The exit statuses of the command.
+
+use std::fmt::Display;
+use std::process::ExitCode;
+
+/// How a subcommand ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Exit {
+    Success,
+    /// It could not do what it was asked to.
+    Failure,
+    /// `check --strict` has advice.
+    Advice,
+    /// `check`: corosync refuses the file.
+    Refused,
+    /// `status`: the node is not quorate.
+    NotQuorate,
+    /// Invalid arguments or files.
+    Usage,
+    /// There is no cluster of this name.
+    NoCluster,
+    /// An expectation did not hold.
+    Expectation,
+    /// quorate itself failed.
+    Internal,
+    /// A program cannot be executed.
+    NotRunnable,
+    /// A program was not found.
+    NotFound,
+    /// The status of a program, as a shell shows it.
+    Program(u8),
+}
+
+impl From<Exit> for ExitCode {
+    fn from(exit: Exit) -> Self {
+        Self::from(match exit {
+            Exit::Success => 0,
+            Exit::Failure | Exit::Advice => 1,
+            Exit::Refused | Exit::NotQuorate => 2,
+            // EX_USAGE and EX_UNAVAILABLE of sysexits.h.
+            Exit::Usage => 64,
+            Exit::NoCluster => 69,
+            Exit::Expectation => 123,
+            // As env(1) and timeout(1).
+            Exit::Internal => 125,
+            Exit::NotRunnable => 126,
+            Exit::NotFound => 127,
+            Exit::Program(status) => status,
+        })
+    }
+}
+
+/// Why a subcommand fails.
+#[derive(Debug)]
+pub(crate) struct CommandError {
+    pub(crate) message: String,
+    pub(crate) exit: Exit,
+}
+
+impl CommandError {
+    pub(crate) fn new(message: impl Display, exit: Exit) -> Self {
+        let message = message.to_string();
+        Self { message, exit }
+    }
+
+    pub(crate) fn usage(message: impl Display) -> Self {
+        Self::new(message, Exit::Usage)
+    }
+
+    pub(crate) fn internal(message: impl Display) -> Self {
+        Self::new(message, Exit::Internal)
+    }
+}
+
+impl From<String> for CommandError {
+    fn from(message: String) -> Self {
+        Self::new(message, Exit::Failure)
+    }
+}
