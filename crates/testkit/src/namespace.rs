@@ -1,16 +1,15 @@
 //! A node's namespaces and the programs in them.
 
 use std::fs::File;
-use std::io::{self, BufRead as _, BufReader, Read as _};
+use std::io;
 use std::ops::{Deref, DerefMut};
-use std::os::unix::process::CommandExt as _;
 use std::path::Path;
-use std::process::{ChildStdin, Command, ExitStatus, Output, Stdio};
+use std::process::{Command, ExitStatus, Output, Stdio};
 use std::sync::Arc;
-use std::time::Duration;
 
 use nix::sched::{CloneFlags, setns, unshare};
 use nix::unistd::Pid;
+use quorate_real::{Kind, Mount, Namespaces, Setup};
 
 use crate::process::Process;
 
@@ -31,35 +30,11 @@ pub fn in_own_network<T: Send>(act: impl FnOnce() -> T + Send) -> T {
     })
 }
 
-/// Script of the namespaces' first process. It waits for the end of its standard input, which comes with
-/// the end of the test process; then the kernel kills the other processes.
-///
-/// Some programs under test reset the machine when quorum is lost. Their means are masked; reboot(2) in a
-/// pid namespace only ends that namespace.
-const FIRST_PROCESS: &str = "
-set -e
-mount -t proc proc /proc
-mount -t tmpfs -o mode=0755 tmpfs /run
-mkdir -p /dev/shm
-mount -t tmpfs -o mode=1777 tmpfs /dev/shm
-for file in /proc/sysrq-trigger /proc/sys/kernel/sysrq /dev/watchdog /dev/watchdog0; do
-    if [ -e $file ]; then mount --bind /dev/null $file; fi
-done
-ip link set lo up
-echo ready
-exec cat > /dev/null
-";
-
-/// Private network, mount (with its own `/run`, `/dev/shm` and `/proc`), pid, IPC and UTS namespaces.
+/// Private network, mount (with its own `/run`, `/dev/shm` and `/proc`), pid, IPC and UTS namespaces, in which root keeps
+/// its privileges. They end with the test process at the latest.
 #[derive(Debug)]
 pub struct NodeSpace {
-    holder: Process,
-    // Closing it ends the namespaces.
-    lifeline: Option<ChildStdin>,
-    network: File,
-    mounts: File,
-    ipc: File,
-    hostname: File,
+    namespaces: Namespaces,
     processes: File,
     own_processes: File,
 }
@@ -69,70 +44,42 @@ impl NodeSpace {
     ///
     /// # Errors
     ///
-    /// The error of unshare(1) or its child.
+    /// If the kernel refuses them.
     pub fn new() -> Result<Self, String> {
-        let mut child = Command::new("unshare")
-            .args([
-                "--net",
-                "--mount",
-                "--ipc",
-                "--uts",
-                "--pid",
-                "--fork",
-                "--kill-child",
-            ])
-            .args(["--propagation", "private", "--", "sh", "-c", FIRST_PROCESS])
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .map_err(|why| format!("unshare: {why}"))?;
-        let lifeline = child.stdin.take();
-        let stdout = child.stdout.take().ok_or("no pipe")?;
-        let mut holder = Process::new(child);
-        let mut line = String::new();
-        BufReader::new(stdout)
-            .read_line(&mut line)
-            .map_err(|why| why.to_string())?;
-        if line != "ready\n" {
-            let mut error = String::new();
-            if let Some(mut stderr) = holder.stderr.take() {
-                let _ = stderr.read_to_string(&mut error);
-            }
-            return Err(format!("private namespaces: {}", error.trim()));
-        }
-        let open = |name: &str| {
-            let path = format!("/proc/{}/ns/{name}", holder.pid());
+        Self::with_mounts(Vec::new())
+    }
+
+    /// The same with further mounts.
+    pub(crate) fn with_mounts(more: Vec<Mount>) -> Result<Self, String> {
+        let memory = ["/run", "/dev/shm"].map(|path| Mount::Memory(path.into()));
+        let namespaces = Namespaces::new(&Setup {
+            privileged: true,
+            hostname: None,
+            mounts: memory.into_iter().chain(more).collect(),
+        });
+        let namespaces = namespaces.map_err(|why| why.to_string())?;
+        let open = |process: u32| {
+            let path = format!("/proc/{process}/ns/pid");
             File::open(&path).map_err(|why| format!("{path}: {why}"))
         };
         Ok(Self {
-            network: open("net")?,
-            mounts: open("mnt")?,
-            ipc: open("ipc")?,
-            hostname: open("uts")?,
-            processes: open("pid_for_children")?,
-            own_processes: File::open("/proc/self/ns/pid").map_err(|why| why.to_string())?,
-            holder,
-            lifeline,
+            processes: open(namespaces.first_process().id())?,
+            own_processes: open(std::process::id())?,
+            namespaces,
         })
     }
 
     /// Id of a process in the network namespace, for ip(8).
     #[must_use]
     pub fn pid(&self) -> Pid {
-        self.holder.pid()
+        Pid::from_raw(self.namespaces.first_process().id() as i32)
     }
 
     /// A command inside the network namespace only.
     #[must_use]
-    pub fn network_command(self: &Arc<Self>, program: &str) -> Command {
+    pub fn network_command(&self, program: &str) -> Command {
         let mut command = Command::new(program);
-        let space = Arc::clone(self);
-        // SAFETY: the closure makes one system call on an open descriptor and nothing else, which
-        // is allowed between fork and exec.
-        unsafe {
-            command.pre_exec(move || Ok(setns(&space.network, CloneFlags::CLONE_NEWNET)?));
-        }
+        self.namespaces.enter(&mut command, &[Kind::Network]);
         command
     }
 
@@ -158,31 +105,12 @@ impl NodeSpace {
     #[must_use]
     pub fn command(self: &Arc<Self>, program: impl AsRef<std::ffi::OsStr>) -> NodeCommand {
         let mut command = Command::new(program);
-        let space = Arc::clone(self);
-        // SAFETY: the closure only makes system calls on open descriptors, which is allowed
-        // between fork and exec.
-        unsafe {
-            command.pre_exec(move || {
-                setns(&space.ipc, CloneFlags::CLONE_NEWIPC)?;
-                setns(&space.hostname, CloneFlags::CLONE_NEWUTS)?;
-                setns(&space.network, CloneFlags::CLONE_NEWNET)?;
-                setns(&space.mounts, CloneFlags::CLONE_NEWNS)?;
-                Ok(())
-            });
-        }
+        let kinds = [Kind::Ipc, Kind::Uts, Kind::Network, Kind::Mount];
+        self.namespaces.enter(&mut command, &kinds);
         NodeCommand {
             command,
             space: Arc::clone(self),
         }
-    }
-}
-
-impl Drop for NodeSpace {
-    fn drop(&mut self) {
-        drop(self.lifeline.take());
-        // The namespaces' first process ends only after all others are reaped. If the owner of one of
-        // them is dropped later, the kernel ends the namespaces then.
-        let _ = self.holder.wait_for(Duration::from_secs(2));
     }
 }
 

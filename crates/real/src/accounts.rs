@@ -1,0 +1,60 @@
+//! `/etc/passwd` and `/etc/group` of a node.
+//!
+//! The user namespace of an ordinary user has one user and one group. Accounts that programs switch to become further
+//! names of root.
+
+/// The two files, from the machine's. An account is `USER` or `USER:GROUP`; the default is the user's group on the
+/// machine, or one of the same name.
+pub(crate) fn as_root(passwd: &str, group: &str, accounts: &[String]) -> [String; 2] {
+    let (mut users, mut groups) = (Vec::new(), Vec::new());
+    for account in accounts {
+        let (user, given) = account.split_once(':').unwrap_or((account, ""));
+        let known = entry(passwd, 0, user).unwrap_or_default();
+        let own = known.get(3).and_then(|id| entry(group, 2, id));
+        let name = match given {
+            "" => own.map_or(user, |fields| fields[0]),
+            given => given,
+        };
+        let home = known.get(5).unwrap_or(&"/");
+        let shell = known.get(6).unwrap_or(&"/bin/sh");
+        users.push((user, format!("{user}:x:0:0::{home}:{shell}")));
+        groups.push((name, format!("{name}:x:0:")));
+    }
+    [replaced(passwd, &users), replaced(group, &groups)]
+}
+
+/// The fields of the first line that has this value in a field.
+fn entry<'a>(file: &'a str, field: usize, value: &str) -> Option<Vec<&'a str>> {
+    let mut entries = file.lines().map(|line| Vec::from_iter(line.split(':')));
+    entries.find(|fields| fields.get(field) == Some(&value))
+}
+
+/// The new lines come last, so that id 0 keeps the name root.
+fn replaced(file: &str, new: &[(&str, String)]) -> String {
+    let new = new.iter().filter(|(name, _)| *name != "root");
+    let is_kept = |line: &&str| {
+        let name = line.split(':').next();
+        new.clone().all(|(new, _)| name != Some(new))
+    };
+    let lines = file.lines().filter(is_kept);
+    let lines = lines.chain(new.clone().map(|(_, line)| line.as_str()));
+    lines.flat_map(|line| [line, "\n"]).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn as_root_replaces_known_accounts_and_adds_others() {
+        let passwd =
+            "root:x:0:0::/root:/bin/sh\nha:x:102:105::/var/lib/ha:/bin/false\nhb:x:9:9::/:\n";
+        let group = "root:x:0:\nclient:x:105:\nother:x:9:\n";
+        let accounts = ["ha", "new", "root:other"].map(String::from);
+        let [passwd, group] = as_root(passwd, group, &accounts);
+        let users = "ha:x:0:0::/var/lib/ha:/bin/false\nnew:x:0:0::/:/bin/sh\n";
+        let kept = "root:x:0:0::/root:/bin/sh\nhb:x:9:9::/:\n";
+        assert_eq!(passwd, format!("{kept}{users}"));
+        assert_eq!(group, "root:x:0:\nclient:x:0:\nnew:x:0:\nother:x:0:\n");
+    }
+}

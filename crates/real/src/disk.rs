@@ -1,0 +1,142 @@
+//! The private paths and accounts of a node.
+
+use std::fs::{self, Permissions};
+use std::io;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+
+use crate::accounts;
+use crate::error::Error;
+use crate::mounts::{Mount, resolve};
+
+/// The directory whose contents a machine loses with its power, as it does those of [`SHARED_MEMORY`].
+const RUN: &str = "/run";
+const SHARED_MEMORY: &str = "/dev/shm";
+
+/// The private paths of a node, stored in a directory of the machine: `/var/lib/x` is `DIRECTORY/var/lib/x`.
+#[derive(Debug)]
+pub struct Disk {
+    directory: PathBuf,
+    /// Without symbolic links, and sorted.
+    paths: Vec<PathBuf>,
+    files: Vec<Mount>,
+}
+
+impl Disk {
+    /// Describes these absolute paths. They start empty.
+    ///
+    /// # Errors
+    ///
+    /// If one of them is a file on the machine.
+    pub fn new(directory: &Path, paths: &[PathBuf]) -> Result<Self, Error> {
+        if let Some(file) = paths.iter().find(|path| path.exists() && !path.is_dir()) {
+            return Err(Error::new(
+                file.display(),
+                "only a directory can be private",
+            ));
+        }
+        let mut paths: Vec<_> = paths.iter().map(|path| resolve(path)).collect();
+        paths.sort_unstable();
+        paths.dedup();
+        Ok(Self {
+            directory: directory.to_owned(),
+            paths,
+            files: Vec::new(),
+        })
+    }
+
+    /// Gives the node its own version of a file.
+    ///
+    /// # Errors
+    ///
+    /// If it cannot be written.
+    pub fn add_file(&mut self, path: &Path, content: &[u8], mode: u32) -> Result<(), Error> {
+        let source = self.stored(path);
+        fs::create_dir_all(source.parent().unwrap_or(&source))
+            .and_then(|()| fs::write(&source, content))
+            .and_then(|()| fs::set_permissions(&source, Permissions::from_mode(mode)))
+            .map_err(Error::at(&source))?;
+        let path = path.to_owned();
+        self.files.push(Mount::Bind { source, path });
+        Ok(())
+    }
+
+    /// Makes accounts, `USER` or `USER:GROUP`, further names of root on the node. The machine need not have them.
+    ///
+    /// # Errors
+    ///
+    /// If the machine's files cannot be read, or the node's written.
+    pub fn add_accounts(&mut self, accounts: &[String]) -> Result<(), Error> {
+        if accounts.is_empty() {
+            return Ok(());
+        }
+        let paths = ["/etc/passwd", "/etc/group"].map(Path::new);
+        let [passwd, group] = paths.map(|path| {
+            let bytes = fs::read(path).map_err(Error::at(path))?;
+            Ok::<_, Error>(String::from_utf8_lossy(&bytes).into_owned())
+        });
+        let texts = accounts::as_root(&passwd?, &group?, accounts);
+        let mut files = paths.into_iter().zip(texts);
+        files.try_for_each(|(path, text)| self.add_file(path, text.as_bytes(), 0o644))
+    }
+
+    /// Prepares a boot, and returns its mounts. They include a `/dev/shm`.
+    ///
+    /// # Errors
+    ///
+    /// If the directories cannot be created.
+    pub fn mounts(&self) -> Result<Vec<Mount>, Error> {
+        let mut mounts = vec![Mount::Memory(SHARED_MEMORY.into())];
+        for path in &self.paths {
+            let (source, path) = (self.stored(path), path.clone());
+            fs::create_dir_all(&source).map_err(Error::at(&source))?;
+            mounts.push(Mount::Bind { source, path });
+        }
+        mounts.extend_from_slice(&self.files);
+        Ok(mounts)
+    }
+
+    /// Removes what is in `/run` and `/dev/shm`, after the node's processes have ended.
+    ///
+    /// # Errors
+    ///
+    /// If it cannot be removed.
+    pub fn lose_power(&self) -> Result<(), Error> {
+        let volatile = [RUN, SHARED_MEMORY].map(|path| resolve(path.as_ref()));
+        let is_volatile = |path: &&PathBuf| volatile.iter().any(|above| path.starts_with(above));
+        let paths = self.paths.iter().filter(is_volatile);
+        let mut stored = paths.map(|path| self.stored(path));
+        stored.try_for_each(|path| remove_tree(&path).map_err(Error::at(&path)))
+    }
+
+    fn stored(&self, path: &Path) -> PathBuf {
+        self.directory.join(path.strip_prefix("/").unwrap_or(path))
+    }
+}
+
+/// Removes a directory if it exists, also one with directories that only a node's root could write to.
+///
+/// # Errors
+///
+/// If something remains.
+pub fn remove_tree(directory: &Path) -> io::Result<()> {
+    match fs::remove_dir_all(directory) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
+            make_writable(directory)?;
+            fs::remove_dir_all(directory)
+        }
+        result => result,
+    }
+}
+
+fn make_writable(directory: &Path) -> io::Result<()> {
+    fs::set_permissions(directory, Permissions::from_mode(0o700))?;
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        if entry.file_type()?.is_dir() {
+            make_writable(&entry.path())?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,135 @@
+//! Errors, with the setting that makes the kernel refuse namespaces.
+
+use std::path::Path;
+use std::{fmt, fs, io};
+
+use nix::errno::Errno;
+
+/// A node could not be set up. The message says what failed, and names the setting if the kernel refused.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct Error(String);
+
+impl Error {
+    pub(crate) fn new(subject: impl fmt::Display, reason: impl fmt::Display) -> Self {
+        Self(format!("{subject}: {reason}"))
+    }
+
+    /// Converts the error of an operation on a file.
+    pub(crate) fn at(path: &Path) -> impl Fn(io::Error) -> Self {
+        move |error| Self::new(path.display(), error)
+    }
+
+    /// An operation that requires privileges in the new namespaces has failed.
+    pub(crate) fn refused(stage: Stage, action: impl fmt::Display, errno: Errno) -> Self {
+        let read = |path: &str| fs::read_to_string(path).ok();
+        let remedy = remedy(stage, errno, read).map(|remedy| format!("; {remedy}"));
+        let reason = format!("{}{}", errno.desc(), remedy.unwrap_or_default());
+        Self::new(format_args!("cannot {action}"), reason)
+    }
+}
+
+/// What the kernel has refused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Stage {
+    /// The namespaces themselves.
+    Create,
+    /// The first use of their privileges.
+    Privileges,
+    /// A new `/proc`.
+    Proc,
+    /// Anything else, which no setting explains.
+    Other,
+}
+
+/// The limits of `/proc/sys/user` that apply to a node.
+const LIMITS: [&str; 6] = ["user", "mnt", "net", "pid", "ipc", "uts"];
+
+fn remedy(stage: Stage, errno: Errno, read: impl Fn(&str) -> Option<String>) -> Option<String> {
+    let is = |name: &str, value: &str| {
+        let text = read(&format!("/proc/sys/{}", name.replace('.', "/")));
+        text.is_some_and(|text| text.trim() == value)
+    };
+    let set = |name: &str, value: &str| format!("'sysctl -w {name}={value}' permits it");
+    let (apparmor, debian) = (
+        "kernel.apparmor_restrict_unprivileged_userns",
+        "kernel.unprivileged_userns_clone",
+    );
+    let has_filter = read("/proc/self/status").is_some_and(|text| text.contains("Seccomp:\t2"));
+    Some(match (stage, errno) {
+        (Stage::Create, Errno::ENOSPC | Errno::EUSERS) => {
+            let names = LIMITS.map(|kind| format!("user.max_{kind}_namespaces"));
+            match names.iter().find(|name| is(name, "0")) {
+                Some(name) => set(name, "10000"),
+                None => format!("raise the sysctl that is exhausted: {}", names.join(", ")),
+            }
+        }
+        (Stage::Create, Errno::EINVAL) => {
+            "the kernel requires CONFIG_USER_NS, CONFIG_PID_NS and CONFIG_NET_NS".into()
+        }
+        (Stage::Other, _) => return None,
+        (_, errno) if ![Errno::EPERM, Errno::EACCES, Errno::ENOSYS].contains(&errno) => {
+            return None;
+        }
+        (Stage::Proc, _) => {
+            "parts of /proc are masked; Docker requires '--security-opt systempaths=unconfined', \
+             Podman '--security-opt unmask=ALL'"
+                .into()
+        }
+        (Stage::Create, _) if is(debian, "0") => set(debian, "1"),
+        (Stage::Create, _) if has_filter => {
+            "a seccomp filter applies; Docker requires '--security-opt seccomp=unconfined', \
+             a systemd service 'RestrictNamespaces=no'"
+                .into()
+        }
+        _ if is(apparmor, "1") => set(apparmor, "0"),
+        (Stage::Create, _) => "a chroot, or a policy of SELinux or AppArmor, forbids them".into(),
+        (Stage::Privileges, _) => "a policy of SELinux or AppArmor may forbid it; Docker requires \
+             '--security-opt apparmor=unconfined'"
+            .into(),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn remedy_names_the_setting_of_the_machine() {
+        let ubuntu = (
+            "/proc/sys/kernel/apparmor_restrict_unprivileged_userns",
+            "1\n",
+        );
+        let debian = ("/proc/sys/kernel/unprivileged_userns_clone", "0\n");
+        let docker = ("/proc/self/status", "NoNewPrivs:\t0\nSeccomp:\t2\n");
+        let limit = ("/proc/sys/user/max_net_namespaces", "0\n");
+        for (stage, errno, (file, text), part) in [
+            (
+                Stage::Privileges,
+                Errno::EPERM,
+                ubuntu,
+                "unprivileged_userns=0",
+            ),
+            (
+                Stage::Create,
+                Errno::EACCES,
+                ubuntu,
+                "unprivileged_userns=0",
+            ),
+            (Stage::Create, Errno::EPERM, debian, "userns_clone=1"),
+            (Stage::Create, Errno::EPERM, docker, "seccomp=unconfined"),
+            (Stage::Proc, Errno::EPERM, docker, "systempaths=unconfined"),
+            (
+                Stage::Create,
+                Errno::ENOSPC,
+                limit,
+                "max_net_namespaces=10000",
+            ),
+        ] {
+            let remedy = remedy(stage, errno, |path| (path == file).then(|| text.into()));
+            assert!(remedy.is_some_and(|remedy| remedy.contains(part)), "{part}");
+        }
+        assert_eq!(remedy(Stage::Create, Errno::ENOMEM, |_| None), None);
+        assert_eq!(remedy(Stage::Other, Errno::EACCES, |_| None), None);
+    }
+}

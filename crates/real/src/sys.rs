@@ -1,0 +1,229 @@
+//! The code that runs between `clone` and `exec`.
+//!
+//! The parent may have threads, so this code only makes system calls, with arguments that the parent has prepared.
+
+use std::ffi::{CStr, CString};
+use std::fs::File;
+use std::io;
+use std::os::fd::{AsRawFd as _, RawFd};
+use std::os::unix::net::UnixStream;
+use std::os::unix::process::CommandExt as _;
+use std::process::Command;
+use std::ptr::null;
+use std::sync::Arc;
+
+use libc::{c_int, c_ulong};
+use nix::errno::Errno;
+use nix::sched::{CloneFlags, setns};
+use nix::sys::signal::SigSet;
+use nix::unistd::{Pid, chdir};
+
+/// A system call of the first process.
+#[derive(Debug)]
+pub(crate) enum Call {
+    Mount {
+        source: CString,
+        target: CString,
+        kind: &'static CStr,
+        flags: c_ulong,
+        options: &'static CStr,
+    },
+    /// A bind mount of a file that another process may have removed meanwhile.
+    BindIfPresent {
+        source: CString,
+        target: CString,
+    },
+    /// Creates a directory unless the path exists.
+    Directory(CString),
+    /// Creates an empty file unless the path exists.
+    File(CString),
+    Symlink {
+        content: CString,
+        path: CString,
+    },
+    ChangeRoot(CString),
+    Hostname(CString),
+    LoopbackUp,
+}
+
+impl Call {
+    fn make(&self) -> Result<(), Errno> {
+        // SAFETY: all strings are terminated, and the calls only read them.
+        let result = unsafe {
+            match self {
+                Self::Mount {
+                    source,
+                    target,
+                    kind,
+                    flags,
+                    options,
+                } => {
+                    let (source, target) = (source.as_ptr(), target.as_ptr());
+                    libc::mount(
+                        source,
+                        target,
+                        kind.as_ptr(),
+                        *flags,
+                        options.as_ptr().cast(),
+                    )
+                }
+                Self::BindIfPresent { source, target } => {
+                    let flags = libc::MS_BIND | libc::MS_REC;
+                    libc::mount(source.as_ptr(), target.as_ptr(), null(), flags, null())
+                }
+                Self::Directory(path) => libc::mkdir(path.as_ptr(), 0o755),
+                Self::File(path) => libc::mknod(path.as_ptr(), libc::S_IFREG | 0o644, 0),
+                Self::Symlink { content, path } => libc::symlink(content.as_ptr(), path.as_ptr()),
+                Self::ChangeRoot(path) => libc::chroot(path.as_ptr()) | libc::chdir(c"/".as_ptr()),
+                Self::Hostname(name) => libc::sethostname(name.as_ptr(), name.count_bytes()),
+                Self::LoopbackUp => loopback_up(),
+            }
+        };
+        match Errno::result(result) {
+            Ok(_) | Err(Errno::EEXIST) => Ok(()),
+            Err(Errno::ENOENT) if matches!(self, Self::BindIfPresent { .. }) => Ok(()),
+            Err(errno) => Err(errno),
+        }
+    }
+}
+
+fn loopback_up() -> c_int {
+    // SAFETY: ifreq is plain data, and the ioctl reads one. The socket is closed with the other descriptors.
+    unsafe {
+        let mut request: libc::ifreq = std::mem::zeroed();
+        (request.ifr_name[0], request.ifr_name[1]) = (b'l' as _, b'o' as _);
+        request.ifr_ifru.ifru_flags = libc::IFF_UP as _;
+        match libc::socket(libc::AF_UNIX, libc::SOCK_DGRAM, 0) {
+            -1 => -1,
+            socket => libc::ioctl(socket, libc::SIOCSIFFLAGS as _, &raw const request),
+        }
+    }
+}
+
+/// `fork` with flags of `clone`. Returns 0 in the child.
+///
+/// # Safety
+///
+/// The child may only call async-signal-safe functions.
+unsafe fn fork_with(flags: CloneFlags) -> Result<libc::pid_t, Errno> {
+    let flags = (flags.bits() | libc::SIGCHLD) as c_ulong;
+    let (first, second) = match cfg!(target_arch = "s390x") {
+        true => (0, flags),
+        false => (flags, 0),
+    };
+    let none = null::<()>();
+    // SAFETY: without a stack, the child continues on a copy of this one.
+    let id = unsafe { libc::syscall(libc::SYS_clone, first, second, none, none, none) };
+    Errno::result(id as libc::pid_t)
+}
+
+/// Starts the first process of new namespaces, which include a PID namespace.
+///
+/// It waits for a byte on `lifeline`, makes the calls, and answers with two `u32`: the number of the call that failed,
+/// and its errno or 0. It ends all processes of the namespaces when the other end of `lifeline` is shut down or closed.
+pub(crate) fn start_first_process(
+    flags: CloneFlags,
+    calls: &[Call],
+    lifeline: &UnixStream,
+) -> Result<Pid, Errno> {
+    // SAFETY: the child only makes system calls, and does not return.
+    match unsafe { fork_with(flags | CloneFlags::CLONE_NEWPID) }? {
+        0 => first_process(calls, lifeline.as_raw_fd()),
+        id => Ok(Pid::from_raw(id)),
+    }
+}
+
+fn first_process(calls: &[Call], lifeline: RawFd) -> ! {
+    let _ = SigSet::all().thread_block();
+    let mut byte = 0_u8;
+    // SAFETY: the buffers have the given lengths. No code that owns one of the closed descriptors runs again.
+    unsafe {
+        // The kernel then reaps the orphans.
+        libc::signal(libc::SIGCHLD, libc::SIG_IGN);
+        libc::prctl(libc::PR_SET_NAME, c"quorate-init".as_ptr());
+        libc::dup2(lifeline, 0);
+        close_from(1);
+        if libc::read(0, (&raw mut byte).cast(), 1) == 1 {
+            libc::umask(0);
+            let mut results = (0..).zip(calls).map(|(at, call)| (at, call.make()));
+            let failure = results.find_map(|(at, result)| Some([at, result.err()? as u32]));
+            let answer: [u32; 2] = failure.unwrap_or_default();
+            close_from(1);
+            libc::write(0, answer.as_ptr().cast(), size_of_val(&answer));
+            libc::read(0, (&raw mut byte).cast(), 1);
+        }
+        // -1 stands for the other processes of this PID namespace. No process can fork during such a call, and once
+        // all are stopped, none sees another one die.
+        if libc::getpid() == 1 {
+            libc::kill(-1, libc::SIGSTOP);
+            libc::kill(-1, libc::SIGKILL);
+        }
+        libc::_exit(0)
+    }
+}
+
+/// Closes all descriptors from `first` on.
+///
+/// # Safety
+///
+/// Their owners do not use them again.
+unsafe fn close_from(first: c_int) {
+    // SAFETY: by the contract. getrlimit writes to a local variable.
+    unsafe {
+        // Linux 5.9.
+        if libc::syscall(libc::SYS_close_range, first, c_int::MAX, 0) != 0 {
+            let mut limit: libc::rlimit = std::mem::zeroed();
+            libc::getrlimit(libc::RLIMIT_NOFILE, &raw mut limit);
+            for descriptor in first..c_int::try_from(limit.rlim_cur).unwrap_or(c_int::MAX) {
+                libc::close(descriptor);
+            }
+        }
+    }
+}
+
+/// Makes the command's process enter these namespaces, and then this directory if it can.
+pub(crate) fn enter(command: &mut Command, namespaces: Vec<Arc<File>>, directory: Option<CString>) {
+    let enter = move || {
+        for namespace in &namespaces {
+            setns(namespace, CloneFlags::empty())?;
+        }
+        if let Some(directory) = &directory {
+            // A process can have a working directory that it may not enter.
+            let _ = chdir(directory.as_c_str());
+        }
+        Ok(())
+    };
+    // SAFETY: the closure only makes system calls.
+    unsafe { command.pre_exec(enter) };
+}
+
+/// Makes the command's process fork a sibling that executes the program, write its id to `report`, and exit. Only new
+/// processes enter a PID namespace.
+pub(crate) fn execute_in_sibling(command: &mut Command, report: UnixStream) {
+    let fork = move || -> io::Result<()> {
+        // SAFETY: the sibling continues between fork and exec, as this process would have. The id has the given length.
+        unsafe {
+            let sibling = fork_with(CloneFlags::CLONE_PARENT)?;
+            if sibling != 0 {
+                let id = (&raw const sibling).cast();
+                libc::write(report.as_raw_fd(), id, size_of_val(&sibling));
+                libc::_exit(0);
+            }
+        }
+        Ok(())
+    };
+    // SAFETY: the closure only makes system calls.
+    unsafe { command.pre_exec(fork) };
+}
+
+/// The wait status of a child, once it has ended.
+pub(crate) fn wait(child: Pid, blocks: bool) -> Result<Option<c_int>, Errno> {
+    let (mut status, flags) = (0, if blocks { 0 } else { libc::WNOHANG });
+    loop {
+        // SAFETY: the status is written to a local variable.
+        match Errno::result(unsafe { libc::waitpid(child.as_raw(), &raw mut status, flags) }) {
+            Err(Errno::EINTR) => {}
+            result => return result.map(|id| (id != 0).then_some(status)),
+        }
+    }
+}
