@@ -3,7 +3,7 @@
  *
  *	TEST(name) { ... }			prints "ok WHAT" or "not ok WHAT" for each check()
  *
- * In tests/host_programs a test may declare its whole output instead:
+ * In tests/host_programs and tests/ncssdk a test may declare its whole output instead:
  *
  *	TEST(name, .both = "CS_OK\n")		with the original library and with ours
  *	TEST(name, .original = CRASHES, .ours = "CS_ERR_INVALID_PARAM\n")

@@ -104,8 +104,12 @@ fn assert_follows(before: Callback, now: Callback, logs: &[Vec<Callback>]) {
     }
 }
 
+pub(crate) fn run(suite: &mut quorate_testkit::Suite) {
+    quorate_testkit::add_tests!(suite, [checker_detects_disagreement]);
+}
+
 /// The checker must detect each kind of disagreement.
-pub(crate) fn checker_detects_disagreement() {
+fn checker_detects_disagreement() {
     let good = [
         "epoch=3 members=0x7 failed=0 master=0x4",
         "epoch=4 members=0x3 failed=0x4 master=0x2",

@@ -3,7 +3,10 @@
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use quorate_testkit::{CProgram, Library, Requirements, Suite, source_root};
+use quorate_testkit::compile::tests_in;
+use quorate_testkit::{
+    CProgram, Cluster, Library, Requirements, SharedClusters, Suite, source_root,
+};
 
 mod cases;
 mod changes;
@@ -14,6 +17,15 @@ mod locks;
 mod member;
 mod sessions;
 
+/// The files whose `TEST`s declare their output.
+const HOST_PROGRAMS: [(&str, &str); 5] = [
+    ("ncs_calls", include_str!("ncs_calls.c")),
+    ("ncs_threads", include_str!("ncs_threads.c")),
+    ("ncs_forks", include_str!("ncs_forks.c")),
+    ("ncs_hosts", include_str!("ncs_hosts.c")),
+    ("ncs_exits", include_str!("ncs_exits.c")),
+];
+
 fn main() -> ExitCode {
     if std::env::args().nth(1).as_deref() == Some(sessions::ROLE) {
         sessions::use_all();
@@ -21,12 +33,22 @@ fn main() -> ExitCode {
     }
     let mut suite = Suite::from_arguments();
     let needs = Requirements::cluster().program("c++").ours();
-    suite.test(
-        "checker_detects_disagreement",
-        history::checker_detects_disagreement,
-    );
+    history::run(&mut suite);
     sessions::run(&mut suite, &needs);
-    cases::run(&mut suite, &needs);
+    let cluster = SharedClusters::new(Cluster::builder());
+    for (file, text) in HOST_PROGRAMS {
+        for name in tests_in(text).filter(|name| !cases::SPECIAL.contains(name)) {
+            suite.test_on(
+                &cluster,
+                &format!("{file}/{name}"),
+                &needs,
+                move |cluster| {
+                    cases::run_test(cluster, file, name);
+                },
+            );
+        }
+    }
+    cases::run(&mut suite, &needs, &cluster);
     changes::run(&mut suite, &needs);
     epoch_change::run(&mut suite, &needs);
     limits::run(&mut suite, &needs);

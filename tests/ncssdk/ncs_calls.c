@@ -24,7 +24,21 @@ static const char *touched(UINT32 value)
 	return value == UNTOUCHED ? "untouched" : "written";
 }
 
-static void invalid_arguments_are_rejected(void)
+TEST(invalid_arguments_are_rejected,
+     .ours = "register NCS_BAD_PARAMETER NCS_BAD_PARAMETER NCS_BAD_PARAMETER NCS_BAD_PARAMETER "
+	     "untouched\n"
+	     "query NCS_BAD_PARAMETER NCS_BAD_PARAMETER untouched\n"
+	     "lock NCS_BAD_PARAMETER NCS_BAD_PARAMETER NCS_BAD_PARAMETER\n"
+	     "trylock NCS_BAD_PARAMETER NCS_BAD_PARAMETER NCS_BAD_PARAMETER NCS_BAD_PARAMETER "
+	     "untouched\n"
+	     "unlock NCS_BAD_PARAMETER NCS_BAD_PARAMETER NCS_BAD_PARAMETER NCS_BAD_PARAMETER\n"
+	     "pools NCS_BAD_PARAMETER NCS_NOT_SUPPORTED untouched\n"
+	     "database NCS_NOT_SUPPORTED\n"
+	     "fd NCS_BAD_PARAMETER dispatch NCS_BAD_PARAMETER NCS_BAD_PARAMETER "
+	     "NCS_BAD_PARAMETER\n"
+	     "query NCS_SUCCESS members 1\n"
+	     "trylock NCS_SUCCESS unlock NCS_SUCCESS\n"
+	     "deregister NCS_SUCCESS\n")
 {
 	NCS_HANDLE handle = UNTOUCHED;
 	UINT32 one = UNTOUCHED;
@@ -86,7 +100,15 @@ static void all_refuse(NCS_HANDLE handle)
 	printf(" %s\n", fd == -7 ? touched(one & two) : "written");
 }
 
-static void invalid_handles_are_rejected(void)
+TEST(invalid_handles_are_rejected,
+     .ours = "deregister NCS_SUCCESS\n"
+	     "stale NCS_BAD_HANDLE NCS_BAD_HANDLE NCS_BAD_HANDLE NCS_BAD_HANDLE NCS_BAD_HANDLE "
+	     "NCS_BAD_HANDLE NCS_BAD_HANDLE NCS_BAD_HANDLE NCS_BAD_HANDLE untouched\n"
+	     "another NCS_BAD_HANDLE NCS_BAD_HANDLE NCS_BAD_HANDLE NCS_BAD_HANDLE "
+	     "NCS_BAD_HANDLE NCS_BAD_HANDLE NCS_BAD_HANDLE NCS_BAD_HANDLE NCS_BAD_HANDLE "
+	     "untouched\n"
+	     "usable NCS_SUCCESS NCS_SUCCESS\n"
+	     "zero NCS_BAD_HANDLE NCS_BAD_HANDLE NCS_BAD_HANDLE\n")
 {
 	NCS_HANDLE handle = registered(count_callback);
 	UINT32 epoch;
@@ -105,7 +127,17 @@ static void invalid_handles_are_rejected(void)
 	printf(" %s\n", ncs_return_name(NCS_Deregister(0)));
 }
 
-static void key_length_and_owner_are_checked(void)
+TEST(key_length_and_owner_are_checked,
+     .ours = "shortest NCS_SUCCESS longest NCS_SUCCESS\n"
+	     "others NCS_SUCCESS NCS_SUCCESS NCS_SUCCESS\n"
+	     "held NCS_TRYLOCK_HELD by 1\n"
+	     "own NCS_TRYLOCK_HELD by 1, again NCS_BAD_PARAMETER\n"
+	     "not mine NCS_BAD_PARAMETER\n"
+	     "unlock NCS_SUCCESS, again NCS_BAD_PARAMETER\n"
+	     "free NCS_SUCCESS untouched\n"
+	     "deregister NCS_SUCCESS\n"
+	     "given up NCS_SUCCESS\n"
+	     "deregister NCS_SUCCESS\n")
 {
 	NCS_HANDLE one = registered(count_callback);
 	NCS_HANDLE other = registered(count_callback);
@@ -173,7 +205,18 @@ static void call_all(NCS_HANDLE Handle, UINT32 GroupEpoch, UINT32 Members, UINT3
 	sem_post(&done);
 }
 
-static void callback_may_call_every_function(void)
+TEST(callback_may_call_every_function,
+     .ours = "fd NCS_SUCCESS\n"
+	     "poll 1\n"
+	     "blocked 0 1\n"
+	     "handle written before the callback 1\n"
+	     "query NCS_SUCCESS same 1 failed 0 master 1\n"
+	     "lock NCS_SUCCESS trylock NCS_TRYLOCK_HELD by 1 unlock NCS_SUCCESS\n"
+	     "pools NCS_NOT_SUPPORTED database NCS_NOT_SUPPORTED\n"
+	     "depth 10 dispatch NCS_SUCCESS fd NCS_SUCCESS dispatch NCS_SUCCESS depth 11\n"
+	     "deregister NCS_SUCCESS itself NCS_SUCCESS again NCS_BAD_HANDLE\n"
+	     "dispatch NCS_SUCCESS\n"
+	     "depth 111 poll 0\n")
 {
 	struct pollfd ready = { .events = POLLIN };
 
@@ -184,7 +227,15 @@ static void callback_may_call_every_function(void)
 	printf("depth %d poll %d\n", depth, poll(&ready, 1, 0));
 }
 
-static void callback_on_library_thread_may_call_every_function(void)
+TEST(callback_on_library_thread_may_call_every_function,
+     .ours = "blocked 0 1\n"
+	     "handle written before the callback 1\n"
+	     "query NCS_SUCCESS same 1 failed 0 master 1\n"
+	     "lock NCS_SUCCESS trylock NCS_TRYLOCK_HELD by 1 unlock NCS_SUCCESS\n"
+	     "pools NCS_NOT_SUPPORTED database NCS_NOT_SUPPORTED\n"
+	     "depth 10 dispatch NCS_BAD_PARAMETER fd NCS_SUCCESS dispatch NCS_SUCCESS depth 11\n"
+	     "deregister NCS_SUCCESS itself NCS_SUCCESS again NCS_BAD_HANDLE\n"
+	     "depth 111\n")
 {
 	/* Written directly to the variable that the callback reads. */
 	if (NCS_Register("calls", call_all, &outer) != NCS_SUCCESS) {
@@ -194,7 +245,7 @@ static void callback_on_library_thread_may_call_every_function(void)
 	printf("depth %d\n", depth);
 }
 
-static void register_fails(void)
+TEST(register_fails)
 {
 	NCS_HANDLE handle = UNTOUCHED;
 
@@ -204,15 +255,6 @@ static void register_fails(void)
 
 int main(int count, char *arguments[])
 {
-	static const struct test_case cases[] = {
-		CASE(invalid_arguments_are_rejected),
-		CASE(invalid_handles_are_rejected),
-		CASE(key_length_and_owner_are_checked),
-		CASE(callback_may_call_every_function),
-		CASE(callback_on_library_thread_may_call_every_function),
-		CASE(register_fails),
-		{ NULL, NULL },
-	};
 	sigset_t hangup;
 
 	/* Callbacks have the signal mask of the thread that registered. */
@@ -220,5 +262,5 @@ int main(int count, char *arguments[])
 	sigaddset(&hangup, SIGHUP);
 	pthread_sigmask(SIG_BLOCK, &hangup, NULL);
 	sem_init(&done, 0, 0);
-	return run_case(cases, count, arguments);
+	return run_ncs_test(count, arguments);
 }

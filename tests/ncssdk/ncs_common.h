@@ -15,12 +15,10 @@
 #include <unistd.h>
 #include "asleep.h"
 #include "ncs_return.h"
+#include "test.h"
 
 /* Calls a function and prints its result. Arguments of one printf() call would be evaluated in any order. */
 #define PRINT_RESULT(call) printf(" %s", ncs_return_name(call))
-
-/* Timeout of a test program in seconds; a forked child sets it again. */
-#define LIMIT 60
 
 #define UNUSED __attribute__((unused))
 
@@ -71,36 +69,11 @@ UNUSED static void announce_myself(void)
 	atomic_store(&tid, (int)syscall(SYS_gettid));
 }
 
-/* Prints a command for the harness and waits until it is done. */
-UNUSED static void command(const char *what)
-{
-	char line[16];
-
-	printf("%s\n", what);
-	if (fgets(line, sizeof(line), stdin) == NULL) {
-		exit(1);
-	}
-}
-
-struct test_case {
-	const char *name;
-	void (*run)(void);
-};
-
-#define CASE(name) { #name, name }
-
-static int run_case(const struct test_case *cases, int count, char *arguments[])
+static int run_ncs_test(int count, char *arguments[])
 {
 	setvbuf(stdout, NULL, _IOLBF, 0);
-	alarm(LIMIT);
 	sem_init(&begun, 0, 0);
-	for (; count == 2 && cases->name != NULL; cases++) {
-		if (strcmp(cases->name, arguments[1]) == 0) {
-			cases->run();
-			return 0;
-		}
-	}
-	return 2;
+	return run_test(count, arguments);
 }
 
 #endif

@@ -49,12 +49,14 @@ static void end_in_callbacks(NCS_EPOCH_CHANGE_CALLBACK *callback)
 	printf("\n");
 }
 
-static void callback_exit_does_not_stop_later_callbacks(void)
+TEST(callback_exit_does_not_stop_later_callbacks,
+     .ours = "callbacks 3, deregister NCS_SUCCESS NCS_SUCCESS NCS_SUCCESS\n")
 {
 	end_in_callbacks(exit_thread);
 }
 
-static void callback_cancellation_does_not_stop_later_callbacks(void)
+TEST(callback_cancellation_does_not_stop_later_callbacks,
+     .ours = "callbacks 3, deregister NCS_SUCCESS NCS_SUCCESS NCS_SUCCESS\n")
 {
 	end_in_callbacks(cancel_thread);
 }
@@ -65,7 +67,8 @@ static void *dispatch(void *unused)
 	return unused;
 }
 
-static void dispatched_callback_may_exit_thread(void)
+TEST(dispatched_callback_may_exit_thread,
+     .ours = "fd NCS_SUCCESS\ncallbacks 1, deregister NCS_SUCCESS\n")
 {
 	int fd;
 
@@ -125,12 +128,18 @@ static void cancel(pthread_t thread)
 	pthread_cancel(thread);
 }
 
-static void lock_of_exited_thread_becomes_free(void)
+TEST(lock_of_exited_thread_becomes_free,
+     .ours = "first NCS_SUCCESS\n"
+	     "unlock NCS_SUCCESS\n"
+	     "free again NCS_SUCCESS, deregister NCS_SUCCESS NCS_SUCCESS\n")
 {
 	leave_lock_by(exit_by_signal);
 }
 
-static void lock_of_cancelled_thread_becomes_free(void)
+TEST(lock_of_cancelled_thread_becomes_free,
+     .ours = "first NCS_SUCCESS\n"
+	     "unlock NCS_SUCCESS\n"
+	     "free again NCS_SUCCESS, deregister NCS_SUCCESS NCS_SUCCESS\n")
 {
 	leave_lock_by(cancel);
 }
@@ -152,7 +161,10 @@ static void limit_next_call(void)
 	setitimer(ITIMER_REAL, &soon, NULL);
 }
 
-static void jump_out_of_lock_withdraws_request(void)
+TEST(jump_out_of_lock_withdraws_request,
+     .ours = "first NCS_SUCCESS\n"
+	     "unlock NCS_SUCCESS\n"
+	     "second NCS_SUCCESS, deregister NCS_SUCCESS NCS_SUCCESS\n")
 {
 	first = registered(ignore);
 	second = registered(ignore);
@@ -161,7 +173,7 @@ static void jump_out_of_lock_withdraws_request(void)
 		limit_next_call();
 		printf("lock %s\n", ncs_return_name(NCS_Lock(second, key, 3)));
 	}
-	alarm(LIMIT);
+	alarm(time_limit());
 	signal(SIGALRM, SIG_DFL);
 	printf("unlock %s\n", ncs_return_name(NCS_UnLock(first, key, 3)));
 	printf("second %s, deregister", ncs_return_name(NCS_Lock(second, key, 3)));
@@ -170,16 +182,17 @@ static void jump_out_of_lock_withdraws_request(void)
 	printf("\n");
 }
 
-static void jump_out_of_register_leaves_sdk_usable(void)
+TEST(jump_out_of_register_leaves_sdk_usable,
+     .ours = "register NCS_SUCCESS lock NCS_SUCCESS deregister NCS_SUCCESS\n")
 {
-	command("stop");
+	daemon_order("stop");
 	if (sigsetjmp(before_call, 1) == 0) {
 		limit_next_call();
 		printf("register %s\n", ncs_return_name(NCS_Register("exits", ignore, &first)));
 	}
-	alarm(LIMIT);
+	alarm(time_limit());
 	signal(SIGALRM, SIG_DFL);
-	command("continue");
+	daemon_order("continue");
 	printf("register %s", ncs_return_name(NCS_Register("exits", ignore, &second)));
 	printf(" lock %s", ncs_return_name(NCS_Lock(second, key, 3)));
 	printf(" deregister %s\n", ncs_return_name(NCS_Deregister(second)));
@@ -231,7 +244,7 @@ static void clean_up(void)
 	}
 }
 
-static void threads_exit_at_random_points(void)
+TEST(threads_exit_at_random_points, .ours = "deregister NCS_SUCCESS\n")
 {
 	signal(SIGUSR1, exit_in_handler);
 	first = registered(ignore);
@@ -249,7 +262,7 @@ static void threads_exit_at_random_points(void)
 	printf("deregister %s\n", ncs_return_name(NCS_Deregister(first)));
 }
 
-static void calls_jump_at_random_points(void)
+TEST(calls_jump_at_random_points, .ours = "deregister NCS_SUCCESS\n")
 {
 	static volatile int i;
 
@@ -275,18 +288,5 @@ static void calls_jump_at_random_points(void)
 
 int main(int count, char *arguments[])
 {
-	static const struct test_case cases[] = {
-		CASE(callback_exit_does_not_stop_later_callbacks),
-		CASE(callback_cancellation_does_not_stop_later_callbacks),
-		CASE(dispatched_callback_may_exit_thread),
-		CASE(lock_of_exited_thread_becomes_free),
-		CASE(lock_of_cancelled_thread_becomes_free),
-		CASE(jump_out_of_lock_withdraws_request),
-		CASE(jump_out_of_register_leaves_sdk_usable),
-		CASE(threads_exit_at_random_points),
-		CASE(calls_jump_at_random_points),
-		{ NULL, NULL },
-	};
-
-	return run_case(cases, count, arguments);
+	return run_ncs_test(count, arguments);
 }

@@ -21,7 +21,11 @@ static void report_child(pid_t child)
 	printf(" %s\n", ncs_return_name(NCS_UnLock(first, key, 3)));
 }
 
-static void forked_child_inherits_no_handle(void)
+TEST(forked_child_inherits_no_handle,
+     .ours = "inherited NCS_BAD_HANDLE NCS_BAD_HANDLE NCS_BAD_HANDLE NCS_BAD_HANDLE\n"
+	     "own NCS_SUCCESS NCS_SUCCESS NCS_SUCCESS\n"
+	     "child 0 parent NCS_SUCCESS NCS_SUCCESS NCS_SUCCESS\n"
+	     "deregister NCS_SUCCESS\n")
 {
 	UINT32 epoch;
 	pid_t child;
@@ -29,7 +33,7 @@ static void forked_child_inherits_no_handle(void)
 	first = registered(ignore);
 	child = fork();
 	if (child == 0) {
-		alarm(LIMIT);
+		alarm(time_limit());
 		printf("inherited %s", ncs_return_name(NCS_Query_Epoch(first, &epoch, &epoch)));
 		PRINT_RESULT(NCS_Lock(first, key, 3));
 		PRINT_RESULT(NCS_Rebuild_Database(first));
@@ -52,7 +56,7 @@ static void fork_here(NCS_HANDLE Handle, UINT32 GroupEpoch, UINT32 Members, UINT
 	(void)Handle, (void)GroupEpoch, (void)Members, (void)FailedMask, (void)MasterMask;
 	forked = fork();
 	if (forked == 0) {
-		alarm(LIMIT);
+		alarm(time_limit());
 		printf("child %s\n", ncs_return_name(NCS_Deregister(Handle)));
 		return;
 	}
@@ -60,7 +64,10 @@ static void fork_here(NCS_HANDLE Handle, UINT32 GroupEpoch, UINT32 Members, UINT
 }
 
 /* The child's only thread is the library's: it ends with the callback. */
-static void child_forked_in_callback_ends_with_it(void)
+TEST(child_forked_in_callback_ends_with_it,
+     .ours = "child NCS_BAD_HANDLE\n"
+	     "child 0 parent NCS_SUCCESS NCS_SUCCESS NCS_SUCCESS\n"
+	     "deregister NCS_SUCCESS\n")
 {
 	first = registered(fork_here);
 	sem_wait(&begun);
@@ -82,7 +89,13 @@ static void *dispatch_one(void *unused)
 	return unused;
 }
 
-static void deregister_ends_dispatch(void)
+TEST(deregister_ends_dispatch,
+     .ours = "fd NCS_SUCCESS\n"
+	     "deregister NCS_SUCCESS\n"
+	     "dispatch NCS_BAD_HANDLE\n"
+	     "fd NCS_SUCCESS\n"
+	     "deregister NCS_SUCCESS\n"
+	     "dispatch NCS_BAD_HANDLE\n")
 {
 	void *(*const ways[])(void *) = { dispatch_first, dispatch_one };
 
@@ -113,7 +126,13 @@ static void note_thread(NCS_HANDLE Handle, UINT32 GroupEpoch, UINT32 Members, UI
 }
 
 /* All callbacks run in the dispatching thread, the first one included. */
-static void dispatch_flags_select_callbacks(void)
+TEST(dispatch_flags_select_callbacks,
+     .ours = "fd NCS_SUCCESS same NCS_SUCCESS 1\n"
+	     "nothing due 0 NCS_SUCCESS 0\n"
+	     "due 1 one NCS_SUCCESS still due 1 other NCS_SUCCESS nothing due 0 callbacks 2 "
+	     "mine 1\n"
+	     "due 1 callbacks 4\n"
+	     "deregister NCS_SUCCESS NCS_SUCCESS\n")
 {
 	struct pollfd ready = { .events = POLLIN };
 	int again = -1;
@@ -132,7 +151,7 @@ static void dispatch_flags_select_callbacks(void)
 	printf(" other %s", ncs_return_name(ncs_dispatch(0, NCS_DISPATCH_ONE)));
 	printf(" nothing due %d callbacks %d mine %d\n", poll(&ready, 1, 0), callbacks,
 	       pthread_equal(callback_thread, pthread_self()) != 0);
-	command("kill");
+	daemon_order("kill");
 	printf("due %d", poll(&ready, 1, -1));
 	while (callbacks < 4 && poll(&ready, 1, -1) == 1) {
 		ncs_dispatch(0, NCS_DISPATCH_ONE);
@@ -188,7 +207,7 @@ static int outcome(pid_t child)
 	return waitpid(child, &status, 0) == child && WIFEXITED(status) ? WEXITSTATUS(status) : -1;
 }
 
-static void same_pid_in_another_container_is_admitted(void)
+TEST(same_pid_in_another_container_is_admitted, .ours = "wrong 0 0\n")
 {
 	struct meeting *meeting = mmap(NULL, sizeof(*meeting), PROT_READ | PROT_WRITE,
 				       MAP_SHARED | MAP_ANONYMOUS, -1, 0);
@@ -197,7 +216,7 @@ static void same_pid_in_another_container_is_admitted(void)
 	for (int which = 1; which <= 2; which++) {
 		outside[which - 1] = fork();
 		if (outside[which - 1] == 0) {
-			alarm(LIMIT);
+			alarm(time_limit());
 			if (unshare(CLONE_NEWPID) != 0 || (inside = fork()) < 0) {
 				exit(100);
 			}
@@ -215,14 +234,5 @@ static void same_pid_in_another_container_is_admitted(void)
 
 int main(int count, char *arguments[])
 {
-	static const struct test_case cases[] = {
-		CASE(forked_child_inherits_no_handle),
-		CASE(child_forked_in_callback_ends_with_it),
-		CASE(deregister_ends_dispatch),
-		CASE(dispatch_flags_select_callbacks),
-		CASE(same_pid_in_another_container_is_admitted),
-		{ NULL, NULL },
-	};
-
-	return run_case(cases, count, arguments);
+	return run_ncs_test(count, arguments);
 }

@@ -27,7 +27,7 @@ static int everything(void)
 	return right;
 }
 
-static void signals_interrupt_no_call(void)
+TEST(signals_interrupt_no_call, .ours = "none failed, signals\n")
 {
 	int failed = 0;
 
@@ -64,7 +64,9 @@ static void ask_under_signals(NCS_HANDLE Handle, UINT32 GroupEpoch, UINT32 Membe
 	sem_post(&begun);
 }
 
-static void signals_in_callback_interrupt_no_call(void)
+TEST(signals_in_callback_interrupt_no_call,
+     .ours = "on the thread 0 deregister NCS_SUCCESS\n"
+	     "dispatch NCS_SUCCESS failures 0 deregister NCS_SUCCESS\n")
 {
 	int fd;
 
@@ -89,7 +91,9 @@ static void *wait_under_signals(void *flags)
 }
 
 /* A signal does not end a wait. */
-static void signals_end_no_wait(void)
+TEST(signals_end_no_wait,
+     .ours = "first NCS_SUCCESS waits 1 unlock NCS_SUCCESS second NCS_SUCCESS\n"
+	     "waits 1 deregister NCS_SUCCESS dispatch NCS_BAD_HANDLE deregister NCS_SUCCESS\n")
 {
 	int fd, until;
 	pthread_t thread;
@@ -128,7 +132,10 @@ static void *lock_with_second(void *unused)
 	return unused;
 }
 
-static void fork_during_lock_wait_leaves_parent_waiting(void)
+TEST(fork_during_lock_wait_leaves_parent_waiting,
+     .ours = "first NCS_SUCCESS\n"
+	     "child NCS_BAD_HANDLE NCS_BAD_HANDLE NCS_SUCCESS\n"
+	     "child 0 unlock NCS_SUCCESS second NCS_SUCCESS\n")
 {
 	pthread_t thread;
 	pid_t child;
@@ -141,7 +148,7 @@ static void fork_during_lock_wait_leaves_parent_waiting(void)
 	wait_until_it_sleeps();
 	child = fork();
 	if (child == 0) {
-		alarm(LIMIT);
+		alarm(time_limit());
 		printf("child");
 		PRINT_RESULT(NCS_UnLock(first, key, 3));
 		PRINT_RESULT(NCS_Deregister(second));
@@ -158,7 +165,7 @@ static void fork_during_lock_wait_leaves_parent_waiting(void)
 }
 
 /* What an executed program inherits from a registered one. */
-static void executed_program_inherits_no_descriptor(void)
+TEST(executed_program_inherits_no_descriptor, .ours = "executed 1, sockets 0, usable 1\n")
 {
 	char line[256];
 	int sockets = 0;
@@ -175,7 +182,9 @@ static void executed_program_inherits_no_descriptor(void)
 }
 
 /* Allows no more descriptors, then one more, and so on, so that every step of registering fails once. */
-static void register_fails_without_descriptors(void)
+TEST(register_fails_without_descriptors,
+     .ours = "refused 1, otherwise 0, at last NCS_SUCCESS, lost: descriptors 0, rings 0, memory "
+	     "none\n")
 {
 	NCS_RETURN result = NCS_FAILURE;
 	int refused = 0, others = 0, last = 3;
@@ -210,7 +219,7 @@ static void *everything_here(void *right)
 	return NULL;
 }
 
-static void stack_of_64_kib_suffices(void)
+TEST(stack_of_64_kib_suffices, .ours = "right 1\n")
 {
 	pthread_attr_t small;
 	pthread_t thread;
@@ -224,7 +233,8 @@ static void stack_of_64_kib_suffices(void)
 }
 
 /* The library stays loaded, since its threads may still run. */
-static void reloading_leaks_nothing(void)
+TEST(reloading_leaks_nothing,
+     .ours = "used 1000, right 200, lost: descriptors 0, rings 0, memory none\n")
 {
 	struct resources before;
 	int used = 0, there = 0;
@@ -243,7 +253,9 @@ static void reloading_leaks_nothing(void)
 }
 
 /* With more space in /dev/shm each time, until all connections fit. */
-static void register_fails_when_shared_memory_is_full(void)
+TEST(register_fails_when_shared_memory_is_full,
+     .ours = "refused 1, otherwise 0, at last NCS_SUCCESS, lost: descriptors 0, rings 0, memory "
+	     "none\n")
 {
 	unsigned long usual = shared_memory_in_all(), spare = 0;
 	NCS_RETURN result = NCS_FAILURE;
@@ -268,7 +280,9 @@ static void register_fails_when_shared_memory_is_full(void)
 }
 
 /* An empty /dev/shm, and a read-only one. */
-static void register_fails_without_shared_memory(void)
+TEST(register_fails_without_shared_memory,
+     .ours = "register NCS_NOT_MEMBER, register NCS_FAILURE, then right 1, lost: descriptors 0, "
+	     "rings 0, memory none\n")
 {
 	struct resources before;
 
@@ -291,19 +305,5 @@ static void register_fails_without_shared_memory(void)
 
 int main(int count, char *arguments[])
 {
-	static const struct test_case cases[] = {
-		CASE(signals_interrupt_no_call),
-		CASE(signals_in_callback_interrupt_no_call),
-		CASE(signals_end_no_wait),
-		CASE(fork_during_lock_wait_leaves_parent_waiting),
-		CASE(executed_program_inherits_no_descriptor),
-		CASE(register_fails_without_descriptors),
-		CASE(stack_of_64_kib_suffices),
-		CASE(reloading_leaks_nothing),
-		CASE(register_fails_when_shared_memory_is_full),
-		CASE(register_fails_without_shared_memory),
-		{NULL, NULL},
-	};
-
-	return run_case(cases, count, arguments);
+	return run_ncs_test(count, arguments);
 }

@@ -45,7 +45,7 @@ static NCS_HANDLE accepted(void)
 	return handle;
 }
 
-static void requests(void)
+TEST(requests)
 {
 	UINT32 epoch;
 
@@ -54,13 +54,13 @@ static void requests(void)
 	printf("lock");
 	PRINT_RESULT(REPEATED(lock(first, "held")));
 	printf("\n");
-	command("stop");
+	daemon_order("stop");
 	printf("lock %s", ncs_return_name(lock(first, "one")));
 	printf(" trylock %s", ncs_return_name(try(first, "other")));
 	printf(" unlock %s", ncs_return_name(unlock(first, "held")));
 	printf(" query %s", ncs_return_name(NCS_Query_Epoch(first, &epoch, &epoch)));
 	printf(" deregister %s\n", ncs_return_name(NCS_Deregister(second)));
-	command("continue");
+	daemon_order("continue");
 	second = accepted();
 	printf("free");
 	PRINT_RESULT(REPEATED(try(second, "one")));
@@ -72,16 +72,16 @@ static void requests(void)
 	printf("\n");
 }
 
-static void registration(void)
+TEST(registration)
 {
 	NCS_HANDLE handle = 4711;
 
-	command("stop");
+	daemon_order("stop");
 	printf("register");
 	PRINT_RESULT(NCS_Register("limits", ignore, &handle));
 	PRINT_RESULT(NCS_Register("limits", ignore, &handle));
 	printf(" %s\n", handle == 4711 ? "untouched" : "written");
-	command("continue");
+	daemon_order("continue");
 	first = accepted();
 	printf("lock");
 	PRINT_RESULT(REPEATED(lock(first, "key")));
@@ -98,7 +98,7 @@ static void *lock_key(void *unused)
 }
 
 /* Waits longer than the timeout, which does not apply to waiting for a holder. */
-static void holder(void)
+TEST(holder)
 {
 	pthread_t thread;
 
@@ -126,7 +126,7 @@ static void *lock_own(void *name)
 }
 
 /* More requests than fit into corosync's socket and ring. */
-static void many_requests(void)
+TEST(many_requests)
 {
 	static char names[MANY][8];
 	pthread_t threads[MANY];
@@ -135,7 +135,7 @@ static void many_requests(void)
 
 	first = accepted();
 	second = accepted();
-	command("stop");
+	daemon_order("stop");
 	for (int n = 0; n < MANY; n++) {
 		snprintf(names[n], sizeof(names[n]), "%d", n);
 		threads[n] = started(lock_own, names[n]);
@@ -144,7 +144,7 @@ static void many_requests(void)
 		pthread_join(threads[n], NULL);
 	}
 	printf("failed %d query %s\n", failed, ncs_return_name(NCS_Query_Epoch(first, &epoch, &epoch)));
-	command("continue");
+	daemon_order("continue");
 	for (int n = 0; n < MANY; n++) {
 		free += REPEATED(try(second, names[n])) == NCS_SUCCESS;
 	}
@@ -162,7 +162,7 @@ static void *lock_and_unlock(void *name)
 #define SOME 30
 
 /* Requests for which corosync has no room delay no call that does not need it. */
-static void full_socket(void)
+TEST(full_socket)
 {
 	static char names[SOME][8];
 	const int smallest = 1;
@@ -173,14 +173,14 @@ static void full_socket(void)
 	for (int fd = 0; fd < 64; fd++) {
 		setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &smallest, sizeof(smallest));
 	}
-	command("stop");
+	daemon_order("stop");
 	for (int n = 0; n < SOME; n++) {
 		snprintf(names[n], sizeof(names[n]), "%d", n);
 		threads[n] = started(lock_and_unlock, names[n]);
 		wait_until_it_sleeps();
 	}
 	printf("query %s\n", ncs_return_name(NCS_Query_Epoch(first, &epoch, &epoch)));
-	command("continue");
+	daemon_order("continue");
 	for (int n = 0; n < SOME; n++) {
 		pthread_join(threads[n], NULL);
 	}
@@ -189,14 +189,5 @@ static void full_socket(void)
 
 int main(int count, char *arguments[])
 {
-	static const struct test_case cases[] = {
-		CASE(requests),
-		CASE(registration),
-		CASE(holder),
-		CASE(many_requests),
-		CASE(full_socket),
-		{NULL, NULL},
-	};
-
-	return run_case(cases, count, arguments);
+	return run_ncs_test(count, arguments);
 }

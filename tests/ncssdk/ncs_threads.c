@@ -25,7 +25,8 @@ static void *deregister_first(void *unused)
 	return unused;
 }
 
-static void deregister_waits_for_running_callback(void)
+TEST(deregister_waits_for_running_callback,
+     .ours = "waiting\nderegister NCS_SUCCESS, callbacks ended 1\n")
 {
 	pthread_t thread;
 
@@ -38,7 +39,9 @@ static void deregister_waits_for_running_callback(void)
 	pthread_join(thread, NULL);
 }
 
-static void running_callback_delays_no_call(void)
+TEST(running_callback_delays_no_call,
+     .ours = "lock NCS_SUCCESS unlock NCS_SUCCESS query NCS_SUCCESS another NCS_SUCCESS\n"
+	     "deregister NCS_SUCCESS\n")
 {
 	UINT32 epoch;
 
@@ -82,7 +85,11 @@ static pthread_t waiting_for_lock(void)
 	return thread;
 }
 
-static void waiting_lock_is_granted_on_unlock(void)
+TEST(waiting_lock_is_granted_on_unlock,
+     .ours = "first NCS_SUCCESS\n"
+	     "unlock NCS_SUCCESS\n"
+	     "lock NCS_SUCCESS, not cancelled\n"
+	     "deregister NCS_SUCCESS NCS_SUCCESS\n")
 {
 	pthread_t thread = waiting_for_lock();
 
@@ -92,7 +99,11 @@ static void waiting_lock_is_granted_on_unlock(void)
 	printf(" %s\n", ncs_return_name(NCS_Deregister(second)));
 }
 
-static void deregister_ends_waiting_lock(void)
+TEST(deregister_ends_waiting_lock,
+     .ours = "first NCS_SUCCESS\n"
+	     "deregister NCS_SUCCESS\n"
+	     "lock NCS_BAD_HANDLE, not cancelled\n"
+	     "deregister NCS_SUCCESS\n")
 {
 	pthread_t thread = waiting_for_lock();
 
@@ -102,7 +113,11 @@ static void deregister_ends_waiting_lock(void)
 }
 
 /* A cancelled thread completes its call first, and holds the lock then. */
-static void cancelled_lock_completes_first(void)
+TEST(cancelled_lock_completes_first,
+     .ours = "first NCS_SUCCESS\n"
+	     "unlock NCS_SUCCESS\n"
+	     "lock NCS_SUCCESS, cancelled\n"
+	     "held NCS_TRYLOCK_HELD\n")
 {
 	pthread_t thread = waiting_for_lock();
 	UINT32 holder = 0;
@@ -129,14 +144,21 @@ static void leave(NCS_HANDLE Handle, UINT32 GroupEpoch, UINT32 Members, UINT32 F
 	sem_post(&begun);
 }
 
-static void killed_daemon_ends_membership(void)
+TEST(killed_daemon_ends_membership,
+     .ours = "first NCS_SUCCESS\n"
+	     "lock NCS_NOT_MEMBER, not cancelled\n"
+	     "members 0 registering in there NCS_NOT_MEMBER\n"
+	     "query NCS_NOT_MEMBER lock NCS_NOT_MEMBER unlock NCS_NOT_MEMBER trylock "
+	     "NCS_NOT_MEMBER database NCS_NOT_SUPPORTED\n"
+	     "deregister NCS_SUCCESS NCS_SUCCESS NCS_SUCCESS, again NCS_BAD_HANDLE\n"
+	     "register NCS_NOT_MEMBER\n")
 {
 	pthread_t thread = waiting_for_lock();
 	NCS_HANDLE third = registered(leave);
 	UINT32 one, two;
 
 	sem_wait(&begun);
-	command("kill");
+	daemon_order("kill");
 	join(thread);
 	sem_wait(&begun);
 	printf("members %d registering in there %s\n", last_members, ncs_return_name(reregister));
@@ -152,6 +174,26 @@ static void killed_daemon_ends_membership(void)
 	printf("register %s\n", ncs_return_name(NCS_Register("threads", ignore, &first)));
 }
 
+static void *register_once(void *unused)
+{
+	announce_myself();
+	answer = NCS_Register("threads", ignore, &first);
+	return unused;
+}
+
+/* The kernel resets a connection that the daemon has not accepted yet. */
+TEST(daemon_killed_during_register_returns_not_member, .ours = "NCS_NOT_MEMBER\n")
+{
+	pthread_t thread;
+
+	daemon_order("stop");
+	thread = started(register_once, NULL);
+	wait_until_it_sleeps();
+	daemon_order("kill");
+	pthread_join(thread, NULL);
+	printf("%s\n", ncs_return_name(answer));
+}
+
 static void stay_when_leaving(NCS_HANDLE Handle, UINT32 GroupEpoch, UINT32 Members,
 			      UINT32 FailedMask, UINT32 MasterMask)
 {
@@ -160,14 +202,16 @@ static void stay_when_leaving(NCS_HANDLE Handle, UINT32 GroupEpoch, UINT32 Membe
 	}
 }
 
-static void register_during_callback_is_accepted(void)
+TEST(register_during_callback_is_accepted,
+     .ours = "register NCS_SUCCESS, callbacks ended 0\n"
+	     "deregister NCS_SUCCESS NCS_SUCCESS, callbacks ended 1\n")
 {
 	NCS_RETURN result;
 
 	first = registered(stay_when_leaving);
-	command("lose quorum");
+	daemon_order("lose quorum");
 	sem_wait(&begun);
-	command("regain quorum");
+	daemon_order("regain quorum");
 	while ((result = NCS_Register("threads", ignore, &second)) == NCS_NOT_MEMBER) {
 		sched_yield();
 	}
@@ -193,7 +237,8 @@ static void *lock_my_own(void *number)
 }
 
 /* Requests for which a suspended daemon has no room are sent when it continues. */
-static void requests_to_suspended_daemon_are_sent_later(void)
+TEST(requests_to_suspended_daemon_are_sent_later,
+     .ours = "granted 0\ngranted 1200\nderegister NCS_SUCCESS\n")
 {
 	static pthread_t threads[MANY];
 	pthread_attr_t small;
@@ -201,7 +246,7 @@ static void requests_to_suspended_daemon_are_sent_later(void)
 	pthread_attr_init(&small);
 	pthread_attr_setstacksize(&small, 256 * 1024);
 	first = registered(ignore);
-	command("stop");
+	daemon_order("stop");
 	for (uintptr_t i = 0; i < MANY; i++) {
 		atomic_store(&tid, 0);
 		if (pthread_create(&threads[i], &small, lock_my_own, (void *)i) != 0) {
@@ -210,7 +255,7 @@ static void requests_to_suspended_daemon_are_sent_later(void)
 		wait_until_it_sleeps();
 	}
 	printf("granted %d\n", granted);
-	command("continue");
+	daemon_order("continue");
 	for (int i = 0; i < MANY; i++) {
 		pthread_join(threads[i], NULL);
 	}
@@ -220,18 +265,6 @@ static void requests_to_suspended_daemon_are_sent_later(void)
 
 int main(int count, char *arguments[])
 {
-	static const struct test_case cases[] = {
-		CASE(deregister_waits_for_running_callback),
-		CASE(running_callback_delays_no_call),
-		CASE(waiting_lock_is_granted_on_unlock),
-		CASE(deregister_ends_waiting_lock),
-		CASE(cancelled_lock_completes_first),
-		CASE(killed_daemon_ends_membership),
-		CASE(requests_to_suspended_daemon_are_sent_later),
-		CASE(register_during_callback_is_accepted),
-		{ NULL, NULL },
-	};
-
 	sem_init(&go_on, 0, 0);
-	return run_case(cases, count, arguments);
+	return run_ncs_test(count, arguments);
 }

@@ -9,7 +9,8 @@ use std::{env, fs};
 
 use parking_lot::Mutex;
 
-use crate::source_root;
+use crate::command::printed;
+use crate::{Library, Load, source_root};
 
 /// A C program to compile with `cc -std=c11 -Wall -Wextra -Werror`.
 #[derive(Clone, Debug, Hash)]
@@ -135,6 +136,18 @@ impl CProgram {
 pub fn tests_in(source: &str) -> impl Iterator<Item = &str> {
     let lines = source.lines();
     lines.filter_map(|line| line.strip_prefix("TEST(")?.split([',', ')']).next())
+}
+
+/// The output that a `TEST` of a built program declares for this library.
+pub fn declared_output(program: &Path, test: &str, library: Library) -> Option<String> {
+    let field = match library {
+        Library::Original => "original",
+        Library::Ours => "ours",
+    };
+    let mut command = Command::new(program);
+    Library::Ours.apply(command.args([test, field]), Load::Path);
+    let text = printed(&command.output().expect("the program starts"));
+    (!text.is_empty()).then_some(text)
 }
 
 /// Directory of compiled test programs, in cargo's target directory.

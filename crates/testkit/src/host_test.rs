@@ -2,13 +2,11 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 use std::sync::LazyLock;
 
-use crate::command::printed;
-use crate::compile::tests_in;
+use crate::compile::{declared_output, tests_in};
 use crate::random::is_long;
-use crate::{CProgram, Cluster, Ended, Library, Load, Node, NodeCommand, source_root};
+use crate::{CProgram, Cluster, Ended, Library, Node, NodeCommand, source_root};
 
 const DIRECTORY: &str = "tests/host_programs";
 
@@ -90,18 +88,6 @@ impl HostTest {
             .source(&format!("{DIRECTORY}/programs/main.c"))
     }
 
-    /// The output that the test declares for this library. `program` is the built [`Self::program`].
-    pub fn declared(&self, program: &Path, library: Library) -> Option<String> {
-        let field = match library {
-            Library::Original => "original",
-            Library::Ours => "ours",
-        };
-        let mut command = Command::new(program);
-        Library::Ours.apply(command.args([&self.name, field]), Load::Path);
-        Some(printed(&command.output().expect("the program starts")))
-            .filter(|text| !text.is_empty())
-    }
-
     /// Runs it on node 1.
     pub fn run(&self, cluster: &Cluster) {
         self.run_under(cluster, &[]);
@@ -112,7 +98,8 @@ impl HostTest {
         let program = self.program().build();
         let words = [wrapper, &[program.to_str().expect("text"), &self.name]].concat();
         let command = |node: &Node| node.command(words[0]).with_args(&words[1..]);
-        let [original, ours] = Library::BOTH.map(|library| self.declared(&program, library));
+        let [original, ours] =
+            Library::BOTH.map(|library| declared_output(&program, &self.name, library));
         if let Some(declared) = original {
             assert_output(
                 cluster,

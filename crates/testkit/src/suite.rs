@@ -114,7 +114,9 @@ impl Suite {
                     None => body().into(),
                 },
             };
-            completion(outcome, is_set(REQUIRE_ALL), is_set(REQUIRE_TOOLCHAINS))
+            // cargo-nextest reads only the exit status, so it would count a skipped test as passed.
+            let required = |variable| is_set(variable) || is_set("NEXTEST");
+            completion(outcome, required(REQUIRE_ALL), required(REQUIRE_TOOLCHAINS))
         }));
     }
 
@@ -207,7 +209,7 @@ fn completion(
         Outcome::NoToolchain(reason) => (reason, require_toolchains, REQUIRE_TOOLCHAINS),
     };
     if required {
-        Err(format!("skipped although {variable} is set: {reason}").into())
+        Err(format!("skipped with {variable} or under cargo-nextest: {reason}").into())
     } else {
         Ok(Completion::ignored_with(reason))
     }

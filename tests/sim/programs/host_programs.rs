@@ -2,6 +2,7 @@
 //! calls on the program's descriptors.
 
 use quorate_testkit::command::{as_nobody, config, executable};
+use quorate_testkit::compile::declared_output;
 use quorate_testkit::{HostTest, Library, Requirements, Scratch, Suite};
 
 /// The tests that concern the connection and require no changes of the cluster.
@@ -46,7 +47,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
 fn run(name: &str, expected: Option<&str>) {
     let test = HostTest::named(name, None);
     let program = test.program().ours().build();
-    let declared = test.declared(&program, Library::Ours);
+    let declared = declared_output(&program, name, Library::Ours);
     let scratch = Scratch::new("hosts");
     let libraries = Library::Ours.find().expect("checked before");
     let output = as_nobody(executable())

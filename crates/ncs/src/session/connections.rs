@@ -283,7 +283,7 @@ fn refusal(error: &Error) -> Code {
         Error::Ipc(IpcError::System { source, .. } | IpcError::Refused(source)) => {
             use std::io::ErrorKind::*;
             match source.kind() {
-                ConnectionRefused | NotFound | WouldBlock => Code::NotMember,
+                ConnectionRefused | ConnectionReset | NotFound | WouldBlock => Code::NotMember,
                 OutOfMemory => Code::AllocError,
                 StorageFull => Code::NoResources,
                 // EMFILE and ENFILE have no kind of their own.
