@@ -2,32 +2,24 @@
 
 use std::process::ExitCode;
 
-use quorate_testkit::Suite;
+use quorate_testkit::compile::{c_files, tests_in};
+use quorate_testkit::{Cluster, Library, Requirements, SharedClusters, Suite};
 
 mod bindings;
 mod callbacks;
 mod calls;
 mod compare;
 mod daemon;
-mod manual_pages;
 mod model;
 mod page_size;
 mod qdevice;
 mod quorumtool;
 mod sbd;
-mod testkit;
 
 fn main() -> ExitCode {
-    if std::env::args()
-        .nth(1)
-        .is_some_and(|role| role == testkit::HOLD)
-    {
-        testkit::hold();
-    }
     let mut suite = Suite::from_arguments();
-    testkit::run_all(&mut suite);
     calls::run_all(&mut suite);
-    manual_pages::run_all(&mut suite);
+    add_c_tests(&mut suite);
     model::run_all(&mut suite);
     page_size::run_all(&mut suite);
     callbacks::run_all(&mut suite);
@@ -37,4 +29,32 @@ fn main() -> ExitCode {
     sbd::run_all(&mut suite);
     bindings::run_all(&mut suite);
     suite.run()
+}
+
+/// Each `TEST` in a C file of this directory runs with both libraries (`manual_pages.h`).
+fn add_c_tests(suite: &mut Suite) {
+    let needs = Requirements::cluster().ours();
+    let device = "device {\nmodel: net\nvotes: 1\ntimeout: 1000\nsync_timeout: 10000\n\
+                  net {\nhost: 127.0.0.1\n}\n}";
+    let cluster = SharedClusters::new(Cluster::builder().nodes(3).quorum(device));
+    for (file, text) in c_files("tests/votequorum") {
+        for name in tests_in(&text).map(str::to_owned) {
+            let file = file.clone();
+            suite.test_on(
+                &cluster,
+                &format!("{file}/{name}"),
+                &needs,
+                move |cluster| {
+                    let program = compare::program(&file);
+                    let command = || cluster.node(1).command(&program).with_args([&name]);
+                    let [original, ours] =
+                        Library::BOTH.map(|library| cluster.outcome(library, command()));
+                    assert!(
+                        original.is_good() && ours.is_good(),
+                        "original: {original}\nours: {ours}"
+                    );
+                },
+            );
+        }
+    }
 }

@@ -132,6 +132,19 @@ impl CProgram {
     }
 }
 
+/// The C files in a directory of the source tree, in order: the name without `.c`, and the text.
+pub fn c_files(directory: &str) -> BTreeMap<String, String> {
+    let entries = fs::read_dir(source_root().join(directory)).expect("a directory");
+    let file = |entry: fs::DirEntry| {
+        let name = entry.file_name().to_str()?.strip_suffix(".c")?.to_owned();
+        Some((
+            name,
+            fs::read_to_string(entry.path()).expect("a source file is text"),
+        ))
+    };
+    entries.flatten().filter_map(file).collect()
+}
+
 /// The names in `TEST(name, ...)` of a C program that uses `tests/include/test.h`.
 pub fn tests_in(source: &str) -> impl Iterator<Item = &str> {
     let lines = source.lines();

@@ -1,12 +1,10 @@
 //! The tests in the C files of `tests/host_programs`; `tests/include/test.h` says how they are written.
 
-use std::fs;
-use std::path::Path;
 use std::sync::LazyLock;
 
-use crate::compile::{declared_output, tests_in};
+use crate::compile::{c_files, declared_output, tests_in};
 use crate::random::is_long;
-use crate::{CProgram, Cluster, Ended, Library, Node, NodeCommand, source_root};
+use crate::{CProgram, Cluster, Ended, Library, Node, NodeCommand};
 
 const DIRECTORY: &str = "tests/host_programs";
 
@@ -28,35 +26,29 @@ impl HostTest {
     /// The tests of all files, ordered by file.
     pub fn all() -> &'static [Self] {
         static ALL: LazyLock<Vec<HostTest>> = LazyLock::new(|| {
-            let entries = fs::read_dir(source_root().join(DIRECTORY)).expect("a directory");
-            let mut paths: Vec<_> = entries.flatten().map(|entry| entry.path()).collect();
-            paths.retain(|path| path.extension().is_some_and(|extension| extension == "c"));
-            paths.sort();
-            paths
+            let files = c_files(DIRECTORY);
+            files
                 .iter()
-                .flat_map(|path| HostTest::in_file(path))
+                .flat_map(|(file, text)| HostTest::in_file(file, text))
                 .collect()
         });
         &ALL
     }
 
-    fn in_file(path: &Path) -> Vec<Self> {
-        let text = fs::read_to_string(path).expect("a source file is text");
-        let file = path.file_stem().unwrap_or_default().to_string_lossy();
+    fn in_file(file: &str, text: &str) -> Vec<Self> {
         let services = match text.contains("#include \"each_service.h\"") {
             true => SERVICES.map(Some).to_vec(),
             false => vec![None],
         };
         let tests = services.into_iter().flat_map(|service| {
-            let file = &file;
-            tests_in(&text).map(move |name| Self {
-                file: file.to_string(),
+            tests_in(text).map(move |name| Self {
+                file: file.into(),
                 name: name.into(),
                 service,
             })
         });
         let tests: Vec<_> = tests.collect();
-        assert!(!tests.is_empty(), "{} has no TEST", path.display());
+        assert!(!tests.is_empty(), "{DIRECTORY}/{file}.c has no TEST");
         tests
     }
 

@@ -115,7 +115,7 @@ fn cut_links_are_shown_the_same() {
 }
 
 fn statistics_return_same() {
-    let program = CProgram::new("statistics").source("tests/cmap/statistics.c");
+    let program = CProgram::new("statistics").source("tests/sim/conformance/links.c");
     let program = program.link("cmap").build();
     let cluster = Cluster::builder().start();
     let real = printed(&cluster.node(1).command(&program).output().expect("it runs"));

@@ -1,6 +1,6 @@
 //! Extra information of quorum devices (8.1.0): a device on node 1, a tracker on node 2.
 //!
-//! No released corosync supports it. `extra.expected` is the output with upstream's library and
+//! No released corosync supports it. `qdevice_extra_info.expected` is the output with upstream's library and
 //! daemon (git 65235a81 of 2026-08-13, after 3.1.10). If `QUORATE_COROSYNC` is the prefix of such a
 //! build, the test compares with it again.
 
@@ -27,11 +27,11 @@ const COMPAT: [&str; 3] = ["uint8-quorum", "lost-tracking", "wrapping-votes"];
 
 fn extra_info_is_delivered_the_same() {
     let program = CProgram::new("extra")
-        .source("tests/votequorum/extra.c")
+        .source("tests/sim/conformance/qdevice_extra_info.c")
         .ours()
         .link("votequorum")
         .build();
-    let file = source_root().join("tests/votequorum/extra.expected");
+    let file = source_root().join("tests/sim/conformance/qdevice_extra_info.expected");
     let expected = fs::read_to_string(&file).expect("text");
     let scratch = Scratch::new("extra");
     let config = config_with(&scratch, 2, DEVICE);

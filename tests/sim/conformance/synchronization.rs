@@ -18,7 +18,8 @@ pub(crate) fn run_all(suite: &mut Suite) {
 const DEVICE: &str = "device {\nmodel: net\nvotes: 1\ntimeout: 60000\nsync_timeout: 60000\n}";
 
 fn requests_on_open_connections_wait() {
-    let mut program = CProgram::new("synchronization").source("tests/votequorum/synchronization.c");
+    let mut program =
+        CProgram::new("synchronization").source("tests/sim/conformance/synchronization.c");
     for library in ["votequorum", "quorum", "cmap", "cfg", "cpg"] {
         program = program.link(library);
     }

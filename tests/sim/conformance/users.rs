@@ -38,7 +38,7 @@ fn with_users(scratch: &Scratch) -> PathBuf {
 /// The real ids decide: the kernel reports them for a connection.
 fn uidgid_admits_same_users() {
     let program = CProgram::new("users")
-        .source("tests/votequorum/users.c")
+        .source("tests/sim/conformance/users.c")
         .link("cmap")
         .build();
     let script = format!(

@@ -167,7 +167,7 @@ fn unused_corosync_is_a_failure() {
 /// Linked with corosync's own libraries.
 fn mistakes_of_daemons_are_failures() {
     let program = CProgram::new("mistakes")
-        .source("tests/votequorum/mistakes.c")
+        .source("tests/sim/scenarios/mistakes.c")
         .link("votequorum")
         .link("cpg")
         .build();

@@ -4,21 +4,24 @@ use std::fs;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
-use std::process::{Command, Stdio};
+use std::process::{Command, ExitCode, Stdio};
 use std::sync::Arc;
 
 use quorate_testkit::compare::fails;
 use quorate_testkit::library::{LoaderTrace, SONAME};
 use quorate_testkit::{
-    Cluster, Library, NodeSpace, Requirements, Scratch, Suite, add_tests, scratch, wait_until,
+    CProgram, Cluster, Library, NodeSpace, Requirements, Scratch, Suite, add_tests, scratch,
+    wait_until,
 };
 
-use crate::compare::program;
-
 /// The argument that makes this program start a cluster, print its processes, and wait to be killed.
-pub(crate) const HOLD: &str = "--hold-a-cluster";
+const HOLD: &str = "--hold-a-cluster";
 
-pub(crate) fn run_all(suite: &mut Suite) {
+fn main() -> ExitCode {
+    if std::env::args().nth(1).is_some_and(|role| role == HOLD) {
+        hold();
+    }
+    let mut suite = Suite::from_arguments();
     let needs = Requirements::cluster();
     add_tests!(
         suite,
@@ -30,6 +33,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
             wrong_library_is_detected
         ]
     );
+    suite.run()
 }
 
 /// Processes and files of a cluster, which must not outlive it.
@@ -194,7 +198,7 @@ fn killed_test_leaves_no_processes() {
 }
 
 /// The process that the test above kills.
-pub(crate) fn hold() -> ! {
+fn hold() -> ! {
     let cluster = Cluster::builder().start();
     // An orphan that only the pid namespace can end.
     let mut orphan = cluster
@@ -221,7 +225,8 @@ fn wrong_library_is_detected() {
     let impostor = scratch.path().join(SONAME);
     fs::copy(Library::Original.file(), &impostor).expect("a library can be copied");
     let trace = LoaderTrace::new(&scratch.path().join("trace"));
-    let mut command = space.command(program("client"));
+    let program = CProgram::new("client").source("tests/votequorum/client.c");
+    let mut command = space.command(program.link("votequorum").build());
     command
         .env("LD_LIBRARY_PATH", scratch.path())
         .env_remove("LD_PRELOAD");
