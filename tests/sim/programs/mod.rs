@@ -4,10 +4,12 @@ mod dlm;
 mod examples;
 mod fence_virtd;
 mod host_programs;
+mod notifyd;
 mod pacemaker;
 pub(crate) mod qnetd;
-mod quorum_monitors;
+mod quorumtool;
 mod rust_corosync;
+mod sbd;
 mod soak;
 
 pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
@@ -15,9 +17,11 @@ pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     examples::run_all(suite);
     fence_virtd::run_all(suite);
     host_programs::run_all(suite);
+    notifyd::run_all(suite);
     pacemaker::run_all(suite);
     qnetd::run_all(suite);
-    quorum_monitors::run_all(suite);
+    quorumtool::run_all(suite);
     rust_corosync::run_all(suite);
+    sbd::run_all(suite);
     soak::run_all(suite);
 }
