@@ -1,7 +1,7 @@
 //! Keeps a program and its children in their cluster, whatever they do to their environment.
 //!
-//! The library saves `QUORATE_RUN_DIR` and its own path when it is loaded. The saved directory applies while the variable
-//! is missing, and both are added to the environment of every new program that lacks them.
+//! The library saves the cluster's variables and its own path when it is loaded. A saved value applies while its variable
+//! is missing, and all are added to the environment of every new program that lacks them.
 
 use std::ffi::{CStr, c_char};
 use std::sync::atomic::{AtomicPtr, Ordering};
@@ -10,13 +10,38 @@ use quorate_clock::programs::LIBRARY;
 
 use crate::scratch::with_words;
 
-const RUN_DIR: &CStr = c"QUORATE_RUN_DIR";
 const PRELOAD: &CStr = c"LD_PRELOAD";
+
+/// A variable of the cluster, with its value when the library was loaded.
+pub(crate) struct Inherited {
+    name: &'static CStr,
+    first: AtomicPtr<c_char>,
+}
+
+static RUN_DIR: Inherited = Inherited::new(c"QUORATE_RUN_DIR");
+pub(crate) static HOSTNAME: Inherited = Inherited::new(c"QUORATE_HOSTNAME");
+pub(crate) static RANDOM_SEED: Inherited = Inherited::new(c"QUORATE_RANDOM_SEED");
+static INHERITED: [&Inherited; 3] = [&RUN_DIR, &HOSTNAME, &RANDOM_SEED];
+
+impl Inherited {
+    const fn new(name: &'static CStr) -> Self {
+        let first = AtomicPtr::new(std::ptr::null_mut());
+        Self { name, first }
+    }
+
+    /// The value; `None` without one, and in a set-user-ID program.
+    pub(crate) fn get(&self) -> Option<&'static CStr> {
+        // SAFETY: getauxval takes no pointers.
+        if unsafe { libc::getauxval(libc::AT_SECURE) } != 0 {
+            return None;
+        }
+        variable(self.name).or_else(|| saved(&self.first))
+    }
+}
 
 /// A list of strings that ends with null, as `argv` and `envp`.
 pub(crate) type Strings = *const *const c_char;
 
-static FIRST_RUN_DIR: AtomicPtr<c_char> = AtomicPtr::new(std::ptr::null_mut());
 static OWN_PATH: AtomicPtr<c_char> = AtomicPtr::new(std::ptr::null_mut());
 
 #[used]
@@ -25,14 +50,16 @@ static SAVE: extern "C" fn() = save;
 
 extern "C" fn save() {
     // SAFETY: Dl_info is plain data, and the address is only looked up. The name lives as long as this library. The
-    // variable is copied, because programs overwrite their first environment to change their title.
+    // variables are copied, because programs overwrite their first environment to change their title.
     unsafe {
         let mut info: libc::Dl_info = std::mem::zeroed();
         if libc::dladdr(save as *const _, &mut info) != 0 {
             OWN_PATH.store(info.dli_fname.cast_mut(), Ordering::Relaxed);
         }
-        if let Some(dir) = variable(RUN_DIR) {
-            FIRST_RUN_DIR.store(libc::strdup(dir.as_ptr()), Ordering::Release);
+        for Inherited { name, first } in INHERITED {
+            if let Some(value) = variable(name) {
+                first.store(libc::strdup(value.as_ptr()), Ordering::Release);
+            }
         }
     }
 }
@@ -44,7 +71,7 @@ fn saved(string: &AtomicPtr<c_char>) -> Option<&'static CStr> {
 }
 
 /// A variable of this process, unless it is empty.
-fn variable(name: &CStr) -> Option<&'static CStr> {
+pub(crate) fn variable(name: &CStr) -> Option<&'static CStr> {
     // SAFETY: the name is terminated. The value stays valid unless the program changes the variable meanwhile, which no
     // C program may do next to a getenv.
     let value = unsafe {
@@ -56,11 +83,7 @@ fn variable(name: &CStr) -> Option<&'static CStr> {
 
 /// The node's directory; `None` without one, and in a set-user-ID program.
 pub(crate) fn run_dir() -> Option<&'static CStr> {
-    // SAFETY: getauxval takes no pointers.
-    if unsafe { libc::getauxval(libc::AT_SECURE) } != 0 {
-        return None;
-    }
-    variable(RUN_DIR).or_else(|| saved(&FIRST_RUN_DIR))
+    RUN_DIR.get()
 }
 
 /// The environment of this process.
@@ -94,15 +117,20 @@ fn value_of<'a>(entry: &'a CStr, name: &CStr) -> Option<&'a [u8]> {
 /// The name of a variable, and the parts of its value.
 type Variable<'a> = (&'static CStr, [&'a [u8]; 3]);
 
-/// The variables that an environment must get instead of its own.
+/// A variable that is different for each new program, and its value.
+pub(crate) type Extra<'a> = Option<(&'static CStr, &'a [u8])>;
+
+/// The variables that an environment must get instead of its own, with `extra` if there is one.
 ///
 /// # Safety
 ///
 /// As for [`strings`].
-unsafe fn missing<'a>(envp: Strings) -> [Option<Variable<'a>>; 2] {
-    let (Some(dir), Some(own)) = (run_dir(), saved(&OWN_PATH).map(CStr::to_bytes)) else {
-        return [None; 2];
+unsafe fn missing<'a>(envp: Strings, extra: Extra<'a>) -> [Option<Variable<'a>>; 5] {
+    let is_in_cluster = INHERITED.iter().any(|variable| variable.get().is_some());
+    let Some(own) = saved(&OWN_PATH).filter(|_| is_in_cluster) else {
+        return [None; 5];
     };
+    let own = own.to_bytes();
     // SAFETY: by the contract.
     let entries = unsafe { strings(envp) };
     let values = |name| {
@@ -111,15 +139,18 @@ unsafe fn missing<'a>(envp: Strings) -> [Option<Variable<'a>>; 2] {
             .filter_map(move |entry| value_of(entry, name))
     };
     // Of several entries, getenv finds the first and the dynamic linker the last.
-    let has_dir = values(RUN_DIR).next().is_some_and(|dir| !dir.is_empty());
+    let [dir, host, seed] = INHERITED.map(|variable| {
+        let is_missing = values(variable.name).next().is_none_or(<[u8]>::is_empty);
+        let value = variable.get().filter(|_| is_missing)?;
+        Some((variable.name, [value.to_bytes(), b"", b""]))
+    });
     let others = values(PRELOAD).last().unwrap_or_default();
     let mut libraries = others.split(|byte| b" :".contains(byte));
     let has_library = libraries.any(|path| path == own || path.ends_with(LIBRARY.as_bytes()));
     let separator: &[u8] = if others.is_empty() { b"" } else { b" " };
-    [
-        (!has_dir).then_some((RUN_DIR, [dir.to_bytes(), b"", b""])),
-        (!has_library).then_some((PRELOAD, [own, separator, others])),
-    ]
+    let library = (!has_library).then_some((PRELOAD, [own, separator, others]));
+    let extra = extra.map(|(name, value)| (name, [value, b"", b""]));
+    [dir, host, seed, library, extra]
 }
 
 /// Calls `start` with an environment that has the variables of `envp` and those of the cluster. `None` if there is no
@@ -128,9 +159,13 @@ unsafe fn missing<'a>(envp: Strings) -> [Option<Variable<'a>>; 2] {
 /// # Safety
 ///
 /// As for [`strings`].
-pub(crate) unsafe fn completed<R>(envp: Strings, start: impl FnOnce(Strings) -> R) -> Option<R> {
+pub(crate) unsafe fn completed<R>(
+    envp: Strings,
+    extra: Extra<'_>,
+    start: impl FnOnce(Strings) -> R,
+) -> Option<R> {
     // SAFETY: by the contract.
-    let (added, entries) = unsafe { (missing(envp), strings(envp)) };
+    let (added, entries) = unsafe { (missing(envp, extra), strings(envp)) };
     if added.iter().all(Option::is_none) {
         return Some(start(envp));
     }
@@ -142,7 +177,7 @@ pub(crate) unsafe fn completed<R>(envp: Strings, start: impl FnOnce(Strings) -> 
     };
     let parts =
         |&(name, [a, b, c]): &(&'static CStr, [_; 3])| [name.to_bytes(), b"=", a, b, c, b"\0"];
-    let slots = entries.clone().count() + 3;
+    let slots = entries.clone().count() + added.clone().count() + 1;
     let bytes: usize = added.clone().flat_map(parts).map(<[u8]>::len).sum();
     with_words(slots + bytes.div_ceil(8), |words| {
         // SAFETY: the zeroed words have room for the list with its null, and behind it for the new strings.
@@ -170,13 +205,13 @@ pub(crate) unsafe fn completed<R>(envp: Strings, start: impl FnOnce(Strings) -> 
 
 /// Adds the variables of the cluster to this process's own environment, for functions that start a shell with it. Like
 /// them, this allocates.
-pub(crate) fn restore() {
+pub(crate) fn restore(extra: Extra<'_>) {
     let own = current();
     // SAFETY: the environment of the process; each string is copied before the scratch memory ends. The new entries are
     // the last ones, so the old list is not read after it has changed.
     unsafe {
-        completed(own, |envp| {
-            let added = missing(own).into_iter().flatten().count();
+        completed(own, extra, |envp| {
+            let added = missing(own, extra).into_iter().flatten().count();
             let entries = strings(envp);
             for entry in entries.clone().skip(entries.count() - added) {
                 let copy = libc::strdup(entry.as_ptr());

@@ -4,10 +4,22 @@
 
 use libc::{FILE, c_char, c_int, c_void, pid_t};
 
-use crate::environment::{self, Strings, completed, current};
+use crate::argument_list::with_list;
+use crate::environment::{self, Strings, current};
 use crate::errno::fail;
 use crate::not_preloaded::{examine, examine_in_path};
 use crate::original::{self, interpose};
+use crate::random_stream;
+
+/// Calls `start` with the environment of a new program. `None` if there is no memory.
+///
+/// # Safety
+///
+/// `envp` is null or a list of strings.
+pub(crate) unsafe fn completed<R>(envp: Strings, start: impl FnOnce(Strings) -> R) -> Option<R> {
+    // SAFETY: by the contract.
+    random_stream::with_variable(|stream| unsafe { environment::completed(envp, stream, start) })
+}
 
 /// Calls an original function with the completed environment as its last argument, or its last but one.
 macro_rules! start {
@@ -91,12 +103,12 @@ interpose! {
     missing fail(libc::ENOSYS);
 
     fn system(command: *const c_char) -> c_int {
-        environment::restore();
+        random_stream::with_variable(environment::restore);
         None
     }
 
     fn wordexp(words: *const c_char, result: *mut c_void, flags: c_int) -> c_int {
-        environment::restore();
+        random_stream::with_variable(environment::restore);
         None
     }
 }
@@ -105,7 +117,7 @@ interpose! {
     missing std::ptr::null_mut::<FILE>();
 
     fn popen(command: *const c_char, mode: *const c_char) -> *mut FILE {
-        environment::restore();
+        random_stream::with_variable(environment::restore);
         None
     }
 }
@@ -128,9 +140,7 @@ unsafe extern "C-unwind" fn execvp(file: *const c_char, argv: Strings) -> c_int 
     unsafe { execvpe(file, argv, current()) }
 }
 
-/// Defines the functions that take their arguments as a list. Rust cannot define a variadic function, so they are declared
-/// with more arguments than programs pass: where a function expects a pointer does not depend on their number, and what
-/// follows the null is not used. A longer list fails with `E2BIG`.
+/// Defines the functions that take their arguments as [a list](crate::argument_list).
 macro_rules! with_lists {
     ($arguments:tt $($name:ident => $start:expr;)*) => {
         $(with_lists!(@ $name, $start, $arguments);)*
@@ -142,11 +152,8 @@ macro_rules! with_lists {
         #[unsafe(no_mangle)]
         unsafe extern "C-unwind" fn $name(path: *const c_char, $($argument: *const c_char),*) -> c_int {
             let list = [$($argument),*];
-            let Some(end) = list.windows(2).position(|pair| pair[0].is_null()) else {
-                return fail(libc::E2BIG);
-            };
             // SAFETY: the caller's own arguments; execle has the environment after the null.
-            unsafe { $start(path, list.as_ptr(), list[end + 1] as Strings) }
+            unsafe { with_list(&list, |argv, after| $start(path, argv, after)) }
         }
     };
 }
@@ -160,5 +167,5 @@ with_lists! {
     ]
     execl => |path, argv, _| execv(path, argv);
     execlp => |file, argv, _| execvp(file, argv);
-    execle => execve;
+    execle => |path, argv, envp: *const Strings| execve(path, argv, envp.read_volatile());
 }

@@ -7,6 +7,7 @@
 //! * `exec` interposes the functions that start a program, so that it stays in the cluster.
 //! * `clock_gettime` interposes the functions that read a clock.
 //! * `poll`, `select`, `sleep`, `timers` and others interpose the functions that wait with a timeout.
+//! * `hostname` and `random` interpose the host name and random numbers, if their variables are set.
 //! * `tcp` interposes `socket`, so that no message is on its way while all programs are blocked.
 //!
 //! All functions are the C library's without the variable and in set-user-ID programs. Those for time also are if
@@ -22,6 +23,7 @@
 //! **Wrappers behave as the originals**: they are cancellation points if those are, and keep `errno`
 //! on success.
 
+mod argument_list;
 mod busy_wait;
 mod cleanup;
 mod clock;
@@ -33,11 +35,15 @@ mod environment;
 mod epoll;
 mod errno;
 mod exec;
+mod hostname;
 mod kernel_timers;
 mod node_socket;
 mod not_preloaded;
 mod original;
 mod poll;
+mod random;
+mod random_stream;
+mod read;
 mod scratch;
 mod select;
 mod sigtimedwait;

@@ -11,7 +11,7 @@ use libc::{
     FILE, c_char, c_int, c_long, c_uint, c_void, clock_t, clockid_t, epoll_event, fd_set,
     itimerspec, itimerval, mqd_t, nfds_t, pid_t, pollfd, pthread_cond_t, pthread_mutex_t,
     pthread_rwlock_t, pthread_t, sem_t, sembuf, sigevent, siginfo_t, sigset_t, size_t, sockaddr,
-    socklen_t, ssize_t, time_t, timer_t, timespec, timeval, tms, useconds_t,
+    socklen_t, ssize_t, time_t, timer_t, timespec, timeval, tms, useconds_t, utsname,
 };
 
 use crate::environment::Strings;
@@ -181,6 +181,20 @@ originals! {
     system(*const c_char) -> c_int;
     popen(*const c_char, *const c_char) -> *mut FILE;
     wordexp(*const c_char, *mut c_void, c_int) -> c_int;
+    uname(*mut utsname) -> c_int;
+    gethostname(*mut c_char, size_t) -> c_int;
+    __gethostname_chk(*mut c_char, size_t, size_t) -> c_int;
+    getrandom(*mut c_void, size_t, c_uint) -> ssize_t;
+    getentropy(*mut c_void, size_t) -> c_int;
+    _Fork() -> pid_t;
+    fopen(*const c_char, *const c_char) -> *mut FILE;
+    fopen64(*const c_char, *const c_char) -> *mut FILE;
+    fread(*mut c_void, size_t, size_t, *mut FILE) -> size_t;
+    fread_unlocked(*mut c_void, size_t, size_t, *mut FILE) -> size_t;
+    __fread_chk(*mut c_void, size_t, size_t, size_t, *mut FILE) -> size_t;
+    __fread_unlocked_chk(*mut c_void, size_t, size_t, size_t, *mut FILE) -> size_t;
+    read(c_int, *mut c_void, size_t) -> ssize_t;
+    __read_chk(c_int, *mut c_void, size_t, size_t) -> ssize_t;
     syscall(c_long, usize, usize, usize, usize, usize, usize) -> c_long;
 }
 

@@ -4,10 +4,10 @@ use libc::{c_int, c_long, c_void, clockid_t, timespec};
 
 use crate::clock::{Clock, Epoch, nanoseconds};
 use crate::deadline::{time_until, wait_in_slices};
-use crate::environment::completed;
 use crate::errno::{error_of, fail, result_of};
+use crate::exec::completed;
 use crate::not_preloaded::examine;
-use crate::{clock_gettime, epoll, exec, original, poll, sleep};
+use crate::{clock_gettime, epoll, exec, hostname, original, poll, random, random_stream, sleep};
 
 /// Declared with all arguments that a system call can have. Callers pass fewer; where a variadic function
 /// expects the first seven integers does not depend on their number.
@@ -64,6 +64,17 @@ pub(crate) unsafe extern "C-unwind" fn syscall(
                 let start = |envp| original(number, a, b, c, envp as usize, e, f);
                 return completed(d as *const _, start)
                     .unwrap_or_else(|| fail(libc::ENOMEM).into());
+            }
+            // A fork: one of the two is the flags, and the other a null stack.
+            libc::SYS_clone
+                if random_stream::is_seeded() && (a | b) & libc::CLONE_VM as usize == 0 =>
+            {
+                return random_stream::fork_with(|| original(number, a, b, c, d, e, f));
+            }
+            libc::SYS_uname => return hostname::uname(a as *mut _).into(),
+            libc::SYS_getrandom => {
+                let written = original(number, a, b, c, d, e, f) as isize;
+                return random::after_getrandom(a as *mut _, written) as c_long;
             }
             _ => {}
         }

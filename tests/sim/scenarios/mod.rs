@@ -4,6 +4,7 @@ mod checks;
 mod daemons;
 mod expectations;
 mod faults;
+mod process;
 mod received;
 
 pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
@@ -11,5 +12,6 @@ pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     daemons::run_all(suite);
     expectations::run_all(suite);
     faults::run_all(suite);
+    process::run_all(suite);
     received::run_all(suite);
 }
