@@ -8,7 +8,7 @@ use std::fmt;
 use std::os::fd::BorrowedFd;
 use std::time::{Duration, Instant, SystemTime};
 
-use quorate_engine::NodeId;
+use quorate_scenario::{ProgramAction, Target};
 use quorate_sim::daemon::{ClientProcess, DaemonError, SimDaemons};
 use quorate_sim::fault::Call;
 use quorate_sim::scenario::{
@@ -85,7 +85,7 @@ pub struct Driver<'a> {
     pub(crate) idle_poll: Duration,
     /// A moment in real time, and the virtual time that it corresponds to.
     anchor: (Instant, Duration),
-    pub(crate) powered_off: Vec<NodeId>,
+    pub(crate) powered_off: Vec<(Target, ProgramAction)>,
     /// With [`Pace::Idle`]: the time that a control client waits for, and whether one waits until all is idle.
     pub(crate) limit: Option<Duration>,
     pub(crate) stops_when_idle: bool,
@@ -185,8 +185,8 @@ impl<'a> Driver<'a> {
         self.log_error.as_deref()
     }
 
-    /// The nodes that were powered off since the last call: programs on them must be killed.
-    pub fn take_powered_off(&mut self) -> Vec<NodeId> {
+    /// What operations have done to programs since the last call, which the caller has to carry out.
+    pub fn take_program_actions(&mut self) -> Vec<(Target, ProgramAction)> {
         std::mem::take(&mut self.powered_off)
     }
 
@@ -332,6 +332,7 @@ impl<'a> Driver<'a> {
         let clock = &mut self.clock;
         let result = self.daemons.with_cluster(|cluster| {
             let result = change(cluster, player);
+            self.powered_off.extend(cluster.take_program_actions());
             write(log, log_error, &cluster.take_log());
             // Before a program receives what has happened at this time.
             let set = clock.as_mut().map(|clock| clock.set(cluster.now()));
@@ -344,7 +345,6 @@ impl<'a> Driver<'a> {
         }
         self.check_connections();
         self.log_new_checks();
-        self.powered_off.extend(self.daemons.take_powered_off());
         Ok(result)
     }
 
@@ -408,6 +408,11 @@ impl<'a> Driver<'a> {
         let event = |check: &Check| LogEvent::Check {
             check: check.name.clone(),
             failure: check.failure.clone(),
+            output: check
+                .failure
+                .as_ref()
+                .and(check.command.as_ref())
+                .map(|command| command.output.clone()),
         };
         let records: Vec<Record> = logged
             .map(|check| Record {

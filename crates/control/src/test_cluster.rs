@@ -61,7 +61,7 @@ impl TestCluster {
                     let _ = started.send(Ok(()));
                     drop(started);
                     while let Ok(timeout) = server.turn(&[]) {
-                        server.driver.take_powered_off();
+                        server.driver.take_program_actions();
                         if server.is_stopping() || server.driver.wait(timeout).is_err() {
                             break;
                         }

@@ -115,7 +115,7 @@ pub enum ScenarioErrorKind {
     #[error("only permitted in a step with {0}")]
     OnlyWith(&'static str),
     /// An unknown word in `allow`.
-    #[error("expected \"no-connection\", \"lost-connection\" or \"unread-events\"")]
+    #[error("expected \"no-connection\", \"lost-connection\", \"unread-events\" or \"restart\"")]
     Allow,
     /// A time or an expectation where only an operation is permitted.
     #[error(
@@ -235,6 +235,30 @@ pub enum ScenarioErrorKind {
     /// An unknown fault.
     #[error("unknown fault; expected the name of a [[fault]]")]
     UnknownFault,
+    /// A signal that steps cannot send.
+    #[error("expected \"KILL\", \"TERM\", \"STOP\" or \"CONT\"")]
+    Signal,
+    /// An invalid `schedule` or `random`.
+    #[error("expected \"seeded\"")]
+    Seeded,
+    /// An invalid `date`.
+    #[error("expected a date from 1970 to 2200 in UTC, such as \"2030-01-31T12:00:00Z\"")]
+    Date,
+    /// An invalid `command`.
+    #[error("expected a shell command in quotes, or a list of a program and its arguments")]
+    Command,
+    /// An invalid property.
+    #[error("expected a shell command in quotes, or a list of them")]
+    Property,
+    /// Invalid nodes of a program.
+    #[error("expected \"all\", a node id or a list of node ids")]
+    ProgramNodes,
+    /// Two programs that steps cannot tell apart.
+    #[error("node {0} has another program '{1}'; give each a name of its own")]
+    SameName(NodeId, String),
+    /// A `restart_after` that would let no time pass.
+    #[error("expected a time of at least 1ms")]
+    RestartAfter,
     /// An invalid state.
     #[error("expected \"up\", \"down\" or \"paused\"")]
     DaemonState,

@@ -10,6 +10,7 @@ use quorate_engine::NodeId;
 use serde::{Deserialize, Serialize};
 
 use crate::error::ScenarioErrorKind;
+use crate::program::{Signalling, Target};
 use crate::state::DaemonState::{self, Down, Leaving, Paused, Up};
 use crate::values::{self, Literal, groups, node, nodes, only_true, optional_node};
 
@@ -27,6 +28,8 @@ pub enum Operation {
     Restart(#[serde(with = "nodes")] Vec<NodeId>),
     /// Kills corosync and the programs on the nodes.
     PowerOff(#[serde(with = "nodes")] Vec<NodeId>),
+    /// Starts corosync and the programs on the nodes.
+    PowerOn(#[serde(with = "nodes")] Vec<NodeId>),
     /// Pauses corosync (SIGSTOP).
     Pause(#[serde(with = "nodes")] Vec<NodeId>),
     /// Resumes corosync (SIGCONT).
@@ -53,6 +56,10 @@ pub enum Operation {
     /// Raises a node's stored ring sequence number.
     #[serde(alias = "ring_number")]
     RingSeq(RingSeq),
+    /// Sends a signal to programs.
+    Signal(Signalling),
+    /// Starts programs that have ended.
+    StartProgram(Target),
     /// Switches the faults of this name on.
     FaultOn(String),
     /// Switches them off.
@@ -78,8 +85,9 @@ impl Operation {
         const RUNNING: &[DaemonState] = &[Up, Leaving, Paused];
         const ANSWERING: &[DaemonState] = &[Up, Leaving];
         let (nodes, from, to): (_, &[_], _) = match self {
-            Self::Up(nodes) => (nodes.clone(), &[Down], Some(Up)),
-            Self::Kill(nodes) | Self::PowerOff(nodes) => (nodes.clone(), RUNNING, Some(Down)),
+            Self::Up(nodes) | Self::PowerOn(nodes) => (nodes.clone(), &[Down], Some(Up)),
+            Self::Kill(nodes) => (nodes.clone(), RUNNING, Some(Down)),
+            Self::PowerOff(nodes) => (nodes.clone(), ANY, Some(Down)),
             Self::Leave(nodes) => (nodes.clone(), &[Up], Some(Down)),
             Self::Restart(nodes) => (nodes.clone(), RUNNING, Some(Up)),
             Self::Pause(nodes) => (nodes.clone(), &[Up], Some(Paused)),
@@ -87,6 +95,8 @@ impl Operation {
             Self::Partition(groups) => (groups.concat(), ANY, None),
             Self::LinkDown(Link { node, .. })
             | Self::LinkUp(Link { node, .. })
+            | Self::Signal(Signalling { node, .. })
+            | Self::StartProgram(Target { node, .. })
             | Self::RingSeq(RingSeq { node, .. }) => (vec![*node], ANY, None),
             Self::SetVotes(votes) => (vec![votes.sender()], ANSWERING, None),
             Self::SetExpected(ExpectedVotes { node, .. })
@@ -107,6 +117,7 @@ impl Operation {
             | Self::Leave(nodes)
             | Self::Restart(nodes)
             | Self::PowerOff(nodes)
+            | Self::PowerOn(nodes)
             | Self::Pause(nodes)
             | Self::Resume(nodes) => Some(nodes),
             Self::Partition(_)
@@ -119,9 +130,23 @@ impl Operation {
             | Self::Reload(_)
             | Self::SetKey(_)
             | Self::RingSeq(_)
+            | Self::Signal(_)
+            | Self::StartProgram(_)
             | Self::FaultOn(_)
             | Self::FaultOff(_) => None,
         }
+    }
+
+    /// The programs that it requires to exist.
+    #[must_use]
+    pub fn target(&self) -> Option<Target> {
+        if let Self::Signal(signalling) = self {
+            return Some(signalling.target());
+        }
+        let Self::StartProgram(target) = self else {
+            return None;
+        };
+        Some(target.clone())
     }
 }
 

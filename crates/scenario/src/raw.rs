@@ -23,7 +23,15 @@ pub(super) type RawEvent = BTreeMap<String, Spanned<Value>>;
 pub(super) struct RawScenario {
     pub(super) name: Option<String>,
     pub(super) settle: Option<Spanned<Word>>,
+    pub(super) schedule: Option<Spanned<Word>>,
+    pub(super) random: Option<Spanned<Word>>,
+    pub(super) date: Option<Spanned<Value>>,
+    pub(super) invariant: Option<Spanned<Value>>,
+    pub(super) eventually: Option<Spanned<Value>>,
+    pub(super) within: Option<Spanned<Word>>,
     pub(super) cluster: Spanned<RawCluster>,
+    #[serde(default)]
+    pub(super) program: Vec<Spanned<RawProgram>>,
     #[serde(default)]
     pub(super) fault: Vec<Spanned<RawFault>>,
     #[serde(default, alias = "before")]
@@ -31,6 +39,18 @@ pub(super) struct RawScenario {
     #[serde(default)]
     pub(super) step: Vec<Spanned<RawStep>>,
     pub(super) expect: Option<RawFinal>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(
+    deny_unknown_fields,
+    expecting = "a table like { command = \"./daemon\" }"
+)]
+pub(super) struct RawProgram {
+    pub(super) command: Spanned<Value>,
+    pub(super) nodes: Option<Spanned<Value>>,
+    pub(super) name: Option<String>,
+    pub(super) restart_after: Option<Spanned<Word>>,
 }
 
 #[derive(Debug, Deserialize)]

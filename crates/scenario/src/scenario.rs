@@ -1,5 +1,6 @@
 //! A validated scenario and its steps.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::time::{Duration, SystemTime};
 
@@ -12,12 +13,13 @@ use crate::event_expectation::EventExpectation;
 use crate::expectation::Expectation;
 use crate::fault::{Fault, Function};
 use crate::operation::{Operation, Reload};
+use crate::program::{Program, Properties};
 use crate::report::Place;
 use crate::time;
 use crate::values::{self, nodes};
 
 /// A validated scenario: all nodes exist, and every operation is possible after the previous steps.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Scenario {
     /// Its name.
     pub name: String,
@@ -37,6 +39,15 @@ pub struct Scenario {
     pub setup: Vec<Operation>,
     /// Faults for the requests of programs.
     pub faults: Vec<Fault>,
+    /// The programs that it runs.
+    pub programs: Vec<Program>,
+    /// What they must achieve.
+    pub properties: Properties,
+    /// Whether the seed decides the schedule of programs and the details of membership changes. Programs then have their
+    /// node's host name, and their output is labelled.
+    pub seeded: bool,
+    /// Whether the programs' random numbers come from the seed.
+    pub seeded_random: bool,
     /// The steps.
     pub steps: Vec<Step>,
     /// The expected exit code of the program.
@@ -68,11 +79,18 @@ pub enum Allowed {
     LostConnection,
     /// It reads none of the events that it is sent.
     UnreadEvents,
+    /// It exits with an error, and `restart_after` starts it again.
+    Restart,
 }
 
 impl Allowed {
     /// All of them.
-    pub const ALL: [Self; 3] = [Self::NoConnection, Self::LostConnection, Self::UnreadEvents];
+    pub const ALL: [Self; 4] = [
+        Self::NoConnection,
+        Self::LostConnection,
+        Self::UnreadEvents,
+        Self::Restart,
+    ];
 
     /// Its name in scenarios.
     #[must_use]
@@ -81,6 +99,7 @@ impl Allowed {
             Self::NoConnection => "no-connection",
             Self::LostConnection => "lost-connection",
             Self::UnreadEvents => "unread-events",
+            Self::Restart => "restart",
         }
     }
 }
@@ -180,10 +199,34 @@ impl Scenario {
         reloads.flat_map(Reload::nodes).collect()
     }
 
-    /// Whether steps have commands, which only `quorate run` runs.
+    /// The nodes of its configuration, then the [added ones](Self::added_nodes).
+    #[must_use]
+    pub fn nodes(&self) -> Vec<NodeId> {
+        let first = self.config.nodes().iter().map(|node| node.id);
+        let mut known = BTreeSet::new();
+        first
+            .chain(self.added_nodes())
+            .filter(|node| known.insert(*node))
+            .collect()
+    }
+
+    /// The operations of the setup and of the steps.
+    pub fn operations(&self) -> impl Iterator<Item = &Operation> {
+        let steps = self.steps.iter().filter_map(|step| step.operation.as_ref());
+        self.setup.iter().chain(steps)
+    }
+
+    /// Adds a program, which makes the scenario [seeded](Self::seeded).
+    pub fn add_program(&mut self, program: Program) {
+        self.seeded = true;
+        self.programs.push(program);
+    }
+
+    /// Whether steps or properties have commands, which only `quorate run` runs.
     #[must_use]
     pub fn has_commands(&self) -> bool {
         let mut conditions = self.steps.iter().flat_map(|step| &step.conditions);
-        conditions.any(|condition| matches!(condition.kind, ConditionKind::Command(_)))
+        !self.properties.is_empty()
+            || conditions.any(|condition| matches!(condition.kind, ConditionKind::Command(_)))
     }
 }

@@ -2,7 +2,7 @@
 
 use quorate_engine::NodeId;
 use quorate_proto::CsError;
-use quorate_scenario::{DaemonState, Operation, Situation};
+use quorate_scenario::{DaemonState, Operation, ProgramAction, Situation};
 
 use crate::cluster::{Cluster, OperationError};
 
@@ -35,6 +35,7 @@ impl Cluster {
             Operation::Leave(nodes) => self.on_each(nodes, Self::leave)?,
             Operation::Restart(nodes) => self.on_each(nodes, Self::restart)?,
             Operation::PowerOff(nodes) => self.on_each(nodes, Self::power_off)?,
+            Operation::PowerOn(nodes) => self.on_each(nodes, Self::power_on)?,
             Operation::Pause(nodes) => self.on_each(nodes, Self::pause)?,
             Operation::Resume(nodes) => self.on_each(nodes, Self::resume)?,
             Operation::Partition(groups) => self.partition(groups)?,
@@ -60,6 +61,12 @@ impl Cluster {
                 self.set_key(node, key, value)?;
             }
             Operation::RingSeq(ring) => self.raise_ring_seq(ring.node, ring.seq),
+            Operation::Signal(sent) => {
+                self.act_on_programs(sent.target(), ProgramAction::Signal(sent.signal))
+            }
+            Operation::StartProgram(target) => {
+                self.act_on_programs(target.clone(), ProgramAction::Start)
+            }
             Operation::FaultOn(name) => self.switch_fault(name, true),
             Operation::FaultOff(name) => self.switch_fault(name, false),
         }

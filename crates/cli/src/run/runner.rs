@@ -181,8 +181,10 @@ impl<'a> Runner<'a> {
                 .take_notices()
                 .iter()
                 .for_each(output::report);
-            for node in self.server.driver.take_powered_off() {
-                self.programs.kill_on(node);
+            for (target, action) in self.server.driver.take_program_actions() {
+                if action == quorate_scenario::ProgramAction::PowerOff {
+                    self.programs.kill_on(target.node);
+                }
             }
             if self.stop_at_end
                 && !self.stopping

@@ -145,7 +145,7 @@ fn serve(arguments: &Arguments, scenario: &Scenario) -> Result<Exit, Failure> {
     loop {
         let timeout = server.turn(&[])?;
         // The programs belong to their users, also on a node that was powered off.
-        server.driver.take_powered_off();
+        server.driver.take_program_actions();
         if server.is_stopping() || (readable && any_readable(&ends)?) {
             break;
         }

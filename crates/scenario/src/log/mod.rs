@@ -65,6 +65,40 @@ pub enum LogEvent {
     Paused,
     /// The node was resumed (SIGCONT).
     Resumed,
+    /// The node's machine has lost its power.
+    PoweredOff,
+    /// It has power again.
+    PoweredOn,
+    /// A program was started on the node.
+    ProgramStarted {
+        /// Its name.
+        program: String,
+    },
+    /// A step has sent a signal to a program.
+    ProgramSignalled {
+        /// Its name.
+        program: String,
+        /// The signal, as in `SIGKILL`.
+        signal: String,
+    },
+    /// A program has ended.
+    ProgramEnded {
+        /// Its name.
+        program: String,
+        /// The exit status, as a shell shows it.
+        status: i32,
+        /// How it ended: `exited with 3`, `was killed by SIGKILL`.
+        text: String,
+        /// Whether that fails the run.
+        failed: bool,
+    },
+    /// A program has printed a line.
+    Output {
+        /// Its name.
+        program: String,
+        /// The line, without its end.
+        text: String,
+    },
     /// The network was partitioned.
     Partitioned {
         /// Nodes of one group reach each other.
@@ -189,6 +223,9 @@ pub enum LogEvent {
         /// The difference, or `None` if the expectation held.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         failure: Option<String>,
+        /// What the command of a failed check printed.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        output: Option<String>,
     },
     /// An invariant was violated.
     Violation {
@@ -237,6 +274,7 @@ impl LogEvent {
             | LogEvent::Notification { .. }
             | LogEvent::ClientConnected { .. }
             | LogEvent::ClientDisconnected { .. }
+            | LogEvent::Output { .. }
             | LogEvent::Timer { .. } => true,
             LogEvent::Log { level, .. } => ["info", "notice"].contains(&level.as_ref()),
             _ => false,
@@ -332,6 +370,14 @@ impl fmt::Display for LogEvent {
             LogEvent::Stopped => write!(f, "stopped"),
             LogEvent::Paused => write!(f, "paused"),
             LogEvent::Resumed => write!(f, "resumed"),
+            LogEvent::PoweredOff => write!(f, "powered off"),
+            LogEvent::PoweredOn => write!(f, "powered on"),
+            LogEvent::ProgramStarted { program } => write!(f, "{program} started"),
+            LogEvent::ProgramSignalled { program, signal } => {
+                write!(f, "{program} receives {signal}")
+            }
+            LogEvent::ProgramEnded { program, text, .. } => write!(f, "{program} {text}"),
+            LogEvent::Output { program, text } => write!(f, "{program}: {text}"),
             LogEvent::Partitioned { groups } => {
                 write!(f, "partitioned:")?;
                 groups
@@ -388,10 +434,12 @@ impl fmt::Display for LogEvent {
             LogEvent::Check {
                 check,
                 failure: None,
+                ..
             } => write!(f, "check held: {check}"),
             LogEvent::Check {
                 check,
                 failure: Some(failure),
+                ..
             } => write!(f, "check failed: {check}: {failure}"),
             LogEvent::Violation { text } => write!(f, "VIOLATION {text}"),
             LogEvent::Recording { began, .. } => write!(f, "recording since {began}"),

@@ -4,6 +4,7 @@ mod cluster;
 mod event_expectation;
 mod expectations;
 mod faults;
+mod programs;
 mod situation;
 mod source;
 mod steps;
@@ -89,7 +90,7 @@ fn scenario(file: &str, text: &str, read: Read<'_>) -> Result<Scenario, Scenario
         faults: faults.clone(),
     };
     let (setup, steps) = steps::steps(source, (&raw.setup, &raw.step), situation)?;
-    let last = raw.expect;
+    let last = raw.expect.as_ref();
     let received = match &last {
         Some(last) => {
             let lists = [(&last.received, false), (&last.received_exactly, true)];
@@ -117,8 +118,8 @@ fn scenario(file: &str, text: &str, read: Read<'_>) -> Result<Scenario, Scenario
         .iter()
         .chain(steps.iter().filter_map(|step| step.operation.as_ref()));
     let has_device_step = operations.any(|operation| matches!(operation, Operation::Qdevice(_)));
-    Ok(Scenario {
-        name: raw.name.unwrap_or_else(|| file.to_owned()),
+    let mut scenario = Scenario {
+        name: raw.name.clone().unwrap_or_else(|| file.to_owned()),
         file: file.to_owned(),
         config: cluster.config,
         seed: cluster.seed,
@@ -132,8 +133,10 @@ fn scenario(file: &str, text: &str, read: Read<'_>) -> Result<Scenario, Scenario
         violations,
         received,
         allow,
-        date: None,
         settle: settle.transpose()?.unwrap_or(SETTLE),
         warnings: cluster.warnings,
-    })
+        ..Scenario::default()
+    };
+    programs::add(source, &raw, &mut scenario)?;
+    Ok(scenario)
 }

@@ -97,6 +97,7 @@ impl Situation {
             | Operation::Leave(_)
             | Operation::Restart(_)
             | Operation::PowerOff(_)
+            | Operation::PowerOn(_)
             | Operation::Pause(_)
             | Operation::Resume(_)
             | Operation::Partition(_)
@@ -105,6 +106,8 @@ impl Situation {
             | Operation::SetExpected(_)
             | Operation::Qdevice(_)
             | Operation::RingSeq(_) => {}
+            // The command line may add programs.
+            Operation::Signal(_) | Operation::StartProgram(_) => {}
         }
         Ok(Some(operation))
     }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use quorate_engine::{ClientId, Input, NodeId, Request};
 use quorate_ipc::Service;
 use quorate_proto::cpg;
+use quorate_scenario::{ProgramAction, Target};
 
 use super::{Cluster, OperationError, Output};
 use crate::config::NodeConfig;
@@ -19,7 +20,7 @@ use crate::timeline::Event;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Waiting {
     pub(super) new_nodes: Vec<NodeId>,
-    pub(super) powered_off: Vec<NodeId>,
+    pub(super) program_actions: Vec<(Target, ProgramAction)>,
     /// The number of scheduled [`Event::Wakeup`].
     pub(super) wakeups: usize,
     pub(super) has_tick: bool,
@@ -125,9 +126,13 @@ impl Cluster {
         std::mem::take(&mut self.waiting.new_nodes)
     }
 
-    /// Removes and returns the nodes that were powered off.
-    pub fn take_powered_off(&mut self) -> Vec<NodeId> {
-        std::mem::take(&mut self.waiting.powered_off)
+    /// Removes and returns what operations have done to programs, which the caller has to carry out.
+    pub fn take_program_actions(&mut self) -> Vec<(Target, ProgramAction)> {
+        std::mem::take(&mut self.waiting.program_actions)
+    }
+
+    pub(crate) fn act_on_programs(&mut self, target: Target, action: ProgramAction) {
+        self.waiting.program_actions.push((target, action));
     }
 
     /// The number of votequorum's messages that wait for the token; 0 for an unknown node.

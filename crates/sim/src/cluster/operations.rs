@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_engine::{ConfigError, NodeId};
+use quorate_scenario::{ProgramAction, Target};
 use thiserror::Error;
 
 use super::{Cluster, DaemonState, DeviceAction};
@@ -175,14 +176,46 @@ impl Cluster {
     }
 
     /// Kills a node's corosync and the programs on the node. The caller kills the programs; see
-    /// [`take_powered_off`](Self::take_powered_off).
+    /// [`take_program_actions`](Self::take_program_actions).
     ///
     /// # Errors
     ///
-    /// If the node is unknown or down.
+    /// If the node is unknown.
     pub fn power_off(&mut self, node: NodeId) -> Result<(), OperationError> {
-        self.kill(node)?;
-        self.waiting.powered_off.push(node);
+        let state = self
+            .daemon_state(node)
+            .ok_or(OperationError::UnknownNode(node))?;
+        self.timeline
+            .record(self.network.node(node), LogEvent::PoweredOff);
+        self.act_on_programs(
+            Target {
+                node,
+                program: None,
+            },
+            ProgramAction::PowerOff,
+        );
+        match state {
+            DaemonState::Down => Ok(()),
+            _ => self.kill(node),
+        }
+    }
+
+    /// Starts corosync on a node, and has the caller start the node's programs.
+    ///
+    /// # Errors
+    ///
+    /// As [`up`](Self::up).
+    pub fn power_on(&mut self, node: NodeId) -> Result<(), OperationError> {
+        self.timeline
+            .record(self.network.node(node), LogEvent::PoweredOn);
+        self.up(node)?;
+        self.act_on_programs(
+            Target {
+                node,
+                program: None,
+            },
+            ProgramAction::Start,
+        );
         Ok(())
     }
 

@@ -241,11 +241,6 @@ impl SimDaemons {
         &self.cluster
     }
 
-    /// The nodes that were powered off since the last call. The caller kills their programs.
-    pub fn take_powered_off(&mut self) -> Vec<NodeId> {
-        self.cluster.take_powered_off()
-    }
-
     /// The IPC server.
     #[must_use]
     pub fn server(&self) -> &Server {

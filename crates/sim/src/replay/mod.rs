@@ -125,19 +125,12 @@ pub fn replay(file: &str, lines: &[LogLine], compat: Compat) -> Result<Replay, L
         config,
         seed: 0,
         compat,
-        start: false,
         setup: best.setup,
-        faults: Vec::new(),
         steps,
-        exit_code: None,
         violations: Some(best.cluster.violations().len()),
-        received: Vec::new(),
-        allow: Vec::new(),
-        date: None,
         settle: SETTLE,
-        warnings: Vec::new(),
         // The recording has the votes.
-        qnetd: false,
+        ..Scenario::default()
     };
     Ok(Replay {
         scenario,

@@ -1,0 +1,217 @@
+//! The programs that a scenario runs on its nodes, and the properties that they must have.
+
+use std::ffi::OsString;
+use std::fmt;
+use std::path::Path;
+use std::str::FromStr;
+use std::time::Duration;
+
+use quorate_engine::NodeId;
+use serde::{Deserialize, Serialize};
+
+use crate::error::ScenarioErrorKind;
+use crate::report::Place;
+use crate::values::node;
+
+/// The default of [`Properties::within`].
+const WITHIN: Duration = Duration::from_secs(60);
+
+/// A table `[[program]]`.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Program {
+    /// Its name in steps and in the output.
+    pub name: String,
+    /// The program and its arguments.
+    pub words: Vec<OsString>,
+    /// Each of them runs it.
+    pub nodes: Vec<NodeId>,
+    /// The time after which it is started again if it has failed.
+    pub restart_after: Option<Duration>,
+}
+
+impl Program {
+    /// A program that is named after its file, and is not restarted.
+    #[must_use]
+    pub fn new(words: Vec<OsString>, nodes: Vec<NodeId>) -> Self {
+        let name = words.first().and_then(|word| Path::new(word).file_name());
+        let name = name.unwrap_or_default().to_string_lossy().into_owned();
+        Self {
+            name,
+            words,
+            nodes,
+            restart_after: None,
+        }
+    }
+}
+
+/// Shell commands that examine what programs have done. Each holds if it exits with 0.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Properties {
+    /// They hold at any moment.
+    pub invariants: Vec<Property>,
+    /// They come to hold once the cluster is whole again after the last step.
+    pub eventually: Vec<Property>,
+    /// The virtual time that this may take.
+    pub within: Duration,
+}
+
+impl Default for Properties {
+    fn default() -> Self {
+        Self {
+            invariants: Vec::new(),
+            eventually: Vec::new(),
+            within: WITHIN,
+        }
+    }
+}
+
+impl Properties {
+    /// Whether there is none.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.invariants.is_empty() && self.eventually.is_empty()
+    }
+}
+
+/// One of the [`Properties`].
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Property {
+    /// The command for `sh -c`.
+    pub command: String,
+    /// Its line, unless it is an option of the command line.
+    pub place: Option<Place>,
+}
+
+/// The programs of a node that a step concerns.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(
+    deny_unknown_fields,
+    expecting = "a table like { node = 1, program = \"name\" }"
+)]
+pub struct Target {
+    /// The node.
+    #[serde(with = "node")]
+    pub node: NodeId,
+    /// The program's name; `None` for all.
+    pub program: Option<String>,
+}
+
+impl Target {
+    /// Whether it includes the program of this name on this node.
+    #[must_use]
+    pub fn includes(&self, node: NodeId, name: &str) -> bool {
+        self.node == node && self.program.as_ref().is_none_or(|program| program == name)
+    }
+
+    /// Fails unless it includes one of these programs, each a node and a name.
+    ///
+    /// # Errors
+    ///
+    /// With the programs that the node has.
+    pub fn find<'a>(
+        &self,
+        programs: impl Iterator<Item = (NodeId, &'a str)>,
+    ) -> Result<(), String> {
+        let node = self.node;
+        let names: Vec<_> = programs
+            .filter(|(at, _)| *at == node)
+            .map(|(_, name)| name)
+            .collect();
+        match &self.program {
+            _ if names.is_empty() => Err(format!("node {node} has no program")),
+            Some(name) if !names.contains(&name.as_str()) => Err(format!(
+                "node {node} has no program '{name}'; expected {}",
+                names.join(" or ")
+            )),
+            _ => Ok(()),
+        }
+    }
+}
+
+/// A signal for programs of a node.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(
+    deny_unknown_fields,
+    expecting = "a table like { node = 1, signal = \"KILL\" }"
+)]
+pub struct Signalling {
+    /// The node.
+    #[serde(with = "node")]
+    pub node: NodeId,
+    /// The signal.
+    pub signal: Signal,
+    /// The program's name; `None` for all.
+    pub program: Option<String>,
+}
+
+impl Signalling {
+    /// The programs that receive it.
+    #[must_use]
+    pub fn target(&self) -> Target {
+        let (node, program) = (self.node, self.program.clone());
+        Target { node, program }
+    }
+}
+
+/// The signals that steps send. Their names are those of kill(1), with or without `SIG`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "UPPERCASE", try_from = "String")]
+pub enum Signal {
+    /// Ends all processes of the program at once.
+    Kill,
+    /// Asks the program to end.
+    Term,
+    /// Freezes all its processes.
+    Stop,
+    /// Lets them continue.
+    Cont,
+}
+
+impl Signal {
+    /// All of them.
+    pub const ALL: [Self; 4] = [Self::Kill, Self::Term, Self::Stop, Self::Cont];
+}
+
+/// `SIGKILL`
+impl fmt::Display for Signal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Kill => "SIGKILL",
+            Self::Term => "SIGTERM",
+            Self::Stop => "SIGSTOP",
+            Self::Cont => "SIGCONT",
+        })
+    }
+}
+
+impl FromStr for Signal {
+    type Err = ScenarioErrorKind;
+
+    fn from_str(name: &str) -> Result<Self, Self::Err> {
+        let name = name.to_ascii_uppercase();
+        let name = format!("SIG{}", name.strip_prefix("SIG").unwrap_or(&name));
+        let found = Self::ALL
+            .into_iter()
+            .find(|signal| signal.to_string() == name);
+        found.ok_or(ScenarioErrorKind::Signal)
+    }
+}
+
+impl TryFrom<String> for Signal {
+    type Error = ScenarioErrorKind;
+
+    fn try_from(name: String) -> Result<Self, Self::Error> {
+        name.parse()
+    }
+}
+
+/// What an operation does to programs. The cluster leaves it to its caller.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum ProgramAction {
+    /// Ends them at one instant, for good.
+    PowerOff,
+    /// Starts those that do not run.
+    Start,
+    /// Sends a signal to those that run.
+    Signal(Signal),
+}

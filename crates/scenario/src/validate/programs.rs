@@ -1,0 +1,143 @@
+//! Validates the tables `[[program]]`, and the keys that say how programs run and what they must achieve.
+
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::time::{Duration, SystemTime};
+
+use quorate_engine::NodeId;
+use toml::{Spanned, Value};
+
+use super::source::Source;
+use crate::error::{ScenarioError, ScenarioErrorKind};
+use crate::program::{Program, Property};
+use crate::raw::{RawProgram, RawScenario};
+use crate::scenario::Scenario;
+use crate::values::{Word, ids};
+
+/// The end of the year 2200. Clocks count nanoseconds in 63 bits.
+const LAST_DATE: Duration = Duration::from_secs(7_289_654_400);
+
+/// Adds them to a scenario that has its cluster and its steps.
+pub(super) fn add(
+    source: &Source<'_>,
+    raw: &RawScenario,
+    scenario: &mut Scenario,
+) -> Result<(), ScenarioError> {
+    let is_seeded = |word: &Option<Spanned<Word>>| match word {
+        Some(word) if &**word.get_ref() != "seeded" => {
+            Err(source.error(word.span(), ScenarioErrorKind::Seeded))
+        }
+        word => Ok(word.is_some()),
+    };
+    scenario.seeded = is_seeded(&raw.schedule)?;
+    scenario.seeded_random = is_seeded(&raw.random)?;
+    if let Some(raw) = &raw.date {
+        let date = date(raw.get_ref());
+        scenario.date =
+            Some(date.ok_or_else(|| source.error(raw.span(), ScenarioErrorKind::Date))?);
+    }
+    let properties = |raw: &Option<Spanned<Value>>| {
+        let Some(raw) = raw else {
+            return Ok(Vec::new());
+        };
+        let commands =
+            texts(raw.get_ref()).filter(|all| all.iter().all(|command| !command.trim().is_empty()));
+        let commands =
+            commands.ok_or_else(|| source.error(raw.span(), ScenarioErrorKind::Property))?;
+        let place = Some(scenario.place(source.line(&raw.span())));
+        let property = |command: &str| Property {
+            command: command.to_owned(),
+            place: place.clone(),
+        };
+        Ok::<_, ScenarioError>(commands.into_iter().map(property).collect())
+    };
+    let (invariants, eventually) = (properties(&raw.invariant)?, properties(&raw.eventually)?);
+    scenario.properties.invariants = invariants;
+    scenario.properties.eventually = eventually;
+    if let Some(within) = &raw.within {
+        scenario.properties.within = source.time(within)?;
+    }
+    let (nodes, mut named) = (scenario.nodes(), BTreeSet::new());
+    for raw in &raw.program {
+        let program = program(source, raw.get_ref(), &nodes)?;
+        let mut nodes = program.nodes.iter();
+        if let Some(&node) = nodes.find(|&&node| !named.insert((node, program.name.clone()))) {
+            return Err(source.error(raw.span(), ScenarioErrorKind::SameName(node, program.name)));
+        }
+        scenario.add_program(program);
+    }
+    Ok(())
+}
+
+fn program(
+    source: &Source<'_>,
+    raw: &RawProgram,
+    all: &[NodeId],
+) -> Result<Program, ScenarioError> {
+    let nodes = match &raw.nodes {
+        Some(nodes) if nodes.get_ref().as_str() != Some("all") => {
+            let listed = listed(nodes.get_ref(), all);
+            listed.map_err(|kind| source.error(nodes.span(), kind))?
+        }
+        _ => all.to_vec(),
+    };
+    let words = texts(raw.command.get_ref())
+        .filter(|words| words.first().is_some_and(|word| !word.trim().is_empty()));
+    let words =
+        words.ok_or_else(|| source.error(raw.command.span(), ScenarioErrorKind::Command))?;
+    let mut program = match raw.command.get_ref().as_str() {
+        Some(line) => {
+            // Named after the first word that is not the shell's own.
+            let first = line
+                .split_whitespace()
+                .find(|word| *word != "exec" && !word.contains('='));
+            let named = Program::new(first.into_iter().map(OsString::from).collect(), nodes);
+            let words = ["sh", "-c", line].map(OsString::from).to_vec();
+            Program { words, ..named }
+        }
+        None => Program::new(words.into_iter().map(OsString::from).collect(), nodes),
+    };
+    program.name = raw.name.clone().unwrap_or(program.name);
+    if let Some(text) = &raw.restart_after {
+        let time = Some(source.time(text)?).filter(|time| time.as_millis() > 0);
+        program.restart_after =
+            Some(time.ok_or_else(|| source.error(text.span(), ScenarioErrorKind::RestartAfter))?);
+    }
+    Ok(program)
+}
+
+fn listed(value: &Value, all: &[NodeId]) -> Result<Vec<NodeId>, ScenarioErrorKind> {
+    let nodes = ids(value).filter(|nodes| !nodes.is_empty());
+    let nodes = nodes.ok_or(ScenarioErrorKind::ProgramNodes)?;
+    for (at, node) in nodes.iter().enumerate() {
+        if !all.contains(node) {
+            return Err(ScenarioErrorKind::UnknownNode(*node));
+        }
+        if nodes[..at].contains(node) {
+            return Err(ScenarioErrorKind::Twice(*node));
+        }
+    }
+    Ok(nodes)
+}
+
+/// A text or a list of texts, none with a NUL.
+fn texts(value: &Value) -> Option<Vec<&str>> {
+    let values = value
+        .as_array()
+        .map_or(std::slice::from_ref(value), Vec::as_slice);
+    let texts = values
+        .iter()
+        .map(|value| value.as_str().filter(|text| !text.contains('\0')));
+    texts.collect()
+}
+
+/// A date of TOML, or one in quotes. Without a time it is midnight.
+fn date(value: &Value) -> Option<SystemTime> {
+    let text = value
+        .as_datetime()
+        .map(ToString::to_string)
+        .or(value.as_str().map(str::to_owned))?;
+    let parse = |text: &str| humantime::parse_rfc3339_weak(text).ok();
+    let date = parse(&text).or_else(|| parse(&format!("{text} 00:00:00")));
+    date.filter(|date| *date < SystemTime::UNIX_EPOCH + LAST_DATE)
+}
