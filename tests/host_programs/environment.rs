@@ -37,11 +37,7 @@ pub(super) fn run_all(suite: &mut Suite, needs: &Requirements, cluster: &SharedC
         let unshare = ["unshare", "--pid", "--fork", "--mount-proc"];
         HostTest::named(EVERY_FUNCTION, None).run_under(cluster, &unshare);
     });
-    suite.test_with(
-        "sockets_in_file_system_are_found",
-        needs,
-        sockets_in_the_file_system,
-    );
+    add_tests!(suite, needs, [sockets_in_file_system_are_found]);
     let setpriv = needs.clone().program("setpriv");
     suite.test_on(
         cluster,
@@ -55,10 +51,10 @@ pub(super) fn run_all(suite: &mut Suite, needs: &Requirements, cluster: &SharedC
         &setpriv,
         |cluster| somebody_else_listens(running(cluster)),
     );
-    suite.test_with(
-        "real_and_effective_user_have_access_as_with_original",
+    add_tests!(
+        suite,
         &setpriv,
-        real_and_effective_user,
+        [real_and_effective_user_have_access_as_with_original]
     );
     suite.test_on(
         cluster,
@@ -120,7 +116,7 @@ fn shell(node: &Node, script: &str) -> String {
 
 /// libqb's switch, in an /etc that only this node sees, and so is /tmp, where Debian's libqb has
 /// its sockets; the daemon obeys the switch as well.
-fn sockets_in_the_file_system() {
+fn sockets_in_file_system_are_found() {
     let cluster = Cluster::builder().nodes(1).prepare();
     let node = cluster.node(1);
     let kept = cluster.scratch().path().display();
@@ -158,7 +154,7 @@ fn not_admitted(node: &Node) {
 }
 
 /// The daemon gives a connection's files to the real user, and the effective user opens them.
-fn real_and_effective_user() {
+fn real_and_effective_user_have_access_as_with_original() {
     let cluster = Cluster::builder()
         .nodes(1)
         .section("uidgid {\n    uid: nobody\n}\n")

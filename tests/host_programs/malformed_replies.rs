@@ -5,22 +5,22 @@ use std::process::Command;
 
 use quorate_proto::votequorum::ExtraInfoReply;
 use quorate_testkit::daemon::{FakeDaemon, IpcType, MessageType};
-use quorate_testkit::{Library, Load, Requirements, Suite};
+use quorate_testkit::{Library, Load, Requirements, Suite, add_tests};
 
 use super::hostile::{SERVICES, program};
 
 pub(super) fn run_all(suite: &mut Suite) {
     let needs = Requirements::none().program("cc").ours();
-    suite.test_with(
-        "extra_info_longer_than_message_returns_library",
+    add_tests!(
+        suite,
         &needs,
-        extra_length,
+        [extra_info_longer_than_message_returns_library]
     );
     let original = needs.header("corosync/quorum.h");
-    suite.test_with(
-        "original_refused_quorum_session_leaks_handle",
+    add_tests!(
+        suite,
         &original,
-        original_refused,
+        [original_refused_quorum_session_leaks_handle]
     );
 }
 
@@ -40,7 +40,7 @@ pub(super) fn lead(command: &mut Command, library: Library, daemon: &FakeDaemon)
 
 /// `CS_ERR_ACCESS` to the request that `quorum_initialize` makes itself: the session that is there
 /// all the same ends only if the program finalizes a handle that it was not given.
-fn original_refused() {
+fn original_refused_quorum_session_leaks_handle() {
     let daemon = FakeDaemon::start(&SERVICES, IpcType::Rings, |_, mut connection| {
         connection.accept();
         while connection.next_request().is_some() {
@@ -61,7 +61,7 @@ fn original_refused() {
 
 /// Extra information that is longer than the message, without an error and with one. The original's
 /// function is only in upstream's library, which `QUORATE_COROSYNC` may name.
-fn extra_length() {
+fn extra_info_longer_than_message_returns_library() {
     let original = std::env::var_os("QUORATE_COROSYNC").map(|_| Library::Original);
     for (error, name) in [(1, "CS_OK"), (12, "CS_ERR_NOT_EXIST")] {
         let daemon = FakeDaemon::start(&SERVICES, IpcType::Rings, move |_, mut connection| {

@@ -20,9 +20,7 @@ pub(super) fn run_all(suite: &mut Suite, needs: &Requirements, cluster: &SharedC
 /// Two shared objects are linked with the service's library, and the program is not.
 fn unload(cluster: &Cluster, service: &str) {
     let plugins = ["one", "other"].map(|name| {
-        let plugin = for_service(service, &format!("plugin-{name}.so"))
-            .flag("-shared")
-            .flag("-fPIC");
+        let plugin = for_service(service, &format!("plugin-{name}.so")).shared();
         plugin
             .source("tests/host_programs/programs/plugin.c")
             .build()

@@ -22,9 +22,7 @@ const RUNTIMES: [(&str, &[&str], Build); 5] = [
 
 pub(super) fn run_all(suite: &mut Suite, needs: &Requirements, cluster: &SharedClusters) {
     for (name, programs, build) in RUNTIMES {
-        let needs = programs
-            .iter()
-            .fold(needs.clone(), |needs, program| needs.program(program));
+        let needs = needs.clone().programs(programs);
         suite.test_on(cluster, name, &needs, move |cluster| {
             let directory = quorate_testkit::compile::output_directory().join(name);
             std::fs::create_dir_all(&directory).expect("a directory can be made beside the tests");
@@ -89,8 +87,7 @@ fn java(directory: &Path) -> Vec<PathBuf> {
         .source("tests/host_programs/runtimes/host_jni.c")
         .include(&home)
         .include(&home.join("linux"))
-        .flag("-shared")
-        .flag("-fPIC")
+        .shared()
         .link("votequorum")
         .build();
     // With the original it dies of a stack overflow and would leave a report.

@@ -13,14 +13,16 @@ use crate::output_of;
 pub(crate) fn run(suite: &mut Suite) {
     let ours = Requirements::none().ours().program("cc").program("c++");
     let both = ours.clone().header("corosync/votequorum.h");
-    suite.test_with(
-        "compile_in_every_c_and_cxx_version",
-        &ours,
-        compile_everywhere,
+    add_tests!(suite, &ours, [compile_in_every_c_and_cxx_version]);
+    add_tests!(
+        suite,
+        &both,
+        [
+            compile_programs_of_original,
+            types_have_layout_of_original,
+            common_functions
+        ]
     );
-    suite.test_with("compile_programs_of_original", &both, source_compatible);
-    suite.test_with("types_have_layout_of_original", &both, layouts);
-    add_tests!(suite, &both, [common_functions]);
     add_tests!(suite, &ours, [compile_without_corosync_and_libqb]);
     add_tests!(
         suite,
@@ -69,7 +71,7 @@ pub(crate) fn compile(
     output_of(command.arg(source_root().join("tests/packaging").join(source)));
 }
 
-fn compile_everywhere() {
+fn compile_in_every_c_and_cxx_version() {
     let include = source_root().join("include");
     compile("cc", "-ansi", "ncs_program.c", &PEDANTIC, &include);
     for source in [
@@ -91,7 +93,7 @@ fn compile_everywhere() {
     }
 }
 
-fn source_compatible() {
+fn compile_programs_of_original() {
     // Strictly standard C is more than the original's header offers.
     let include = crate::original_headers();
     for source in [
@@ -206,7 +208,7 @@ fn macros_include_the_originals() {
     }
 }
 
-fn layouts() {
+fn types_have_layout_of_original() {
     for include in [&source_root().join("include"), crate::original_headers()] {
         compile(
             "cc",

@@ -9,20 +9,22 @@ use crate::output_of;
 
 pub(crate) fn run(suite: &mut Suite) {
     let ours = Requirements::none().ours().program("cc").program("c++");
-    suite.test_with("header_accepts_types_of_program", &ours, own_types);
-    add_tests!(suite, &ours, [layout]);
-    suite.test_with(
-        "header_tells_novells_declarations_from_ours",
+    add_tests!(
+        suite,
         &ours,
-        authors,
+        [
+            header_accepts_types_of_program,
+            layout,
+            header_tells_novells_declarations_from_ours,
+            manual_page_lists_every_declaration
+        ]
     );
-    suite.test_with("manual_page_lists_every_declaration", &ours, man_page);
     let readelf = ours.clone().program("readelf");
-    suite.test_with("dlclose_does_not_unload", &readelf, never_unloaded);
+    add_tests!(suite, &readelf, [dlclose_does_not_unload]);
 }
 
 /// Identical types stand beside the header's; others of the same widths take their place.
-fn own_types() {
+fn header_accepts_types_of_program() {
     let include = source_root().join("include");
     let [warnings @ .., _] = PEDANTIC;
     for own in ["-DNCS_OWN_TYPES", "-DOWN_TYPES_ALIKE"] {
@@ -40,7 +42,7 @@ fn layout() {
 }
 
 /// The comment before every declaration says whether it is Novell's or ours.
-fn authors() {
+fn header_tells_novells_declarations_from_ours() {
     let header = source_root().join("include/ncssdk.h");
     let header = std::fs::read_to_string(header).expect("committed");
     let mut comment = String::new();
@@ -67,7 +69,7 @@ fn authors() {
 }
 
 /// The man page names everything that the header declares, with its author.
-fn man_page() {
+fn manual_page_lists_every_declaration() {
     let read = |path: &str| std::fs::read_to_string(source_root().join(path)).expect("committed");
     let page = read("man/ncssdk_overview.3");
     let header = read("include/ncssdk.h");
@@ -97,7 +99,7 @@ fn man_page() {
     }
 }
 
-fn never_unloaded() {
+fn dlclose_does_not_unload() {
     let library = crate::library("libncssdk.so.1");
     let section = output_of(Command::new("readelf").arg("--dynamic").arg(library));
     assert!(section.contains("NODELETE"), "{section}");

@@ -15,13 +15,15 @@ pub(crate) fn run(suite: &mut Suite) {
         .program("abidiff")
         .program("cc")
         .header("corosync/votequorum.h");
-    suite.test_with("match_header", &needs, types_match_header);
-    suite.test_with(
-        "of_original_are_unchanged",
+    add_tests!(
+        suite,
         &needs,
-        original_types_are_unchanged,
+        [
+            match_header,
+            of_original_are_unchanged,
+            changes_are_detected
+        ]
     );
-    add_tests!(suite, &needs, [changes_are_detected]);
 }
 
 /// Our library as `make test-programs` builds it for this: the debug information has all types.
@@ -106,7 +108,7 @@ fn layout_changes(report: &str) -> Vec<&str> {
         .collect()
 }
 
-fn types_match_header() {
+fn match_header() {
     for library in REPLACEMENTS {
         let scratch = Scratch::new("abi");
         let include = crate::original_headers();
@@ -115,7 +117,7 @@ fn types_match_header() {
     }
 }
 
-fn original_types_are_unchanged() {
+fn of_original_are_unchanged() {
     let directory = Library::Original.find().expect("checked before");
     for library in REPLACEMENTS {
         let original = directory.join(library.soname).canonicalize();

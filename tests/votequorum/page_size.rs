@@ -15,8 +15,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
 pub(crate) fn preload() -> PathBuf {
     CProgram::new("page_size.so")
         .source("tests/votequorum/page_size.c")
-        .flag("-shared")
-        .flag("-fPIC")
+        .shared()
         .build()
 }
 

@@ -32,8 +32,7 @@ impl Sbd {
     fn start(cluster: &Cluster, library: Library) -> Self {
         let logger = CProgram::new("log_calls.so")
             .source("tests/votequorum/log_calls.c")
-            .flag("-shared")
-            .flag("-fPIC")
+            .shared()
             .build();
         let directory = cluster.scratch().path();
         let calls = directory.join("calls");

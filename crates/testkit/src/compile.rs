@@ -61,6 +61,11 @@ impl CProgram {
         self
     }
 
+    /// Builds a shared object.
+    pub fn shared(self) -> Self {
+        self.flag("-shared").flag("-fPIC")
+    }
+
     /// Uses the headers of the source tree and the libraries that `make` has built.
     pub fn ours(self) -> Self {
         let libraries = source_root().join("build/lib");

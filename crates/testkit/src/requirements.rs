@@ -41,6 +41,11 @@ impl Requirements {
         self
     }
 
+    /// Requires several programs.
+    pub fn programs(self, names: &[&str]) -> Self {
+        names.iter().copied().fold(self, Self::program)
+    }
+
     /// Requires a file.
     pub fn file(mut self, path: impl Into<PathBuf>) -> Self {
         self.files.insert(path.into());

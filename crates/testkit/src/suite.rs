@@ -5,6 +5,7 @@
 //! `programs/pacemaker/one_node_behaves_the_same` is in `programs/pacemaker.rs`.
 
 use std::env;
+use std::fs;
 use std::panic::Location;
 use std::path::Path;
 use std::process::{Command, ExitCode};
@@ -14,6 +15,7 @@ use libtest_mimic::{Arguments, Completion, Failed, Trial};
 
 use crate::cluster::{Cluster, SharedClusters};
 use crate::requirements::Requirements;
+use crate::source_root;
 
 /// The result of a test that did not panic.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -101,6 +103,12 @@ impl Suite {
         needs: &Requirements,
         body: impl FnOnce() -> O + Send + 'static,
     ) {
+        let source = fs::read_to_string(source_root().join(caller())).unwrap_or_default();
+        let has_attribute = source.lines().any(|line| line.trim() == "#[test]");
+        assert!(
+            !has_attribute,
+            "a suite does not run the #[test] in this file: use add_tests!"
+        );
         let file = caller().strip_prefix(self.directory);
         let name = full_name(file.expect("the test is in the suite's directory"), name);
         let is_new = self.tests.iter().all(|test| test.name() != name);

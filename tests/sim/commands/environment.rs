@@ -11,7 +11,8 @@ use nix::fcntl::{FcntlArg, fcntl};
 use nix::sys::signal::kill;
 use quorate_testkit::command::{as_nobody, errors, executable, finish, printed, spawn};
 use quorate_testkit::{
-    CProgram, Library, Outcome, Process, Requirements, Scratch, Signal, Suite, wait_until,
+    CProgram, Library, Outcome, Process, Requirements, Scratch, Signal, Suite, add_tests,
+    wait_until,
 };
 
 use crate::commands::serve::{ServedCluster, quorate};
@@ -19,25 +20,28 @@ use crate::commands::serve::{ServedCluster, quorate};
 pub(crate) fn run_all(suite: &mut Suite) {
     let none = Requirements::none();
     let mkfifo = none.clone().program("mkfifo");
-    suite.test_with(
-        "log_fifo_without_reader_ends_by_sigterm",
+    add_tests!(
+        suite,
         &mkfifo,
-        unread_fifo,
+        [
+            log_fifo_without_reader_ends_by_sigterm,
+            report_fifo_without_reader_ends_by_sigterm
+        ]
     );
-    suite.test_with(
-        "report_fifo_without_reader_ends_by_sigterm",
-        &mkfifo,
-        unread_report,
+    add_tests!(
+        suite,
+        [
+            stderr_without_reader_ends_by_sigterm,
+            full_disk_leaves_cluster_running,
+            stopped_server_is_reported,
+            name_taken_by_other_user_is_usable
+        ]
     );
-    suite.test("stderr_without_reader_ends_by_sigterm", unread_stderr);
-    suite.test("full_disk_leaves_cluster_running", full_disk);
-    suite.test("stopped_server_is_reported", stopped_server);
-    suite.test("name_taken_by_other_user_is_usable", taken_name);
     let fakeroot = none
         .clone()
         .program("fakeroot")
         .program("corosync-quorumtool");
-    suite.test_with("fakeroot_program_is_admitted", &fakeroot, fakeroot_program);
+    add_tests!(suite, &fakeroot, [fakeroot_program_is_admitted]);
     suite.test_with(
         "programs_work_with_pages_of_any_size",
         &none
@@ -48,16 +52,13 @@ pub(crate) fn run_all(suite: &mut Suite) {
         page_sizes,
     );
     let sh = none.program("sh");
-    suite.test_with("small_stack_is_enough", &sh, small_stack);
+    add_tests!(suite, &sh, [small_stack_is_enough]);
 }
 
 /// The kernel's page size, which the size of the rings depends on, is that of both sides.
 fn page_sizes() {
     let program = |name: &str| CProgram::new(name).source("tests/votequorum/page_size.c");
-    let preload = program("page_size.so")
-        .flag("-shared")
-        .flag("-fPIC")
-        .build();
+    let preload = program("page_size.so").shared().build();
     let wrap = CProgram::new("wrap")
         .source("tests/votequorum/wrap.c")
         .link("votequorum")
@@ -86,7 +87,7 @@ fn fifo(scratch: &Scratch) -> String {
 }
 
 /// Neither opening the FIFO nor writing to a full one ignores the signal.
-fn unread_fifo() {
+fn log_fifo_without_reader_ends_by_sigterm() {
     let scratch = Scratch::new("fifo");
     let fifo = &*fifo(&scratch);
     let start = || {
@@ -111,7 +112,7 @@ fn unread_fifo() {
 }
 
 /// The report is written after the program has ended. A signal before that ends the run, but not the report.
-fn unread_report() {
+fn report_fifo_without_reader_ends_by_sigterm() {
     let scratch = Scratch::new("report");
     let fifo = fifo(&scratch);
     let begun = scratch.path().join("begun");
@@ -128,7 +129,7 @@ fn unread_report() {
     assert!(ended);
 }
 
-fn unread_stderr() {
+fn stderr_without_reader_ends_by_sigterm() {
     let mut run = Command::new(executable());
     let mut run = spawn(run.args(["run", "--nodes", "100", "--", "sleep", "600"]));
     let unread = run.stderr.take().expect("a pipe");
@@ -139,7 +140,7 @@ fn unread_stderr() {
     assert!(!run.output().status.success());
 }
 
-fn full_disk() {
+fn full_disk_leaves_cluster_running() {
     let cluster = ServedCluster::start("full", &["--pace", "manual", "--log", "/dev/full"]);
     cluster.run_ctl("kill 3");
     cluster.run_ctl("wait");
@@ -154,7 +155,7 @@ fn full_disk() {
     assert_eq!(run.status.code(), Some(125), "{}", errors(&run));
 }
 
-fn stopped_server() {
+fn stopped_server_is_reported() {
     let cluster = ServedCluster::start("stopped", &[]);
     let server = cluster.pid();
     let signal = |signal| kill(server, signal).expect("it runs");
@@ -182,7 +183,7 @@ fn stopped_server() {
 }
 
 /// Any user can create a directory of this name in /dev/shm.
-fn taken_name() -> Outcome {
+fn name_taken_by_other_user_is_usable() -> Outcome {
     let own = fs::metadata("/proc/self").expect("it exists").uid();
     if own != 0 {
         return Outcome::Skipped("only root can create another user's directory".to_owned());
@@ -214,7 +215,7 @@ fn taken_name() -> Outcome {
     Outcome::Passed
 }
 
-fn fakeroot_program() {
+fn fakeroot_program_is_admitted() {
     let mut command = as_nobody("fakeroot");
     let words = ["run", "--quiet", "--", "corosync-quorumtool", "-s"];
     let text = printed(&finish(spawn(command.arg(executable()).args(words))));
@@ -222,7 +223,7 @@ fn fakeroot_program() {
 }
 
 /// As libquorate starts it from a program with a limited stack.
-fn small_stack() {
+fn small_stack_is_enough() {
     let name = format!("stack-{}", std::process::id());
     let serve = format!(
         "{quorate} serve --detach --pace manual --name {name}",

@@ -5,15 +5,17 @@ use std::fs;
 
 use quorate_sim::scenario::Scenario;
 use quorate_testkit::command::{printed, quorate, quorate_command};
-use quorate_testkit::{Scratch, Suite, source_root};
+use quorate_testkit::{Scratch, Suite, add_tests, source_root};
 
 pub(crate) fn run_all(suite: &mut Suite) {
-    suite.test(
-        "lists_every_command_and_option",
-        manual_lists_every_command_and_option,
+    add_tests!(
+        suite,
+        [
+            lists_every_command_and_option,
+            lists_every_scenario_key,
+            example_scenario_passes
+        ]
     );
-    suite.test("lists_every_scenario_key", manual_lists_every_scenario_key);
-    suite.test("example_scenario_passes", manual_example_scenario_passes);
 }
 
 fn page(name: &str) -> String {
@@ -62,7 +64,7 @@ fn commands(help: &str) -> Vec<&str> {
         .collect()
 }
 
-fn manual_lists_every_command_and_option() {
+fn lists_every_command_and_option() {
     let page = page("quorate.1");
     let all = help(&[]);
     let sections = parts(&page, ".SS quorate ");
@@ -111,7 +113,7 @@ fn offered(table: &str) -> Vec<String> {
         .collect()
 }
 
-fn manual_lists_every_scenario_key() {
+fn lists_every_scenario_key() {
     let page = page("quorate-scenario.5");
     let sections = parts(&page, ".SH ");
     let mut known: BTreeMap<&str, BTreeSet<String>> = BTreeMap::new();
@@ -145,7 +147,7 @@ fn manual_lists_every_scenario_key() {
     }
 }
 
-fn manual_example_scenario_passes() {
+fn example_scenario_passes() {
     let page = page("quorate-scenario.5");
     let (_, example) = page.split_once(".EX\n").expect("it has an example");
     let (example, _) = example.split_once(".EE").expect("it ends");

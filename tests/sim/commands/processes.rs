@@ -8,22 +8,20 @@ use nix::unistd::Pid;
 use quorate_testkit::command::{
     errors, executable, finish, printed, quorate, quorate_command, spawn, start,
 };
-use quorate_testkit::{Requirements, Scratch, Signal, Suite, wait_until};
+use quorate_testkit::{Requirements, Scratch, Signal, Suite, add_tests, wait_until};
 
 use crate::commands::serve::ServedCluster;
 
 pub(crate) fn run_all(suite: &mut Suite) {
     let needs = Requirements::none().program("sh").program("setsid");
-    suite.test_with("daemon_ends_with_program", &needs, daemon_ends_with_program);
-    suite.test_with(
-        "daemon_ends_with_killed_quorate",
+    add_tests!(
+        suite,
         &needs,
-        daemon_ends_with_killed_quorate,
-    );
-    suite.test_with(
-        "daemon_ignoring_sigterm_is_killed",
-        &needs,
-        daemon_ignoring_sigterm_is_killed,
+        [
+            daemon_ends_with_program,
+            daemon_ends_with_killed_quorate,
+            daemon_ignoring_sigterm_is_killed
+        ]
     );
     suite.test_with(
         "sigterm_goes_to_program_not_wrapper_or_helper",

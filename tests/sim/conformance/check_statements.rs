@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_testkit::any_cluster::RunningProgram;
 use quorate_testkit::command::{printed, quorate_command};
-use quorate_testkit::{Cluster, Node, Requirements, Signal, Suite};
+use quorate_testkit::{Cluster, Node, Requirements, Signal, Suite, add_tests};
 use serde_json::{Value, json};
 
 use crate::programs::qnetd::{self, QnetdCluster, VOTES, VOTES_NOT};
@@ -25,15 +25,13 @@ pub(crate) fn run_all(suite: &mut Suite) {
     suite.test_with("statements_hold_with_real_qnetd", &needs, || {
         try_all(&WITH_QNETD)
     });
-    suite.test_with(
-        "wait_for_all_prolongs_loss_of_device",
+    add_tests!(
+        suite,
         &needs,
-        wait_for_all_prolongs_loss_of_device,
-    );
-    suite.test_with(
-        "short_sync_timeout_stops_survivor",
-        &needs,
-        short_sync_timeout_stops_survivor,
+        [
+            wait_for_all_prolongs_loss_of_device,
+            short_sync_timeout_stops_survivor
+        ]
     );
 }
 

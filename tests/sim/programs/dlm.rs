@@ -5,9 +5,8 @@ use quorate_testkit::setting::{Setting, compare};
 use quorate_testkit::{Library, Requirements, Suite, add_tests};
 
 pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = ["dlm_controld", "setpriv", "unshare"]
-        .iter()
-        .fold(Requirements::cluster(), |needs, name| needs.program(name))
+    let needs = Requirements::cluster()
+        .programs(&["dlm_controld", "setpriv", "unshare"])
         .ours();
     add_tests!(suite, &needs, [group_changes_are_the_same]);
 }

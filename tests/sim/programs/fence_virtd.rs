@@ -4,9 +4,8 @@ use quorate_testkit::setting::{Setting, compare};
 use quorate_testkit::{Library, Requirements, Suite, add_tests};
 
 pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = ["fence_virtd", "fence_virt", "ip", "setpriv", "unshare"]
-        .iter()
-        .fold(Requirements::cluster(), |needs, name| needs.program(name))
+    let needs = Requirements::cluster()
+        .programs(&["fence_virtd", "fence_virt", "ip", "setpriv", "unshare"])
         .ours();
     add_tests!(suite, &needs, [virtual_machine_on_another_node_is_fenced]);
 }

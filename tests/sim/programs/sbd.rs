@@ -32,8 +32,7 @@ fn sbd_receives_same_replies() {
 fn sbd(cluster: &AnyCluster) -> String {
     let logger = CProgram::new("log_calls.so")
         .source("tests/votequorum/log_calls.c")
-        .flag("-shared")
-        .flag("-fPIC")
+        .shared()
         .build();
     let calls = cluster.directory().join("calls");
     let script = format!(

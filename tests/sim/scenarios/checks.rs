@@ -4,57 +4,33 @@ use std::fs;
 use std::process::{Command, Output};
 
 use quorate_testkit::command::{errors, executable, finish, printed, quorate, spawn};
-use quorate_testkit::{CProgram, Requirements, Scratch, Suite};
+use quorate_testkit::{CProgram, Requirements, Scratch, Suite, add_tests};
 
 pub(crate) fn run_all(suite: &mut Suite) {
     let needs = Requirements::none()
         .program("sh")
         .program("corosync-quorumtool");
-    suite.test_with(
-        "command_is_retried_in_virtual_time",
+    add_tests!(
+        suite,
         &needs,
-        command_is_retried_in_virtual_time,
-    );
-    suite.test_with(
-        "failed_command_is_repeated_after_activity",
-        &needs,
-        failed_command_is_repeated_after_activity,
-    );
-    suite.test_with(
-        "failed_command_is_reported",
-        &needs,
-        failed_command_is_reported,
-    );
-    suite.test_with(
-        "connected_waits_for_program",
-        &needs,
-        connected_waits_for_program,
-    );
-    suite.test_with(
-        "unused_corosync_is_a_failure",
-        &needs,
-        unused_corosync_is_a_failure,
+        [
+            command_is_retried_in_virtual_time,
+            failed_command_is_repeated_after_activity,
+            failed_command_is_reported,
+            connected_waits_for_program,
+            unused_corosync_is_a_failure
+        ]
     );
     let library = needs.clone().program("cc").header("corosync/cpg.h");
-    suite.test_with(
-        "mistakes_of_daemons_are_failures",
-        &library,
-        mistakes_of_daemons_are_failures,
-    );
-    suite.test_with(
-        "program_that_outlives_main_program_is_not_judged",
+    add_tests!(suite, &library, [mistakes_of_daemons_are_failures]);
+    add_tests!(
+        suite,
         &needs,
-        program_that_outlives_main_program_is_not_judged,
-    );
-    suite.test_with(
-        "first_step_runs_on_formed_cluster",
-        &needs,
-        first_step_runs_on_formed_cluster,
-    );
-    suite.test_with(
-        "search_finds_history_that_fails_check",
-        &needs,
-        search_finds_history_that_fails_check,
+        [
+            program_that_outlives_main_program_is_not_judged,
+            first_step_runs_on_formed_cluster,
+            search_finds_history_that_fails_check
+        ]
     );
 }
 

@@ -18,26 +18,14 @@ pub(crate) fn run_all(suite: &mut Suite) {
     let compiler = Requirements::none().program("cc");
     let corosync = compiler.clone().header("corosync/votequorum.h");
     let tools = Requirements::none().program("corosync-quorumtool");
-    suite.test_with(
-        "every_wait_takes_three_virtual_seconds",
-        &compiler,
-        every_wait_takes_three_virtual_seconds,
-    );
-    suite.test_with(
-        "daemon_reconnects_after_restart",
-        &corosync,
-        daemon_reconnects_after_restart,
-    );
-    suite.test_with(
-        "polling_script_is_deterministic_on_busy_machine",
+    add_tests!(suite, &compiler, [every_wait_takes_three_virtual_seconds]);
+    add_tests!(suite, &corosync, [daemon_reconnects_after_restart]);
+    add_tests!(
+        suite,
         &tools,
-        polling_script_is_deterministic_on_busy_machine,
+        [polling_script_is_deterministic_on_busy_machine]
     );
-    suite.test_with(
-        "advance_ends_waits_of_served_program",
-        &compiler,
-        advance_ends_waits_of_served_program,
-    );
+    add_tests!(suite, &compiler, [advance_ends_waits_of_served_program]);
     let compiler = compiler.program("corosync-quorumtool");
     add_tests!(
         suite,
