@@ -36,7 +36,7 @@ impl Server {
         }
     }
 
-    fn add_pending(
+    pub(super) fn add_pending(
         &mut self,
         stream: UnixStream,
         listener: u64,

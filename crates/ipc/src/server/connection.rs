@@ -1,5 +1,6 @@
 //! An established connection: requests, replies, events, flow control.
 
+use super::lockstep::Output;
 use super::ring::Producer;
 use super::runtime_dir::Rings;
 use super::sys;
@@ -134,7 +135,7 @@ impl Connection {
         requests
     }
 
-    fn reply(&mut self, bytes: Vec<u8>) -> Result<(), Error> {
+    pub(super) fn reply(&mut self, bytes: Vec<u8>) -> Result<(), Error> {
         self.skip_reply();
         self.enqueue(bytes, |connection| &mut connection.replies)?;
         self.flush()
@@ -144,8 +145,18 @@ impl Connection {
         self.unanswered = self.unanswered.saturating_sub(1);
     }
 
-    fn event(&mut self, bytes: Vec<u8>) -> Result<(), Error> {
+    pub(super) fn event(&mut self, bytes: Vec<u8>) -> Result<(), Error> {
         self.enqueue(bytes, |connection| &mut connection.events)?;
+        self.flush()
+    }
+
+    pub(super) fn hold_replies(&mut self, hold: bool) -> Result<(), Error> {
+        self.replies_held = hold;
+        self.flush()
+    }
+
+    pub(super) fn hold_events(&mut self, hold: bool) -> Result<(), Error> {
+        self.events_held = hold;
         self.flush()
     }
 
@@ -174,7 +185,8 @@ impl Connection {
         self.queued_bytes -= reply_bytes + event_bytes;
         self.unsent_notifications += events;
         while self.unsent_notifications > 0 {
-            let bytes = [0; 64];
+            // With one call if possible: the first byte wakes the client.
+            let bytes = &[0; 32 << 10];
             let n = self.unsent_notifications.min(bytes.len());
             match common::send(self.stream.as_fd(), &bytes[..n])? {
                 Transfer::Done(n) => self.unsent_notifications -= n,
@@ -201,6 +213,16 @@ impl Connection {
     /// Size of the queued messages in bytes.
     pub(super) fn queued_bytes(&self) -> usize {
         self.queued_bytes
+    }
+
+    /// The size of the queued messages and the number of unsent notifications.
+    pub(super) fn unsent(&self) -> (usize, usize) {
+        (self.queued_bytes, self.unsent_notifications)
+    }
+
+    /// The process that has connected; 0 if it is in another namespace.
+    pub(super) fn process(&self) -> u32 {
+        u32::try_from(self.client.credentials.pid).unwrap_or(0)
     }
 
     pub(super) fn has_unsent_notifications(&self) -> bool {
@@ -274,7 +296,7 @@ impl Server {
     pub fn reply(&mut self, conn: ConnId, bytes: impl Into<Vec<u8>>) {
         let bytes = bytes.into();
         self.record(conn, false, &bytes);
-        self.update_connection(conn.0, |connection| connection.reply(bytes));
+        self.output(conn, Output::Reply(bytes));
     }
 
     /// Marks a request as done that has no reply, such as cpg's multicast.
@@ -290,7 +312,7 @@ impl Server {
     pub fn event(&mut self, conn: ConnId, bytes: impl Into<Vec<u8>>) {
         let bytes = bytes.into();
         self.record(conn, true, &bytes);
-        self.update_connection(conn.0, |connection| connection.event(bytes));
+        self.output(conn, Output::Event(bytes));
     }
 
     /// Sets libqb's flow control: 0 accepts all requests, 2 only urgent ones, 1 none. Unless it is 0,
@@ -305,18 +327,12 @@ impl Server {
     /// Holds a connection's replies, or releases the held ones. A connection with a held reply can be
     /// idle.
     pub fn hold_replies(&mut self, conn: ConnId, hold: bool) {
-        self.update_connection(conn.0, |connection| {
-            connection.replies_held = hold;
-            connection.flush()
-        });
+        self.output(conn, Output::HoldReplies(hold));
     }
 
     /// Holds a connection's events, or releases the held ones.
     pub fn hold_events(&mut self, conn: ConnId, hold: bool) {
-        self.update_connection(conn.0, |connection| {
-            connection.events_held = hold;
-            connection.flush()
-        });
+        self.output(conn, Output::HoldEvents(hold));
     }
 
     /// Whether a connection has a held reply.
@@ -328,7 +344,8 @@ impl Server {
     /// Events sent on a connection that its client has not received; 0 after its end.
     pub fn unread_events(&mut self, conn: ConnId) -> usize {
         let connection = self.connections.get_mut(&conn.0);
-        connection.map_or(0, |connection| connection.unread_events().unwrap_or(0))
+        let sent = connection.map_or(0, |connection| connection.unread_events().unwrap_or(0));
+        sent + self.held_events(conn.0)
     }
 
     /// Records all messages sent from now on, for [`Self::take_sent`].

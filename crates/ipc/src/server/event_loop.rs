@@ -56,7 +56,7 @@ impl Server {
     }
 
     /// Takes up to `most` requests of a connection. Returns their number and their size in bytes.
-    fn take_requests(
+    pub(super) fn take_requests(
         &mut self,
         id: u64,
         most: usize,
@@ -110,12 +110,17 @@ impl Server {
             self.disconnect(id, why);
             return;
         }
-        if connection.is_blocked() {
+        // In lockstep, a socket that becomes writable must not be filled while its client runs.
+        let (unsent, in_lockstep) = (
+            connection.has_unsent_notifications(),
+            self.lockstep.is_some(),
+        );
+        if connection.is_blocked() || (unsent && in_lockstep) {
             self.blocked.insert(id);
         } else {
             self.blocked.remove(&id);
         }
-        let writable = connection.has_unsent_notifications();
+        let writable = unsent && !in_lockstep;
         let changed = if writable {
             self.want_writable.insert(id)
         } else {
@@ -163,6 +168,7 @@ impl Server {
         ] {
             set.remove(&id);
         }
+        self.forget_held(id);
         let connection = self.connections.remove(&id)?;
         self.queued -= connection.queued_bytes();
         Some(connection)

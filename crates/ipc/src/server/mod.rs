@@ -34,6 +34,7 @@ mod event;
 mod event_loop;
 mod limits;
 mod listener;
+mod lockstep;
 mod pending;
 mod ring;
 #[cfg(test)]
@@ -50,6 +51,8 @@ pub use connection::Sent;
 pub use event::{ClientInfo, ConnId, ListenerId, ServerEvent};
 pub use limits::Limits;
 use listener::Listener;
+pub use lockstep::{Held, HeldKind};
+use lockstep::{Lockstep, Output};
 use pending::PendingConnections;
 use runtime_dir::RuntimeDir;
 use std::collections::{BTreeMap, BTreeSet};
@@ -108,6 +111,7 @@ pub struct Server {
     ended: Vec<ServerEvent>,
     /// Copies of sent messages, if they are recorded.
     sent: Option<Vec<Sent>>,
+    lockstep: Option<Lockstep>,
     runtime_dir: RuntimeDir,
 }
 
@@ -151,6 +155,7 @@ impl Server {
             paused: BTreeSet::new(),
             ended: Vec::new(),
             sent: None,
+            lockstep: None,
             runtime_dir,
         })
     }
@@ -210,6 +215,9 @@ impl Server {
 
     /// Time until [`Self::poll`] must be called even if the descriptor is not readable.
     pub fn next_timeout(&self) -> Option<Duration> {
+        if self.is_in_lockstep() {
+            return None;
+        }
         if !self.readable.is_empty() || !self.ended.is_empty() {
             return Some(Duration::ZERO);
         }
@@ -251,15 +259,22 @@ impl Server {
             let found = self.busy_poll.wait(timeout, look, block)?;
             found.unwrap_or_default()
         };
+        if self.is_in_lockstep() {
+            self.collect();
+        }
         Ok(self.ready.iter().any(|ready| ready.token == WATCHED))
     }
 
-    /// Whether [`Self::poll`] has something to do at once, or a watched descriptor is readable.
+    /// Whether [`Self::poll`] has something to do at once, or a watched descriptor is readable. In lockstep, only
+    /// the latter.
     ///
     /// # Errors
     ///
     /// Only if epoll fails.
     pub fn is_ready(&mut self) -> Result<bool, Error> {
+        if self.is_in_lockstep() {
+            return self.collect_all();
+        }
         self.wait(Some(Duration::ZERO))?;
         Ok(!self.ready.is_empty() || !self.readable.is_empty() || !self.ended.is_empty())
     }
@@ -276,6 +291,9 @@ impl Server {
         timeout: Option<Duration>,
         mut authorize: impl FnMut(&ClientInfo) -> Result<(), i32>,
     ) -> Result<Vec<ServerEvent>, Error> {
+        if self.is_in_lockstep() {
+            return Ok(self.poll_in_lockstep(&mut authorize));
+        }
         if self.ready.is_empty() {
             self.wait(timeout)?;
         }
@@ -310,9 +328,7 @@ impl Server {
 
     /// Closes a connection as corosync does on shutdown. [`Self::poll`] does not report it.
     pub fn close(&mut self, conn: ConnId) {
-        if let Some(connection) = self.remove_connection(conn.0) {
-            connection.shut_down();
-        }
+        self.output(conn, Output::Close);
     }
 
     fn new_id(&mut self) -> u64 {
