@@ -42,6 +42,9 @@ pub struct ClockPage {
     pub monotonic: AtomicU64,
     /// `CLOCK_REALTIME` at virtual time 0, in nanoseconds.
     pub realtime: AtomicU64,
+    /// 0 unless programs run in lockstep. Then it changes before and after events that are to arrive together, and is odd
+    /// in between.
+    pub batches: AtomicU64,
 }
 
 /// Attempts to read two equal copies. A simulation that was killed between its writes leaves different ones.
@@ -70,6 +73,7 @@ impl ClockPage {
             &self.time_again,
             &self.monotonic,
             &self.realtime,
+            &self.batches,
         ];
         let mut bytes = [0; size_of::<Self>()];
         for (slot, word) in bytes.chunks_exact_mut(8).zip(words) {
@@ -85,8 +89,7 @@ impl ClockPage {
 pub enum RequestKind {
     /// Send a byte at the deadline, which wakes the thread.
     Wait = 1,
-    /// Send a byte at the deadline, which the thread polls for every [`SLICE_NS`]. Time stops until it has closed the
-    /// connection.
+    /// Send a byte at the deadline, which the thread polls for every [`SLICE_NS`]. Time stops until it has noticed it.
     SlicedWait = 2,
     /// Send the `u64` 1 at the deadline and then after each interval, as reading a timerfd returns it. The
     /// connection is the program's descriptor. A further request on it replaces this one.
@@ -191,6 +194,6 @@ mod tests {
         page.time.store(5, Ordering::Relaxed);
         page.realtime.store(9, Ordering::Relaxed);
         let bytes = page.to_bytes();
-        assert_eq!((bytes[0], bytes[24], bytes.len()), (5, 9, 32));
+        assert_eq!((bytes[0], bytes[24], bytes.len()), (5, 9, 40));
     }
 }

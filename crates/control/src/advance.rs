@@ -3,9 +3,9 @@
 //! **Context.** Virtual time stops while a program runs. If it advanced too early, events would overtake the
 //! program's reaction to earlier ones, and two runs would differ.
 //!
-//! **Decision.** Time advances when the simulation has nothing to handle, no woken thread still has to run, all
-//! threads [are blocked](crate::idle_detector), and the simulation still has nothing to handle. It advances to the next
-//! event of the cluster, the next step or the next deadline of a program, whichever is first. One wait ends at a time.
+//! **Decision.** Time advances when all threads [are blocked](crate::idle_detector), the deadline of each is known, and
+//! the simulation has nothing to handle. It advances to the next event of the cluster, the next step or the next deadline,
+//! whichever is first. One wait ends at a time.
 //!
 //! **Consequence.** Events would pass a program that waits in real time (a statically linked one, for example) or
 //! that computes. While there is one, virtual time advances with real time and skips nothing.
@@ -14,25 +14,17 @@ use std::time::Duration;
 
 use quorate_sim::scenario::Due;
 
-use crate::driver::{BATCH, Driver, DriverError, Pace};
-use crate::idle_detector::RealTimeProgram;
+use crate::driver::{BATCH, Driver, DriverError, FIRST_IDLE_POLL, IDLE_POLL, Pace};
+use crate::idle_detector::{Deadlines, RealTimeProgram};
 use crate::process::{is_running, program_of};
 use crate::real_time;
 
-/// The maximum interval between examinations of running programs.
-pub const IDLE_POLL: Duration = Duration::from_millis(1);
-
-/// The first interval. A program usually sends its next request earlier.
-pub(crate) const FIRST_IDLE_POLL: Duration = Duration::from_micros(30);
-
-/// A thread slows down virtual time if it has waited in real time for this long. The preload library's own waits
-/// are shorter.
-const REAL_WAIT_GRACE: Duration = Duration::from_millis(20);
-
-/// Why virtual time advances.
-#[derive(Clone, Copy)]
+/// Why virtual time advances, in the order of what is due at the same time.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Next {
     Event,
+    /// A held event, or the caller's pause.
+    Time,
     Step,
     Deadline,
 }
@@ -41,31 +33,60 @@ impl Driver<'_> {
     /// Whether the cluster is idle, and all programs are blocked and have settled. The processes `except`
     /// are ignored. A program that computes without end counts as blocked.
     pub fn is_idle(&mut self, programs: &[u32], except: &[u32]) -> bool {
-        // The next turn reports an error of the system.
-        self.cluster().is_idle()
-            && (self.programs_are_blocked(programs, except).unwrap_or(false) || self.in_real_time)
-            && self.is_settled()
-    }
-
-    /// Whether no program has a deadline soon after the last change of the cluster. If it has, it may be reacting to
-    /// the change, as a daemon that connects again after a while.
-    pub(crate) fn is_settled(&self) -> bool {
-        if self.in_real_time {
-            return self.cluster().now() >= self.changed_at + self.settle;
+        if self.is_in_lockstep() && self.player.due() == Due::Finished && !self.stops_when_idle {
+            // Another examination could find them blocked earlier in one run than in another.
+            return self.is_stopped && self.is_settled();
         }
-        let deadline = self.clock.as_ref().and_then(|clock| clock.next_deadline());
-        deadline.is_none_or(|deadline| deadline > self.changed_at + self.settle)
+        self.cluster().is_stable() && self.is_quiet(programs, except) && self.is_settled()
     }
 
-    /// Whether neither the simulation nor a program can continue before time advances.
+    /// Makes virtual time stop at this time, or now if that has passed. From then on no event, step or timeout runs until
+    /// the next call, while programs are still served. Programs have not settled before a pause that is near.
+    pub fn pause_at(&mut self, time: Option<Duration>) {
+        self.pause = time;
+    }
+
+    /// Whether time has reached the [pause](Self::pause_at), all programs are blocked, and nothing is pending: what the caller
+    /// does now happens at the same point in every run. With [`Pace::Real`] only the time counts.
+    pub fn is_paused(&mut self, programs: &[u32]) -> bool {
+        self.is_at_pause() && (self.clock.is_none() || self.is_quiet(programs, &[]))
+    }
+
+    fn is_at_pause(&self) -> bool {
+        self.pause.is_some_and(|at| at <= self.cluster().now())
+    }
+
+    /// Whether nothing happens before time advances, as far as that can be awaited.
+    fn is_quiet(&mut self, programs: &[u32], except: &[u32]) -> bool {
+        // The next turn reports an error of the system.
+        let is_blocked = self.programs_are_blocked(programs, except).unwrap_or(false);
+        let is_quiet = is_blocked
+            && !self.daemons.is_holding_back()
+            && !matches!(self.deadlines(), Deadlines::Awaited);
+        is_quiet || self.in_real_time
+    }
+
+    /// Whether the cluster is stable, and programs have [settled](crate::settle) if they are blocked.
+    pub(crate) fn is_settled(&self) -> bool {
+        let (now, has_traffic) = (self.cluster().now(), self.has_traffic());
+        let deadline = match self.in_real_time {
+            // It may be any moment.
+            true => Some(now),
+            false => self.next_deadline().into_iter().chain(self.pause).min(),
+        };
+        self.cluster().is_stable() && self.settling.is_over(now, has_traffic, deadline)
+    }
+
+    fn has_traffic(&self) -> bool {
+        !self.cluster().is_idle() || self.daemons.next_release().is_some()
+    }
+
+    /// Whether neither the simulation nor a program can continue before time advances. In lockstep, requests may wait.
     fn programs_are_blocked(
         &mut self,
         programs: &[u32],
         except: &[u32],
     ) -> Result<bool, DriverError> {
-        if self.is_pending()? {
-            return Ok(false);
-        }
         let mut processes = self.connected_processes(except);
         let clock = self.clock.iter();
         let waiting = clock.flat_map(|clock| clock.processes().into_keys());
@@ -86,17 +107,23 @@ impl Driver<'_> {
         processes.extend(programs);
         processes.sort_unstable();
         processes.dedup();
-        Ok(self.idle.is_blocked(&processes) && !self.is_pending()?)
+        let refused = self.daemons.refused_processes();
+        if !self.idle.is_blocked(&processes, &refused) {
+            return Ok(false);
+        }
+        Ok(!self.serve_clock()? && !self.daemons.is_ready()?)
     }
 
-    /// Whether the simulation or a program has something to handle at the current time.
-    fn is_pending(&mut self) -> Result<bool, DriverError> {
-        if let Some(clock) = &mut self.clock {
-            if clock.serve()? || clock.is_waking() {
-                return Ok(true);
-            }
+    fn deadlines(&mut self) -> Deadlines {
+        let Some(clock) = &self.clock else {
+            return Deadlines::Known;
+        };
+        let deadlines = self.idle.deadlines(&clock.processes());
+        if let Deadlines::Real(_, Some(since)) = deadlines {
+            // The time that it took to find out has passed for the program.
+            self.anchor = (since, self.cluster().now());
         }
-        Ok(self.daemons.is_ready()?)
+        deadlines
     }
 
     /// Advances virtual time until a program may react, if all but the processes `except` are blocked, but not beyond
@@ -107,156 +134,184 @@ impl Driver<'_> {
         except: &[u32],
         limit: Option<Duration>,
     ) -> Result<Option<Duration>, DriverError> {
-        let blocked = self.programs_are_blocked(programs, except)?;
-        let busy = self
-            .clock
-            .as_mut()
-            .and_then(|clock| clock.take_busy_process());
-        if let Some(process) = busy {
+        self.daemons.delay_retries(true);
+        let clock = self.clock.as_mut();
+        if let Some(process) = clock.and_then(|clock| clock.take_busy_process()) {
             self.report_real_time(RealTimeProgram::Computes { process });
         }
-        // A program that retries until time has passed is never blocked.
-        if !blocked && !self.daemons.needs_time() {
-            match (self.idle.computes(), limit) {
+        if !self.programs_are_blocked(programs, except)? {
+            return match (self.idle.computes(), limit) {
                 (Some(program), _) if self.pace() == Pace::Idle => {
-                    return self.advance_with_real_time(program);
+                    self.advance_with_real_time(program, limit)
                 }
-                (None, _) | (_, None) => self.set_anchor(),
-                (Some(_), Some(limit)) => {
-                    self.run_until(limit)?;
-                    return Ok(Some(Duration::ZERO));
-                }
-            }
-            let poll = self.idle_poll;
-            self.idle_poll = (poll * 2).min(IDLE_POLL);
-            return Ok(Some(poll));
+                (Some(_), Some(limit)) => self.advance_regardless(limit),
+                _ => Ok(Some(self.next_poll())),
+            };
         }
-        // With Pace::Manual, the control client decides how far time advances.
-        let slows_down = blocked && self.pace() == Pace::Idle;
-        let real_wait = self.real_wait().filter(|_| slows_down);
-        if let Some((time, program)) = real_wait {
-            if time >= REAL_WAIT_GRACE {
-                return self.advance_with_real_time(program);
-            }
+        let timeout = match self.serve_in_lockstep()? {
+            Some(timeout) => Some(timeout),
+            None => match self.deadlines() {
+                Deadlines::Awaited => return Ok(Some(self.next_poll())),
+                Deadlines::Real(program, _) if self.pace() == Pace::Idle => {
+                    return self.advance_with_real_time(program, limit);
+                }
+                // With Pace::Manual, the control client decides how far time advances.
+                Deadlines::Known | Deadlines::Real(..) => self.skip(limit)?,
+            },
+        };
+        if self.is_in_lockstep() {
+            self.idle.restart_spinning();
+        }
+        self.idle_poll = FIRST_IDLE_POLL;
+        if !self.in_real_time {
             self.set_anchor();
-            return Ok(Some(IDLE_POLL));
         }
+        Ok(timeout)
+    }
+
+    /// The time until programs are examined again, which grows while they run.
+    fn next_poll(&mut self) -> Duration {
+        if !self.in_real_time {
+            self.set_anchor();
+        }
+        let next = (self.idle_poll * 2).min(IDLE_POLL);
+        std::mem::replace(&mut self.idle_poll, next)
+    }
+
+    /// Skips from one event to the next, until a program or the caller may react.
+    fn skip(&mut self, limit: Option<Duration>) -> Result<Option<Duration>, DriverError> {
         self.in_real_time = false;
-        self.set_anchor();
         self.daemons.take_activity();
-        let mut pause = Duration::ZERO;
         for _ in 0..BATCH {
-            let finished = self.player.due() == Due::Finished && self.cluster().is_idle();
-            let reports = self.pace() == Pace::Idle && !self.reported_settled;
-            if reports && finished && self.is_settled() {
-                // The caller may end programs at this time.
-                self.reported_settled = true;
-                self.set_anchor();
-                return Ok(Some(Duration::ZERO));
+            let (now, has_traffic) = (self.cluster().now(), self.has_traffic());
+            self.settling
+                .observe(now, has_traffic, self.daemons.delayed_until());
+            if self.release_events()? {
+                return Ok(Some(FIRST_IDLE_POLL));
             }
-            let is_awaited = self.pace() == Pace::Idle
-                && self.stops_when_idle
-                && self.cluster().is_idle()
-                && self.is_settled();
-            if self.player.due() == Due::Command || is_awaited {
-                break;
+            if let Some(timeout) = self.stop_for_caller(limit) {
+                self.is_stopped = true;
+                return Ok(Some(timeout));
             }
-            let next = self.next(blocked);
+            let next = self.next();
             if let Some(limit) = limit.filter(|&limit| next.is_none_or(|(at, _)| at > limit)) {
                 self.apply(|cluster, _| cluster.run_until(limit))?;
                 break;
             }
             let Some((at, next)) = next else {
-                return Ok((!blocked).then_some(IDLE_POLL));
+                self.is_stopped = true;
+                return Ok(None);
             };
-            if !self.cluster().is_idle() {
-                self.changed_at = self.cluster().now();
-            }
-            if !matches!(next, Next::Step) {
+            self.reported_settled = false;
+            if next != Next::Step {
                 self.player.activity();
             }
             match next {
                 Next::Event => drop(self.apply(|cluster, _| cluster.step())?),
-                Next::Step => self.run_step()?,
-                Next::Deadline => {
-                    self.run_to_deadline(at)?;
-                    // The program that was woken is running now.
-                    pause = FIRST_IDLE_POLL;
+                Next::Time => self.apply(|cluster, _| cluster.run_until(at))?,
+                Next::Step => {
+                    self.start_step()?;
                     break;
                 }
+                Next::Deadline => {
+                    self.run_to_deadline(at)?;
+                    return Ok(Some(FIRST_IDLE_POLL));
+                }
             }
-            let activity = self.daemons.take_activity() && !self.daemons.needs_time();
-            if !blocked || activity || !self.powered_off.is_empty() {
+            let may_react = self.daemons.take_activity() || self.idle.has_spinning();
+            if may_react || !self.powered_off.is_empty() {
                 break;
             }
         }
-        self.reported_settled = false;
-        self.idle_poll = FIRST_IDLE_POLL;
-        self.set_anchor();
-        Ok(Some(pause))
+        Ok(Some(Duration::ZERO))
+    }
+
+    /// The timeout of this turn, if it is the caller's to act before time advances.
+    fn stop_for_caller(&mut self, limit: Option<Duration>) -> Option<Duration> {
+        if self.is_at_pause() {
+            return Some(FIRST_IDLE_POLL);
+        }
+        let is_awaited = match self.pace() {
+            Pace::Manual => limit.is_none(),
+            Pace::Idle | Pace::Real(_) => self.stops_when_idle,
+        };
+        let due = self.player.due();
+        if self.pace() == Pace::Idle && due == Due::Finished && !self.reported_settled {
+            // The caller may end programs at this time.
+            self.reported_settled = self.is_settled();
+            if self.reported_settled {
+                return Some(Duration::ZERO);
+            }
+        }
+        (due == Due::Command || (is_awaited && self.is_settled())).then_some(Duration::ZERO)
     }
 
     /// Advances to the deadline of a program, and ends its wait.
     pub(crate) fn run_to_deadline(&mut self, deadline: Duration) -> Result<(), DriverError> {
         self.apply(|cluster, _| cluster.run_until(deadline))?;
-        if let Some(clock) = &mut self.clock {
-            clock.wake_next();
+        if let Some(process) = self.clock.as_mut().and_then(|clock| clock.wake_next()) {
+            self.idle.woken(process);
         }
         Ok(())
     }
 
-    fn next(&self, blocked: bool) -> Option<(Duration, Next)> {
-        let clock = self.clock.as_ref().filter(|_| blocked);
-        let deadline = clock.and_then(|clock| clock.next_deadline());
-        let event = self.cluster().next_event_at();
-        let idle = self.cluster().is_idle();
+    fn next(&self) -> Option<(Duration, Next)> {
+        let now = self.cluster().now();
         let step = match self.player.due() {
-            Due::Idle if idle && blocked => {
-                // Programs do not settle at the expense of the next step.
-                let now = self.cluster().now();
-                let settled = self.is_settled().then_some(now);
-                settled.or(self.player.latest().map(|latest| latest.max(now)))
-            }
+            Due::Idle if self.is_settled() => Some(now),
+            // Programs do not settle at the expense of the next step.
+            Due::Idle if self.cluster().is_stable() => self.player.latest().map(|at| at.max(now)),
             _ => self.next_step_at(),
         };
-        let other = step.into_iter().chain(deadline).min();
-        match (event, other) {
-            (Some(event), None) if !idle || self.daemons.awaits_tick() => {
-                Some((event, Next::Event))
-            }
-            (Some(event), Some(other)) if event <= other => Some((event, Next::Event)),
-            (_, Some(other)) if step == Some(other) => Some((other, Next::Step)),
-            (_, other) => other.map(|other| (other, Next::Deadline)),
-        }
-    }
-
-    /// A wait that ends in real time only.
-    fn real_wait(&self) -> Option<(Duration, RealTimeProgram)> {
-        let clock = self.clock.as_ref()?;
-        let processes = clock.processes();
-        self.idle
-            .real_wait(|process, is_traceable| match processes.get(&process) {
-                Some(waits_in_slices) => *waits_in_slices || !is_traceable,
-                None => false,
-            })
+        let others = [
+            (self.daemons.next_release(), Next::Time),
+            (self.pause, Next::Time),
+            (step, Next::Step),
+            (self.next_deadline(), Next::Deadline),
+        ];
+        let others = others.into_iter();
+        let other = others.filter_map(|(at, next)| Some((at?, next))).min();
+        // An idle cluster may have periodic events.
+        let matters = other.is_some() || !self.cluster().is_idle() || self.daemons.awaits_tick();
+        let event = self.cluster().next_event_at().filter(|_| matters);
+        let event = event.map(|at| (at, Next::Event));
+        event.into_iter().chain(other).min()
     }
 
     /// Advances virtual time by the real time that has passed.
     fn advance_with_real_time(
         &mut self,
         program: RealTimeProgram,
+        limit: Option<Duration>,
     ) -> Result<Option<Duration>, DriverError> {
         self.report_real_time(program);
         self.in_real_time = true;
-        let now = self.now();
-        self.run_until(now)?;
-        self.run_to_deadline(now)?;
-        // Such a program may never count as idle otherwise.
-        let is_due = self.player.due() == Due::Idle && self.cluster().is_idle();
-        if is_due && self.is_settled() {
-            self.run_step()?;
+        self.release_all()?;
+        self.is_stopped = true;
+        if self.is_at_pause() || self.player.due() == Due::Command {
+            return Ok(Some(IDLE_POLL));
         }
-        Ok(Some(IDLE_POLL))
+        let now = self.now();
+        let timeout = self.advance_regardless(limit.map_or(now, |limit| limit.min(now)))?;
+        // Such a program may never count as idle otherwise.
+        if self.player.due() == Due::Idle && self.is_settled() {
+            self.start_step()?;
+        }
+        Ok(timeout)
+    }
+
+    /// Advances towards a time although a program may be running, at most to the next deadline.
+    fn advance_regardless(&mut self, limit: Duration) -> Result<Option<Duration>, DriverError> {
+        let stops = [self.next_deadline(), self.pause];
+        let until = stops.into_iter().flatten().fold(limit, Duration::min);
+        self.run_until(until)?;
+        self.run_to_deadline(until)?;
+        let is_behind = self.in_real_time && until < limit;
+        Ok(Some(if is_behind {
+            FIRST_IDLE_POLL
+        } else {
+            IDLE_POLL
+        }))
     }
 
     /// Tells the user once that virtual time has to wait for a program.

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 use std::os::fd::BorrowedFd;
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
 
 use quorate_scenario::{ProgramAction, Target};
 use quorate_sim::daemon::{ClientProcess, DaemonError, SimDaemons};
@@ -17,11 +17,18 @@ use quorate_sim::scenario::{
 use quorate_sim::{Cluster, LogEvent, OperationError, Record};
 use thiserror::Error;
 
-use crate::advance::{FIRST_IDLE_POLL, IDLE_POLL};
 use crate::idle_detector::IdleDetector;
 use crate::process;
 use crate::real_time::RealTimeNotice;
+use crate::settle::Settling;
 use crate::virtual_clock::{Activity, VirtualClock};
+use crate::waiting::Stall;
+
+/// The maximum interval between examinations of running programs.
+pub const IDLE_POLL: Duration = Duration::from_millis(1);
+
+/// The first interval. A program usually sends its next request earlier.
+pub(crate) const FIRST_IDLE_POLL: Duration = Duration::from_micros(30);
 
 /// Events of the cluster that are run before programs and control clients are served again.
 pub(crate) const BATCH: usize = 1000;
@@ -67,10 +74,12 @@ pub struct Driver<'a> {
     pub(crate) idle: IdleDetector,
     /// The clock of the programs, unless they run in real time.
     pub(crate) clock: Option<VirtualClock>,
-    /// Programs have settled if their next deadline is at least this long after the last change of the cluster.
-    pub(crate) settle: Duration,
-    /// When the cluster last changed.
-    pub(crate) changed_at: Duration,
+    pub(crate) settling: Settling,
+    pub(crate) stall: Stall,
+    /// See [`Self::pause_at`].
+    pub(crate) pause: Option<Duration>,
+    /// Whether the last turn found all programs blocked, and left them so.
+    pub(crate) is_stopped: bool,
     /// Whether the caller has had the opportunity to end programs that have settled.
     pub(crate) reported_settled: bool,
     /// Programs that other processes have started on a node.
@@ -84,7 +93,7 @@ pub struct Driver<'a> {
     /// The time until programs are examined again.
     pub(crate) idle_poll: Duration,
     /// A moment in real time, and the virtual time that it corresponds to.
-    anchor: (Instant, Duration),
+    pub(crate) anchor: (Instant, Duration),
     pub(crate) powered_off: Vec<(Target, ProgramAction)>,
     /// With [`Pace::Idle`]: the time that a control client waits for, and whether one waits until all is idle.
     pub(crate) limit: Option<Duration>,
@@ -114,12 +123,15 @@ impl<'a> Driver<'a> {
             daemons.trace_clients();
         }
         let anchor = (Instant::now(), daemons.cluster().now());
+        let seed = (scenario.seeded && pace == Pace::Idle).then_some(scenario.seed);
+        if let Some(seed) = seed {
+            daemons.schedule_by(seed);
+        }
         let clock = match pace {
             Pace::Real(_) => None,
             Pace::Idle | Pace::Manual => {
                 let directory = daemons.server().runtime_dir();
-                let date = scenario.date.unwrap_or_else(SystemTime::now);
-                let clock = VirtualClock::create(directory, date, anchor.1)?;
+                let clock = VirtualClock::create(directory, scenario.date, anchor.1, seed)?;
                 daemons.watch_fd(clock.fd())?;
                 Some(clock)
             }
@@ -131,10 +143,12 @@ impl<'a> Driver<'a> {
             log,
             log_error: None,
             checks_logged: 0,
-            idle: IdleDetector::default(),
+            idle: IdleDetector::new(),
             clock,
-            settle: scenario.settle,
-            changed_at: anchor.1,
+            settling: Settling::new(scenario.settle),
+            stall: Stall::default(),
+            pause: None,
+            is_stopped: false,
             reported_settled: false,
             served: BTreeSet::new(),
             real_time_programs: BTreeSet::new(),
@@ -225,19 +239,25 @@ impl<'a> Driver<'a> {
     ///
     /// If the simulation cannot continue.
     pub fn turn(&mut self, programs: &[u32]) -> Result<Option<Duration>, DriverError> {
+        let timeout = self.serve_and_advance(programs)?;
+        let stall = (!programs.is_empty()).then(|| self.report_stall());
+        Ok(timeout.into_iter().chain(stall.flatten()).min())
+    }
+
+    fn serve_and_advance(&mut self, programs: &[u32]) -> Result<Option<Duration>, DriverError> {
+        self.is_stopped = false;
         // A request is served at the virtual time of its arrival.
         if let Pace::Real(_) = self.pace {
             self.run_until(self.now())?;
         }
-        let served = self.serve()?;
-        let waits_changed = match &mut self.clock {
-            Some(clock) => clock.serve()?,
-            None => false,
-        };
+        let served = !self.is_in_lockstep() && self.serve_requests()?;
+        // Until time is to advance again.
+        self.daemons.delay_retries(self.pace == Pace::Idle);
+        let waits_changed = self.serve_clock()?;
         if served || waits_changed {
             self.idle_poll = FIRST_IDLE_POLL;
         }
-        if self.player.due() == Due::Command {
+        if self.player.due() == Due::Command && !self.is_in_lockstep() {
             // The caller runs it first.
             return Ok(Some(Duration::ZERO));
         }
@@ -260,7 +280,8 @@ impl<'a> Driver<'a> {
             return Ok(Some(Duration::ZERO));
         }
         let next = self.cluster().next_event_at().into_iter();
-        let next = next.chain(self.next_step_at()).min();
+        let pause = self.pause.filter(|&at| at > self.cluster().now());
+        let next = next.chain(self.next_step_at()).chain(pause).min();
         let until = |at: Duration| at.saturating_sub(self.now()).div_f64(self.speed());
         Ok(next.filter(|_| self.pace != Pace::Manual).map(until))
     }
@@ -291,11 +312,29 @@ impl<'a> Driver<'a> {
     ///
     /// If the simulation cannot continue.
     pub fn serve(&mut self) -> Result<bool, DriverError> {
+        if self.is_in_lockstep() {
+            self.daemons.is_ready()?;
+        }
+        self.serve_requests()
+    }
+
+    /// Registers and removes the waits of programs; returns whether there were any.
+    pub(crate) fn serve_clock(&mut self) -> Result<bool, DriverError> {
+        let changed = self.clock.as_mut().map_or(Ok(false), VirtualClock::serve)?;
+        if changed {
+            self.idle.waits_changed();
+        }
+        Ok(changed)
+    }
+
+    /// As [`Self::serve`]; in lockstep, those that the last wait has found.
+    pub(crate) fn serve_requests(&mut self) -> Result<bool, DriverError> {
         let (player, log, log_error) = (&mut self.player, &mut self.log, &mut self.log_error);
-        let clock = &mut self.clock;
+        let (clock, settling) = (&mut self.clock, &mut self.settling);
         let on_call = |cluster: &mut Cluster, call: &Call| {
-            if player.on_call(call) {
+            if player.on_call(cluster, call) {
                 player.run_step(cluster);
+                settling.changed(cluster.now());
                 write(log, log_error, &cluster.take_log());
                 if let Some(clock) = clock {
                     clock.set(cluster.now())?;
@@ -319,9 +358,10 @@ impl<'a> Driver<'a> {
         &mut self,
         change: impl FnOnce(&mut Cluster, &mut Player<'a>) -> R,
     ) -> Result<R, DriverError> {
-        self.changed_at = self.cluster().now();
         self.reported_settled = false;
-        self.apply(change)
+        let result = self.apply(change)?;
+        self.settling.changed(self.cluster().now());
+        Ok(result)
     }
 
     pub(crate) fn apply<R>(
@@ -329,10 +369,15 @@ impl<'a> Driver<'a> {
         change: impl FnOnce(&mut Cluster, &mut Player<'a>) -> R,
     ) -> Result<R, DriverError> {
         let (player, log, log_error) = (&mut self.player, &mut self.log, &mut self.log_error);
-        let clock = &mut self.clock;
+        let (clock, settling) = (&mut self.clock, &mut self.settling);
         let result = self.daemons.with_cluster(|cluster| {
+            let is_changing = !cluster.is_stable();
             let result = change(cluster, player);
             self.powered_off.extend(cluster.take_program_actions());
+            player.verify_if_idle(cluster);
+            if is_changing {
+                settling.changed(cluster.now());
+            }
             write(log, log_error, &cluster.take_log());
             // Before a program receives what has happened at this time.
             let set = clock.as_mut().map(|clock| clock.set(cluster.now()));
@@ -377,12 +422,18 @@ impl<'a> Driver<'a> {
 
     /// How the recorded processes have used each service.
     pub fn client_processes(&mut self) -> Vec<ClientProcess> {
-        self.daemons.client_processes()
+        // A program that wakes up by the clock may read the messages since the last change then.
+        let since = self.next_deadline().map(|_| self.settling.changed_at());
+        self.daemons
+            .client_processes(since.unwrap_or(Duration::MAX))
     }
 
     /// The command that the caller has to run now, if the scenario has one. The caller passes its result to
     /// [`command_ended`](Self::command_ended).
     pub fn start_command(&mut self) -> Option<&'a CheckCommand> {
+        if self.is_in_lockstep() && !self.is_stopped {
+            return None;
+        }
         self.player.start_command(self.daemons.cluster().now())
     }
 
@@ -434,7 +485,7 @@ impl<'a> Driver<'a> {
     /// If the simulation cannot continue.
     pub fn step(&mut self) -> Result<bool, DriverError> {
         let next = self.cluster().next_event_at();
-        let deadline = self.clock.as_ref().and_then(VirtualClock::next_deadline);
+        let deadline = self.next_deadline();
         let first = next.into_iter().chain(self.next_step_at()).min();
         if let Some(deadline) = deadline.filter(|&at| first.is_none_or(|first| at < first)) {
             self.run_to_deadline(deadline)?;
@@ -460,6 +511,7 @@ impl<'a> Driver<'a> {
     pub fn force_step(&mut self) -> Result<(), DriverError> {
         match self.player.due() {
             Due::Call => self.player.skip_call(self.daemons.cluster()),
+            Due::Command if self.is_in_lockstep() && !self.is_stopped => self.is_stopped = true,
             Due::Command => self.player.skip_command(self.daemons.cluster()),
             _ => self.run_step()?,
         }
@@ -493,7 +545,7 @@ impl<'a> Driver<'a> {
     ///
     /// If the simulation cannot continue.
     pub fn advance_until_idle(&mut self, except: &[u32]) -> Result<(), DriverError> {
-        if self.pace == Pace::Manual && !(self.cluster().is_idle() && self.is_settled()) {
+        if self.pace == Pace::Manual && !self.is_settled() {
             self.advance_if_blocked(&[], except, None)?;
         }
         Ok(())
@@ -542,6 +594,16 @@ impl<'a> Driver<'a> {
 
     pub(crate) fn run_step(&mut self) -> Result<(), DriverError> {
         self.with_cluster(|cluster, player| player.run_step(cluster))
+    }
+
+    /// As [`Self::run_step`], but skips no time that programs have to live through.
+    pub(crate) fn start_step(&mut self) -> Result<(), DriverError> {
+        self.with_cluster(|cluster, player| player.start_step(cluster))
+    }
+
+    /// The earliest deadline of a program.
+    pub(crate) fn next_deadline(&self) -> Option<Duration> {
+        self.clock.as_ref().and_then(VirtualClock::next_deadline)
     }
 
     pub(crate) fn next_step_at(&self) -> Option<Duration> {

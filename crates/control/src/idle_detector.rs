@@ -1,44 +1,59 @@
-//! Detects whether all threads of programs are blocked.
+//! Detects whether all threads of programs are blocked, and whether their deadlines are known.
 //!
-//! **Context.** Virtual time may only advance while all programs are blocked. A thread has the state S in
-//! `/proc` from the moment at which it prepares to sleep, and may be preempted there for
-//! milliseconds, before it looks once more and finds what it waits for. A wrong result would skip the rest of a scenario.
+//! Threads are [examined](crate::thread_state) one after another, and one may wake another in between. So each must be
+//! blocked without having run since its previous examination, all in a row: then there was a moment at which all of
+//! them were blocked.
 //!
-//! **Decision.** A thread is blocked if it has a `wchan`, which it does not have while it is on a run queue. All
-//! threads must be blocked in two examinations in a row that find the same threads, none of which has run in between:
-//! then there was a moment at which all of them were. `wchan` is read before the history, so that a thread that ran
-//! between two reads is noticed.
-//!
-//! **Consequence.** The kernel shows the `wchan` only to processes that may trace this one. The threads of other processes
-//! count as blocked after 5 ms in state S.
+//! Lists of threads and children are read again only if the kernel has assigned a process id since they were last read.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::fs::File;
 use std::io;
-use std::os::unix::fs::{FileExt as _, MetadataExt as _};
+use std::os::unix::fs::MetadataExt as _;
 use std::time::{Duration, Instant};
 
-use crate::process::{ids, threads};
-use crate::real_wait::timed_call;
+use crate::process::threads;
+use crate::thread_state::{Call, State, Thread, read_from};
 
-/// How long a thread must sleep to count as blocked if it cannot be examined exactly.
-const UNTRACEABLE_GRACE: Duration = Duration::from_millis(5);
-
-/// Processor time after which virtual time no longer waits for a running thread.
+/// CPU time after which virtual time no longer waits for a running thread.
 const COMPUTING_LIMIT: Duration = Duration::from_secs(1);
 
-/// The number of the field `startcode` in `/proc/PID/stat`, which is 1 if this process may not trace it.
-const START_CODE: usize = 26;
+/// CPU time after which a thread that corosync refuses is taken to retry without a pause; less if it has done so before.
+const SPINNING_LIMIT: Duration = Duration::from_millis(100);
+const SPINNING_AGAIN: Duration = Duration::from_millis(2);
+
+/// How long a wait may remain unregistered before it counts as a wait in real time. The preload library registers
+/// its own within [`FIRST_SLICE_LIMIT`].
+const REAL_WAIT_GRACE: Duration = Duration::from_millis(50);
+const FIRST_SLICE_LIMIT: Duration = Duration::from_millis(10);
+
+/// The ids of a process and of its thread.
+type ThreadId = (u32, u32);
+
+/// The processes that have registered waits or timers, each with its threads that wait in slices.
+pub(crate) type Registered = BTreeMap<u32, Vec<u32>>;
 
 /// Examines the threads of processes.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct IdleDetector {
     /// The processes of the last examination.
     processes: BTreeMap<u32, Process>,
-    /// The thread that ran at the last examination, which is likely to run still.
-    running: Option<(u32, u32)>,
-    /// Threads that were running since all were blocked, with the processor time that they had used.
-    computing: BTreeMap<(u32, u32), Duration>,
+    /// The file with the last process id that the kernel has assigned, and its text when `processes` was complete.
+    last_pid: Option<File>,
+    complete_at: Option<String>,
+    /// The processes that were asked for then.
+    roots: Vec<u32>,
+    /// The thread that was running at the last examination or was woken since, which is examined first.
+    running: Option<ThreadId>,
+    /// When the last examination began.
+    examined_at: Instant,
+    /// Threads that were running since all were blocked, with the CPU time that they had used.
+    computing: BTreeMap<ThreadId, Duration>,
+    /// Whether the last examination ignored a thread that retries without a pause.
+    has_spinning: bool,
+    /// Since when all threads have been blocked, one with an unknown deadline.
+    unknown_since: Option<Instant>,
 }
 
 /// A program that virtual time has to wait for.
@@ -58,283 +73,300 @@ pub(crate) enum RealTimeProgram {
     },
 }
 
+/// What is known of the deadlines of blocked threads.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Deadlines {
+    /// Each thread has registered its deadline, or has none.
+    Known,
+    /// A thread is about to register its deadline, or to notice that it has been reached.
+    Awaited,
+    /// A thread waits in real time; if that is new, since this moment.
+    Real(RealTimeProgram, Option<Instant>),
+}
+
 impl IdleDetector {
-    /// Whether all threads of these processes and of their descendants are blocked.
-    pub(crate) fn is_blocked(&mut self, processes: &[u32]) -> bool {
-        let blocked = self.find_running(processes);
+    pub(crate) fn new() -> Self {
+        Self {
+            processes: BTreeMap::new(),
+            last_pid: File::open("/proc/sys/kernel/ns_last_pid").ok(),
+            complete_at: None,
+            roots: Vec::new(),
+            running: None,
+            examined_at: Instant::now(),
+            computing: BTreeMap::new(),
+            has_spinning: false,
+            unknown_since: None,
+        }
+    }
+
+    /// Whether all threads of these processes and of their descendants are blocked. A thread of the processes
+    /// `refused`, which cannot continue before time passes, also counts as blocked if it only uses the CPU.
+    pub(crate) fn is_blocked(&mut self, processes: &[u32], refused: &[u32]) -> bool {
+        self.examined_at = Instant::now();
+        self.has_spinning = false;
+        let blocked = self.known_are_blocked(refused)
+            && (self.is_complete(processes) || self.all_are_blocked(processes, refused));
         if blocked {
-            self.computing.clear();
-        } else if let Some(id) = self.running {
-            let time = self
-                .thread(id)
-                .map_or(Duration::ZERO, |thread| thread.processor_time());
-            self.computing.entry(id).or_insert(time);
+            self.running = None;
+            if !self.has_spinning {
+                self.computing.clear();
+            }
         }
         blocked
     }
 
+    /// Names the process that has just been woken.
+    pub(crate) fn woken(&mut self, process: u32) {
+        self.running = Some((process, process));
+    }
+
+    /// The process that was running at the last examination, unless it has only just been woken.
+    pub(crate) fn computing(&self) -> Option<u32> {
+        let running = self
+            .running
+            .filter(|_| self.cpu_time_used() > Some(SPINNING_LIMIT));
+        running.map(|(process, _)| process)
+    }
+
+    /// Whether the last examination ignored a thread that only uses the CPU.
+    pub(crate) fn has_spinning(&self) -> bool {
+        self.has_spinning
+    }
+
+    /// Gives such threads CPU time to notice a change, before they count as blocked again.
+    pub(crate) fn restart_spinning(&mut self) {
+        self.computing.clear();
+    }
+
     /// The process of a thread that has been running for long, at the last examination and since all were
     /// blocked.
-    pub(crate) fn computes(&mut self) -> Option<RealTimeProgram> {
-        let id = self.running?;
-        let since = *self.computing.get(&id)?;
-        let time = self.thread(id)?.processor_time();
-        let process = id.0;
-        (time.saturating_sub(since) > COMPUTING_LIMIT)
-            .then_some(RealTimeProgram::Computes { process })
+    pub(crate) fn computes(&self) -> Option<RealTimeProgram> {
+        let (process, _) = self.running?;
+        (self.cpu_time_used()? > COMPUTING_LIMIT).then_some(RealTimeProgram::Computes { process })
     }
 
-    fn find_running(&mut self, processes: &[u32]) -> bool {
-        if let Some(thread) = self.running.and_then(|id| self.thread(id)) {
-            if thread.examine() == State::Running {
-                return false;
+    /// The CPU time that the running thread has used since all were blocked.
+    fn cpu_time_used(&self) -> Option<Duration> {
+        let id @ (process, thread) = self.running?;
+        let thread = &self.processes.get(&process)?.threads.get(&thread)?.thread;
+        Some(thread.cpu_time().saturating_sub(*self.computing.get(&id)?))
+    }
+
+    fn examine(&mut self, id @ (process, thread): ThreadId, refused: &[u32]) -> State {
+        let found = self.processes.get_mut(&process);
+        let Some(watched) = found.and_then(|process| process.threads.get_mut(&thread)) else {
+            return State::Blocked;
+        };
+        let state = watched.thread.examine();
+        if watched.thread.has_exited() && state == State::HasRun {
+            // Its children have another parent.
+            self.complete_at = None;
+        }
+        if state != State::Running {
+            return state;
+        }
+        let time = watched.thread.cpu_time();
+        let used = time.saturating_sub(*self.computing.entry(id).or_insert(time));
+        if refused.contains(&process) && used >= watched.spinning_limit {
+            watched.spinning_limit = SPINNING_AGAIN;
+            self.has_spinning = true;
+            return State::Blocked;
+        }
+        self.running = Some(id);
+        State::Running
+    }
+
+    /// Examines the threads of the last examination in a circle, until all in a row have not run.
+    fn known_are_blocked(&mut self, refused: &[u32]) -> bool {
+        let processes = self.processes.iter();
+        let known = processes.flat_map(|(&id, process)| process.ids(id));
+        let known: Vec<ThreadId> = known.collect();
+        let first = known.iter().position(|id| Some(*id) == self.running);
+        let circle = known.iter().cycle().skip(first.unwrap_or(0));
+        let mut in_a_row = 0;
+        for &id in circle.take(2 * known.len()) {
+            match self.examine(id, refused) {
+                State::Running => return false,
+                State::HasRun => in_a_row = 0,
+                State::Blocked => in_a_row += 1,
+            }
+            if in_a_row == known.len() {
+                break;
             }
         }
-        self.running = None;
-        // If nothing has changed, the previous call was the first examination.
-        let mut examine = || self.examine(processes);
-        examine().is_some_and(|unchanged| unchanged || examine() == Some(true))
+        in_a_row == known.len()
     }
 
-    fn thread(&mut self, (process, thread): (u32, u32)) -> Option<&mut Thread> {
-        self.processes.get_mut(&process)?.threads.get_mut(&thread)
+    /// Whether the threads of the last examination are all that these processes and their descendants have.
+    fn is_complete(&self, processes: &[u32]) -> bool {
+        let is_known = |id: &u32| self.processes.contains_key(id) || self.roots.contains(id);
+        self.complete_at.is_some()
+            && processes.iter().all(is_known)
+            && self.roots.iter().all(|root| processes.contains(root))
+            && self.complete_at == self.last_pid.as_ref().and_then(read_from)
     }
 
-    /// Examines all threads. Returns whether they are those of the last examination and have not run since, or `None`
-    /// if one is running.
-    fn examine(&mut self, processes: &[u32]) -> Option<bool> {
-        let mut before = std::mem::take(&mut self.processes);
+    /// Finds all threads and examines them, until they are those of the previous round and have not run.
+    fn all_are_blocked(&mut self, processes: &[u32], refused: &[u32]) -> bool {
+        self.complete_at = None;
+        for _ in 0..2 {
+            let last_pid = self.last_pid.as_ref().and_then(read_from);
+            match self.examine_family(processes, refused) {
+                None => return false,
+                Some(false) => {}
+                Some(true) => {
+                    self.complete_at = last_pid;
+                    return true;
+                }
+            }
+        }
+        false
+    }
+
+    /// Returns whether the threads are those of the last examination and have not run since, or `None` if one is running.
+    fn examine_family(&mut self, processes: &[u32], refused: &[u32]) -> Option<bool> {
         let mut unchanged = true;
-        let mut family = processes.to_vec();
-        let mut next = 0;
-        while let Some(&id) = family.get(next) {
-            next += 1;
-            if self.processes.contains_key(&id) {
+        let mut found = Vec::new();
+        let mut descendants = Vec::new();
+        let mut next = processes.to_vec();
+        while let Some(id) = next.pop() {
+            if found.contains(&id) {
                 continue;
             }
-            let known = before.remove(&id);
-            let mut process = match known.map_or_else(|| Process::open(id), Ok) {
-                Ok(process) => process,
-                Err(error) if has_exited(&error) => continue,
-                Err(_) => return None,
-            };
-            let examined = process.examine(&mut family);
-            self.processes.insert(id, process);
-            let (thread, state) = examined.ok()?;
-            match state {
-                State::Running => {
-                    self.running = Some((id, thread));
-                    self.processes.append(&mut before);
+            if let Entry::Vacant(new) = self.processes.entry(id) {
+                match Process::open(id) {
+                    Ok(process) => _ = new.insert(process),
+                    Err(error) if has_exited(&error) => continue,
+                    Err(_) => return None,
+                }
+            }
+            found.push(id);
+            let threads: Vec<_> = self.processes.get(&id)?.ids(id).collect();
+            for thread in threads {
+                match self.examine(thread, refused) {
+                    State::Running => return None,
+                    State::HasRun => unchanged = false,
+                    State::Blocked => {}
+                }
+            }
+            // After the examination: a blocked thread has finished creating others.
+            let process = self.processes.get_mut(&id)?;
+            for thread in process.update_threads(id).ok()? {
+                unchanged = false;
+                if self.examine((id, thread), refused) == State::Running {
                     return None;
                 }
-                State::HasRun => unchanged = false,
-                State::Blocked => {}
+            }
+            let threads = self.processes.get(&id)?.threads.values();
+            let children: Vec<_> = threads.flat_map(|one| one.thread.children()).collect();
+            descendants.extend(&children);
+            next.extend(children);
+        }
+        let before = self.processes.len();
+        self.processes.retain(|id, _| found.contains(id));
+        self.roots = processes.to_vec();
+        self.roots.retain(|root| !descendants.contains(root));
+        Some(unchanged && self.processes.len() == before)
+    }
+
+    /// A program has registered or ended a wait, so the next unknown deadline is another one.
+    pub(crate) fn waits_changed(&mut self) {
+        self.unknown_since = None;
+    }
+
+    /// Whether the deadline of every thread is known, after [`Self::is_blocked`] has found all of them blocked.
+    pub(crate) fn deadlines(&mut self, registered: &Registered) -> Deadlines {
+        let since = self.unknown_since.take().unwrap_or_else(Instant::now);
+        // A pause of this process after the examination does not count.
+        let is_late = self.examined_at.saturating_duration_since(since) >= REAL_WAIT_GRACE;
+        let (mut is_awaited, mut real) = (false, Deadlines::Known);
+        for (&process, found) in &mut self.processes {
+            for watched in found.threads.values_mut() {
+                let (thread, waits) = (&mut watched.thread, registered.get(&process));
+                let was_real = std::mem::take(&mut watched.waits_in_real_time);
+                let call = match thread.call() {
+                    Call::Untimed => continue,
+                    // It may wait without a timeout. One that has a child most likely waits for that.
+                    Call::Untraceable if waits.is_some() || !thread.children().is_empty() => {
+                        continue;
+                    }
+                    Call::Untraceable => None,
+                    _ if waits.is_some_and(|sliced| sliced.contains(&thread.own_id())) => continue,
+                    Call::HiddenFutex => {
+                        is_awaited |= self.examined_at < thread.blocked_since() + FIRST_SLICE_LIMIT;
+                        continue;
+                    }
+                    Call::Timed(call) => Some(call),
+                };
+                watched.waits_in_real_time = was_real || is_late;
+                let program = RealTimeProgram::Waits { process, call };
+                match (was_real, is_late, real) {
+                    (false, false, _) => self.unknown_since = Some(since),
+                    (false, true, _) => real = Deadlines::Real(program, Some(since)),
+                    (true, _, Deadlines::Known) => real = Deadlines::Real(program, None),
+                    (true, ..) => {}
+                }
             }
         }
-        Some(unchanged && before.is_empty())
+        match is_awaited || self.unknown_since.is_some() {
+            true => Deadlines::Awaited,
+            false => real,
+        }
     }
-
-    /// The longest wait in real time among the blocked threads, with its length. `is_expected` says whether a process
-    /// does not count, given whether this process may examine it.
-    pub(crate) fn real_wait(
-        &self,
-        is_expected: impl Fn(u32, bool) -> bool,
-    ) -> Option<(Duration, RealTimeProgram)> {
-        let threads = self.processes.iter().flat_map(|(&process, found)| {
-            let threads = found.threads.values();
-            threads.map(move |thread| (process, thread))
-        });
-        let waits = threads.filter_map(|(process, thread)| {
-            let call = match thread.is_untraceable {
-                // It may wait without a timeout. One that has a child most likely waits for that.
-                true if !thread.children.is_empty() => return None,
-                true => None,
-                false => Some(thread.timed_call?),
-            };
-            let time = thread.since.elapsed();
-            let wait = RealTimeProgram::Waits { process, call };
-            (!is_expected(process, call.is_some())).then_some((time, wait))
-        });
-        waits.max_by_key(|(time, _)| *time)
-    }
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum State {
-    /// It runs, or waits for a processor or a disk.
-    Running,
-    /// It is blocked, and has run since the last examination.
-    HasRun,
-    /// It is blocked, and has been since the last examination.
-    Blocked,
 }
 
 /// A process, with its directory `task` in `/proc`.
 #[derive(Debug)]
 struct Process {
-    id: u32,
     /// The number of its links says how many threads there are.
     task: File,
-    threads: BTreeMap<u32, Thread>,
+    threads: BTreeMap<u32, WatchedThread>,
+}
+
+/// A thread, and what earlier examinations have shown.
+#[derive(Debug)]
+struct WatchedThread {
+    thread: Thread,
+    spinning_limit: Duration,
+    waits_in_real_time: bool,
 }
 
 impl Process {
     fn open(id: u32) -> io::Result<Self> {
         Ok(Self {
-            id,
             task: File::open(format!("/proc/{id}/task"))?,
             threads: BTreeMap::new(),
         })
     }
 
-    /// Examines the threads, and adds their children to `family`. If a thread is running, it is the one returned.
-    fn examine(&mut self, family: &mut Vec<u32>) -> io::Result<(u32, State)> {
-        let mut result = (self.id, State::Blocked);
-        let mut unknown = Vec::new();
-        loop {
-            for (&id, thread) in &mut self.threads {
-                if !unknown.is_empty() && !unknown.contains(&id) {
-                    continue;
+    fn ids(&self, id: u32) -> impl Iterator<Item = ThreadId> {
+        self.threads.keys().map(move |&thread| (id, thread))
+    }
+
+    /// Forgets threads that have exited, and returns new ones.
+    fn update_threads(&mut self, id: u32) -> io::Result<Vec<u32>> {
+        // The count does not show that a new thread has replaced one that has exited.
+        self.threads.retain(|_, watched| !watched.thread.is_gone());
+        if self.task.metadata()?.nlink() == 2 + self.threads.len() as u64 {
+            return Ok(Vec::new());
+        }
+        let mut new = threads(id);
+        new.retain(|thread| !self.threads.contains_key(thread));
+        for &thread in &new {
+            match Thread::open(id, thread) {
+                Ok(opened) => {
+                    let watched = WatchedThread {
+                        thread: opened,
+                        spinning_limit: SPINNING_LIMIT,
+                        waits_in_real_time: false,
+                    };
+                    self.threads.insert(thread, watched);
                 }
-                match thread.examine() {
-                    State::Running => return Ok((id, State::Running)),
-                    State::HasRun => result.1 = State::HasRun,
-                    State::Blocked => {}
-                }
-                family.extend(&thread.children);
-            }
-            // A thread that was created before its creator was examined is counted now. The count does not show that
-            // a new thread has replaced one that has exited.
-            let all_exist = self.threads.values().all(|thread| !thread.last.is_empty());
-            if all_exist && self.task.metadata()?.nlink() == 2 + self.threads.len() as u64 {
-                return Ok(result);
-            }
-            let found = threads(self.id);
-            self.threads.retain(|id, _| found.contains(id));
-            unknown = found;
-            unknown.retain(|id| !self.threads.contains_key(id));
-            result.1 = State::HasRun;
-            if unknown.is_empty() {
-                return Ok(result);
-            }
-            for &id in &unknown {
-                match Thread::open(self.id, id) {
-                    Ok(thread) => drop(self.threads.insert(id, thread)),
-                    Err(error) if has_exited(&error) => {}
-                    Err(error) => return Err(error),
-                }
+                Err(error) if has_exited(&error) => {}
+                Err(error) => return Err(error),
             }
         }
-    }
-}
-
-/// Files of a thread in `/proc`. Reading an open one takes a quarter of the time.
-#[derive(Debug)]
-struct Thread {
-    process: u32,
-    wchan: File,
-    /// Its text changes whenever the thread has run.
-    history: File,
-    stat: File,
-    children_file: File,
-    /// Missing if this process may not trace it.
-    syscall: Option<File>,
-    /// This process may not examine it, as a set-user-ID program.
-    is_untraceable: bool,
-    /// Child processes at the last examination.
-    children: Vec<u32>,
-    /// The last text of `history`, and since when it has been that.
-    last: String,
-    since: Instant,
-    /// Since then it has been in the state S, with a `wchan`.
-    sleeps: bool,
-    /// The system call in which it has been waiting with a timeout since then.
-    timed_call: Option<&'static str>,
-}
-
-impl Thread {
-    fn open(process: u32, thread: u32) -> io::Result<Self> {
-        let open = |file: &str| File::open(format!("/proc/{process}/task/{thread}/{file}"));
-        Ok(Self {
-            process,
-            wchan: open("wchan")?,
-            history: open("schedstat").or_else(|_| open("status"))?,
-            stat: open("stat")?,
-            children_file: open("children")?,
-            syscall: open("syscall").ok(),
-            is_untraceable: false,
-            children: Vec::new(),
-            last: String::new(),
-            since: Instant::now(),
-            sleeps: false,
-            timed_call: None,
-        })
-    }
-
-    fn examine(&mut self) -> State {
-        // What fails now has exited.
-        let has_wchan = read_from(&self.wchan).is_some_and(|wchan| wchan != "0");
-        let history = read_from(&self.history).unwrap_or_default();
-        let has_run = history != self.last;
-        if has_run {
-            self.last = history;
-            self.since = Instant::now();
-            self.sleeps = false;
-            self.timed_call = None;
-        }
-        let blocked = (self.sleeps && has_wchan) || self.is_blocked(has_wchan);
-        if !blocked {
-            return State::Running;
-        }
-        self.children = ids(&read_from(&self.children_file).unwrap_or_default());
-        match has_run {
-            true => State::HasRun,
-            false => State::Blocked,
-        }
-    }
-
-    /// The same from what changes only when the thread runs.
-    fn is_blocked(&mut self, has_wchan: bool) -> bool {
-        let stat = read_from(&self.stat).unwrap_or_default();
-        let mut fields = stat.rsplit(") ").next().unwrap_or_default().split(' ');
-        let state = fields.next().and_then(|state| state.chars().next());
-        self.is_untraceable = fields.nth(START_CODE - 4) == Some("1");
-        self.sleeps = state == Some('S') && has_wchan;
-        if self.sleeps {
-            // If it runs now, the next examination finds another history.
-            let call = self.syscall.as_ref().and_then(read_from);
-            self.timed_call = call.and_then(|call| timed_call(self.process, &call));
-        }
-        match state {
-            None | Some('Z' | 'X' | 'T' | 't') => true,
-            Some('S') if !has_wchan => {
-                self.is_untraceable && self.since.elapsed() >= UNTRACEABLE_GRACE
-            }
-            state => state == Some('S'),
-        }
-    }
-
-    /// The processor time that the thread has used; 0 if the kernel does not count it.
-    fn processor_time(&self) -> Duration {
-        let mut numbers = self.last.split_whitespace().map(str::parse);
-        match (numbers.next(), numbers.next(), numbers.next()) {
-            (Some(Ok(used)), Some(Ok(_)), Some(Ok(_))) => Duration::from_nanos(used),
-            _ => Duration::ZERO,
-        }
-    }
-}
-
-/// The text of an open file in `/proc`.
-fn read_from(file: &File) -> Option<String> {
-    let mut text = String::new();
-    let mut bytes = [0; 1024];
-    loop {
-        let count = file.read_at(&mut bytes, text.len() as u64).ok()?;
-        text.push_str(&String::from_utf8_lossy(&bytes[..count]));
-        // What is longer comes in parts that are almost full.
-        if count < bytes.len() / 2 {
-            return Some(text);
-        }
+        Ok(new)
     }
 }
 
@@ -351,10 +383,10 @@ mod tests {
     fn is_blocked_distinguishes_sleeping_from_busy_process() {
         for (script, expected) in [("exec sleep 60", true), ("while :; do :; done", false)] {
             let mut child = Command::new("sh").args(["-c", script]).spawn().unwrap();
-            let mut detector = IdleDetector::default();
+            let mut detector = IdleDetector::new();
             let slept = (0..1000).any(|_| {
                 std::thread::sleep(Duration::from_millis(1));
-                detector.is_blocked(&[child.id()])
+                detector.is_blocked(&[child.id()], &[])
             });
             child.kill().unwrap();
             child.wait().unwrap();

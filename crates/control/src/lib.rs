@@ -33,21 +33,24 @@ mod control_socket;
 mod deprecated;
 mod driver;
 mod idle_detector;
+mod lockstep;
 pub mod process;
 mod protocol;
 mod real_time;
 mod real_wait;
 mod requests;
 mod server;
+mod settle;
 mod test_cluster;
+mod thread_state;
 mod virtual_clock;
+mod waiting;
 
-pub use advance::IDLE_POLL;
 pub use client::{CONNECT_INTERVAL, Client, ClientError};
 pub use cluster_name::{ClusterName, ClusterNameError, SOCKET, base};
 pub use connector::start_connector;
 pub use deprecated::*;
-pub use driver::{Driver, DriverError, EventLog, Pace};
+pub use driver::{Driver, DriverError, EventLog, IDLE_POLL, Pace};
 pub use message::{
     Connection, ErrorKind, Event, NodeStatus, Qdevice, Refusal, Reply, Request, RingId, Status,
 };

@@ -4,6 +4,7 @@ use std::ffi::OsStr;
 use std::os::fd::OwnedFd;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 use std::{fs, io};
 
 use rustix::process::{Pid, PidfdFlags, pidfd_open};
@@ -12,6 +13,12 @@ use rustix::process::{Pid, PidfdFlags, pidfd_open};
 pub(crate) fn ids(text: &str) -> Vec<u32> {
     let words = text.split_whitespace();
     words.filter_map(|id| id.parse().ok()).collect()
+}
+
+/// Orders processes that are younger than this one by their start, also if process ids have wrapped around.
+pub fn start_order(process: u32) -> u32 {
+    static OWN: LazyLock<u32> = LazyLock::new(std::process::id);
+    process.wrapping_sub(*OWN)
 }
 
 /// The children of a process.

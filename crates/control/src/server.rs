@@ -10,10 +10,9 @@ use quorate_sim::Record;
 use quorate_sim::daemon::{DaemonError, SimDaemons};
 use quorate_sim::scenario::{Scenario, new_cluster};
 
-use crate::advance::IDLE_POLL;
 use crate::cluster_name::{ClusterName, base};
 use crate::control_socket::{ConnectionId, ControlSocket};
-use crate::driver::{Driver, DriverError, EventLog, Pace};
+use crate::driver::{Driver, DriverError, EventLog, IDLE_POLL, Pace};
 use crate::message::{ErrorKind, Event, Reply};
 
 /// The number of recent events that are kept.

@@ -8,9 +8,10 @@ use std::io;
 use std::os::fd::{AsFd, AsRawFd as _, BorrowedFd, OwnedFd};
 use std::os::unix::fs::{FileExt as _, PermissionsExt as _};
 use std::path::Path;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use quorate_clock::{ClockPage, NEVER, PAGE, Request, RequestKind, SOCKET};
+use quorate_random::Rng;
 use rustix::event::epoll::{self, CreateFlags, Event, EventData, EventFlags};
 use rustix::io::Errno;
 use rustix::net::sockopt::socket_peercred;
@@ -21,13 +22,14 @@ use rustix::net::{
 use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 use rustix::time::{ClockId, clock_gettime};
 
+use crate::idle_detector::Registered;
 use crate::process;
 
 /// Waits that the kernel keeps until they are accepted.
 const BACKLOG: i32 = 4096;
 
-/// How long a thread may take to notice that its wait is over. It does not if its process is stopped.
-const WAKE_LIMIT: Duration = Duration::from_secs(1);
+/// `CLOCK_MONOTONIC` at the start of a seeded run.
+const SEEDED_UPTIME: Duration = Duration::from_secs(1000);
 
 /// The number of busy waits, of a millisecond each, after which a program is reported.
 const BUSY_WAITS: u32 = 1000;
@@ -49,8 +51,10 @@ pub(crate) struct VirtualClock {
     waits: BTreeMap<WaitId, Wait>,
     /// Waits whose deadline has not been reached.
     order: BTreeSet<Position>,
-    /// Waits that are over, which their threads may not have noticed yet, and since when.
-    waking: BTreeMap<WaitId, Instant>,
+    /// Chooses among equal deadlines in a seeded run.
+    rng: Option<Rng>,
+    /// The value of [`ClockPage::batches`].
+    batches: u64,
     last: WaitId,
     /// The number of busy waits of each process.
     busy_waits: BTreeMap<u32, u32>,
@@ -82,22 +86,41 @@ struct Wait {
 impl Wait {
     fn position(&self, id: WaitId) -> Option<Position> {
         let request = self.request.filter(|request| request.deadline != NEVER)?;
-        Some((request.deadline, self.process, request.thread, id))
+        let age = process::start_order(self.process);
+        Some((request.deadline, age, request.thread, id))
     }
 }
 
 impl VirtualClock {
     /// Creates the files in the cluster's directory, whose mode decides who has access. `date` is the wall clock's time
-    /// `now`.
-    pub(crate) fn create(directory: &Path, date: SystemTime, now: Duration) -> io::Result<Self> {
-        let uptime = clock_gettime(ClockId::Monotonic);
-        let uptime = Duration::new(uptime.tv_sec as u64, uptime.tv_nsec as u32);
-        let date = date.duration_since(UNIX_EPOCH).unwrap_or_default();
+    /// `now`; by default the real one. With a `seed`, programs run in lockstep.
+    pub(crate) fn create(
+        directory: &Path,
+        date: Option<SystemTime>,
+        now: Duration,
+        seed: Option<u64>,
+    ) -> io::Result<Self> {
+        let since_1970 = |date: SystemTime| date.duration_since(UNIX_EPOCH).unwrap_or_default();
+        let (uptime, today) = (
+            clock_gettime(ClockId::Monotonic),
+            since_1970(SystemTime::now()),
+        );
+        let (uptime, today) = match seed {
+            // Seconds begin at the same virtual time in every run.
+            Some(_) => (SEEDED_UPTIME, Duration::from_secs(today.as_secs())),
+            None => (
+                Duration::new(uptime.tv_sec as u64, uptime.tv_nsec as u32),
+                today,
+            ),
+        };
+        let date = date.map_or(today, since_1970);
+        let batches = if seed.is_some() { 2 } else { 0 };
         let page = ClockPage {
             time: nanoseconds(now).into(),
             time_again: nanoseconds(now).into(),
             monotonic: nanoseconds(uptime.saturating_sub(now)).into(),
             realtime: nanoseconds(date.saturating_sub(now)).into(),
+            batches: batches.into(),
         };
         // Under its name the file is complete.
         let unfinished = directory.join("clock.new");
@@ -127,7 +150,8 @@ impl VirtualClock {
             poller,
             waits: BTreeMap::new(),
             order: BTreeSet::new(),
-            waking: BTreeMap::new(),
+            rng: seed.map(|seed| Rng::new(seed ^ u64::from_be_bytes(*b"timeouts"))),
+            batches,
             last: 0,
             busy_waits: BTreeMap::new(),
             activities: None,
@@ -148,6 +172,18 @@ impl VirtualClock {
             self.page.write_all_at(&now, size_of::<u64>() as u64)?;
         }
         Ok(())
+    }
+
+    /// Calls `send`. A program that it wakes from `poll` and the like continues only afterwards.
+    pub(crate) fn in_batch<R>(&mut self, send: impl FnOnce() -> R) -> io::Result<R> {
+        let mut count = || {
+            self.batches += 1;
+            let offset = std::mem::offset_of!(ClockPage, batches) as u64;
+            self.page.write_all_at(&self.batches.to_ne_bytes(), offset)
+        };
+        count()?;
+        let result = send();
+        count().map(|()| result)
     }
 
     /// Accepts new waits and removes those that have ended. Returns whether there were any.
@@ -287,7 +323,6 @@ impl VirtualClock {
                 self.order.remove(&position);
             }
         }
-        self.waking.remove(&id);
     }
 
     /// A process that has waited for a second without blocking.
@@ -305,30 +340,25 @@ impl VirtualClock {
     }
 
     /// Ends the first wait whose deadline has been reached. Only one, since two programs that are woken together would
-    /// run in any order.
-    pub(crate) fn wake_next(&mut self) -> bool {
-        if self.next_deadline().is_none_or(|next| next > self.time) {
-            return false;
+    /// run in any order. Returns its process.
+    pub(crate) fn wake_next(&mut self) -> Option<u32> {
+        let first = self.order.first()?.0;
+        if first > nanoseconds(self.time) {
+            return None;
         }
-        let Some((.., id)) = self.order.pop_first() else {
-            return false;
-        };
-        let Some((wait, request)) = self
-            .waits
-            .get(&id)
-            .and_then(|wait| Some((wait, wait.request?)))
-        else {
-            return false;
-        };
+        let mut equal = self.order.iter().take_while(|other| other.0 == first);
+        let rng = self.rng.as_mut();
+        let chosen = rng.map_or(0, |rng| rng.below(equal.clone().count()));
+        let position @ (.., id) = *equal.nth(chosen)?;
+        self.order.remove(&position);
+        let wait = self.waits.get(&id)?;
+        let (process, request) = (wait.process, wait.request?);
         // What fails here has ended meanwhile.
         match request.kind {
-            RequestKind::Wait => {
+            // Until a thread that waits in slices has noticed this, its deadline is unknown.
+            RequestKind::Wait | RequestKind::SlicedWait | RequestKind::BusyWait => {
                 let _ = send(&wait.fd, &[1], SendFlags::NOSIGNAL);
                 self.waits.remove(&id);
-            }
-            RequestKind::SlicedWait | RequestKind::BusyWait => {
-                let _ = send(&wait.fd, &[1], SendFlags::NOSIGNAL);
-                self.waking.insert(id, Instant::now());
             }
             RequestKind::TimerFd => {
                 let _ = send(&wait.fd, &1_u64.to_ne_bytes(), SendFlags::NOSIGNAL);
@@ -341,7 +371,7 @@ impl VirtualClock {
                 self.expired(id, request);
             }
         }
-        true
+        Some(process)
     }
 
     /// Schedules the next expiration of a timer.
@@ -359,19 +389,18 @@ impl VirtualClock {
         );
     }
 
-    /// Whether a thread has not noticed yet that its wait is over.
-    pub(crate) fn is_waking(&mut self) -> bool {
-        self.waking.retain(|_, since| since.elapsed() < WAKE_LIMIT);
-        !self.waking.is_empty()
-    }
-
-    /// The processes with a wait, and whether one of their threads looks at the time itself.
-    pub(crate) fn processes(&self) -> BTreeMap<u32, bool> {
-        let mut processes = BTreeMap::new();
+    /// The processes with a wait, and their threads whose system calls have a timeout nevertheless.
+    pub(crate) fn processes(&self) -> Registered {
+        let mut processes = Registered::new();
         for wait in self.waits.values() {
-            let kind = wait.request.map(|request| request.kind);
-            let in_slices = matches!(kind, Some(RequestKind::SlicedWait | RequestKind::BusyWait));
-            *processes.entry(wait.process).or_default() |= in_slices;
+            let in_slices = |request: &Request| {
+                matches!(
+                    request.kind,
+                    RequestKind::SlicedWait | RequestKind::BusyWait
+                )
+            };
+            let thread = wait.request.filter(in_slices).map(|request| request.thread);
+            processes.entry(wait.process).or_default().extend(thread);
         }
         processes
     }

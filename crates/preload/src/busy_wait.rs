@@ -31,6 +31,7 @@ const PAUSE_NS: u64 = 50_000;
 const STEP_NS: u64 = 1_000_000;
 
 /// The longest real time for which the thread waits for that: a test may control virtual time, and have stopped it.
+/// In lockstep there is no limit, which would let the number of calls depend on real time.
 const LIMIT_NS: u64 = 10_000_000;
 
 /// The virtual time of the last call, and the number of calls and pauses since.
@@ -66,7 +67,7 @@ pub(crate) fn count(clock: Clock) {
 fn step(clock: Clock, deadline: u64) {
     let wait = |registration: Registration| {
         let fds = &mut [readable(registration.fd())];
-        let limit = Some(timespec_of(LIMIT_NS));
+        let limit = (!clock.is_in_lockstep()).then(|| timespec_of(LIMIT_NS));
         if poll_real(fds.as_mut_ptr(), fds.len(), limit, std::ptr::null()) > 0 {
             registration.is_over(clock);
         }

@@ -4,7 +4,7 @@ use std::ffi::CStr;
 use std::sync::atomic::{AtomicPtr, AtomicU64, Ordering};
 
 use libc::{c_int, clockid_t, timespec, timeval};
-use quorate_clock::{ClockPage, PAGE};
+use quorate_clock::{ClockPage, NEVER, PAGE};
 
 use crate::cleanup::without_cancellation;
 use crate::errno::{errno, set_errno};
@@ -24,6 +24,7 @@ static NO_PAGE: ClockPage = ClockPage {
     time_again: AtomicU64::new(0),
     monotonic: AtomicU64::new(0),
     realtime: AtomicU64::new(0),
+    batches: AtomicU64::new(0),
 };
 
 /// `CLOCK_MONOTONIC` of virtual time 0 after the simulation has ended; 0 before.
@@ -112,6 +113,21 @@ impl Clock {
         start.load(Ordering::Relaxed)
     }
 
+    /// A program's timeout for descriptors in nanoseconds; `None` if the original has to handle it.
+    pub(crate) fn timeout_ms(self, timeout: c_int) -> Option<u64> {
+        milliseconds(timeout).or_else(|| self.forever())
+    }
+
+    /// As [`Self::timeout_ms`].
+    ///
+    /// # Safety
+    ///
+    /// `timeout` is null or valid.
+    pub(crate) unsafe fn timeout_at(self, timeout: *const timespec) -> Option<u64> {
+        // SAFETY: see above.
+        unsafe { timeout.as_ref() }.map_or_else(|| self.forever(), nanoseconds)
+    }
+
     /// The time until a deadline.
     pub(crate) fn until(self, deadline: u64) -> timespec {
         timespec_of(deadline.saturating_sub(self.now()))
@@ -122,6 +138,20 @@ impl Clock {
         let start = real_now(libc::CLOCK_MONOTONIC).saturating_sub(self.0.now());
         // If another thread was faster, its value is as good.
         let _ = ENDED.compare_exchange(0, start.max(1), Ordering::Relaxed, Ordering::Relaxed);
+    }
+
+    /// See [`ClockPage::batches`].
+    pub(crate) fn batches(self) -> u64 {
+        self.0.batches.load(Ordering::Acquire)
+    }
+
+    pub(crate) fn is_in_lockstep(self) -> bool {
+        self.batches() != 0 && !self.has_ended()
+    }
+
+    /// The timeout of a wait for descriptors that has none, if this library has to see it.
+    pub(crate) fn forever(self) -> Option<u64> {
+        self.is_in_lockstep().then_some(NEVER)
     }
 
     pub(crate) fn has_ended(self) -> bool {

@@ -20,6 +20,11 @@ const USUAL: u32 = 20;
 /// The first slice of a wait that is expected to be short. Must be too short to count as a wait in real time.
 const FIRST_SLICE_NS: u64 = 8_000_000;
 
+/// The interval in real nanoseconds at which a thread polls for the end of a batch, and how often: the simulation may
+/// have been killed in it.
+const BATCH_POLL_NS: u64 = 10_000;
+const BATCH_POLLS: u32 = 100_000;
+
 /// A connection to the simulation, on which a byte arrives at the deadline.
 #[derive(Clone, Copy)]
 pub(crate) struct Registration(c_int);
@@ -158,7 +163,7 @@ pub(crate) fn wait_readable(
 ) -> c_int {
     let wait = |registration: Registration| {
         let fds = &mut [readable(fd), readable(registration.fd())];
-        let ready = poll_real(fds.as_mut_ptr(), fds.len(), None, mask);
+        let ready = whole_batch(clock, || poll_real(fds.as_mut_ptr(), fds.len(), None, mask));
         if ready > 0 && fds[1].revents != 0 {
             registration.is_over(clock);
         }
@@ -173,6 +178,21 @@ pub(crate) fn wait_readable(
             mask,
         )
     })
+}
+
+/// Calls `wait`, which returns as `ppoll` does. If the first of several events that are to arrive together has ended it,
+/// calls it again once the simulation has sent all of them.
+pub(crate) fn whole_batch(clock: Clock, mut wait: impl FnMut() -> c_int) -> c_int {
+    let before = clock.batches();
+    let ready = wait();
+    if ready <= 0 || clock.batches() == before {
+        return ready;
+    }
+    for _ in (0..BATCH_POLLS).take_while(|_| clock.batches() % 2 == 1) {
+        let pause = Some(timespec_of(BATCH_POLL_NS));
+        poll_real(std::ptr::null_mut(), 0, pause, std::ptr::null());
+    }
+    wait()
 }
 
 /// A descriptor to poll for input.
@@ -239,7 +259,8 @@ pub(crate) fn wait_in_slices(
     SHORT_WAITS.store(0, Ordering::Relaxed);
     let wait = |registration: Registration| {
         loop {
-            let over = clock.now() >= deadline || registration.is_over(clock);
+            // At the deadline itself, the simulation decides which wait ends first.
+            let over = clock.now() > deadline || registration.is_over(clock);
             let result = slice(if over { 0 } else { SLICE_NS });
             if over || result != libc::ETIMEDOUT {
                 return result;

@@ -5,7 +5,7 @@
 
 use libc::{c_int, epoll_event, sigset_t, timespec};
 
-use crate::clock::{Clock, milliseconds, nanoseconds_at};
+use crate::clock::Clock;
 use crate::deadline::wait_readable;
 use crate::errno::fail;
 use crate::original::interpose;
@@ -51,7 +51,8 @@ interpose! {
     missing fail(libc::ENOSYS);
 
     fn epoll_wait(epoll: c_int, events: *mut epoll_event, size: c_int, timeout: c_int) -> c_int {
-        let (timeout, clock) = (milliseconds(timeout)?, Clock::current()?);
+        let clock = Clock::current()?;
+        let timeout = clock.timeout_ms(timeout)?;
         // SAFETY: the caller's own arguments.
         Some(unsafe { wait_for(clock, epoll, events, size, timeout, std::ptr::null()) })
     }
@@ -59,7 +60,8 @@ interpose! {
     fn epoll_pwait(
         epoll: c_int, events: *mut epoll_event, size: c_int, timeout: c_int, mask: *const sigset_t
     ) -> c_int {
-        let (timeout, clock) = (milliseconds(timeout)?, Clock::current()?);
+        let clock = Clock::current()?;
+        let timeout = clock.timeout_ms(timeout)?;
         // SAFETY: the caller's own arguments.
         Some(unsafe { wait_for(clock, epoll, events, size, timeout, mask) })
     }
@@ -69,6 +71,6 @@ interpose! {
     ) -> c_int {
         let clock = Clock::current()?;
         // SAFETY: the caller's own arguments.
-        Some(unsafe { wait_for(clock, epoll, events, size, nanoseconds_at(timeout)?, mask) })
+        Some(unsafe { wait_for(clock, epoll, events, size, clock.timeout_at(timeout)?, mask) })
     }
 }

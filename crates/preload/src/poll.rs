@@ -6,8 +6,8 @@
 use libc::{c_int, nfds_t, pollfd, sigset_t, size_t, timespec};
 use quorate_clock::RequestKind;
 
-use crate::clock::{Clock, milliseconds, nanoseconds_at, timespec_of};
-use crate::deadline::{Registration, poll_real, readable, register};
+use crate::clock::{Clock, timespec_of};
+use crate::deadline::{Registration, poll_real, readable, register, whole_batch};
 use crate::errno::fail;
 use crate::original::interpose;
 use crate::{busy_wait, scratch};
@@ -44,7 +44,7 @@ pub(crate) unsafe fn poll_for(
                 (0..count).for_each(|at| copy.add(at).write(fds.add(at).read()));
                 copy.add(count).write(readable(registration.fd()));
             }
-            let ready = poll_real(copy, count + 1, None, mask);
+            let ready = whole_batch(clock, || poll_real(copy, count + 1, None, mask));
             if ready < 0 {
                 return Some(ready);
             }
@@ -67,7 +67,8 @@ interpose! {
     missing fail(libc::ENOSYS);
 
     fn poll(fds: *mut pollfd, count: nfds_t, timeout: c_int) -> c_int {
-        let (timeout, clock) = (milliseconds(timeout)?, Clock::current()?);
+        let clock = Clock::current()?;
+        let timeout = clock.timeout_ms(timeout)?;
         // SAFETY: the caller's own arguments.
         Some(unsafe { poll_for(clock, fds, count as usize, timeout, std::ptr::null()) })
     }
@@ -75,7 +76,7 @@ interpose! {
     fn ppoll(fds: *mut pollfd, count: nfds_t, timeout: *const timespec, mask: *const sigset_t) -> c_int {
         let clock = Clock::current()?;
         // SAFETY: the caller's own arguments.
-        Some(unsafe { poll_for(clock, fds, count as usize, nanoseconds_at(timeout)?, mask) })
+        Some(unsafe { poll_for(clock, fds, count as usize, clock.timeout_at(timeout)?, mask) })
     }
 
     /// `poll` in programs compiled with `_FORTIFY_SOURCE`. The original ends the program if the array is too small.

@@ -6,8 +6,8 @@
 use libc::{c_int, fd_set, sigset_t, timespec, timeval};
 use quorate_clock::RequestKind;
 
-use crate::clock::{Clock, nanoseconds_at, timespec_of, timeval_of};
-use crate::deadline::{Registration, register};
+use crate::clock::{Clock, timespec_of, timeval_of};
+use crate::deadline::{Registration, register, whole_batch};
 use crate::errno::fail;
 use crate::original::interpose;
 use crate::{busy_wait, original, scratch};
@@ -121,12 +121,16 @@ unsafe fn select_for(
         let highest = count.max(socket + 1);
         let words = highest.div_ceil(BITS);
         scratch::with_words(3 * words, |copy| {
-            // SAFETY: as above; the socket's bit is inside of the copy.
-            let (copies, word) = unsafe { (sets.copy_to(copy, words), copy.add(socket / BITS)) };
-            let bit = 1_u64 << (socket % BITS);
-            // SAFETY: as above.
-            unsafe { *word |= bit };
-            let ready = select_real(highest, copies, None, mask);
+            // SAFETY: the socket's bit is inside of the copy.
+            let (word, bit) = (unsafe { copy.add(socket / BITS) }, 1_u64 << (socket % BITS));
+            let mut copies = [std::ptr::null_mut(); 3];
+            let ready = whole_batch(clock, || {
+                // SAFETY: as above.
+                copies = unsafe { sets.copy_to(copy, words) };
+                // SAFETY: as above.
+                unsafe { *word |= bit };
+                select_real(highest, copies, None, mask)
+            });
             if ready < 0 {
                 return Some(ready);
             }
@@ -156,14 +160,17 @@ interpose! {
         count: c_int, read: *mut fd_set, write: *mut fd_set, except: *mut fd_set, timeout: *mut timeval
     ) -> c_int {
         let (clock, sets) = (Clock::current()?, [read, write, except]);
+        let count = usize::try_from(count).ok()?;
         // SAFETY: the caller's own argument.
-        let limit = unsafe { timeout.as_ref() }?;
+        let Some(limit) = (unsafe { timeout.as_ref() }) else {
+            // SAFETY: the caller's own arguments.
+            return Some(unsafe { select_for(clock, count, sets, clock.forever()?, std::ptr::null()) });
+        };
         // Linux accepts more than a second's microseconds.
         let seconds = u64::try_from(limit.tv_sec).ok()?.saturating_mul(1_000_000_000);
         let rest = u64::try_from(limit.tv_usec).ok()?.saturating_mul(1000);
         let limit = seconds.saturating_add(rest);
         let deadline = clock.now().saturating_add(limit);
-        let count = usize::try_from(count).ok()?;
         // SAFETY: the caller's own arguments.
         let ready = unsafe { select_for(clock, count, sets, limit, std::ptr::null()) };
         // SAFETY: as above.
@@ -178,6 +185,6 @@ interpose! {
         let (clock, count) = (Clock::current()?, usize::try_from(count).ok()?);
         let sets = [read, write, except];
         // SAFETY: the caller's own arguments.
-        Some(unsafe { select_for(clock, count, sets, nanoseconds_at(timeout)?, mask) })
+        Some(unsafe { select_for(clock, count, sets, clock.timeout_at(timeout)?, mask) })
     }
 }

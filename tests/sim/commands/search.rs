@@ -148,7 +148,7 @@ fn hanging_program_fails() {
     let output = search(&with(&options, &words));
     let shown = errors(&output);
     assert_eq!(output.status.code(), Some(123), "{shown}");
-    let why = "the program ends within 1s of real time: it was still running";
+    let why = "the program ends within 1s of real time: the scenario is over";
     assert!(shown.contains(why), "{shown}");
 }
 

@@ -43,7 +43,8 @@ pub(super) struct Runner<'a> {
     stop_at_end: bool,
     /// The time limit of the programs, and when it expires.
     timeout: Option<(Duration, Instant)>,
-    timed_out: bool,
+    /// What the run waited for when it expired.
+    timed_out: Option<String>,
     /// The scenario is over, and the programs were sent SIGTERM.
     stopping: bool,
     interrupted: Option<Signal>,
@@ -73,7 +74,7 @@ impl<'a> Runner<'a> {
             misuse: None,
             stop_at_end: arguments.stop_at_end,
             timeout: timeout.map(|limit| (limit, Instant::now() + limit)),
-            timed_out: false,
+            timed_out: None,
             stopping: false,
             interrupted: None,
             terminating: None,
@@ -126,7 +127,7 @@ impl<'a> Runner<'a> {
             report.checks.push(Check::new(
                 format!("the program ends within {limit:?} of real time"),
                 at,
-                self.timed_out.then(|| "it was still running".to_owned()),
+                self.timed_out.take(),
             ));
         }
         report.checks.extend(self.misuse.take().unwrap_or_default());
@@ -157,7 +158,7 @@ impl<'a> Runner<'a> {
         let mut signalled = true;
         loop {
             if self.timeout.is_some_and(|(_, end)| Instant::now() >= end) {
-                self.timed_out = true;
+                self.timed_out = Some(self.server.driver.waits_for());
                 return Ok(None);
             }
             if signalled {

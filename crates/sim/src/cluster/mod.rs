@@ -248,10 +248,20 @@ impl Cluster {
     /// running. Timeouts of paused nodes do not count.
     #[must_use]
     pub fn is_settled(&self) -> bool {
+        self.waiting.wakeups == 0 && self.is_delivered() && self.has_formed()
+    }
+
+    /// Whether the cluster [is idle](Self::is_idle), apart from messages in flight and requests that faults delay.
+    #[must_use]
+    pub fn is_stable(&self) -> bool {
+        self.has_formed() && !self.services.awaits_last_man_standing()
+    }
+
+    fn has_formed(&self) -> bool {
+        let mut rings = self.membership.working_rings();
         self.membership.is_stable()
-            && self.waiting.wakeups == 0
             && self.recording.as_ref().is_none_or(Recording::is_over)
-            && self.is_delivered()
+            && rings.all(|ring| self.delivery.is_synchronized(ring))
             && !self.services.awaits_timeout()
             && self.devices.is_settled()
     }

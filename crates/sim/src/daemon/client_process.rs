@@ -1,10 +1,14 @@
 //! Records how the processes of programs use their connections.
 
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use quorate_ipc::Service;
 
 use super::{Connection, SimDaemons};
+
+/// The number of a connection's last messages whose times are kept.
+const RECENT_MESSAGES: usize = 4096;
 
 /// How a process has used a service of its node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -25,7 +29,7 @@ pub struct ClientProcess {
     pub events: usize,
     /// The number of those that it has not read.
     pub unread: usize,
-    /// The number of those that it can still read.
+    /// The number of those that it can still read, without recent messages of cpg.
     pub pending: usize,
 }
 
@@ -35,6 +39,8 @@ pub(super) struct ClientProcesses {
     all: Option<Vec<ClientProcess>>,
     /// Those that connected for the first time since [`SimDaemons::take_new_processes`].
     new: Vec<u32>,
+    /// When messages of cpg were sent on each open connection, by its number.
+    messages: BTreeMap<u64, VecDeque<Duration>>,
 }
 
 impl ClientProcesses {
@@ -63,6 +69,7 @@ impl ClientProcesses {
 
     /// Its process closed a connection.
     pub(super) fn closed(&mut self, connection: &Connection, unread: usize) {
+        self.messages.remove(&connection.number);
         if let Some(process) = self.get(connection) {
             process.unread += unread;
         }
@@ -70,6 +77,7 @@ impl ClientProcesses {
 
     /// The daemon closed a connection.
     pub(super) fn lost(&mut self, connection: &Connection, unread: usize, now: Duration) {
+        self.messages.remove(&connection.number);
         if let Some(process) = self.get(connection) {
             process.unread += unread;
             process.lost = Some(now);
@@ -88,6 +96,14 @@ impl ClientProcesses {
     pub(super) fn event_sent(&mut self, connection: &Connection) {
         if let Some(process) = self.get(connection) {
             process.events += 1;
+        }
+    }
+
+    pub(super) fn message_sent(&mut self, connection: &Connection, now: Duration) {
+        if self.all.is_some() {
+            let times = self.messages.entry(connection.number).or_default();
+            times.truncate(RECENT_MESSAGES - 1);
+            times.push_front(now);
         }
     }
 
@@ -116,14 +132,17 @@ impl SimDaemons {
         std::mem::take(&mut self.processes.new)
     }
 
-    /// How the recorded processes have used each service, whether or not they still run.
-    pub fn client_processes(&mut self) -> Vec<ClientProcess> {
+    /// How the recorded processes have used each service, whether or not they still run. Messages after `since`
+    /// are recent.
+    pub fn client_processes(&mut self, since: Duration) -> Vec<ClientProcess> {
         let mut processes = self.processes.all.clone().unwrap_or_default();
         for (conn, connection) in &self.connections {
             if let Some(process) = find(&mut processes, connection) {
                 let unread = self.server.unread_events(*conn);
                 process.unread += unread;
-                process.pending += unread;
+                let times = self.processes.messages.get(&connection.number);
+                let recent = times.map_or(0, |times| times.partition_point(|&at| at > since));
+                process.pending += unread.saturating_sub(recent);
             }
         }
         processes

@@ -72,6 +72,7 @@ impl SimDaemons {
         self.trace.mark_unread(conn, unread);
         self.processes.closed(&connection, unread);
         self.held.remove(conn);
+        self.retries.disconnected(conn);
         self.flow_control.disconnected(conn, connection.node);
         let client = connection.number;
         self.cluster
@@ -92,16 +93,25 @@ impl SimDaemons {
         }
     }
 
-    /// Whether replies or events were dispatched to clients since the last call.
+    /// Whether a client may have been woken since the last call, or has to be served.
     pub fn take_activity(&mut self) -> bool {
-        std::mem::take(&mut self.activity)
+        let has_sent = std::mem::take(&mut self.activity);
+        (has_sent && self.schedule.is_none()) || self.server.has_input()
     }
 
-    /// Whether a client can only continue when virtual time advances, as one that retries after
-    /// `CS_ERR_TRY_AGAIN` from cpg.
-    pub fn needs_time(&mut self) -> bool {
-        self.flow_control
-            .needs_time(&self.cluster, &self.connections)
+    /// The processes whose library may return `CS_ERR_TRY_AGAIN` from `cpg_mcast_joined` without asking the
+    /// daemon: during flow control, or because the ring is full.
+    #[must_use]
+    pub fn refused_processes(&self) -> Vec<u32> {
+        let held = self.flow_control.held().chain(self.server.unserved());
+        let connections = held.filter_map(|conn| self.connections.get(&conn));
+        let multicasts = connections.filter(|connection| connection.service == Service::Cpg);
+        multicasts.map(|connection| connection.process).collect()
+    }
+
+    /// Whether requests are delayed that a client repeats without a pause after `CS_ERR_TRY_AGAIN`, so that it blocks.
+    pub fn delay_retries(&mut self, on: bool) {
+        self.retries.are_delayed = on;
     }
 
     /// All client connections, oldest first.

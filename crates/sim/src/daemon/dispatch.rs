@@ -4,7 +4,7 @@ use quorate_engine::NodeId;
 use quorate_ipc::Service;
 use quorate_ipc::server::ConnId;
 use quorate_proto::CsError::*;
-use quorate_proto::{BadRequest, status};
+use quorate_proto::{BadRequest, cpg, status};
 
 use super::node_services::NodeServices;
 use super::{Connection, DaemonError, SimDaemons};
@@ -23,12 +23,13 @@ impl SimDaemons {
     pub(super) fn dispatch_all(&mut self) -> Result<(), DaemonError> {
         loop {
             self.dispatch_outputs()?;
-            self.flow_control.update(&mut self.server, &self.cluster);
+            self.activity |= self.flow_control.update(&mut self.server, &self.cluster);
             if let Some((conn, bytes)) = self.flow_control.take_next(None) {
                 self.handle_request(conn, &bytes)?;
             } else if !self.apply_faults()? {
                 self.update_statistics();
                 self.trace_sent();
+                self.schedule_outputs();
                 return Ok(());
             }
         }
@@ -133,6 +134,7 @@ impl SimDaemons {
             self.processes.lost(&connection, unread, self.cluster.now());
             self.connections.remove(&conn);
             self.held.remove(conn);
+            self.retries.disconnected(conn);
             self.flow_control.disconnected(conn, node);
             self.server.close(conn);
         }
@@ -175,6 +177,7 @@ impl SimDaemons {
                     .refuses(connection.node, connection.service, bytes) =>
             {
                 self.trace_request(connection, bytes);
+                self.retries.refused(conn, self.cluster.now());
                 self.server.reply(conn, status(0, CS_ERR_TRY_AGAIN));
                 Ok(())
             }
@@ -243,9 +246,17 @@ impl SimDaemons {
                 answered.unwrap_or(Ok(()))?;
             }
             (Service::Cpg, Some(client)) => {
-                let cluster = &mut self.cluster;
-                self.flow_control
-                    .handle_request((server, conn), (cluster, client), bytes)?;
+                let request = cpg::Request::decode(bytes)?;
+                // Fails only if the connection is closed.
+                if let Ok(reply) = self.cluster.request_cpg(client, &request) {
+                    if reply.is_retry() {
+                        self.retries.refused(conn, self.cluster.now());
+                    }
+                    match reply.message {
+                        Some(message) => server.reply(conn, message),
+                        None => server.skip_reply(conn),
+                    }
+                }
             }
             (Service::VoteQuorum | Service::Cpg, None) => {}
         }

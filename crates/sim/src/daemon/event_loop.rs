@@ -94,6 +94,10 @@ impl SimDaemons {
             }
             self.dispatch_all()?;
         }
+        if self.server.is_in_lockstep() {
+            // All processes are blocked or have exited.
+            self.reap_closed()?;
+        }
         Ok(anything)
     }
 

@@ -96,13 +96,21 @@ impl SimDaemons {
         conn: ConnId,
         bytes: &[u8],
     ) -> Result<(), DaemonError> {
-        if let Some(at) = self.held.until(conn) {
-            // Requests of a connection stay in order.
+        let now = self.cluster.now();
+        let retry = self.retries.delay(conn, now).map(|delay| now + delay);
+        // Requests of a connection stay in order.
+        if let Some(at) = self.held.until(conn).or(retry) {
             self.held.delay(at, conn, bytes, false);
             self.cluster.wake_at(at);
             return Ok(());
         }
         self.apply_fault(conn, bytes)
+    }
+
+    /// When the last delayed request is due.
+    #[must_use]
+    pub fn delayed_until(&self) -> Option<Duration> {
+        self.held.delayed.last_key_value().map(|((at, _), _)| *at)
     }
 
     fn apply_fault(&mut self, conn: ConnId, bytes: &[u8]) -> Result<(), DaemonError> {

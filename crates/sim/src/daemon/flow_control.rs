@@ -6,16 +6,13 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use quorate_engine::{ClientId, NodeId};
+use quorate_engine::NodeId;
 use quorate_ipc::Service;
 use quorate_ipc::server::{ConnId, Server};
+use quorate_proto::cfg;
 use quorate_proto::cpg::Request;
-use quorate_proto::{BadRequest, cfg};
 
-use super::Connection;
-use crate::{Cluster, DaemonState};
-
-type Connections = BTreeMap<ConnId, Connection>;
+use crate::Cluster;
 
 /// libqb's values. While flow control is on, `cpg_mcast_joined` returns `CS_ERR_TRY_AGAIN` and
 /// all other functions block.
@@ -32,8 +29,6 @@ pub(super) struct FlowControl {
     held: BTreeSet<ConnId>,
     /// Requests that were received before flow control was on.
     queued: VecDeque<(ConnId, Vec<u8>)>,
-    /// A client has received `CS_ERR_TRY_AGAIN` or `CS_ERR_BUSY`.
-    retrying: bool,
 }
 
 impl FlowControl {
@@ -61,10 +56,8 @@ impl FlowControl {
     }
 
     /// Whether a request on a connection that is not held has to be repeated later.
-    pub(super) fn refuses(&mut self, node: NodeId, service: Service, bytes: &[u8]) -> bool {
-        let refuses = self.active.contains(&node) && is_flow_controlled(service, bytes);
-        self.retrying |= refuses;
-        refuses
+    pub(super) fn refuses(&self, node: NodeId, service: Service, bytes: &[u8]) -> bool {
+        self.active.contains(&node) && is_flow_controlled(service, bytes)
     }
 
     /// Takes the next queued request of a connection, or without one of any whose flow control is
@@ -79,8 +72,9 @@ impl FlowControl {
         self.queued.remove(found?)
     }
 
-    /// Switches flow control on and off, as each node requires.
-    pub(super) fn update(&mut self, server: &mut Server, cluster: &Cluster) {
+    /// Switches flow control on and off, as each node requires. Returns whether it has switched any off.
+    pub(super) fn update(&mut self, server: &mut Server, cluster: &Cluster) -> bool {
+        let mut has_ended = false;
         self.active
             .retain(|node| self.connections.contains_key(node));
         for (node, connections) in &self.connections {
@@ -96,39 +90,16 @@ impl FlowControl {
                     server.set_flow_control(*conn, ON);
                 } else if self.held.remove(conn) {
                     server.set_flow_control(*conn, OFF);
+                    has_ended = true;
                 }
             }
         }
+        has_ended
     }
 
-    /// Whether a client can't continue before virtual time advances. One that retries never blocks.
-    pub(super) fn needs_time(&mut self, cluster: &Cluster, connections: &Connections) -> bool {
-        let retries = |conn: &ConnId| {
-            let connection = connections.get(conn);
-            connection.is_some_and(|connection| {
-                connection.service == Service::Cpg
-                    && cluster.daemon_state(connection.node) != Some(DaemonState::Paused)
-            })
-        };
-        std::mem::take(&mut self.retrying) || self.held.iter().any(retries)
-    }
-
-    pub(super) fn handle_request(
-        &mut self,
-        (server, conn): (&mut Server, ConnId),
-        (cluster, client): (&mut Cluster, ClientId),
-        bytes: &[u8],
-    ) -> Result<(), BadRequest> {
-        let request = Request::decode(bytes)?;
-        // Fails only if the connection is closed.
-        if let Ok(reply) = cluster.request_cpg(client, &request) {
-            self.retrying |= reply.is_retry();
-            match reply.message {
-                Some(message) => server.reply(conn, message),
-                None => server.skip_reply(conn),
-            }
-        }
-        Ok(())
+    /// The connections whose flow control is on.
+    pub(super) fn held(&self) -> impl Iterator<Item = ConnId> {
+        self.held.iter().copied()
     }
 }
 

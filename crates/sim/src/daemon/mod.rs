@@ -50,6 +50,8 @@ mod event_loop;
 mod fault_injection;
 mod flow_control;
 mod node_services;
+mod retries;
+mod schedule;
 mod statistics;
 mod trace;
 
@@ -71,6 +73,9 @@ use client_process::ClientProcesses;
 use fault_injection::HeldMessages;
 use flow_control::FlowControl;
 use node_services::NodeServices;
+use retries::Retries;
+pub use schedule::Release;
+use schedule::Schedule;
 use trace::Trace;
 
 /// Maximum size of a connection's send queue in bytes: a few rounds of messages of a large group.
@@ -133,6 +138,9 @@ pub struct SimDaemons {
     closed: Vec<(ConnId, usize)>,
     client_conns: BTreeMap<ClientId, ConnId>,
     flow_control: FlowControl,
+    retries: Retries,
+    /// Holds what clients are sent, if the seed decides when they receive it.
+    schedule: Option<Schedule>,
     activity: bool,
     held: HeldMessages,
     trace: Trace,
@@ -176,6 +184,8 @@ impl SimDaemons {
             closed: Vec::new(),
             client_conns: BTreeMap::new(),
             flow_control: FlowControl::default(),
+            retries: Retries::default(),
+            schedule: None,
             activity: false,
             held: HeldMessages::default(),
             trace: Trace::default(),

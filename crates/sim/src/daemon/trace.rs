@@ -86,6 +86,9 @@ impl SimDaemons {
             self.cluster.record_on(connection.node, event);
         }
         self.processes.event_sent(&connection);
+        if event.name.ends_with("deliver") {
+            self.processes.message_sent(&connection, self.cluster.now());
+        }
         if let Some(events) = &mut self.trace.events {
             let (node, read) = (connection.node, true);
             events.push((sent.conn, Delivered { node, event, read }));

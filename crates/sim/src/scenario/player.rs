@@ -51,6 +51,8 @@ pub struct Player<'a> {
     begin: Duration,
     /// Matching calls since the previous step.
     calls: u64,
+    /// The last step, if its expectations are examined once the cluster is idle.
+    unverified: Option<&'a Step>,
     /// The conditions of the last step that have not held.
     conditions: &'a [Condition],
     attempt: Attempt,
@@ -74,6 +76,7 @@ impl<'a> Player<'a> {
             previous: Duration::ZERO,
             begin: Duration::ZERO,
             calls: 0,
+            unverified: None,
             conditions: &[],
             attempt: Attempt::Due,
             retries: false,
@@ -98,6 +101,9 @@ impl<'a> Player<'a> {
     /// When the next step is due.
     #[must_use]
     pub fn due(&self) -> Due {
+        if self.unverified.is_some() {
+            return Due::Idle;
+        }
         if let Some(condition) = self.conditions.first() {
             let end = self.previous + condition.within;
             return match (&condition.kind, &self.attempt) {
@@ -118,6 +124,42 @@ impl<'a> Player<'a> {
             Some(When::Idle) => Due::Idle,
             Some(When::Call(_)) => Due::Call,
         }
+    }
+
+    /// The number of steps that have run.
+    #[must_use]
+    pub fn position(&self) -> usize {
+        self.next
+    }
+
+    /// The step that waits and what it waits for, as text; `None` after the last step.
+    #[must_use]
+    pub fn waits_for(&self) -> Option<String> {
+        let (line, what) = match (self.unverified, self.conditions.first()) {
+            (Some(step), _) => (step.line, "when the cluster is idle".to_owned()),
+            (None, Some(condition)) => match condition.kind {
+                ConditionKind::Connected(_) => (condition.line, format!("when {condition}")),
+                ConditionKind::Command(_) => {
+                    (condition.line, format!("when '{condition}' succeeds"))
+                }
+            },
+            (None, None) => {
+                let step = self.scenario.steps.get(self.next)?;
+                let what = match (&step.when, self.due()) {
+                    (When::Call(Trigger { function, nth, .. }), _) => {
+                        let (name, calls) = (function.name, self.calls);
+                        format!("at call {nth} of {name}, and there have been {calls}")
+                    }
+                    (_, Due::At(at)) => format!("at {at:?}"),
+                    _ => "when the cluster is idle and programs have settled".to_owned(),
+                };
+                (step.line, what)
+            }
+        };
+        Some(format!(
+            "the step at {} is due {what}",
+            self.scenario.place(line)
+        ))
     }
 
     /// The absolute time of a later step, before which the next one has to run.
@@ -149,7 +191,7 @@ impl<'a> Player<'a> {
     }
 
     /// Counts a program's call. Returns `true` if the next step has to [run](Self::run_step) now.
-    pub fn on_call(&mut self, call: &Call) -> bool {
+    pub fn on_call(&mut self, cluster: &mut Cluster, call: &Call) -> bool {
         let when = self.scenario.steps.get(self.next).map(|step| &step.when);
         let Some(When::Call(Trigger {
             nodes,
@@ -159,11 +201,18 @@ impl<'a> Player<'a> {
         else {
             return false;
         };
-        let counts = *function == call.function;
-        if counts && (nodes.is_empty() || nodes.contains(&call.node)) {
-            self.calls += 1;
+        let matches =
+            *function == call.function && (nodes.is_empty() || nodes.contains(&call.node));
+        // The previous step lasts while the cluster changes.
+        if !matches || (self.unverified.is_some() && !cluster.is_stable()) {
+            return false;
         }
-        self.calls == *nth
+        self.calls += 1;
+        let is_due = self.calls >= *nth && self.conditions.is_empty();
+        if is_due && self.unverified.is_some() {
+            self.run_step(cluster);
+        }
+        is_due
     }
 
     /// Skips a step whose call will not come, and reports a failure.
@@ -299,6 +348,22 @@ impl<'a> Player<'a> {
     /// Advances the cluster until the next step is due and runs the step. A step that waits for a
     /// call runs at once.
     pub fn run_step(&mut self, cluster: &mut Cluster) {
+        if self.due() == Due::Idle {
+            cluster.run_until_idle();
+        }
+        self.start_step(cluster);
+        if self.unverified.is_some() {
+            cluster.run_until_idle();
+            self.verify(cluster);
+        }
+    }
+
+    /// As [`run_step`](Self::run_step), but does not advance until the cluster is idle, which would skip the timeouts of
+    /// programs. The caller does, and calls [`verify_if_idle`](Self::verify_if_idle) after each event.
+    pub fn start_step(&mut self, cluster: &mut Cluster) {
+        if self.unverified.is_some() {
+            return self.verify(cluster);
+        }
         if let Some(condition) = self.conditions.first() {
             if let Due::At(at) = self.due() {
                 cluster.run_until(at);
@@ -316,8 +381,7 @@ impl<'a> Player<'a> {
                 }
                 cluster.run_until(at);
             }
-            Due::Idle => cluster.run_until_idle(),
-            Due::Call | Due::Command | Due::Finished => {}
+            Due::Idle | Due::Call | Due::Command | Due::Finished => {}
         }
         self.advance(cluster);
         self.carry_out(cluster, step);
@@ -367,17 +431,29 @@ impl<'a> Player<'a> {
         }));
     }
 
-    fn carry_out(&mut self, cluster: &mut Cluster, step: &Step) {
+    fn carry_out(&mut self, cluster: &mut Cluster, step: &'a Step) {
+        self.unverified = Some(step);
         if let Some(operation) = &step.operation {
             if let Err(error) = cluster.operate(operation) {
                 let failure = Some(error.to_string());
                 self.check(cluster, step.line, "the step is carried out", failure);
             }
             if step.when == When::Idle && !step.expect.is_empty() {
-                cluster.run_until_idle();
+                return;
             }
         }
-        for expectation in &step.expect {
+        self.verify(cluster);
+    }
+
+    /// Examines the expectations that wait for an idle cluster, if it is idle.
+    pub fn verify_if_idle(&mut self, cluster: &Cluster) {
+        if self.unverified.is_some() && cluster.is_idle() {
+            self.verify(cluster);
+        }
+    }
+
+    fn verify(&mut self, cluster: &Cluster) {
+        for expectation in self.unverified.take().iter().flat_map(|step| &step.expect) {
             for node in nodes_in(expectation, cluster) {
                 let differences = differences(expectation, cluster, node);
                 let failure = (!differences.is_empty()).then(|| differences.join("; "));

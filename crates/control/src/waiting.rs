@@ -1,0 +1,106 @@
+//! Explains what a run waits for: after a time-out, and if it may never end.
+
+use std::time::{Duration, Instant};
+
+use quorate_sim::scenario::Due;
+
+use crate::driver::{Driver, Pace};
+use crate::process;
+
+/// The real time after which a wait that nothing bounds is reported.
+const REAL_LIMIT: Duration = Duration::from_secs(5);
+
+/// The same in virtual time, for a cluster that does not become idle.
+const VIRTUAL_LIMIT: Duration = Duration::from_secs(600);
+
+/// How long the scenario has stayed at one step.
+#[derive(Debug, Default)]
+pub(crate) struct Stall {
+    step: usize,
+    began_at: Duration,
+    /// Since when nothing has bounded the wait.
+    unbounded_since: Option<Instant>,
+    is_reported: bool,
+}
+
+impl Driver<'_> {
+    /// What the scenario waits for, and what keeps it waiting: `the step at FILE:LINE waits for …`.
+    #[must_use]
+    pub fn waits_for(&self) -> String {
+        let step = self.player.waits_for();
+        let Some(step) = step else {
+            return match self.is_past_settling() {
+                true => "the scenario is over, and the run waits for the program to exit".into(),
+                false => format!("the end of the scenario waits for {}", self.obstacle()),
+            };
+        };
+        match self.player.due() {
+            Due::Call | Due::Finished => step,
+            Due::Idle | Due::At(_) | Due::Command => {
+                format!(
+                    "{step}; at {:?} it waits for {}",
+                    self.cluster().now(),
+                    self.obstacle()
+                )
+            }
+        }
+    }
+
+    fn is_past_settling(&self) -> bool {
+        self.cluster().now() >= self.settling.end() || self.is_settled()
+    }
+
+    fn obstacle(&self) -> String {
+        let is_real = self.in_real_time || matches!(self.pace(), Pace::Real(_));
+        if let Some(process) = self.idle.computing().filter(|_| !is_real) {
+            format!("{} (pid {process}) to block", process::name(process))
+        } else if !self.cluster().is_stable() {
+            "the cluster to finish a change".into()
+        } else if is_real {
+            "virtual time, which passes as real time does".into()
+        } else if matches!(self.player.due(), Due::Idle | Due::Finished) {
+            format!("programs to settle, until {:?}", self.settling.end())
+        } else {
+            "virtual time, which stops whenever a program runs".into()
+        }
+    }
+
+    /// Adds a [notice](Self::take_notices), once for each step, if the run may never end. Returns when to call this again.
+    pub(crate) fn report_stall(&mut self) -> Option<Duration> {
+        let (step, now) = (self.player.position(), self.cluster().now());
+        if step != self.stall.step {
+            self.stall = Stall {
+                step,
+                began_at: now,
+                ..Stall::default()
+            };
+        }
+        // Without a scenario, a run is meant to last as long as its program.
+        let has_scenario = self.pace() == Pace::Idle || step > 0;
+        let is_unbounded = match self.player.due() {
+            _ if self.stall.is_reported => return None,
+            Due::Call => true,
+            Due::Finished => has_scenario && self.is_past_settling(),
+            Due::Idle if self.cluster().is_stable() => false,
+            Due::Idle => {
+                self.cluster().next_event_at().is_none()
+                    || now >= self.stall.began_at + VIRTUAL_LIMIT
+            }
+            Due::At(_) | Due::Command => false,
+        };
+        if is_unbounded {
+            self.stall.unbounded_since.get_or_insert_with(Instant::now);
+        }
+        let rest = REAL_LIMIT.saturating_sub(self.stall.unbounded_since?.elapsed());
+        if rest.is_zero() {
+            self.stall.is_reported = true;
+            let remedy = match self.player.due() {
+                Due::Finished => "--stop-at-end ends a daemon",
+                _ => "--timeout limits the run",
+            };
+            let notice = format!("this run may never end: {}; {remedy}", self.waits_for());
+            self.notices.push(notice);
+        }
+        Some(rest)
+    }
+}

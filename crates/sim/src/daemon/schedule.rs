@@ -1,0 +1,203 @@
+//! The seeded schedule: when, in which order and in which batches clients receive what the daemons send.
+//!
+//! The server holds all outputs ([lockstep](quorate_ipc::server::Server::begin_lockstep)). The seed has the freedom that
+//! a real machine has, and no more:
+//!
+//! * Each connection keeps its order. Connections and nodes have none among each other.
+//! * An event is late by at most a hundredth of the token timeout, far within the margin of any lease.
+//! * A process that receives a reply has received all earlier events, on all its connections.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use quorate_engine::NodeId;
+use quorate_ipc::server::{ConnId, Held, HeldKind};
+use quorate_random::Rng;
+
+use super::SimDaemons;
+
+/// The longest delay of an event, whatever the token timeout is.
+const MAX_DELAY: Duration = Duration::from_millis(20);
+
+/// The percentages of the longest delay, of which each node has one as its own limit.
+const NODE_DELAYS: [u32; 4] = [0, 1, 10, 100];
+
+/// The probabilities in percent that a process receives all its events together, of which each run has one.
+const TOGETHER: [usize; 3] = [0, 25, 75];
+
+/// The held outputs of all connections.
+#[derive(Debug)]
+pub(super) struct Schedule {
+    seed: u64,
+    rng: Rng,
+    together: usize,
+    /// None is empty.
+    queues: BTreeMap<ConnId, Queue>,
+}
+
+#[derive(Debug)]
+struct Queue {
+    process: u32,
+    /// Each with the time from which it may be released.
+    outputs: VecDeque<(Duration, HeldKind)>,
+    /// When the last one was held.
+    last_at: Option<Duration>,
+}
+
+/// Outputs that wake one process.
+#[derive(Debug)]
+pub struct Release {
+    process: u32,
+    outputs: Vec<ConnId>,
+}
+
+impl Release {
+    /// The process.
+    #[must_use]
+    pub fn process(&self) -> u32 {
+        self.process
+    }
+
+    /// Whether there are several outputs, of which the first must not let the process run.
+    #[must_use]
+    pub fn is_batch(&self) -> bool {
+        self.outputs.len() > 1
+    }
+}
+
+impl Schedule {
+    fn new(seed: u64) -> Self {
+        let mut rng = Rng::new(seed ^ u64::from_be_bytes(*b"schedule"));
+        Self {
+            seed: rng.next_u64(),
+            together: rng.pick(&TOGETHER),
+            rng,
+            queues: BTreeMap::new(),
+        }
+    }
+
+    /// The longest delay of a node's events.
+    fn delay_of(&self, node: NodeId, token: Duration) -> Duration {
+        let percent = Rng::new(self.seed ^ u64::from(node.0)).pick(&NODE_DELAYS);
+        (token / 100).min(MAX_DELAY) * percent / 100
+    }
+
+    fn add(&mut self, held: Held, now: Duration, longest: Duration) {
+        let queue = self.queues.entry(held.conn).or_insert_with(|| Queue {
+            process: held.process,
+            outputs: VecDeque::new(),
+            last_at: None,
+        });
+        // Events of the same moment have the same delay.
+        let is_first = queue.last_at.replace(now) != Some(now);
+        let mut due = now;
+        match held.kind {
+            HeldKind::Event if is_first => due += self.rng.below(longest),
+            HeldKind::Close => queue.outputs.iter_mut().for_each(|output| output.0 = now),
+            HeldKind::Event | HeldKind::Reply | HeldKind::Switch => {}
+        }
+        let due = queue.outputs.back().map_or(due, |last| last.0.max(due));
+        queue.outputs.push_back((due, held.kind));
+    }
+
+    fn next(&self) -> Option<Duration> {
+        let first = |queue: &Queue| Some(queue.outputs.front()?.0);
+        self.queues.values().filter_map(first).min()
+    }
+
+    /// Takes the first output of a random connection that `is_ready`. If `with_all`, all outputs of its process up to a reply
+    /// precede it.
+    fn choose(
+        &mut self,
+        is_ready: impl Fn(&Queue) -> bool,
+        with_all: impl FnOnce(&mut Rng) -> bool,
+    ) -> Option<Release> {
+        let ready = self.queues.iter().filter(|(_, queue)| is_ready(queue));
+        let ready: Vec<_> = ready.map(|(conn, queue)| (*conn, queue.process)).collect();
+        let (chosen, process) = (!ready.is_empty()).then(|| self.rng.pick(&ready))?;
+        let mut outputs = Vec::new();
+        if with_all(&mut self.rng) {
+            let queues = self.queues.iter_mut();
+            for (conn, queue) in queues.filter(|(_, queue)| queue.process == process) {
+                let count = queue.reply().unwrap_or(queue.outputs.len());
+                outputs.extend(queue.outputs.drain(..count).map(|_| *conn));
+            }
+        }
+        let rest = self.queues.get_mut(&chosen);
+        outputs.extend(rest.and_then(|queue| queue.outputs.pop_front().map(|_| chosen)));
+        self.queues.retain(|_, queue| !queue.outputs.is_empty());
+        Some(Release { process, outputs })
+    }
+}
+
+impl Queue {
+    /// The position of the first reply.
+    fn reply(&self) -> Option<usize> {
+        let mut outputs = self.outputs.iter();
+        outputs.position(|(_, kind)| *kind == HeldKind::Reply)
+    }
+}
+
+impl SimDaemons {
+    /// Holds all replies, events and closed connections from now on, until the caller chooses and
+    /// [releases](Self::release) them. The caller [serves](Self::serve) clients only while all of them are blocked.
+    pub fn schedule_by(&mut self, seed: u64) {
+        self.server.begin_lockstep();
+        self.schedule = Some(Schedule::new(seed));
+    }
+
+    /// Gives new outputs their times.
+    pub(super) fn schedule_outputs(&mut self) {
+        let Some(schedule) = &mut self.schedule else {
+            return;
+        };
+        for held in self.server.take_held() {
+            let node = self.connections.get(&held.conn).map(|held| held.node);
+            let token = |node| self.cluster.running_config(node).timing().token;
+            let longest = node.map(|node| schedule.delay_of(node, token(node)));
+            schedule.add(held, self.cluster.now(), longest.unwrap_or_default());
+        }
+    }
+
+    /// When the next held output is due.
+    #[must_use]
+    pub fn next_release(&self) -> Option<Duration> {
+        self.schedule.as_ref()?.next()
+    }
+
+    /// Whether a request, a reply or an event is due that the caller has not served or released.
+    #[must_use]
+    pub fn is_holding_back(&self) -> bool {
+        let mut queues = self.schedule.iter().flat_map(|all| all.queues.values());
+        self.server.has_input()
+            || queues.any(|queue| queue.reply().is_some())
+            || self
+                .next_release()
+                .is_some_and(|at| at <= self.cluster.now())
+    }
+
+    /// Chooses one of the held replies.
+    pub fn choose_reply(&mut self) -> Option<Release> {
+        let has_reply = |queue: &Queue| queue.reply().is_some();
+        self.schedule.as_mut()?.choose(has_reply, |_| true)
+    }
+
+    /// Chooses one of the outputs that are due, alone or with the others of its process.
+    pub fn choose_events(&mut self) -> Option<Release> {
+        let (now, schedule) = (self.cluster.now(), self.schedule.as_mut()?);
+        let is_due = |queue: &Queue| queue.outputs.front().is_some_and(|first| first.0 <= now);
+        let together = schedule.together;
+        schedule.choose(is_due, |rng| rng.chance(together))
+    }
+
+    /// Sends what was chosen. Faults react to it in the next [`with_cluster`](Self::with_cluster).
+    pub fn release(&mut self, release: Release) {
+        let outputs = release.outputs.into_iter();
+        outputs.for_each(|conn| self.server.release(conn));
+    }
+
+    /// The process that was woken while clients were served in lockstep.
+    pub fn take_woken(&mut self) -> Option<u32> {
+        self.server.take_woken()
+    }
+}

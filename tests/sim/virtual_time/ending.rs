@@ -1,0 +1,135 @@
+//! Scenarios end although their programs never rest; a run that does not end says what it waits for.
+
+use std::io::{BufRead as _, BufReader};
+
+use quorate_testkit::command::{errors, printed, spawn};
+use quorate_testkit::{Process, Suite, add_tests};
+
+use super::member::{self, Run, program};
+
+const TO_THE_END: [&str; 3] = ["--stop-at-end", "--timeout", "60"];
+
+const STEPS: &str = r#"[cluster]
+nodes = 3
+[[step]]
+at = "1s"
+kill = 3
+[[step]]
+expect = { node = 1, members = [1, 2] }
+"#;
+
+/// A call that `member` does not make.
+const NEVER_DUE: &str = r#"[cluster]
+nodes = 3
+[[step]]
+on_call = { function = "cpg_leave" }
+kill = 3
+"#;
+
+const SCHEDULES: [&str; 2] = ["", "schedule = \"seeded\"\n"];
+
+pub(crate) fn run_all(suite: &mut Suite) {
+    add_tests!(
+        suite,
+        &member::requirements(),
+        [
+            heartbeats_end_after_settle_time,
+            endless_echoes_let_scenario_end,
+            retries_without_pause_let_time_pass,
+            timeout_names_waiting_step,
+            endless_run_is_reported
+        ]
+    );
+}
+
+/// The time in microseconds of the last line that contains a text.
+fn last(printed: &str, text: &str) -> u64 {
+    let line = printed.lines().rfind(|line| line.contains(text));
+    let time = line.and_then(|line| line.split(' ').next()?.parse().ok());
+    time.unwrap_or_else(|| panic!("no '{text}' in {printed}"))
+}
+
+fn heartbeats_end_after_settle_time() {
+    for schedule in SCHEDULES {
+        let run = Run::new(&format!("{schedule}{STEPS}"));
+        let printed = printed(&run.output(&TO_THE_END, 2, &[program(), "heartbeat"]));
+        // Five seconds before the last step, and five after it.
+        let lasted = last(&printed, "beat") - last(&printed, "ring of 2");
+        assert!((8_000_000..=11_000_000).contains(&lasted), "{printed}");
+    }
+}
+
+/// A message is in flight whenever the programs are blocked.
+fn endless_echoes_let_scenario_end() {
+    for schedule in SCHEDULES {
+        let steps = STEPS.replace("at = \"1s\"\n", "");
+        let run = Run::new(&format!("settle = \"100ms\"\n{schedule}{steps}"));
+        let printed = printed(&run.output(&TO_THE_END, 2, &[program(), "echo"]));
+        assert_eq!(printed.matches("ring of 2").count(), 2, "{printed}");
+    }
+}
+
+fn retries_without_pause_let_time_pass() {
+    for schedule in SCHEDULES {
+        let run = Run::new(&format!("{schedule}{STEPS}"));
+        let output = run.output(&TO_THE_END, 3, &[program(), "spin"]);
+        let text = printed(&output);
+        assert!(
+            last(&text, "message from") > last(&text, "group of 2"),
+            "{text}"
+        );
+        assert!(
+            !errors(&output).contains("real time"),
+            "{}",
+            errors(&output)
+        );
+        let output = run.output(&TO_THE_END, 1, &[program(), "rejoin"]);
+        assert!(printed(&output).contains("joined again: 1"));
+        assert!(
+            !errors(&output).contains("real time"),
+            "{}",
+            errors(&output)
+        );
+    }
+}
+
+fn timeout_names_waiting_step() {
+    let settles_for_a_day = format!("settle = \"86400s\"\n{STEPS}");
+    let cases = [
+        (
+            NEVER_DUE,
+            "the step at scenario.toml:3 is due at call 1 of cpg_leave, and there have been 0",
+        ),
+        (
+            &settles_for_a_day,
+            "the step at scenario.toml:7 is due when the cluster is idle and programs have settled",
+        ),
+        (STEPS, "the scenario is over"),
+    ];
+    for (scenario, expected) in cases {
+        let output = Run::new(scenario).output(&["--timeout", "2"], 2, &[program(), "heartbeat"]);
+        assert!(!output.status.success());
+        assert!(errors(&output).contains(expected), "{}", errors(&output));
+    }
+}
+
+fn endless_run_is_reported() {
+    let cases = [(NEVER_DUE, "call 1 of cpg_leave"), (STEPS, "--stop-at-end")];
+    let started = cases.map(|(scenario, expected)| {
+        let run = Run::new(scenario);
+        let mut child = spawn(&mut run.command(&["--timeout", "60"], 1, &[program(), "silent"]));
+        let errors = child.stderr.take().expect("standard error is a pipe");
+        (Process::new(child), run, BufReader::new(errors), expected)
+    });
+    for (_process, _run, errors, expected) in started {
+        let line = errors
+            .lines()
+            .next()
+            .and_then(Result::ok)
+            .unwrap_or_default();
+        assert!(
+            line.contains("may never end") && line.contains(expected),
+            "{line}"
+        );
+    }
+}

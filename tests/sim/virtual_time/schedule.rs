@@ -1,0 +1,125 @@
+//! In a seeded scenario the seed, and nothing else, decides in which order programs receive their events.
+
+use std::collections::BTreeSet;
+
+use quorate_testkit::command::printed;
+use quorate_testkit::{Library, Suite, add_tests};
+
+use super::member::{self, Run, program};
+use super::waits::keep_processors_busy;
+
+/// Every way to wake a program: handshakes, replies that wait for a paused node, events, closed connections, timeouts.
+const HISTORY: &str = r#"
+schedule = "seeded"
+settle = "2s"
+[cluster]
+nodes = 3
+[[step]]
+at = "1500ms"
+partition = [[1], [2, 3]]
+[[step]]
+heal = true
+[[step]]
+on_call = { function = "cpg_mcast_joined", nth = 2 }
+restart = 2
+[[step]]
+pause = 3
+[[step]]
+resume = 3
+"#;
+
+const KILL: &str = r#"
+schedule = "seeded"
+[cluster]
+nodes = 3
+[[step]]
+kill = 3
+"#;
+
+pub(crate) fn run_all(suite: &mut Suite) {
+    let needs = member::requirements();
+    add_tests!(
+        suite,
+        &needs,
+        [same_seed_repeats_run, seeds_choose_orders_and_batches]
+    );
+    add_tests!(
+        suite,
+        &needs.clone().ours(),
+        [same_seed_repeats_run_with_our_libraries]
+    );
+    add_tests!(
+        suite,
+        &needs.program("corosync-quorumtool"),
+        [same_seed_repeats_script_with_parallel_children]
+    );
+}
+
+fn output(run: &Run, seed: u32, nodes: u32, program: &[&str]) -> String {
+    let options = [
+        "--stop-at-end",
+        "--timeout",
+        "120",
+        "--seed",
+        &seed.to_string(),
+    ];
+    printed(&run.output(&options, nodes, program))
+}
+
+fn assert_repeats(run: &Run, program: &[&str]) {
+    let is_long = std::env::var_os("QUORATE_LONG").is_some();
+    let (seeds, runs) = if is_long { (4, 50) } else { (2, 4) };
+    let _busy = keep_processors_busy();
+    for seed in 0..seeds {
+        let first = [output(run, seed, 3, program), run.log()];
+        assert!(first[0].lines().count() > 20, "{}", first[0]);
+        for number in 1..runs {
+            let again = [output(run, seed, 3, program), run.log()];
+            for (first, again) in first.iter().zip(&again) {
+                let differing = first.lines().zip(again.lines()).find(|(a, b)| a != b);
+                assert!(first == again, "seed {seed}, run {number}: {differing:#?}");
+            }
+        }
+    }
+}
+
+fn same_seed_repeats_run() {
+    assert_repeats(&Run::new(HISTORY), &[program(), "heartbeat"]);
+}
+
+fn same_seed_repeats_run_with_our_libraries() {
+    let mut run = Run::new(HISTORY);
+    run.library = Library::Ours;
+    assert_repeats(&run, &[program(), "heartbeat"]);
+}
+
+fn same_seed_repeats_script_with_parallel_children() {
+    let script = "q() { corosync-quorumtool -s 2>&1 | grep -c Yes; }; while :; do q & q; wait; sleep 3; done";
+    let steps = KILL.replace("kill = 3", "at = \"4s\"\npartition = [[1], [2, 3]]");
+    assert_repeats(&Run::new(&steps), &["sh", "-c", script]);
+}
+
+fn seeds_choose_orders_and_batches() {
+    let run = Run::new(KILL);
+    let mut seen = BTreeSet::new();
+    let wanted = [
+        "cpg first",
+        "quorum first",
+        "together",
+        "node 1 first",
+        "node 2 first",
+    ];
+    for seed in 0..60 {
+        let text = output(&run, seed, 3, &[program(), "silent"]);
+        let (_, after) = text.split_once("lost corosync").expect("node 3 is killed");
+        let at = |line: &str| after.find(line).unwrap_or_else(|| panic!("{line}: {text}"));
+        let is_cpg_first = at("node 1: group of 2") < at("node 1: ring of 2");
+        seen.insert(wanted[usize::from(!is_cpg_first)]);
+        seen.extend(after.contains("node 1: together").then_some(wanted[2]));
+        seen.insert(wanted[3 + usize::from(at("node 2: group") < at("node 1: group"))]);
+        if seen.len() == wanted.len() {
+            return;
+        }
+    }
+    panic!("only {seen:?}");
+}
