@@ -43,6 +43,7 @@ pub mod replay;
 pub mod scenario;
 pub mod search;
 mod services;
+pub mod synchrony;
 mod timeline;
 
 pub use client_event::{ClientEvent, ClientTrace, Delivered};
@@ -60,4 +61,5 @@ pub use quorate_conf::{self as config, SourceSpan, escape, escape_xml, input};
 use quorate_random as rng;
 pub use quorate_scenario::api::Argument;
 use quorate_scenario::client_event;
+pub use services::Progress;
 pub use services::cpg::CpgReply;

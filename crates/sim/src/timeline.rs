@@ -43,6 +43,8 @@ pub(crate) struct Timeline {
     last_number: u64,
     /// Decides how long things take.
     pub(crate) rng: Rng,
+    /// Whether the seed also decides on losses, see [`Cluster::set_seeded`](crate::Cluster::set_seeded).
+    pub(crate) is_seeded: bool,
     pub(crate) log: Vec<Record>,
 }
 
@@ -54,6 +56,7 @@ impl Timeline {
             scheduled: 0,
             last_number: 0,
             rng: Rng::new(seed),
+            is_seeded: false,
             log: Vec::new(),
         }
     }

@@ -12,6 +12,7 @@ use crate::config::NodeConfig;
 use crate::fault::{Fault, Faults};
 use crate::log::{LogEvent, format};
 use crate::node::Node;
+use crate::services::Progress;
 use crate::services::cmap::statistics::Counters;
 use crate::services::cpg::CpgReply;
 use crate::timeline::Event;
@@ -147,7 +148,30 @@ impl Cluster {
     #[must_use]
     pub fn is_flow_controlled(&self, node: NodeId) -> bool {
         self.known(node)
-            .is_ok_and(|node| self.delivery.is_flow_controlled(node))
+            .is_ok_and(|node| self.delivery.is_flow_controlled(node, self.now()))
+    }
+
+    /// Lets a node behave for this time as if its send queue were full: it [refuses cpg
+    /// requests](Self::is_flow_controlled), and still delivers messages. A stop ends that.
+    ///
+    /// # Errors
+    ///
+    /// If the node is unknown or down.
+    pub fn flow_control(&mut self, node: NodeId, time: Duration) -> Result<(), OperationError> {
+        let (node, until) = (self.running(node)?, self.now() + time);
+        let text = format!("flow control refuses multicasts for {time:?}");
+        self.timeline
+            .record(node, LogEvent::Fault { client: None, text });
+        self.delivery.fill_queue(node, until);
+        self.wake_at(until);
+        Ok(())
+    }
+
+    /// What a node has received so far; nothing if it is unknown.
+    #[must_use]
+    pub fn progress(&self, node: NodeId) -> Progress {
+        let progress = self.known(node).map(|node| self.services.progress(node));
+        progress.unwrap_or_default()
     }
 
     /// Starts a timer of a service and returns its number for [`TimerExpired`](super::OutputKind::TimerExpired). A

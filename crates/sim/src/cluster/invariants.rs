@@ -55,6 +55,10 @@ pub enum ViolationKind {
         /// `ring`, `quorate` or `expected votes`.
         what: &'static str,
     },
+    /// The nodes receive rings and cpg's messages as extended virtual synchrony requires. No
+    /// configuration allows otherwise: this is a defect of the simulation.
+    #[error("extended virtual synchrony: {0}")]
+    Synchrony(crate::synchrony::Error),
 }
 
 struct Rings<'a>(&'a [(RingId, Vec<NodeId>)]);
@@ -169,7 +173,7 @@ impl Invariants {
         }
     }
 
-    fn violated(&mut self, kind: ViolationKind, timeline: &mut Timeline) {
+    pub(super) fn violated(&mut self, kind: ViolationKind, timeline: &mut Timeline) {
         let text = kind.to_string();
         timeline.record(None, LogEvent::Violation { text });
         let (at, seed) = (timeline.now(), self.seed);

@@ -76,6 +76,13 @@ impl Cluster {
         cluster
     }
 
+    /// Lets the seed decide what corosync leaves open when a ring breaks: which side receives the
+    /// last messages, when each side notices, and whether intermediate rings form. Otherwise all
+    /// members receive a message or none, and all sides notice as soon as the timeouts allow.
+    pub fn set_seeded(&mut self, seeded: bool) {
+        self.timeline.is_seeded = seeded;
+    }
+
     /// Adds nodes that a later corosync.conf has, so that programs on them can start earlier.
     pub fn add_nodes(&mut self, nodes: impl IntoIterator<Item = NodeId>) {
         for id in nodes {
@@ -280,6 +287,8 @@ impl Cluster {
     pub fn replay_rings(&mut self, rings: Vec<RecordedRing>) {
         self.membership.cancel_next_rings();
         self.delivery.forget_sent_before();
+        // A recording has neither all rings nor who received the last messages of each.
+        (self.timeline.is_seeded, self.services.checker) = (false, None);
         self.recording = Some(Recording::schedule(rings, &mut self.timeline));
     }
 
@@ -317,6 +326,7 @@ impl Cluster {
     }
 
     fn form(&mut self, members: &[Node], recorded: Option<RecordedRing>) {
+        self.with_delivery(|delivery, cx| delivery.recover(members, cx));
         let id = recorded.as_ref().map(|recorded| recorded.id);
         let new = self.membership.form(members, id, &mut self.timeline);
         self.invariants.check_sequence(&new, &mut self.timeline);
@@ -377,7 +387,7 @@ impl Cluster {
         self.with_devices(|devices, cx| devices.node_stopped(node, cx));
         self.on(node, |corosync| corosync.exit(exit));
         self.delivery.stopped(node);
-        self.membership.stopped(node, exit == Exit::Clean);
+        self.membership.remove(node, exit == Exit::Clean);
         self.network.set_state(node, DaemonState::Down);
         self.network_changed();
     }
@@ -401,10 +411,9 @@ impl Cluster {
     }
 
     fn update_rings(&mut self) {
-        let whole_again = self
-            .membership
-            .update_rings(&self.network, self.timeline.now());
-        self.with_delivery(|delivery, cx| delivery.rings_changed(&whole_again, cx));
+        self.membership
+            .update_rings(&self.network, &mut self.timeline);
+        self.with_delivery(|delivery, cx| delivery.rings_changed(cx));
         if self.recording.is_none() {
             self.membership
                 .schedule_next_rings(&self.network, &mut self.timeline);
@@ -414,6 +423,10 @@ impl Cluster {
     }
 
     fn check_invariants(&mut self) {
+        if let Some(error) = self.services.outbox.violation.take() {
+            self.invariants
+                .violated(ViolationKind::Synchrony(error), &mut self.timeline);
+        }
         if std::mem::take(&mut self.services.outbox.has_quorum_changed) {
             self.invariants.changed();
         }

@@ -3,12 +3,17 @@
 //! A message waits in its node's [`SendQueue`] until the token arrives, gets its place in the
 //! ring's [`Order`], and is delivered to the [`Services`] of all members before the token returns.
 //! Replies to it are sent in the next round.
+//!
+//! In a seeded cluster it reaches its sender first, and is in [`Transit`] to the others for a
+//! while; [`broken_ring`] decides who gets it if the ring breaks meanwhile.
 
+mod broken_ring;
 mod order;
 mod send_queue;
 mod token;
+mod transit;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quorate_engine::NodeId;
@@ -18,13 +23,23 @@ use crate::network::Network;
 use crate::node::{Node, PerNode};
 use crate::rng::Rng;
 use crate::services::cmap::statistics::Counters;
-use crate::services::{Outgoing, Phase, Services};
+use crate::services::{Message, Phase, Services};
 use crate::timeline::{Event, Timeline};
+use broken_ring::LastToken;
 use order::{Entry, Order};
-use send_queue::{Payload, SendQueue};
+use send_queue::SendQueue;
+use transit::Transit;
 
 /// The minimum duration of a token round; a random part of up to the same length is added.
 const TOKEN_ROTATION: Duration = Duration::from_micros(100);
+
+/// In a seeded cluster, one round in this many is slow, as after a retransmission. It takes up to
+/// [`slow_round`] to reach all members.
+const SLOW: u64 = 8;
+
+fn slow_round(cx: &Context<'_>) -> Duration {
+    Duration::from_millis(10).min(cx.membership.timing.token / 100)
+}
 
 /// The other parts of the cluster.
 pub(crate) struct Context<'a> {
@@ -34,11 +49,24 @@ pub(crate) struct Context<'a> {
     pub(crate) timeline: &'a mut Timeline,
 }
 
+/// The messages of one ring.
+#[derive(Clone, Debug)]
+struct Traffic {
+    order: Order,
+    transit: Transit,
+    /// An [`Event::Rotate`] is scheduled.
+    is_rotating: bool,
+    /// That event is the arrival of the last round's messages.
+    is_arriving: bool,
+    is_stalled: bool,
+    last_token: Option<LastToken>,
+}
+
 #[derive(Clone, Debug)]
 pub(crate) struct Delivery {
     queues: PerNode<SendQueue>,
     counters: PerNode<Counters>,
-    orders: BTreeMap<RingKey, Order>,
+    rings: BTreeMap<RingKey, Traffic>,
     /// A generator of its own, so that the order of messages does not affect their times.
     rng: Rng,
     /// What [`RecordedRing::senders_before`] have sent. Members of several rings can receive it.
@@ -50,7 +78,7 @@ impl Delivery {
         Delivery {
             queues: PerNode::default(),
             counters: PerNode::default(),
-            orders: BTreeMap::new(),
+            rings: BTreeMap::new(),
             rng: Rng::new(!seed),
             sent_before: BTreeMap::new(),
         }
@@ -72,26 +100,33 @@ impl Delivery {
 
     /// The number of votequorum's messages that wait for the token.
     pub(crate) fn backlog(&self, node: Node) -> usize {
-        self.queues[node].backlog()
+        self.queues[node].backlog
     }
 
-    pub(crate) fn is_flow_controlled(&self, node: Node) -> bool {
-        self.queues[node].is_flow_controlled()
+    pub(crate) fn is_flow_controlled(&self, node: Node, now: Duration) -> bool {
+        self.queues[node].is_flow_controlled(now)
     }
 
+    /// Lets a node's queue count as full until this time, or until the node stops.
+    pub(crate) fn fill_queue(&mut self, node: Node, until: Duration) {
+        let full_until = &mut self.queues[node].full_until;
+        *full_until = until.max(*full_until);
+    }
+
+    /// Whether all members have completed the synchronization.
     pub(crate) fn is_synchronized(&self, ring: &Ring) -> bool {
-        self.orders[&ring.key].is_synchronized()
+        let traffic = &self.rings[&ring.key];
+        traffic.order.is_synchronized() && !traffic.transit.ends_phase()
     }
 
     /// Whether a ring's synchronization is running and was completed in the recording.
     pub(crate) fn will_synchronize(&self, ring: &Ring) -> bool {
-        !ring.is_stalled() && self.orders[&ring.key].will_synchronize()
+        !ring.is_stalled() && self.rings[&ring.key].order.will_synchronize()
     }
 
     /// Whether a ring that works has synchronized, and delivered all messages.
     pub(crate) fn is_idle(&self, ring: &Ring) -> bool {
-        let order = &self.orders[&ring.key];
-        order.is_synchronized() && !order.is_rotating
+        self.is_synchronized(ring) && !self.rings[&ring.key].is_rotating
     }
 
     /// Starts the synchronization of a new ring.
@@ -102,8 +137,15 @@ impl Delivery {
         cx: &mut Context<'_>,
     ) {
         let ring = &new.ring;
-        let order = Order::new(ring, recorded, cx.timeline.now());
-        self.orders.insert(ring.key, order);
+        let traffic = Traffic {
+            order: Order::new(ring, recorded, cx.timeline.now()),
+            transit: Transit::default(),
+            is_rotating: false,
+            is_arriving: false,
+            is_stalled: false,
+            last_token: None,
+        };
+        self.rings.insert(ring.key, traffic);
         let ids = ring.member_ids();
         for (&member, before) in ring.members.iter().zip(&new.before) {
             let counters = &mut self.counters[member];
@@ -126,71 +168,126 @@ impl Delivery {
         self.collect(cx);
     }
 
-    /// Forgets the rings that have ended, and continues on those that are whole again.
-    pub(crate) fn rings_changed(&mut self, whole_again: &[RingKey], cx: &mut Context<'_>) {
-        self.orders
-            .retain(|key, _| cx.membership.ring(*key).is_some());
-        for ring in whole_again
-            .iter()
-            .filter_map(|&key| cx.membership.ring(key))
-        {
-            self.wake(ring, cx.timeline);
-        }
+    /// Follows the rings that have ended, have broken, or are whole again.
+    pub(crate) fn rings_changed(&mut self, cx: &mut Context<'_>) {
+        let mut changed = Vec::new();
+        self.rings.retain(|key, traffic| {
+            let Some(ring) = cx.membership.ring(*key) else {
+                return false;
+            };
+            if std::mem::replace(&mut traffic.is_stalled, ring.is_stalled()) != ring.is_stalled() {
+                let has_last_token = ring.is_stalled() && cx.timeline.is_seeded;
+                traffic.last_token =
+                    has_last_token.then(|| LastToken::new(ring, &mut self.rng, cx));
+                changed.push(ring);
+            }
+            true
+        });
+        changed
+            .into_iter()
+            .for_each(|ring| self.wake(ring, cx.timeline));
     }
 
     /// Queues what the services have sent for the next token round.
     pub(crate) fn collect(&mut self, cx: &mut Context<'_>) {
-        for (node, outgoing) in cx.services.outbox.to_totem.drain(..) {
-            let queue = &mut self.queues[node];
-            match outgoing {
-                Outgoing::Multicast(message) => queue.push(Payload::Message(message)),
-                Outgoing::AfterSync(message) => queue.push_after_sync(Payload::Message(message)),
-                Outgoing::Barrier => queue.push(Payload::Barrier),
-            }
+        for (node, message) in cx.services.outbox.to_totem.drain(..) {
+            self.queues[node].push(message);
             if let Some(ring) = cx.membership.ring_of(node) {
                 self.wake(ring, cx.timeline);
             }
         }
     }
 
-    /// Schedules a token round if a member has something to send.
+    /// Schedules a token round if there is a token, and something to send or to receive.
     fn wake(&mut self, ring: &Ring, timeline: &mut Timeline) {
-        let Some(order) = self.orders.get_mut(&ring.key) else {
+        let Some(traffic) = self
+            .rings
+            .get_mut(&ring.key)
+            .filter(|traffic| !traffic.is_rotating)
+        else {
             return;
         };
+        let now = timeline.now();
+        let has_token =
+            !ring.is_stalled() || traffic.last_token.is_some_and(|token| token.exists(now));
         let sends = |&member: &Node| !self.queues[member].is_empty();
-        if !order.is_rotating
-            && !ring.is_stalled()
-            && (order.awaits_token() || ring.members.iter().any(sends))
-        {
-            order.wake(timeline.now(), &mut self.rng);
+        let is_awaited = traffic.order.awaits_token() || traffic.transit.len() > 0;
+        if has_token && (is_awaited || ring.members.iter().any(sends)) {
+            traffic.is_rotating = true;
+            traffic.order.wake(now, &mut self.rng);
             let delay = TOKEN_ROTATION + timeline.rng.below(TOKEN_ROTATION);
             timeline.after(delay, Event::Rotate(ring.key));
         }
     }
 
-    /// The token has completed a round: delivers what the members have sent.
+    /// The token has completed a round, or the messages of the last one arrive.
     pub(crate) fn rotate(&mut self, key: RingKey, cx: &mut Context<'_>) {
-        let (Some(ring), Some(order)) = (cx.membership.ring(key), self.orders.get_mut(&key)) else {
+        let (Some(ring), Some(traffic)) = (cx.membership.ring(key), self.rings.get_mut(&key))
+        else {
             return;
         };
-        order.is_rotating = false;
+        traffic.is_rotating = false;
+        let is_arriving = std::mem::take(&mut traffic.is_arriving);
         if ring.is_stalled() {
-            return;
+            return self.rotate_broken(ring, is_arriving, cx);
         }
-        let mut sent = 0;
-        let entries = order.round(cx.timeline.now(), &mut self.rng, |from| {
-            let payloads = self.queues[from].take();
-            self.counters[from].sent += payloads.len() as u64;
-            sent += payloads.len() as u64;
-            payloads
-        });
+        match traffic.transit.len() {
+            0 => self.round(ring, cx),
+            count => self.catch_up(ring, &ring.members, count, cx),
+        }
+        self.wake(ring, cx.timeline);
+    }
+
+    fn round(&mut self, ring: &Ring, cx: &mut Context<'_>) {
+        let Some(traffic) = self.rings.get_mut(&ring.key) else {
+            return;
+        };
+        // A reload or a kill changes the network, and so reaches all members at once.
+        let (mut sent, mut has_command) = (0, false);
+        let entries = traffic
+            .order
+            .round(cx.timeline.now(), &mut self.rng, |from| {
+                let messages = self.queues[from].take();
+                self.counters[from].sent += messages.len() as u64;
+                sent += messages.len() as u64;
+                has_command |= messages.iter().any(Message::is_command);
+                messages
+            });
         for &member in &*ring.members {
             self.counters[member].received += sent;
             self.counters[member].tokens += 1;
         }
-        self.deliver(&entries, &ring.members, cx);
-        self.wake(ring, cx.timeline);
+        if !cx.timeline.is_seeded || has_command || entries.is_empty() || ring.members.len() == 1 {
+            return self.deliver(&entries, &ring.members, cx);
+        }
+        traffic.transit.extend(entries);
+        (traffic.is_rotating, traffic.is_arriving) = (true, true);
+        let limit = if self.rng.one_in(SLOW) {
+            slow_round(cx)
+        } else {
+            TOKEN_ROTATION
+        };
+        let delay = TOKEN_ROTATION / 2 + self.rng.below(limit);
+        cx.timeline.after(delay, Event::Rotate(ring.key));
+        for (sender, count) in traffic.transit.senders() {
+            self.catch_up(ring, &[sender], count, cx);
+        }
+    }
+
+    /// Delivers to these members what they lack of the first `count` entries in transit.
+    fn catch_up(&mut self, ring: &Ring, members: &[Node], count: usize, cx: &mut Context<'_>) {
+        let Some(Traffic { transit, .. }) = self.rings.get_mut(&ring.key) else {
+            return;
+        };
+        let count = count.min(transit.len());
+        let missing: Vec<_> = members
+            .iter()
+            .map(|&m| (m, transit.receive(m, count)))
+            .collect();
+        transit.forget_if_complete(&ring.members);
+        for (member, entries) in missing {
+            self.deliver(&entries, &[member], cx);
+        }
     }
 
     /// Delivers messages member by member: a reaction can't reach another member within the same
@@ -201,7 +298,7 @@ impl Delivery {
         for batch in entries.chunk_by(are_messages) {
             let messages = batch.iter().filter_map(|entry| match entry {
                 Entry::Message(from, message) => Some((*from, message)),
-                Entry::Start(..) | Entry::End(_) => None,
+                Entry::Start(..) | Entry::End(..) => None,
             });
             for &member in members {
                 let mut corosync = cx.services.on(member, cx.timeline);
@@ -209,7 +306,7 @@ impl Delivery {
                     Entry::Message(..) => corosync.deliver(messages.clone()),
                     Entry::Start(phase, node) if node == member => corosync.sync_process(phase),
                     Entry::Start(..) => {}
-                    Entry::End(phase) => {
+                    Entry::End(phase, _) => {
                         corosync.sync_activate(phase);
                         if phase == Phase::VoteQuorum {
                             self.queues[member].on_synchronized();
@@ -220,47 +317,4 @@ impl Delivery {
             self.collect(cx);
         }
     }
-
-    /// corosync passes the token on before it applies a reload that it has sent. If the reload
-    /// removes a member, the others therefore still send on the old ring, one after another, until
-    /// the token reaches the removed one.
-    pub(crate) fn send_after_reload(&mut self, from: Node, cx: &mut Context<'_>) {
-        let ring = cx.membership.ring_of(from);
-        let Some(ring) = ring.filter(|ring| self.is_synchronized(ring)) else {
-            return;
-        };
-        let (before, after) = ring
-            .members
-            .split_at(ring.members.partition_point(|&m| m <= from));
-        let path = [after, before].concat();
-        let network = cx.network;
-        let is_connected = |member: &Node| network.group(*member) == network.group(path[0]);
-        let receivers: Vec<Node> = ring.members.iter().copied().filter(is_connected).collect();
-        for sender in path.iter().copied().take_while(is_connected) {
-            let entries = messages(sender, self.queues[sender].take());
-            self.deliver(&entries, &receivers, cx);
-        }
-    }
-
-    /// Delivers to the members of a recorded ring what a node still sent on the previous one.
-    pub(crate) fn send_before(&mut self, sender: Node, members: &[Node], cx: &mut Context<'_>) {
-        let sent = self.sent_before.entry(sender);
-        let entries = sent
-            .or_insert_with(|| messages(sender, self.queues[sender].take()))
-            .clone();
-        self.deliver(&entries, members, cx);
-    }
-
-    /// Another recording begins.
-    pub(crate) fn forget_sent_before(&mut self) {
-        self.sent_before.clear();
-    }
-}
-
-fn messages(from: Node, payloads: VecDeque<Payload>) -> Vec<Entry> {
-    let entry = |payload| match payload {
-        Payload::Message(message) => Some(Entry::Message(from, message)),
-        Payload::Barrier => None,
-    };
-    payloads.into_iter().filter_map(entry).collect()
 }

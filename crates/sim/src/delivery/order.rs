@@ -7,7 +7,6 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use super::send_queue::Payload;
 use super::token::Token;
 use crate::membership::{RecordedRing, Ring};
 use crate::node::Node;
@@ -21,8 +20,8 @@ pub(super) enum Entry {
     Message(Node, Message),
     /// This member runs a phase.
     Start(Phase, Node),
-    /// Every member activates the service of a phase.
-    End(Phase),
+    /// Every member activates the service of a phase, whose last barrier this node has sent.
+    End(Phase, Node),
 }
 
 #[derive(Clone, Debug)]
@@ -37,8 +36,6 @@ pub(super) struct Order {
     late: VecDeque<Vec<Node>>,
     /// The order of votequorum's phase on a real cluster, and how many of its senders have sent.
     recorded: Option<(RecordedRing, usize)>,
-    /// A token round is scheduled.
-    pub(super) is_rotating: bool,
 }
 
 impl Order {
@@ -49,7 +46,6 @@ impl Order {
             awaited: ring.members.len(),
             late: VecDeque::new(),
             recorded: recorded.map(|recorded| (recorded, 0)),
-            is_rotating: false,
         }
     }
 
@@ -70,7 +66,6 @@ impl Order {
 
     /// A round is about to be scheduled.
     pub(super) fn wake(&mut self, now: Duration, rng: &mut Rng) {
-        self.is_rotating = true;
         if self.is_synchronized() {
             self.token.place(now, rng);
         }
@@ -81,27 +76,39 @@ impl Order {
         &mut self,
         now: Duration,
         rng: &mut Rng,
-        mut take: impl FnMut(Node) -> VecDeque<Payload>,
+        mut take: impl FnMut(Node) -> Vec<Message>,
     ) -> Vec<Entry> {
-        let was_synchronized = self.is_synchronized();
         let late = self.late.pop_front().unwrap_or_default();
         let recorded = self.recorded_sender();
         let mut entries = Vec::new();
         for from in recorded.map_or_else(|| self.token.round(), |sender| vec![sender]) {
-            for payload in take(from) {
-                if was_synchronized {
-                    self.token.pass(from, now);
-                }
-                match payload {
-                    Payload::Message(message) => entries.push(Entry::Message(from, message)),
-                    Payload::Barrier => self.count_barrier(from, now, rng, &mut entries),
-                }
-            }
+            entries.extend(self.send(from, take(from), now, rng));
             entries.extend(self.starts(late.contains(&from).then_some(from)));
         }
         if let Some((_, sent)) = self.recorded.as_mut().filter(|_| recorded.is_some()) {
             *sent += 1;
             entries.extend(self.starts(self.recorded_starters()));
+        }
+        entries
+    }
+
+    /// A member has the token, and sends these messages.
+    pub(super) fn send(
+        &mut self,
+        from: Node,
+        messages: Vec<Message>,
+        now: Duration,
+        rng: &mut Rng,
+    ) -> Vec<Entry> {
+        if self.is_synchronized() && !messages.is_empty() {
+            self.token.pass(from, now);
+        }
+        let mut entries = Vec::new();
+        for message in messages {
+            match message {
+                Message::Barrier => self.count_barrier(from, now, rng, &mut entries),
+                message => entries.push(Entry::Message(from, message)),
+            }
         }
         entries
     }
@@ -119,7 +126,7 @@ impl Order {
         if self.awaited > 0 {
             return;
         }
-        entries.push(Entry::End(phase));
+        entries.push(Entry::End(phase, from));
         self.phase = phase.next();
         self.awaited = self.token.members().len();
         if self.is_synchronized() {

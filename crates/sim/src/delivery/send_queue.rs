@@ -1,16 +1,9 @@
 //! The messages of a node that wait for the token.
 
 use std::collections::VecDeque;
+use std::time::Duration;
 
 use crate::services::Message;
-
-/// What a node sends on a ring.
-#[derive(Clone, Debug)]
-pub(super) enum Payload {
-    Message(Message),
-    /// The node has finished its part of a phase of the synchronization.
-    Barrier,
-}
 
 /// The size of a cpg message's headers, approximately as in corosync.
 const HEADER_BYTES: usize = 220;
@@ -27,40 +20,36 @@ const CRITICAL: usize = 3 << 20;
 /// after the synchronization of the next one.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SendQueue {
-    now: VecDeque<Payload>,
-    later: VecDeque<Payload>,
+    now: VecDeque<Message>,
+    later: VecDeque<Message>,
     /// Size of cpg's messages.
     bytes: usize,
     /// Number of votequorum's messages.
-    backlog: usize,
+    pub(super) backlog: usize,
     is_synchronizing: bool,
+    /// Until this time it counts as full.
+    pub(super) full_until: Duration,
 }
 
-fn bytes(payload: &Payload) -> usize {
-    match payload {
-        Payload::Message(Message::Cpg(message)) => message.size() + HEADER_BYTES,
+fn bytes(message: &Message) -> usize {
+    match message {
+        Message::Cpg(message, _) | Message::CpgSync(message) => message.size() + HEADER_BYTES,
         _ => 0,
     }
 }
 
-fn is_votequorums(payload: &Payload) -> bool {
-    matches!(payload, Payload::Message(Message::VoteQuorum(_)))
+fn is_votequorums(message: &Message) -> bool {
+    matches!(message, Message::VoteQuorum(_))
 }
 
 impl SendQueue {
-    pub(super) fn push(&mut self, payload: Payload) {
-        self.bytes += bytes(&payload);
-        self.backlog += usize::from(is_votequorums(&payload));
-        self.now.push_back(payload);
-    }
-
-    /// Queues a message that has to wait for the end of a synchronization.
-    pub(super) fn push_after_sync(&mut self, payload: Payload) {
-        if !self.is_synchronizing {
-            return self.push(payload);
+    pub(super) fn push(&mut self, message: Message) {
+        self.bytes += bytes(&message);
+        self.backlog += usize::from(is_votequorums(&message));
+        match message {
+            Message::Cpg(..) if self.is_synchronizing => self.later.push_back(message),
+            _ => self.now.push_back(message),
         }
-        self.bytes += bytes(&payload);
-        self.later.push_back(payload);
     }
 
     /// Whether nothing waits for the next token.
@@ -68,47 +57,36 @@ impl SendQueue {
         self.now.is_empty()
     }
 
-    /// The number of votequorum's messages.
-    pub(super) fn backlog(&self) -> usize {
-        self.backlog
-    }
-
     /// Whether the node refuses cpg requests.
-    pub(super) fn is_flow_controlled(&self) -> bool {
-        self.is_synchronizing || self.bytes >= CRITICAL
+    pub(super) fn is_flow_controlled(&self, now: Duration) -> bool {
+        self.is_synchronizing || self.bytes >= CRITICAL || now < self.full_until
     }
 
     /// Removes the messages that are sent with the current token.
-    pub(super) fn take(&mut self) -> VecDeque<Payload> {
-        let (mut size, mut count) = (0, 0);
-        for payload in &self.now {
-            let with_next = size + bytes(payload);
-            if with_next > MAX_BYTES_PER_TOKEN && size > 0 {
-                break;
-            }
-            size = with_next;
-            count += 1;
-        }
-        let rest = self.now.split_off(count);
-        let taken = std::mem::replace(&mut self.now, rest);
+    pub(super) fn take(&mut self) -> Vec<Message> {
+        let mut size = 0;
+        let fits = |message: &&Message| {
+            let fits = size == 0 || size + bytes(message) <= MAX_BYTES_PER_TOKEN;
+            size += if fits { bytes(message) } else { 0 };
+            fits
+        };
+        let count = self.now.iter().take_while(fits).count();
+        let taken: Vec<_> = self.now.drain(..count).collect();
         self.bytes -= size;
         self.backlog -= taken
             .iter()
-            .filter(|payload| is_votequorums(payload))
+            .filter(|message| is_votequorums(message))
             .count();
         taken
     }
 
-    /// Drops messages that belong to the broken ring or to its synchronization, and keeps the others for
-    /// after the next one.
+    /// Drops messages that belong to the synchronization of the broken ring, and keeps the others.
     pub(super) fn on_ring_broken(&mut self) {
-        let synchronizing = self.is_synchronizing;
-        for payload in std::mem::take(&mut self.now) {
-            match payload {
-                Payload::Barrier => {}
-                Payload::Message(Message::Cpg(_)) if synchronizing => self.bytes -= bytes(&payload),
-                payload if synchronizing => self.now.push_back(payload),
-                payload => self.later.push_back(payload),
+        for message in std::mem::take(&mut self.now) {
+            match message {
+                Message::Barrier | Message::CpgSync(_) => self.bytes -= bytes(&message),
+                _ if self.is_synchronizing => self.now.push_back(message),
+                _ => self.later.push_back(message),
             }
         }
     }

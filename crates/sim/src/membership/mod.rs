@@ -1,14 +1,14 @@
 //! totem's membership: which rings exist, when they break, and when the next ones form.
-//!
-//! All nodes of a group detect a change at the same time.
 
+mod detection;
 mod recording;
+mod ring;
 
 pub use recording::RecordedRing;
 pub(crate) use recording::Recording;
+pub(crate) use ring::{Ring, RingKey};
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_engine::{NodeId, RingId};
@@ -18,38 +18,7 @@ use crate::log::LogEvent;
 use crate::network::Network;
 use crate::node::{Node, PerNode};
 use crate::timeline::{Event, Timeline};
-
-/// The time in which the others form a new ring after a clean stop.
-const LEAVE_DETECTION: Duration = Duration::from_millis(5);
-
-/// Identifies a ring within the simulation; ring ids are not always unique.
-pub(crate) type RingKey = u64;
-
-/// A ring; it exists until its last member has left.
-#[derive(Clone, Debug)]
-pub(crate) struct Ring {
-    pub(crate) key: RingKey,
-    pub(crate) id: RingId,
-    /// Ascending.
-    pub(crate) members: Arc<[Node]>,
-    /// Since when a member is unreachable.
-    broken_since: Option<Duration>,
-    /// The token timeout has expired; a new ring forms even if all members are reachable again.
-    token_lost: bool,
-    /// Members that have stopped cleanly.
-    left_cleanly: BTreeSet<Node>,
-}
-
-impl Ring {
-    /// Whether it no longer delivers messages.
-    pub(crate) fn is_stalled(&self) -> bool {
-        self.broken_since.is_some() || self.token_lost
-    }
-
-    pub(crate) fn member_ids(&self) -> Vec<NodeId> {
-        self.members.iter().map(|member| member.id()).collect()
-    }
-}
+use detection::{Merge, Part, Plan};
 
 /// A ring that has just formed.
 #[derive(Debug)]
@@ -72,10 +41,9 @@ pub(crate) struct Membership {
     pub(crate) timing: Timing,
     members: PerNode<Member>,
     rings: BTreeMap<RingKey, Ring>,
-    /// When the rings of each group that reach each other notice it.
-    pending_merges: BTreeMap<usize, Duration>,
-    /// When the nodes of each group form their next ring.
-    ring_times: BTreeMap<usize, Duration>,
+    /// Both by the group of the network.
+    merges: BTreeMap<usize, Merge>,
+    plans: BTreeMap<usize, Plan>,
 }
 
 impl Membership {
@@ -84,8 +52,8 @@ impl Membership {
             timing,
             members: PerNode::default(),
             rings: BTreeMap::new(),
-            pending_merges: BTreeMap::new(),
-            ring_times: BTreeMap::new(),
+            merges: BTreeMap::new(),
+            plans: BTreeMap::new(),
         }
     }
 
@@ -108,7 +76,7 @@ impl Membership {
 
     /// Whether no ring is going to form.
     pub(crate) fn is_stable(&self) -> bool {
-        self.ring_times.is_empty()
+        self.plans.is_empty()
     }
 
     pub(crate) fn raise_seq(&mut self, node: Node, number: u64) {
@@ -121,36 +89,26 @@ impl Membership {
         self.members[node].stored_seq += 1;
     }
 
-    pub(crate) fn stopped(&mut self, node: Node, cleanly: bool) {
-        let key = self.members[node].ring.take().filter(|_| cleanly);
+    /// Takes a node out of its ring.
+    pub(crate) fn remove(&mut self, node: Node, cleanly: bool) {
+        let key = self.members[node].ring.take();
         if let Some(ring) = key.and_then(|key| self.rings.get_mut(&key)) {
-            ring.left_cleanly.insert(node);
+            ring.remove(node, cleanly);
         }
     }
 
     /// Forgets the rings that were going to form, because the groups have new numbers.
     pub(crate) fn cancel_next_rings(&mut self) {
-        self.pending_merges.clear();
-        self.ring_times.clear();
+        self.merges.clear();
+        self.plans.clear();
     }
 
-    /// Breaks the rings that have lost a member. Returns those that are whole again.
-    pub(crate) fn update_rings(&mut self, network: &Network, now: Duration) -> Vec<RingKey> {
-        let used: BTreeSet<_> = self.members.values().filter_map(|m| m.ring).collect();
-        self.rings.retain(|key, _| used.contains(key));
-        let mut whole_again = Vec::new();
-        for (&key, ring) in &mut self.rings {
-            let group = network.group(ring.members[0]);
-            let is_there =
-                |&m: &Node| self.members[m].ring == Some(key) && network.reaches(group, m);
-            if !ring.members.iter().all(is_there) {
-                ring.broken_since.get_or_insert(now);
-            } else if let Some(since) = ring.broken_since.take() {
-                ring.token_lost |= now - since >= self.timing.token;
-                whole_again.push(key);
-            }
+    /// Breaks the rings that have lost a member, and mends those that are whole again.
+    pub(crate) fn update_rings(&mut self, network: &Network, timeline: &mut Timeline) {
+        self.rings.retain(|_, ring| !ring.is_empty());
+        for ring in self.rings.values_mut() {
+            ring.update(network, &self.timing, timeline);
         }
-        whole_again
     }
 
     /// Schedules the next ring of every group that needs one.
@@ -160,55 +118,31 @@ impl Membership {
             let rings = groups.entry(network.group(node)).or_default();
             rings.extend(self.members[node].ring);
         }
-        self.ring_times
-            .retain(|group, _| groups.contains_key(group));
-        self.pending_merges
-            .retain(|group, _| groups.contains_key(group));
-        for (group, rings) in groups {
-            match self.next_ring_time(group, &rings, network, timeline) {
-                Some(at) if self.ring_times.insert(group, at) != Some(at) => {
-                    timeline.at(at, Event::Form { group });
+        self.merges
+            .retain(|group, _| groups.get(group).is_some_and(|rings| rings.len() > 1));
+        let (before, timing, now) = (
+            std::mem::take(&mut self.plans),
+            &self.timing,
+            timeline.now(),
+        );
+        for (group, keys) in groups {
+            let rings = keys.iter().map(|key| &self.rings[key]);
+            let parts: Vec<Part<'_>> = rings
+                .map(|ring| (ring, ring.outlook(group, network, timing, now)))
+                .collect();
+            if parts.len() > 1 {
+                self.merges
+                    .entry(group)
+                    .or_insert_with(|| Merge::new(&parts, timing, timeline));
+            }
+            if let Some(mut plan) = detection::plan(&parts, self.merges.get(&group), timing) {
+                plan.at = plan.at.max(now);
+                if before.get(&group).is_none_or(|old| old.at != plan.at) {
+                    timeline.at(plan.at, Event::Form { group });
                 }
-                Some(_) => {}
-                None => drop(self.ring_times.remove(&group)),
+                self.plans.insert(group, plan);
             }
         }
-    }
-
-    /// When the nodes of a group, which are in these rings, will form a new one.
-    fn next_ring_time(
-        &mut self,
-        group: usize,
-        keys: &BTreeSet<RingKey>,
-        network: &Network,
-        timeline: &mut Timeline,
-    ) -> Option<Duration> {
-        let now = timeline.now();
-        let mut wait = Duration::ZERO;
-        let mut due = Vec::new();
-        for ring in keys.iter().map(|key| &self.rings[key]) {
-            let members = ring.members.iter();
-            let mut absent = members.filter(|&&m| !network.reaches(group, m)).peekable();
-            if ring.token_lost && absent.peek().is_none() {
-                due.push(now + self.timing.join);
-            }
-            let Some(since) = ring.broken_since.filter(|_| absent.peek().is_some()) else {
-                continue;
-            };
-            if absent.all(|m| ring.left_cleanly.contains(m)) {
-                due.push(since + LEAVE_DETECTION);
-            } else {
-                wait = self.timing.consensus;
-                due.push(since + self.timing.token + self.timing.consensus);
-            }
-        }
-        if keys.len() > 1 {
-            let merge = self.pending_merges.entry(group);
-            due.push(*merge.or_insert_with(|| now + timeline.rng.below(self.timing.merge)) + wait);
-        } else {
-            self.pending_merges.remove(&group);
-        }
-        due.into_iter().min().map(|at| at.max(now))
     }
 
     /// The members of a group's next ring, if it forms now.
@@ -218,15 +152,14 @@ impl Membership {
         network: &Network,
         now: Duration,
     ) -> Option<Vec<Node>> {
-        self.ring_times.get(&group).filter(|&&at| at == now)?;
-        self.ring_times.remove(&group);
-        self.pending_merges.remove(&group);
-        Some(
-            network
-                .nodes()
-                .filter(|&node| network.reaches(group, node))
-                .collect(),
-        )
+        self.plans.get(&group).filter(|plan| plan.at == now)?;
+        self.merges.remove(&group);
+        let from = self.plans.remove(&group)?.from;
+        let is_planned = |key| from.binary_search(&key).is_ok();
+        let joins = |&node: &Node| {
+            network.reaches(group, node) && self.members[node].ring.is_some_and(is_planned)
+        };
+        Some(network.nodes().filter(joins).collect())
     }
 
     /// Forms a ring of one node or more. Unless it has a recorded id, its sequence number is the
@@ -247,15 +180,9 @@ impl Membership {
             members: members.iter().map(|member| member.id().0).collect(),
         };
         timeline.record(None, event);
-        let ring = Ring {
-            key: timeline.number(),
-            id,
-            members: members.into(),
-            broken_since: None,
-            token_lost: false,
-            left_cleanly: BTreeSet::new(),
-        };
+        let ring = Ring::new(timeline.number(), id, members);
         for &member in members {
+            self.remove(member, false);
             self.members[member] = Member {
                 ring: Some(ring.key),
                 stored_seq: id.seq,

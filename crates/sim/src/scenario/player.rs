@@ -13,7 +13,7 @@ use quorate_scenario::{
 
 use super::compare::{differences, nodes_in};
 use crate::client_event::ClientTrace;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, ViolationKind};
 use crate::fault::Call;
 
 /// When the next step is due.
@@ -487,6 +487,14 @@ impl<'a> Player<'a> {
                 now,
                 failure,
             ));
+        }
+        // No scenario can allow these.
+        for violation in cluster.violations() {
+            if let ViolationKind::Synchrony(error) = &violation.kind {
+                let name = "the nodes keep extended virtual synchrony".to_owned();
+                self.checks
+                    .push(Check::new(name, violation.at, Some(error.to_string())));
+            }
         }
         if let Some(expected) = self.scenario.violations {
             let violations = cluster.violations();

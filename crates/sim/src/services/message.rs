@@ -11,7 +11,12 @@ use crate::config::Keys;
 #[derive(Clone, Debug)]
 pub(crate) enum Message {
     VoteQuorum(quorate_engine::Message),
-    Cpg(cpg::Message),
+    /// A message for a client of cpg, with its number among those of its node.
+    Cpg(cpg::Message, u64),
+    /// A message of cpg's synchronization.
+    CpgSync(cpg::Message),
+    /// The sender has finished its part of a phase.
+    Barrier,
     /// `corosync-cfgtool -R`: every node of the ring reloads corosync.conf, or refuses it.
     Reload {
         number: u64,
@@ -26,21 +31,21 @@ pub(crate) enum Message {
     ShutDown,
 }
 
+impl Message {
+    /// Whether it is one of cfg's.
+    pub(crate) fn is_command(&self) -> bool {
+        matches!(
+            self,
+            Self::Reload { .. } | Self::Kill { .. } | Self::ShutDown
+        )
+    }
+}
+
 /// Why corosync refuses a file, and its keys if it can be read.
 #[derive(Clone, Debug)]
 pub(crate) struct Refusal {
     pub(crate) error: String,
     pub(crate) keys: Option<Arc<Keys>>,
-}
-
-/// What a node's services pass to totem.
-#[derive(Clone, Debug)]
-pub(crate) enum Outgoing {
-    Multicast(Message),
-    /// A message that waits for the end of a running synchronization.
-    AfterSync(Message),
-    /// The node has finished its part of a phase.
-    Barrier,
 }
 
 /// The phases of a synchronization that are simulated. corosync has one for every service.

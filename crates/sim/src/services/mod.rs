@@ -17,8 +17,9 @@ pub(crate) mod votequorum;
 
 pub(crate) use configuration::ConfigFile;
 pub(crate) use corosync::Corosync;
-pub(crate) use message::{Message, Outgoing, Phase, Refusal};
+pub(crate) use message::{Message, Phase, Refusal};
 pub use output::{Output, OutputKind};
+pub use state::Progress;
 pub(crate) use state::{Exit, Services};
 
 use quorate_engine::RingId;

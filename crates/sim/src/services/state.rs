@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use quorate_engine::{ClientId, Compat, Engine, NodeId, Timer};
 
 use super::configuration::{ConfigFile, RunningConfig};
-use super::message::Outgoing;
+use super::message::Message;
 use super::output::{Output, OutputKind};
 use super::process::Process;
 use crate::node::{Node, PerNode};
+use crate::synchrony::{self, Checker};
 
 /// votequorum, cpg and the configuration of all nodes. [`on`](Self::on) calls those of one node.
 /// They know neither rings nor each other: what they send waits here until it is taken.
@@ -18,6 +19,8 @@ pub(crate) struct Services {
     pub(super) file: ConfigFile,
     pub(super) nodes: PerNode<NodeState>,
     pub(super) clients: BTreeMap<ClientId, Node>,
+    /// Examines what the nodes receive.
+    pub(crate) checker: Option<Checker>,
     pub(crate) outbox: Outbox,
 }
 
@@ -28,12 +31,27 @@ pub(super) struct NodeState {
     pub(super) is_subscribed: bool,
     /// On disk: the barrier of `expected_votes_tracking`.
     pub(super) stored_barrier: u32,
+    /// The number of its last [`Message::Cpg`]. It continues after a restart.
+    pub(super) cpg_sent: u64,
+    pub(super) progress: Progress,
+}
+
+/// What a node has received. The numbers only rise, also over restarts.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Progress {
+    /// Messages of cpg's clients on any node: multicasts, joins and leaves.
+    pub deliveries: u64,
+    /// Rings that it has entered.
+    pub membership_changes: u64,
+    /// Completed phases of synchronizations. A ring has three: the lists of services, cpg, and
+    /// votequorum. The last two send their clients the new membership.
+    pub sync_phases: u64,
 }
 
 /// The results of calls, by their receivers.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Outbox {
-    pub(crate) to_totem: Vec<(Node, Outgoing)>,
+    pub(crate) to_totem: Vec<(Node, Message)>,
     pub(crate) to_clients: Vec<Output>,
     pub(crate) to_devices: Vec<(Node, OutputKind)>,
     /// Nodes that a delivered message tells to exit.
@@ -41,6 +59,7 @@ pub(crate) struct Outbox {
     /// The node that asked for the last reload.
     pub(crate) reloaded_by: Option<Node>,
     pub(crate) has_quorum_changed: bool,
+    pub(crate) violation: Option<synchrony::Error>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -56,6 +75,7 @@ impl Services {
             file,
             nodes: PerNode::default(),
             clients: BTreeMap::new(),
+            checker: Some(Checker::default()),
             outbox: Outbox::default(),
         }
     }
@@ -67,6 +87,8 @@ impl Services {
             process: Process::default(),
             is_subscribed: self.nodes.values().take(1).any(|first| first.is_subscribed),
             stored_barrier: 0,
+            cpg_sent: 0,
+            progress: Progress::default(),
         };
         self.nodes.add(id, state);
     }
@@ -91,6 +113,10 @@ impl Services {
 
     pub(crate) fn engine(&self, node: Node) -> Option<&Engine> {
         self.nodes[node].process.engine.as_ref()
+    }
+
+    pub(crate) fn progress(&self, node: Node) -> Progress {
+        self.nodes[node].progress
     }
 
     /// The node of a client whose connection is open.

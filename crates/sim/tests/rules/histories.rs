@@ -10,7 +10,7 @@ use quorate_testkit::random::rounds;
 use crate::{config, ids, ms};
 
 #[derive(Clone, Debug)]
-enum Op {
+pub(crate) enum Op {
     Up(u32),
     Kill(u32),
     Leave(u32),
@@ -22,7 +22,7 @@ enum Op {
     Settle,
 }
 
-fn op(nodes: u32) -> impl Strategy<Value = Op> {
+pub(crate) fn op(nodes: u32) -> impl Strategy<Value = Op> {
     let node = || 1..=nodes;
     prop_oneof![
         3 => node().prop_map(Op::Up),
@@ -38,7 +38,7 @@ fn op(nodes: u32) -> impl Strategy<Value = Op> {
 }
 
 /// Operations that are not possible in the current state are ignored.
-fn apply(cluster: &mut Cluster, op: &Op) {
+pub(crate) fn apply(cluster: &mut Cluster, op: &Op) {
     match op {
         Op::Up(node) => drop(cluster.up(NodeId(*node))),
         Op::Kill(node) => drop(cluster.kill(NodeId(*node))),
@@ -60,7 +60,7 @@ fn apply(cluster: &mut Cluster, op: &Op) {
     }
 }
 
-fn restore(cluster: &mut Cluster) {
+pub(crate) fn restore(cluster: &mut Cluster) {
     for node in cluster.nodes().collect::<Vec<_>>() {
         if cluster.daemon_state(node) == Some(DaemonState::Paused) {
             cluster.resume(node).expect("it is paused");

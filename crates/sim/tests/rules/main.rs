@@ -12,6 +12,8 @@ mod remote_commands;
 mod replay;
 mod scenarios;
 mod search;
+mod seeded;
+mod synchrony;
 mod token_order;
 mod votequorum_clients;
 

@@ -9,7 +9,7 @@ use super::Corosync;
 use crate::client_event::ClientEvent;
 use crate::config::Value;
 use crate::log::{LogEvent, format};
-use crate::services::message::{Message, Outgoing};
+use crate::services::message::Message;
 use crate::services::output::{Output, OutputKind};
 use crate::services::process::slot;
 use crate::services::{cpg, votequorum};
@@ -30,7 +30,8 @@ impl Corosync<'_> {
             self.publish(OutputKind::Event { client, message });
         }
         for message in outbox.messages {
-            self.send(Outgoing::AfterSync(Message::Cpg(message)));
+            self.state.cpg_sent += 1;
+            self.multicast(Message::Cpg(message, self.state.cpg_sent));
         }
         Some(result)
     }
@@ -110,7 +111,7 @@ impl Corosync<'_> {
             }
             Effect::SyncDone => {
                 self.state.process.owes_barrier = false;
-                self.send(Outgoing::Barrier);
+                self.multicast(Message::Barrier);
             }
             Effect::SyncWait => self.record(LogEvent::SyncWaitsForQdevice),
             Effect::SyncReleased if self.state.process.owes_barrier => {
@@ -131,10 +132,6 @@ impl Corosync<'_> {
             }
             Effect::Log(line) => self.log(format::level(line.level), line.text),
         }
-    }
-
-    pub(super) fn send(&mut self, outgoing: Outgoing) {
-        self.outbox.to_totem.push((self.node, outgoing));
     }
 
     fn send_to(&mut self, client: ClientId, kind: OutputKind) {

@@ -18,10 +18,13 @@ use super::state::{Exit, NodeState, Outbox, Services};
 use crate::config::Value;
 use crate::log::{LogEvent, format};
 use crate::node::Node;
+use crate::synchrony::Checker;
 use crate::timeline::{Event, Timeline};
 
-/// The time from a clean stop to the end of the process: enough token rounds for its last messages.
+/// The time from a clean stop to the end of the process: enough token rounds for its last messages,
+/// which take longer in a seeded cluster.
 const STOP_TIME: Duration = Duration::from_millis(2);
+const SEEDED_STOP_TIME: Duration = Duration::from_millis(30);
 
 /// The services of one node. Calls do nothing while it is down.
 pub(crate) struct Corosync<'a> {
@@ -30,6 +33,7 @@ pub(crate) struct Corosync<'a> {
     compat: Compat,
     file: &'a ConfigFile,
     clients: &'a mut BTreeMap<ClientId, Node>,
+    checker: &'a mut Option<Checker>,
     outbox: &'a mut Outbox,
     timeline: &'a mut Timeline,
 }
@@ -42,6 +46,7 @@ impl Services {
             compat: self.compat,
             file: &self.file,
             clients: &mut self.clients,
+            checker: &mut self.checker,
             outbox: &mut self.outbox,
             timeline,
         }
@@ -75,8 +80,13 @@ impl Corosync<'_> {
         self.with_cpg(cpg::Node::disconnect_all);
         let number = self.timeline.number();
         self.state.process.stopping = Some(number);
-        self.timeline
-            .after(STOP_TIME, Event::Stop(self.node, number));
+        let is_seeded = self.timeline.is_seeded;
+        let time = if is_seeded {
+            SEEDED_STOP_TIME
+        } else {
+            STOP_TIME
+        };
+        self.timeline.after(time, Event::Stop(self.node, number));
     }
 
     pub(crate) fn is_stopping(&self, number: u64) -> bool {
@@ -89,6 +99,9 @@ impl Corosync<'_> {
             Exit::Clean => LogEvent::Stopped,
         });
         self.clients.retain(|_, node| *node != self.node);
+        if let Some(checker) = self.checker {
+            checker.stopped(self.node.id().0);
+        }
         self.state.process = Process::default();
         self.state.config = RunningConfig::new(self.node.id(), self.file);
         self.publish(OutputKind::Stopped);

@@ -7,14 +7,15 @@ use quorate_engine::{Engine, Input, NodeId, RingId};
 use super::Corosync;
 use crate::log::LogEvent;
 use crate::node::Node;
-use crate::services::message::{Message, Outgoing, Phase, Refusal};
+use crate::services::message::{Message, Phase, Refusal};
 use crate::services::output::OutputKind;
 use crate::services::state::Exit;
 use crate::services::{cpg, ring_id};
+use crate::synchrony::{self, Checker};
 
 impl Corosync<'_> {
     pub(crate) fn multicast(&mut self, message: Message) {
-        self.send(Outgoing::Multicast(message));
+        self.outbox.to_totem.push((self.node, message));
     }
 
     /// A ring has formed. `stayed` are the members that come from the same ring as this node.
@@ -31,6 +32,8 @@ impl Corosync<'_> {
         }
         let ids: Vec<u32> = members.iter().map(|node| node.0).collect();
         self.with_cpg(|cpg, _| cpg.ring_changed(ring_id(ring), &ids, &stayed));
+        self.check(|checker, node| checker.ring(node, ring, &ids, &stayed));
+        self.state.progress.membership_changes += 1;
         self.state.process.stayed = stayed;
         let members = members.to_vec();
         self.handle(Input::SyncInit { ring, members });
@@ -44,17 +47,18 @@ impl Corosync<'_> {
             Phase::Cpg => {
                 let cpg = self.state.process.cpg.iter();
                 for message in Vec::from_iter(cpg.flat_map(cpg::Node::own_processes)) {
-                    self.multicast(Message::Cpg(message));
+                    self.multicast(Message::CpgSync(message));
                 }
             }
             // votequorum may wait for its quorum device before it is done.
             Phase::VoteQuorum => return self.handle(Input::SyncProcess),
         }
-        self.send(Outgoing::Barrier);
+        self.multicast(Message::Barrier);
     }
 
     /// All members have finished a phase.
     pub(crate) fn sync_activate(&mut self, phase: Phase) {
+        self.state.progress.sync_phases += 1;
         match phase {
             Phase::ServiceLists => {}
             Phase::Cpg => {
@@ -86,7 +90,12 @@ impl Corosync<'_> {
                         .flatten()
                         .for_each(|effect| self.apply(effect));
                 }
-                Message::Cpg(message) => {
+                Message::Cpg(message, number) => {
+                    self.check(|checker, node| checker.message(node, from.id().0, *number));
+                    self.state.progress.deliveries += 1;
+                    self.with_cpg(|cpg, outbox| cpg.deliver(from.id().0, message, outbox));
+                }
+                Message::CpgSync(message) => {
                     self.with_cpg(|cpg, outbox| cpg.deliver(from.id().0, message, outbox));
                 }
                 Message::Reload { number, refusal } => self.reload(from, *number, refusal.as_ref()),
@@ -94,7 +103,7 @@ impl Corosync<'_> {
                     self.log("notice", format!("Killed by node {} : {reason}", from.id()));
                     self.outbox.exits.push((self.node, Exit::Killed));
                 }
-                Message::Kill { .. } => {}
+                Message::Kill { .. } | Message::Barrier => {}
                 Message::ShutDown => {
                     self.log(
                         "notice",
@@ -105,6 +114,15 @@ impl Corosync<'_> {
                     }
                 }
             }
+        }
+    }
+
+    /// After the first violation, all others would be its consequences.
+    fn check(&mut self, check: impl FnOnce(&mut Checker, u32) -> Result<(), synchrony::Error>) {
+        let node = self.node.id().0;
+        if let Some(Err(error)) = self.checker.as_mut().map(|checker| check(checker, node)) {
+            self.outbox.violation = Some(error);
+            *self.checker = None;
         }
     }
 

@@ -1,0 +1,222 @@
+//! A ring, and what its members have lost since it formed.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use quorate_engine::{NodeId, RingId};
+
+use crate::config::Timing;
+use crate::network::Network;
+use crate::node::Node;
+use crate::timeline::Timeline;
+
+/// The time in which the others form a new ring after a clean stop.
+const LEAVE_DETECTION: Duration = Duration::from_millis(5);
+
+/// Identifies a ring within the simulation; recorded ring ids are not always unique.
+pub(crate) type RingKey = u64;
+
+/// A ring; it exists until its last member has left.
+#[derive(Clone, Debug)]
+pub(crate) struct Ring {
+    pub(crate) key: RingKey,
+    pub(crate) id: RingId,
+    /// Ascending.
+    pub(crate) members: Arc<[Node]>,
+    /// In the order of the members.
+    contacts: Vec<Contact>,
+    /// Since when a member is unreachable or in another ring.
+    broken_since: Option<Duration>,
+    /// The token timeout has expired; a new ring forms even if all members are reachable again.
+    token_lost: bool,
+    /// Members that have stopped cleanly, with those that received their leave message.
+    left_cleanly: BTreeMap<Node, Vec<Node>>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Contact {
+    /// Members reach each other if this is the same; `None` if it is down or paused.
+    side: Option<usize>,
+    is_in_ring: bool,
+    /// When it last lost a member, or was resumed. Its consensus timeout starts no sooner.
+    lost_at: Duration,
+    /// How much longer than the timeouts it takes to notice that.
+    lag: Duration,
+}
+
+/// What the members of a ring that are in one group do on their own.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Outlook {
+    Works,
+    /// All members are reachable, but some are in other rings.
+    AwaitsMerge,
+    /// They form a new ring at this time, and wait for no member.
+    Reforms(Duration),
+    /// They drop a member when the consensus timeout has expired.
+    Drops {
+        lost_at: Duration,
+        lag: Duration,
+    },
+}
+
+impl Ring {
+    pub(super) fn new(key: RingKey, id: RingId, members: &[Node]) -> Self {
+        let contact = Contact {
+            side: Some(0),
+            is_in_ring: true,
+            lost_at: Duration::ZERO,
+            lag: Duration::ZERO,
+        };
+        Ring {
+            key,
+            id,
+            members: members.into(),
+            contacts: vec![contact; members.len()],
+            broken_since: None,
+            token_lost: false,
+            left_cleanly: BTreeMap::new(),
+        }
+    }
+
+    /// Whether its token no longer goes around.
+    pub(crate) fn is_stalled(&self) -> bool {
+        self.broken_since.is_some() || self.token_lost
+    }
+
+    pub(crate) fn member_ids(&self) -> Vec<NodeId> {
+        self.members.iter().map(|member| member.id()).collect()
+    }
+
+    /// The members that are still in this ring and not paused, by which of them reach each other.
+    pub(crate) fn sides(&self) -> impl Iterator<Item = Vec<Node>> + use<> {
+        let mut sides: BTreeMap<usize, Vec<Node>> = BTreeMap::new();
+        for (member, contact) in self
+            .with_contacts()
+            .filter(|(_, contact)| contact.is_in_ring)
+        {
+            if let Some(side) = contact.side {
+                sides.entry(side).or_default().push(member);
+            }
+        }
+        sides.into_values()
+    }
+
+    fn with_contacts(&self) -> impl Iterator<Item = (Node, &Contact)> {
+        self.members.iter().copied().zip(&self.contacts)
+    }
+
+    /// When the token timeout expires, if the ring is broken.
+    pub(super) fn token_timeout(&self, timing: &Timing) -> Option<Duration> {
+        self.broken_since.map(|since| since + timing.token)
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        !self.contacts.iter().any(|contact| contact.is_in_ring)
+    }
+
+    /// A member has stopped or is in another ring.
+    pub(super) fn remove(&mut self, member: Node, has_left_cleanly: bool) {
+        let Ok(place) = self.members.binary_search(&member) else {
+            return;
+        };
+        self.contacts[place].is_in_ring = false;
+        if has_left_cleanly {
+            let side = self.contacts[place].side.take();
+            let receivers = self.with_contacts().filter(|(_, other)| other.side == side);
+            let receivers = receivers.map(|(other, _)| other).collect();
+            self.left_cleanly.insert(member, receivers);
+        }
+    }
+
+    /// Follows a change of the network.
+    pub(super) fn update(&mut self, network: &Network, timing: &Timing, timeline: &mut Timeline) {
+        let now = timeline.now();
+        let group = network.group(self.members[0]);
+        let is_whole = self
+            .with_contacts()
+            .all(|(member, contact)| contact.is_in_ring && network.reaches(group, member));
+        if !is_whole {
+            self.broken_since.get_or_insert(now);
+        } else if let Some(since) = self.broken_since.take() {
+            self.token_lost |= now - since >= timing.token;
+        } else {
+            return;
+        }
+        let side_of = |member| {
+            network
+                .state(member)
+                .is_reachable()
+                .then(|| network.group(member))
+        };
+        let mut parts: BTreeMap<Option<usize>, BTreeSet<Option<usize>>> = BTreeMap::new();
+        for (member, contact) in self.with_contacts() {
+            parts
+                .entry(contact.side)
+                .or_default()
+                .insert(side_of(member));
+        }
+        let mut lags = BTreeMap::new();
+        for (&member, contact) in self.members.iter().zip(&mut self.contacts) {
+            let before = std::mem::replace(&mut contact.side, side_of(member));
+            if contact.side.is_some() && (before.is_none() || parts[&before].len() > 1) {
+                contact.lost_at = now;
+                contact.lag = *lags
+                    .entry(contact.side)
+                    .or_insert_with(|| lag(timing, timeline));
+            }
+        }
+    }
+
+    pub(super) fn outlook(
+        &self,
+        group: usize,
+        network: &Network,
+        timing: &Timing,
+        now: Duration,
+    ) -> Outlook {
+        let Some(since) = self.broken_since else {
+            return match self.token_lost {
+                true => Outlook::Reforms(now + timing.join),
+                false => Outlook::Works,
+            };
+        };
+        let is_here = |member: &Node| network.reaches(group, *member);
+        let mut absent = self
+            .members
+            .iter()
+            .filter(|member| !is_here(member))
+            .peekable();
+        let is_announced = |member| {
+            self.left_cleanly
+                .get(member)
+                .is_some_and(|to| to.iter().any(is_here))
+        };
+        if absent.peek().is_none() {
+            Outlook::AwaitsMerge
+        } else if absent.all(is_announced) {
+            Outlook::Reforms(since + LEAVE_DETECTION)
+        } else {
+            let here = self
+                .with_contacts()
+                .filter(|(member, contact)| contact.is_in_ring && is_here(member));
+            let last = here
+                .map(|(_, contact)| (contact.lost_at, contact.lag))
+                .max();
+            let (lost_at, lag) = last.unwrap_or_default();
+            Outlook::Drops { lost_at, lag }
+        }
+    }
+}
+
+/// A side notices a loss later if it had the last token, and up to one consensus timeout later if a
+/// join message from the other side has restarted that timer.
+fn lag(timing: &Timing, timeline: &mut Timeline) -> Duration {
+    if !timeline.is_seeded {
+        return Duration::ZERO;
+    }
+    let limit = timeline
+        .rng
+        .pick(&[timing.hold, timing.hold, timing.consensus]);
+    timeline.rng.below(limit)
+}
