@@ -287,6 +287,18 @@ quorate_error_t quorate_pause(quorate_t *cluster, uint32_t node);
 quorate_error_t quorate_resume(quorate_t *cluster, uint32_t node);
 
 /**
+ * Turns on a node's flow control, as a full send queue does: cpg_mcast_joined() returns CS_ERR_TRY_AGAIN, and
+ * other calls on existing connections, except those of libvotequorum, wait until it ends.
+ *
+ * @param ms milliseconds of virtual time
+ *
+ * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: it is down
+ */
+quorate_error_t quorate_flow_control(quorate_t *cluster,
+                                     uint32_t node,
+                                     uint32_t ms);
+
+/**
  * Partitions the network into groups of nodes. Nodes that are not named form one more group.
  *
  * @param groups lists of node ids, as in "1,2 3"

@@ -69,7 +69,7 @@ fn check(cluster: &Cluster, plain: bool) {
     for violation in cluster.violations() {
         let always = match &violation.kind {
             ViolationKind::TwoQuorate(_) => false,
-            ViolationKind::RingSeqDecreased { .. } => true,
+            ViolationKind::RingSeqDecreased { .. } | ViolationKind::Synchrony(_) => true,
             ViolationKind::Disagreement { what, .. } => *what == "ring",
         };
         assert!(!plain && !always, "{violation}");

@@ -126,7 +126,10 @@ static void clusters(void)
 	CHECK(loses_quorum_alone(cluster));
 	CHECK(live_on(cluster, 2, &handle) && info_of(handle).node_id == 2);
 	disconnect(handle);
+	CHECK(is_busy_for_ten_seconds(cluster, 3));
 	CHECK(survives_a_death(cluster, 3, 1));
+	CHECK(quorate_flow_control(cluster, 3, 1) == QUORATE_ERR_STATE);
+	CHECK(quorate_flow_control(cluster, 9, 1) == QUORATE_ERR_INVALID);
 	CHECK(votes_missing(cluster, 1) == 0);
 	CHECK(!survives_a_death(cluster, 2, 1));
 	CHECK(votes_missing(cluster, 1) == 1);

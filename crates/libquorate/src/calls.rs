@@ -1,11 +1,12 @@
 //! Operations on nodes, network, votes, configuration and virtual time.
 
 use std::ffi::CStr;
+use std::time::Duration;
 
 use libc::{c_char, c_int};
 use quorate_control::{Reply, Request};
 use quorate_scenario::{
-    Device, DeviceAction, ExpectedVotes, Key, NodeId, NodeNames, Operation, Votes,
+    Device, DeviceAction, ExpectedVotes, FlowControl, Key, NodeId, NodeNames, Operation, Votes,
 };
 
 use crate::error::{Error, status};
@@ -105,6 +106,24 @@ pub extern "C-unwind" fn quorate_pause(cluster: *mut quorate_t, node: u32) -> qu
 pub extern "C-unwind" fn quorate_resume(cluster: *mut quorate_t, node: u32) -> quorate_error_t {
     change("quorate_resume", cluster, || {
         Operation::Resume(vec![NodeId(node)])
+    })
+}
+
+/// Turns on a node's flow control, as a full send queue does: cpg_mcast_joined() returns CS_ERR_TRY_AGAIN, and
+/// other calls on existing connections, except those of libvotequorum, wait until it ends.
+///
+/// @param ms milliseconds of virtual time
+///
+/// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: it is down
+#[unsafe(no_mangle)]
+pub extern "C-unwind" fn quorate_flow_control(
+    cluster: *mut quorate_t,
+    node: u32,
+    ms: u32,
+) -> quorate_error_t {
+    change("quorate_flow_control", cluster, || {
+        let (node, time) = (vec![NodeId(node)], Duration::from_millis(ms.into()));
+        Operation::FlowControl(FlowControl { node, time })
     })
 }
 

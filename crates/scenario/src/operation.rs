@@ -4,6 +4,7 @@
 //! `quorate search`: a variant is a key of a step, and its content is the key's value.
 
 use std::fmt;
+use std::time::Duration;
 
 use quorate_conf::{ClusterConfig, Value, key_value};
 use quorate_engine::NodeId;
@@ -60,6 +61,8 @@ pub enum Operation {
     Signal(Signalling),
     /// Starts programs that have ended.
     StartProgram(Target),
+    /// Refuses multicasts by flow control for some time.
+    FlowControl(FlowControl),
     /// Switches the faults of this name on.
     FaultOn(String),
     /// Switches them off.
@@ -92,6 +95,7 @@ impl Operation {
             Self::Restart(nodes) => (nodes.clone(), RUNNING, Some(Up)),
             Self::Pause(nodes) => (nodes.clone(), &[Up], Some(Paused)),
             Self::Resume(nodes) => (nodes.clone(), &[Paused], Some(Up)),
+            Self::FlowControl(fault) => (fault.node.clone(), RUNNING, None),
             Self::Partition(groups) => (groups.concat(), ANY, None),
             Self::LinkDown(Link { node, .. })
             | Self::LinkUp(Link { node, .. })
@@ -119,7 +123,8 @@ impl Operation {
             | Self::PowerOff(nodes)
             | Self::PowerOn(nodes)
             | Self::Pause(nodes)
-            | Self::Resume(nodes) => Some(nodes),
+            | Self::Resume(nodes)
+            | Self::FlowControl(FlowControl { node: nodes, .. }) => Some(nodes),
             Self::Partition(_)
             | Self::Heal
             | Self::LinkDown(_)
@@ -220,6 +225,21 @@ pub struct RingSeq {
     /// The sequence number.
     #[serde(alias = "number")]
     pub seq: u64,
+}
+
+/// Nodes whose send queues count as full.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(
+    deny_unknown_fields,
+    expecting = "a table like { node = 1, for = \"10s\" }"
+)]
+pub struct FlowControl {
+    /// One node or more.
+    #[serde(with = "nodes")]
+    pub node: Vec<NodeId>,
+    /// For how long, in virtual time.
+    #[serde(rename = "for", with = "crate::time")]
+    pub time: Duration,
 }
 
 /// A new corosync.conf.

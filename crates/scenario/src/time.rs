@@ -2,6 +2,12 @@
 
 use std::time::Duration;
 
+use serde::Deserialize as _;
+use serde::de::Error as _;
+
+use crate::error::ScenarioErrorKind;
+use crate::values::Word;
+
 /// Parses a time such as `1.5s`, `1m30s` or `2min`, to a microsecond.
 #[must_use]
 pub fn parse(text: &str) -> Option<Duration> {
@@ -19,6 +25,10 @@ pub(crate) fn serialize<S: serde::Serializer>(time: &Duration, to: S) -> Result<
         (_, 0) => format!("{}ms", micros / 1000),
         _ => format!("{micros}us"),
     })
+}
+
+pub(crate) fn deserialize<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Duration, D::Error> {
+    parse(&Word::deserialize(from)?).ok_or_else(|| D::Error::custom(ScenarioErrorKind::Time))
 }
 
 /// A number and one of `us`, `ms`, `s`, `m` and `h`. humantime refuses some fractions, such as `0.0001h`.

@@ -67,6 +67,11 @@ impl Cluster {
             Operation::StartProgram(target) => {
                 self.act_on_programs(target.clone(), ProgramAction::Start)
             }
+            Operation::FlowControl(fault) => {
+                self.on_each(&fault.node, |cluster, node| {
+                    cluster.flow_control(node, fault.time)
+                })?;
+            }
             Operation::FaultOn(name) => self.switch_fault(name, true),
             Operation::FaultOff(name) => self.switch_fault(name, false),
         }
@@ -89,7 +94,7 @@ impl Cluster {
     fn on_each(
         &mut self,
         nodes: &[NodeId],
-        change: fn(&mut Self, NodeId) -> Result<(), OperationError>,
+        change: impl Fn(&mut Self, NodeId) -> Result<(), OperationError>,
     ) -> Result<(), OperationError> {
         nodes.iter().try_for_each(|&node| change(self, node))
     }

@@ -237,6 +237,9 @@ fn scenario_failures_set_exit_status() {
         cluster.ctl(&["fault", "other", "on"]).status.code(),
         Some(64)
     );
+    cluster.run_ctl("flow-control 1,2 5s");
+    let of_unknown_node = cluster.ctl(&["flow-control", "9", "5s"]);
+    assert_eq!(of_unknown_node.status.code(), Some(64));
     cluster.run_ctl("advance 1m");
     let status = cluster.status();
     assert_eq!(status["steps_left"], 0);

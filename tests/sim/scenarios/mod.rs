@@ -6,6 +6,7 @@ mod expectations;
 mod faults;
 mod process;
 mod received;
+mod totem;
 
 pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     checks::run_all(suite);
@@ -14,4 +15,5 @@ pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     faults::run_all(suite);
     process::run_all(suite);
     received::run_all(suite);
+    totem::run_all(suite);
 }

@@ -75,6 +75,15 @@ pub(super) enum Command {
         #[arg(long, conflicts_with = "value")]
         delete: bool,
     },
+    /// Lets cpg_mcast_joined return CS_ERR_TRY_AGAIN on these nodes for some time
+    FlowControl {
+        /// Ids or names of nodes, as in 2, 2,3 or 2-4
+        #[arg(value_name = "NODE")]
+        nodes: String,
+        /// Virtual time, such as 500ms or 10s
+        #[arg(value_parser = time)]
+        time: u64,
+    },
     /// Enables or disables a fault of the scenario
     Fault {
         /// The fault's name

@@ -149,6 +149,12 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
             key,
             value.as_deref(),
         ))),
+        Command::FlowControl { nodes: list, time } => {
+            change(Operation::FlowControl(scenario::FlowControl {
+                node: nodes.lists(std::slice::from_ref(list))?.concat(),
+                time: std::time::Duration::from_micros(*time),
+            }))
+        }
         Command::Fault { fault, state } => change(match state {
             Switch::On => Operation::FaultOn(fault.clone()),
             Switch::Off => Operation::FaultOff(fault.clone()),

@@ -105,6 +105,7 @@ impl Situation {
             | Operation::SetVotes(_)
             | Operation::SetExpected(_)
             | Operation::Qdevice(_)
+            | Operation::FlowControl(_)
             | Operation::RingSeq(_) => {}
             // The command line may add programs.
             Operation::Signal(_) | Operation::StartProgram(_) => {}

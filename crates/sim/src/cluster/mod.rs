@@ -269,6 +269,7 @@ impl Cluster {
         self.membership.is_stable()
             && self.recording.as_ref().is_none_or(Recording::is_over)
             && rings.all(|ring| self.delivery.is_synchronized(ring))
+            && !self.delivery.has_filled_queue(self.now())
             && !self.services.awaits_timeout()
             && self.devices.is_settled()
     }

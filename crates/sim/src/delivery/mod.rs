@@ -113,6 +113,10 @@ impl Delivery {
         *full_until = until.max(*full_until);
     }
 
+    pub(crate) fn has_filled_queue(&self, now: Duration) -> bool {
+        self.queues.values().any(|queue| now < queue.full_until)
+    }
+
     /// Whether all members have completed the synchronization.
     pub(crate) fn is_synchronized(&self, ring: &Ring) -> bool {
         let traffic = &self.rings[&ring.key];

@@ -508,7 +508,7 @@ fn parse_errors_name_place_and_key() {
         ),
         (
             "[cluster]\nnodes = 3\n[expect]\nallow = [\"crash\"]\n".to_owned(),
-            "4:10: allow: expected \"no-connection\", \"lost-connection\" or \"unread-events\"",
+            "4:10: allow: expected \"no-connection\", \"lost-connection\", \"unread-events\" or \"restart\"",
         ),
         (
             step("pace = \"idle\"\nheal = false\n"),
@@ -699,7 +699,7 @@ fn operation_parse_checks_state_of_cluster() {
         (words.first(), words.last()),
         (Some(&"up"), Some(&"fault_off"))
     );
-    assert_eq!(words.len(), 19, "{words:?}");
+    assert_eq!(words.len(), 23, "{words:?}");
     for word in &words {
         // The key is known, whatever its value.
         let error = act(&format!("{word} = 1.5")).unwrap_err();
