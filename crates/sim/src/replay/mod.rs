@@ -110,10 +110,10 @@ pub fn replay(file: &str, lines: &[LogLine], compat: Compat) -> Result<Replay, L
         let mut next: Vec<Candidate> = next.collect();
         // The sort is stable: the first candidate wins a tie.
         next.sort_by_key(Candidate::cost);
-        next.truncate(CANDIDATES);
-        next.iter_mut()
+        candidates = best_of_each_state(next);
+        candidates
+            .iter_mut()
             .for_each(|candidate| candidate.archive(&mut archive));
-        candidates = next;
     }
     // `after` always returns at least one candidate.
     let best = candidates.into_iter().next();
@@ -137,6 +137,19 @@ pub fn replay(file: &str, lines: &[LogLine], compat: Compat) -> Result<Replay, L
         node,
         deviations,
     })
+}
+
+/// The first candidates with different states. Different histories that lead to one state explain the rest of the
+/// recording equally well, and would only take the places of other explanations.
+fn best_of_each_state(sorted: Vec<Candidate>) -> Vec<Candidate> {
+    let mut states = Vec::new();
+    let is_new = |candidate: &Candidate| {
+        let state = candidate.state();
+        let is_new = !states.contains(&state);
+        states.extend(is_new.then_some(state));
+        is_new
+    };
+    sorted.into_iter().filter(is_new).take(CANDIDATES).collect()
 }
 
 /// The recorded node and its first configuration.

@@ -10,7 +10,7 @@ use quorate_engine::{ClientId, Compat, NodeId, Request, track};
 
 use super::events::{EventKind, Observation, RecordedEvent};
 use super::{Deviation, compare};
-use crate::cluster::{Cluster, OutputKind};
+use crate::cluster::{Cluster, DaemonState, OutputKind};
 use crate::config::ClusterConfig;
 use crate::log::View;
 use crate::scenario::{Expectation, Operation, RingSeq, Step, When};
@@ -40,6 +40,18 @@ impl TimeOffset {
 /// The steps and deviations of candidates for one event, each with the index of the entry before.
 #[derive(Debug, Default)]
 pub(super) struct Archive(Vec<(Option<usize>, Vec<Step>, Vec<Deviation>)>);
+
+/// What a node contributes to later observations.
+#[derive(PartialEq, Eq, Debug)]
+pub(super) struct NodeState {
+    daemon: Option<DaemonState>,
+    /// The lowest node of its partition, if it is separated from the recorded one.
+    side: Option<u32>,
+    /// Without the ring's id.
+    view: Option<View>,
+    /// The ring's sequence number modulo 4: a replay can raise the number, but only in steps of 4.
+    seq: Option<u64>,
+}
 
 /// A simulated cluster and the operations that led to its state.
 #[derive(Clone, Debug)]
@@ -99,6 +111,31 @@ impl Candidate {
             self.archived.1 + self.deviations.len(),
             self.mismatched_rings,
         )
+    }
+
+    /// The state of each node, without the history that led to it.
+    pub(super) fn state(&self) -> Vec<NodeState> {
+        let mut lowest = BTreeMap::new();
+        for (node, partition) in &self.separated {
+            lowest.entry(partition).or_insert(*node);
+        }
+        let state = |node: NodeId| {
+            let engine = self.cluster.engine(node);
+            let ring = String::new();
+            NodeState {
+                daemon: self.cluster.daemon_state(node),
+                side: self
+                    .separated
+                    .get(&node.0)
+                    .map(|partition| lowest[partition]),
+                view: engine.map(|engine| View {
+                    ring,
+                    ..View::of(engine)
+                }),
+                seq: engine.map(|engine| engine.ring().seq % 4),
+            }
+        };
+        self.cluster.nodes().map(state).collect()
     }
 
     /// Moves the past out of the candidate, so that the cost of a copy does not grow with the recording.
