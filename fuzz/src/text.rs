@@ -67,5 +67,5 @@ fn play(scenario: &Scenario) {
     }
     cluster.run_until(cluster.now() + Duration::from_millis(1));
     let report = player.finish(&cluster, Some(0));
-    let _ = (report.to_tap(), report.to_junit());
+    report.checks.iter().for_each(|check| drop(check.to_string()));
 }

@@ -17,6 +17,7 @@ mod observer;
 mod output;
 mod preload;
 mod record;
+mod report;
 mod run;
 mod search;
 mod serve;

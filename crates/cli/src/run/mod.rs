@@ -97,8 +97,8 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> Result<Exit, Failure> {
         Some(file) => signals::unblocked(|| crate::files::write(file, &text))?,
         None => Ok(()),
     };
-    write(&arguments.tap, outcome.report.to_tap())?;
-    write(&arguments.junit, outcome.report.to_junit())?;
+    write(&arguments.tap, crate::report::tap(&outcome.report))?;
+    write(&arguments.junit, crate::report::junit(&outcome.report))?;
     if arguments.check_determinism {
         let log = EventLog::open(arguments.quiet, None)?;
         let mut again = Vec::new();

@@ -184,7 +184,7 @@ fn conclude(
             checks: vec![check],
             output: format!("{}\n{output}", scenario.as_deref().unwrap_or_default()),
         };
-        write(file, &report.to_junit())?;
+        write(file, &crate::report::junit(&report))?;
     }
     match (scenario, &arguments.output) {
         (None, _) => return Ok(Exit::Success),

@@ -193,13 +193,8 @@ fn received_without_programs_fails() {
           no program connected to node 1"
         ]
     );
-    for report in [report.to_tap(), report.to_junit()] {
-        assert!(report.contains("programs received exactly"), "{report}");
-        assert!(
-            report.contains("no program connected to node 1"),
-            "{report}"
-        );
-    }
+    let is_exact = |name: &str| name.contains("programs received exactly");
+    assert!(report.checks.iter().any(|check| is_exact(&check.name)));
 }
 
 #[test]

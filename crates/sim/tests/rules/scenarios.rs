@@ -653,12 +653,8 @@ fn player_reports_exit_code_of_program() {
     let report = player.finish(&cluster, Some(3));
     let failed: Vec<_> = report.failures().map(|check| &check.name[..]).collect();
     assert_eq!(failed, ["the program ends with 0"]);
-    assert!(
-        report
-            .to_tap()
-            .contains("not ok 7 - the program ends with 0")
-    );
-    assert!(report.to_junit().contains("tests=\"8\" failures=\"1\""));
+    assert_eq!(report.checks.len(), 8);
+    assert_eq!(report.checks[6].title(), "the program ends with 0");
 }
 
 #[test]

@@ -1,0 +1,175 @@
+//! Writes the result of a run as TAP or JUnit XML.
+
+use std::fmt::Write as _;
+use std::time::Duration;
+
+use quick_junit::{NonSuccessKind, TestCase, TestCaseStatus, TestSuite};
+use quorate_sim::escape;
+use quorate_sim::scenario::{Check, CommandResult, Report};
+
+/// quick-junit drops tabs, and XML turns a line break in an attribute into a space. So each passes through it as a
+/// character that [`escape`] leaves in no text, and then becomes a character reference.
+const WHITE_SPACE: [(char, &str, &str); 2] =
+    [('\n', "\u{2028}", "&#10;"), ('\t', "\u{2029}", "&#9;")];
+
+/// The output that belongs to a check: its command's, or else the programs' if it failed.
+fn output_of<'a>(report: &'a Report, check: &'a Check) -> Option<&'a str> {
+    match &check.command {
+        Some(command) => Some(&command.output),
+        None => (check.failure.is_some() && !report.output.is_empty()).then_some(&report.output),
+    }
+}
+
+/// The report in the Test Anything Protocol, version 13: the `prove` of Debian 12 refuses 14.
+pub(crate) fn tap(report: &Report) -> String {
+    let mut tap = format!(
+        "TAP version 13\n# {}, seed {}\n1..{}\n",
+        one_line(&report.name),
+        report.seed,
+        report.checks.len()
+    );
+    for (number, check) in (1..).zip(&report.checks) {
+        let title = one_line(&check.title())
+            .replace('\\', "\\\\")
+            .replace('#', "\\#");
+        let not = if check.failure.is_some() { "not " } else { "" };
+        // Writing to a String cannot fail.
+        let _ = writeln!(tap, "{not}ok {number} - {title}");
+        if check.failure.is_none() && check.command.is_none() {
+            continue;
+        }
+        // A JSON string is a YAML string.
+        let text = |text: &str| escape(&serde_json::Value::from(text).to_string()).into_owned();
+        let _ = writeln!(tap, "  ---");
+        if let Some(failure) = &check.failure {
+            let _ = writeln!(tap, "  message: {}", text(failure));
+        }
+        if let Some(CommandResult { status, .. }) = &check.command {
+            let _ = writeln!(tap, "  exit_status: {status}");
+        }
+        if let Some(output) = output_of(report, check) {
+            let _ = writeln!(tap, "  output: {}", text(output));
+        }
+        let _ = writeln!(tap, "  time_us: {}\n  ...", check.at.as_micros());
+    }
+    tap
+}
+
+/// The report as a JUnit XML document. The time of a check is the virtual time since the one before.
+pub(crate) fn junit(report: &Report) -> String {
+    let name = xml_text(&report.name);
+    let mut suite = TestSuite::new(&name);
+    suite.add_property(("seed", report.seed.to_string().as_str()));
+    let mut now = Duration::ZERO;
+    for check in &report.checks {
+        let mut status = TestCaseStatus::success();
+        if let Some(failure) = &check.failure {
+            status = TestCaseStatus::non_success(NonSuccessKind::Failure);
+            status.set_message(xml_text(failure));
+        }
+        let mut case = TestCase::new(xml_text(&check.title()), status);
+        case.set_classname(&name)
+            .set_time(check.at.saturating_sub(now));
+        now = now.max(check.at);
+        if let Some(output) = output_of(report, check) {
+            let status = check.command.as_ref();
+            let status = status.map(|command| format!("exit status {}\n", command.status));
+            case.set_system_out(status.unwrap_or_default() + &xml_text(output));
+        }
+        suite.add_test_case(case);
+    }
+    let (tests, failures) = (suite.tests, suite.failures);
+    let mut document = quick_junit::Report::unnamed();
+    document.add_test_suite(suite);
+    // Writing to a String cannot fail.
+    let xml = document.to_string().unwrap_or_default();
+    // Scripts grep for the counts in the order of the first releases.
+    let xml = xml.replace(
+        &format!(r#" tests="{tests}" skipped="0" errors="0" failures="{failures}""#),
+        &format!(r#" tests="{tests}" failures="{failures}" errors="0" skipped="0""#),
+    );
+    WHITE_SPACE.iter().fold(xml, |xml, (_, mark, reference)| {
+        xml.replace(mark, reference)
+    })
+}
+
+fn xml_text(text: &str) -> String {
+    let [(line_break, line_mark, _), (tab, tab_mark, _)] = WHITE_SPACE;
+    let lines: Vec<_> = text.split(line_break).map(escape).collect();
+    lines.join(line_mark).replace(tab, tab_mark)
+}
+
+fn one_line(text: &str) -> String {
+    escape(&text.replace(['\n', '\r'], " ")).into_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use quorate_sim::scenario::Place;
+
+    fn report() -> Report {
+        let check = |name: &str, failure: Option<&str>| Check {
+            name: name.to_owned(),
+            place: Some(Place {
+                file: "a #.toml".to_owned(),
+                line: 3,
+            }),
+            at: Duration::from_millis(1500),
+            failure: failure.map(str::to_owned),
+            command: None,
+            summary: None,
+        };
+        Report {
+            name: "a <b>".to_owned(),
+            seed: 9,
+            checks: vec![
+                check("node 1: quorate #1", None),
+                check("node 2", Some("\"x\"\n\u{1}")),
+            ],
+            output: "node 1: a:\n<last>\n".to_owned(),
+        }
+    }
+
+    #[test]
+    fn tap_escapes_text() {
+        assert_eq!(
+            tap(&report()),
+            "TAP version 13\n# a <b>, seed 9\n1..2\nok 1 - a \\#.toml:3: node 1: quorate \\#1\n\
+             not ok 2 - a \\#.toml:3: node 2\n  ---\n  message: \"\\\"x\\\"\\n\\u0001\"\n  output: \"node 1: a:\\n<last>\\n\"\n  \
+             time_us: 1500000\n  ...\n"
+        );
+    }
+
+    #[test]
+    fn junit_keeps_text_for_xml_reader() {
+        let mut report = report();
+        report.output += "a\tb\u{2028}\u{1b}[31m";
+        let xml = junit(&report);
+        assert!(
+            xml.contains("<testsuite name=\"a &lt;b&gt;\" tests=\"2\" failures=\"1\""),
+            "{xml}"
+        );
+        let document = roxmltree::Document::parse(&xml).unwrap();
+        let all = |name: &'static str| {
+            document
+                .descendants()
+                .filter(move |node| node.has_tag_name(name))
+        };
+        let values = |name, key| {
+            all(name)
+                .map(|node| node.attribute(key).unwrap())
+                .collect::<Vec<_>>()
+        };
+        assert_eq!(values("property", "value"), ["9"]);
+        assert_eq!(values("testcase", "classname"), ["a <b>"; 2]);
+        assert_eq!(
+            values("testcase", "name"),
+            ["a #.toml:3: node 1: quorate #1", "a #.toml:3: node 2"]
+        );
+        assert_eq!(values("testcase", "time"), ["1.500", "0.000"]);
+        assert_eq!(values("failure", "message"), ["\"x\"\n\\u0001"]);
+        let outputs: Vec<_> = all("system-out").filter_map(|node| node.text()).collect();
+        assert_eq!(outputs, ["node 1: a:\n<last>\na\tb\\u2028\\u001b[31m"]);
+    }
+}
