@@ -4,6 +4,7 @@
 mod check;
 mod clients;
 mod cpg;
+mod files;
 mod growth;
 mod startup;
 mod virtual_time;
@@ -45,6 +46,9 @@ fn main() {
     if arguments.iter().any(|argument| argument == check::MODE) {
         return println!("{}", check::measure());
     }
+    if arguments.iter().any(|argument| argument == files::MODE) {
+        return println!("{}", files::measure());
+    }
     if let Err(why) = needs.check() {
         eprintln!("nothing was measured: {why}");
         std::process::exit(1);
@@ -66,6 +70,8 @@ fn main() {
     text.push_str(&cpg_table);
     text.push_str("\n### Check of a corosync.conf\n\n");
     text.push_str(&check::measure());
+    text.push_str("\n### Growth with the length of a file\n\n");
+    text.push_str(&files::measure());
     println!("{text}");
     document::replace(document::BENCHMARKS, "simulation", &text);
     document::replace(
