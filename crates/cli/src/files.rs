@@ -5,16 +5,45 @@ use std::io::{self, Write as _};
 use std::os::fd::AsFd as _;
 use std::path::Path;
 
-use quorate_sim::{LogLine, input, read_log_from};
+use quorate_sim::{LogLine, LogReader, input};
 
 use crate::output;
 
-/// Reads a log or a recording, and warns if it is cut off.
-pub(crate) fn read_log(path: &Path) -> Result<Vec<LogLine>, String> {
+/// The most that a recording may have for a replay, which looks ahead and so keeps all of it.
+const REPLAY_LINES: usize = 200_000;
+const REPLAY_SIZE: u64 = 32 << 20;
+
+/// Reads a log or a recording, and warns if it is cut off. `each` gets every line and the bytes up to its end.
+pub(crate) fn read_log(
+    path: &Path,
+    mut each: impl FnMut(LogLine, u64) -> Result<(), String>,
+) -> Result<(), String> {
     let name = path.display().to_string();
     let file = input::stream(path).map_err(|error| format!("{name}: {error}"))?;
-    let (lines, warning) = read_log_from(&name, file).map_err(|error| error.to_string())?;
-    warning.iter().for_each(output::warn);
+    let mut reader = LogReader::new(&name, file);
+    while let Some(line) = reader.next() {
+        let line = line.map_err(|error| error.to_string())?;
+        let number = line.number;
+        each(line, reader.size()).map_err(|reason| format!("{name}:{number}: {reason}"))?;
+    }
+    reader.warning().iter().for_each(output::warn);
+    Ok(())
+}
+
+/// Reads a whole recording for a replay.
+pub(crate) fn read_recording(path: &Path) -> Result<Vec<LogLine>, String> {
+    let mut lines = Vec::new();
+    read_log(path, |line, size| {
+        if lines.len() == REPLAY_LINES || size > REPLAY_SIZE {
+            return Err(format!(
+                "the recording exceeds the limit of {REPLAY_LINES} lines or {} MiB for a replay; \
+                 replay the lines before this one",
+                REPLAY_SIZE >> 20
+            ));
+        }
+        lines.push(line);
+        Ok(())
+    })?;
     Ok(lines)
 }
 

@@ -23,6 +23,12 @@ pub(crate) fn timeout(text: &str) -> Result<Duration, String> {
         })
 }
 
+/// A time in a log: a time, or a number of seconds.
+pub(crate) fn moment(text: &str) -> Result<Duration, String> {
+    let time = parse_time(text).or_else(|| parse_time(&format!("{text}s")));
+    time.ok_or_else(|| "expected a time like 90, 10.5s or 1m30s".to_owned())
+}
+
 /// An interval: a time, or a number of milliseconds.
 pub(crate) fn interval(text: &str) -> Result<Duration, String> {
     let time = text

@@ -80,33 +80,60 @@ pub fn text(path: &Path) -> Result<String, String> {
     })
 }
 
-/// A file of any size, as [`as_utf8`] converts it. Only UTF-16 is read as a whole.
+/// A file of any size, as [`as_utf8`] converts it.
 ///
 /// # Errors
 ///
 /// If it cannot be read or is compressed.
 pub fn stream(path: &Path) -> io::Result<Box<dyn BufRead>> {
     let (head, mut file) = open(path)?;
-    if utf16_unit(&head).is_some() {
-        let mut bytes = Vec::new();
-        file.read_to_end(&mut bytes)?;
-        return Ok(Box::new(Cursor::new(as_utf8(&bytes))));
+    let marks = [BYTE_ORDER_MARK, b"\xff\xfe", b"\xfe\xff"];
+    if let Some(mark) = marks.iter().find(|mark| head.starts_with(mark)) {
+        file.read_exact(&mut vec![0; mark.len()])?;
     }
-    if head.starts_with(BYTE_ORDER_MARK) {
-        file.read_exact(&mut [0; 3])?;
+    Ok(match utf16_unit(&head) {
+        None => Box::new(file),
+        Some(unit) => {
+            let part = Cursor::default();
+            Box::new(BufReader::new(Utf16 { file, unit, part }))
+        }
+    })
+}
+
+/// Converts UTF-16 to UTF-8, a part at a time.
+struct Utf16<R> {
+    file: R,
+    unit: fn([u8; 2]) -> u16,
+    part: Cursor<String>,
+}
+
+impl<R: io::Read> io::Read for Utf16<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        if self.part.fill_buf()?.is_empty() {
+            let mut bytes = Vec::new();
+            self.file.by_ref().take(1 << 16).read_to_end(&mut bytes)?;
+            // The part must not end between the two units of a character.
+            let last = bytes.last_chunk().map(|pair| (self.unit)(*pair));
+            if matches!(last, Some(0xd800..0xdc00)) {
+                self.file.by_ref().take(2).read_to_end(&mut bytes)?;
+            }
+            self.part = Cursor::new(from_utf16(&bytes, self.unit));
+        }
+        self.part.read(buffer)
     }
-    Ok(Box::new(file))
+}
+
+fn from_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> String {
+    let units = bytes
+        .chunks(2)
+        .map(|pair| pair.try_into().map_or(0xfffd, unit));
+    String::from_utf16_lossy(&units.collect::<Vec<_>>())
 }
 
 /// Converts UTF-16, and removes a byte order mark.
 #[must_use]
 pub fn as_utf8(bytes: &[u8]) -> Vec<u8> {
-    let converted = utf16_unit(bytes).map(|unit| {
-        let units = bytes
-            .chunks(2)
-            .map(|pair| pair.try_into().map_or(0xfffd, unit));
-        String::from_utf16_lossy(&units.collect::<Vec<_>>())
-    });
+    let converted = utf16_unit(bytes).map(|unit| from_utf16(bytes, unit));
     let bytes = converted.as_ref().map_or(bytes, String::as_bytes);
     bytes
         .strip_prefix(BYTE_ORDER_MARK)

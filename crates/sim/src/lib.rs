@@ -53,8 +53,8 @@ pub use cluster::{
 };
 pub use log::format::notification;
 pub use log::{
-    LOG_VERSION, LogError, LogEvent, LogLine, NodeView, OWN_FLAGS, Record, View, read_log,
-    read_log_from,
+    LOG_VERSION, LogError, LogEvent, LogLine, LogReader, NodeView, OWN_FLAGS, Record, View,
+    read_log,
 };
 pub use membership::RecordedRing;
 pub use quorate_conf::{self as config, SourceSpan, escape, escape_xml, input};

@@ -21,6 +21,8 @@ pub(crate) fn run_all(suite: &mut Suite) {
             nodes_have_lists_ranges_and_names,
             found_scenario_keeps_any_argument,
             excess_is_refused_briefly,
+            large_log_is_drawn_or_refused_in_bounded_memory,
+            long_utf16_log_gives_same_result,
             prove_accepts_report
         ]
     );
@@ -237,6 +239,42 @@ fn excess_is_refused_briefly() {
         "quorate run --timeout 18446744073709551615 -- true",
         "at most",
     );
+}
+
+/// The log is larger than the memory that the command gets.
+fn large_log_is_drawn_or_refused_in_bounded_memory() {
+    let directory = Directory::new();
+    let text = "x".repeat(100_000);
+    directory.write(
+        "line",
+        format!(r#"{{"time_us":1,"node":1,"event":"timer","timer":"{text}"}}"#),
+    );
+    directory.write("last", r#"{"time_us":2,"node":1,"event":"paused"}"#);
+    let log = r#"{ head -n 1000 < <(yes "$(cat line)"); cat last; }"#;
+    let drawn = printed(&directory.run(&format!("{log} | (ulimit -d 65536; quorate timeline -)")));
+    assert!(drawn.contains("node 1 paused"), "{drawn}");
+    let replay = format!("{log} | (ulimit -d 65536; quorate run --replay -)");
+    directory.assert_refused(&replay, "-:336: the recording exceeds the limit");
+}
+
+/// Characters of two units are at every position of the parts in which the file is converted.
+fn long_utf16_log_gives_same_result() {
+    let directory = Directory::new();
+    let line = |second| {
+        format!(
+            "{{\"time_us\":{second}000000,\"event\":\"violation\",\"text\":\"{}\"}}\n",
+            "😀".repeat(400)
+        )
+    };
+    let log: String = (1..=400).map(line).collect();
+    let draw = |log: &[u8]| {
+        directory.write("log", log);
+        printed(&directory.run("LANG=C.UTF-8 quorate timeline log --width 1000"))
+    };
+    let utf16: Vec<u8> = log.encode_utf16().flat_map(u16::to_be_bytes).collect();
+    let drawn = draw(&utf16);
+    assert_eq!(drawn.matches('😀').count(), 400 * 400);
+    assert!(drawn == draw(log.as_bytes()));
 }
 
 fn prove_accepts_report() {

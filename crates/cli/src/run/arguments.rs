@@ -191,7 +191,7 @@ impl Arguments {
 
     fn read_recording(&self, file: &Path) -> Result<Replay, String> {
         let name = file.display().to_string();
-        let lines = crate::files::read_log(file)?;
+        let lines = crate::files::read_recording(file)?;
         let mut compat = Compat::default();
         self.cluster.add_compat(&mut compat)?;
         let mut replay = replay(&name, &lines, compat).map_err(|error| error.to_string())?;

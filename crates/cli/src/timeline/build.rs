@@ -1,418 +1,312 @@
-//! Builds the timeline from an event log.
+//! Builds the timeline from the records of an event log, one at a time.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use quorate_sim::{LogEvent, Record, View};
 
-use super::model::{Action, Cell, Kind, Row, State, Timeline, time};
-use crate::output::{groups, ranges};
+use super::activity::Activity;
+use super::model::{Cell, Kind, MAX_NODES, MOMENT, Row, State, Timeline, time};
+use super::words;
+use crate::output::groups;
 
-/// Changes within this time are one if they are the same on several nodes, or are made by one program.
-const MOMENT: Duration = Duration::from_millis(100);
-
-/// The timeline of a log with at least one record.
-pub(super) fn timeline<'a>(
-    title: &str,
-    records: impl Iterator<Item = &'a Record> + Clone,
-) -> Timeline {
-    let first = records.clone().next();
-    let end = records
-        .clone()
-        .last()
-        .map_or(Duration::ZERO, |record| record.at);
-    let mut builder = Builder {
-        nodes: nodes(records.clone()).into_iter().collect(),
-        ..Builder::default()
-    };
-    builder.now = vec![Cell::default(); builder.nodes.len()];
-    records.for_each(|record| builder.record(record));
-    builder.join_repeated();
-    let source = match first.map(|record| &record.event) {
-        Some(LogEvent::Recording { began, .. }) => format!("recorded since {began}"),
-        _ => "simulated".to_owned(),
-    };
-    let count = builder.nodes.len();
-    let plural = if count == 1 { "" } else { "s" };
-    let title = format!("{title}: {count} node{plural}, {source}, {}", time(end));
-    builder.finish(title)
-}
-
-/// All nodes that the log mentions.
-fn nodes<'a>(records: impl Iterator<Item = &'a Record>) -> BTreeSet<u32> {
-    let mut nodes = BTreeSet::new();
-    for record in records {
-        nodes.extend(record.node.map(|node| node.0));
-        match &record.event {
-            LogEvent::Ring { members, .. } => nodes.extend(members),
-            LogEvent::Partitioned { groups } => nodes.extend(groups.iter().flatten()),
-            LogEvent::View(view) => nodes.extend(view.nodes.iter().map(|node| node.id)),
-            LogEvent::Configured { keys } => {
-                let ids = keys.iter().filter(|(key, _)| {
-                    key.starts_with("nodelist.node.") && key.ends_with(".nodeid")
-                });
-                nodes.extend(ids.filter_map(|(_, id)| id.parse::<u32>().ok()));
-            }
-            _ => {}
-        }
-    }
-    nodes.remove(&0);
-    nodes
-}
+/// The most bytes of all rows: about 150,000 rows of three nodes.
+const MAX_SIZE: usize = 48 << 20;
+/// How many rows back a change is joined with the same one of other nodes.
+const LOOK_BACK: usize = 64;
 
 /// The cells of its rows are those of nodes, until [`finish`](Self::finish) joins them.
-#[derive(Debug, Default)]
-struct Builder {
-    /// Ascending.
-    nodes: Vec<u32>,
-    /// The current state of each node.
+///
+/// Cell 0 stands for all nodes that the log has not mentioned yet: a row that is older than a node has no other cell
+/// for it.
+#[derive(Debug)]
+pub(super) struct Builder {
+    /// The times that get rows.
+    shown: RangeInclusive<Duration>,
+    /// The date, if the log is a recording.
+    began: Option<String>,
+    end: Duration,
+    /// The number of each node's cell.
+    nodes: BTreeMap<u32, usize>,
+    /// The current cells.
     now: Vec<Cell>,
     rows: Vec<Row>,
-    /// The clients that are programs, by node, and when they sent their last request.
-    clients: BTreeMap<(u32, u64), Duration>,
+    /// The bytes of the rows.
+    size: usize,
+    activity: Activity,
+    /// Whether the shown times have begun.
+    is_shown: bool,
 }
 
 impl Builder {
+    pub(super) fn new(shown: RangeInclusive<Duration>) -> Self {
+        Self {
+            shown,
+            began: None,
+            end: Duration::ZERO,
+            nodes: BTreeMap::new(),
+            now: vec![Cell::default()],
+            rows: Vec::new(),
+            size: 0,
+            activity: Activity::default(),
+            is_shown: false,
+        }
+    }
+
+    /// Adds a record that is not earlier than the last one. Fails if the timeline exceeds a limit.
+    pub(super) fn add(&mut self, record: &Record) -> Result<(), String> {
+        self.end = record.at;
+        if record.at > *self.shown.end() {
+            return Ok(());
+        }
+        if !self.is_shown && record.at >= *self.shown.start() {
+            self.activity.take_rows(Kind::Cluster);
+            self.is_shown = true;
+        }
+        for node in mentioned_nodes(record).filter(|node| *node != 0) {
+            if !self.nodes.contains_key(&node) {
+                self.nodes.insert(node, self.now.len());
+                self.now.push(self.now[0]);
+            }
+        }
+        if self.nodes.len() > MAX_NODES {
+            return Err(format!(
+                "the log has more than the limit of {MAX_NODES} nodes"
+            ));
+        }
+        self.record(record);
+        if self.size > MAX_SIZE {
+            return Err(format!(
+                "the timeline exceeds the limit of {} MiB at {}; select a part with --since and --until",
+                MAX_SIZE >> 20,
+                time(record.at)
+            ));
+        }
+        Ok(())
+    }
+
     fn record(&mut self, record: &Record) {
         let (at, event) = (record.at, &record.event);
-        let node = record.node.map_or(0, |node| node.0);
-        let nodes = record.node.map(|node| node.0);
-        let nodes = nodes.as_slice();
-        match event {
+        let node = record.node.map(|node| node.0);
+        self.activity.record(at, node.unwrap_or(0), event);
+        let nodes = node.as_slice();
+        let change: fn(&mut Cell) = match event {
             LogEvent::Quorum {
                 quorate,
                 votes,
                 expected,
                 ..
-            } => self.quorum(at, nodes, *quorate, (*votes, *expected)),
-            LogEvent::View(view) => self.view(at, view),
-            LogEvent::Partitioned { groups: named } => {
-                let sides = self.sides(named);
-                for side in &sides {
-                    self.change(side, |cell| cell.side = side.first().copied());
-                }
-                let text = format!("network partitioned: {}", groups(&sides));
-                self.row(at, Kind::Cluster, &[], text);
-            }
+            } => return self.quorum(at, nodes, *quorate, (*votes, *expected), false),
+            LogEvent::View(view) => return self.view(at, view),
+            LogEvent::Partitioned { groups } => return self.partition(at, groups),
             LogEvent::Healed => {
-                self.now.iter_mut().for_each(|cell| cell.side = None);
                 self.row(at, Kind::Cluster, &[], "network healed".to_owned());
+                return self.change_all(|cell| cell.side = None);
             }
-            LogEvent::Recording { .. } => self.unseen(),
-            _ => {
-                match event {
-                    LogEvent::Started => self.change(nodes, |cell| cell.quorum = State::NotQuorate),
-                    LogEvent::Killed | LogEvent::Stopped => self.stop(nodes),
-                    LogEvent::Disconnected { .. } => {
-                        self.unseen();
-                        self.stop(nodes);
-                    }
-                    LogEvent::Paused => self.change(nodes, |cell| cell.paused = true),
-                    LogEvent::Resumed => self.change(nodes, |cell| cell.paused = false),
-                    _ => {}
-                }
-                if let Some((verb, object)) = self.action(at, node, event) {
-                    self.program(at, node, verb, object);
-                } else if let Some(text) = event_text(event) {
-                    let failed = matches!(
-                        event,
-                        LogEvent::Violation { .. }
-                            | LogEvent::StartFailed { .. }
-                            | LogEvent::Check {
-                                failure: Some(_),
-                                ..
-                            }
-                    );
-                    let kind = if failed { Kind::Error } else { Kind::Cluster };
-                    self.row(at, kind, nodes, text);
-                }
+            LogEvent::Recording { began, .. } => {
+                self.began.get_or_insert_with(|| began.clone());
+                return self.now.fill(Cell::UNSEEN);
             }
-        }
-    }
-
-    fn change(&mut self, nodes: &[u32], change: impl Fn(&mut Cell)) {
-        for node in nodes {
-            if let Ok(index) = self.nodes.binary_search(node) {
-                change(&mut self.now[index]);
-            }
-        }
-    }
-
-    fn stop(&mut self, nodes: &[u32]) {
-        self.change(nodes, |cell| {
-            *cell = Cell {
-                side: cell.side,
-                ..Cell::default()
-            };
-        });
-    }
-
-    /// The recorded node does not see others while its corosync is down.
-    fn unseen(&mut self) {
-        self.now.fill(Cell {
-            quorum: State::Unseen,
-            ..Cell::default()
-        });
-    }
-
-    fn quorum(&mut self, at: Duration, nodes: &[u32], quorate: bool, votes: (u32, u32)) {
-        let before = self.now.clone();
-        let starts = |(node, cell): (&u32, &Cell)| {
-            nodes.contains(node) && cell.quorum == State::NotQuorate && cell.votes.is_none()
+            LogEvent::Started => |cell| cell.quorum = State::NotQuorate,
+            LogEvent::Killed | LogEvent::Stopped | LogEvent::Disconnected { .. } => Cell::stop,
+            LogEvent::Paused => |cell| cell.paused = true,
+            LogEvent::Resumed => |cell| cell.paused = false,
+            _ => |_| (),
         };
-        let starts = self.nodes.iter().zip(&before).any(starts) && !quorate;
+        let Some(text) = words::event(event) else {
+            return;
+        };
+        let kind = match event {
+            LogEvent::Violation { .. }
+            | LogEvent::StartFailed { .. }
+            | LogEvent::Check {
+                failure: Some(_), ..
+            } => Kind::Error,
+            _ => Kind::Cluster,
+        };
+        let first = self.row(at, kind, nodes, text);
+        if matches!(event, LogEvent::Disconnected { .. }) {
+            // The recorded node does not see others while its corosync is down.
+            self.change_all(|cell| *cell = Cell::UNSEEN);
+        }
+        self.change(first, nodes, change);
+    }
+
+    /// Changes the cells of nodes, from a row on.
+    fn change(&mut self, first: usize, nodes: &[u32], change: impl Fn(&mut Cell)) {
+        for &index in nodes.iter().filter_map(|node| self.nodes.get(node)) {
+            change(&mut self.now[index]);
+            for row in &mut self.rows[first..] {
+                if row.cells.len() <= index {
+                    self.size += (index + 1 - row.cells.len()) * size_of::<Cell>();
+                    row.cells.resize(index + 1, row.cells[0]);
+                }
+                row.cells[index] = self.now[index];
+            }
+        }
+    }
+
+    /// Changes all cells, from the last row on.
+    fn change_all(&mut self, change: impl Fn(&mut Cell)) {
+        self.now.iter_mut().for_each(change);
+        if let Some(row) = self.rows.last_mut() {
+            row.cells.clone_from(&self.now);
+        }
+    }
+
+    fn cell(&self, node: u32) -> Cell {
+        self.now[self.nodes.get(&node).copied().unwrap_or(0)]
+    }
+
+    /// `is_new`: gets a row even if the cells of these nodes stay the same.
+    fn quorum(
+        &mut self,
+        at: Duration,
+        nodes: &[u32],
+        quorate: bool,
+        votes: (u32, u32),
+        is_new: bool,
+    ) {
         let quorum = if quorate {
             State::Quorate
         } else {
             State::NotQuorate
         };
-        self.change(nodes, |cell| {
+        let states = || {
+            nodes
+                .iter()
+                .map(|node| self.cell(*node))
+                .map(|cell| (cell.quorum, cell.votes))
+        };
+        let first = if !quorate && states().any(|state| state == (State::NotQuorate, None)) {
+            // Adds its votes to the row that says so.
+            self.row(at, Kind::Cluster, nodes, LogEvent::Started.to_string())
+        } else if is_new || states().any(|state| state != (quorum, Some(votes))) {
+            let text = format!("{}, {} of {} votes", quorum.text(), votes.0, votes.1);
+            self.row(at, Kind::Quorum, nodes, text)
+        } else {
+            return;
+        };
+        self.change(first, nodes, |cell| {
             (cell.quorum, cell.votes) = (quorum, Some(votes));
         });
-        if starts {
-            // Adds its votes to the row that says so.
-            self.row(at, Kind::Cluster, nodes, LogEvent::Started.to_string());
-        } else if self.now != before {
-            let (votes, expected) = votes;
-            let text = format!("{}, {votes} of {expected} votes", quorum.text());
-            self.row(at, Kind::Quorum, nodes, text);
-        }
     }
 
     /// Applies the recorded node's view of the cluster.
     fn view(&mut self, at: Duration, view: &View) {
-        for (node, cell) in self.nodes.iter().zip(&mut self.now) {
-            if !view.members.contains(node) {
-                *cell = Cell {
-                    quorum: State::Unseen,
-                    ..Cell::default()
-                };
-            }
-        }
+        let members: BTreeSet<u32> = view.members.iter().copied().collect();
+        let mut lost: Vec<u32> = self.nodes.keys().copied().collect();
+        lost.retain(|node| !members.contains(node) && self.cell(*node) != Cell::UNSEEN);
         let votes = (view.votes, view.expected);
-        self.quorum(at, &view.members, view.quorate, votes);
+        self.quorum(at, &view.members, view.quorate, votes, !lost.is_empty());
+        let last = self.rows.len().saturating_sub(1);
+        self.change(last, &lost, |cell| *cell = Cell::UNSEEN);
     }
 
-    /// The sides of a partition, each ascending; nodes that are not named form one more.
-    fn sides(&self, groups: &[Vec<u32>]) -> Vec<Vec<u32>> {
-        let mut sides = groups.to_vec();
+    /// Nodes that are not named form one more side.
+    fn partition(&mut self, at: Duration, named: &[Vec<u32>]) {
+        let mut sides = named.to_vec();
         sides.iter_mut().for_each(|side| side.sort_unstable());
-        let named: BTreeSet<u32> = groups.iter().flatten().copied().collect();
-        let nodes = self.nodes.iter().copied();
-        let others: Vec<u32> = nodes.filter(|node| !named.contains(node)).collect();
+        let named: BTreeSet<&u32> = named.iter().flatten().collect();
+        let others = self.nodes.keys().filter(|node| !named.contains(node));
+        let others: Vec<u32> = others.copied().collect();
+        let other_side = others.first().copied().unwrap_or(u32::MAX);
         sides.extend((!others.is_empty()).then_some(others));
-        sides
-    }
-
-    /// What a program did or received, as verb and object; `None` for other events.
-    fn action(
-        &mut self,
-        at: Duration,
-        node: u32,
-        event: &LogEvent,
-    ) -> Option<(&'static str, String)> {
-        let clients = &mut self.clients;
-        Some(match event {
-            // What a program reads by iteration, and the end of it.
-            LogEvent::Request { request, .. } if request.starts_with("cmap_iter") => return None,
-            LogEvent::Reply { reply, .. } if reply == "CS_ERR_NO_SECTIONS" => return None,
-            LogEvent::ClientConnected { client, service } => {
-                clients.insert((node, *client), at);
-                ("connects to", service.to_string())
-            }
-            LogEvent::ClientDisconnected { client } => {
-                clients.remove(&(node, *client))?;
-                ("disconnects", String::new())
-            }
-            LogEvent::Request { client, request } => {
-                *clients.get_mut(&(node, *client))? = at;
-                ("calls", function(request))
-            }
-            LogEvent::Reply { client, reply } => {
-                let waited = at - *clients.get(&(node, *client))?;
-                if reply.starts_with("CS_ERR") {
-                    ("gets", reply.clone())
-                } else if waited >= MOMENT {
-                    ("gets", format!("the reply after {}", time(waited)))
-                } else {
-                    return None;
-                }
-            }
-            LogEvent::Notification {
-                client,
-                notification,
-            } => {
-                clients.get(&(node, *client))?;
-                ("receives", received(notification))
-            }
-            _ => return None,
-        })
-    }
-
-    /// Adds an action to the last ones on its node, unless the cluster has changed since.
-    fn program(&mut self, at: Duration, node: u32, verb: &'static str, object: String) {
-        let last = self.recent(at, |row| row.kind == Kind::Program && row.nodes == [node]);
-        let mut actions = last.map_or_else(Vec::new, |last| self.rows.remove(last).actions);
-        match actions.last_mut().filter(|action| action.verb == verb) {
-            None => actions.push(Action {
-                verb,
-                objects: vec![object],
-            }),
-            Some(action) if verb != "receives" && action.objects.contains(&object) => {}
-            Some(action) => action.objects.push(object),
-        }
-        self.row(at, Kind::Program, &[node], String::new());
-        if let Some(row) = self.rows.last_mut() {
-            row.actions = actions;
+        let text = format!("network partitioned: {}", groups(&sides));
+        let first = self.row(at, Kind::Cluster, &[], text);
+        self.change_all(|cell| cell.side = Some(other_side));
+        for side in &sides {
+            self.change(first, side, |cell| cell.side = side.first().copied());
         }
     }
 
-    /// The last matching row of this moment and since the last operation on the cluster.
-    fn recent(&self, at: Duration, matches: impl Fn(&Row) -> bool) -> Option<usize> {
-        let rows = self.rows.iter().enumerate().rev();
-        let mut recent = rows.take_while(|(_, row)| at - row.at < MOMENT);
-        let found = recent
-            .find(|(_, row)| matches(row) || !matches!(row.kind, Kind::Quorum | Kind::Program));
-        found
-            .filter(|(_, row)| matches(row))
-            .map(|(index, _)| index)
-    }
-
-    /// Adds a row; the same change of several nodes is one.
-    fn row(&mut self, at: Duration, kind: Kind, nodes: &[u32], text: String) {
-        let same = |row: &Row| {
-            kind != Kind::Program && row.kind == kind && row.text == text && !nodes.is_empty()
-        };
-        let Some(first) = self.recent(at, same) else {
-            self.rows.push(Row {
-                at,
-                kind,
-                nodes: nodes.to_vec(),
-                text,
-                actions: Vec::new(),
-                repeated: None,
-                cells: self.now.clone(),
-            });
-            return;
-        };
-        join(&mut self.rows[first].nodes, nodes);
-        for (index, node) in self.nodes.iter().enumerate() {
-            if nodes.contains(node) {
-                let rows = self.rows[first..].iter_mut();
-                rows.for_each(|row| row.cells[index] = self.now[index]);
+    /// Adds a row after those of the programs, and returns its index. The same change of several nodes is one row.
+    fn row(&mut self, at: Duration, kind: Kind, nodes: &[u32], text: String) -> usize {
+        if !self.is_shown {
+            return 0;
+        }
+        let is_same = |row: &Row| row.kind == kind && row.text == text && !nodes.is_empty();
+        let is_operation = |row: &Row| matches!(row.kind, Kind::Cluster | Kind::Error);
+        let recent = self.rows.iter().enumerate().rev().take(LOOK_BACK);
+        let mut recent = recent.take_while(|(_, row)| at - row.at < MOMENT);
+        match recent.find(|(_, row)| is_same(row) || is_operation(row)) {
+            Some((index, row)) if is_same(row) => {
+                self.rows[index].add_nodes(nodes);
+                index
+            }
+            _ => {
+                self.add_activity(kind);
+                self.push(Row::new(at, kind, nodes, text));
+                self.rows.len() - 1
             }
         }
     }
 
-    /// Joins rows of programs that did the same, between two changes of the cluster.
-    fn join_repeated(&mut self) {
-        let mut rows: Vec<Row> = Vec::new();
-        // The last row with these nodes and actions since the change.
-        let mut last: HashMap<(Vec<u32>, Vec<Action>), usize> = HashMap::new();
-        for row in std::mem::take(&mut self.rows) {
-            if row.kind != Kind::Program {
-                last = HashMap::new();
-                rows.push(row);
-                continue;
-            }
-            let recent = rows.iter().enumerate().rev();
-            let mut recent = recent.take_while(|(_, before)| {
-                before.kind == Kind::Program && row.at - before.at < MOMENT
-            });
-            let key = (row.nodes.clone(), row.actions);
-            let together = recent
-                .find(|(_, before)| before.actions == key.1)
-                .map(|(index, _)| index);
-            let repeated = || {
-                last.get(&key)
-                    .copied()
-                    .filter(|index| rows[*index].nodes == key.0)
-            };
-            match together.or_else(repeated).map(|index| &mut rows[index]) {
-                Some(same) if same.nodes == row.nodes => {
-                    let (times, _) = same.repeated.unwrap_or((1, same.at));
-                    same.repeated = Some((times + 1, row.at));
-                }
-                Some(same) => join(&mut same.nodes, &row.nodes),
-                None => {
-                    let actions = key.1.clone();
-                    last.insert(key, rows.len());
-                    rows.push(Row { actions, ..row });
-                }
-            }
+    fn add_activity(&mut self, change: Kind) {
+        for row in self.activity.take_rows(change) {
+            self.push(row);
         }
-        self.rows = rows;
+    }
+
+    fn push(&mut self, mut row: Row) {
+        row.at = self.rows.last().map_or(row.at, |last| last.at.max(row.at));
+        row.cells.clone_from(&self.now);
+        // Twice, for the spare capacity of the list.
+        self.size += 2 * size_of::<Row>() + row.text.len() + size_of_val(&row.cells[..]);
+        self.rows.push(row);
     }
 
     /// Joins nodes with the same history.
-    fn finish(self, title: String) -> Timeline {
-        let mut rows = self.rows;
-        let mut columns: Vec<(Vec<Cell>, Vec<u32>)> = Vec::new();
-        for (index, node) in self.nodes.into_iter().enumerate() {
-            let history: Vec<Cell> = rows.iter().map(|row| row.cells[index]).collect();
-            match columns.iter_mut().find(|(other, _)| *other == history) {
-                Some((_, nodes)) => nodes.push(node),
-                None => columns.push((history, vec![node])),
-            }
+    pub(super) fn finish(mut self, name: &str) -> Timeline {
+        if self.is_shown {
+            self.add_activity(Kind::Cluster);
         }
-        columns.sort_by_cached_key(|(history, _)| {
-            let sides = history.iter().map(|cell| cell.side);
-            sides.collect::<Vec<_>>()
+        let cell = |row: &Row, index: usize| *row.cells.get(index).unwrap_or(&row.cells[0]);
+        // A history is the rows at which a cell changes.
+        let mut histories: HashMap<Vec<(usize, Cell)>, Vec<u32>> = HashMap::new();
+        for (&node, &index) in &self.nodes {
+            let cells = self.rows.iter().map(|row| cell(row, index));
+            let mut history: Vec<_> = cells.enumerate().collect();
+            history.dedup_by_key(|(_, cell)| *cell);
+            history.shrink_to_fit();
+            histories.entry(history).or_default().push(node);
+        }
+        let mut columns: Vec<Vec<u32>> = histories.into_values().collect();
+        columns.sort_by_cached_key(|nodes| {
+            let index = self.nodes[&nodes[0]];
+            let sides = self.rows.iter().map(|row| cell(row, index).side);
+            (sides.collect::<Vec<_>>(), nodes[0])
         });
-        for (number, row) in rows.iter_mut().enumerate() {
-            row.cells = columns.iter().map(|(history, _)| history[number]).collect();
+        let indexes: Vec<usize> = columns.iter().map(|nodes| self.nodes[&nodes[0]]).collect();
+        for row in &mut self.rows {
+            row.cells = indexes.iter().map(|index| cell(row, *index)).collect();
         }
+        let source = match self.began {
+            Some(began) => format!("recorded since {began}"),
+            None => "simulated".to_owned(),
+        };
+        let nodes = words::count(self.nodes.len(), "node");
         Timeline {
-            title,
-            columns: columns.into_iter().map(|(_, nodes)| nodes).collect(),
-            rows,
+            title: format!("{name}: {nodes}, {source}, {}", time(self.end)),
+            columns,
+            rows: self.rows,
         }
     }
 }
 
-/// Adds nodes to a sorted list.
-fn join(list: &mut Vec<u32>, nodes: &[u32]) {
-    list.extend(nodes);
-    list.sort_unstable();
-    list.dedup();
-}
-
-/// A request without the arguments of functions that only read.
-fn function(request: &str) -> String {
-    let name = request.split(' ').next().unwrap_or_default();
-    let reads = ["get", "iter", "track"]
-        .iter()
-        .any(|word| name.contains(word));
-    if reads { name } else { request }.to_owned()
-}
-
-/// An event of votequorum in words; other events as they are.
-fn received(notification: &str) -> String {
-    let (event, text) = notification.split_once(' ').unwrap_or((notification, ""));
-    match event {
-        "quorum" if text.starts_with('1') => "quorate".to_owned(),
-        "quorum" if text.starts_with('0') => "not quorate".to_owned(),
-        "expected" => format!("expected votes {text}"),
-        "nodelist" => {
-            let (_, members) = text.split_once(": ").unwrap_or_default();
-            let members = members.split(' ').filter_map(|id| id.parse().ok());
-            format!("members {}", ranges(&members.collect::<Vec<_>>()))
+fn mentioned_nodes(record: &Record) -> impl Iterator<Item = u32> {
+    let others = match &record.event {
+        LogEvent::Ring { members, .. } => members.clone(),
+        LogEvent::Partitioned { groups } => groups.concat(),
+        LogEvent::View(view) => view.nodes.iter().map(|node| node.id).collect(),
+        LogEvent::Configured { keys } => {
+            let ids = keys
+                .iter()
+                .filter(|(key, _)| key.starts_with("nodelist.node.") && key.ends_with(".nodeid"));
+            ids.filter_map(|(_, id)| id.parse().ok()).collect()
         }
-        _ => notification.to_owned(),
-    }
-}
-
-/// The text of an event that concerns nodes or the cluster; `None` for details.
-fn event_text(event: &LogEvent) -> Option<String> {
-    match event {
-        LogEvent::Multicast { message } if message.starts_with("set ") => Some(message.clone()),
-        LogEvent::Violation { text } => Some(format!("violation: {text}")),
-        LogEvent::Reload => Some("configuration reloaded".to_owned()),
-        LogEvent::Ring { .. }
-        | LogEvent::Log { .. }
-        | LogEvent::Configured { .. }
-        | LogEvent::ServiceEvent { .. } => None,
-        detail if detail.is_detail() => None,
-        other => Some(other.to_string()),
-    }
+        _ => Vec::new(),
+    };
+    record.node.map(|node| node.0).into_iter().chain(others)
 }

@@ -1,20 +1,24 @@
 //! `quorate timeline`: draws an event log as text or SVG.
 
+mod activity;
 mod build;
 mod model;
 mod svg;
 mod terminal;
 #[cfg(test)]
 mod tests;
+mod words;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
+use std::time::Duration;
 
+use build::Builder;
 use model::Timeline;
 use terminal::Style;
 
 use crate::exit::Exit;
-use crate::files;
 use crate::output::Color;
+use crate::{files, values};
 
 /// Draw the history of a cluster.
 ///
@@ -30,6 +34,12 @@ pub(crate) struct Arguments {
     /// Write an SVG file instead of text
     #[arg(long, value_name = "FILE")]
     svg: Option<PathBuf>,
+    /// Show only what happened from this time on, as in 90s or 1m30s
+    #[arg(long, value_name = "TIME", value_parser = values::moment)]
+    since: Option<Duration>,
+    /// Show only what happened up to this time
+    #[arg(long, value_name = "TIME", value_parser = values::moment)]
+    until: Option<Duration>,
     /// The width in columns [default: the terminal's, or 80]
     #[arg(long, value_name = "N", conflicts_with = "svg",
           value_parser = clap::value_parser!(u16).range(40..=1000))]
@@ -49,7 +59,7 @@ Examples:
   quorate timeline run.jsonl --svg run.svg";
 
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, String> {
-    let timeline = read(&arguments.log)?;
+    let timeline = arguments.read()?;
     match &arguments.svg {
         Some(file) => files::write(file, &svg::draw(&timeline))?,
         None => terminal::draw(&timeline, arguments.style()).print()?,
@@ -57,16 +67,18 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, String> {
     Ok(Exit::Success)
 }
 
-fn read(path: &Path) -> Result<Timeline, String> {
-    let lines = files::read_log(path)?;
-    let title = path.file_name().unwrap_or_default().to_string_lossy();
-    Ok(build::timeline(
-        &title,
-        lines.iter().map(|line| &line.record),
-    ))
-}
-
 impl Arguments {
+    fn read(&self) -> Result<Timeline, String> {
+        let shown = self.since.unwrap_or_default()..=self.until.unwrap_or(Duration::MAX);
+        if shown.is_empty() {
+            return Err("--until is earlier than --since".to_owned());
+        }
+        let mut builder = Builder::new(shown);
+        files::read_log(&self.log, |line, _| builder.add(&line.record))?;
+        let name = self.log.file_name().unwrap_or_default();
+        Ok(builder.finish(&name.to_string_lossy()))
+    }
+
     fn style(&self) -> Style {
         let set = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
         let locale = ["LC_ALL", "LC_CTYPE", "LANG"].into_iter().find_map(set);

@@ -5,6 +5,11 @@ use std::time::Duration;
 
 use crate::output::{ranges, wrap};
 
+/// Changes within this time are one if they are the same on several nodes, or are made by one program.
+pub(super) const MOMENT: Duration = Duration::from_millis(100);
+/// The most nodes in a log.
+pub(super) const MAX_NODES: usize = 4096;
+
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Timeline {
     pub(super) title: String,
@@ -34,15 +39,11 @@ pub(super) struct Row {
     /// Ascending; empty if it concerns the whole cluster.
     pub(super) nodes: Vec<u32>,
     pub(super) text: String,
-    /// What programs did, in place of a text.
-    pub(super) actions: Vec<Action>,
-    /// How often programs did so, and when last.
-    pub(super) repeated: Option<(usize, Duration)>,
     /// The state of each column after the change.
     pub(super) cells: Vec<Cell>,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) enum Kind {
     /// A node lost or gained quorum or votes.
     Quorum,
@@ -50,19 +51,23 @@ pub(super) enum Kind {
     Cluster,
     /// What programs did and received.
     Program,
+    /// How many messages programs received from each sender.
+    Messages,
+    /// How many rows of programs are left out.
+    Omitted,
     /// A violation of an invariant, or a refused start.
     Error,
 }
 
-/// `receives members 1 2, quorate`
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub(super) struct Action {
-    pub(super) verb: &'static str,
-    pub(super) objects: Vec<String>,
+impl Kind {
+    /// Whether rows of this kind are indented below the changes of the cluster.
+    pub(super) fn is_detail(self) -> bool {
+        !matches!(self, Kind::Quorum | Kind::Cluster | Kind::Error)
+    }
 }
 
 /// The state of a node.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(super) struct Cell {
     pub(super) quorum: State,
     pub(super) paused: bool,
@@ -72,7 +77,7 @@ pub(super) struct Cell {
     pub(super) side: Option<u32>,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(super) enum State {
     #[default]
     Down,
@@ -96,6 +101,18 @@ impl State {
 }
 
 impl Cell {
+    pub(super) const UNSEEN: Cell = Cell {
+        quorum: State::Unseen,
+        paused: false,
+        votes: None,
+        side: None,
+    };
+
+    /// Corosync has ended.
+    pub(super) fn stop(&mut self) {
+        (self.quorum, self.paused, self.votes) = (State::Down, false, None);
+    }
+
     pub(super) fn state(&self) -> State {
         if self.paused {
             State::Paused
@@ -131,22 +148,35 @@ impl Cell {
 }
 
 impl Row {
+    /// A row without cells.
+    pub(super) fn new(at: Duration, kind: Kind, nodes: &[u32], text: String) -> Self {
+        Self {
+            at,
+            kind,
+            nodes: nodes.to_vec(),
+            text,
+            cells: Vec::new(),
+        }
+    }
+
+    pub(super) fn add_nodes(&mut self, nodes: &[u32]) {
+        for node in nodes {
+            if let Err(place) = self.nodes.binary_search(node) {
+                self.nodes.insert(place, *node);
+            }
+        }
+    }
+
     /// `nodes 1-3 5 started`, `node 1: program connects to votequorum; calls votequorum_getinfo`
     pub(super) fn text(&self) -> String {
-        let mut text = match (self.nodes.as_slice(), self.kind) {
-            ([], _) => self.text.clone(),
-            ([_], Kind::Program) => format!("{}: program", names(&self.nodes)),
-            (_, Kind::Program) => format!("{}: each program", names(&self.nodes)),
-            (nodes, _) => format!("{} {}", names(nodes), self.text),
-        };
-        for (number, Action { verb, objects }) in self.actions.iter().enumerate() {
-            let end = if number == 0 { "" } else { ";" };
-            text += format!("{end} {verb} {}", objects.join(", ")).trim_end();
+        let (names, text) = (names(&self.nodes), &self.text);
+        match (self.nodes.as_slice(), self.kind) {
+            ([], _) => text.clone(),
+            ([_], Kind::Program | Kind::Messages) => format!("{names}: program {text}"),
+            (_, Kind::Program | Kind::Messages) => format!("{names}: each program {text}"),
+            (_, Kind::Omitted) => format!("{names}: ({text})"),
+            (_, Kind::Quorum | Kind::Cluster | Kind::Error) => format!("{names} {text}"),
         }
-        if let Some((times, last)) = self.repeated {
-            text += &format!(" ({times} times until {})", time(last));
-        }
-        text
     }
 }
 

@@ -64,7 +64,7 @@ pub(super) fn draw(timeline: &Timeline) -> String {
             before = now;
         }
         let (class, indent) = match row.kind {
-            Kind::Program => ("program", 16.0),
+            Kind::Program | Kind::Messages | Kind::Omitted => ("program", 16.0),
             Kind::Error => ("error", 0.0),
             Kind::Quorum | Kind::Cluster => ("", 0.0),
         };

@@ -44,11 +44,14 @@ pub(super) fn draw(timeline: &Timeline, style: Style) -> Text {
     let count = timeline.columns.len();
     let fits = |(cell, gap): &(usize, usize)| (cell + gap) * count <= (style.width - TIME) / 2;
     let (cell, gap) = CELLS.into_iter().find(fits).unwrap_or((0, 0));
-    let mut lines = vec![vec![("", truncate(&timeline.title, style.width))], vec![]];
+    let mut drawing = Text::default();
+    let mut add = |line| add_line(&mut drawing, line, style);
+    add(vec![("", truncate(&timeline.title, style.width))]);
+    add(vec![]);
     let (mut title, headings) = timeline.headings(cell);
     for line in header(&headings, cell, gap, style.width - TIME - 2) {
         let line = format!("{title:>TIME$}  {line}");
-        lines.push(vec![("", line.trim_end().to_owned())]);
+        add(vec![("", line.trim_end().to_owned())]);
         title = "";
     }
     let mut before: Option<&Row> = None;
@@ -57,7 +60,7 @@ pub(super) fn draw(timeline: &Timeline, style: Style) -> Text {
         if before.is_some_and(|before| time(before.at) == now) {
             now.clear();
         }
-        let indent = if row.kind == Kind::Program { 3 } else { 1 };
+        let indent = if row.kind.is_detail() { 3 } else { 1 };
         let left = TIME + 2 + (cell + gap) * count + indent;
         let color = if row.kind == Kind::Error { "31" } else { "" };
         for text in wrap(&row.text(), style.width - left) {
@@ -66,24 +69,27 @@ pub(super) fn draw(timeline: &Timeline, style: Style) -> Text {
                 line.extend(cells(row, before, cell, gap));
             }
             line.extend([("", " ".repeat(indent)), (color, text)]);
-            lines.push(line);
+            add(line);
             now.clear();
             before = Some(row);
         }
     }
-    let mut text = Text::default();
-    for mut line in lines {
-        for (color, part) in &mut line {
-            if !style.color || part.is_empty() {
-                *color = "";
-            }
-            for (symbol, ascii) in ASCII.iter().filter(|_| style.ascii) {
+    drawing
+}
+
+/// Adds parts with their colors, as far as the terminal has colors and symbols.
+fn add_line(drawing: &mut Text, mut line: Vec<(&'static str, String)>, style: Style) {
+    for (color, part) in &mut line {
+        if !style.color || part.is_empty() {
+            *color = "";
+        }
+        for (symbol, ascii) in ASCII.iter().filter(|_| style.ascii) {
+            if part.contains(*symbol) {
                 *part = part.replace(*symbol, ascii);
             }
         }
-        text.colored_line(&line);
     }
-    text
+    drawing.colored_line(&line);
 }
 
 /// The cells of a row; new states have a label.

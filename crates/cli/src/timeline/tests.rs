@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
-use quorate_sim::read_log;
 use quorate_sim::scenario::Scenario;
+use quorate_sim::{Record, read_log};
 use quorate_testkit::source_root;
 use roxmltree::Document;
 
+use super::build::Builder;
 use super::model::{Cell, Kind, Row, State, Timeline};
 use super::terminal::Style;
-use super::{build, svg, terminal};
+use super::{svg, terminal};
 
 /// Node 3 fails, the others are partitioned, all rejoin, node 1 fails; a program on node 1.
 const SPLIT: &str = include_str!("tests/split.jsonl");
@@ -20,7 +21,13 @@ const RECORDED: &str = include_str!("tests/recorded.jsonl");
 
 fn read(title: &str, log: &str) -> Timeline {
     let lines = read_log(title, log).unwrap();
-    build::timeline(title, lines.iter().map(|line| &line.record))
+    build(title, lines.iter().map(|line| &line.record))
+}
+
+fn build<'a>(title: &str, records: impl Iterator<Item = &'a Record>) -> Timeline {
+    let mut builder = Builder::new(Duration::ZERO..=Duration::MAX);
+    records.for_each(|record| builder.add(record).unwrap());
+    builder.finish(title)
 }
 
 /// The timeline of a simulated cluster.
@@ -28,7 +35,7 @@ fn simulated(nodes: u32, steps: &str) -> Timeline {
     let text = format!("[cluster]\nnodes = {nodes}\n{steps}");
     let scenario = Scenario::parse("test", &text, &|_| Err(String::new())).unwrap();
     let (_, cluster) = quorate_sim::scenario::run(&scenario).unwrap();
-    build::timeline("log.jsonl", cluster.log().iter())
+    build("log.jsonl", cluster.log().iter())
 }
 
 fn step(at: u32, operation: &str) -> String {
@@ -234,4 +241,114 @@ fn repeated_activity_of_program_is_one_row() {
         ]
     );
     assert_eq!(rows[0].at, Duration::from_secs(1));
+}
+
+/// A line of a log; `rest` is the event's name and its other keys.
+fn line(millis: u64, node: u32, rest: &str) -> String {
+    let at = millis * 1000;
+    format!("{{\"time_us\":{at},\"node\":{node},\"event\":{rest}}}\n")
+}
+
+fn connects(node: u32) -> String {
+    line(0, node, r#""client_connected","client":1,"service":"cpg""#)
+}
+
+fn calls(millis: u64, node: u32, request: &str) -> String {
+    line(
+        millis,
+        node,
+        &format!(r#""request","client":1,"request":{request:?}"#),
+    )
+}
+
+fn receives(millis: u64, node: u32, text: &str) -> String {
+    line(
+        millis,
+        node,
+        &format!(r#""notification","client":1,"notification":{text:?}"#),
+    )
+}
+
+fn texts(log: &str) -> Vec<String> {
+    read("log.jsonl", log).rows.iter().map(Row::text).collect()
+}
+
+#[test]
+fn many_distinct_calls_show_first_and_last() {
+    for (gap, left_out) in [(1000, "4961 rows"), (1, "273 rows")] {
+        let call = |number: u64| calls(number * gap, 1, &format!("cmap_set job.{number}"));
+        let rows = texts(&(connects(1) + &(1..=5000).map(call).collect::<String>()));
+        assert_eq!(rows.len(), 41);
+        assert!(rows[..2].concat().contains("cmap_set job.1"), "{rows:#?}");
+        assert_eq!(rows[20], format!("node 1: ({left_out} left out)"));
+        assert!(rows[40].ends_with("cmap_set job.5000"), "{rows:#?}");
+    }
+}
+
+/// Nodes that received the same share a row, so that a difference stands out.
+#[test]
+fn messages_are_counted_by_sender_between_membership_changes() {
+    let deliver = |millis, nodes: &[u32], sender: u32| {
+        let text = format!("cpg deliver group \"a, from 9\", from {sender}, bytes 5");
+        let lines = nodes.iter().map(|node| receives(millis, *node, &text));
+        calls(millis, sender, "cpg_mcast_joined") + &lines.collect::<String>()
+    };
+    let change = "cpg confchg group \"g\", members 2 1, joined none, left 3";
+    let log = [1, 2, 3].map(connects).concat()
+        + &deliver(1000, &[1, 2, 3], 1)
+        + &deliver(2000, &[1, 2, 3], 1)
+        + &deliver(3000, &[3], 3)
+        + &deliver(3001, &[], 3)
+        + &[1, 2].map(|node| receives(4000, node, change)).concat()
+        + &deliver(5000, &[1, 2], 2);
+    assert_eq!(
+        texts(&log),
+        [
+            "nodes 1-3: each program connects to cpg",
+            "nodes 1 2: each program receives 2 messages from node 1",
+            "node 3: program sends 2 messages; receives 2 messages from node 1, 1 from node 3",
+            "nodes 1 2: each program receives group \"g\" of 1 2",
+            "nodes 1 2: each program receives 1 message from node 2",
+        ]
+    );
+}
+
+#[test]
+fn selected_part_begins_with_state_of_that_time() {
+    let mut builder = Builder::new(Duration::from_secs(20)..=Duration::from_secs(30));
+    for line in read_log("log", SPLIT).unwrap() {
+        builder.add(&line.record).unwrap();
+    }
+    let rows = builder.finish("log").rows;
+    assert_eq!(rows[0].text(), "network partitioned: {1} {2} {3}");
+    let states: Vec<_> = rows[0].cells.iter().map(Cell::state).collect();
+    assert_eq!(states, [State::Quorate, State::Quorate, State::Down]);
+    assert_eq!(rows.last().unwrap().at.as_secs(), 28);
+}
+
+#[test]
+fn timeline_beyond_limits_is_refused() {
+    let refusal = |node: fn(u32) -> u32, event: &str| {
+        let mut builder = Builder::new(Duration::ZERO..=Duration::MAX);
+        let mut record = read_log("log", &line(0, 1, event))
+            .unwrap()
+            .remove(0)
+            .record;
+        (1..1_000_000).find_map(|number| {
+            record.at = Duration::from_secs(number.into());
+            record.node.as_mut().unwrap().0 = node(number);
+            builder.add(&record).err()
+        })
+    };
+    assert!(
+        refusal(|_| 1, "\"paused\"")
+            .unwrap()
+            .contains("limit of 48 MiB")
+    );
+    let timer = r#""timer","timer":"t""#;
+    assert!(
+        refusal(|number| number, timer)
+            .unwrap()
+            .contains("limit of 4096 nodes")
+    );
 }

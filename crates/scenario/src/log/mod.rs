@@ -13,7 +13,7 @@ use quorate_proto::CsError;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use quorate_conf::escape;
-pub use read::{LogError, LogLine, read_log, read_log_from};
+pub use read::{LogError, LogLine, LogReader, read_log};
 pub use view::{NodeView, OWN_FLAGS, View};
 
 /// The version of the format of logs and recordings: the field `version` of their first event. New events

@@ -37,100 +37,152 @@ impl LogError {
     }
 }
 
-/// Parses a log as [`read_log_from`] does, without the warning.
+/// Parses a whole log as a [`LogReader`] does, without the warning.
 ///
 /// # Errors
 ///
-/// The same.
+/// The reader's first error.
 pub fn read_log(file: &str, text: &str) -> Result<Vec<LogLine>, LogError> {
-    read_log_from(file, text.as_bytes()).map(|(lines, _)| lines)
+    LogReader::new(file, text.as_bytes()).collect()
 }
 
-/// Parses a log: one [`Record::to_json`] a line. Empty lines are skipped. A node that was killed or fenced leaves an
-/// incomplete last line or NUL bytes: the log is read up to there, and the second result is the warning.
+/// Parses a log, one [`Record::to_json`] a line, and keeps none of it. Empty lines are skipped.
 ///
-/// # Errors
-///
-/// If a line is invalid, too long, earlier than the one before, or of another version; if there are no
-/// records.
-pub fn read_log_from(
-    file: &str,
-    mut input: impl BufRead,
-) -> Result<(Vec<LogLine>, Option<LogError>), LogError> {
-    let mut lines: Vec<LogLine> = Vec::new();
-    let (mut now, mut bytes, mut warning) = (Duration::ZERO, Vec::new(), None);
-    for number in 1.. {
-        let error = |reason: String| LogError::new(file, number, reason);
-        bytes.clear();
-        let read = input
-            .by_ref()
-            .take(MAX_SIZE as u64)
-            .read_until(b'\n', &mut bytes);
-        if read.map_err(|cause| error(cause.to_string()))? == 0 {
-            break;
+/// It ends with an error if a line is invalid, too long, earlier than the one before or of another version, and if there
+/// are no records. A node that was killed or fenced leaves an incomplete last line or NUL bytes: the log is read up to there,
+/// with a [warning](Self::warning).
+#[derive(Debug)]
+pub struct LogReader<'a, R> {
+    file: &'a str,
+    input: R,
+    /// The current line and its number.
+    bytes: Vec<u8>,
+    number: usize,
+    size: u64,
+    /// The time of the last record.
+    now: Option<Duration>,
+    warning: Option<LogError>,
+    has_ended: bool,
+}
+
+impl<'a, R: BufRead> LogReader<'a, R> {
+    /// `file` is the log's name in errors.
+    pub fn new(file: &'a str, input: R) -> Self {
+        Self {
+            file,
+            input,
+            bytes: Vec::new(),
+            number: 0,
+            size: 0,
+            now: None,
+            warning: None,
+            has_ended: false,
         }
-        let is_last = !bytes.ends_with(b"\n");
-        if is_last && bytes.len() == MAX_SIZE {
-            let is_nul = |byte: std::io::Result<u8>| matches!(byte, Ok(0));
-            if lines.is_empty() || !bytes.ends_with(b"\0") || !input.by_ref().bytes().all(is_nul) {
-                let limit = MAX_SIZE >> 20;
-                return Err(error(format!(
-                    "the line is longer than the limit of {limit} MiB"
-                )));
+    }
+
+    /// The bytes that were read so far.
+    pub fn size(&self) -> u64 {
+        self.size
+    }
+
+    /// Says where the log was cut off, once it is read to its end.
+    pub fn warning(&self) -> Option<&LogError> {
+        self.warning.as_ref()
+    }
+
+    /// Reads the next line that is not empty; `false` at the end.
+    fn read_line(&mut self) -> Result<bool, String> {
+        loop {
+            self.number += 1;
+            self.bytes.clear();
+            let mut input = self.input.by_ref().take(MAX_SIZE as u64);
+            let read = input.read_until(b'\n', &mut self.bytes);
+            if read.map_err(|cause| cause.to_string())? == 0 {
+                return Ok(false);
+            }
+            self.size += self.bytes.len() as u64;
+            if self.bytes.len() == MAX_SIZE && !self.bytes.ends_with(b"\n") {
+                let is_nul = |byte: std::io::Result<u8>| matches!(byte, Ok(0));
+                let is_cut = self.now.is_some() && self.bytes.ends_with(b"\0");
+                if !is_cut || !self.input.by_ref().bytes().all(is_nul) {
+                    let limit = MAX_SIZE >> 20;
+                    return Err(format!("the line is longer than the limit of {limit} MiB"));
+                }
+            }
+            if !String::from_utf8_lossy(&self.bytes).trim().is_empty() {
+                return Ok(true);
             }
         }
-        let line = String::from_utf8_lossy(&bytes);
-        if line.trim().is_empty() {
-            continue;
-        }
+    }
+
+    /// The record of the current line; `None` if it is the last one and invalid.
+    fn parse_line(&mut self) -> Result<Option<Record>, String> {
+        let bytes = &self.bytes;
+        let line = || String::from_utf8_lossy(bytes);
+        let warning = |reason: &str| LogError::new(self.file, self.number, reason);
         // Before the record, which a newer version may write differently.
-        if lines.is_empty() {
-            validate_version(&line).map_err(error)?;
+        if self.now.is_none() {
+            validate_version(&line())?;
         }
         let end = bytes.iter().rposition(|byte| *byte != 0);
         let content = &bytes[..end.map_or(0, |last| last + 1)];
         let parsed = serde_json::from_slice::<Record>(content);
+        let is_last = !bytes.ends_with(b"\n");
         let is_cut =
             parsed.as_ref().is_err_and(|error| !error.is_data()) || content.len() < bytes.len();
         if is_last && is_cut {
-            warning = Some(error(
-                "the log is cut off in this line, and is read up to there".to_owned(),
+            self.warning = Some(warning(
+                "the log is cut off in this line, and is read up to there",
             ));
         }
         let record = match parsed {
             Ok(record) => record,
             // Earlier releases have read such a log.
-            Err(cause) if is_last && !lines.is_empty() => {
-                warning.get_or_insert_with(|| {
-                    error(format!("{}; the line is left out", invalid(&cause)))
-                });
-                break;
+            Err(cause) if is_last && self.now.is_some() => {
+                let reason = format!("{}; the line is left out", invalid(&cause));
+                self.warning.get_or_insert(warning(&reason));
+                return Ok(None);
             }
-            Err(_) if !line.trim_start().starts_with('{') => {
-                return Err(error(
-                    "not a log: expected a JSON object in each line".to_owned(),
-                ));
+            Err(_) if !line().trim_start().starts_with('{') => {
+                return Err("not a log: expected a JSON object in each line".to_owned());
             }
-            Err(cause) => return Err(error(invalid(&cause))),
+            Err(cause) => return Err(invalid(&cause)),
         };
         let begins = matches!(record.event, LogEvent::Recording { .. });
         if begins {
-            validate_version(&line).map_err(error)?;
+            validate_version(&line())?;
         }
-        if record.at < now {
-            let reason = match begins || line.contains("\"version\":") {
+        if Some(record.at) < self.now {
+            let reason = match begins || line().contains("\"version\":") {
                 true => "a second recording or log begins here; expected one in each file",
                 false => "time is earlier than in the previous line",
             };
-            return Err(error(reason.to_owned()));
+            return Err(reason.to_owned());
         }
-        now = record.at;
-        lines.push(LogLine { number, record });
+        self.now = Some(record.at);
+        Ok(Some(record))
     }
-    if lines.is_empty() {
-        return Err(LogError::new(file, 1, "the log is empty"));
+}
+
+impl<R: BufRead> Iterator for LogReader<'_, R> {
+    type Item = Result<LogLine, LogError>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        if self.has_ended {
+            return None;
+        }
+        let record = match self.read_line() {
+            Ok(true) => self.parse_line(),
+            other => other.map(|_| None),
+        };
+        self.has_ended = !matches!(record, Ok(Some(_)));
+        let (file, number) = (self.file, self.number);
+        match record {
+            Ok(None) if self.now.is_none() => Some(Err(LogError::new(file, 1, "the log is empty"))),
+            Ok(record) => record.map(|record| Ok(LogLine { number, record })),
+            Err(reason) => Some(Err(LogError::new(file, number, reason))),
+        }
     }
-    Ok((lines, warning))
 }
 
 /// Refuses a line that names a version that this release cannot read. A log without one has version 1.
