@@ -26,7 +26,7 @@ enum Sockets {
 }
 
 /// The option of the commands that start programs.
-#[derive(Clone, Copy, Debug, clap::Args)]
+#[derive(Clone, Copy, Debug, Default, clap::Args)]
 pub(crate) struct Confinement {
     /// Let static and set-user-ID programs reach a corosync of this machine; makes sudo work
     #[arg(long)]

@@ -22,6 +22,7 @@ use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{AccessFlags, Pid, access, alarm, getppid};
 use quorate_control::process::{children, with_descendants};
 
+use crate::confinement::Confinement;
 use crate::environment::{RUN_DIR, Variable};
 use crate::exit::{CommandError, Exit};
 use crate::not_preloaded::NotPreloaded;
@@ -45,9 +46,8 @@ pub(crate) struct Launch {
     /// The parent process, with which the program ends
     #[arg(long)]
     parent: u32,
-    /// The node, for error messages
-    #[arg(long)]
-    node: Option<u32>,
+    #[command(flatten)]
+    options: Options,
     /// An environment variable of the program, NAME=VALUE
     #[arg(long)]
     env: Vec<OsString>,
@@ -55,15 +55,31 @@ pub(crate) struct Launch {
     words: Vec<OsString>,
 }
 
+/// How a program is launched.
+#[derive(Clone, Copy, Debug, Default, clap::Args)]
+pub(crate) struct Options {
+    /// The node, for error messages
+    #[arg(long)]
+    pub(crate) node: Option<u32>,
+    /// If the program succeeds, let the processes that it has left behind run to their end, as those of a daemon
+    #[arg(long)]
+    pub(crate) follow: bool,
+    /// Keep the program from the corosync of this machine
+    #[arg(long)]
+    pub(crate) confine: bool,
+}
+
 /// The command line that runs a program by `quorate launch`, as a child of this process.
 pub(crate) fn command_line(
-    node: Option<u32>,
+    options: Options,
     variables: &[Variable],
     words: &[OsString],
 ) -> Vec<OsString> {
     let mut line: Vec<OsString> = vec![SELF.into(), LAUNCH.into()];
     line.push(format!("--parent={}", std::process::id()).into());
-    line.extend(node.map(|node| format!("--node={node}").into()));
+    line.extend(options.node.map(|node| format!("--node={node}").into()));
+    line.extend(options.follow.then(|| "--follow".into()));
+    line.extend(options.confine.then(|| "--confine".into()));
     for (name, value) in variables {
         let mut variable = OsString::from(format!("--env={name}="));
         variable.push(value);
@@ -75,8 +91,8 @@ pub(crate) fn command_line(
 }
 
 /// The command of [`command_line`].
-pub(crate) fn command(node: Option<u32>, variables: &[Variable], words: &[OsString]) -> Command {
-    let line = command_line(node, variables, words);
+pub(crate) fn command(options: Options, variables: &[Variable], words: &[OsString]) -> Command {
+    let line = command_line(options, variables, words);
     let mut command = Command::new(&line[0]);
     command.args(&line[1..]);
     command
@@ -85,8 +101,17 @@ pub(crate) fn command(node: Option<u32>, variables: &[Variable], words: &[OsStri
 pub(crate) fn launch(arguments: &Launch) -> Result<Exit, CommandError> {
     // Without it, the program still ends with a parent that is not killed.
     let _ = set_pdeathsig(Signal::SIGTERM);
-    supervise(&arguments.words, &arguments.env, Some(arguments.parent)).map_err(|error| {
-        let node = arguments.node.map(|node| format!("node {node}: "));
+    if arguments.options.confine {
+        Confinement::default().apply();
+    }
+    supervise(
+        &arguments.words,
+        &arguments.env,
+        Some(arguments.parent),
+        arguments.options.follow,
+    )
+    .map_err(|error| {
+        let node = arguments.options.node.map(|node| format!("node {node}: "));
         let node = node.unwrap_or_default();
         let program = arguments.words[0].to_string_lossy();
         let exit = match error.kind() {
@@ -98,11 +123,12 @@ pub(crate) fn launch(arguments: &Launch) -> Result<Exit, CommandError> {
 }
 
 /// Runs a program to its end and forwards signals to it; then ends the processes that it left behind. Returns
-/// the exit status as a shell shows it. `parent`: the program ends with this process.
+/// the exit status as a shell shows it. `parent`: the program ends with this process. `follow`: see [`Options`].
 pub(crate) fn supervise(
     words: &[OsString],
     variables: &[OsString],
     parent: Option<u32>,
+    follow: bool,
 ) -> io::Result<Exit> {
     set_child_subreaper(true)?;
     let orphaned = || parent.is_some_and(|parent| getppid().as_raw() as u32 != parent);
@@ -120,11 +146,12 @@ pub(crate) fn supervise(
     let (mut code, mut remaining) = (None, Remaining::default());
     loop {
         loop {
+            let decides = |pid| pid == program || (follow && code == Some(0));
             match waitpid(None, Some(WaitPidFlag::WNOHANG)) {
-                Ok(WaitStatus::Exited(pid, status)) if pid == program => {
+                Ok(WaitStatus::Exited(pid, status)) if decides(pid) => {
                     code = Some(status as u8);
                 }
-                Ok(WaitStatus::Signaled(pid, signal, _)) if pid == program => {
+                Ok(WaitStatus::Signaled(pid, signal, _)) if decides(pid) => {
                     code = Some(128 + signal as u8);
                 }
                 Ok(WaitStatus::StillAlive) => break,
@@ -133,7 +160,7 @@ pub(crate) fn supervise(
                 Err(_) => return Ok(code.map_or(Exit::NotRunnable, Exit::Program)),
             }
         }
-        let ending = code.is_some() || orphaned();
+        let ending = code.is_some_and(|code| code != 0 || !follow) || orphaned();
         if ending {
             remaining.terminate();
         }
@@ -148,8 +175,14 @@ pub(crate) fn supervise(
             }
             Ok(KILL) => remaining.kill(),
             Ok(signal) if !ending && !orphaned() && info.ssi_code != signals::FROM_TERMINAL => {
-                // It may have ended meanwhile; its process id is taken until it has been waited for.
-                let _ = kill(program, signal);
+                // One may have ended meanwhile; its process id is taken until it has been waited for.
+                let receivers = match code {
+                    None => vec![program.as_raw() as u32],
+                    Some(_) => children(std::process::id()),
+                };
+                for process in receivers {
+                    let _ = kill(Pid::from_raw(process as i32), signal);
+                }
             }
             Ok(_) => {}
         }

@@ -16,6 +16,8 @@ mod not_preloaded;
 mod observer;
 mod output;
 mod preload;
+mod programs;
+mod property_arguments;
 mod record;
 mod report;
 mod run;

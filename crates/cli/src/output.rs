@@ -38,7 +38,6 @@ impl Text {
         self.0.push('\n');
     }
 
-    #[cfg(test)]
     pub(crate) fn as_str(&self) -> &str {
         &self.0
     }

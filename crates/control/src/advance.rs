@@ -105,6 +105,11 @@ impl Driver<'_> {
             );
         }
         processes.extend(programs);
+        processes.extend(
+            self.programs
+                .processes()
+                .filter(|process| !except.contains(process)),
+        );
         processes.sort_unstable();
         processes.dedup();
         let refused = self.daemons.refused_processes();
@@ -219,7 +224,7 @@ impl Driver<'_> {
                 }
             }
             let may_react = self.daemons.take_activity() || self.idle.has_spinning();
-            if may_react || !self.powered_off.is_empty() {
+            if may_react || !self.programs.actions.is_empty() {
                 break;
             }
         }

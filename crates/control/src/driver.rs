@@ -8,7 +8,6 @@ use std::fmt;
 use std::os::fd::BorrowedFd;
 use std::time::{Duration, Instant};
 
-use quorate_scenario::{ProgramAction, Target};
 use quorate_sim::daemon::{ClientProcess, DaemonError, SimDaemons};
 use quorate_sim::fault::Call;
 use quorate_sim::scenario::{
@@ -19,6 +18,7 @@ use thiserror::Error;
 
 use crate::idle_detector::IdleDetector;
 use crate::process;
+use crate::programs::NodePrograms;
 use crate::real_time::RealTimeNotice;
 use crate::settle::Settling;
 use crate::virtual_clock::{Activity, VirtualClock};
@@ -94,7 +94,7 @@ pub struct Driver<'a> {
     pub(crate) idle_poll: Duration,
     /// A moment in real time, and the virtual time that it corresponds to.
     pub(crate) anchor: (Instant, Duration),
-    pub(crate) powered_off: Vec<(Target, ProgramAction)>,
+    pub(crate) programs: NodePrograms,
     /// With [`Pace::Idle`]: the time that a control client waits for, and whether one waits until all is idle.
     pub(crate) limit: Option<Duration>,
     pub(crate) stops_when_idle: bool,
@@ -157,7 +157,7 @@ impl<'a> Driver<'a> {
             in_real_time: false,
             idle_poll: FIRST_IDLE_POLL,
             anchor,
-            powered_off: Vec::new(),
+            programs: NodePrograms::default(),
             limit: None,
             stops_when_idle: false,
         };
@@ -197,11 +197,6 @@ impl<'a> Driver<'a> {
     #[must_use]
     pub fn log_error(&self) -> Option<&str> {
         self.log_error.as_deref()
-    }
-
-    /// What operations have done to programs since the last call, which the caller has to carry out.
-    pub fn take_program_actions(&mut self) -> Vec<(Target, ProgramAction)> {
-        std::mem::take(&mut self.powered_off)
     }
 
     /// New messages to the user about programs that do not run in virtual time, one for each.
@@ -334,6 +329,7 @@ impl<'a> Driver<'a> {
         let on_call = |cluster: &mut Cluster, call: &Call| {
             if player.on_call(cluster, call) {
                 player.run_step(cluster);
+                self.programs.take_actions(cluster);
                 settling.changed(cluster.now());
                 write(log, log_error, &cluster.take_log());
                 if let Some(clock) = clock {
@@ -373,7 +369,7 @@ impl<'a> Driver<'a> {
         let result = self.daemons.with_cluster(|cluster| {
             let is_changing = !cluster.is_stable();
             let result = change(cluster, player);
-            self.powered_off.extend(cluster.take_program_actions());
+            self.programs.take_actions(cluster);
             player.verify_if_idle(cluster);
             if is_changing {
                 settling.changed(cluster.now());
@@ -444,7 +440,7 @@ impl<'a> Driver<'a> {
         self.log_new_checks();
     }
 
-    fn log_new_checks(&mut self) {
+    pub(crate) fn log_new_checks(&mut self) {
         let new = self.player.checks().get(self.checks_logged..);
         let new = new.unwrap_or_default().to_vec();
         self.checks_logged += new.len();
@@ -473,8 +469,12 @@ impl<'a> Driver<'a> {
             })
             .collect();
         if !records.is_empty() {
-            write(&mut self.log, &mut self.log_error, &records);
+            self.write_log(&records);
         }
+    }
+
+    pub(crate) fn write_log(&mut self, records: &[Record]) {
+        write(&mut self.log, &mut self.log_error, records);
     }
 
     /// Advances to the next event of the cluster, step of the scenario or timeout of a program; returns whether

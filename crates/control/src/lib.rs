@@ -35,6 +35,7 @@ mod driver;
 mod idle_detector;
 mod lockstep;
 pub mod process;
+mod programs;
 mod protocol;
 mod real_time;
 mod real_wait;
@@ -54,6 +55,7 @@ pub use driver::{Driver, DriverError, EventLog, IDLE_POLL, Pace};
 pub use message::{
     Connection, ErrorKind, Event, NodeStatus, Qdevice, Refusal, Reply, Request, RingId, Status,
 };
+pub use programs::NodeProgram;
 pub use protocol::with_old_keys;
 use quorate_scenario::message;
 pub use quorate_sim::scenario::new_cluster;

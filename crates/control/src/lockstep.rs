@@ -32,7 +32,7 @@ impl Driver<'_> {
             return Ok(Some(FIRST_IDLE_POLL));
         }
         // The caller carries out its part of a step before a program continues.
-        let has_stepped = step != self.player.position() || !self.powered_off.is_empty();
+        let has_stepped = step != self.player.position() || !self.programs.actions.is_empty();
         if has_stepped || self.daemons.take_activity() || (served && self.idle.has_spinning()) {
             return Ok(Some(Duration::ZERO));
         }

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 use std::{fs, io};
 
-use rustix::process::{Pid, PidfdFlags, pidfd_open};
+use rustix::process::{Pid, PidfdFlags, Signal, kill_process, pidfd_open};
 
 /// The numbers in a list of processes or threads.
 pub(crate) fn ids(text: &str) -> Vec<u32> {
@@ -37,6 +37,26 @@ pub fn with_descendants(processes: impl IntoIterator<Item = u32>) -> Vec<u32> {
         next += 1;
     }
     family
+}
+
+/// Stops all descendants of a process (SIGSTOP), parents first, so that none sees another stop.
+pub fn freeze(process: u32) {
+    let mut stopped = vec![process];
+    loop {
+        let mut new = with_descendants([process]);
+        new.retain(|process| !stopped.contains(process));
+        if new.is_empty() {
+            return;
+        }
+        for process in new
+            .iter()
+            .filter_map(|&process| Pid::from_raw(process as i32))
+        {
+            // It may have ended.
+            let _ = kill_process(process, Signal::STOP);
+        }
+        stopped.extend(new);
+    }
 }
 
 /// The name of a process, empty if it has exited.

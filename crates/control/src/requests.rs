@@ -103,6 +103,13 @@ impl ClusterServer<'_> {
             Ok(operation) => operation,
             Err(error) => return Ok(Reply::refused(kind_of(&error), error.reason())),
         };
+        if let Some(Err(reason)) = operation
+            .target()
+            .map(|target| self.driver.programs.find(&target))
+        {
+            return Ok(Reply::refused(ErrorKind::Invalid, reason));
+        }
+        self.driver.player.expect_interference();
         let applied = self
             .driver
             .with_cluster(|cluster, _| apply(&operation, cluster))?;

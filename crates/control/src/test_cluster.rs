@@ -99,6 +99,10 @@ fn serve(
     scenario: &Scenario,
     pace: Pace,
 ) -> Result<ClusterServer<'_>, DriverError> {
+    if !scenario.programs.is_empty() {
+        let reason = "[[program]]: only 'quorate run', 'search' and 'serve' start programs";
+        return Err(io::Error::other(format!("{}: {reason}", scenario.file)).into());
+    }
     let daemons = ClusterServer::daemons(&name, scenario)?;
     ClusterServer::start(daemons, Some(name), scenario, pace, Box::new(|_| Ok(())))
 }

@@ -48,6 +48,7 @@ mod scratch;
 mod select;
 mod sigtimedwait;
 mod sleep;
+mod stdout;
 mod syscall;
 mod tcp;
 mod timed_locks;

@@ -1,6 +1,9 @@
 //! Nodes in arguments: ids, names and ranges.
 
+use std::collections::BTreeSet;
+
 use quorate_conf::ClusterConfig;
+use quorate_engine::NodeId;
 
 use crate::message::Status;
 
@@ -59,5 +62,18 @@ impl NodeNames {
         items
             .map(|items| items.concat())
             .ok_or_else(|| format!("'{word}': {expected}"))
+    }
+
+    /// The nodes of a [list](Self::list), each once; `all` if the word is "all" and no node has that name.
+    pub fn list_or_all(&self, word: &str, all: &[NodeId]) -> Result<Vec<NodeId>, String> {
+        let mut seen = BTreeSet::new();
+        match self.list(word) {
+            Err(_) if word == "all" => Ok(all.to_vec()),
+            list => Ok(list?
+                .into_iter()
+                .filter(|id| seen.insert(*id))
+                .map(NodeId)
+                .collect()),
+        }
     }
 }

@@ -12,8 +12,19 @@ pub(super) enum Command {
     Leave(Nodes),
     /// Kills and restarts corosync on nodes before the others notice
     Restart(Nodes),
-    /// Kills nodes as if their machines had lost power; programs on them continue to run
+    /// Kills corosync and the scenario's programs on nodes at one instant; programs of exec and env continue to run
     PowerOff(Nodes),
+    /// Starts corosync and the scenario's programs on nodes
+    PowerOn(Nodes),
+    /// Sends a signal to the scenario's programs on a node
+    Signal {
+        /// KILL, TERM, STOP or CONT
+        signal: quorate_scenario::Signal,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Starts the scenario's programs on a node again
+    StartProgram(Target),
     /// Suspends corosync on nodes (SIGSTOP)
     Pause(Nodes),
     /// Resumes suspended nodes (SIGCONT)
@@ -133,6 +144,14 @@ pub(super) struct Nodes {
     /// Ids or names of nodes, as in 2, 2,3 or 2-4
     #[arg(required = true, value_name = "NODE")]
     pub(super) nodes: Vec<String>,
+}
+
+#[derive(Debug, clap::Args)]
+pub(super) struct Target {
+    /// The node
+    pub(super) node: String,
+    /// The program's name [default: all of the node's]
+    pub(super) program: Option<String>,
 }
 
 #[derive(Debug, clap::Args)]

@@ -106,6 +106,16 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
         Command::Leave(list) => change(Operation::Leave(nodes.all(list)?)),
         Command::Restart(list) => change(Operation::Restart(nodes.all(list)?)),
         Command::PowerOff(list) => change(Operation::PowerOff(nodes.all(list)?)),
+        Command::PowerOn(list) => change(Operation::PowerOn(nodes.all(list)?)),
+        Command::Signal { signal, target } => change(Operation::Signal(scenario::Signalling {
+            node: nodes.one(&target.node)?,
+            signal: *signal,
+            program: target.program.clone(),
+        })),
+        Command::StartProgram(target) => change(Operation::StartProgram(scenario::Target {
+            node: nodes.one(&target.node)?,
+            program: target.program.clone(),
+        })),
         Command::Pause(list) => change(Operation::Pause(nodes.all(list)?)),
         Command::Resume(list) => change(Operation::Resume(nodes.all(list)?)),
         Command::Partition { groups } => change(Operation::Partition(nodes.lists(groups)?)),

@@ -74,8 +74,8 @@ pub(crate) fn exec(arguments: &Exec) -> Result<Exit, CommandError> {
         arguments.confinement.apply();
         NotPreloaded::from_now(cluster)
     });
-    let line = launch::command_line(None, &variables, &arguments.words);
-    let code = launch::supervise(&line, &[], None);
+    let line = launch::command_line(launch::Options::default(), &variables, &arguments.words);
+    let code = launch::supervise(&line, &[], None, false);
     not_preloaded.iter().for_each(NotPreloaded::report);
     code.map_err(|error| CommandError::new(error, Exit::NotRunnable))
 }

@@ -8,10 +8,12 @@ use std::time::{Duration, SystemTime};
 use quorate_engine::{Compat, NodeId};
 use quorate_sim::LogEvent;
 use quorate_sim::replay::{Deviation, Replay, replay};
-use quorate_sim::scenario::Scenario;
+use quorate_sim::scenario::{Program, Scenario};
 
 use crate::cluster_arguments::ClusterArguments;
 use crate::confinement::Confinement;
+use crate::programs::{self, Machines, Spec};
+use crate::property_arguments::PropertyArguments;
 use crate::values::{self, NodeNames};
 
 /// Run programs in a simulated cluster.
@@ -27,15 +29,20 @@ pub(crate) struct Arguments {
     /// Replay a recording made by `quorate record`
     #[arg(long, value_name = "FILE", conflicts_with_all = ["nodes", "config", "scenario", "seed"])]
     replay: Option<PathBuf>,
-    /// The node of the program [default: the first, or the recorded one]
-    #[arg(long, value_name = "NODE")]
+    /// The node of the program [default: the first, or the recorded one]. Several, or 'all', make it a [[program]]
+    #[arg(long, value_name = "NODES")]
     node: Option<String>,
     /// Run another program on these nodes; its command ends at the next --on or --
     #[arg(long, value_name = "NODE> -- <COMMAND")]
     on: Option<String>,
-    /// How virtual time advances [default: idle with a scenario or a recording, otherwise real]
+    /// How virtual time advances [default: idle with a scenario, a recording or several nodes, otherwise real]
     #[arg(long, value_enum)]
     pace: Option<Pace>,
+    #[command(flatten)]
+    properties: PropertyArguments,
+    /// Keep QUORATE_NODE_DIR and QUORATE_SHARED_DIR in this directory, as nodeN and shared
+    #[arg(long, value_name = "DIRECTORY")]
+    pub(super) keep: Option<PathBuf>,
     /// Send SIGTERM to the programs when the scenario is over and they are idle
     #[arg(long)]
     pub(super) stop_at_end: bool,
@@ -80,10 +87,11 @@ Exit status:
   The program's exit status, or 128 + N if signal N ended it; 0 without a program, if the scenario
   expects this status, or if the program ended by the SIGTERM of --stop-at-end. If the program
   succeeds, but one given with --on fails: that one's status. A program with --on has not failed if
-  it ended by that SIGTERM, with its node, or because the main program exited.
+  it ended by that SIGTERM, by a step, or because the main program exited. The same holds for
+  [[program]] and --node all; without a main program, --stop-at-end is implied.
    64  invalid arguments
-  123  an expectation did not hold, a quorum invariant was violated, two runs differed, or the
-       simulation cannot reproduce the recording
+  123  an expectation or a property did not hold, a quorum invariant was violated, two runs
+       differed, or the simulation cannot reproduce the recording
   125  quorate itself failed, or the event log is incomplete
   126  a program cannot be executed
   127  a program was not found
@@ -102,6 +110,7 @@ Examples:
   quorate run --config corosync.conf --node 2 -- ./my_program
   quorate run --scenario split-brain.toml --pace idle --junit report.xml -- ./my_program
   quorate run --on 2 -- ./other --on 3 -- ./other -- ./my_program
+  quorate run --scenario split-brain.toml --node all --invariant ./one-leader -- ./my_daemon
   quorate run --scenario split-brain.toml --check-determinism
   quorate run --replay incident.jsonl --pace idle -- ./my_program";
 
@@ -123,9 +132,9 @@ impl From<Pace> for quorate_control::Pace {
 
 /// A program and its node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Command {
-    pub(super) node: NodeId,
-    pub(super) words: Vec<OsString>,
+struct Command {
+    node: NodeId,
+    words: Vec<OsString>,
 }
 
 /// What to run, after all files have been read.
@@ -135,18 +144,13 @@ pub(super) struct Plan {
     /// The differences from a recording.
     pub(super) deviations: Vec<Deviation>,
     /// The main program first.
-    pub(super) commands: Vec<Command>,
-    /// The node of the main program.
+    pub(super) programs: Vec<Spec>,
+    pub(super) pace: quorate_control::Pace,
+    /// The node of the main program, and of commands that name none.
     pub(super) node: NodeId,
 }
 
 impl Arguments {
-    pub(super) fn pace(&self) -> Pace {
-        let has_steps = self.cluster.has_scenario() || self.replay.is_some();
-        let default = if has_steps { Pace::Idle } else { Pace::Real };
-        self.pace.unwrap_or(default)
-    }
-
     /// Reads the files and validates the arguments.
     pub(super) fn plan(&self) -> Result<Plan, String> {
         let (mut scenario, deviations, recorded) = match &self.replay {
@@ -156,35 +160,68 @@ impl Arguments {
                 (replay.scenario, replay.deviations, Some(replay.node))
             }
         };
-        let nodes = scenario.config.nodes();
-        // A configuration without nodes is refused when it is read.
-        let first = nodes.first().map_or(NodeId(1), |node| node.id);
-        let names = NodeNames::of_config(&scenario.config);
-        let named = self.node.as_ref().map(|word| names.node(word)).transpose();
+        self.properties.add_to(&mut scenario.properties)?;
+        self.keep
+            .as_deref()
+            .map_or(Ok(()), Machines::validate_keep)?;
+        let (known, names) = (scenario.nodes(), NodeNames::of_config(&scenario.config));
+        let named = self
+            .node
+            .as_ref()
+            .map(|word| names.list_or_all(word, &known));
         let named = named
+            .transpose()
             .map_err(|error| format!("--node {error}"))?
-            .map(NodeId);
-        let main = named.or(recorded).unwrap_or(first);
-        let commands = commands(&self.words, main, self.on.as_deref(), &names)?;
-        let named = named.map(|node| ("--node", node));
-        let others = commands.iter().map(|command| ("--on", command.node));
-        let others = others.filter(|(_, node)| *node != main);
-        let added = scenario.added_nodes();
-        for (option, node) in named.into_iter().chain(others) {
-            if !nodes.iter().any(|known| known.id == node) && !added.contains(&node) {
-                let reason = format!("node {node} is not in the cluster");
-                return Err(format!("{option} {node}: {reason}"));
-            }
+            .unwrap_or_default();
+        // A configuration without nodes is refused when it is read.
+        let main = named.first().or(recorded.as_ref()).or(known.first());
+        let main = main.copied().unwrap_or(NodeId(1));
+        let (own, others) = commands(&self.words, self.on.as_deref(), &names)?;
+        let nodes = named.iter().map(|node| ("--node", node));
+        let mut nodes = nodes.chain(others.iter().map(|command| ("--on", &command.node)));
+        if let Some((option, node)) = nodes.find(|(_, node)| !known.contains(node)) {
+            return Err(format!(
+                "{option} {node}: node {node} is not in the cluster"
+            ));
         }
-        if commands.is_empty() && !self.cluster.has_scenario() && recorded.is_none() {
+        let mut foreground = Vec::new();
+        if self
+            .node
+            .as_ref()
+            .is_some_and(|word| names.node(word).is_err())
+        {
+            if own.is_empty() {
+                return Err("--node: several nodes require a program, after --".to_owned());
+            }
+            scenario.add_program(Program::new(own.to_vec(), named));
+            for Command { node, words } in others {
+                scenario.add_program(Program::new(words, vec![node]));
+            }
+        } else {
+            foreground.extend((!own.is_empty()).then(|| Spec::foreground(main, own.to_vec())));
+            foreground.extend(
+                others
+                    .into_iter()
+                    .map(|other| Spec::foreground(other.node, other.words)),
+            );
+        }
+        let programs = programs::specs(&scenario, foreground)?;
+        let has_steps = self.cluster.has_scenario() || recorded.is_some();
+        if programs.is_empty() && !has_steps {
             return Err("expected a program or a scenario; see --help".to_owned());
         }
+        let pace = if has_steps || scenario.seeded {
+            Pace::Idle
+        } else {
+            Pace::Real
+        };
         // The same in both runs of --check-determinism.
         scenario.date.get_or_insert_with(SystemTime::now);
         Ok(Plan {
             scenario,
             deviations,
-            commands,
+            programs,
+            pace: self.pace.unwrap_or(pace).into(),
             node: main,
         })
     }
@@ -204,14 +241,13 @@ impl Arguments {
     }
 }
 
-/// Splits the words after the first `--` into commands. `on` is the node of the first one, unless that is
-/// the main program.
-fn commands(
-    words: &[OsString],
-    main: NodeId,
+/// Splits the words after the first `--` into the main program's and the other commands. `on` is the node of the
+/// first one, unless that is the main program.
+fn commands<'a>(
+    words: &'a [OsString],
     on: Option<&str>,
     names: &NodeNames,
-) -> Result<Vec<Command>, String> {
+) -> Result<(&'a [OsString], Vec<Command>), String> {
     let mut others = Vec::new();
     let mut node = on.map(Cow::from);
     let mut rest = words;
@@ -240,13 +276,7 @@ fn commands(
             [_, rest @ ..] => (None, rest),
         };
     }
-    if rest.is_empty() {
-        return Ok(others);
-    }
-    let words = rest.to_vec();
-    let mut all = vec![Command { node: main, words }];
-    all.extend(others);
-    Ok(all)
+    Ok((rest, others))
 }
 
 #[cfg(test)]
@@ -256,11 +286,19 @@ mod tests {
     fn parse(text: &str, on: Option<u32>) -> Result<Vec<(u32, String)>, String> {
         let words: Vec<OsString> = text.split_whitespace().map(OsString::from).collect();
         let on = on.map(|node| node.to_string());
-        let commands = commands(&words, NodeId(1), on.as_deref(), &NodeNames::default())?;
-        let shown = commands.into_iter().map(|command| {
-            let words = command.words.join(std::ffi::OsStr::new(" "));
-            (command.node.0, words.into_string().unwrap())
-        });
+        let (own, others) = commands(&words, on.as_deref(), &NodeNames::default())?;
+        let main = Command {
+            node: NodeId(1),
+            words: own.to_vec(),
+        };
+        let shown = (!own.is_empty())
+            .then_some(main)
+            .into_iter()
+            .chain(others)
+            .map(|command| {
+                let words = command.words.join(std::ffi::OsStr::new(" "));
+                (command.node.0, words.into_string().unwrap())
+            });
         Ok(shown.collect())
     }
 

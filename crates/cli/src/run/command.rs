@@ -1,15 +1,16 @@
-//! `check` in scenarios: runs a shell command that examines what programs have done.
+//! Runs a shell command that examines what programs have done: a `check` or a property.
 
 use std::fs::File;
 use std::io::{self, Read as _, Seek as _};
-use std::path::Path;
-use std::process::{Child, Stdio};
+use std::process::Child;
 
-use quorate_sim::scenario::CommandResult;
+use nix::sys::memfd::{MFdFlags, memfd_create};
+use quorate_control::Driver;
+use quorate_engine::NodeId;
+use quorate_scenario::CommandResult;
 
-use super::exit_status::code;
-use super::program_output::MAX_REPORTED;
-use crate::{environment, launch};
+use crate::launch;
+use crate::programs::{MAX_REPORTED, Machines, Role, Start, code};
 
 #[derive(Debug)]
 pub(super) struct RunningCommand {
@@ -18,16 +19,22 @@ pub(super) struct RunningCommand {
 }
 
 impl RunningCommand {
-    /// Runs a shell command on the node of this directory.
-    pub(super) fn start(run_dir: &Path, command: &str) -> Result<Self, super::Failure> {
-        let variables = environment::of_program(run_dir)?;
-        let words = ["sh", "-c", command].map(Into::into);
-        let output = tempfile(run_dir)?;
-        let child = launch::command(None, &variables, &words)
-            .stdin(Stdio::null())
-            .stdout(output.try_clone()?)
-            .stderr(output.try_clone()?)
-            .spawn()?;
+    /// Runs a shell command on a node.
+    pub(super) fn start(
+        machines: &mut Machines,
+        driver: &Driver<'_>,
+        node: NodeId,
+        command: &str,
+    ) -> io::Result<Self> {
+        let output = File::from(memfd_create("output", MFdFlags::MFD_CLOEXEC)?);
+        let start = Start {
+            node,
+            words: &["sh", "-c", command].map(Into::into),
+            output: Some([output.try_clone()?.into(), output.try_clone()?.into()]),
+            role: Role::Check,
+            stream: [u64::MAX, driver.cluster().now().as_micros() as u64],
+        };
+        let child = machines.spawn(driver, start)?;
         Ok(Self { child, output })
     }
 
@@ -56,16 +63,4 @@ impl Drop for RunningCommand {
     fn drop(&mut self) {
         launch::kill_program(&mut self.child);
     }
-}
-
-/// A file without a name.
-fn tempfile(run_dir: &Path) -> io::Result<File> {
-    let path = run_dir.join("check-output");
-    let options = File::options()
-        .read(true)
-        .write(true)
-        .create_new(true)
-        .open(&path);
-    std::fs::remove_file(&path)?;
-    options
 }

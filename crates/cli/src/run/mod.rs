@@ -3,27 +3,24 @@
 mod arguments;
 mod command;
 mod determinism;
+mod ending;
 mod event_log;
 mod exit_status;
-mod program_output;
-mod programs;
+mod properties;
 mod result;
 mod runner;
-mod usage;
 
 use std::cell::RefCell;
-use std::path::PathBuf;
-use std::time::Duration;
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
 
 pub(crate) use arguments::Arguments;
 use arguments::Plan;
 use determinism::Trace;
 pub(crate) use event_log::EventLog;
-use exit_status::{ExitContext, ProgramExit};
+use exit_status::Exits;
 use nix::sys::prctl::set_child_subreaper;
 use nix::sys::signalfd::SignalFd;
-use program_output::ProgramOutput;
-use programs::Programs;
 use quorate_control::{ClusterServer, Pace, base, new_cluster};
 use quorate_sim::Record;
 use quorate_sim::daemon::SimDaemons;
@@ -33,8 +30,8 @@ use runner::Runner;
 
 use crate::exit::{CommandError, Exit};
 use crate::not_preloaded::NotPreloaded;
-use crate::output;
-use crate::signals;
+use crate::programs::{Machines, Mode, ProgramOutput, Programs};
+use crate::{output, signals};
 
 /// An error of the operating system or of quorate itself.
 #[derive(Debug)]
@@ -50,12 +47,8 @@ impl<E: std::fmt::Display> From<E> for Failure {
 #[derive(Debug)]
 struct Outcome {
     report: Report,
-    /// The exit status of the main program, or 128 + N if signal N ended quorate.
-    code: Option<i32>,
-    exits: Vec<ProgramExit>,
-    context: ExitContext,
-    log_failed: bool,
-    /// Without the events.
+    exits: Exits,
+    log_is_complete: bool,
     trace: Trace,
 }
 
@@ -66,7 +59,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
 
 fn run_plan(arguments: &Arguments, plan: &Plan) -> Result<Exit, Failure> {
     let log = EventLog::open(arguments.quiet, arguments.log.as_deref())?;
-    if !arguments.in_search && (!plan.commands.is_empty() || plan.scenario.has_commands()) {
+    if !arguments.in_search && (!plan.programs.is_empty() || plan.scenario.has_commands()) {
         arguments.confinement.apply();
     }
     let search = arguments
@@ -76,8 +69,7 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> Result<Exit, Failure> {
     // Adopts the programs of a launch process that was killed.
     set_child_subreaper(true)?;
     let signals = signals::block(&signals::termination_and_children())?;
-    let mut events = Vec::new();
-    let mut outcome = run_once(arguments, plan, &signals, log, &mut events)?;
+    let mut outcome = run_once(arguments, plan, &signals, log, arguments.keep.as_deref())?;
     let file = &plan.scenario.file;
     let deviations = plan.deviations.iter();
     let deviations = deviations.map(|deviation| deviation.check(file));
@@ -86,7 +78,8 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> Result<Exit, Failure> {
         Some(_) => outcome.report.is_success(),
         None => report_failures(&outcome.report),
     };
-    let other_failure = exit_status::report(&outcome.exits, &outcome.context, &mut outcome.report);
+    outcome.exits.messages.iter().for_each(output::report);
+    outcome.report.checks.append(&mut outcome.exits.checks);
     if let Some(search) = search {
         serde_json::to_writer(
             std::io::BufWriter::new(search),
@@ -101,23 +94,14 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> Result<Exit, Failure> {
     write(&arguments.junit, crate::report::junit(&outcome.report))?;
     if arguments.check_determinism {
         let log = EventLog::open(arguments.quiet, None)?;
-        let mut again = Vec::new();
-        let second = run_once(arguments, plan, &signals, log, &mut again)?;
-        let runs = [(outcome.trace, events), (second.trace, again)];
-        let runs = runs.map(|(trace, events)| Trace { events, ..trace });
-        if let Some((difference, cause)) = determinism::difference(runs) {
+        let second = run_once(arguments, plan, &signals, log, None)?;
+        if let Some((difference, cause)) = determinism::difference([outcome.trace, second.trace]) {
             output::report(format_args!("the second run differs: {difference}"));
             output::report(format_args!("the cause: {cause}"));
             success = false;
         }
     }
-    let expected = plan.scenario.exit_code.is_some();
-    Ok(match outcome.code {
-        _ if !success => Exit::Expectation,
-        _ if outcome.log_failed => Exit::Internal,
-        Some(code) if !expected && code != 0 => Exit::Program(code as u8),
-        _ => other_failure.map_or(Exit::Success, |code| Exit::Program(code as u8)),
-    })
+    Ok(outcome.exits.status(success, outcome.log_is_complete))
 }
 
 /// Reports the expectations that did not hold; returns whether all did.
@@ -135,48 +119,63 @@ pub(crate) fn report_failures(report: &Report) -> bool {
     success
 }
 
-/// Runs the plan; `events` receives the event log for `--check-determinism`.
+/// Runs the plan. `keep` receives the nodes' files.
 fn run_once(
     arguments: &Arguments,
     plan: &Plan,
     signals: &SignalFd,
     mut log: EventLog,
-    events: &mut Vec<(Duration, String)>,
+    keep: Option<&Path>,
 ) -> Result<Outcome, Failure> {
     let scenario = &plan.scenario;
     let mut daemons = SimDaemons::new(new_cluster(scenario), &base())?;
     arguments.cluster.prepare(&mut daemons)?;
     daemons.record_client_processes();
     let check = arguments.check_determinism;
-    let pace = if check {
-        Pace::Idle
-    } else {
-        arguments.pace().into()
-    };
+    let pace = if check { Pace::Idle } else { plan.pace };
     let is_reported = arguments.tap.is_some() || arguments.junit.is_some();
-    let output = is_reported.then(|| RefCell::new(ProgramOutput::default()));
+    let output = Rc::new(RefCell::new(ProgramOutput::new(match is_reported {
+        _ if scenario.seeded => Mode::Labelled,
+        true => Mode::Forwarded,
+        false => Mode::Inherited,
+    })));
+    let events = RefCell::new(Vec::new());
     let log = Box::new(|records: &[Record]| {
-        if let Some(output) = &output {
-            output.borrow_mut().forward();
-        }
+        output.borrow_mut().forward();
         if check {
-            events.extend(records.iter().map(|record| (record.at, record.to_json())));
+            let new = records.iter().map(|record| (record.at, record.to_json()));
+            events.borrow_mut().extend(new);
         }
         log.write(records)
     });
     let not_preloaded = NotPreloaded::from_now(daemons.server().runtime_dir());
     let mut server = ClusterServer::start(daemons, None, scenario, pace, log)?;
+    let driver = &mut server.driver;
     if check {
-        server.driver.record_activities();
+        driver.record_activities();
     }
-    let mut programs = Programs::default();
-    for command in &plan.commands {
-        let run_dir = server.driver.daemons().run_dir(command.node);
-        programs.start(command, &run_dir, output.as_ref())?;
-    }
-    let output = output.as_ref();
-    let mut runner = Runner::new(server, programs, output, signals, arguments, plan);
-    let outcome = runner.run(scenario.exit_code.is_some());
+    let machines = Machines::new(scenario, driver, keep)?;
+    let programs = Programs::start(
+        scenario,
+        &plan.programs,
+        machines,
+        Rc::clone(&output),
+        driver,
+    )?;
+    let mut runner = Runner::new(server, programs, signals, arguments, plan);
+    let result = runner.run();
     not_preloaded.report();
-    outcome
+    let (mut report, exits) = result?;
+    report.output = output.borrow().last();
+    let driver = &mut runner.server.driver;
+    Ok(Outcome {
+        report,
+        exits,
+        log_is_complete: driver.log_error().is_none(),
+        trace: Trace {
+            events: events.take(),
+            activities: driver.take_activities(),
+            real_time_programs: driver.real_time_programs(),
+        },
+    })
 }

@@ -1,52 +1,60 @@
 //! The main loop of `quorate run`, until the programs and the scenario have ended.
 
-use std::cell::RefCell;
 use std::os::fd::AsFd as _;
-use std::process::ExitStatus;
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 use nix::sys::signalfd::SignalFd;
 use quorate_control::{ClusterServer, IDLE_POLL};
-use quorate_engine::NodeId;
-use quorate_sim::scenario::{Check, Due, Scenario};
+use quorate_scenario::{Check, Operation, Report};
+use quorate_sim::scenario::Due;
 
-use crate::launch::TERMINATION_TIMEOUT;
-use crate::signals;
-
+use super::Failure;
 use super::arguments::{Arguments, Plan};
 use super::command::RunningCommand;
-use super::determinism::Trace;
-use super::exit_status::{ExitContext, code, early_exit};
-use super::program_output::ProgramOutput;
-use super::programs::Programs;
-use super::usage::Usage;
-use super::{Failure, Outcome};
-use crate::output;
+use super::ending::repairs;
+use super::exit_status::{End, Exits};
+use super::properties::Properties;
+use crate::launch::{self, TERMINATION_TIMEOUT};
+use crate::programs::{Program, Programs};
+use crate::{output, signals};
 
-/// How long a busy program may delay SIGTERM for the next one.
+/// How long a busy program may delay SIGTERM for the next one, unless the schedule is seeded.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// The progress of a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Phase {
+    /// Steps run, or programs settle after the last one.
+    Steps,
+    /// The cluster is whole again, and programs settle.
+    Repaired,
+    /// `eventually` is tried until it holds; then the run continues for as long as its main program.
+    Settled,
+    /// The invariants are examined for the last time.
+    Concluding,
+    /// The programs are sent SIGTERM.
+    Stopping,
+}
+
 pub(super) struct Runner<'a> {
-    server: ClusterServer<'a>,
-    scenario: &'a Scenario,
-    programs: Programs,
-    output: Option<&'a RefCell<ProgramOutput>>,
+    pub(super) server: ClusterServer<'a>,
+    plan: &'a Plan,
+    programs: Programs<'a>,
+    properties: Properties<'a>,
     signals: &'a SignalFd,
-    /// The node of the main program.
-    node: NodeId,
+    /// Whether a signal or output may be waiting.
+    is_readable: bool,
     /// The command that the scenario waits for.
     command: Option<RunningCommand>,
-    usage: Usage,
     /// The programs that misused corosync until the scenario ended.
     misuse: Option<Vec<Check>>,
     stop_at_end: bool,
+    phase: Phase,
     /// The time limit of the programs, and when it expires.
     timeout: Option<(Duration, Instant)>,
     /// What the run waited for when it expired.
     timed_out: Option<String>,
-    /// The scenario is over, and the programs were sent SIGTERM.
-    stopping: bool,
     interrupted: Option<Signal>,
     /// When the first program received SIGTERM at the end, and when the last one did.
     terminating: Option<(Instant, Option<Instant>)>,
@@ -55,189 +63,290 @@ pub(super) struct Runner<'a> {
 impl<'a> Runner<'a> {
     pub(super) fn new(
         server: ClusterServer<'a>,
-        programs: Programs,
-        output: Option<&'a RefCell<ProgramOutput>>,
+        programs: Programs<'a>,
         signals: &'a SignalFd,
         arguments: &Arguments,
         plan: &'a Plan,
     ) -> Self {
-        let timeout = arguments.timeout;
         Self {
+            properties: Properties::new(&plan.scenario, plan.node, &server.driver),
             server,
-            scenario: &plan.scenario,
+            plan,
             programs,
-            output,
             signals,
-            node: plan.node,
+            is_readable: true,
             command: None,
-            usage: Usage::default(),
             misuse: None,
             stop_at_end: arguments.stop_at_end,
-            timeout: timeout.map(|limit| (limit, Instant::now() + limit)),
+            phase: Phase::Steps,
+            timeout: arguments
+                .timeout
+                .map(|limit| (limit, Instant::now() + limit)),
             timed_out: None,
-            stopping: false,
             interrupted: None,
             terminating: None,
         }
     }
 
-    /// Runs everything. `expected`: the scenario expects an exit status of the main program.
-    pub(super) fn run(&mut self, expected: bool) -> Result<Outcome, Failure> {
-        let mut exit_status = None;
-        if self.programs.any() {
-            exit_status = self.run_until_main_exits()?;
+    /// Runs everything.
+    pub(super) fn run(&mut self) -> Result<(Report, Exits), Failure> {
+        self.server.driver.watch_fd(self.signals.as_fd())?;
+        while !self.is_cut_short() && !self.programs_are_done()? {
+            self.turn()?;
         }
-        self.judge_usage();
-        let early = self.stop_at_end && exit_status.is_some() && self.interrupted.is_none();
-        let steps_missed = if early {
+        let has_exited = !self.is_cut_short();
+        // The last requests of a program, and its disconnection.
+        while has_exited && self.server.driver.serve()? {}
+        let stopped = self.phase == Phase::Stopping;
+        self.judge_usage(stopped);
+        let is_early = self.stop_at_end && has_exited && self.interrupted.is_none();
+        let steps_missed = if is_early {
             self.server.driver.player().steps_left()
         } else {
             0
         };
-        while self.interrupted.is_none() && self.server.driver.player().due() != Due::Finished {
-            self.run_command()?;
-            if self.command.is_some() {
-                let timeout = self.server.turn(&self.running())?;
-                self.server
-                    .driver
-                    .wait(Some(timeout.map_or(IDLE_POLL, |time| time.min(IDLE_POLL))))?;
-            } else {
-                self.server.driver.force_step()?;
-            }
-            self.read_signals()?;
+        self.finish_scenario()?;
+        if self.properties.has_failed() {
+            // Their files stay as the property saw them.
+            self.programs.abort(&mut self.server.driver)?;
         }
-        let interrupted = self.interrupted.map(|signal| 128 + signal as i32);
-        let mut code = exit_status.map(code).or(interrupted);
-        if self.stopping && code == Some(128 + Signal::SIGTERM as i32) {
-            code = Some(0);
-        }
+        self.programs.wait_launched(&mut self.server.driver)?;
         let at = self.server.driver.cluster().now();
-        self.programs.wait_launched(at)?;
-        let sent = self.stopping.then_some(Signal::SIGTERM);
-        let context = ExitContext {
-            signals: sent.into_iter().chain(self.interrupted).collect(),
-            main: code.filter(|_| !expected),
-            steps_missed,
+        let end = End {
             at,
+            stopped,
+            cut_short: !has_exited,
+            interrupted: self.interrupted.map(|signal| 128 + signal as i32),
+            steps_missed,
         };
-        let exits = self.programs.exits();
+        let mut exits = Exits::of(&self.programs, &self.plan.scenario, end);
         self.end_programs()?;
-        let mut report = self.server.driver.report(code);
+        let mut report = self.server.driver.report(exits.code);
+        report.checks.extend(self.properties.checks(at));
         if let Some((limit, _)) = self.timeout {
-            report.checks.push(Check::new(
-                format!("the program ends within {limit:?} of real time"),
-                at,
-                self.timed_out.take(),
-            ));
+            let name = format!("the program ends within {limit:?} of real time");
+            report
+                .checks
+                .push(Check::new(name, at, self.timed_out.take()));
         }
         report.checks.extend(self.misuse.take().unwrap_or_default());
-        report.checks.extend(early_exit(&exits, &context));
-        if let Some(output) = self.output {
-            report.output = output.borrow().last();
+        report.checks.extend(exits.early_exit.take());
+        Ok((report, exits))
+    }
+
+    fn is_cut_short(&mut self) -> bool {
+        if self.timed_out.is_none() && self.timeout.is_some_and(|(_, end)| Instant::now() >= end) {
+            self.timed_out = Some(self.server.driver.waits_for());
         }
-        Ok(Outcome {
-            report,
-            code,
-            exits,
-            context,
-            log_failed: self.server.driver.log_error().is_some(),
-            trace: Trace {
-                events: Vec::new(),
-                activities: self.server.driver.take_activities(),
-                real_time_programs: self.server.driver.real_time_programs(),
-            },
+        self.timed_out.is_some() || self.properties.has_failed()
+    }
+
+    /// Whether the main program has exited, or all programs have after a signal.
+    fn programs_are_done(&mut self) -> Result<bool, Failure> {
+        self.collect()?;
+        let main = self.programs.main().filter(|_| !self.main_may_return());
+        Ok(match main {
+            // After SIGTERM at the end of the scenario, the others may report results as well.
+            _ if self.phase == Phase::Stopping => self.programs.have_ended(),
+            Some(main) => main.ended().is_some(),
+            None => {
+                self.programs.have_ended()
+                    && (self.interrupted.is_some() || self.plan.programs.is_empty())
+            }
         })
     }
 
-    /// Returns `None` if the time limit expires first.
-    fn run_until_main_exits(&mut self) -> Result<Option<ExitStatus>, Failure> {
-        self.server.driver.watch_fd(self.signals.as_fd())?;
-        if let Some(output) = self.output {
-            output.borrow().watch(&self.server.driver)?;
-        }
-        let mut signalled = true;
-        loop {
-            if self.timeout.is_some_and(|(_, end)| Instant::now() >= end) {
-                self.timed_out = Some(self.server.driver.waits_for());
-                return Ok(None);
-            }
-            if signalled {
-                self.read_signals()?;
-                let exit_status = self.programs.reap(self.server.driver.cluster().now())?;
-                // After SIGTERM at the end of the scenario, the others may report results as well.
-                let others = self.stopping && self.programs.running().next().is_some();
-                if let Some(status) = exit_status.filter(|_| !others) {
-                    // Its last requests, and its disconnection.
-                    while self.server.driver.serve()? {}
-                    return Ok(Some(status));
-                }
-            }
-            self.forward_output();
+    /// Whether a step has ended the main program, in a scenario that means it to come and go.
+    fn main_may_return(&self) -> bool {
+        let scenario = &self.plan.scenario;
+        let acts = |operation: &Operation| {
+            operation.target().is_some() || matches!(operation, Operation::PowerOn(_))
+        };
+        self.programs.main().is_some_and(Program::was_ended_by_step)
+            && (scenario.seeded
+                || !scenario.properties.eventually.is_empty()
+                || scenario.operations().any(acts))
+    }
+
+    /// Runs the steps and properties that are left when the main program has exited. Steps do not wait for programs.
+    fn finish_scenario(&mut self) -> Result<(), Failure> {
+        while self.interrupted.is_none() && !self.properties.has_failed() {
+            let is_finished = self.server.driver.player().due() == Due::Finished;
+            let is_concluded =
+                self.phase == Phase::Stopping || self.plan.scenario.properties.is_empty();
             self.run_command()?;
-            let running = self.running();
-            let mut timeout = self.server.turn(&running)?;
-            self.usage.update(&mut self.server.driver, &self.programs);
-            self.server
-                .driver
-                .take_notices()
-                .iter()
-                .for_each(output::report);
-            for (target, action) in self.server.driver.take_program_actions() {
-                if action == quorate_scenario::ProgramAction::PowerOff {
-                    self.programs.kill_on(target.node);
-                }
+            let is_awaited = self.is_due() || self.properties.is_busy() || is_finished;
+            if is_finished && (is_concluded || self.is_cut_short()) {
+                break;
+            } else if self.command.is_some() || (is_awaited && !self.is_cut_short()) {
+                self.turn()?;
+            } else {
+                self.server.driver.force_step()?;
+                self.follow()?;
+                self.is_readable = true;
             }
-            if self.stop_at_end
-                && !self.stopping
-                && self.server.driver.player().due() == Due::Finished
-            {
-                timeout = Some(timeout.map_or(IDLE_POLL, |timeout| timeout.min(IDLE_POLL)));
-                self.stopping = self.server.driver.is_idle(&running, &[]);
-                if self.stopping {
-                    self.judge_usage();
-                }
-            }
-            if self.stopping {
-                timeout = Some(self.terminate(timeout));
-            }
-            let rest = |(_, end): (_, Instant)| end.saturating_duration_since(Instant::now());
-            let timeout = timeout.into_iter().chain(self.timeout.map(rest)).min();
-            signalled = self.server.driver.wait(timeout)?;
+            self.collect()?;
         }
+        Ok(())
+    }
+
+    /// Lets the cluster and the programs make progress, and waits until they may make more.
+    fn turn(&mut self) -> Result<(), Failure> {
+        self.run_command()?;
+        self.set_pause();
+        let running = self.running();
+        let mut timeout = self.server.turn(&running)?;
+        self.follow()?;
+        let driver = &mut self.server.driver;
+        driver.take_notices().iter().for_each(output::report);
+        if self.is_due() {
+            let running = self.running();
+            let driver = &mut self.server.driver;
+            if driver.is_paused(&running) && !self.programs.wake_next(driver)? {
+                self.properties.act(&mut self.programs.machines, driver)?;
+                timeout = Some(Duration::ZERO);
+            }
+            timeout = soon(timeout);
+        } else if self.server.driver.player().due() == Due::Finished && !self.properties.is_busy() {
+            timeout = self.conclude(timeout)?;
+        } else if self.programs.have_ended()
+            && self.server.driver.player().due() == Due::Call
+            && self.programs.main().is_none()
+        {
+            // The call will not come.
+            self.server.driver.force_step()?;
+            timeout = Some(Duration::ZERO);
+        }
+        let rest = |(_, end): (_, Instant)| end.saturating_duration_since(Instant::now());
+        let rest = self.timeout.map(rest).filter(|_| self.timed_out.is_none());
+        self.is_readable = self
+            .server
+            .driver
+            .wait(timeout.into_iter().chain(rest).min())?;
+        Ok(())
+    }
+
+    /// Takes the effects of the last steps on programs and properties.
+    fn follow(&mut self) -> Result<(), Failure> {
+        self.programs.follow(&mut self.server.driver)?;
+        self.properties.observe(&self.server.driver);
+        self.set_pause();
+        Ok(())
+    }
+
+    /// When a program or a property's command has to be started.
+    fn due(&self) -> Option<Duration> {
+        let now = self.server.driver.cluster().now();
+        let is_over =
+            self.phase == Phase::Stopping || self.interrupted.is_some() || self.timed_out.is_some();
+        let properties = self.properties.due(now).filter(|_| !is_over);
+        self.programs.due(now).into_iter().chain(properties).min()
+    }
+
+    fn is_due(&self) -> bool {
+        self.due()
+            .is_some_and(|at| at <= self.server.driver.cluster().now())
+    }
+
+    fn set_pause(&mut self) {
+        let due = self.due();
+        self.server.driver.pause_at(due);
+    }
+
+    /// Leads from the last step to the end of the programs. Returns the timeout until the next call.
+    fn conclude(&mut self, timeout: Option<Duration>) -> Result<Option<Duration>, Failure> {
+        let is_main_running = self
+            .programs
+            .main()
+            .is_some_and(|main| main.ended().is_none());
+        let stops = self.stop_at_end || !is_main_running;
+        let now = self.server.driver.cluster().now();
+        let phase = self.phase;
+        match phase {
+            Phase::Stopping if self.programs.have_ended() => return Ok(Some(Duration::ZERO)),
+            Phase::Stopping => return Ok(self.terminate(timeout)),
+            Phase::Steps | Phase::Settled if !stops && !self.properties.is_unmet() => {
+                return Ok(timeout);
+            }
+            Phase::Settled if self.properties.is_unmet() => return Ok(timeout),
+            _ if !self.is_idle() => return Ok(soon(timeout)),
+            Phase::Steps if self.properties.is_unmet() => {
+                self.repair()?;
+                self.properties.begin_attempts(now);
+                self.phase = Phase::Repaired;
+            }
+            Phase::Repaired => {
+                self.properties.attempt(now);
+                self.phase = Phase::Settled;
+            }
+            Phase::Steps | Phase::Settled if self.properties.examine_invariants() => {
+                self.phase = Phase::Concluding
+            }
+            Phase::Steps | Phase::Settled | Phase::Concluding => {
+                self.judge_usage(true);
+                self.phase = Phase::Stopping;
+                self.programs.begin_end(Signal::SIGTERM);
+                self.terminate_next();
+            }
+        }
+        Ok(Some(Duration::ZERO))
+    }
+
+    fn repair(&mut self) -> Result<(), Failure> {
+        for repair in repairs(
+            &self.plan.scenario,
+            self.server.driver.cluster(),
+            &self.programs,
+        ) {
+            // The log says why a node does not start, and the property then what follows from that.
+            drop(
+                self.server
+                    .driver
+                    .with_cluster(|cluster, _| cluster.operate(&repair))?,
+            );
+        }
+        self.follow()
+    }
+
+    fn is_idle(&mut self) -> bool {
+        let running = self.running();
+        self.server.driver.is_idle(&running, &[])
     }
 
     /// Examines at the end of the scenario how programs have used corosync.
-    fn judge_usage(&mut self) {
-        if self.misuse.is_some() || self.interrupted.is_some() {
+    fn judge_usage(&mut self, have_settled: bool) {
+        if self.misuse.is_some() || self.interrupted.is_some() || self.properties.has_failed() {
             return;
         }
-        self.usage.update(&mut self.server.driver, &self.programs);
-        let failures = self.usage.failures(
-            &mut self.server.driver,
-            &self.programs,
-            self.scenario,
-            self.stopping,
-        );
-        self.server.driver.log_checks(&failures);
+        let driver = &mut self.server.driver;
+        let failures = self.programs.misuse(driver, have_settled);
+        driver.log_checks(&failures);
         self.misuse = Some(failures);
     }
 
     /// Starts the command that the scenario waits for, or collects its result.
     fn run_command(&mut self) -> Result<(), Failure> {
+        let has_turn = !self.is_due() || self.timed_out.is_some();
+        let driver = &mut self.server.driver;
         match &mut self.command {
-            Some(_) if !self.server.driver.player().expects_command() => self.command = None,
+            Some(_) if !driver.player().expects_command() => self.command = None,
             Some(command) => {
                 if let Some(result) = command.result()? {
                     self.command = None;
-                    self.server.driver.command_ended(result);
+                    driver.command_ended(result);
                 }
             }
             None => {}
         }
-        if let Some(command) = self.server.driver.start_command() {
-            let node = command.node.unwrap_or(self.node);
-            let run_dir = self.server.driver.daemons().run_dir(node);
-            self.command = Some(RunningCommand::start(&run_dir, &command.command)?);
+        if let Some(command) = has_turn.then(|| driver.start_command()).flatten() {
+            let node = command.node.unwrap_or(self.plan.node);
+            let machines = &mut self.programs.machines;
+            self.command = Some(RunningCommand::start(
+                machines,
+                driver,
+                node,
+                &command.command,
+            )?);
         }
         Ok(())
     }
@@ -245,64 +354,74 @@ impl<'a> Runner<'a> {
     /// The processes that must be idle before virtual time advances.
     fn running(&self) -> Vec<u32> {
         let command = self.command.iter().map(RunningCommand::process);
-        self.programs.running().chain(command).collect()
+        let commands = command.chain(self.properties.process());
+        self.programs.running().chain(commands).collect()
     }
 
     /// Ends the programs that outlived the main one.
     fn end_programs(&mut self) -> Result<(), Failure> {
-        while self.programs.running().next().is_some() {
+        self.phase = Phase::Stopping;
+        self.programs.begin_end(Signal::SIGTERM);
+        self.server.driver.pause_at(None);
+        while !self.programs.have_ended() {
             let timeout = self.server.turn(&self.running())?;
             let timeout = self.terminate(timeout);
-            self.server.driver.wait(Some(timeout))?;
-            self.forward_output();
-            self.programs.reap(self.server.driver.cluster().now())?;
+            self.is_readable = self.server.driver.wait(timeout)?;
+            self.collect()?;
         }
-        self.forward_output();
         Ok(())
-    }
-
-    fn forward_output(&self) {
-        if let Some(output) = self.output {
-            output.borrow_mut().forward();
-        }
     }
 
     /// Sends SIGTERM to one process after another, whenever all programs are idle, so that their last requests
     /// have the same order in every run. Kills them when [`TERMINATION_TIMEOUT`] has passed. Returns the
     /// timeout until the next call.
-    fn terminate(&mut self, timeout: Option<Duration>) -> Duration {
-        let running = self.running();
+    fn terminate(&mut self, timeout: Option<Duration>) -> Option<Duration> {
+        let is_repeatable =
+            self.plan.scenario.seeded && self.timed_out.is_none() && self.interrupted.is_none();
         let (since, last) = self
             .terminating
             .get_or_insert_with(|| (Instant::now(), None));
-        let is_late = last.is_none_or(|last: Instant| last.elapsed() > BUSY_TIMEOUT);
+        let is_late =
+            !is_repeatable && last.is_none_or(|last: Instant| last.elapsed() > BUSY_TIMEOUT);
         if since.elapsed() > TERMINATION_TIMEOUT {
             // Again only if they still run after the same time.
             *since = Instant::now();
-            self.programs.kill();
-        } else if is_late || self.server.driver.is_idle(&running, &[]) {
-            *last = Some(Instant::now());
-            let connected = self.usage.processes().collect();
-            self.programs.terminate_next(&connected);
+            self.programs.signal(launch::KILL);
+        } else if is_late || self.is_idle() {
+            self.terminate_next();
         }
-        timeout.map_or(IDLE_POLL, |timeout| timeout.min(IDLE_POLL))
+        soon(timeout)
     }
 
-    /// Forwards signals to the programs.
-    fn read_signals(&mut self) -> Result<(), Failure> {
+    fn terminate_next(&mut self) {
+        let now = Instant::now();
+        self.terminating.get_or_insert((now, None)).1 = Some(now);
+        self.programs.terminate_next();
+    }
+
+    /// Forwards signals to the programs, and collects their output and exit statuses.
+    fn collect(&mut self) -> Result<(), Failure> {
+        if !std::mem::take(&mut self.is_readable) {
+            return Ok(());
+        }
         while let Some(info) = self.signals.read_signal()? {
-            let Ok(signal) = Signal::try_from(info.ssi_signo as i32) else {
+            let signal = Signal::try_from(info.ssi_signo as i32).ok();
+            let Some(signal) = signal.filter(|signal| *signal != Signal::SIGCHLD) else {
                 continue;
             };
-            if signal == Signal::SIGCHLD {
-                continue;
-            }
             signals::set_terminating();
             self.interrupted = Some(signal);
+            self.programs.begin_end(signal);
             if info.ssi_code != signals::FROM_TERMINAL {
                 self.programs.signal(signal);
             }
+            self.programs.resume();
         }
-        Ok(())
+        Ok(self.programs.collect(&mut self.server.driver)?)
     }
+}
+
+/// The timeout of a turn after which programs have to be examined again.
+fn soon(timeout: Option<Duration>) -> Option<Duration> {
+    Some(timeout.map_or(IDLE_POLL, |timeout| timeout.min(IDLE_POLL)))
 }

@@ -78,7 +78,7 @@ impl Trial {
     }
 
     fn output(&self, scenario: &str) -> std::io::Result<Output> {
-        let mut child = launch::command(None, &[], &self.arguments)
+        let mut child = launch::command(launch::Options::default(), &[], &self.arguments)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())

@@ -2,15 +2,19 @@
 
 mod background;
 
+use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::path::PathBuf;
+use std::rc::Rc;
 use std::time::Duration;
 
+use nix::sys::signal::Signal;
 use nix::unistd::getppid;
 use quorate_client::wait;
 use quorate_control::process::exit_descriptor;
-use quorate_control::{ClusterName, ClusterServer, start_connector};
+use quorate_control::{ClusterName, ClusterServer, IDLE_POLL, start_connector};
 use quorate_sim::Record;
 use quorate_sim::daemon::DaemonError;
 use quorate_sim::scenario::Scenario;
@@ -18,6 +22,7 @@ use quorate_sim::scenario::Scenario;
 use crate::cluster_arguments::ClusterArguments;
 use crate::exit::{CommandError, Exit};
 use crate::output;
+use crate::programs::{self, Machines, Mode, ProgramOutput, Programs, Spec};
 use crate::run::{EventLog, Failure, report_failures};
 use crate::signals;
 
@@ -99,23 +104,24 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
         let scenario = arguments.cluster.scenario();
         let scenario = scenario.map_err(CommandError::usage)?;
         if scenario.has_commands() {
-            let reason =
-                "only 'quorate run' and 'quorate search' run the commands of steps (check)";
+            let reason = "only 'quorate run' and 'quorate search' run the commands of steps (check) and of properties";
             let message = format!("{}: {reason}", scenario.file);
             return Err(CommandError::usage(message));
         }
-        serve(arguments, &scenario)
+        let programs = programs::specs(&scenario, Vec::new()).map_err(CommandError::usage)?;
+        serve(arguments, &scenario, &programs)
     };
     result.map_err(|Failure(message)| CommandError::internal(message))
 }
 
-fn serve(arguments: &Arguments, scenario: &Scenario) -> Result<Exit, Failure> {
+fn serve(arguments: &Arguments, scenario: &Scenario, specs: &[Spec]) -> Result<Exit, Failure> {
     if arguments.detached {
         nix::unistd::setsid()?;
     }
     let quiet = arguments.quiet || arguments.detached;
     let mut log = EventLog::open(quiet, arguments.log.as_deref())?;
     let signals = signals::block(&signals::termination())?;
+    let children = signals::block(&Signal::SIGCHLD.into())?;
     let owner = arguments.owner;
     let owner = owner.map(|owner| watch_owner(owner, arguments.detached));
     let owner = owner.transpose()?;
@@ -123,6 +129,9 @@ fn serve(arguments: &Arguments, scenario: &Scenario) -> Result<Exit, Failure> {
     let mut daemons =
         ClusterServer::daemons(name, scenario).map_err(|error| name_error(name, &error))?;
     arguments.cluster.prepare(&mut daemons)?;
+    if !specs.is_empty() {
+        daemons.record_client_processes();
+    }
     let pace = match arguments.pace {
         Pace::Real => quorate_control::Pace::Real(arguments.speed),
         Pace::Manual => quorate_control::Pace::Manual,
@@ -141,16 +150,43 @@ fn serve(arguments: &Arguments, scenario: &Scenario) -> Result<Exit, Failure> {
     for end in &ends {
         server.driver.watch_fd(*end)?;
     }
-    let mut readable = true;
+    server.driver.watch_fd(children.as_fd())?;
+    let mut machines = Machines::new(scenario, &server.driver, None)?;
+    // The server has to reach the sockets of all programs.
+    machines.confines = true;
+    let output = Rc::new(RefCell::new(ProgramOutput::new(Mode::Labelled)));
+    let mut programs = Programs::start(scenario, specs, machines, output, &mut server.driver)?;
+    let (mut readable, mut failed) = (true, BTreeSet::new());
     loop {
-        let timeout = server.turn(&[])?;
-        // The programs belong to their users, also on a node that was powered off.
-        server.driver.take_program_actions();
+        let driver = &mut server.driver;
+        if readable {
+            while children.read_signal()?.is_some() {}
+            programs.collect(driver)?;
+            for (at, program) in programs.iter().enumerate() {
+                if program.failure.is_some() && failed.insert(at) {
+                    driver.add_check(program.check(program.failure, Duration::ZERO));
+                }
+            }
+        }
+        driver.pause_at(programs.due(driver.cluster().now()));
+        let mut timeout = server.turn(&[])?;
+        let driver = &mut server.driver;
+        // The programs of `exec` and `env` belong to their users, also on a node that was powered off.
+        programs.follow(driver)?;
+        let due = programs.due(driver.cluster().now());
+        driver.pause_at(due);
+        if due.is_some_and(|at| at <= driver.cluster().now()) {
+            timeout = Some(IDLE_POLL);
+            if driver.is_paused(&[]) {
+                programs.wake_next(driver)?;
+            }
+        }
         if server.is_stopping() || (readable && any_readable(&ends)?) {
             break;
         }
         readable = server.driver.wait(timeout)?;
     }
+    programs.abort(&mut server.driver)?;
     let success = report_failures(&server.driver.report(None));
     Ok(match success {
         false => Exit::Expectation,

@@ -132,6 +132,12 @@ impl Cluster {
         std::mem::take(&mut self.waiting.program_actions)
     }
 
+    pub(crate) fn warn(&mut self, node: NodeId, text: String) {
+        let level = "warning".into();
+        self.timeline
+            .record(self.network.node(node), LogEvent::Log { level, text });
+    }
+
     pub(crate) fn act_on_programs(&mut self, target: Target, action: ProgramAction) {
         self.waiting.program_actions.push((target, action));
     }

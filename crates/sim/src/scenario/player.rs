@@ -63,6 +63,8 @@ pub struct Player<'a> {
     /// The number of events that have been checked.
     checked_events: usize,
     final_events_checked: bool,
+    /// Whether a step leaves out the nodes that are not in the state that it requires.
+    is_lenient: bool,
     checks: Vec<Check>,
 }
 
@@ -83,6 +85,7 @@ impl<'a> Player<'a> {
             unchecked: &[],
             checked_events: 0,
             final_events_checked: false,
+            is_lenient: false,
             checks: Vec::new(),
         }
     }
@@ -96,6 +99,17 @@ impl<'a> Player<'a> {
     #[must_use]
     pub fn checks(&self) -> &[Check] {
         &self.checks
+    }
+
+    /// Adds a check of the caller.
+    pub fn add_check(&mut self, check: Check) {
+        self.checks.push(check);
+    }
+
+    /// Something else changes the cluster too. In a scenario with programs that may be their fence agent, which the
+    /// steps cannot foresee.
+    pub fn expect_interference(&mut self) {
+        self.is_lenient = !self.scenario.programs.is_empty();
     }
 
     /// When the next step is due.
@@ -434,7 +448,11 @@ impl<'a> Player<'a> {
     fn carry_out(&mut self, cluster: &mut Cluster, step: &'a Step) {
         self.unverified = Some(step);
         if let Some(operation) = &step.operation {
-            if let Err(error) = cluster.operate(operation) {
+            let result = match self.is_lenient {
+                true => cluster.operate_where_possible(operation),
+                false => cluster.operate(operation).map(drop),
+            };
+            if let Err(error) = result {
                 let failure = Some(error.to_string());
                 self.check(cluster, step.line, "the step is carried out", failure);
             }

@@ -9,65 +9,69 @@ use quorate_sim::DaemonState;
 use quorate_sim::daemon::ClientProcess;
 use quorate_sim::scenario::{Allowed, Check, Scenario};
 
-use super::programs::Programs;
+use super::machines::Role;
+use super::program::Program;
 
-/// The programs of the processes that have connected to corosync.
-#[derive(Debug, Default)]
-pub(super) struct Usage(BTreeMap<u32, usize>);
+/// Whether corosync does not run on a program's node, or the program has not connected since it was gone.
+pub(super) fn lacks_corosync(driver: &mut Driver<'_>, program: &Program) -> bool {
+    let all = driver.client_processes();
+    let own = own(&all, program);
+    let has_lost = match own.iter().map(|process| process.connected).max() {
+        Some(connected) => own.iter().any(|process| process.lost >= Some(connected)),
+        None => program.life.began_without_corosync,
+    };
+    has_lost || driver.cluster().daemon_state(program.spec.node) != Some(DaemonState::Up)
+}
 
-impl Usage {
-    /// Finds out to which programs new processes belong, while they run.
-    pub(super) fn update(&mut self, driver: &mut Driver<'_>, programs: &Programs) {
-        for process in driver.take_new_processes() {
-            if let Some(program) = programs.program_of(process) {
-                self.0.insert(process, program);
-            }
+fn own<'a>(all: &'a [ClientProcess], program: &Program) -> Vec<&'a ClientProcess> {
+    let own = all
+        .iter()
+        .filter(|process| program.life.connected.contains(&process.id));
+    own.collect()
+}
+
+/// The programs that misbehaved since their last start in a way that the scenario does not allow, as failed checks. Those
+/// that still run are only examined if they `have_settled`.
+pub(super) fn failures(
+    driver: &mut Driver<'_>,
+    programs: &[Program],
+    scenario: &Scenario,
+    have_settled: bool,
+) -> Vec<Check> {
+    let all = driver.client_processes();
+    let now = driver.cluster().now();
+    let any_has_connected = programs.iter().any(|program| program.has_ever_connected);
+    let mut failures = Vec::new();
+    for program in programs {
+        let is_exempt = match program.ended() {
+            Some(ended) => ended.code != 0 || program.was_ended_by_step(),
+            None => !have_settled || program.child.is_none() || program.life.is_stopped,
+        };
+        let Some(misuse) = Misuse::of(&own(&all, program), is_running).filter(|_| !is_exempt)
+        else {
+            continue;
+        };
+        let allowed = misuse.allowed;
+        let is_up = driver.cluster().daemon_state(program.spec.node) == Some(DaemonState::Up);
+        // A scenario may have helpers and clients beside the programs on corosync.
+        let is_helper = allowed == Allowed::NoConnection
+            && program.spec.role == Role::Service
+            && any_has_connected;
+        if (!is_up && allowed != Allowed::UnreadEvents)
+            || is_helper
+            || scenario.allow.contains(&allowed)
+        {
+            continue;
         }
+        let (name, word) = (misuse.name, allowed.name());
+        let failure = format!(
+            "{}; [expect] allow = [\"{word}\"] permits this",
+            misuse.failure
+        );
+        let name = format!("{}: {name}", program.title());
+        failures.push(Check::new(name, misuse.at.unwrap_or(now), Some(failure)));
     }
-
-    /// The processes that have connected.
-    pub(super) fn processes(&self) -> impl Iterator<Item = u32> {
-        self.0.keys().copied()
-    }
-
-    /// The programs that misbehaved in a way that the scenario does not allow, as failed checks. Those that
-    /// still run are only examined if they `have_settled`.
-    pub(super) fn failures(
-        &self,
-        driver: &mut Driver<'_>,
-        programs: &Programs,
-        scenario: &Scenario,
-        have_settled: bool,
-    ) -> Vec<Check> {
-        let all = driver.client_processes();
-        let now = driver.cluster().now();
-        let mut failures = Vec::new();
-        for (number, program) in programs.summaries().enumerate() {
-            if program.failed || program.killed || (program.runs && !have_settled) {
-                continue;
-            }
-            let is_up = driver.cluster().daemon_state(program.node) == Some(DaemonState::Up);
-            let own = all.iter();
-            let own = own.filter(|process| self.0.get(&process.id) == Some(&number));
-            let Some(misuse) = Misuse::of(&own.collect::<Vec<_>>(), is_running) else {
-                continue;
-            };
-            let allowed = misuse.allowed;
-            let is_excused = !is_up && allowed != Allowed::UnreadEvents;
-            if is_excused || scenario.allow.contains(&allowed) {
-                continue;
-            }
-            let (name, failure, word) = (misuse.name, misuse.failure, allowed.name());
-            failures.push(Check::new(
-                format!("node {}: {}: {name}", program.node, program.name),
-                misuse.at.unwrap_or(now),
-                Some(format!(
-                    "{failure}; [expect] allow = [\"{word}\"] permits this"
-                )),
-            ));
-        }
-        failures
-    }
+    failures
 }
 
 /// What a program did wrong. `quorate search` compares the texts between runs.

@@ -1,0 +1,459 @@
+//! The programs in a cluster: starts, signals, kills and restarts them.
+//!
+//! In a seeded scenario, whatever makes a program run waits in a queue until virtual time is paused and all programs
+//! are blocked. Programs therefore start, and handle signals, one after another.
+
+mod machines;
+mod output;
+mod processes;
+mod program;
+mod usage;
+
+use std::cell::RefCell;
+use std::collections::{BTreeSet, VecDeque};
+use std::io;
+use std::rc::Rc;
+use std::time::Duration;
+
+pub(crate) use machines::{Machines, Role, Start};
+use nix::sys::signal::Signal;
+pub(crate) use output::{MAX_REPORTED, Mode, ProgramOutput};
+use processes::{send, send_to_descendants};
+pub(crate) use program::{Ended, Program, Spec, code};
+use quorate_control::process::ancestors;
+use quorate_control::{Driver, NodeProgram};
+use quorate_engine::NodeId;
+use quorate_random::Rng;
+use quorate_scenario::log::LogEvent;
+use quorate_scenario::{
+    self as scenario, Allowed, Check, DaemonState, Operation, ProgramAction, Scenario, Signalling,
+    Target,
+};
+
+use crate::launch;
+use program::Life;
+
+/// What makes a program run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Wake {
+    Start,
+    Terminate,
+    Continue,
+}
+
+/// All programs, the main one first. Killed when dropped.
+#[derive(Debug)]
+pub(crate) struct Programs<'a> {
+    scenario: &'a Scenario,
+    pub(crate) machines: Machines,
+    output: Rc<RefCell<ProgramOutput>>,
+    all: Vec<Program>,
+    queue: VecDeque<(usize, Wake)>,
+    powered_off: BTreeSet<NodeId>,
+    /// The signals by which the run ends. No program starts after the first.
+    ending: Vec<Signal>,
+}
+
+/// The programs of the command line, then those of the scenario.
+///
+/// # Errors
+///
+/// If a step names a program that its node does not have.
+pub(crate) fn specs(scenario: &Scenario, mut specs: Vec<Spec>) -> Result<Vec<Spec>, String> {
+    for program in &scenario.programs {
+        specs.extend(program.nodes.iter().map(|&node| Spec {
+            node,
+            name: program.name.clone(),
+            words: program.words.clone(),
+            role: Role::Service,
+            restart_after: program.restart_after,
+        }));
+    }
+    for step in &scenario.steps {
+        if let Some(target) = step.operation.as_ref().and_then(Operation::target) {
+            let found = target.find(specs.iter().map(|spec| (spec.node, spec.name.as_str())));
+            found.map_err(|reason| format!("{}: {reason}", scenario.place(step.line)))?;
+        }
+    }
+    Ok(specs)
+}
+
+impl<'a> Programs<'a> {
+    /// Starts the programs, or queues their starts: the nodes in an order that the seed chooses.
+    pub(crate) fn start(
+        scenario: &'a Scenario,
+        specs: &[Spec],
+        machines: Machines,
+        output: Rc<RefCell<ProgramOutput>>,
+        driver: &mut Driver<'_>,
+    ) -> io::Result<Self> {
+        let mut order: Vec<_> = (0..specs.len()).collect();
+        if scenario.seeded {
+            order.sort_by_key(|&at| {
+                Rng::new(scenario.seed ^ u64::from(specs[at].node.0) << 32).next_u64()
+            });
+        }
+        let mut programs = Self {
+            scenario,
+            machines,
+            output,
+            all: specs.iter().cloned().map(Program::new).collect(),
+            queue: order.into_iter().map(|at| (at, Wake::Start)).collect(),
+            powered_off: BTreeSet::new(),
+            ending: Vec::new(),
+        };
+        // A node that only a later corosync.conf has, or that the setup has powered off, waits for `power_on`.
+        let is_absent = |spec: &Spec| {
+            spec.role == Role::Service && driver.cluster().config().node(spec.node).is_none()
+        };
+        programs.queue.retain(|(at, _)| !is_absent(&specs[*at]));
+        let setup = driver.take_program_actions().into_iter();
+        for (target, action) in setup.filter(|_| scenario.seeded) {
+            programs.act_on(driver, &target, action)?;
+        }
+        programs.register(driver);
+        programs.follow(driver)?;
+        Ok(programs)
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &Program> {
+        self.all.iter()
+    }
+
+    /// The first program of the command line.
+    pub(crate) fn main(&self) -> Option<&Program> {
+        self.all
+            .first()
+            .filter(|main| main.spec.role == Role::Foreground)
+    }
+
+    /// The process ids of running programs, each of which has all of its program's processes as descendants.
+    pub(crate) fn running(&self) -> impl Iterator<Item = u32> {
+        self.all.iter().filter_map(Program::process)
+    }
+
+    pub(crate) fn is_powered_off(&self, node: NodeId) -> bool {
+        self.powered_off.contains(&node)
+    }
+
+    /// Whether no program runs, or will without a step.
+    pub(crate) fn have_ended(&self) -> bool {
+        let is_due = self.all.iter().any(|program| program.restart_at.is_some());
+        self.running().next().is_none() && self.queue.is_empty() && !is_due
+    }
+
+    /// The virtual time at which [`Self::wake_next`] has something to do.
+    pub(crate) fn due(&self, now: Duration) -> Option<Duration> {
+        let restarts = self.all.iter().filter_map(|program| program.restart_at);
+        restarts.chain(self.queue.front().map(|_| now)).min()
+    }
+
+    /// Collects output and exit statuses.
+    pub(crate) fn collect(&mut self, driver: &mut Driver<'_>) -> io::Result<()> {
+        self.forward(driver);
+        for at in 0..self.all.len() {
+            let child = self.all[at].child.as_mut();
+            if let Some(status) = child.map_or(Ok(None), |child| child.try_wait())? {
+                self.ended(driver, at, code(status));
+            }
+        }
+        Ok(())
+    }
+
+    /// Carries out what the last turn of the cluster has done to programs.
+    pub(crate) fn follow(&mut self, driver: &mut Driver<'_>) -> io::Result<()> {
+        for process in driver.take_new_processes() {
+            let family = ancestors(process);
+            let is_parent =
+                |program: &&mut Program| program.process().is_some_and(|id| family.contains(&id));
+            if let Some(program) = self.all.iter_mut().find(is_parent) {
+                program.life.connected.insert(process);
+                program.has_ever_connected = true;
+            }
+        }
+        for (target, action) in driver.take_program_actions() {
+            self.act_on(driver, &target, action)?;
+        }
+        while !self.scenario.seeded && self.wake_next(driver)? {}
+        Ok(())
+    }
+
+    fn act_on(
+        &mut self,
+        driver: &mut Driver<'_>,
+        target: &Target,
+        action: ProgramAction,
+    ) -> io::Result<()> {
+        match action {
+            ProgramAction::PowerOff => drop(self.powered_off.insert(target.node)),
+            ProgramAction::Start => drop(self.powered_off.remove(&target.node)),
+            ProgramAction::Signal(_) => {}
+        }
+        for at in 0..self.all.len() {
+            let spec = &self.all[at].spec;
+            if target.includes(spec.node, &spec.name) {
+                self.act(driver, at, action)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The driver has frozen the processes for the actions that halt them.
+    fn act(&mut self, driver: &mut Driver<'_>, at: usize, action: ProgramAction) -> io::Result<()> {
+        let program = &mut self.all[at];
+        let signal = match action {
+            ProgramAction::Start => {
+                self.queue.push_back((at, Wake::Start));
+                return Ok(());
+            }
+            ProgramAction::PowerOff => {
+                self.queue.retain(|(queued, _)| *queued != at);
+                self.kill(driver, at)?;
+                self.all[at].restart_at = None;
+                return Ok(());
+            }
+            ProgramAction::Signal(_) if program.child.is_none() => return Ok(()),
+            ProgramAction::Signal(signal) => signal,
+        };
+        let event = LogEvent::ProgramSignalled {
+            program: program.spec.name.clone(),
+            signal: signal.to_string(),
+        };
+        driver.log_event(program.spec.node, event);
+        program.life.is_stopped |= signal == scenario::Signal::Stop;
+        match signal {
+            scenario::Signal::Kill => self.kill(driver, at)?,
+            scenario::Signal::Term => self.queue.push_back((at, Wake::Terminate)),
+            scenario::Signal::Cont => self.queue.push_back((at, Wake::Continue)),
+            scenario::Signal::Stop => self.queue.retain(|queued| *queued != (at, Wake::Continue)),
+        }
+        Ok(())
+    }
+
+    /// Starts or wakes one program, if one is due; returns whether one was.
+    pub(crate) fn wake_next(&mut self, driver: &mut Driver<'_>) -> io::Result<bool> {
+        let now = driver.cluster().now();
+        let restart = self
+            .all
+            .iter()
+            .position(|program| program.restart_at.is_some_and(|at| at <= now));
+        let Some((at, wake)) = self
+            .queue
+            .pop_front()
+            .or(restart.map(|at| (at, Wake::Start)))
+        else {
+            return Ok(false);
+        };
+        let program = &mut self.all[at];
+        match (wake, program.process()) {
+            (Wake::Start, None) if self.ending.is_empty() => self.spawn(driver, at)?,
+            (Wake::Terminate, Some(launch)) => {
+                program.life.told = Some(Signal::SIGTERM);
+                let processes = processes::to_terminate(launch, &program.life.connected);
+                processes
+                    .into_iter()
+                    .for_each(|process| send(process, Signal::SIGTERM));
+            }
+            (Wake::Continue, Some(_)) => program.resume(),
+            (Wake::Start, _) | (_, None) => {}
+        }
+        Ok(true)
+    }
+
+    fn spawn(&mut self, driver: &mut Driver<'_>, at: usize) -> io::Result<()> {
+        let program = &mut self.all[at];
+        let Spec { node, role, .. } = program.spec;
+        let start = Start {
+            node,
+            words: &program.spec.words,
+            output: self.output.borrow_mut().add(at, &program.spec, driver)?,
+            role,
+            stream: [at as u64, program.starts],
+        };
+        program.child = Some(self.machines.spawn(driver, start)?);
+        program.starts += 1;
+        program.restart_at = None;
+        program.life = Life {
+            began_without_corosync: driver.cluster().daemon_state(node) != Some(DaemonState::Up),
+            ..Life::default()
+        };
+        if self.scenario.seeded {
+            let program = program.spec.name.clone();
+            driver.log_event(node, LogEvent::ProgramStarted { program });
+        }
+        self.register(driver);
+        Ok(())
+    }
+
+    /// Kills a program with its descendants, and waits for their end.
+    fn kill(&mut self, driver: &mut Driver<'_>, at: usize) -> io::Result<()> {
+        let program = &mut self.all[at];
+        let Some(child) = &mut program.child else {
+            return Ok(());
+        };
+        program.life.told = Some(Signal::SIGKILL);
+        send_to_descendants(child.id(), Signal::SIGKILL);
+        // It kills what was started meanwhile.
+        send(child.id(), launch::KILL);
+        child.wait()?;
+        self.ended(driver, at, 128 + Signal::SIGKILL as i32);
+        Ok(())
+    }
+
+    /// Judges the end of a program, and schedules its restart.
+    fn ended(&mut self, driver: &mut Driver<'_>, at: usize, code: i32) {
+        self.output.borrow_mut().close(at);
+        self.forward(driver);
+        let program = &mut self.all[at];
+        let ended = Ended {
+            code,
+            at: driver.cluster().now(),
+        };
+        (program.child, program.life.ended) = (None, Some(ended));
+        let is_clean = code == 0
+            || ended
+                .signal()
+                .is_some_and(|signal| self.ending.contains(&signal));
+        let is_stopped =
+            is_clean || !self.ending.is_empty() || ended.signal() == Some(Signal::SIGTERM);
+        let restart = program.spec.restart_after.filter(|_| !is_stopped);
+        program.restart_at = restart.map(|after| ended.at + after);
+        // A service may leave it to systemd to bring it back with corosync, but must not crash.
+        let relies_on_restart = program.spec.restart_after.is_some()
+            && ended.signal().is_none()
+            && (self.scenario.allow.contains(&Allowed::Restart)
+                || usage::lacks_corosync(driver, program));
+        let failed = !(is_clean || program.was_ended_by_step() || relies_on_restart);
+        program.failure = program.failure.or(failed.then_some(ended));
+        if self.scenario.seeded {
+            let text = match ended.signal() {
+                Some(signal) => format!("was killed by {signal}"),
+                None => format!("exited with {code}"),
+            };
+            let (node, program) = (program.spec.node, program.spec.name.clone());
+            driver.log_event(
+                node,
+                LogEvent::ProgramEnded {
+                    program,
+                    status: code,
+                    text,
+                    failed,
+                },
+            );
+        }
+        self.register(driver);
+    }
+
+    fn register(&self, driver: &mut Driver<'_>) {
+        let programs = self.all.iter().map(|program| NodeProgram {
+            node: program.spec.node,
+            name: program.spec.name.clone(),
+            process: program.process(),
+        });
+        driver.set_programs(programs.collect());
+    }
+
+    fn forward(&self, driver: &mut Driver<'_>) {
+        // The log borrows the output as well.
+        let lines = self.output.borrow_mut().take_lines(driver.cluster().now());
+        lines
+            .into_iter()
+            .for_each(|(node, line)| driver.log_event(node, line));
+    }
+
+    /// The programs that have misused corosync; see [`usage::failures`].
+    pub(crate) fn misuse(&self, driver: &mut Driver<'_>, have_settled: bool) -> Vec<Check> {
+        usage::failures(driver, &self.all, self.scenario, have_settled)
+    }
+
+    /// Lets programs end by this signal, and starts no more.
+    pub(crate) fn begin_end(&mut self, signal: Signal) {
+        self.ending.push(signal);
+        self.queue.clear();
+        self.all
+            .iter_mut()
+            .for_each(|program| program.restart_at = None);
+    }
+
+    /// Sends a signal to all running programs.
+    pub(crate) fn signal(&self, signal: Signal) {
+        self.running().for_each(|launch| send(launch, signal));
+    }
+
+    /// The operations that start the programs which steps have ended, and continue those that they have stopped.
+    pub(crate) fn revivals(&self) -> impl Iterator<Item = Operation> {
+        self.all.iter().filter_map(|program| {
+            let (node, name) = (program.spec.node, Some(program.spec.name.clone()));
+            if program.life.is_stopped && program.child.is_some() {
+                let signal = scenario::Signal::Cont;
+                return Some(Operation::Signal(Signalling {
+                    node,
+                    signal,
+                    program: name,
+                }));
+            }
+            let is_down = program.was_ended_by_step() && program.restart_at.is_none();
+            is_down.then_some(Operation::StartProgram(Target {
+                node,
+                program: name,
+            }))
+        })
+    }
+
+    /// Continues the programs that a step has stopped.
+    pub(crate) fn resume(&mut self) {
+        self.all.iter_mut().for_each(Program::resume);
+    }
+
+    /// Kills all programs at one instant. That is not their failure.
+    pub(crate) fn abort(&mut self, driver: &mut Driver<'_>) -> io::Result<()> {
+        self.running().for_each(quorate_control::process::freeze);
+        self.begin_end(Signal::SIGKILL);
+        (0..self.all.len()).try_for_each(|at| self.kill(driver, at))
+    }
+
+    /// Sends SIGTERM to the next process that has to end, if there is one. The order can be repeated: program by
+    /// program, the main one first.
+    pub(crate) fn terminate_next(&mut self) {
+        for program in &mut self.all {
+            let Some(launch) = program.process() else {
+                continue;
+            };
+            let mut found = processes::to_terminate(launch, &program.life.connected).into_iter();
+            if let Some(process) = found.find(|id| program.life.terminated.insert(*id)) {
+                send(process, Signal::SIGTERM);
+                return program.resume();
+            }
+        }
+    }
+
+    /// Waits until each program has been executed, or has failed to be.
+    pub(crate) fn wait_launched(&mut self, driver: &mut Driver<'_>) -> io::Result<()> {
+        for at in 0..self.all.len() {
+            while self.all[at]
+                .process()
+                .map_or(Ok(false), processes::is_launching)?
+            {
+                std::thread::sleep(Duration::from_millis(1));
+                self.collect(driver)?;
+            }
+        }
+        self.collect(driver)
+    }
+}
+
+impl Drop for Programs<'_> {
+    fn drop(&mut self) {
+        self.signal(launch::KILL);
+        for child in self
+            .all
+            .iter_mut()
+            .filter_map(|program| program.child.as_mut())
+        {
+            // It was killed.
+            let _ = child.wait();
+        }
+        // Those of a launch process that was killed itself.
+        send_to_descendants(std::process::id(), Signal::SIGKILL);
+    }
+}

@@ -1,0 +1,202 @@
+//! Forwards the output of programs, and keeps the last of it for reports.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, ErrorKind, Read as _};
+use std::os::fd::{AsFd as _, OwnedFd};
+use std::time::Duration;
+
+use nix::fcntl::{FcntlArg, OFlag, fcntl};
+use nix::unistd::pipe2;
+use quorate_control::Driver;
+use quorate_engine::NodeId;
+use quorate_scenario::log::{LogEvent, Record};
+
+use super::program::Spec;
+use crate::output::{self, Text};
+
+/// The maximum length of the output of a program or a check in reports, in bytes.
+pub(crate) const MAX_REPORTED: usize = 10_000;
+
+/// The most bytes of a program that wait for their labels. A longer line is labelled in parts.
+const MAX_UNLABELLED: usize = 1 << 20;
+
+/// Where the output of programs goes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Mode {
+    /// They write to this command's own streams.
+    Inherited,
+    /// The same through pipes, since a report needs it.
+    Forwarded,
+    /// Each line goes to standard output with its node and virtual time, and to the log. A program's two streams share
+    /// one pipe, which keeps their order.
+    Labelled,
+}
+
+/// The output of all programs.
+#[derive(Debug)]
+pub(crate) struct ProgramOutput {
+    mode: Mode,
+    pipes: Vec<Pipe>,
+    programs: BTreeMap<usize, Printed>,
+}
+
+#[derive(Debug)]
+struct Pipe {
+    file: File,
+    program: usize,
+    is_error: bool,
+}
+
+/// The output of a program.
+#[derive(Debug)]
+struct Printed {
+    node: NodeId,
+    name: String,
+    last: Vec<u8>,
+    /// What has not been labelled yet.
+    unlabelled: Vec<u8>,
+}
+
+impl ProgramOutput {
+    pub(crate) fn new(mode: Mode) -> Self {
+        Self {
+            mode,
+            pipes: Vec::new(),
+            programs: BTreeMap::new(),
+        }
+    }
+
+    /// The standard output and the standard error for a start of a program. New output ends the driver's wait.
+    pub(super) fn add(
+        &mut self,
+        program: usize,
+        spec: &Spec,
+        driver: &Driver<'_>,
+    ) -> io::Result<Option<[OwnedFd; 2]>> {
+        let mut pipe = |is_error| {
+            let (reader, writer) = pipe2(OFlag::O_CLOEXEC)?;
+            fcntl(&reader, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
+            driver.watch_fd(reader.as_fd()).map_err(io::Error::other)?;
+            self.pipes.push(Pipe {
+                file: reader.into(),
+                program,
+                is_error,
+            });
+            Ok::<_, io::Error>(writer)
+        };
+        let streams = match self.mode {
+            Mode::Inherited => return Ok(None),
+            Mode::Forwarded => [pipe(false)?, pipe(true)?],
+            Mode::Labelled => pipe(false).and_then(|both| Ok([both.try_clone()?, both]))?,
+        };
+        self.programs.entry(program).or_insert_with(|| Printed {
+            node: spec.node,
+            name: spec.name.clone(),
+            last: Vec::new(),
+            unlabelled: Vec::new(),
+        });
+        Ok(Some(streams))
+    }
+
+    /// Forwards what programs have printed without labels. Called before anything else is printed, so that the order is
+    /// the same as without pipes.
+    pub(crate) fn forward(&mut self) {
+        if self.mode == Mode::Forwarded {
+            self.read();
+        }
+    }
+
+    fn read(&mut self) {
+        // A program that prints to a closed pipe receives SIGPIPE, as it would from quorate's reader.
+        self.pipes.retain_mut(|pipe| {
+            let printed = self.programs.get_mut(&pipe.program);
+            printed.is_some_and(|printed| pipe.read(printed, self.mode).is_ok())
+        });
+    }
+
+    /// Ends the last line of a program that has ended.
+    pub(super) fn close(&mut self, program: usize) {
+        self.read();
+        let rest = self
+            .programs
+            .get_mut(&program)
+            .map(|printed| &mut printed.unlabelled);
+        if let Some(rest) = rest.filter(|rest| rest.last().is_some_and(|last| *last != b'\n')) {
+            rest.push(b'\n');
+        }
+    }
+
+    /// Forwards what programs have printed, and returns the labelled lines for the log.
+    pub(super) fn take_lines(&mut self, at: Duration) -> Vec<(NodeId, LogEvent)> {
+        self.read();
+        let (mut lines, mut text) = (Vec::new(), Text::default());
+        for printed in self.programs.values_mut() {
+            let complete = match printed.unlabelled.iter().rposition(|byte| *byte == b'\n') {
+                None if printed.unlabelled.len() > MAX_UNLABELLED => printed.unlabelled.len(),
+                end => end.map_or(0, |end| end + 1),
+            };
+            for line in String::from_utf8_lossy(&printed.unlabelled[..complete]).lines() {
+                let event = LogEvent::Output {
+                    program: printed.name.clone(),
+                    text: line.to_owned(),
+                };
+                let record = Record {
+                    at,
+                    node: Some(printed.node),
+                    event,
+                };
+                text.line(&record);
+                lines.push((printed.node, record.event));
+            }
+            printed.unlabelled.drain(..complete);
+        }
+        // The run continues if standard output is closed.
+        let _ = output::write_all(io::stdout(), text.as_str().as_bytes());
+        lines
+    }
+
+    /// What each program printed last.
+    pub(crate) fn last(&self) -> String {
+        let printed = self
+            .programs
+            .values()
+            .filter(|printed| !printed.last.is_empty());
+        let describe = |printed: &Printed| {
+            let text = String::from_utf8_lossy(&printed.last);
+            format!(
+                "node {}: {}:\n{}\n",
+                printed.node,
+                printed.name,
+                text.trim_end()
+            )
+        };
+        printed.map(describe).collect()
+    }
+}
+
+impl Pipe {
+    /// Fails if either end is closed.
+    fn read(&mut self, printed: &mut Printed, mode: Mode) -> io::Result<()> {
+        let mut buffer = [0; 8192];
+        while printed.unlabelled.len() <= MAX_UNLABELLED {
+            let bytes = match self.file.read(&mut buffer) {
+                Ok(0) => return Err(ErrorKind::UnexpectedEof.into()),
+                Ok(length) => &buffer[..length],
+                Err(error) if error.kind() == ErrorKind::WouldBlock => break,
+                Err(error) if error.kind() == ErrorKind::Interrupted => continue,
+                Err(error) => return Err(error),
+            };
+            printed.last.extend(bytes);
+            printed
+                .last
+                .drain(..printed.last.len().saturating_sub(MAX_REPORTED));
+            match (mode, self.is_error) {
+                (Mode::Labelled, _) => printed.unlabelled.extend(bytes),
+                (_, true) => output::write_all(io::stderr(), bytes)?,
+                (_, false) => output::write_all(io::stdout(), bytes)?,
+            }
+        }
+        Ok(())
+    }
+}
