@@ -89,8 +89,11 @@ impl ControlSocket {
         Some(at.saturating_duration_since(Instant::now()))
     }
 
-    /// Accepts connections and returns at most one request of each.
-    pub(crate) fn requests(&mut self) -> Vec<(ConnectionId, u32, Request)> {
+    /// Accepts connections and returns at most one request of each. `may_be_readable` concerns [`Self::fd`].
+    pub(crate) fn requests(&mut self, may_be_readable: bool) -> Vec<(ConnectionId, u32, Request)> {
+        if !may_be_readable && self.retry_at.is_none() && self.connections.is_empty() {
+            return Vec::new();
+        }
         // All connections are served below; this only resets the events.
         let mut events = Vec::with_capacity(MAX_CONNECTIONS + 1);
         let at_once = Timespec::default();

@@ -90,6 +90,8 @@ pub struct Driver<'a> {
     pub(crate) notices: Vec<String>,
     /// Whether virtual time currently advances with real time because of them.
     pub(crate) in_real_time: bool,
+    /// The result of the last [`Self::wait`].
+    pub(crate) is_watched_readable: bool,
     /// The time until programs are examined again.
     pub(crate) idle_poll: Duration,
     /// A moment in real time, and the virtual time that it corresponds to.
@@ -132,7 +134,8 @@ impl<'a> Driver<'a> {
             Pace::Idle | Pace::Manual => {
                 let directory = daemons.server().runtime_dir();
                 let clock = VirtualClock::create(directory, scenario.date, anchor.1, seed)?;
-                daemons.watch_fd(clock.fd())?;
+                let watched = daemons.server().watch_unreported(clock.fd());
+                watched.map_err(DaemonError::from)?;
                 Some(clock)
             }
         };
@@ -155,6 +158,7 @@ impl<'a> Driver<'a> {
             real_time_notices: BTreeSet::new(),
             notices: Vec::new(),
             in_real_time: false,
+            is_watched_readable: true,
             idle_poll: FIRST_IDLE_POLL,
             anchor,
             programs: NodePrograms::default(),
@@ -248,8 +252,7 @@ impl<'a> Driver<'a> {
         let served = !self.is_in_lockstep() && self.serve_requests()?;
         // Until time is to advance again.
         self.daemons.delay_retries(self.pace == Pace::Idle);
-        let waits_changed = self.serve_clock()?;
-        if served || waits_changed {
+        if served || self.serve_clock()? {
             self.idle_poll = FIRST_IDLE_POLL;
         }
         if self.player.due() == Due::Command && !self.is_in_lockstep() {
@@ -257,7 +260,7 @@ impl<'a> Driver<'a> {
             return Ok(Some(Duration::ZERO));
         }
         if self.pace == Pace::Idle {
-            if served && !waits_changed {
+            if served {
                 // The program's next request may arrive before its threads have been examined.
                 return Ok(Some(FIRST_IDLE_POLL));
             }
@@ -288,7 +291,8 @@ impl<'a> Driver<'a> {
     ///
     /// If the system refuses to wait.
     pub fn wait(&mut self, timeout: Option<Duration>) -> Result<bool, DriverError> {
-        Ok(self.daemons.wait(timeout)?)
+        self.is_watched_readable = self.daemons.wait(timeout)?;
+        Ok(self.is_watched_readable)
     }
 
     /// Makes [`wait`](Self::wait) return when this descriptor is readable, until it is closed.

@@ -109,7 +109,7 @@ impl<'a> ClusterServer<'a> {
     /// If the simulation cannot continue.
     pub fn turn(&mut self, programs: &[u32]) -> Result<Option<Duration>, DriverError> {
         let mut timeout = self.driver.turn(programs)?;
-        for (client, process, request) in self.socket.requests() {
+        for (client, process, request) in self.socket.requests(self.driver.is_watched_readable) {
             if let Some(reply) = self.handle(client, process, request)? {
                 self.socket.reply(client, &reply);
             }

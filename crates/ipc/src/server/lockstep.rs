@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use super::connection::Connection;
 use super::listener::Listener;
-use super::{ClientInfo, ConnId, Server, ServerEvent, WATCHED};
+use super::{ClientInfo, ConnId, Server, ServerEvent, UNREPORTED, WATCHED};
 use crate::error::Error;
 
 /// What a server in lockstep has taken note of, and what it holds.
@@ -169,7 +169,8 @@ impl Server {
         loop {
             self.ready = self.poller.wait(Some(Duration::ZERO))?;
             if !self.collect() {
-                return Ok(self.ready.iter().any(|ready| ready.token == WATCHED));
+                let mut tokens = self.ready.iter().map(|ready| ready.token);
+                return Ok(tokens.any(|token| matches!(token, WATCHED | UNREPORTED)));
             }
         }
     }

@@ -73,8 +73,9 @@ const MAX_ACCEPTS: usize = 4;
 const MAX_HANDSHAKES: usize = 4;
 const MAX_DISCONNECTS: usize = 8;
 
-/// Token of descriptors that the owner watches. Ids start at 1.
+/// Tokens of descriptors that the owner watches. Ids start at 1.
 const WATCHED: u64 = 0;
+const UNREPORTED: u64 = u64::MAX;
 
 /// Interval between attempts to write into a full ring: the client gives no notice when it makes
 /// room.
@@ -234,6 +235,15 @@ impl Server {
     /// If epoll does not support the descriptor.
     pub fn watch(&self, fd: BorrowedFd<'_>) -> Result<(), Error> {
         self.poller.add(fd, WATCHED)
+    }
+
+    /// As [`Self::watch`], but the result of [`Self::wait`] leaves it out: the owner reads it in any case.
+    ///
+    /// # Errors
+    ///
+    /// If epoll does not support the descriptor.
+    pub fn watch_unreported(&self, fd: BorrowedFd<'_>) -> Result<(), Error> {
+        self.poller.add(fd, UNREPORTED)
     }
 
     /// Waits until [`Self::poll`] has something to do, a watched descriptor is readable, a signal

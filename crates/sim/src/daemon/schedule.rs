@@ -6,6 +6,7 @@
 //! * Each connection keeps its order. Connections and nodes have none among each other.
 //! * An event is late by at most a hundredth of the token timeout, far within the margin of any lease.
 //! * A process that receives a reply has received all earlier events, on all its connections.
+//! * The connections of a daemon that ends are closed together, as far as a process can tell.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -105,8 +106,8 @@ impl Schedule {
         self.queues.values().filter_map(first).min()
     }
 
-    /// Takes the first output of a random connection that `is_ready`. If `with_all`, all outputs of its process up to a reply
-    /// precede it.
+    /// Takes the first output of a random connection that `is_ready`. If `with_all`, or if it closes the connection, all
+    /// outputs of its process up to a reply are taken with it.
     fn choose(
         &mut self,
         is_ready: impl Fn(&Queue) -> bool,
@@ -116,7 +117,8 @@ impl Schedule {
         let ready: Vec<_> = ready.map(|(conn, queue)| (*conn, queue.process)).collect();
         let (chosen, process) = (!ready.is_empty()).then(|| self.rng.pick(&ready))?;
         let mut outputs = Vec::new();
-        if with_all(&mut self.rng) {
+        let first = self.queues.get(&chosen)?.outputs.front()?.1;
+        if first == HeldKind::Close || with_all(&mut self.rng) {
             let queues = self.queues.iter_mut();
             for (conn, queue) in queues.filter(|(_, queue)| queue.process == process) {
                 let count = queue.reply().unwrap_or(queue.outputs.len());
