@@ -1,27 +1,11 @@
 //! Explains what a run waits for: after a time-out, and if it may never end.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use quorate_sim::scenario::Due;
 
 use crate::driver::{Driver, Pace};
 use crate::process;
-
-/// The real time after which a wait that nothing bounds is reported.
-const REAL_LIMIT: Duration = Duration::from_secs(5);
-
-/// The same in virtual time, for a cluster that does not become idle.
-const VIRTUAL_LIMIT: Duration = Duration::from_secs(600);
-
-/// How long the scenario has stayed at one step.
-#[derive(Debug, Default)]
-pub(crate) struct Stall {
-    step: usize,
-    began_at: Duration,
-    /// Since when nothing has bounded the wait.
-    unbounded_since: Option<Instant>,
-    is_reported: bool,
-}
 
 impl Driver<'_> {
     /// What the scenario waits for, and what keeps it waiting: `the step at FILE:LINE waits for …`.
@@ -67,33 +51,19 @@ impl Driver<'_> {
 
     /// Adds a [notice](Self::take_notices), once for each step, if the run may never end. Returns when to call this again.
     pub(crate) fn report_stall(&mut self) -> Option<Duration> {
-        let (step, now) = (self.player.position(), self.cluster().now());
-        if step != self.stall.step {
-            self.stall = Stall {
-                step,
-                began_at: now,
-                ..Stall::default()
-            };
-        }
+        let step = self.player.position();
+        let is_long = self.stall.is_long(step, self.cluster().now());
         // Without a scenario, a run is meant to last as long as its program.
         let has_scenario = self.pace() == Pace::Idle || step > 0;
         let is_unbounded = match self.player.due() {
-            _ if self.stall.is_reported => return None,
             Due::Call => true,
             Due::Finished => has_scenario && self.is_past_settling(),
             Due::Idle if self.cluster().is_stable() => false,
-            Due::Idle => {
-                self.cluster().next_event_at().is_none()
-                    || now >= self.stall.began_at + VIRTUAL_LIMIT
-            }
+            Due::Idle => is_long || self.cluster().next_event_at().is_none(),
             Due::At(_) | Due::Command => false,
         };
-        if is_unbounded {
-            self.stall.unbounded_since.get_or_insert_with(Instant::now);
-        }
-        let rest = REAL_LIMIT.saturating_sub(self.stall.unbounded_since?.elapsed());
+        let rest = self.stall.until_report(is_unbounded)?;
         if rest.is_zero() {
-            self.stall.is_reported = true;
             let remedy = match self.player.due() {
                 Due::Finished => "--stop-at-end ends a daemon",
                 _ => "--timeout limits the run",

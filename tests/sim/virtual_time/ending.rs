@@ -36,6 +36,8 @@ pub(crate) fn run_all(suite: &mut Suite) {
             heartbeats_end_after_settle_time,
             endless_echoes_let_scenario_end,
             retries_without_pause_let_time_pass,
+            bursts_without_pause_are_delivered,
+            wrapper_that_restarts_its_daemon_is_terminated,
             timeout_names_waiting_step,
             endless_run_is_reported
         ]
@@ -91,6 +93,20 @@ fn retries_without_pause_let_time_pass() {
             errors(&output)
         );
     }
+}
+
+fn bursts_without_pause_are_delivered() {
+    for schedule in SCHEDULES {
+        let run = Run::new(&format!("{schedule}[cluster]\nnodes = 1\n"));
+        let output = run.output(&TO_THE_END, 1, &[program(), "burst"]);
+        assert_eq!(printed(&output).matches("message from").count(), 400);
+    }
+}
+
+fn wrapper_that_restarts_its_daemon_is_terminated() {
+    let script = format!("while :; do {} silent; sleep 1; done", program());
+    let run = Run::new(&format!("{}{STEPS}", SCHEDULES[1]));
+    printed(&run.output(&TO_THE_END, 1, &["sh", "-c", &script]));
 }
 
 fn timeout_names_waiting_step() {

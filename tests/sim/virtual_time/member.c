@@ -4,7 +4,8 @@
  *   heartbeat  multicasts once a second
  *   echo       multicasts whenever it has received its own message
  *   spin       multicasts at each change of the group, and retries without a pause
- *   rejoin     leaves the group and joins again at the start, and retries without a pause
+ *   rejoin     connects and joins again at the start, and retries without a pause
+ *   burst      multicasts more at the start than its socket, its ring and corosync's queue take, without a pause
  */
 #include <poll.h>
 #include <stdio.h>
@@ -37,11 +38,18 @@ static int is(const char *name)
 	return strcmp(mode, name) == 0;
 }
 
-static cs_error_t multicast(cpg_handle_t cpg)
+static cs_error_t multicast(cpg_handle_t cpg, size_t size)
 {
-	struct iovec message = {&self, sizeof self};
+	static char bytes[100000];
+	struct iovec message = {bytes, size};
 
 	return cpg_mcast_joined(cpg, CPG_TYPE_AGREED, &message, 1);
+}
+
+static void insist(cpg_handle_t cpg, size_t size)
+{
+	while (multicast(cpg, size) == CS_ERR_TRY_AGAIN) {
+	}
 }
 
 static void on_message(cpg_handle_t cpg, const struct cpg_name *name, uint32_t node, uint32_t pid,
@@ -51,7 +59,7 @@ static void on_message(cpg_handle_t cpg, const struct cpg_name *name, uint32_t n
 	if (!is("echo")) {
 		say("message from", node);
 	} else if (node == self) {
-		multicast(cpg);
+		multicast(cpg, 1);
 	}
 }
 
@@ -62,8 +70,7 @@ static void on_group(cpg_handle_t cpg, const struct cpg_name *name, const struct
 	(void)name, (void)members, (void)left, (void)left_count, (void)joined, (void)joined_count;
 	say("group of", (unsigned int)count);
 	if (is("echo") || is("spin")) {
-		while (multicast(cpg) == CS_ERR_TRY_AGAIN) {
-		}
+		insist(cpg, 1);
 	}
 }
 
@@ -104,7 +111,7 @@ static void serve(cpg_handle_t cpg, quorum_handle_t quorum)
 		}
 		if (is("heartbeat") && now_us() >= beat) {
 			beat = now_us() + 1000000;
-			say("beat", multicast(cpg));
+			say("beat", multicast(cpg, 1));
 		}
 	}
 }
@@ -131,6 +138,9 @@ int main(int argc, char **argv)
 				cpg_initialize(&other, &cpg_callbacks);
 				cpg = other;
 				say("joined again:", join(cpg));
+			}
+			for (int i = 0; is("burst") && i < 400; i++) {
+				insist(cpg, i < 350 ? 1 : 100000);
 			}
 			serve(cpg, quorum);
 			say("lost corosync", 0);

@@ -23,6 +23,8 @@ heal = true
 on_call = { function = "cpg_mcast_joined", nth = 2 }
 restart = 2
 [[step]]
+flow_control = { node = 1, for = "3s" }
+[[step]]
 pause = 3
 [[step]]
 resume = 3
