@@ -272,6 +272,47 @@ quorate_error_t quorate_leave(quorate_t *cluster, uint32_t node);
 quorate_error_t quorate_restart(quorate_t *cluster, uint32_t node);
 
 /**
+ * Kills corosync and the scenario's programs on a node at one instant.
+ *
+ * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node
+ */
+quorate_error_t quorate_power_off(quorate_t *cluster, uint32_t node);
+
+/**
+ * Starts corosync and the scenario's programs on a node.
+ *
+ * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: it is not down
+ */
+quorate_error_t quorate_power_on(quorate_t *cluster, uint32_t node);
+
+/**
+ * Sends SIGKILL, SIGTERM, SIGSTOP or SIGCONT to a program of the scenario, or with NULL to all of the node's.
+ *
+ * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node or program, or another signal
+ *
+ * # Safety
+ *
+ * `program` is NULL or a string.
+ */
+quorate_error_t quorate_signal(quorate_t *cluster,
+                               uint32_t node,
+                               const char *program,
+                               int signal);
+
+/**
+ * Starts a program of the scenario again, or with NULL all of the node's. One that runs is left alone.
+ *
+ * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node or program
+ *
+ * # Safety
+ *
+ * `program` is NULL or a string.
+ */
+quorate_error_t quorate_start_program(quorate_t *cluster,
+                                      uint32_t node,
+                                      const char *program);
+
+/**
  * Suspends corosync on a node (SIGSTOP): requests wait, connections stay open. The other nodes
  * continue without it after the token timeout.
  *

@@ -146,6 +146,38 @@ static void clusters(void)
 	CHECK(three_are_quorate() && splits_as_it_should());
 }
 
+/* The cluster's program counts its starts in a file. */
+static void programs(void)
+{
+	char directory[] = "/tmp/quorate-programs-XXXXXX", scenario[64], starts[64];
+	const char *arguments[] = {"--scenario", scenario, NULL};
+	quorate_t *cluster;
+	FILE *file;
+
+	CHECK(mkdtemp(directory) != NULL);
+	snprintf(scenario, sizeof scenario, "%s/s.toml", directory);
+	snprintf(starts, sizeof starts, "%s/starts", directory);
+	CHECK((file = fopen(scenario, "w")) != NULL);
+	fprintf(file, "cluster.nodes = 2\n[[program]]\nnodes = 2\nname = 'p'\n"
+		      "command = 'printf x >> %s; exec sleep 1000000'\n", starts);
+	fclose(file);
+	cluster = quorate_start_with(arguments);
+	unlink(scenario);
+	CHECK(cluster != NULL);
+	SETTLE(cluster);
+	CHECK(comes_back(cluster, 2, "p") && comes_back(cluster, 2, NULL));
+	CHECK(quorate_signal(cluster, 2, "other", SIGKILL) == QUORATE_ERR_INVALID);
+	CHECK(quorate_signal(cluster, 2, "p", SIGHUP) == QUORATE_ERR_INVALID);
+	CHECK(quorate_start_program(cluster, 1, NULL) == QUORATE_ERR_INVALID);
+	CHECK(quorate_power_on(cluster, 1) == QUORATE_ERR_STATE);
+	CHECK(quorate_stop(cluster) == QUORATE_OK);
+	CHECK((file = fopen(starts, "r")) != NULL && fseek(file, 0, SEEK_END) == 0);
+	CHECK(ftell(file) == 5);
+	fclose(file);
+	unlink(starts);
+	rmdir(directory);
+}
+
 static void quorum(void)
 {
 	quorate_t *cluster = three();
@@ -247,5 +279,6 @@ int main(int count, char **arguments)
 	cfg();
 	cpg();
 	clusters();
+	programs();
 	return 0;
 }

@@ -6,7 +6,8 @@ use std::time::Duration;
 use libc::{c_char, c_int};
 use quorate_control::{Reply, Request};
 use quorate_scenario::{
-    Device, DeviceAction, ExpectedVotes, FlowControl, Key, NodeId, NodeNames, Operation, Votes,
+    Device, DeviceAction, ExpectedVotes, FlowControl, Key, NodeId, NodeNames, Operation, Signal,
+    Signalling, Target, Votes,
 };
 
 use crate::error::{Error, status};
@@ -85,6 +86,91 @@ pub extern "C-unwind" fn quorate_leave(cluster: *mut quorate_t, node: u32) -> qu
 pub extern "C-unwind" fn quorate_restart(cluster: *mut quorate_t, node: u32) -> quorate_error_t {
     change("quorate_restart", cluster, || {
         Operation::Restart(vec![NodeId(node)])
+    })
+}
+
+/// Kills corosync and the scenario's programs on a node at one instant.
+///
+/// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node
+#[unsafe(no_mangle)]
+pub extern "C-unwind" fn quorate_power_off(cluster: *mut quorate_t, node: u32) -> quorate_error_t {
+    change("quorate_power_off", cluster, || {
+        Operation::PowerOff(vec![NodeId(node)])
+    })
+}
+
+/// Starts corosync and the scenario's programs on a node.
+///
+/// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_STATE: it is not down
+#[unsafe(no_mangle)]
+pub extern "C-unwind" fn quorate_power_on(cluster: *mut quorate_t, node: u32) -> quorate_error_t {
+    change("quorate_power_on", cluster, || {
+        Operation::PowerOn(vec![NodeId(node)])
+    })
+}
+
+/// Sends SIGKILL, SIGTERM, SIGSTOP or SIGCONT to a program of the scenario, or with NULL to all of the node's.
+///
+/// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node or program, or another signal
+///
+/// # Safety
+///
+/// `program` is NULL or a string.
+#[unsafe(no_mangle)]
+pub unsafe extern "C-unwind" fn quorate_signal(
+    cluster: *mut quorate_t,
+    node: u32,
+    program: *const c_char,
+    signal: c_int,
+) -> quorate_error_t {
+    status("quorate_signal", || {
+        let cluster = registry::find(cluster)?;
+        let signal = match signal {
+            libc::SIGKILL => Signal::Kill,
+            libc::SIGTERM => Signal::Term,
+            libc::SIGSTOP => Signal::Stop,
+            libc::SIGCONT => Signal::Cont,
+            _ => {
+                return Err(Error::invalid(format!(
+                    "signal {signal}: expected SIGKILL, SIGTERM, SIGSTOP or SIGCONT"
+                )));
+            }
+        };
+        let Target { node, program } = target(node, program)?;
+        let operation = Operation::Signal(Signalling {
+            node,
+            signal,
+            program,
+        });
+        cluster.ask(&Request::from(&operation)).map(drop)
+    })
+}
+
+/// Starts a program of the scenario again, or with NULL all of the node's. One that runs is left alone.
+///
+/// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node or program
+///
+/// # Safety
+///
+/// `program` is NULL or a string.
+#[unsafe(no_mangle)]
+pub unsafe extern "C-unwind" fn quorate_start_program(
+    cluster: *mut quorate_t,
+    node: u32,
+    program: *const c_char,
+) -> quorate_error_t {
+    status("quorate_start_program", || {
+        let cluster = registry::find(cluster)?;
+        let operation = Operation::StartProgram(target(node, program)?);
+        cluster.ask(&Request::from(&operation)).map(drop)
+    })
+}
+
+fn target(node: u32, program: *const c_char) -> Result<Target, Error> {
+    let program = (!program.is_null()).then(|| text("program", program).map(str::to_owned));
+    Ok(Target {
+        node: NodeId(node),
+        program: program.transpose()?,
     })
 }
 

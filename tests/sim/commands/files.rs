@@ -200,7 +200,7 @@ fn nodes_have_lists_ranges_and_names() {
     directory.assert_refused("quorate run -q -- quorate ctl kill 3-1", "as in 1,2 or 2-4");
     directory.assert_refused(
         "quorate run --node gamma -- true",
-        "the id or the name of a node",
+        "'gamma': expected ids or names of nodes",
     );
 }
 

@@ -5,7 +5,10 @@ mod daemons;
 mod expectations;
 mod faults;
 mod process;
+mod programs;
+mod properties;
 mod received;
+mod service;
 mod totem;
 
 pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
@@ -14,6 +17,8 @@ pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     expectations::run_all(suite);
     faults::run_all(suite);
     process::run_all(suite);
+    programs::run_all(suite);
+    properties::run_all(suite);
     received::run_all(suite);
     totem::run_all(suite);
 }

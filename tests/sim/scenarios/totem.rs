@@ -68,7 +68,10 @@ fn flow_control(node: u32) -> String {
 fn flow_control_refuses_multicasts_for_its_time() {
     for schedule in ["", "schedule = \"seeded\"\n"] {
         let output = output(&(schedule.to_owned() + &flow_control(1)), "sleep");
-        assert_eq!(output, "refused for 10 s\ndelivered 20\n");
+        let lines = output
+            .lines()
+            .filter_map(|line| line.rsplit("env: ").next());
+        assert_eq!(Vec::from_iter(lines), ["refused for 10 s", "delivered 20"]);
     }
 }
 

@@ -1,0 +1,362 @@
+//! `[[program]]`: programs on all nodes that die and return.
+
+use std::collections::BTreeSet;
+
+use quorate_testkit::command::printed;
+use quorate_testkit::{Suite, add_tests};
+
+use super::service::{Directory, SERVICE, THREE, assert_fails, requirements, steps};
+
+pub(crate) fn run_all(suite: &mut Suite) {
+    add_tests!(
+        suite,
+        &requirements(),
+        [
+            each_node_has_variables_host_name_and_labels,
+            single_node_keeps_output_and_host_name,
+            power_off_is_not_seen_by_programs,
+            power_on_starts_programs_and_up_does_not,
+            signals_end_stop_and_continue_programs,
+            restart_follows_kill_but_not_term_or_power_off,
+            exit_without_corosync_fails_unless_restarted,
+            failure_is_not_excused_by_restart,
+            daemon_may_fork_into_background,
+            main_program_returns_with_its_node,
+            call_that_cannot_come_fails_step,
+            seed_repeats_log_output_and_random_numbers,
+            errors_name_line_and_cause,
+            ctl_acts_on_served_programs
+        ]
+    );
+}
+
+const NO_CONNECTION: &str = "[expect]\nallow = ['no-connection']\n";
+
+fn each_node_has_variables_host_name_and_labels() {
+    let directory = Directory::new(&[]);
+    let script = "sleep 2; echo $QUORATE_NODE >> $QUORATE_SHARED_DIR/all; uname -n > $QUORATE_NODE_DIR/name; printf done >&2";
+    let run = [
+        "run", "-q", "--node", "all", "--keep", "kept", "--", "sh", "-c", script,
+    ];
+    let output = printed(&directory.quorate(&run));
+    let labels = output
+        .lines()
+        .map(|line| Vec::from_iter(line.split_whitespace()));
+    let labels = labels.inspect(|words| assert!(words[0].starts_with("2."), "{output}"));
+    let labels = BTreeSet::from_iter(labels.map(|words| words[1..].join(" ")));
+    assert_eq!(
+        Vec::from_iter(labels),
+        ["node 1 sh: done", "node 2 sh: done", "node 3 sh: done"]
+    );
+    let all = directory.read("kept/shared/all");
+    assert_eq!(BTreeSet::from_iter(all.lines()), ["1", "2", "3"].into());
+    assert_eq!(directory.read("kept/node2/name"), "node2\n");
+    assert_fails(
+        &directory.quorate(&run),
+        64,
+        "--keep kept: has the files of another run",
+    );
+    let some = [
+        "run",
+        "-q",
+        "--node",
+        "2,3",
+        "--",
+        "sh",
+        "-c",
+        "exit $((QUORATE_NODE - 2))",
+    ];
+    assert_fails(&directory.quorate(&some), 1, "node 3: sh: ended with 1");
+}
+
+fn single_node_keeps_output_and_host_name() {
+    let run = [
+        "run",
+        "-q",
+        "--node",
+        "2",
+        "--",
+        "sh",
+        "-c",
+        "uname -n; echo $QUORATE_NODE; ls $QUORATE_NODE_DIR",
+    ];
+    let machine = std::fs::read_to_string("/proc/sys/kernel/hostname").expect("/proc is mounted");
+    assert_eq!(printed(&Directory::new(&[]).quorate(&run)), machine + "2\n");
+}
+
+fn power_off_is_not_seen_by_programs() {
+    let on_call = "on_call = { function = 'cpg_join', node = 2 }\npower_off = 2";
+    for step in ["power_off = 2", on_call] {
+        let directory = Directory::new(&[THREE, &steps(&[step])]);
+        for _ in 0..5 {
+            printed(&directory.run(&[
+                "--stop-at-end",
+                "--on",
+                "2",
+                "--",
+                "./service",
+                "--",
+                "./service",
+            ]));
+            assert_eq!(directory.life(2), "start", "{step}");
+        }
+        printed(&directory.run(&["--node", "all", "--", "./service"]));
+        assert_eq!(directory.life(2), "start", "{step}");
+    }
+}
+
+fn power_on_starts_programs_and_up_does_not() {
+    let history = ["power_off = [2, 3]", "power_on = 2", "up = 3"];
+    let directory = Directory::new(&[SERVICE, &steps(&history)]);
+    printed(&directory.run(&[]));
+    assert_eq!(
+        [1, 2, 3].map(|node| directory.life(node)),
+        ["start", "start start", "start"]
+    );
+}
+
+fn signals_end_stop_and_continue_programs() {
+    let sees = |node, count| {
+        format!(
+            "check = 'tail -n 1 $QUORATE_NODE_DIR/life | grep -q \"members {count}\"'\nnode = {node}"
+        )
+    };
+    let history = [
+        "signal = { node = 2, signal = 'STOP' }",
+        "signal = { node = 3, signal = 'SIGKILL', program = 'service' }",
+        &sees(1, 2),
+        &sees(2, 3),
+        "signal = { node = 2, signal = 'CONT' }",
+        &sees(2, 2),
+        "signal = { node = 2, signal = 'TERM' }",
+        &sees(1, 1),
+        "start_program = { node = 3 }",
+        "start_program = { node = 1 }",
+        &sees(1, 2),
+        "signal = { node = 1, signal = 'STOP' }",
+    ];
+    let directory = Directory::new(&[SERVICE, &steps(&history)]);
+    printed(&directory.run(&[]));
+    assert_eq!(
+        [1, 2, 3].map(|node| directory.life(node)),
+        ["start", "start", "start start"]
+    );
+}
+
+fn restart_follows_kill_but_not_term_or_power_off() {
+    let history = [
+        "at = '10s'\nsignal = { node = 1, signal = 'KILL' }",
+        "signal = { node = 2, signal = 'TERM' }",
+        "power_off = 3",
+    ];
+    let directory = Directory::new(&[SERVICE, "restart_after = '1500ms'\n", &steps(&history)]);
+    let output = printed(&directory.run(&[]));
+    assert!(
+        output.contains("11.500000  node 1     service: start 0"),
+        "{output}"
+    );
+    assert_eq!(
+        [1, 2, 3].map(|node| directory.life(node)),
+        ["start start", "start", "start"]
+    );
+}
+
+fn exit_without_corosync_fails_unless_restarted() {
+    let history = steps(&["kill = 2", "after = '2500ms'\nup = 2"]);
+    assert_fails(
+        &Directory::new(&[SERVICE, &history]).run(&[]),
+        1,
+        "node 2: service: ended with 1",
+    );
+    let directory = Directory::new(&[SERVICE, "restart_after = '1s'\n", &history]);
+    printed(&directory.run(&[]));
+    assert_eq!(directory.life(2), "start lost start lost start lost start");
+}
+
+fn failure_is_not_excused_by_restart() {
+    let run = |mode: &str, step, expect| {
+        let program = format!("[[program]]\ncommand = './service {mode}'\nrestart_after = '1s'\n");
+        Directory::new(&[THREE, &program, &steps(&[step]), expect]).run(&[])
+    };
+    let (partition, allow) = (
+        "partition = [[1], [2, 3]]",
+        "[expect]\nallow = ['restart']\n",
+    );
+    assert_fails(
+        &run("crash", "restart = 2", allow),
+        134,
+        "node 2: service: ended with 134 (SIGABRT)",
+    );
+    assert_fails(
+        &run("quit", partition, ""),
+        3,
+        "node 1: service: ended with 3",
+    );
+    assert_fails(
+        &run("quit", partition, "[expect]\nexit_code = 0\n"),
+        123,
+        "ends with 0: it ended with 3",
+    );
+    printed(&run("quit", partition, allow));
+}
+
+fn daemon_may_fork_into_background() {
+    let program = "[[program]]\ncommand = ['./service', 'fork']\n";
+    let directory = Directory::new(&[THREE, program, &steps(&["power_off = 3", "kill = 2"])]);
+    assert_fails(&directory.run(&[]), 1, "node 2: service: ended with 1");
+    assert_eq!(
+        [2, 3].map(|node| directory.life(node)),
+        ["start lost", "start"]
+    );
+}
+
+fn main_program_returns_with_its_node() {
+    let directory = Directory::new(&[THREE, &steps(&["power_off = 1", "power_on = 1"])]);
+    printed(&directory.run(&["--stop-at-end", "--", "./service"]));
+    assert_eq!(directory.life(1), "start start");
+}
+
+fn call_that_cannot_come_fails_step() {
+    let step = steps(&["on_call = { function = 'cpg_join' }\nkill = 1"]);
+    let directory = Directory::new(&[
+        THREE,
+        "[[program]]\ncommand = 'true'\n",
+        &step,
+        NO_CONNECTION,
+    ]);
+    assert_fails(&directory.run(&[]), 123, "it was called 0 times");
+    let unconnected = Directory::new(&[THREE, "[[program]]\ncommand = 'true'\n"]);
+    assert_fails(&unconnected.run(&[]), 123, "connects to corosync");
+}
+
+fn seed_repeats_log_output_and_random_numbers() {
+    let head =
+        "date = 2030-01-31T12:00:00Z\nrandom = 'seeded'\ninvariant = 'true'\neventually = 'true'\n";
+    let helper = "restart_after = '1s'\n[[program]]\ncommand = 'date -u +%F; head -c 8 /dev/urandom | od -An -tx8'\n";
+    let history = [
+        "power_off = [1, 2]",
+        "after = '1s'\npower_on = [1, 2]",
+        "kill = 3",
+        "partition = [[1]]",
+    ];
+    let directory = Directory::new(&[head, SERVICE, helper, &steps(&history)]);
+    let run = |seed| {
+        (
+            printed(&directory.run(&["--seed", seed, "--log", "log"])),
+            directory.read("log"),
+        )
+    };
+    let first = run("1");
+    assert!(first.0.contains("date: 2030-01-31"), "{}", first.0);
+    let numbers = first
+        .0
+        .lines()
+        .filter_map(|line| line.split_once("date:  "));
+    assert_eq!(
+        BTreeSet::from_iter(numbers.map(|(_, number)| number)).len(),
+        5,
+        "{}",
+        first.0
+    );
+    for _ in 0..quorate_testkit::random::rounds(50) {
+        assert_eq!(run("1"), first);
+    }
+    assert_ne!(run("2"), first);
+}
+
+fn errors_name_line_and_cause() {
+    for (more, message) in [
+        (
+            "nodes = [1, 4]\n",
+            "s.toml:5:9: nodes: node 4 is not in the cluster",
+        ),
+        ("nodes = 'some'\n", "s.toml:5:9: nodes: expected \"all\""),
+        (
+            "restart_after = '0s'\n",
+            "s.toml:5:17: restart_after: expected a time of at least 1ms",
+        ),
+        (
+            "[[program]]\ncommand = []\n",
+            "s.toml:6:11: command: expected a shell command",
+        ),
+        (
+            "[[program]]\ncommand = 'exec ./service'\n",
+            "s.toml:5:1: program: node 1 has another program 'service'",
+        ),
+        (
+            "[[step]]\nsignal = { node = 1, signal = 'HUP' }\n",
+            "s.toml:6:31: signal: expected \"KILL\"",
+        ),
+        (
+            "[[step]]\nstart_program = { node = 1, program = 'x' }\n",
+            "s.toml:5: node 1 has no program 'x'; expected service",
+        ),
+        (
+            "[[step]]\npower_on = 1\n",
+            "s.toml:6:12: power_on: node 1 is up at this point",
+        ),
+    ] {
+        assert_fails(&Directory::new(&[SERVICE, more]).run(&[]), 64, message);
+    }
+    assert_fails(
+        &Directory::new(&["date = 'soon'\n", SERVICE]).run(&[]),
+        64,
+        "s.toml:1:8: date: expected a date",
+    );
+    let missing = Directory::new(&[THREE, "[[program]]\ncommand = ['./missing']\n"]);
+    assert_fails(&missing.run(&[]), 127, "missing: ended with 127");
+}
+
+fn ctl_acts_on_served_programs() {
+    let directory = Directory::new(&[SERVICE]);
+    let (name, owner) = (
+        format!("programs-{}", std::process::id()),
+        std::process::id().to_string(),
+    );
+    let serve = [
+        "serve",
+        "--detach",
+        "--pace",
+        "manual",
+        "--scenario",
+        "s.toml",
+        "--name",
+        &name,
+        "--owner",
+        &owner,
+    ];
+    printed(&directory.quorate(&serve));
+    let ctl = |words: &str| {
+        directory.quorate(&Vec::from_iter(
+            ["ctl", "--name", &name].into_iter().chain(words.split(' ')),
+        ))
+    };
+    for (words, expected) in [
+        ("wait", &[1, 2, 3][..]),
+        ("power-off 1", &[2, 3]),
+        ("signal KILL 2 service", &[3]),
+        ("power-on 1", &[1, 3]),
+        ("start-program node2", &[1, 2, 3]),
+        ("signal term 3", &[1, 2]),
+    ] {
+        printed(&ctl(words));
+        printed(&ctl("wait"));
+        let status: serde_json::Value =
+            serde_json::from_str(&printed(&ctl("status --json"))).expect("JSON");
+        let connections = status["connections"].as_array().expect("a list").iter();
+        let nodes =
+            BTreeSet::from_iter(connections.filter_map(|connection| connection["node"].as_u64()));
+        assert_eq!(Vec::from_iter(nodes), expected, "{words}");
+    }
+    assert_fails(
+        &ctl("signal KILL 1 other"),
+        64,
+        "node 1 has no program 'other'",
+    );
+    printed(&ctl("kill 1"));
+    printed(&ctl("wait"));
+    assert!(
+        printed(&ctl("status")).contains("node 1: service: exits successfully: it ended with 1")
+    );
+    printed(&ctl("stop"));
+}

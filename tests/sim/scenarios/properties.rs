@@ -1,0 +1,149 @@
+//! `invariant` and `eventually`.
+
+use quorate_testkit::command::printed;
+use quorate_testkit::{Suite, add_tests};
+
+use super::service::{Directory, SERVICE, THREE, assert_fails, requirements, steps};
+
+pub(crate) fn run_all(suite: &mut Suite) {
+    add_tests!(
+        suite,
+        &requirements(),
+        [
+            invariant_runs_after_each_step_and_between,
+            invariant_is_not_retried_and_ends_run,
+            invariant_that_hangs_fails,
+            invariant_applies_to_main_program_and_to_none,
+            eventually_follows_repair_of_everything,
+            eventually_fails_after_within,
+            arguments_are_validated
+        ]
+    );
+}
+
+fn invariant_runs_after_each_step_and_between() {
+    let history = steps(&["at = '20s'\npartition = [[1]]", "at = '50s'\nheal = true"]);
+    let directory = Directory::new(&["date = '1970-01-01'\n", SERVICE, &history]);
+    let moments = |seed| {
+        printed(&directory.run(&[
+            "--seed",
+            seed,
+            "--invariant",
+            "date +%s.%N >> $QUORATE_SHARED_DIR/moments",
+        ]));
+        let moments = directory.read("kept/shared/moments");
+        Vec::from_iter(
+            moments
+                .lines()
+                .map(|line| line.parse::<f64>().expect("a time")),
+        )
+    };
+    let first = moments("1");
+    assert!(first.contains(&20.0) && first.contains(&50.0), "{first:?}");
+    assert!(first.iter().any(|at| 20.0 < *at && *at < 50.0), "{first:?}");
+    assert!(first.last() > Some(&50.0), "{first:?}");
+    assert_eq!(moments("1"), first);
+    assert_ne!(moments("2"), first);
+}
+
+fn invariant_is_not_retried_and_ends_run() {
+    let invariant = "invariant = ['true', 'cd $QUORATE_SHARED_DIR; test -e once || { touch once; echo why; false; }']\n";
+    let directory = Directory::new(&[
+        invariant,
+        SERVICE,
+        &steps(&["at = '1s'\nheal = true", "kill = 1"]),
+    ]);
+    let output = directory.run(&["--log", "log", "--tap", "tap"]);
+    assert_fails(&output, 123, "s.toml:1: invariant cd $QUORATE_SHARED_DIR;");
+    assert_fails(&output, 123, "it ended with 1\nwhy\n");
+    assert!(directory.read("log").contains(r#""output":"why\n""#));
+    assert_eq!(directory.read("tap").matches("not ok").count(), 1);
+    assert_eq!(directory.life(1), "start");
+}
+
+fn invariant_that_hangs_fails() {
+    let directory = Directory::new(&[SERVICE]);
+    printed(&directory.run(&["--invariant", "sleep 1"]));
+    assert_fails(
+        &directory.run(&["--invariant", "sleep 3600"]),
+        123,
+        "it was still running after 10s",
+    );
+}
+
+fn invariant_applies_to_main_program_and_to_none() {
+    let directory = Directory::new(&[]);
+    let absent = "! test -e $QUORATE_SHARED_DIR/bad";
+    let run =
+        |script| directory.quorate(&["run", "-q", "--invariant", absent, "--", "sh", "-c", script]);
+    printed(&run("true"));
+    assert_fails(
+        &run("touch $QUORATE_SHARED_DIR/bad"),
+        123,
+        "invariant ! test -e",
+    );
+    let directory = Directory::new(&[THREE, &steps(&["kill = 1", "up = 1"])]);
+    printed(&directory.run(&["--invariant", "true", "--eventually", "quorate status"]));
+    assert_fails(
+        &directory.run(&["--invariant", "quorate status"]),
+        123,
+        "invariant quorate status",
+    );
+}
+
+fn eventually_follows_repair_of_everything() {
+    let history = [
+        "fault_on = 'busy'",
+        "power_off = 1",
+        "signal = { node = 2, signal = 'STOP' }",
+        "pause = 2",
+        "signal = { node = 3, signal = 'TERM' }",
+        "link_down = { node = 2, link = 0 }",
+        "partition = [[3]]",
+    ];
+    let fault =
+        "[[fault]]\nname = 'busy'\non = false\nfunction = 'cpg_join'\nerror = 'CS_ERR_TRY_AGAIN'\n";
+    let directory = Directory::new(&[SERVICE, fault, &steps(&history)]);
+    let all = "test $(tail -qn 1 kept/node?/life | grep -c 'members 3') = 3";
+    printed(&directory.run(&["--eventually", all, "--eventually", "quorate status"]));
+    assert_eq!(
+        [1, 2, 3].map(|node| directory.life(node)),
+        ["start start", "start", "start start"]
+    );
+}
+
+fn eventually_fails_after_within() {
+    let late = "[[program]]\nnodes = 1\ncommand = 'sleep 40; touch $QUORATE_SHARED_DIR/done'\n";
+    let directory = Directory::new(&[
+        "eventually = 'ls $QUORATE_SHARED_DIR/done'\n",
+        SERVICE,
+        late,
+    ]);
+    printed(&directory.run(&[]));
+    let output = directory.run(&["--within", "30s"]);
+    assert_fails(
+        &output,
+        123,
+        "it ended with 2, 30s after the cluster was whole again\nls: ",
+    );
+}
+
+fn arguments_are_validated() {
+    let directory = Directory::new(&[SERVICE]);
+    assert_fails(
+        &directory.run(&["--within", "1s"]),
+        64,
+        "--within: requires --eventually",
+    );
+    assert_fails(
+        &directory.run(&["--invariant", ""]),
+        64,
+        "expected a shell command",
+    );
+    let serve = Directory::new(&["invariant = 'true'\n", SERVICE]).quorate(&[
+        "serve",
+        "--scenario",
+        "s.toml",
+    ]);
+    assert_fails(&serve, 64, "only 'quorate run' and 'quorate search'");
+}
