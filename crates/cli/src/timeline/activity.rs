@@ -8,16 +8,16 @@ use quorate_sim::LogEvent;
 
 use super::model::{Kind, MAX_NODES, MOMENT, Row, time};
 use super::words::{self, Received, count};
-use crate::output::truncate;
 
 /// The most objects in a row of calls and events.
 const OBJECTS: usize = 16;
-/// The most characters of an object or a line of output.
-const CHARACTERS: usize = 400;
 /// The most connections that are followed.
 const CLIENTS: usize = 100_000;
 /// How many of a node's first and of its last rows are shown.
 const CALL_ROWS: usize = 20;
+/// The same for its lines of output, before a failure and before any other change.
+const LINES_BEFORE_FAILURE: usize = 10;
+const LINES: usize = 3;
 
 /// A time, and the number of a record, which orders those of one time.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
@@ -60,12 +60,16 @@ struct Excerpt<const N: usize> {
 impl<const N: usize> Excerpt<N> {
     fn push(&mut self, item: Item) {
         self.items.push_back(item);
+        self.shorten(N);
+    }
+
+    /// Keeps so many of the first and of the last items.
+    fn shorten(&mut self, kept: usize) {
         // The notice takes a row too.
-        if self.items.len() + usize::from(self.omitted.is_some()) > 2 * N + 1 {
-            while self.items.len() > 2 * N {
-                if let Some(item) = self.items.remove(N) {
-                    self.omitted.get_or_insert((item.first, 0)).1 += item.times;
-                }
+        if self.items.len() + usize::from(self.omitted.is_some()) > 2 * kept + 1 {
+            for item in self.items.drain(kept..self.items.len() - kept) {
+                let (first, number) = self.omitted.unwrap_or((item.first, 0));
+                self.omitted = Some((first.min(item.first), number + item.times));
             }
         }
     }
@@ -103,6 +107,7 @@ struct Node {
     burst: Option<Burst>,
     messages: Messages,
     calls: Excerpt<CALL_ROWS>,
+    output: Excerpt<LINES_BEFORE_FAILURE>,
 }
 
 impl Node {
@@ -120,7 +125,7 @@ impl Node {
             actions: Vec::new(),
         });
         burst.last = now.at;
-        let object = truncate(object, CHARACTERS);
+        let object = words::line(object);
         match burst.actions.last_mut().filter(|action| action.0 == verb) {
             None => burst.actions.push((verb, vec![object])),
             Some((_, objects)) if verb != "receives" && objects.contains(&object) => {}
@@ -160,7 +165,7 @@ impl Node {
             .enumerate()
             .map(|(place, (sender, number))| match place {
                 0 => format!("receives {} from node {sender}", count(*number, "message")),
-                _ => format!("{number} from node {sender}"),
+                _ => format!("{number} from {sender}"),
             });
         let senders: Vec<String> = senders.collect();
         parts.extend((!senders.is_empty()).then(|| senders.join(", ")));
@@ -176,16 +181,40 @@ impl Node {
 pub(super) struct Activity {
     now: Position,
     nodes: BTreeMap<u32, Node>,
+    /// The first program that printed. Only the lines of others have their program's name.
+    first_program: Option<String>,
     /// The clients that are programs, by node, and when they sent their last request.
     clients: BTreeMap<(u32, u64), Duration>,
 }
 
 impl Activity {
-    /// Adds an event if it concerns a program's connection.
+    /// Adds an event if it is a program's output or concerns its connection.
     pub(super) fn record(&mut self, at: Duration, node: u32, event: &LogEvent) {
         let number = self.now.number + 1;
         self.now = Position { at, number };
-        self.record_client(node, event);
+        if let LogEvent::Output { program, text } = event {
+            self.record_output(node, program, text);
+        } else {
+            self.record_client(node, event);
+        }
+    }
+
+    fn record_output(&mut self, node: u32, program: &str, line: &str) {
+        let mut text = words::line(line);
+        if self.first_program.get_or_insert_with(|| program.to_owned()) != program {
+            text = format!("{}: {text}", words::line(program));
+        }
+        let node = self.nodes.entry(node).or_default();
+        node.end_burst();
+        match node
+            .output
+            .items
+            .back_mut()
+            .filter(|last| last.text == text)
+        {
+            Some(same) => (same.times, same.last) = (same.times + 1, self.now.at),
+            None => node.output.push(Item::new(self.now, Kind::Output, text)),
+        }
     }
 
     fn record_client(&mut self, id: u32, event: &LogEvent) -> Option<()> {
@@ -260,6 +289,11 @@ impl Activity {
         messages
     }
 
+    /// Whether a node has done anything since the last change.
+    pub(super) fn has_rows(&self, node: u32) -> bool {
+        self.nodes.contains_key(&node)
+    }
+
     /// The rows up to a change, without cells. Before a change of quorum, the events that programs have just received
     /// stay: they belong to it.
     pub(super) fn take_rows(&mut self, change: Kind) -> Vec<Row> {
@@ -275,6 +309,10 @@ impl Activity {
             }
             node.end_messages(id);
             items.extend(node.calls.take("row").map(|item| (id, item)));
+            if !change.is_failure() {
+                node.output.shorten(LINES);
+            }
+            items.extend(node.output.take("line").map(|item| (id, item)));
             stays
         });
         items.sort_by_key(|(_, item)| item.first);

@@ -1,13 +1,14 @@
 //! Builds the timeline from the records of an event log, one at a time.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::mem::replace;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use quorate_sim::{LogEvent, Record, View};
 
 use super::activity::Activity;
-use super::model::{Cell, Kind, MAX_NODES, MOMENT, Row, State, Timeline, time};
+use super::model::{Cell, Kind, Life, MAX_NODES, MOMENT, Row, State, Timeline, time};
 use super::words;
 use crate::output::groups;
 
@@ -15,6 +16,8 @@ use crate::output::groups;
 const MAX_SIZE: usize = 48 << 20;
 /// How many rows back a change is joined with the same one of other nodes.
 const LOOK_BACK: usize = 64;
+/// How many of the last lines of a failed check are shown.
+const CHECK_LINES: usize = 20;
 
 /// The cells of its rows are those of nodes, until [`finish`](Self::finish) joins them.
 ///
@@ -34,7 +37,11 @@ pub(super) struct Builder {
     rows: Vec<Row>,
     /// The bytes of the rows.
     size: usize,
+    /// The programs that have not ended, by node and name.
+    programs: BTreeMap<u32, BTreeMap<String, Life>>,
     activity: Activity,
+    /// The node that lost power in the last record.
+    powered_off: Option<u32>,
     /// Whether the shown times have begun.
     is_shown: bool,
 }
@@ -49,7 +56,9 @@ impl Builder {
             now: vec![Cell::default()],
             rows: Vec::new(),
             size: 0,
+            programs: BTreeMap::new(),
             activity: Activity::default(),
+            powered_off: None,
             is_shown: false,
         }
     }
@@ -89,8 +98,15 @@ impl Builder {
     fn record(&mut self, record: &Record) {
         let (at, event) = (record.at, &record.event);
         let node = record.node.map(|node| node.0);
-        self.activity.record(at, node.unwrap_or(0), event);
+        let has_ended = |node| self.cell(node).programs == Life::Ended;
+        if !(matches!(event, LogEvent::ClientDisconnected { .. }) && node.is_some_and(has_ended)) {
+            self.activity.record(at, node.unwrap_or(0), event);
+        }
         let nodes = node.as_slice();
+        let powered_off = replace(
+            &mut self.powered_off,
+            node.filter(|_| *event == LogEvent::PoweredOff),
+        );
         let change: fn(&mut Cell) = match event {
             LogEvent::Quorum {
                 quorate,
@@ -108,8 +124,27 @@ impl Builder {
                 self.began.get_or_insert_with(|| began.clone());
                 return self.now.fill(Cell::UNSEEN);
             }
+            LogEvent::ProgramStarted { program } => {
+                return self.program(record, program, Some(Life::Running));
+            }
+            LogEvent::ProgramEnded { program, .. } => {
+                return self.program(record, program, Some(Life::Ended));
+            }
+            LogEvent::ProgramSignalled { program, signal } => {
+                let life = match signal.as_str() {
+                    "SIGSTOP" => Some(Life::Stopped),
+                    "SIGCONT" => Some(Life::Running),
+                    _ => None,
+                };
+                return self.program(record, program, life);
+            }
             LogEvent::Started => |cell| cell.quorum = State::NotQuorate,
-            LogEvent::Killed | LogEvent::Stopped | LogEvent::Disconnected { .. } => Cell::stop,
+            // By the loss of power, which has a row.
+            LogEvent::Killed if node.is_some() && powered_off == node => return,
+            LogEvent::Killed
+            | LogEvent::PoweredOff
+            | LogEvent::Stopped
+            | LogEvent::Disconnected { .. } => Cell::stop,
             LogEvent::Paused => |cell| cell.paused = true,
             LogEvent::Resumed => |cell| cell.paused = false,
             _ => |_| (),
@@ -131,6 +166,51 @@ impl Builder {
             self.change_all(|cell| *cell = Cell::UNSEEN);
         }
         self.change(first, nodes, change);
+        if let LogEvent::Check {
+            output: Some(output),
+            ..
+        } = event
+        {
+            self.check_output(at, output);
+        }
+    }
+
+    fn check_output(&mut self, at: Duration, output: &str) {
+        if !self.is_shown {
+            return;
+        }
+        let lines = output.trim_end().lines();
+        let omitted = lines.clone().count().saturating_sub(CHECK_LINES);
+        if omitted > 0 {
+            let text = format!("({} left out)", words::count(omitted, "line"));
+            self.push(Row::new(at, Kind::Omitted, &[], text));
+        }
+        for line in lines.skip(omitted) {
+            self.push(Row::new(at, Kind::Output, &[], words::line(line)));
+        }
+    }
+
+    /// Adds the row of an event that may change the state of a program.
+    fn program(&mut self, record: &Record, name: &str, life: Option<Life>) {
+        let node = record.node.map_or(0, |node| node.0);
+        let kind = match record.event {
+            LogEvent::ProgramEnded { failed: true, .. } => Kind::Crash,
+            _ => Kind::Process,
+        };
+        let first = self.row(record.at, kind, &[node], record.event.to_string());
+        let programs = self.programs.entry(node).or_default();
+        match (life, programs.get_mut(name)) {
+            (None, _) => {}
+            (Some(Life::Ended), _) => drop(programs.remove(name)),
+            (Some(life), Some(known)) => *known = life,
+            (Some(life), None) if matches!(record.event, LogEvent::ProgramStarted { .. }) => {
+                self.size += name.len();
+                programs.insert(name.to_owned(), life);
+            }
+            (Some(_), None) => {}
+        }
+        let life = programs.values().copied().max().unwrap_or(Life::Ended);
+        self.change(first, &[node], |cell| cell.programs = life);
     }
 
     /// Changes the cells of nodes, from a row on.
@@ -227,11 +307,18 @@ impl Builder {
             return 0;
         }
         let is_same = |row: &Row| row.kind == kind && row.text == text && !nodes.is_empty();
-        let is_operation = |row: &Row| matches!(row.kind, Kind::Cluster | Kind::Error);
+        let is_operation = |row: &Row| match row.kind {
+            Kind::Process => kind == Kind::Process,
+            other => other != Kind::Quorum && !other.is_detail(),
+        };
+        // What a program did stays before the row that ends or starts it.
+        let is_due = |node: &u32| {
+            matches!(kind, Kind::Process | Kind::Crash) && self.activity.has_rows(*node)
+        };
         let recent = self.rows.iter().enumerate().rev().take(LOOK_BACK);
         let mut recent = recent.take_while(|(_, row)| at - row.at < MOMENT);
         match recent.find(|(_, row)| is_same(row) || is_operation(row)) {
-            Some((index, row)) if is_same(row) => {
+            Some((index, row)) if is_same(row) && !nodes.iter().any(is_due) => {
                 self.rows[index].add_nodes(nodes);
                 index
             }
@@ -287,8 +374,11 @@ impl Builder {
             None => "simulated".to_owned(),
         };
         let nodes = words::count(self.nodes.len(), "node");
+        let failure = self.rows.iter().find(|row| row.kind.is_failure());
+        let failure =
+            failure.map_or_else(String::new, |row| format!(", failed at {}", time(row.at)));
         Timeline {
-            title: format!("{name}: {nodes}, {source}, {}", time(self.end)),
+            title: format!("{name}: {nodes}, {source}, {}{failure}", time(self.end)),
             columns,
             rows: self.rows,
         }

@@ -20,6 +20,12 @@ pub(super) struct Timeline {
 }
 
 impl Timeline {
+    /// Whether the log says when programs ran.
+    pub(super) fn has_programs(&self) -> bool {
+        let mut cells = self.rows.iter().flat_map(|row| &row.cells);
+        cells.any(|cell| cell.programs != Life::NotStarted)
+    }
+
     /// The columns' headings, `node 1` or shorter, and a title for those that do not say that they are nodes.
     pub(super) fn headings(&self, width: usize) -> (&'static str, Vec<String>) {
         let full = self.columns.iter().map(|nodes| names(nodes));
@@ -53,16 +59,29 @@ pub(super) enum Kind {
     Program,
     /// How many messages programs received from each sender.
     Messages,
+    /// A line that a program or a check printed.
+    Output,
+    /// A program started or ended, or got a signal.
+    Process,
+    /// A program ended in a way that fails the run.
+    Crash,
     /// How many rows of programs are left out.
     Omitted,
-    /// A violation of an invariant, or a refused start.
+    /// A failed check, a violation of an invariant, or a refused start.
     Error,
 }
 
 impl Kind {
     /// Whether rows of this kind are indented below the changes of the cluster.
     pub(super) fn is_detail(self) -> bool {
-        !matches!(self, Kind::Quorum | Kind::Cluster | Kind::Error)
+        matches!(
+            self,
+            Kind::Program | Kind::Messages | Kind::Output | Kind::Omitted
+        )
+    }
+
+    pub(super) fn is_failure(self) -> bool {
+        matches!(self, Kind::Error | Kind::Crash)
     }
 }
 
@@ -75,6 +94,18 @@ pub(super) struct Cell {
     pub(super) votes: Option<(u32, u32)>,
     /// The lowest node on its side of the partitioned network.
     pub(super) side: Option<u32>,
+    pub(super) programs: Life,
+}
+
+/// The state of a program; for a node, the highest of its programs.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
+pub(super) enum Life {
+    #[default]
+    NotStarted,
+    Ended,
+    Running,
+    /// By SIGSTOP.
+    Stopped,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
@@ -106,6 +137,7 @@ impl Cell {
         paused: false,
         votes: None,
         side: None,
+        programs: Life::NotStarted,
     };
 
     /// Corosync has ended.
@@ -171,6 +203,9 @@ impl Row {
     pub(super) fn text(&self) -> String {
         let (names, text) = (names(&self.nodes), &self.text);
         match (self.nodes.as_slice(), self.kind) {
+            ([], Kind::Output) => format!("> {text}"),
+            (_, Kind::Output) => format!("{names}> {text}"),
+            (_, Kind::Process | Kind::Crash) => format!("{names}: {text}"),
             ([], _) => text.clone(),
             ([_], Kind::Program | Kind::Messages) => format!("{names}: program {text}"),
             (_, Kind::Program | Kind::Messages) => format!("{names}: each program {text}"),

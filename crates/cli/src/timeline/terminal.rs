@@ -1,6 +1,6 @@
 //! The timeline as text: time runs down, beside the states of the nodes stands what happened.
 
-use super::model::{Kind, Row, State, Timeline, time};
+use super::model::{Life, Row, State, Timeline, time};
 use crate::output::{Text, truncate, wrap};
 
 /// The terminal's properties.
@@ -28,8 +28,13 @@ const fn symbol(state: State) -> (char, &'static str, &'static str) {
     }
 }
 
+const LEGEND: &str = "program: ┃ runs, ┊ stopped, × ended";
+
 /// Replacements in ASCII.
-const ASCII: [(char, &str); 7] = [
+const ASCII: [(char, &str); 10] = [
+    ('┃', "!"),
+    ('┊', ":"),
+    ('×', "x"),
     ('█', "#"),
     ('░', "-"),
     ('▚', "="),
@@ -43,10 +48,17 @@ const ASCII: [(char, &str); 7] = [
 pub(super) fn draw(timeline: &Timeline, style: Style) -> Text {
     let count = timeline.columns.len();
     let fits = |(cell, gap): &(usize, usize)| (cell + gap) * count <= (style.width - TIME) / 2;
-    let (cell, gap) = CELLS.into_iter().find(fits).unwrap_or((0, 0));
+    // In wide columns, another character is the line of the node's programs.
+    let has_programs = timeline.has_programs();
+    let widen = |(cell, gap): (usize, usize)| (cell + usize::from(has_programs && cell > 1), gap);
+    let (cell, gap) = CELLS.into_iter().map(widen).find(fits).unwrap_or((0, 0));
     let mut drawing = Text::default();
     let mut add = |line| add_line(&mut drawing, line, style);
     add(vec![("", truncate(&timeline.title, style.width))]);
+    let has_programs = has_programs && cell > 1;
+    if has_programs {
+        add(vec![("", LEGEND.to_owned())]);
+    }
     add(vec![]);
     let (mut title, headings) = timeline.headings(cell);
     for line in header(&headings, cell, gap, style.width - TIME - 2) {
@@ -62,11 +74,11 @@ pub(super) fn draw(timeline: &Timeline, style: Style) -> Text {
         }
         let indent = if row.kind.is_detail() { 3 } else { 1 };
         let left = TIME + 2 + (cell + gap) * count + indent;
-        let color = if row.kind == Kind::Error { "31" } else { "" };
+        let color = if row.kind.is_failure() { "31" } else { "" };
         for text in wrap(&row.text(), style.width - left) {
             let mut line = vec![("", format!("{now:>TIME$}  "))];
             if cell > 0 {
-                line.extend(cells(row, before, cell, gap));
+                line.extend(cells(row, before, (cell, gap), has_programs));
             }
             line.extend([("", " ".repeat(indent)), (color, text)]);
             add(line);
@@ -93,7 +105,13 @@ fn add_line(drawing: &mut Text, mut line: Vec<(&'static str, String)>, style: St
 }
 
 /// The cells of a row; new states have a label.
-fn cells(row: &Row, before: Option<&Row>, width: usize, gap: usize) -> Vec<(&'static str, String)> {
+fn cells(
+    row: &Row,
+    before: Option<&Row>,
+    (width, gap): (usize, usize),
+    has_programs: bool,
+) -> Vec<(&'static str, String)> {
+    let width = width - usize::from(has_programs);
     let mut parts = Vec::new();
     for (column, cell) in row.cells.iter().enumerate() {
         let is_old = before.is_some_and(|before| before.cells[column].looks_like(cell));
@@ -105,10 +123,18 @@ fn cells(row: &Row, before: Option<&Row>, width: usize, gap: usize) -> Vec<(&'st
             true => "║",
             false => " ",
         };
+        let was = before.map_or(Life::NotStarted, |before| before.cells[column].programs);
+        let life = match cell.programs {
+            _ if !has_programs => "",
+            Life::Running => "┃",
+            Life::Stopped => "┊",
+            Life::Ended if was > Life::Ended => "×",
+            Life::Ended | Life::NotStarted => " ",
+        };
         parts.extend([
             (label_color, label),
             (color, rest),
-            ("", separator.repeat(gap)),
+            ("", life.to_owned() + &separator.repeat(gap)),
         ]);
     }
     parts

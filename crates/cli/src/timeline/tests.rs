@@ -57,6 +57,7 @@ fn all() -> Vec<Timeline> {
         simulated(32, &many),
         simulated(32, &different.collect::<String>()),
         simulated(1, ""),
+        read("log.jsonl", &programs_log()),
     ]
 }
 
@@ -306,7 +307,7 @@ fn messages_are_counted_by_sender_between_membership_changes() {
         [
             "nodes 1-3: each program connects to cpg",
             "nodes 1 2: each program receives 2 messages from node 1",
-            "node 3: program sends 2 messages; receives 2 messages from node 1, 1 from node 3",
+            "node 3: program sends 2 messages; receives 2 messages from node 1, 1 from 3",
             "nodes 1 2: each program receives group \"g\" of 1 2",
             "nodes 1 2: each program receives 1 message from node 2",
         ]
@@ -351,4 +352,56 @@ fn timeline_beyond_limits_is_refused() {
             .unwrap()
             .contains("limit of 4096 nodes")
     );
+}
+
+/// A program on two nodes is stopped, loses power, returns and crashes; then an invariant fails.
+fn programs_log() -> String {
+    let event = |second: u64, node, name: &str, rest: &str| {
+        line(
+            second * 1000,
+            node,
+            &format!(r#""{name}","program":"d"{rest}"#),
+        )
+    };
+    let prints = |second, node, word: &str, count| -> String {
+        let text = |number| format!(r#","text":"{word} {number}""#);
+        (1..=count)
+            .map(|number| event(second, node, "output", &text(number)))
+            .collect()
+    };
+    let ends = |second, node, text: &str, failed: bool| {
+        event(
+            second,
+            node,
+            "program_ended",
+            &format!(r#","status":1,"text":"{text}","failed":{failed}"#),
+        )
+    };
+    [
+        line(0, 1, r#""started""#),
+        line(0, 2, r#""started""#),
+        event(1, 1, "program_started", ""),
+        event(1, 2, "program_started", ""),
+        prints(2, 1, "wrote", 100),
+        event(3, 2, "program_signalled", r#","signal":"SIGSTOP""#),
+        line(4000, 1, r#""powered_off""#),
+        line(4000, 1, r#""killed""#),
+        ends(4, 1, "was killed by SIGKILL", false),
+        event(5, 2, "program_signalled", r#","signal":"SIGCONT""#),
+        event(6, 1, "program_started", ""),
+        prints(7, 1, "frame", 9),
+        ends(7, 1, "was killed by SIGABRT", true),
+        line(8000, 2, r#""check","check":"invariant","failure":"it exited with 1","output":"lost 7\nlost 8\n""#),
+    ]
+    .concat()
+}
+
+#[test]
+fn programs_have_lines_output_and_failures() {
+    let timeline = read("log.jsonl", &programs_log());
+    insta::assert_snapshot!("programs", text(&timeline, 100, false, false));
+    let picture = svg::draw(&timeline);
+    let count = |class: &str| picture.matches(&format!("<line class=\"{class}\"")).count();
+    // A cross has two lines.
+    assert_eq!(["running", "stopped", "ended"].map(count), [4, 1, 4]);
 }

@@ -2,7 +2,10 @@
 
 use quorate_sim::LogEvent;
 
-use crate::output::ranges;
+use crate::output::{ranges, truncate};
+
+/// The most characters of a line of output, a request or an event.
+const CHARACTERS: usize = 400;
 
 /// The text of an event that concerns nodes or the cluster; `None` for details.
 pub(super) fn event(event: &LogEvent) -> Option<String> {
@@ -84,6 +87,11 @@ fn nodes(list: &str) -> String {
     };
     ids.sort_unstable();
     ranges(&ids)
+}
+
+/// A text of a program, of limited length and without tabs.
+pub(super) fn line(text: &str) -> String {
+    truncate(text, CHARACTERS).replace('\t', " ")
 }
 
 /// `1 message`, `2 messages`
