@@ -303,6 +303,13 @@ impl ClusterConfig {
         self.totem.runtime_keys()
     }
 
+    /// Takes totem's parameters from the keys of a running corosync, as it does when one is set: without validating
+    /// them. Returns their `runtime.config.totem.*`.
+    pub fn set_totem_parameters(&mut self, keys: &Keys) -> Vec<(String, Value)> {
+        self.totem.parameters = timeouts::Parameters::read(keys, self.nodes.len());
+        self.totem.parameters.runtime_keys()
+    }
+
     /// `totem.transport`.
     pub fn transport(&self) -> Transport {
         self.totem.transport

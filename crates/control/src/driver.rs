@@ -127,6 +127,7 @@ impl<'a> Driver<'a> {
         if let Some(seed) = seed {
             daemons.schedule_by(seed);
         }
+        daemons.set_date(scenario.date.unwrap_or_else(std::time::SystemTime::now));
         let clock = match pace {
             Pace::Real(_) => None,
             Pace::Idle | Pace::Manual => {

@@ -7,6 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use quorate_engine::NodeId;
 use quorate_scenario::DaemonState;
@@ -29,6 +30,26 @@ struct Endpoint {
 impl Endpoint {
     fn links_up(&self) -> u8 {
         self.links & !self.cut_links
+    }
+
+    fn is_like(&self, other: &Endpoint) -> bool {
+        let parts = |of: &Endpoint| {
+            (
+                of.state,
+                of.partition,
+                of.links_up(),
+                Arc::as_ptr(&of.known),
+            )
+        };
+        parts(self) == parts(other)
+    }
+
+    /// Whether a link works in the direction of another node.
+    fn reaches(&self, (id, other): (NodeId, &Endpoint), link: usize) -> bool {
+        self.partition == other.partition
+            && self.links_up() & 1 << link != 0
+            && self.known.contains(&id)
+            && self.state.is_reachable()
     }
 }
 
@@ -56,6 +77,8 @@ impl Class {
 pub(crate) struct Network {
     nodes: BTreeMap<u32, Node>,
     endpoints: PerNode<Endpoint>,
+    /// Each endpoint after each of its changes. Counting for every pair of nodes would take too long.
+    history: PerNode<Vec<(Duration, Endpoint)>>,
     /// The partition of the nodes that [`partition`](Self::partition) did not name.
     last_partition: usize,
 }
@@ -66,6 +89,7 @@ impl Network {
             partition: self.last_partition,
             ..Endpoint::default()
         };
+        self.history.add(id, Vec::new());
         let node = self.endpoints.add(id, endpoint);
         self.nodes.insert(id.0, node);
         node
@@ -112,25 +136,68 @@ impl Network {
 
     /// Whether a link between two running nodes works.
     pub(crate) fn is_link_up(&self, one: Node, other: Node, link: usize) -> bool {
-        let (from, to) = (&self.endpoints[one], &self.endpoints[other]);
-        from.partition == to.partition
-            && from.links_up() & to.links_up() & 1 << link != 0
-            && from.known.contains(&other.id())
-            && to.known.contains(&one.id())
-            && from.state.is_reachable()
-            && to.state.is_reachable()
+        is_link_up(
+            [one, other].map(|node| (node.id(), &self.endpoints[node])),
+            link,
+        )
+    }
+
+    /// How often a link has gone down and come up since the first node started. As in knet, it starts
+    /// down, and an interruption shorter than `timeout` does not count.
+    pub(crate) fn link_counts(
+        &self,
+        nodes: [Node; 2],
+        link: usize,
+        timeout: Duration,
+        now: Duration,
+    ) -> (u32, u32) {
+        let histories = nodes.map(|node| &self.history[node]);
+        let running = histories[0]
+            .rsplit(|(_, end)| end.state == DaemonState::Down)
+            .next();
+        let start = running.and_then(<[_]>::first).map_or(now, |(at, _)| *at);
+        let changes = histories
+            .iter()
+            .copied()
+            .flatten()
+            .map(|(at, _)| start.max(*at));
+        let is_up = |time: Duration| {
+            let [one, other] = histories
+                .map(|history| history[..history.partition_point(|(at, _)| *at <= time)].last());
+            one.zip(other).is_some_and(|((_, one), (_, other))| {
+                is_link_up([(nodes[0].id(), one), (nodes[1].id(), other)], link)
+            })
+        };
+        let (mut ups, mut down_since) = (0, Some(start));
+        for time in BTreeSet::from_iter(changes) {
+            if !is_up(time) {
+                down_since.get_or_insert(time);
+            } else if let Some(since) = down_since.take() {
+                ups += u32::from(ups == 0 || time - since >= timeout);
+            }
+        }
+        let is_down = down_since.is_some_and(|since| ups == 0 || now - since >= timeout);
+        (ups + u32::from(is_down), ups)
     }
 
     /// Divides the running nodes into groups, given a bit for each link of a node and the nodes
     /// that it knows. Returns whether a node is in another group than before.
     pub(crate) fn regroup(
         &mut self,
+        now: Duration,
         links_of: impl Fn(Node) -> (u8, Arc<BTreeSet<NodeId>>),
     ) -> bool {
         let mut partitions: BTreeMap<usize, Vec<Class>> = BTreeMap::new();
         for &node in self.nodes.values() {
             let endpoint = &mut self.endpoints[node];
             (endpoint.links, endpoint.known) = links_of(node);
+            let history = &mut self.history[node];
+            if history
+                .last()
+                .is_none_or(|(_, last)| !last.is_like(endpoint))
+            {
+                history.push((now, endpoint.clone()));
+            }
             if endpoint.state == DaemonState::Down {
                 endpoint.group = endpoint.partition;
                 continue;
@@ -176,4 +243,8 @@ impl Network {
         }
         changed
     }
+}
+
+fn is_link_up([one, other]: [(NodeId, &Endpoint); 2], link: usize) -> bool {
+    one.1.reaches(other, link) && other.1.reaches(one, link)
 }

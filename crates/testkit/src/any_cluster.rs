@@ -140,6 +140,19 @@ impl AnyCluster {
         }
     }
 
+    /// Pauses corosync on a node for some real time.
+    pub fn pause_for(&self, node: u32, time: std::time::Duration) {
+        let real = match self {
+            Self::Real(cluster) => Some(cluster.node(node)),
+            Self::Simulated { .. } => None,
+        };
+        real.inspect(|node| node.pause());
+        self.ctl(&["pause", &node.to_string()]);
+        std::thread::sleep(time);
+        real.inspect(|node| node.resume());
+        self.ctl(&["resume", &node.to_string()]);
+    }
+
     /// Splits the network into these groups of nodes.
     pub fn partition(&self, groups: &[&[u32]]) {
         match self {

@@ -6,6 +6,7 @@ mod cpg;
 mod daemon_end;
 mod growth;
 mod histories;
+mod incidents;
 mod keys;
 mod links;
 mod ncssdk;
@@ -23,6 +24,7 @@ pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     daemon_end::run_all(suite);
     growth::run_all(suite);
     histories::run_all(suite);
+    incidents::run_all(suite);
     keys::run_all(suite);
     links::run_all(suite);
     ncssdk::run_all(suite);

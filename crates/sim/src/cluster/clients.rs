@@ -247,7 +247,20 @@ impl Cluster {
 
     /// What a node's totem has counted.
     pub(crate) fn counters(&self, node: NodeId) -> Counters {
-        let counters = self.known(node).map(|node| self.delivery.counters(node));
-        counters.unwrap_or_default()
+        let Ok(node) = self.known(node) else {
+            return Counters::default();
+        };
+        let member = self.membership.member(node);
+        Counters {
+            tokens_lost: member.tokens_lost,
+            consensus_timeouts: member.consensus_timeouts,
+            ..self.delivery.counters(node)
+        }
+    }
+
+    /// When a node was resumed after a pause that corosync reports, and how long that was.
+    pub(crate) fn scheduling_misses(&self, node: NodeId) -> &[(Duration, Duration)] {
+        self.known(node)
+            .map_or(&[], |node| self.services.scheduling_misses(node))
     }
 }

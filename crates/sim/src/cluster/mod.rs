@@ -63,7 +63,7 @@ impl Cluster {
             seed,
             timeline: Timeline::new(seed),
             network: Network::default(),
-            membership: Membership::new(file.config.timing()),
+            membership: Membership::default(),
             recording: None,
             delivery: Delivery::new(seed),
             invariants: Invariants::new(&file.quorum, seed),
@@ -193,9 +193,8 @@ impl Cluster {
                 self.invariants.changed();
             }
             Event::Form { group } => {
-                if let Some(members) =
-                    self.membership
-                        .take_due(group, &self.network, self.timeline.now())
+                let (timing, now) = (|node| self.services.timing(node), self.timeline.now());
+                if let Some(members) = self.membership.take_due(group, &self.network, &timing, now)
                 {
                     self.form(&members, None);
                     self.update_rings();
@@ -388,7 +387,7 @@ impl Cluster {
         self.with_devices(|devices, cx| devices.node_stopped(node, cx));
         self.on(node, |corosync| corosync.exit(exit));
         self.delivery.stopped(node);
-        self.membership.remove(node, exit == Exit::Clean);
+        self.membership.stopped(node, exit == Exit::Clean);
         self.network.set_state(node, DaemonState::Down);
         self.network_changed();
     }
@@ -401,7 +400,7 @@ impl Cluster {
 
     /// Returns whether a node is in another group than before.
     fn regroup(&mut self) -> bool {
-        let has_changed = self.network.regroup(|node| {
+        let has_changed = self.network.regroup(self.timeline.now(), |node| {
             let config = self.services.config(node);
             (config.links(), Arc::clone(&config.known))
         });
@@ -412,12 +411,14 @@ impl Cluster {
     }
 
     fn update_rings(&mut self) {
+        let timing = |node| self.services.timing(node);
         self.membership
-            .update_rings(&self.network, &mut self.timeline);
+            .update_rings(&self.network, &timing, &mut self.timeline);
         self.with_delivery(|delivery, cx| delivery.rings_changed(cx));
         if self.recording.is_none() {
+            let timing = |node| self.services.timing(node);
             self.membership
-                .schedule_next_rings(&self.network, &mut self.timeline);
+                .schedule_next_rings(&self.network, &timing, &mut self.timeline);
         }
         self.invariants.changed();
         self.check_invariants();

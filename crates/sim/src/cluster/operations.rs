@@ -242,7 +242,7 @@ impl Cluster {
         let node = self.staying(node)?;
         self.network.set_state(node, DaemonState::Paused);
         self.on(node, |corosync| corosync.pause());
-        self.update_rings();
+        self.network_changed();
         Ok(())
     }
 
@@ -258,7 +258,7 @@ impl Cluster {
         }
         self.network.set_state(node, DaemonState::Up);
         self.on(node, |corosync| corosync.resume());
-        self.update_rings();
+        self.network_changed();
         Ok(())
     }
 

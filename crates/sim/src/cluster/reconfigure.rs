@@ -105,7 +105,6 @@ impl Cluster {
 
     /// Replaces corosync.conf on all nodes, which read it when they start.
     pub fn replace_config(&mut self, config: ClusterConfig) {
-        self.membership.timing = config.timing();
         self.invariants.suspend();
         let file = ConfigFile::new(config);
         let ids = Arc::clone(&file.ids);
@@ -116,7 +115,8 @@ impl Cluster {
     }
 
     /// Sets a cmap key on a node, as `corosync-cmapctl -s` does, or removes it (`None`). votequorum
-    /// applies its keys at once and resets `quorum.cancel_wait_for_all` to 0.
+    /// and totem apply their keys at once. `quorum.cancel_wait_for_all` and `runtime.force_gather`
+    /// are commands, which reset their key.
     ///
     /// # Errors
     ///
@@ -134,6 +134,10 @@ impl Cluster {
         let result = self.on(node, |corosync| corosync.set_key(key, value));
         result.map_err(OperationError::KeyName)?;
         self.invariants.suspend();
+        if std::mem::take(&mut self.services.outbox.is_gather_forced) {
+            self.membership.force_gather(node);
+            self.update_rings();
+        }
         self.check_invariants();
         Ok(())
     }
@@ -177,6 +181,16 @@ impl cfg::Totem for Cluster {
     fn is_link_up(&self, one: NodeId, other: NodeId, link: usize) -> bool {
         let both = self.network.node(one).zip(self.network.node(other));
         both.is_some_and(|(one, other)| self.network.is_link_up(one, other, link))
+    }
+
+    fn link_counts(&self, one: NodeId, other: NodeId, link: usize) -> (u32, u32) {
+        let both = self.network.node(one).zip(self.network.node(other));
+        both.map_or((0, 0), |(one, other)| {
+            // knet's default ping timeout.
+            let timeout = self.services.timing(one).token / 2;
+            self.network
+                .link_counts([one, other], link, timeout, self.now())
+        })
     }
 
     fn send_kill(&mut self, at: NodeId, node: NodeId, reason: &str) -> bool {

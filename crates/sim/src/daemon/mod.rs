@@ -35,7 +35,7 @@
 //! can enter. Root can admit other users: [`SimDaemons::allow_other_users`].
 //!
 //! **cmap** has the keys of corosync.conf and those that corosync sets itself, except `resources.*`.
-//! Its map `stats` has all keys, but most counters are 0. `runtime.members` changes at the end of a synchronization, a few milliseconds
+//! Its map `stats` has all keys; `docs/reference/limits.md` says which count. `runtime.members` changes at the end of a synchronization, a few milliseconds
 //! later than in corosync; `runtime.services.*.rx` and `tx` are always 0.
 //!
 //! **cfg.** Links go up and down with the simulated network at once; corosync first waits for
@@ -61,6 +61,7 @@ use std::io;
 use std::os::unix::fs::DirBuilderExt;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 use quorate_engine::{ClientId, NodeId};
 use quorate_ipc::server::{ConnId, Limits, Server};
@@ -150,6 +151,8 @@ pub struct SimDaemons {
     /// Whether other users can enter the nodes' directories.
     admits_others: bool,
     config_file: Option<PathBuf>,
+    /// The wall clock at virtual time 0.
+    start_date: SystemTime,
 }
 
 impl SimDaemons {
@@ -193,6 +196,7 @@ impl SimDaemons {
             owner,
             admits_others: false,
             config_file: None,
+            start_date: SystemTime::now(),
         };
         daemons.prepare_new_nodes()?;
         Ok(daemons)

@@ -1,6 +1,6 @@
 //! Keeps cmap's map `stats` up to date on nodes where clients use it.
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use quorate_engine::NodeId;
 
@@ -8,7 +8,7 @@ use super::SimDaemons;
 use crate::config::Value;
 use crate::services::cmap::statistics::{
     ConnectionStatistics, Statistics, TotemStatistics, add_connection, add_knet, add_link,
-    add_totals, add_totem,
+    add_scheduling_misses, add_totals, add_totem,
 };
 
 /// How often corosync looks for changes of the values that clients track.
@@ -28,6 +28,11 @@ impl SimDaemons {
                 self.cluster.tick_at(self.now_in_intervals() + INTERVAL);
             }
         }
+    }
+
+    /// Sets the time of the programs' wall clock, for the timestamps in `stats`.
+    pub fn set_date(&mut self, date: SystemTime) {
+        self.start_date = date.checked_sub(self.cluster.now()).unwrap_or(date);
     }
 
     /// Whether a client waits for a value that only changes with time.
@@ -63,9 +68,17 @@ impl SimDaemons {
             add_knet(&mut keys);
             links.iter().for_each(|link| add_link(&mut keys, link));
         }
-        let Some(services) = self.nodes.get(&node) else {
+        let Some(services) = self.nodes.get_mut(&node) else {
             return keys;
         };
+        let misses = self.cluster.scheduling_misses(node);
+        let misses = misses[services.cmap.cleared.misses(misses.len())..]
+            .iter()
+            .rev();
+        add_scheduling_misses(
+            &mut keys,
+            misses.map(|&(end, length)| (self.start_date + end, length)),
+        );
         let mut active = 0;
         for connection in self.connections.values().filter(|other| other.node == node) {
             active += 1;

@@ -20,9 +20,10 @@ pub(super) struct LastToken {
 impl LastToken {
     /// The representative holds the token of an idle ring until a member asks for it.
     pub(super) fn new(ring: &Ring, rng: &mut Rng, cx: &Context<'_>) -> Self {
+        let timing = cx.services.timing(ring.members[0]);
         let (holder, limit) = match rng.one_in(2) {
-            true => (ring.members[0], cx.membership.timing.hold),
-            false => (rng.pick(&ring.members), slow_round(cx)),
+            true => (ring.members[0], timing.hold.min(timing.token)),
+            false => (rng.pick(&ring.members), slow_round(ring, cx)),
         };
         let until = cx.timeline.now() + rng.below(limit);
         LastToken { holder, until }

@@ -37,8 +37,8 @@ const TOKEN_ROTATION: Duration = Duration::from_micros(100);
 /// [`slow_round`] to reach all members.
 const SLOW: u64 = 8;
 
-fn slow_round(cx: &Context<'_>) -> Duration {
-    Duration::from_millis(10).min(cx.membership.timing.token / 100)
+fn slow_round(ring: &Ring, cx: &Context<'_>) -> Duration {
+    Duration::from_millis(10).min(cx.services.timing(ring.members[0]).token / 100)
 }
 
 /// The other parts of the cluster.
@@ -267,7 +267,7 @@ impl Delivery {
         traffic.transit.extend(entries);
         (traffic.is_rotating, traffic.is_arriving) = (true, true);
         let limit = if self.rng.one_in(SLOW) {
-            slow_round(cx)
+            slow_round(ring, cx)
         } else {
             TOKEN_ROTATION
         };

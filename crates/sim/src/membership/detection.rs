@@ -7,7 +7,6 @@
 use std::time::Duration;
 
 use super::ring::{Outlook, Ring, RingKey};
-use crate::config::Timing;
 use crate::timeline::Timeline;
 
 /// The members of a ring that are in one group.
@@ -31,25 +30,19 @@ pub(super) struct Merge {
 }
 
 impl Merge {
-    pub(super) fn new(parts: &[Part<'_>], timing: &Timing, timeline: &mut Timeline) -> Self {
-        let at = timeline.now() + timeline.rng.below(timing.merge);
-        let key = |(ring, _): &Part<'_>| ring.key;
+    /// `interval` is `totem.merge`.
+    pub(super) fn new(parts: &[Part<'_>], interval: Duration, timeline: &mut Timeline) -> Self {
+        let at = timeline.now() + timeline.rng.below(interval);
         let first = match timeline.is_seeded.then(|| timeline.rng.below(3)) {
-            Some(0) => parts
-                .iter()
-                .filter(|_| timeline.rng.one_in(2))
-                .map(key)
-                .collect(),
+            Some(0) => {
+                let some = parts.iter().filter(|_| timeline.rng.one_in(2));
+                some.map(|(ring, _)| ring.key).collect()
+            }
             Some(1) => {
-                let alone =
-                    |part: &Part<'_>| Some((plan_for(&[*part], None, timing)?.at, key(part)));
-                parts
-                    .iter()
-                    .filter_map(alone)
-                    .min()
-                    .map(|(_, key)| key)
-                    .into_iter()
-                    .collect()
+                let alone = parts.iter().filter_map(|part| plan_for(&[*part], Some(at)));
+                alone
+                    .min_by_key(|plan| plan.at)
+                    .map_or_else(Vec::new, |plan| plan.from)
             }
             _ => Vec::new(),
         };
@@ -58,47 +51,42 @@ impl Merge {
 }
 
 /// The next ring of a group; `None` if it needs none.
-pub(super) fn plan(parts: &[Part<'_>], merge: Option<&Merge>, timing: &Timing) -> Option<Plan> {
-    let heard_at = merge.map(|merge| merge.at);
-    let is_first =
-        |ring: &Ring| merge.is_some_and(|merge| merge.first.binary_search(&ring.key).is_ok());
-    let first: Vec<Part<'_>> = parts
-        .iter()
-        .copied()
-        .filter(|(ring, _)| is_first(ring))
-        .collect();
-    // Any other part would drop a member without having waited for it.
-    let can_be_first =
-        |(_, outlook): &Part<'_>| matches!(outlook, Outlook::Works | Outlook::Drops { .. });
-    let intermediate = first
-        .iter()
-        .all(can_be_first)
-        .then(|| plan_for(&first, heard_at, timing));
-    intermediate
-        .flatten()
-        .or_else(|| plan_for(parts, heard_at, timing))
+pub(super) fn plan(parts: &[Part<'_>], merge: Option<&Merge>) -> Option<Plan> {
+    let Some(merge) = merge else {
+        return plan_for(parts, None);
+    };
+    let is_first = |(ring, _): &Part<'_>| merge.first.binary_search(&ring.key).is_ok();
+    let first: Vec<Part<'_>> = parts.iter().copied().filter(is_first).collect();
+    // These would drop a member without having waited for it.
+    let needs_all =
+        |(_, outlook): &Part<'_>| matches!(outlook, Outlook::AwaitsMerge | Outlook::Reforms(_));
+    let intermediate = plan_for(&first, Some(merge.at)).filter(|_| !first.iter().any(needs_all));
+    intermediate.or_else(|| plan_for(parts, Some(merge.at)))
 }
 
-fn plan_for(parts: &[Part<'_>], heard_at: Option<Duration>, timing: &Timing) -> Option<Plan> {
-    let heard_at = heard_at.filter(|_| parts.len() > 1);
-    let (mut without_loss, mut with_loss) = (heard_at, None);
+fn plan_for(parts: &[Part<'_>], heard_at: Option<Duration>) -> Option<Plan> {
+    let (mut without_loss, mut with_loss) = (heard_at.filter(|_| parts.len() > 1), None);
     for &(ring, outlook) in parts {
         match outlook {
             Outlook::Works | Outlook::AwaitsMerge => {}
+            // A resumed node reads the join messages in which the others have failed it, and fails them.
+            Outlook::IsDropped => without_loss = without_loss.or(heard_at),
             Outlook::Reforms(at) => without_loss = without_loss.into_iter().chain([at]).min(),
-            Outlook::Drops { lost_at, lag } => {
+            Outlook::Drops {
+                token_timeout,
+                lost_at,
+                consensus,
+            } => {
                 // A ring that has long lost its token is that of a resumed node, whose links are
                 // still down.
                 let is_heard = |at: &Duration| {
                     let mut others = parts.iter().filter(|(other, _)| other.key != ring.key);
-                    others.any(|(other, _)| other.token_timeout(timing).is_none_or(|end| end > *at))
+                    others.any(|(other, _)| other.token_timeout().is_none_or(|end| end > *at))
                 };
-                let starts = heard_at
+                let gathers = heard_at
                     .filter(is_heard)
-                    .into_iter()
-                    .chain(ring.token_timeout(timing));
-                let gathers = starts.min()?.max(lost_at);
-                with_loss = with_loss.max(Some(gathers + timing.consensus + lag));
+                    .map_or(token_timeout, |at| at.min(token_timeout));
+                with_loss = with_loss.max(Some(gathers.max(lost_at) + consensus));
             }
         }
     }

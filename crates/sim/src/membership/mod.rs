@@ -6,19 +6,19 @@ mod ring;
 
 pub use recording::RecordedRing;
 pub(crate) use recording::Recording;
-pub(crate) use ring::{Ring, RingKey};
+pub(crate) use ring::{Ring, RingKey, Timings};
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use quorate_engine::{NodeId, RingId};
 
-use crate::config::Timing;
 use crate::log::LogEvent;
 use crate::network::Network;
 use crate::node::{Node, PerNode};
 use crate::timeline::{Event, Timeline};
 use detection::{Merge, Part, Plan};
+use ring::{Outlook, Presence};
 
 /// A ring that has just formed.
 #[derive(Debug)]
@@ -34,11 +34,13 @@ pub(crate) struct Member {
     pub(crate) ring: Option<RingKey>,
     /// The ring sequence number on its disk.
     pub(crate) stored_seq: u64,
+    /// Both since its start.
+    pub(crate) tokens_lost: u64,
+    pub(crate) consensus_timeouts: u64,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Membership {
-    pub(crate) timing: Timing,
     members: PerNode<Member>,
     rings: BTreeMap<RingKey, Ring>,
     /// Both by the group of the network.
@@ -47,16 +49,6 @@ pub(crate) struct Membership {
 }
 
 impl Membership {
-    pub(crate) fn new(timing: Timing) -> Self {
-        Membership {
-            timing,
-            members: PerNode::default(),
-            rings: BTreeMap::new(),
-            merges: BTreeMap::new(),
-            plans: BTreeMap::new(),
-        }
-    }
-
     pub(crate) fn add(&mut self, id: NodeId) {
         self.members.add(id, Member::default());
     }
@@ -89,12 +81,42 @@ impl Membership {
         self.members[node].stored_seq += 1;
     }
 
-    /// Takes a node out of its ring.
-    pub(crate) fn remove(&mut self, node: Node, cleanly: bool) {
-        let key = self.members[node].ring.take();
-        if let Some(ring) = key.and_then(|key| self.rings.get_mut(&key)) {
-            ring.remove(node, cleanly);
+    pub(crate) fn stopped(&mut self, node: Node, cleanly: bool) {
+        self.remove(
+            node,
+            if cleanly {
+                Presence::LeftCleanly
+            } else {
+                Presence::Killed
+            },
+        );
+        self.members[node] = Member {
+            stored_seq: self.members[node].stored_seq,
+            ..Member::default()
+        };
+    }
+
+    fn remove(&mut self, node: Node, presence: Presence) {
+        if let Some(ring) = self.members[node]
+            .ring
+            .and_then(|key| self.rings.get_mut(&key))
+        {
+            ring.remove(node, presence);
         }
+    }
+
+    /// A node behaves as if its token timeout had expired.
+    pub(crate) fn force_gather(&mut self, node: Node) {
+        if let Some(ring) = self.members[node]
+            .ring
+            .and_then(|key| self.rings.get_mut(&key))
+        {
+            ring.lose_token();
+        }
+    }
+
+    pub(crate) fn member(&self, node: Node) -> Member {
+        self.members[node]
     }
 
     /// Forgets the rings that were going to form, because the groups have new numbers.
@@ -104,15 +126,25 @@ impl Membership {
     }
 
     /// Breaks the rings that have lost a member, and mends those that are whole again.
-    pub(crate) fn update_rings(&mut self, network: &Network, timeline: &mut Timeline) {
+    pub(crate) fn update_rings(
+        &mut self,
+        network: &Network,
+        timing: Timings<'_>,
+        timeline: &mut Timeline,
+    ) {
         self.rings.retain(|_, ring| !ring.is_empty());
         for ring in self.rings.values_mut() {
-            ring.update(network, &self.timing, timeline);
+            ring.update(network, timing, timeline);
         }
     }
 
     /// Schedules the next ring of every group that needs one.
-    pub(crate) fn schedule_next_rings(&mut self, network: &Network, timeline: &mut Timeline) {
+    pub(crate) fn schedule_next_rings(
+        &mut self,
+        network: &Network,
+        timing: Timings<'_>,
+        timeline: &mut Timeline,
+    ) {
         let mut groups: BTreeMap<usize, BTreeSet<RingKey>> = BTreeMap::new();
         for node in network.nodes().filter(|&n| network.state(n).is_reachable()) {
             let rings = groups.entry(network.group(node)).or_default();
@@ -120,22 +152,18 @@ impl Membership {
         }
         self.merges
             .retain(|group, _| groups.get(group).is_some_and(|rings| rings.len() > 1));
-        let (before, timing, now) = (
-            std::mem::take(&mut self.plans),
-            &self.timing,
-            timeline.now(),
-        );
+        let (before, now) = (std::mem::take(&mut self.plans), timeline.now());
         for (group, keys) in groups {
             let rings = keys.iter().map(|key| &self.rings[key]);
             let parts: Vec<Part<'_>> = rings
                 .map(|ring| (ring, ring.outlook(group, network, timing, now)))
                 .collect();
             if parts.len() > 1 {
-                self.merges
-                    .entry(group)
-                    .or_insert_with(|| Merge::new(&parts, timing, timeline));
+                self.merges.entry(group).or_insert_with(|| {
+                    Merge::new(&parts, timing(parts[0].0.members[0]).merge, timeline)
+                });
             }
-            if let Some(mut plan) = detection::plan(&parts, self.merges.get(&group), timing) {
+            if let Some(mut plan) = detection::plan(&parts, self.merges.get(&group)) {
                 plan.at = plan.at.max(now);
                 if before.get(&group).is_none_or(|old| old.at != plan.at) {
                     timeline.at(plan.at, Event::Form { group });
@@ -150,16 +178,33 @@ impl Membership {
         &mut self,
         group: usize,
         network: &Network,
+        timing: Timings<'_>,
         now: Duration,
     ) -> Option<Vec<Node>> {
         self.plans.get(&group).filter(|plan| plan.at == now)?;
         self.merges.remove(&group);
-        let from = self.plans.remove(&group)?.from;
-        let is_planned = |key| from.binary_search(&key).is_ok();
-        let joins = |&node: &Node| {
-            network.reaches(group, node) && self.members[node].ring.is_some_and(is_planned)
-        };
-        Some(network.nodes().filter(joins).collect())
+        let mut members = Vec::new();
+        for key in self.plans.remove(&group)?.from {
+            let ring = &self.rings[&key];
+            let drops = matches!(
+                ring.outlook(group, network, timing, now),
+                Outlook::Drops { .. }
+            );
+            for &node in ring
+                .members
+                .iter()
+                .filter(|&&node| network.reaches(group, node))
+            {
+                let member = &mut self.members[node];
+                if member.ring == Some(key) {
+                    member.tokens_lost += u64::from(ring.has_lost_token(now));
+                    member.consensus_timeouts += u64::from(drops);
+                    members.push(node);
+                }
+            }
+        }
+        members.sort_unstable();
+        Some(members)
     }
 
     /// Forms a ring of one node or more. Unless it has a recorded id, its sequence number is the
@@ -182,11 +227,9 @@ impl Membership {
         timeline.record(None, event);
         let ring = Ring::new(timeline.number(), id, members);
         for &member in members {
-            self.remove(member, false);
-            self.members[member] = Member {
-                ring: Some(ring.key),
-                stored_seq: id.seq,
-            };
+            self.remove(member, Presence::InLaterRing);
+            let member = &mut self.members[member];
+            (member.ring, member.stored_seq) = (Some(ring.key), id.seq);
         }
         self.rings.insert(ring.key, ring.clone());
         NewRing { ring, before }

@@ -26,8 +26,9 @@ pub(crate) struct Ring {
     pub(crate) members: Arc<[Node]>,
     /// In the order of the members.
     contacts: Vec<Contact>,
-    /// Since when a member is unreachable or in another ring.
-    broken_since: Option<Duration>,
+    /// Since when a member is unreachable or in another ring, and when the first token timeout
+    /// expires then.
+    broken: Option<(Duration, Duration)>,
     /// The token timeout has expired; a new ring forms even if all members are reachable again.
     token_lost: bool,
     /// Members that have stopped cleanly, with those that received their leave message.
@@ -38,25 +39,45 @@ pub(crate) struct Ring {
 struct Contact {
     /// Members reach each other if this is the same; `None` if it is down or paused.
     side: Option<usize>,
-    is_in_ring: bool,
+    presence: Presence,
     /// When it last lost a member, or was resumed. Its consensus timeout starts no sooner.
     lost_at: Duration,
     /// How much longer than the timeouts it takes to notice that.
     lag: Duration,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Presence {
+    InRing,
+    InLaterRing,
+    Killed,
+    LeftCleanly,
+}
+
+impl Contact {
+    fn is_in_ring(&self) -> bool {
+        self.presence == Presence::InRing
+    }
+}
+
+/// The timeouts of each node. Those of a ring's members may differ; the shortest one expires first.
+pub(crate) type Timings<'a> = &'a dyn Fn(Node) -> Timing;
+
 /// What the members of a ring that are in one group do on their own.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Outlook {
     Works,
-    /// All members are reachable, but some are in other rings.
+    /// All members are reachable, but some have restarted.
     AwaitsMerge,
+    /// All members are reachable, and the others have formed a ring without these.
+    IsDropped,
     /// They form a new ring at this time, and wait for no member.
     Reforms(Duration),
-    /// They drop a member when the consensus timeout has expired.
+    /// They drop a member `consensus` after they have begun to gather, and after `lost_at`.
     Drops {
+        token_timeout: Duration,
         lost_at: Duration,
-        lag: Duration,
+        consensus: Duration,
     },
 }
 
@@ -64,7 +85,7 @@ impl Ring {
     pub(super) fn new(key: RingKey, id: RingId, members: &[Node]) -> Self {
         let contact = Contact {
             side: Some(0),
-            is_in_ring: true,
+            presence: Presence::InRing,
             lost_at: Duration::ZERO,
             lag: Duration::ZERO,
         };
@@ -73,7 +94,7 @@ impl Ring {
             id,
             members: members.into(),
             contacts: vec![contact; members.len()],
-            broken_since: None,
+            broken: None,
             token_lost: false,
             left_cleanly: BTreeMap::new(),
         }
@@ -81,7 +102,7 @@ impl Ring {
 
     /// Whether its token no longer goes around.
     pub(crate) fn is_stalled(&self) -> bool {
-        self.broken_since.is_some() || self.token_lost
+        self.broken.is_some() || self.token_lost
     }
 
     pub(crate) fn member_ids(&self) -> Vec<NodeId> {
@@ -93,7 +114,7 @@ impl Ring {
         let mut sides: BTreeMap<usize, Vec<Node>> = BTreeMap::new();
         for (member, contact) in self
             .with_contacts()
-            .filter(|(_, contact)| contact.is_in_ring)
+            .filter(|(_, contact)| contact.is_in_ring())
         {
             if let Some(side) = contact.side {
                 sides.entry(side).or_default().push(member);
@@ -107,21 +128,30 @@ impl Ring {
     }
 
     /// When the token timeout expires, if the ring is broken.
-    pub(super) fn token_timeout(&self, timing: &Timing) -> Option<Duration> {
-        self.broken_since.map(|since| since + timing.token)
+    pub(super) fn token_timeout(&self) -> Option<Duration> {
+        self.broken.map(|(_, timeout)| timeout)
+    }
+
+    /// Whether the token was lost, and not only found missing in a merge.
+    pub(super) fn has_lost_token(&self, now: Duration) -> bool {
+        self.token_lost || self.token_timeout().is_some_and(|timeout| timeout <= now)
+    }
+
+    pub(super) fn lose_token(&mut self) {
+        self.token_lost = true;
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        !self.contacts.iter().any(|contact| contact.is_in_ring)
+        !self.contacts.iter().any(|contact| contact.is_in_ring())
     }
 
     /// A member has stopped or is in another ring.
-    pub(super) fn remove(&mut self, member: Node, has_left_cleanly: bool) {
+    pub(super) fn remove(&mut self, member: Node, presence: Presence) {
         let Ok(place) = self.members.binary_search(&member) else {
             return;
         };
-        self.contacts[place].is_in_ring = false;
-        if has_left_cleanly {
+        self.contacts[place].presence = presence;
+        if presence == Presence::LeftCleanly {
             let side = self.contacts[place].side.take();
             let receivers = self.with_contacts().filter(|(_, other)| other.side == side);
             let receivers = receivers.map(|(other, _)| other).collect();
@@ -130,18 +160,28 @@ impl Ring {
     }
 
     /// Follows a change of the network.
-    pub(super) fn update(&mut self, network: &Network, timing: &Timing, timeline: &mut Timeline) {
+    pub(super) fn update(
+        &mut self,
+        network: &Network,
+        timing: Timings<'_>,
+        timeline: &mut Timeline,
+    ) {
         let now = timeline.now();
         let group = network.group(self.members[0]);
         let is_whole = self
             .with_contacts()
-            .all(|(member, contact)| contact.is_in_ring && network.reaches(group, member));
-        if !is_whole {
-            self.broken_since.get_or_insert(now);
-        } else if let Some(since) = self.broken_since.take() {
-            self.token_lost |= now - since >= timing.token;
-        } else {
-            return;
+            .all(|(member, contact)| contact.is_in_ring() && network.reaches(group, member));
+        match (is_whole, self.broken) {
+            (true, None) => return,
+            (true, Some(_)) => (self.token_lost, self.broken) = (self.has_lost_token(now), None),
+            (false, None) => {
+                let members = self
+                    .with_contacts()
+                    .filter(|(_, contact)| contact.is_in_ring());
+                let token = members.map(|(member, _)| timing(member).token).min();
+                self.broken = Some((now, now + token.unwrap_or_default()));
+            }
+            (false, Some(_)) => {}
         }
         let side_of = |member| {
             network
@@ -163,7 +203,7 @@ impl Ring {
                 contact.lost_at = now;
                 contact.lag = *lags
                     .entry(contact.side)
-                    .or_insert_with(|| lag(timing, timeline));
+                    .or_insert_with(|| lag(timing(member), timeline));
             }
         }
     }
@@ -172,12 +212,12 @@ impl Ring {
         &self,
         group: usize,
         network: &Network,
-        timing: &Timing,
+        timing: Timings<'_>,
         now: Duration,
     ) -> Outlook {
-        let Some(since) = self.broken_since else {
+        let Some((since, _)) = self.broken else {
             return match self.token_lost {
-                true => Outlook::Reforms(now + timing.join),
+                true => Outlook::Reforms(now + timing(self.members[0]).join),
                 false => Outlook::Works,
             };
         };
@@ -193,30 +233,46 @@ impl Ring {
                 .is_some_and(|to| to.iter().any(is_here))
         };
         if absent.peek().is_none() {
-            Outlook::AwaitsMerge
-        } else if absent.all(is_announced) {
-            Outlook::Reforms(since + LEAVE_DETECTION)
-        } else {
-            let here = self
-                .with_contacts()
-                .filter(|(member, contact)| contact.is_in_ring && is_here(member));
-            let last = here
-                .map(|(_, contact)| (contact.lost_at, contact.lag))
-                .max();
-            let (lost_at, lag) = last.unwrap_or_default();
-            Outlook::Drops { lost_at, lag }
+            let has_stopped = |contact: &Contact| {
+                matches!(contact.presence, Presence::Killed | Presence::LeftCleanly)
+            };
+            return match self.contacts.iter().any(has_stopped) {
+                true => Outlook::AwaitsMerge,
+                false => Outlook::IsDropped,
+            };
+        }
+        if absent.all(is_announced) {
+            return Outlook::Reforms(since + LEAVE_DETECTION);
+        }
+        let here = || {
+            self.with_contacts()
+                .filter(|(member, contact)| contact.is_in_ring() && is_here(member))
+        };
+        let shortest = |of: fn(Timing) -> Duration| {
+            here()
+                .map(|(member, _)| of(timing(member)))
+                .min()
+                .unwrap_or_default()
+        };
+        let last = here()
+            .map(|(_, contact)| (contact.lost_at, contact.lag))
+            .max();
+        let (lost_at, lag) = last.unwrap_or_default();
+        Outlook::Drops {
+            token_timeout: since + shortest(|timing| timing.token),
+            lost_at,
+            consensus: shortest(|timing| timing.consensus) + lag,
         }
     }
 }
 
 /// A side notices a loss later if it had the last token, and up to one consensus timeout later if a
 /// join message from the other side has restarted that timer.
-fn lag(timing: &Timing, timeline: &mut Timeline) -> Duration {
+fn lag(timing: Timing, timeline: &mut Timeline) -> Duration {
     if !timeline.is_seeded {
         return Duration::ZERO;
     }
-    let limit = timeline
-        .rng
-        .pick(&[timing.hold, timing.hold, timing.consensus]);
+    let hold = timing.hold.min(timing.token);
+    let limit = timeline.rng.pick(&[hold, hold, timing.consensus]);
     timeline.rng.below(limit)
 }

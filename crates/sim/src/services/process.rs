@@ -1,6 +1,7 @@
 //! The state of a running corosync, which is lost with its process.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use quorate_engine::{ClientId, Engine, Input, Timer};
 
@@ -26,6 +27,8 @@ pub(super) struct Process {
     /// Running timers of other services.
     pub(super) service_timers: BTreeSet<u64>,
     pub(super) paused: Option<Deferred>,
+    /// The end and the length of its long pauses.
+    pub(super) scheduling_misses: Vec<(Duration, Duration)>,
     /// The number of its clean stop.
     pub(super) stopping: Option<u64>,
 }
@@ -33,6 +36,7 @@ pub(super) struct Process {
 /// What a paused node handles when it is resumed.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Deferred {
+    pub(super) since: Duration,
     pub(super) inputs: Vec<Input>,
     pub(super) service_timers: Vec<u64>,
 }

@@ -1,6 +1,7 @@
 //! The state of the services that exchange messages, on all nodes.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use quorate_engine::{ClientId, Compat, Engine, NodeId, Timer};
 
@@ -8,6 +9,7 @@ use super::configuration::{ConfigFile, RunningConfig};
 use super::message::Message;
 use super::output::{Output, OutputKind};
 use super::process::Process;
+use crate::config::Timing;
 use crate::node::{Node, PerNode};
 use crate::synchrony::{self, Checker};
 
@@ -59,6 +61,7 @@ pub(crate) struct Outbox {
     /// The node that asked for the last reload.
     pub(crate) reloaded_by: Option<Node>,
     pub(crate) has_quorum_changed: bool,
+    pub(crate) is_gather_forced: bool,
     pub(crate) violation: Option<synchrony::Error>,
 }
 
@@ -113,6 +116,14 @@ impl Services {
 
     pub(crate) fn engine(&self, node: Node) -> Option<&Engine> {
         self.nodes[node].process.engine.as_ref()
+    }
+
+    pub(crate) fn timing(&self, node: Node) -> Timing {
+        self.config(node).config.timing()
+    }
+
+    pub(crate) fn scheduling_misses(&self, node: Node) -> &[(Duration, Duration)] {
+        &self.nodes[node].process.scheduling_misses
     }
 
     pub(crate) fn progress(&self, node: Node) -> Progress {

@@ -60,6 +60,24 @@ fn detection_uses_configured_timeouts() {
 }
 
 #[test]
+fn token_set_in_cmap_applies_to_its_node() {
+    let mut cluster = cluster(&[1, 1, 1], &[]);
+    for node in [1, 2] {
+        let token = Some(quorate_sim::config::Value::U32(19_350));
+        cluster.set_key(NodeId(node), "totem.token", token).unwrap();
+    }
+    let start = cluster.now();
+    cluster.partition(&[ids(&[3])]).unwrap();
+    cluster.run_until(start + ms(20_000 + 24_000 - 1));
+    assert_eq!(
+        (view(&cluster, 1).1, view(&cluster, 3).1),
+        (vec![1, 2, 3], vec![3])
+    );
+    cluster.run_until(start + ms(20_000 + 24_000 + 10));
+    assert_eq!(view(&cluster, 1).1, [1, 2]);
+}
+
+#[test]
 fn partition_shorter_than_token_timeout_changes_nothing() {
     let mut cluster = cluster(&[1, 1, 1], &[]);
     let ring = cluster.engine(NodeId(1)).unwrap().ring();

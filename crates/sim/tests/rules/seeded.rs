@@ -223,6 +223,23 @@ fn resume_with_stale_ring_does_not_hasten_a_drop() {
 }
 
 #[test]
+fn resume_after_drop_may_form_ring_of_one() {
+    let first = |is_seeded| {
+        BTreeSet::from_iter((0..20).map(|seed| {
+            let mut cluster = started(3, seed, is_seeded);
+            cluster.pause(NodeId(3)).unwrap();
+            cluster.run_until_idle();
+            cluster.take_log();
+            cluster.resume(NodeId(3)).unwrap();
+            cluster.run_until_idle();
+            rings(&cluster).remove(0).1
+        }))
+    };
+    assert_eq!(first(false), [vec![1, 2, 3]].into());
+    assert_eq!(first(true), [vec![3], vec![1, 2, 3]].into());
+}
+
+#[test]
 fn progress_counts_over_restarts() {
     let mut group = Group::new(started(3, 1, true));
     let before = group.cluster.progress(NodeId(1));

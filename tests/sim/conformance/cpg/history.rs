@@ -61,7 +61,7 @@ struct History {
 const JOIN: [&str; 3] = [
     "init; wait {1}; join g; until joined=1*/1; wake {1}; until joined=3/1; mcast one; \
      until three; big 2500000; until bytes=2500000",
-    "init; wake {1}; wait {1}; join g; until joined=2*/1; wake {2}; until joined=3/1; until one; \
+    "init; wake {1}; wait {1}; await g; join g; until joined=2*/1; wake {2}; until joined=3/1; until one; \
      mcast two; until three; until bytes=2500000",
     "plain; wait {2}; join g; until joined=3*/1; until two; mcast three; until bytes=2500000; \
      say settled",

@@ -29,6 +29,8 @@ pub(crate) struct KnetLink {
     pub(crate) number: usize,
     pub(crate) connected: u8,
     pub(crate) mtu: u32,
+    pub(crate) down_count: u32,
+    pub(crate) up_count: u32,
 }
 
 impl Context<'_> {
@@ -101,7 +103,13 @@ impl Context<'_> {
             self.fill_knet(&mut status, entry);
             for (number, link) in status.links.iter().enumerate() {
                 if link.enabled != 0 {
+                    let (down_count, up_count) = match entry.id == self.local {
+                        true => (0, 1),
+                        false => self.cluster.link_counts(self.local, entry.id, number),
+                    };
                     links.push(KnetLink {
+                        down_count,
+                        up_count,
                         node: entry.id.0,
                         number,
                         connected: link.connected,

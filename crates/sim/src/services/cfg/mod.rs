@@ -25,6 +25,8 @@ const SHUTDOWN_TIMEOUT: u32 = 5000;
 pub(crate) trait Totem {
     fn running_config(&self, node: NodeId) -> &ClusterConfig;
     fn is_link_up(&self, one: NodeId, other: NodeId, link: usize) -> bool;
+    /// How often the link has gone down, and come up.
+    fn link_counts(&self, one: NodeId, other: NodeId, link: usize) -> (u32, u32);
     fn send_kill(&mut self, at: NodeId, node: NodeId, reason: &str) -> bool;
     fn send_shutdown(&mut self, at: NodeId);
     /// Reloads this file, or the one on the disks, and returns the number of the reload.

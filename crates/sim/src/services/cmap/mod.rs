@@ -14,9 +14,10 @@ use quorate_proto::cmap::{
 use quorate_proto::{BadRequest, HandleReply, status};
 use zerocopy::IntoBytes;
 
+use super::corosync::FORCE_GATHER;
 use crate::config::{Value, is_read_only};
 use map::{Map, Tracker};
-use statistics::Statistics;
+use statistics::{Cleared, Statistics};
 
 /// `CMAP_MAP_ICMAP` and `CMAP_MAP_STATS`.
 const MAPS: u32 = 2;
@@ -33,6 +34,7 @@ pub(crate) struct Cmap {
     pub(crate) map: Map,
     /// The map `stats`, while a client uses it.
     pub(crate) statistics: Map,
+    pub(crate) cleared: Cleared,
     clients: BTreeMap<ConnId, Client>,
     next_handle: u32,
 }
@@ -86,7 +88,8 @@ impl Cmap {
     }
 
     /// Sets the keys of the map `stats`. Returns whether they have changed.
-    pub(crate) fn update_statistics(&mut self, server: &mut Server, keys: Statistics) -> bool {
+    pub(crate) fn update_statistics(&mut self, server: &mut Server, mut keys: Statistics) -> bool {
+        self.cleared.subtract_from(&mut keys);
         self.statistics.replace(server, keys)
     }
 
@@ -100,7 +103,7 @@ impl Cmap {
     ) -> Result<Option<Change>, BadRequest> {
         let request = Request::decode(bytes)?;
         if self.statistics(conn) {
-            if let Some(reply) = statistics_change(&request) {
+            if let Some(reply) = statistics_change(&request, &mut self.cleared) {
                 server.reply(conn, reply);
                 return Ok(None);
             }
@@ -300,7 +303,7 @@ impl Cmap {
 /// The name, if the cluster uses the key.
 fn cluster_key(name: &[u8]) -> Option<String> {
     let name = std::str::from_utf8(name).ok()?;
-    let used = ["quorum.", "nodelist.", "totem.", "uidgid."]
+    let used = ["quorum.", "nodelist.", "totem.", "uidgid.", FORCE_GATHER]
         .iter()
         .any(|p| name.starts_with(p));
     used.then(|| name.to_owned())
@@ -308,7 +311,7 @@ fn cluster_key(name: &[u8]) -> Option<String> {
 
 /// The reply to a change of the map `stats`: only its counters can be cleared. `None` if the request
 /// changes nothing.
-fn statistics_change(request: &Request<'_>) -> Option<Vec<u8>> {
+fn statistics_change(request: &Request<'_>, cleared: &mut Cleared) -> Option<Vec<u8>> {
     let (name, reply) = match request {
         Request::Set { name, .. } => (name, reply_id::SET),
         Request::Delete { name } => (name, reply_id::DELETE),
@@ -316,7 +319,7 @@ fn statistics_change(request: &Request<'_>) -> Option<Vec<u8>> {
         _ => return None,
     };
     let error = match name.starts_with(b"stats.clear.") {
-        true if reply == reply_id::SET => CS_OK,
+        true if reply == reply_id::SET && cleared.request(name) => CS_OK,
         true => CS_ERR_NOT_SUPPORTED,
         false => CS_ERR_ACCESS,
     };

@@ -1,9 +1,10 @@
 //! The keys of cmap's map `stats`, as in corosync 3.1.7.
 //!
-//! Connections, links, messages, tokens and rings are counted. Packets and times are 0, because the
+//! Connections, links, messages, tokens, rings and pauses are counted. Packets and times are 0, because the
 //! simulation has neither a network nor a scheduler.
 
 use std::collections::BTreeMap;
+use std::time::{Duration, SystemTime};
 
 use quorate_ipc::Service;
 use quorate_proto::cmap::value_type as kind;
@@ -201,6 +202,8 @@ pub(crate) struct Counters {
     pub(crate) received: u64,
     /// Tokens received on rings that were not idle.
     pub(crate) tokens: u64,
+    pub(crate) tokens_lost: u64,
+    pub(crate) consensus_timeouts: u64,
     pub(crate) rings: u64,
     /// Rings whose first token this node sent.
     pub(crate) rings_as_representative: u64,
@@ -232,7 +235,12 @@ pub(crate) fn add_totem(keys: &mut Statistics, totem: &TotemStatistics) {
         ("orf_token_rx", counters.tokens + totem.idle_tokens),
         ("memb_merge_detect_tx", merges_sent),
         ("memb_merge_detect_rx", totem.merges),
-        ("gather_entered", counters.rings),
+        ("operational_token_lost", counters.tokens_lost),
+        ("consensus_timeouts", counters.consensus_timeouts),
+        (
+            "gather_entered",
+            counters.rings + counters.consensus_timeouts,
+        ),
         ("commit_entered", counters.rings),
         ("recovery_entered", counters.rings),
         ("operational_entered", counters.rings),
@@ -256,7 +264,13 @@ pub(crate) fn add_link(keys: &mut Statistics, link: &KnetLink) {
         format!("{prefix}.connected"),
         Value::U8(link.connected),
     );
-    set(keys, format!("{prefix}.mtu"), Value::U32(link.mtu));
+    for (name, number) in [
+        ("mtu", link.mtu),
+        ("down_count", link.down_count),
+        ("up_count", link.up_count),
+    ] {
+        set(keys, format!("{prefix}.{name}"), Value::U32(number));
+    }
 }
 
 /// The keys of a connection. `name` is that of the client's program.
@@ -285,5 +299,91 @@ pub(crate) fn add_totals(keys: &mut Statistics, active: u64, closed: u64) {
             format!("stats.ipcs.global.{name}"),
             Value::U64(number),
         );
+    }
+}
+
+/// The keys of the last ten long pauses, given the end and the length of all, the latest first.
+pub(crate) fn add_scheduling_misses(
+    keys: &mut Statistics,
+    misses: impl Iterator<Item = (SystemTime, Duration)>,
+) {
+    for (number, (end, length)) in misses.take(10).enumerate() {
+        let end = end
+            .duration_since(SystemTime::UNIX_EPOCH)
+            .unwrap_or_default();
+        let length = Value::decode(kind::F32, &(length.as_secs_f32() * 1000.0).to_ne_bytes());
+        let prefix = format!("stats.schedmiss.{number}");
+        set(
+            keys,
+            format!("{prefix}.timestamp"),
+            Value::U64(end.as_millis() as u64),
+        );
+        set(keys, format!("{prefix}.delay"), length);
+    }
+}
+
+/// What `stats.clear.*` has removed from the counts since a node's start.
+#[derive(Debug, Default)]
+pub(crate) struct Cleared {
+    /// The beginnings of the keys that the next update clears.
+    requested: Vec<&'static str>,
+    counts: BTreeMap<Vec<u8>, u64>,
+    misses: usize,
+}
+
+impl Cleared {
+    /// A client has set this key. Returns whether it clears anything.
+    pub(crate) fn request(&mut self, key: &[u8]) -> bool {
+        let commands = [
+            ("stats.clear.knet", "stats.knet."),
+            ("stats.clear.ipc", "stats.ipcs."),
+            ("stats.clear.totem", "stats.srp."),
+            ("stats.clear.schedmiss", "stats.schedmiss."),
+            ("stats.clear.all", "stats."),
+        ];
+        let found = commands
+            .iter()
+            .find(|(command, _)| key.starts_with(command.as_bytes()));
+        self.requested.extend(found.map(|(_, prefix)| *prefix));
+        found.is_some()
+    }
+
+    /// How many of a node's scheduling misses are cleared.
+    pub(crate) fn misses(&mut self, all: usize) -> usize {
+        if self
+            .requested
+            .iter()
+            .any(|prefix| "stats.schedmiss.".starts_with(prefix))
+        {
+            self.misses = all;
+        }
+        self.misses
+    }
+
+    pub(crate) fn subtract_from(&mut self, keys: &mut Statistics) {
+        let requested = std::mem::take(&mut self.requested);
+        self.counts.retain(|key, _| keys.contains_key(key));
+        for (key, value) in keys {
+            let is_requested = requested
+                .iter()
+                .any(|prefix| key.starts_with(prefix.as_bytes()));
+            let mut rest = |count: u64| {
+                if is_requested {
+                    self.counts.insert(key.clone(), count);
+                }
+                count.saturating_sub(self.counts.get(key).copied().unwrap_or(0))
+            };
+            match value {
+                Value::U64(count)
+                    if !key.ends_with(b".active") && !key.ends_with(b".timestamp") =>
+                {
+                    *count = rest(*count)
+                }
+                Value::U32(count) if key.ends_with(b"_count") => {
+                    *count = rest((*count).into()) as u32
+                }
+                _ => {}
+            }
+        }
     }
 }

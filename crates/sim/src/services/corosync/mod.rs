@@ -1,10 +1,12 @@
 //! The entry points of one node's services: start and stop, timers, and clients.
 
 mod effects;
+mod keys;
 mod ring;
 
+pub(crate) use keys::FORCE_GATHER;
+
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_engine::{ClientId, Compat, ConfigError, Engine, Input, Timer};
@@ -15,7 +17,6 @@ use super::cpg;
 use super::output::OutputKind;
 use super::process::{Deferred, Process, slot};
 use super::state::{Exit, NodeState, Outbox, Services};
-use crate::config::Value;
 use crate::log::{LogEvent, format};
 use crate::node::Node;
 use crate::synchrony::Checker;
@@ -109,7 +110,10 @@ impl Corosync<'_> {
 
     pub(crate) fn pause(&mut self) {
         self.record(LogEvent::Paused);
-        self.state.process.paused = Some(Deferred::default());
+        self.state.process.paused = Some(Deferred {
+            since: self.timeline.now(),
+            ..Deferred::default()
+        });
         self.publish(OutputKind::Paused(true));
     }
 
@@ -121,6 +125,13 @@ impl Corosync<'_> {
         self.record(LogEvent::Resumed);
         self.publish(OutputKind::Paused(false));
         let deferred = self.state.process.paused.take().unwrap_or_default();
+        let (now, token) = (self.timeline.now(), self.state.config.config.timing().token);
+        if now - deferred.since > token * 4 / 5 {
+            self.state
+                .process
+                .scheduling_misses
+                .push((now, now - deferred.since));
+        }
         deferred
             .inputs
             .into_iter()
@@ -192,29 +203,5 @@ impl Corosync<'_> {
         } else {
             self.with_cpg(|cpg, outbox| cpg.disconnect(client, outbox));
         }
-    }
-
-    /// Sets or removes a key of the configuration. Fails if its name is invalid.
-    pub(crate) fn set_key(&mut self, key: &str, value: Option<Value>) -> Result<(), String> {
-        let is_cancel_key = key == "quorum.cancel_wait_for_all";
-        let cancels = is_cancel_key && value == Some(Value::U8(1));
-        let keys = Arc::make_mut(&mut self.state.config.keys);
-        match value.clone() {
-            Some(_) if cancels => drop(keys.set(key, Value::U8(0))),
-            Some(value) => drop(keys.set(key, value)?),
-            None => drop(keys.remove(key)),
-        }
-        self.record(LogEvent::Key {
-            key: key.to_owned(),
-            value: value.as_ref().map(Value::to_string),
-        });
-        self.publish_key(key.to_owned(), value);
-        if cancels {
-            self.publish_key(key.to_owned(), Some(Value::U8(0)));
-            self.handle(Input::CancelWaitForAll);
-        } else if !is_cancel_key && (key.starts_with("quorum.") || key.starts_with("nodelist.")) {
-            self.handle(Input::Reload(Box::new(self.state.config.quorum())));
-        }
-        Ok(())
     }
 }

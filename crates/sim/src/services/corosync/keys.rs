@@ -1,0 +1,60 @@
+//! The cmap keys on which corosync acts when they are set.
+
+use std::sync::Arc;
+
+use quorate_engine::Input;
+
+use super::Corosync;
+use crate::config::Value;
+use crate::log::LogEvent;
+
+const CANCEL_WAIT_FOR_ALL: &str = "quorum.cancel_wait_for_all";
+pub(crate) const FORCE_GATHER: &str = "runtime.force_gather";
+
+impl Corosync<'_> {
+    /// Sets or removes a key of the configuration. Fails if its name is invalid.
+    pub(crate) fn set_key(&mut self, key: &str, value: Option<Value>) -> Result<(), String> {
+        // A command resets its key.
+        let reset = match key {
+            CANCEL_WAIT_FOR_ALL if value == Some(Value::U8(1)) => Some(Value::U8(0)),
+            FORCE_GATHER if value != Some(Value::from("no")) => Some(Value::from("no")),
+            _ => None,
+        };
+        let keys = Arc::make_mut(&mut self.state.config.keys);
+        match reset.clone().or(value.clone()) {
+            Some(value) => drop(keys.set(key, value)?),
+            None => drop(keys.remove(key)),
+        }
+        self.record(LogEvent::Key {
+            key: key.to_owned(),
+            value: value.as_ref().map(Value::to_string),
+        });
+        self.publish_key(key.to_owned(), value);
+        let is_command = reset.is_some();
+        if is_command {
+            self.publish_key(key.to_owned(), reset);
+        }
+        match key {
+            CANCEL_WAIT_FOR_ALL if is_command => self.handle(Input::CancelWaitForAll),
+            CANCEL_WAIT_FOR_ALL => {}
+            FORCE_GATHER if is_command => {
+                self.log("error", "Forcing into GATHER state".to_owned());
+                self.outbox.is_gather_forced = true;
+            }
+            _ if key.starts_with("totem.") => self.read_totem_keys(),
+            _ if key.starts_with("quorum.") || key.starts_with("nodelist.") => {
+                self.handle(Input::Reload(Box::new(self.state.config.quorum())));
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn read_totem_keys(&mut self) {
+        let running = &mut self.state.config;
+        let changed = Arc::make_mut(&mut running.config).set_totem_parameters(&running.keys);
+        for (key, value) in changed {
+            self.publish_key(key, Some(value));
+        }
+    }
+}
