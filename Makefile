@@ -279,6 +279,7 @@ advisories: cargo-deny ## look for published vulnerabilities of the dependencies
 test-programs: all
 	$(MAKE) clients PROFILE=dev BUILD=$(BUILD)/debug
 	$(call build_crate,examples/rust)
+	$(call build_crate,tests/sim/virtual_time/runtimes/tokio)
 	! pkg-config --exists libcfg libcmap libcpg libquorum libvotequorum || \
 		$(call build_crate,tests/votequorum/rust-corosync)
 

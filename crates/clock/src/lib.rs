@@ -8,7 +8,7 @@
 //! **Decision.** The cluster's directory has two files. Programs map [`PAGE`], which contains the [time](ClockPage),
 //! read-only. [`SOCKET`] accepts a connection for each wait: the program sends a [`Request`] with the deadline, and
 //! blocks without a timeout until this connection or what it waits for is ready. The simulation writes a byte
-//! when virtual time has reached the deadline. Timers, which outlive the call that starts them, use the same messages.
+//! when virtual time has reached the deadline. [Timers](timers), which outlive the call that starts them, have other messages.
 //!
 //! **Consequence.** The kernel closes the connection when the thread leaves the wait or the process exits, so that
 //! nothing has to be cleaned up, and it attests the process (`SO_PEERCRED`). A program has an additional descriptor only
@@ -18,6 +18,7 @@
 #![forbid(unsafe_code)]
 
 pub mod programs;
+pub mod timers;
 
 use core::sync::atomic::{AtomicU64, Ordering};
 
@@ -26,6 +27,10 @@ pub const PAGE: &str = "clock";
 
 /// The name of the `SOCK_SEQPACKET` socket that accepts a connection for each wait.
 pub const SOCKET: &str = "timers";
+
+/// The first message of a broker connection to [`SOCKET`], which a program opens before it loses access to the directory.
+/// Each further message has one end of a socket pair as `SCM_RIGHTS`, which the simulation takes as a new connection.
+pub const BROKER: &[u8] = b"broker";
 
 /// The current virtual time.
 ///
@@ -91,14 +96,8 @@ pub enum RequestKind {
     Wait = 1,
     /// Send a byte at the deadline, which the thread polls for every [`SLICE_NS`]. Time stops until it has noticed it.
     SlicedWait = 2,
-    /// Send the `u64` 1 at the deadline and then after each interval, as reading a timerfd returns it. The
-    /// connection is the program's descriptor. A further request on it replaces this one.
-    TimerFd = 3,
-    /// Send a signal to the process at the deadline and then after each interval, until the process exits or sets the
-    /// timer again. The connection is closed at once.
-    Signal = 4,
     /// As [`Self::SlicedWait`], for a thread that would read the clock or poll in a loop instead of waiting.
-    BusyWait = 5,
+    BusyWait = 3,
 }
 
 /// The deadline of a timer that is not running.
@@ -114,29 +113,20 @@ pub struct Request {
     pub kind: RequestKind,
     /// The id of the thread, in its own PID namespace.
     pub thread: u32,
-    /// When the wait ends, or the timer expires first.
+    /// When the wait ends.
     pub deadline: u64,
-    /// The interval of a periodic timer, or 0.
-    pub interval: u64,
-    /// The number of a [`RequestKind::Signal`] timer among those of the process.
-    pub timer: u32,
-    /// Its signal.
-    pub signal: u32,
 }
 
 impl Request {
     /// The size of a message.
-    pub const LEN: usize = 32;
+    pub const LEN: usize = 16;
 
     /// The message.
     #[must_use]
     pub fn to_bytes(self) -> [u8; Self::LEN] {
-        let pair = |low: u32, high: u32| u64::from(low) | u64::from(high) << 32;
         let words = [
-            pair(self.kind as u32, self.thread),
+            self.kind as u64 | u64::from(self.thread) << 32,
             self.deadline,
-            self.interval,
-            pair(self.timer, self.signal),
         ];
         let mut bytes = [0; Self::LEN];
         for (slot, word) in bytes.chunks_exact_mut(8).zip(words) {
@@ -150,21 +140,16 @@ impl Request {
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         let bytes: &[u8; Self::LEN] = bytes.try_into().ok()?;
         let word = |at: usize| Some(u64::from_le_bytes(bytes.get(at..at + 8)?.try_into().ok()?));
-        let (start, end) = (word(0)?, word(24)?);
+        let start = word(0)?;
         Some(Self {
             kind: match start as u32 {
                 1 => RequestKind::Wait,
                 2 => RequestKind::SlicedWait,
-                3 => RequestKind::TimerFd,
-                4 => RequestKind::Signal,
-                5 => RequestKind::BusyWait,
+                3 => RequestKind::BusyWait,
                 _ => return None,
             },
             thread: (start >> 32) as u32,
             deadline: word(8)?,
-            interval: word(16)?,
-            timer: end as u32,
-            signal: (end >> 32) as u32,
         })
     }
 }
@@ -179,9 +164,6 @@ mod tests {
             kind: RequestKind::SlicedWait,
             thread: 7,
             deadline: u64::MAX - 1,
-            interval: 5,
-            timer: 3,
-            signal: 14,
         };
         assert_eq!(Request::from_bytes(&request.to_bytes()), Some(request));
         assert_eq!(Request::from_bytes(&[0; Request::LEN]), None);

@@ -128,7 +128,22 @@ impl Driver<'_> {
             // The time that it took to find out has passed for the program.
             self.anchor = (since, self.cluster().now());
         }
-        deadlines
+        match deadlines {
+            Deadlines::Known => self.kernel_timers(self.cluster().now()),
+            other => other,
+        }
+    }
+
+    /// Whether a timer of the kernel may expire before this time.
+    fn kernel_timers(&mut self, until: Duration) -> Deadlines {
+        let times = [self.cluster().now(), until];
+        match self.clock.as_ref().filter(|_| self.pace() == Pace::Idle) {
+            Some(clock) => {
+                self.real_timers
+                    .deadlines(self.idle.blocked_processes(), &clock.timers, times)
+            }
+            None => Deadlines::Known,
+        }
     }
 
     /// Advances virtual time until a program may react, if all but the processes `except` are blocked, but not beyond
@@ -199,6 +214,10 @@ impl Driver<'_> {
                 return Ok(Some(timeout));
             }
             let next = self.next();
+            let until = next.map_or(Duration::MAX, |(at, _)| at);
+            if until > now && !matches!(self.kernel_timers(until), Deadlines::Known) {
+                break;
+            }
             if let Some(limit) = limit.filter(|&limit| next.is_none_or(|(at, _)| at > limit)) {
                 self.apply(|cluster, _| cluster.run_until(limit))?;
                 break;

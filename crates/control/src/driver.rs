@@ -18,6 +18,7 @@ use crate::idle_detector::IdleDetector;
 use crate::process;
 use crate::programs::NodePrograms;
 use crate::real_time::RealTimeNotice;
+use crate::real_timers::RealTimers;
 use crate::settle::Settling;
 use crate::stall::Stall;
 use crate::virtual_clock::{Activity, VirtualClock};
@@ -70,6 +71,7 @@ pub struct Driver<'a> {
     /// The number of the player's checks that the log has.
     checks_logged: usize,
     pub(crate) idle: IdleDetector,
+    pub(crate) real_timers: RealTimers,
     /// The clock of the programs, unless they run in real time.
     pub(crate) clock: Option<VirtualClock>,
     pub(crate) settling: Settling,
@@ -146,6 +148,7 @@ impl<'a> Driver<'a> {
             log_error: None,
             checks_logged: 0,
             idle: IdleDetector::new(),
+            real_timers: RealTimers::default(),
             clock,
             settling: Settling::new(scenario.settle),
             stall: Stall::default(),

@@ -269,6 +269,19 @@ impl IdleDetector {
         Some(unchanged && self.processes.len() == before)
     }
 
+    /// The processes that [`Self::is_blocked`] has found blocked, each with a moment after it last ran.
+    pub(crate) fn blocked_processes(&self) -> impl Iterator<Item = (u32, Instant)> {
+        self.processes.iter().filter_map(|(&id, process)| {
+            let threads = process.threads.values();
+            Some((
+                id,
+                threads
+                    .map(|watched| watched.thread.blocked_since())
+                    .max()?,
+            ))
+        })
+    }
+
     /// A program has registered or ended a wait, so the next unknown deadline is another one.
     pub(crate) fn waits_changed(&mut self) {
         self.unknown_since = None;

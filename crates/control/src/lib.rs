@@ -23,9 +23,10 @@
 //!
 //! A change of the cluster is a step of a scenario (`kill = 3`), checked by the same code against the
 //! cluster's current state ([`quorate_scenario::Operation`]).
-#![forbid(unsafe_code)]
+#![deny(unsafe_code)]
 
 mod advance;
+mod broker;
 mod client;
 mod cluster_name;
 mod connector;
@@ -39,13 +40,16 @@ pub mod process;
 mod programs;
 mod protocol;
 mod real_time;
+mod real_timers;
 mod real_wait;
 mod requests;
 mod server;
 mod settle;
 mod stall;
+mod sys;
 mod test_cluster;
 mod thread_state;
+mod timers;
 mod virtual_clock;
 mod waiting;
 

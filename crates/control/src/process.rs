@@ -109,9 +109,42 @@ pub fn run_dir_of(process: u32) -> Option<PathBuf> {
 }
 
 fn parent_of(process: u32) -> Option<u32> {
-    let status = read(process, process, "status")?;
-    let parent = status.lines().find_map(|line| line.strip_prefix("PPid:"))?;
-    parent.trim().parse().ok().filter(|parent| *parent > 0)
+    status(process, process, "PPid")?
+        .parse()
+        .ok()
+        .filter(|parent| *parent > 0)
+}
+
+/// A field of a thread's file `status`.
+pub(crate) fn status(process: u32, thread: u32, field: &str) -> Option<String> {
+    // The name of a thread need not be text.
+    let status = fs::read(format!("/proc/{process}/task/{thread}/status")).ok()?;
+    let status = String::from_utf8_lossy(&status);
+    let value = status
+        .lines()
+        .find_map(|line| line.strip_prefix(field)?.strip_prefix(':'))?;
+    Some(value.trim().to_owned())
+}
+
+/// Whether a signal is in a set of a thread's file `status`, such as `SigPnd`.
+pub(crate) fn has_signal(process: u32, thread: u32, set: &str, signal: u32) -> bool {
+    let set = status(process, thread, set).and_then(|set| u64::from_str_radix(&set, 16).ok());
+    set.and_then(|set| set.checked_shr(signal.checked_sub(1)?))
+        .is_some_and(|set| set & 1 == 1)
+}
+
+/// What `gettid` returns in a thread, which may be in another PID namespace.
+pub(crate) fn own_id(process: u32, thread: u32) -> u32 {
+    status(process, thread, "NSpid")
+        .and_then(|all| ids(&all).pop())
+        .unwrap_or(thread)
+}
+
+/// The reverse of [`own_id`].
+pub(crate) fn thread_with_own_id(process: u32, id: u32) -> Option<u32> {
+    threads(process)
+        .into_iter()
+        .find(|&thread| own_id(process, thread) == id)
 }
 
 /// The threads of a process, none if it has ended.

@@ -2,8 +2,11 @@
 
 use std::fs;
 
+use quorate_clock::PAGE;
+
 use crate::idle_detector::RealTimeProgram;
 use crate::process::{self, run_dir_of};
+use crate::sys::after_each;
 
 /// The library that makes programs run in virtual time.
 const PRELOAD: &str = "libquorate_preload.so";
@@ -21,6 +24,11 @@ pub struct RealTimeNotice {
 pub(crate) fn notice(program: RealTimeProgram) -> RealTimeNotice {
     let (RealTimeProgram::Waits { process, .. } | RealTimeProgram::Computes { process }) = program;
     let what = match program {
+        RealTimeProgram::Waits { .. } if is_go(process) => {
+            "is a Go program, whose runtime makes its own system calls: time.Now, time.Sleep, timers and the deadlines of \
+             contexts use real time"
+                .to_owned()
+        }
         RealTimeProgram::Waits { call, .. } => {
             let call = call.map_or(String::new(), |call| format!(", by {call}"));
             let reason = reason(process);
@@ -43,8 +51,29 @@ pub(crate) fn message(RealTimeNotice { program, what }: &RealTimeNotice, process
     )
 }
 
+/// Whether a process's program has the build information that Go's linker writes.
+fn is_go(process: u32) -> bool {
+    let file = fs::read(format!("/proc/{process}/exe")).unwrap_or_default();
+    // The size of a pointer follows.
+    after_each(&file, b"\xff Go buildinf:").any(|rest| matches!(rest.first(), Some(4 | 8)))
+}
+
+/// Whether a process has another user than this one.
+fn has_other_user(process: u32) -> bool {
+    let user =
+        process::status(process, process, "Uid").and_then(|users| process::ids(&users).pop());
+    user.is_some_and(|user| user != rustix::process::geteuid().as_raw())
+}
+
 fn reason(process: u32) -> &'static str {
     match fs::read_to_string(format!("/proc/{process}/maps")) {
+        Ok(maps)
+            if maps.contains(PRELOAD)
+                && !maps.contains(&format!("/{PAGE}\n"))
+                && has_other_user(process) =>
+        {
+            "its user has no access to the cluster without --allow-users"
+        }
         Ok(maps) if maps.contains(PRELOAD) => "this call is not known to libquorate_preload.so",
         Ok(maps) if !maps.contains("/ld") => "it is statically linked",
         Ok(_) => "it was started without libquorate_preload.so",

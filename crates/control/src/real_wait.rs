@@ -4,9 +4,12 @@
 //! program that the library does not reach, or in a function that it does not interpose.
 
 use std::fs;
+use std::os::fd::{AsFd as _, OwnedFd};
 
 use rustix::net::sockopt::{self, socket_timeout};
 use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
+
+use crate::sys::has_read_timeout;
 
 /// How a system call has its timeout.
 #[derive(Clone, Copy)]
@@ -15,9 +18,27 @@ enum Timeout {
     Milliseconds,
     /// A pointer; null for none.
     Pointer,
+    /// Any request that it waits for may be a timeout.
+    Hidden,
 }
 
-use Timeout::{Milliseconds, Pointer};
+use Timeout::{Hidden, Milliseconds, Pointer};
+
+/// The numbers of calls that the crate `libc` lacks.
+const SYS_FUTEX_WAIT: i64 = 455;
+#[cfg(not(target_arch = "aarch64"))]
+const SYS_SENDFILE: i64 = libc::SYS_sendfile;
+#[cfg(target_arch = "aarch64")]
+const SYS_SENDFILE: i64 = 71;
+const SYS_IO_PGETEVENTS: i64 = if cfg!(target_arch = "x86_64") {
+    333
+} else if cfg!(target_arch = "powerpc64") {
+    388
+} else if cfg!(target_arch = "s390x") {
+    382
+} else {
+    292
+};
 
 /// System calls, with the position of the timeout among their arguments.
 const CALLS: &[(i64, &str, usize, Timeout)] = &[
@@ -42,18 +63,28 @@ const CALLS: &[(i64, &str, usize, Timeout)] = &[
     (libc::SYS_mq_timedreceive, "mq_timedreceive", 4, Pointer),
     (libc::SYS_mq_timedsend, "mq_timedsend", 4, Pointer),
     (libc::SYS_io_getevents, "io_getevents", 4, Pointer),
-    (libc::SYS_recvmmsg, "recvmmsg", 4, Pointer),
+    (SYS_IO_PGETEVENTS, "io_pgetevents", 4, Pointer),
+    (SYS_FUTEX_WAIT, "futex_wait", 4, Pointer),
+    (libc::SYS_io_uring_enter, "io_uring_enter", 0, Hidden),
 ];
 
-/// System calls whose first argument is a descriptor, which may be a socket with a timeout.
+/// System calls whose first argument is a descriptor, which may be a socket or a terminal with a timeout.
 const SOCKET_CALLS: &[(i64, &str, sockopt::Timeout)] = &[
     (libc::SYS_read, "read", sockopt::Timeout::Recv),
+    (libc::SYS_readv, "readv", sockopt::Timeout::Recv),
+    (libc::SYS_preadv2, "preadv2", sockopt::Timeout::Recv),
+    (libc::SYS_splice, "splice", sockopt::Timeout::Recv),
+    (libc::SYS_recvmmsg, "recvmmsg", sockopt::Timeout::Recv),
     (libc::SYS_recvfrom, "recv", sockopt::Timeout::Recv),
     (libc::SYS_recvmsg, "recvmsg", sockopt::Timeout::Recv),
     #[cfg(not(target_arch = "s390x"))]
     (libc::SYS_accept, "accept", sockopt::Timeout::Recv),
     (libc::SYS_accept4, "accept", sockopt::Timeout::Recv),
     (libc::SYS_write, "write", sockopt::Timeout::Send),
+    (libc::SYS_writev, "writev", sockopt::Timeout::Send),
+    (libc::SYS_pwritev2, "pwritev2", sockopt::Timeout::Send),
+    (SYS_SENDFILE, "sendfile", sockopt::Timeout::Send),
+    (libc::SYS_sendmmsg, "sendmmsg", sockopt::Timeout::Send),
     (libc::SYS_sendto, "send", sockopt::Timeout::Send),
     (libc::SYS_sendmsg, "sendmsg", sockopt::Timeout::Send),
     (libc::SYS_connect, "connect", sockopt::Timeout::Send),
@@ -73,23 +104,31 @@ pub(crate) fn timed_call(process: u32, syscall: &str) -> Option<&'static str> {
     let is_timed = match timeout {
         Milliseconds => argument as i32 > 0,
         Pointer => argument != 0,
+        Hidden => true,
     };
     is_timed.then_some(name)
 }
 
-/// Whether a process's descriptor is a socket with a timeout, or a timerfd of the kernel.
+/// Whether a process's descriptor is a socket or a terminal with a timeout.
 fn has_timeout(process: u32, descriptor: i32, timeout: sockopt::Timeout) -> bool {
     let link = fs::read_link(format!("/proc/{process}/fd/{descriptor}"));
     let kind = link.unwrap_or_default();
     let kind = kind.to_string_lossy();
-    if !kind.starts_with("socket:") {
-        return kind == "anon_inode:[timerfd]";
+    let copy = || copy_of(process, descriptor);
+    if kind.starts_with("socket:") {
+        return copy().is_some_and(|socket| matches!(socket_timeout(socket, timeout), Ok(Some(_))));
     }
-    let socket = Pid::from_raw(process as i32).and_then(|process| {
-        let process = pidfd_open(process, PidfdFlags::empty()).ok()?;
-        pidfd_getfd(process, descriptor, PidfdGetfdFlags::empty()).ok()
-    });
-    socket.is_some_and(|socket| matches!(socket_timeout(socket, timeout), Ok(Some(_))))
+    let is_terminal = ["/dev/pts/", "/dev/tty", "/dev/console"]
+        .iter()
+        .any(|start| kind.starts_with(start));
+    is_terminal
+        && timeout == sockopt::Timeout::Recv
+        && copy().is_some_and(|terminal| has_read_timeout(terminal.as_fd()))
+}
+
+fn copy_of(process: u32, descriptor: i32) -> Option<OwnedFd> {
+    let process = pidfd_open(Pid::from_raw(process as i32)?, PidfdFlags::empty()).ok()?;
+    pidfd_getfd(process, descriptor, PidfdGetfdFlags::empty()).ok()
 }
 
 #[cfg(test)]

@@ -5,12 +5,12 @@
 //! lacks on a run queue. The kernel shows the `wchan` only to processes that may trace this one: the threads of
 //! other processes count as blocked after [`UNTRACEABLE_GRACE`] in state S.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::time::{Duration, Instant};
 
-use crate::process::ids;
+use crate::process::{ids, own_id};
 use crate::real_wait::timed_call;
 
 /// How long a thread must sleep to count as blocked if it cannot be examined exactly.
@@ -159,12 +159,7 @@ impl Thread {
     /// What `gettid` returns in it.
     pub(crate) fn own_id(&mut self) -> u32 {
         let (process, id) = (self.process, self.id);
-        *self.own_id.get_or_insert_with(|| {
-            let status = fs::read(format!("/proc/{process}/task/{id}/status")).unwrap_or_default();
-            let status = String::from_utf8_lossy(&status);
-            let all = status.lines().find_map(|line| line.strip_prefix("NSpid:"));
-            all.and_then(|all| ids(all).pop()).unwrap_or(id)
-        })
+        *self.own_id.get_or_insert_with(|| own_id(process, id))
     }
 
     /// The CPU time that it had used at the last examination; 0 if the kernel does not count it.

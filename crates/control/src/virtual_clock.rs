@@ -10,7 +10,7 @@ use std::os::unix::fs::{FileExt as _, PermissionsExt as _};
 use std::path::Path;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use quorate_clock::{ClockPage, NEVER, PAGE, Request, RequestKind, SOCKET};
+use quorate_clock::{BROKER, ClockPage, NEVER, PAGE, Request, RequestKind, SOCKET, timers};
 use quorate_random::Rng;
 use rustix::event::epoll::{self, CreateFlags, Event, EventData, EventFlags};
 use rustix::io::Errno;
@@ -19,11 +19,11 @@ use rustix::net::{
     AddressFamily, RecvFlags, SendFlags, SocketAddrUnix, SocketFlags, SocketType, accept_with,
     bind, listen, recv, send, socket_with,
 };
-use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 use rustix::time::{ClockId, clock_gettime};
 
 use crate::idle_detector::Registered;
-use crate::process;
+use crate::timers::Timers;
+use crate::{broker, process};
 
 /// Waits that the kernel keeps until they are accepted.
 const BACKLOG: i32 = 4096;
@@ -34,8 +34,12 @@ const SEEDED_UPTIME: Duration = Duration::from_secs(1000);
 /// The number of busy waits, of a millisecond each, after which a program is reported.
 const BUSY_WAITS: u32 = 1000;
 
-/// Identifies a wait; never reused. 0 is the listening socket.
+/// Identifies a connection; never reused.
 type WaitId = u64;
+
+/// The other keys of the poller.
+const LISTENER: WaitId = 0;
+const TIMERS: WaitId = WaitId::MAX;
 
 /// The position of a wait: its deadline, then what does not depend on the order of arrival.
 type Position = (u64, u32, u32, WaitId);
@@ -46,9 +50,11 @@ pub(crate) struct VirtualClock {
     page: File,
     time: Duration,
     listener: OwnedFd,
-    /// Polls the listener and all waits.
+    /// Polls the listener, the timers and all connections.
     poller: OwnedFd,
     waits: BTreeMap<WaitId, Wait>,
+    brokers: BTreeMap<WaitId, OwnedFd>,
+    pub(crate) timers: Timers,
     /// Waits whose deadline has not been reached.
     order: BTreeSet<Position>,
     /// Chooses among equal deadlines in a seeded run.
@@ -73,10 +79,10 @@ pub struct Activity {
     pub waits_until: Option<Duration>,
 }
 
-/// A wait or a timer.
+/// A wait, or a connection whose first message has not arrived.
 #[derive(Debug)]
 struct Wait {
-    /// The connection to the program, or the process of a timer that sends a signal. Readable when it has ended.
+    /// The connection to the program. Readable when it has ended.
     fd: OwnedFd,
     process: u32,
     /// Present when the program has sent it.
@@ -142,13 +148,27 @@ impl VirtualClock {
         fs::set_permissions(directory.join(SOCKET), Permissions::from_mode(0o666))?;
         listen(&listener, BACKLOG)?;
         let poller = epoll::create(CreateFlags::CLOEXEC)?;
-        epoll::add(&poller, &listener, EventData::new_u64(0), EventFlags::IN)?;
+        epoll::add(
+            &poller,
+            &listener,
+            EventData::new_u64(LISTENER),
+            EventFlags::IN,
+        )?;
+        let timers = Timers::new()?;
+        epoll::add(
+            &poller,
+            timers.fd(),
+            EventData::new_u64(TIMERS),
+            EventFlags::IN,
+        )?;
         Ok(Self {
             page: file,
             time: now,
             listener,
             poller,
             waits: BTreeMap::new(),
+            brokers: BTreeMap::new(),
+            timers,
             order: BTreeSet::new(),
             rng: seed.map(|seed| Rng::new(seed ^ u64::from_be_bytes(*b"timeouts"))),
             batches,
@@ -186,7 +206,7 @@ impl VirtualClock {
         count().map(|()| result)
     }
 
-    /// Accepts new waits and removes those that have ended. Returns whether there were any.
+    /// Accepts new waits, removes those that have ended, and serves timers. Returns whether anything has changed.
     pub(crate) fn serve(&mut self) -> io::Result<bool> {
         let mut anything = false;
         loop {
@@ -196,7 +216,7 @@ impl VirtualClock {
             }; 32];
             let at_once = rustix::event::Timespec::default();
             let count = match epoll::wait(&self.poller, &mut events[..], Some(&at_once)) {
-                Ok(0) => return Ok(anything),
+                Ok(0) => return Ok(self.timers.refresh(nanoseconds(self.time)) || anything),
                 Ok(count) => count,
                 Err(Errno::INTR) => continue,
                 Err(error) => return Err(error.into()),
@@ -204,8 +224,14 @@ impl VirtualClock {
             anything = true;
             for event in &events[..count] {
                 match event.data.u64() {
-                    0 => self.accept()?,
-                    id => self.receive(id),
+                    LISTENER => self.accept()?,
+                    TIMERS => self.timers.remove_ended()?,
+                    id => match self.brokers.get(&id).map(broker::receive) {
+                        None => self.receive(id)?,
+                        Some(Ok(connection)) => self.adopt(connection)?,
+                        Some(Err(Errno::AGAIN | Errno::INTR)) => {}
+                        Some(Err(_)) => drop(self.brokers.remove(&id)),
+                    },
                 }
             }
         }
@@ -213,11 +239,14 @@ impl VirtualClock {
 
     fn accept(&mut self) -> io::Result<()> {
         let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;
-        let connection = match accept_with(&self.listener, flags) {
-            Ok(connection) => connection,
-            Err(Errno::AGAIN | Errno::INTR | Errno::CONNABORTED) => return Ok(()),
-            Err(error) => return Err(error.into()),
-        };
+        match accept_with(&self.listener, flags) {
+            Ok(connection) => self.adopt(connection),
+            Err(Errno::AGAIN | Errno::INTR | Errno::CONNABORTED) => Ok(()),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    fn adopt(&mut self, connection: OwnedFd) -> io::Result<()> {
         let process = socket_peercred(&connection)?.pid.as_raw_nonzero().get();
         self.last += 1;
         let id = self.last;
@@ -233,42 +262,41 @@ impl VirtualClock {
             request: None,
         };
         self.waits.insert(id, wait);
-        self.receive(id);
+        self.receive(id)
+    }
+
+    /// Reads the first message of a connection, or removes a wait that has ended.
+    fn receive(&mut self, id: WaitId) -> io::Result<()> {
+        let Some(wait) = self.waits.get(&id) else {
+            return Ok(());
+        };
+        // Longer messages are malformed.
+        let mut bytes = [0; timers::LEN + 1];
+        let message = match recv(&wait.fd, &mut bytes, RecvFlags::empty()) {
+            Err(Errno::AGAIN | Errno::INTR) => return Ok(()),
+            Ok((count, _)) if wait.request.is_none() => &bytes[..count],
+            _ => &[],
+        };
+        if let Some(request) = Request::from_bytes(message) {
+            self.schedule(id, request);
+            return Ok(());
+        }
+        match (self.remove(id), timers::Request::from_bytes(message)) {
+            (Some(Wait { fd, process, .. }), Some(request)) => {
+                epoll::delete(&self.poller, &fd)?;
+                self.timers
+                    .answer(fd, process, request, nanoseconds(self.time))?;
+            }
+            (Some(Wait { fd, .. }), None) if message == BROKER => drop(self.brokers.insert(id, fd)),
+            _ => {}
+        }
         Ok(())
     }
 
-    /// Reads the request of a wait, or removes it if it has ended.
-    fn receive(&mut self, id: WaitId) {
-        let Some(wait) = self.waits.get(&id) else {
-            return;
-        };
-        let kind = wait.request.map(|request| request.kind);
-        // Longer messages are malformed.
-        let mut bytes = [0; Request::LEN + 1];
-        let received = match kind {
-            Some(RequestKind::Signal) => None,
-            _ => match recv(&wait.fd, &mut bytes, RecvFlags::empty()) {
-                Err(Errno::AGAIN | Errno::INTR) => return,
-                Err(_) => None,
-                Ok((_, count)) => Request::from_bytes(&bytes[..count]),
-            },
-        };
-        let is_valid = |request: &Request| kind.is_none_or(|kind| kind == request.kind);
-        match received.filter(is_valid) {
-            None => self.remove(id),
-            Some(request) if request.kind == RequestKind::Signal => self.set_signal(id, request),
-            Some(request) => self.schedule(id, request),
-        }
-    }
-
-    /// Replaces the request of a wait.
     fn schedule(&mut self, id: WaitId, request: Request) {
         let Some(wait) = self.waits.get_mut(&id) else {
             return;
         };
-        if let Some(old) = wait.position(id) {
-            self.order.remove(&old);
-        }
         wait.request = Some(request);
         if request.kind == RequestKind::BusyWait {
             *self.busy_waits.entry(wait.process).or_default() += 1;
@@ -284,45 +312,12 @@ impl VirtualClock {
         }
     }
 
-    /// Replaces a process's timer by that of the request which this connection has sent.
-    fn set_signal(&mut self, id: WaitId, request: Request) {
-        let Some(Wait { process, .. }) = self.waits.remove(&id) else {
-            return;
-        };
-        let is_old = |(_, wait): &(&WaitId, &Wait)| {
-            let is_signal =
-                |old: Request| old.kind == RequestKind::Signal && old.timer == request.timer;
-            wait.process == process && wait.request.is_some_and(is_signal)
-        };
-        if let Some(old) = self.waits.iter().find(is_old).map(|(id, _)| *id) {
-            self.remove(old);
+    fn remove(&mut self, id: WaitId) -> Option<Wait> {
+        let wait = self.waits.remove(&id)?;
+        if let Some(position) = wait.position(id) {
+            self.order.remove(&position);
         }
-        // A process that has exited has no timers.
-        let Some(Ok(fd)) =
-            Pid::from_raw(process as i32).map(|pid| pidfd_open(pid, PidfdFlags::empty()))
-        else {
-            return;
-        };
-        let watched = epoll::add(&self.poller, &fd, EventData::new_u64(id), EventFlags::IN);
-        if watched.is_ok() && request.deadline != NEVER {
-            self.waits.insert(
-                id,
-                Wait {
-                    fd,
-                    process,
-                    request: None,
-                },
-            );
-            self.schedule(id, request);
-        }
-    }
-
-    fn remove(&mut self, id: WaitId) {
-        if let Some(wait) = self.waits.remove(&id) {
-            if let Some(position) = wait.position(id) {
-                self.order.remove(&position);
-            }
-        }
+        Some(wait)
     }
 
     /// A process that has waited for a second without blocking.
@@ -333,65 +328,42 @@ impl VirtualClock {
         Some(process)
     }
 
-    /// The earliest deadline of a wait.
+    /// The earliest deadline of a wait or a timer.
     pub(crate) fn next_deadline(&self) -> Option<Duration> {
-        let (deadline, ..) = self.order.first()?;
-        Some(Duration::from_nanos(*deadline))
+        self.earliest().map(Duration::from_nanos)
     }
 
-    /// Ends the first wait whose deadline has been reached. Only one, since two programs that are woken together would
-    /// run in any order. Returns its process.
+    fn earliest(&self) -> Option<u64> {
+        let wait = self.order.first().map(|position| position.0);
+        wait.into_iter().chain(self.timers.next_deadline()).min()
+    }
+
+    /// Ends the first wait or timer whose deadline has been reached. Only one, since two programs that are woken together
+    /// would run in any order. Returns its process.
     pub(crate) fn wake_next(&mut self) -> Option<u32> {
-        let first = self.order.first()?.0;
-        if first > nanoseconds(self.time) {
-            return None;
+        let now = nanoseconds(self.time);
+        let first = self.earliest().filter(|first| *first <= now)?;
+        // A thread sets its timer before it waits, so that in real time the timer is a little earlier.
+        if self.timers.next_deadline() == Some(first) {
+            return self.timers.expire_next(now, self.rng.as_mut());
         }
         let mut equal = self.order.iter().take_while(|other| other.0 == first);
         let rng = self.rng.as_mut();
         let chosen = rng.map_or(0, |rng| rng.below(equal.clone().count()));
-        let position @ (.., id) = *equal.nth(chosen)?;
-        self.order.remove(&position);
-        let wait = self.waits.get(&id)?;
-        let (process, request) = (wait.process, wait.request?);
-        // What fails here has ended meanwhile.
-        match request.kind {
-            // Until a thread that waits in slices has noticed this, its deadline is unknown.
-            RequestKind::Wait | RequestKind::SlicedWait | RequestKind::BusyWait => {
-                let _ = send(&wait.fd, &[1], SendFlags::NOSIGNAL);
-                self.waits.remove(&id);
-            }
-            RequestKind::TimerFd => {
-                let _ = send(&wait.fd, &1_u64.to_ne_bytes(), SendFlags::NOSIGNAL);
-                self.expired(id, request);
-            }
-            RequestKind::Signal => {
-                if let Some(signal) = Signal::from_named_raw(request.signal as i32) {
-                    let _ = pidfd_send_signal(&wait.fd, signal);
-                }
-                self.expired(id, request);
-            }
-        }
-        Some(process)
+        let (.., id) = *equal.nth(chosen)?;
+        let wait = self.remove(id)?;
+        // What fails here has ended meanwhile. Until a thread that waits in slices has noticed this, its deadline is unknown.
+        let _ = send(&wait.fd, &[1], SendFlags::NOSIGNAL);
+        Some(wait.process)
     }
 
-    /// Schedules the next expiration of a timer.
-    fn expired(&mut self, id: WaitId, request: Request) {
-        let deadline = match request.interval {
-            0 => NEVER,
-            interval => request.deadline.saturating_add(interval),
-        };
-        self.schedule(
-            id,
-            Request {
-                deadline,
-                ..request
-            },
-        );
-    }
-
-    /// The processes with a wait, and their threads whose system calls have a timeout nevertheless.
+    /// The processes with a wait or a timer, and their threads whose system calls have a timeout nevertheless.
     pub(crate) fn processes(&self) -> Registered {
-        let mut processes = Registered::new();
+        let mut processes: Registered = self
+            .timers
+            .processes()
+            .map(|process| (process, Vec::new()))
+            .collect();
         for wait in self.waits.values() {
             let in_slices = |request: &Request| {
                 matches!(

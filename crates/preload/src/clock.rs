@@ -12,9 +12,6 @@ use crate::{node_socket, original};
 
 const SECOND: u64 = 1_000_000_000;
 
-/// The year 2001 as a date, or 31 years as an uptime.
-const EARLIEST_DATE: u64 = 1_000_000_000 * SECOND;
-
 /// The simulation's page; null before the first call, [`NO_PAGE`] if there is none.
 static CURRENT: AtomicPtr<ClockPage> = AtomicPtr::new(std::ptr::null_mut());
 
@@ -51,15 +48,6 @@ impl Epoch {
             | libc::CLOCK_REALTIME_ALARM
             | libc::CLOCK_TAI => Some(Self::Unix),
             _ => None,
-        }
-    }
-
-    /// Guesses the epoch of an absolute time, if only the C library or the kernel knows its clock: dates are decades
-    /// later than uptimes.
-    pub(crate) fn of_time(nanoseconds: u64) -> Self {
-        match nanoseconds < EARLIEST_DATE {
-            true => Self::Boot,
-            false => Self::Unix,
         }
     }
 
@@ -103,6 +91,15 @@ impl Clock {
     /// Converts a time of a clock to virtual time.
     pub(crate) fn time_of(self, epoch: Epoch, shown: u64) -> u64 {
         shown.saturating_sub(self.start(epoch))
+    }
+
+    /// Guesses the epoch of an absolute time, if only the C library or the kernel knows its clock: it is the one whose
+    /// current time is nearer.
+    pub(crate) fn epoch_of(self, shown: u64) -> Epoch {
+        match shown.abs_diff(self.read(Epoch::Boot)) < shown.abs_diff(self.read(Epoch::Unix)) {
+            true => Epoch::Boot,
+            false => Epoch::Unix,
+        }
     }
 
     fn start(self, epoch: Epoch) -> u64 {

@@ -1,6 +1,6 @@
 //! `clock_gettime`, `time` and other functions that read a clock.
 
-use libc::{c_int, c_void, clock_t, clockid_t, time_t, timespec, timeval, tms};
+use libc::{c_int, c_void, clock_t, clockid_t, time_t, timespec, timeval, timex, tms};
 
 use crate::clock::{Clock, Epoch, timespec_of, timeval_of};
 use crate::errno::fail;
@@ -14,14 +14,101 @@ const TICK: u64 = 10_000_000;
 const TIME_UTC: c_int = 1;
 
 /// Reads a clock for the program.
-fn read(epoch: Epoch) -> Option<timespec> {
+pub(crate) fn read(epoch: Epoch) -> Option<timespec> {
     let clock = Clock::current()?;
     busy_wait::count(clock);
     Some(timespec_of(clock.read(epoch)))
 }
 
+/// The C library's `struct timeb`.
+#[repr(C)]
+struct Timeb {
+    seconds: time_t,
+    milliseconds: u16,
+    zone: [i16; 2],
+}
+
+/// Replaces the time that `adjtimex` has returned with this result, and returns that.
+///
+/// # Safety
+///
+/// `state` is valid if the call has succeeded.
+unsafe fn after_adjtimex(result: c_int, state: *mut timex) -> c_int {
+    if let Some(time) = read(Epoch::Unix).filter(|_| result >= 0) {
+        // SAFETY: by the contract.
+        let state = unsafe { &mut *state };
+        state.time = timeval_of(time);
+        if state.status & libc::STA_NANO != 0 {
+            state.time.tv_usec = time.tv_nsec;
+        }
+    }
+    result
+}
+
+/// Replaces the time at the start of an `ntptimeval`, which has the unit of `adjtimex`, and returns `result`.
+///
+/// # Safety
+///
+/// `now` is valid.
+unsafe fn after_ntp_gettime(result: c_int, now: *mut timeval) -> c_int {
+    // SAFETY: timex is plain data, and zeros change nothing; `now` by the contract.
+    unsafe {
+        let mut state: timex = std::mem::zeroed();
+        if result >= 0 && adjtimex(&mut state) >= 0 {
+            now.write(state.time);
+        }
+    }
+    result
+}
+
 interpose! {
     missing fail(libc::ENOSYS);
+
+    fn adjtimex(state: *mut timex) -> c_int {
+        // SAFETY: the caller's own argument.
+        Some(unsafe { after_adjtimex(original::adjtimex.get()?(state), state) })
+    }
+
+    fn ntp_adjtime(state: *mut timex) -> c_int {
+        // SAFETY: the caller's own argument.
+        Some(unsafe { adjtimex(state) })
+    }
+
+    fn clock_adjtime(clock: clockid_t, state: *mut timex) -> c_int {
+        // SAFETY: the caller's own argument.
+        (clock == libc::CLOCK_REALTIME).then(|| unsafe { adjtimex(state) })
+    }
+
+    fn ntp_gettime(now: *mut timeval) -> c_int {
+        // SAFETY: the caller's own argument.
+        Some(unsafe { after_ntp_gettime(original::ntp_gettime.get()?(now), now) })
+    }
+
+    fn ntp_gettimex(now: *mut timeval) -> c_int {
+        // SAFETY: the caller's own argument.
+        Some(unsafe { after_ntp_gettime(original::ntp_gettimex.get()?(now), now) })
+    }
+
+    fn ftime(now: *mut c_void) -> c_int {
+        let time = read(Epoch::Unix)?;
+        let milliseconds = (time.tv_nsec / 1_000_000) as u16;
+        // SAFETY: the caller's own argument.
+        unsafe { now.cast::<Timeb>().write(Timeb { seconds: time.tv_sec, milliseconds, zone: [0; 2] }) };
+        Some(0)
+    }
+
+    fn sysinfo(info: *mut libc::sysinfo) -> c_int {
+        let time = read(Epoch::Boot)?;
+        // SAFETY: the caller's own argument, which the kernel has accepted before it is written here.
+        unsafe {
+            let result = original::sysinfo.get()?(info);
+            if result == 0 {
+                // Rounded up, as Linux does.
+                (*info).uptime = time.tv_sec + time_t::from(time.tv_nsec > 0);
+            }
+            Some(result)
+        }
+    }
 
     fn clock_gettime(clock: clockid_t, now: *mut timespec) -> c_int {
         let time = read(Epoch::of(clock)?)?;

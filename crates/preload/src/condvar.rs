@@ -5,7 +5,7 @@
 //!
 //! **Decision.** While a thread is in a timed wait, signals are counted. If the count has changed after a short wait,
 //! the whole wait ends: at worst that is a spurious wakeup, which programs must expect. The deadline tells
-//! which clock is used ([`Epoch::of_time`]).
+//! which clock is used ([`Clock::epoch_of`]).
 //!
 //! **Consequence.** Condition variables are unchanged, and can be shared with other processes. A signal of another
 //! process can be missed until the deadline.
@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use libc::{c_int, c_void, clockid_t, pthread_cond_t, pthread_mutex_t, timespec};
 
-use crate::clock::{Epoch, nanoseconds_at};
+use crate::clock::{Clock, Epoch, nanoseconds_at};
 use crate::deadline;
 use crate::errno::{error_of_c11, result_of_c11};
 use crate::original::{self, interpose};
@@ -101,7 +101,7 @@ interpose! {
         let attempt = |until: &timespec| unsafe { original(condition, mutex, until) };
         // SAFETY: the caller's own argument.
         unsafe {
-            let epoch = nanoseconds_at(until).map(Epoch::of_time);
+            let epoch = Some(Clock::current()?.epoch_of(nanoseconds_at(until)?));
             wait_until(condition.cast(), epoch, until, attempt)
         }
     }

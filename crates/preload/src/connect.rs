@@ -10,7 +10,7 @@ use quorate_clock::programs::{CONNECTOR, SERVICES, SOCKET_DIRECTORIES};
 use crate::cleanup::without_cancellation;
 use crate::environment::run_dir;
 use crate::errno::{errno, fail, result_of};
-use crate::node_socket::{self, PATH, PATH_LEN, close};
+use crate::node_socket::{self, PATH, PATH_LEN, close, send_with_descriptor};
 use crate::original::{self, interpose};
 
 /// Makes libqb use sockets in the file system.
@@ -72,7 +72,6 @@ fn service_of(path: &[u8]) -> Option<&'static str> {
 
 /// Passes the socket to the cluster's server, which connects it. Returns an errno, or 0.
 fn connect_by_server(fd: c_int, dir: &CStr, name: &[u8]) -> c_int {
-    const FD_LEN: u32 = size_of::<c_int>() as u32;
     // SAFETY: socket takes no pointers.
     let server =
         unsafe { libc::socket(libc::AF_UNIX, libc::SOCK_SEQPACKET | libc::SOCK_CLOEXEC, 0) };
@@ -80,27 +79,14 @@ fn connect_by_server(fd: c_int, dir: &CStr, name: &[u8]) -> c_int {
         return libc::EPERM;
     }
     let mut error = libc::EPERM;
-    let mut part = libc::iovec {
-        iov_base: name.as_ptr().cast_mut().cast(),
-        iov_len: name.len(),
-    };
-    let mut control = [0_u64; 4];
-    // SAFETY: msghdr is plain data; `control` is aligned and has room for one descriptor; `error` is writable.
-    unsafe {
-        let mut message: libc::msghdr = std::mem::zeroed();
-        (message.msg_iov, message.msg_iovlen) = (&raw mut part, 1);
-        message.msg_control = control.as_mut_ptr().cast();
-        message.msg_controllen = libc::CMSG_SPACE(FD_LEN) as usize;
-        let header = libc::CMSG_FIRSTHDR(&message);
-        (*header).cmsg_len = libc::CMSG_LEN(FD_LEN) as usize;
-        ((*header).cmsg_level, (*header).cmsg_type) = (libc::SOL_SOCKET, libc::SCM_RIGHTS);
-        libc::CMSG_DATA(header).cast::<c_int>().write_unaligned(fd);
-        if node_socket::connect(server, dir, true, CONNECTOR.as_bytes()) == 0
-            && libc::sendmsg(server, &message, libc::MSG_NOSIGNAL) >= 0
-        {
-            let reply = (&raw mut error).cast();
-            while libc::recv(server, reply, size_of::<c_int>(), 0) < 0 && errno() == libc::EINTR {}
-        }
+    if node_socket::connect(server, dir, true, CONNECTOR.as_bytes()) == 0
+        && send_with_descriptor(server, name, fd)
+    {
+        let reply = (&raw mut error).cast();
+        // SAFETY: a local variable of this size.
+        while unsafe { libc::recv(server, reply, size_of::<c_int>(), 0) } < 0
+            && errno() == libc::EINTR
+        {}
     }
     close(server);
     error

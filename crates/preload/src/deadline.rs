@@ -9,7 +9,7 @@ use quorate_clock::{Request, RequestKind, SLICE_NS, SOCKET};
 use crate::cleanup::{with_cleanup, without_cancellation};
 use crate::clock::{Clock, Epoch, nanoseconds, nanoseconds_at, real_now, timespec_of};
 use crate::errno::{errno, fail};
-use crate::{node_socket, original};
+use crate::{broker, node_socket, original};
 
 /// The number of successive waits that ended within [`SLICE_NS`].
 static SHORT_WAITS: AtomicU32 = AtomicU32::new(0);
@@ -60,32 +60,29 @@ pub(crate) fn register<R>(
     deadline: u64,
     wait: impl FnOnce(Registration) -> R,
 ) -> Option<R> {
-    let socket = new_socket(clock, 0)?;
+    let socket = new_socket(clock)?;
     with_cleanup(close, socket as usize as *mut c_void, || {
-        let request = request(kind, deadline, 0);
+        let request = request(kind, deadline);
         (connect(clock, socket) && send(socket, request)).then(|| wait(Registration(socket)))
     })
 }
 
 /// A request of the calling thread.
-pub(crate) fn request(kind: RequestKind, deadline: u64, interval: u64) -> Request {
+fn request(kind: RequestKind, deadline: u64) -> Request {
     Request {
         kind,
         // SAFETY: no arguments.
         thread: unsafe { libc::gettid() } as u32,
         deadline,
-        interval,
-        timer: 0,
-        signal: 0,
     }
 }
 
 /// Creates a socket for [`connect`] unless the simulation has ended.
-pub(crate) fn new_socket(clock: Clock, flags: c_int) -> Option<c_int> {
+pub(crate) fn new_socket(clock: Clock) -> Option<c_int> {
     if clock.has_ended() {
         return None;
     }
-    let kind = libc::SOCK_SEQPACKET | libc::SOCK_CLOEXEC | flags;
+    let kind = libc::SOCK_SEQPACKET | libc::SOCK_CLOEXEC;
     // SAFETY: no pointers.
     let socket = unsafe { libc::socket(libc::AF_UNIX, kind, 0) };
     (socket >= 0).then_some(socket)
@@ -96,8 +93,8 @@ pub(crate) fn connect(clock: Clock, socket: c_int) -> bool {
     let Some(dir) = crate::environment::run_dir() else {
         return false;
     };
-    let connect = || node_socket::connect(socket, dir, true, SOCKET.as_bytes());
-    let connected = without_cancellation(connect) >= 0;
+    let connect = || node_socket::connect(socket, dir, true, SOCKET.as_bytes()) >= 0;
+    let connected = without_cancellation(|| connect() || broker::connect(socket));
     if !connected && errno() == libc::ECONNREFUSED {
         clock.end_simulation();
     }
@@ -105,7 +102,7 @@ pub(crate) fn connect(clock: Clock, socket: c_int) -> bool {
 }
 
 /// Sends a request.
-pub(crate) fn send(socket: c_int, request: Request) -> bool {
+fn send(socket: c_int, request: Request) -> bool {
     let bytes = request.to_bytes();
     let flags = libc::MSG_NOSIGNAL;
     // SAFETY: the buffer is a local variable of this size.
@@ -116,7 +113,7 @@ pub(crate) fn send(socket: c_int, request: Request) -> bool {
 }
 
 /// Ends a registration. Copies of the descriptor in forked children must not prolong it.
-pub(crate) extern "C-unwind" fn close(socket: *mut c_void) {
+extern "C-unwind" fn close(socket: *mut c_void) {
     let socket = socket as usize as c_int;
     let reason = errno();
     // SAFETY: the descriptor belongs to the registration.

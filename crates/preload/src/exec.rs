@@ -10,6 +10,7 @@ use crate::errno::fail;
 use crate::not_preloaded::{examine, examine_in_path};
 use crate::original::{self, interpose};
 use crate::random_stream;
+use crate::timers::during_exec;
 
 /// Calls `start` with the environment of a new program. `None` if there is no memory.
 ///
@@ -37,7 +38,7 @@ interpose! {
         // SAFETY: the caller's own arguments.
         unsafe {
             examine(libc::AT_FDCWD, path);
-            start!(execve(path, argv; envp), fail)
+            during_exec(|| start!(execve(path, argv; envp), fail))
         }
     }
 
@@ -45,7 +46,7 @@ interpose! {
         // SAFETY: the caller's own arguments.
         unsafe {
             examine_in_path(file);
-            start!(execvpe(file, argv; envp), fail)
+            during_exec(|| start!(execvpe(file, argv; envp), fail))
         }
     }
 
@@ -53,13 +54,13 @@ interpose! {
         // SAFETY: the caller's own arguments.
         unsafe {
             examine(dir, path);
-            start!(execveat(dir, path, argv; envp, flags), fail)
+            during_exec(|| start!(execveat(dir, path, argv; envp, flags), fail))
         }
     }
 
     fn fexecve(fd: c_int, argv: Strings, envp: Strings) -> c_int {
         // SAFETY: the caller's own arguments.
-        unsafe { start!(fexecve(fd, argv; envp), fail) }
+        unsafe { during_exec(|| start!(fexecve(fd, argv; envp), fail)) }
     }
 }
 

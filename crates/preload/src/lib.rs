@@ -6,7 +6,9 @@
 //! * `connect` interposes `connect`, so that corosync's own C libraries find the simulated daemons.
 //! * `exec` interposes the functions that start a program, so that it stays in the cluster.
 //! * `clock_gettime` interposes the functions that read a clock.
-//! * `poll`, `select`, `sleep`, `timers` and others interpose the functions that wait with a timeout.
+//! * `poll`, `select`, `sleep`, `socket_timeouts` and others interpose the functions that wait with a timeout.
+//! * `alarm`, `timers` and `timerfd` interpose timers, which the simulation keeps.
+//! * `broker` interposes the functions after which a program cannot reach the cluster's directory.
 //! * `hostname` and `random` interpose the host name and random numbers, if their variables are set.
 //! * `tcp` interposes `socket`, so that no message is on its way while all programs are blocked.
 //!
@@ -23,7 +25,9 @@
 //! **Wrappers behave as the originals**: they are cancellation points if those are, and keep `errno`
 //! on success.
 
+mod alarm;
 mod argument_list;
+mod broker;
 mod busy_wait;
 mod cleanup;
 mod clock;
@@ -35,11 +39,13 @@ mod environment;
 mod epoll;
 mod errno;
 mod exec;
+mod futex;
 mod hostname;
-mod kernel_timers;
 mod node_socket;
 mod not_preloaded;
+mod open;
 mod original;
+mod overruns;
 mod poll;
 mod random;
 mod random_stream;
@@ -48,9 +54,12 @@ mod scratch;
 mod select;
 mod sigtimedwait;
 mod sleep;
+mod socket_timeouts;
 mod stdout;
 mod syscall;
 mod tcp;
 mod timed_locks;
+mod timer_requests;
+mod timer_thread;
 mod timerfd;
 mod timers;

@@ -59,6 +59,38 @@ pub(crate) fn close(fd: c_int) {
     crate::errno::set_errno(reason);
 }
 
+/// The inode of a socket; 0 if the descriptor is closed.
+pub(crate) fn inode(socket: c_int) -> u32 {
+    // SAFETY: stat is plain data, and the call gets a writable one.
+    unsafe {
+        let mut meta: libc::stat = std::mem::zeroed();
+        libc::fstat(socket, &mut meta);
+        meta.st_ino as u32
+    }
+}
+
+/// Sends a message with a descriptor.
+pub(crate) fn send_with_descriptor(socket: c_int, bytes: &[u8], fd: c_int) -> bool {
+    const FD_LEN: u32 = size_of::<c_int>() as u32;
+    let mut part = libc::iovec {
+        iov_base: bytes.as_ptr().cast_mut().cast(),
+        iov_len: bytes.len(),
+    };
+    let mut control = [0_u64; 4];
+    // SAFETY: msghdr is plain data; `control` is aligned and has space for one descriptor.
+    unsafe {
+        let mut message: libc::msghdr = std::mem::zeroed();
+        (message.msg_iov, message.msg_iovlen) = (&raw mut part, 1);
+        message.msg_control = control.as_mut_ptr().cast();
+        message.msg_controllen = libc::CMSG_SPACE(FD_LEN) as usize;
+        let header = libc::CMSG_FIRSTHDR(&message);
+        (*header).cmsg_len = libc::CMSG_LEN(FD_LEN) as usize;
+        ((*header).cmsg_level, (*header).cmsg_type) = (libc::SOL_SOCKET, libc::SCM_RIGHTS);
+        libc::CMSG_DATA(header).cast::<c_int>().write_unaligned(fd);
+        libc::sendmsg(socket, &message, libc::MSG_NOSIGNAL) >= 0
+    }
+}
+
 /// Connects to the socket `name` in the node's directory, or in the cluster's (`parent`). Without a listener
 /// it fails with `ECONNREFUSED`, as for an abstract socket.
 pub(crate) fn connect(fd: c_int, dir: &CStr, parent: bool, name: &[u8]) -> c_int {

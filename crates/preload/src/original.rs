@@ -8,10 +8,11 @@ use std::marker::PhantomData;
 use std::sync::atomic::{AtomicPtr, Ordering};
 
 use libc::{
-    FILE, c_char, c_int, c_long, c_uint, c_void, clock_t, clockid_t, epoll_event, fd_set,
-    itimerspec, itimerval, mqd_t, nfds_t, pid_t, pollfd, pthread_cond_t, pthread_mutex_t,
-    pthread_rwlock_t, pthread_t, sem_t, sembuf, sigevent, siginfo_t, sigset_t, size_t, sockaddr,
-    socklen_t, ssize_t, time_t, timer_t, timespec, timeval, tms, useconds_t, utsname,
+    FILE, c_char, c_int, c_long, c_uint, c_void, clock_t, clockid_t, epoll_event, fd_set, iovec,
+    itimerspec, itimerval, mmsghdr, mqd_t, msghdr, nfds_t, pid_t, pollfd, pthread_cond_t,
+    pthread_mutex_t, pthread_rwlock_t, pthread_t, sem_t, sembuf, sigevent, siginfo_t, sigset_t,
+    size_t, sockaddr, socklen_t, ssize_t, time_t, timer_t, timespec, timeval, timex, tms, uid_t,
+    useconds_t, utsname,
 };
 
 use crate::environment::Strings;
@@ -99,10 +100,10 @@ macro_rules! interpose {
 pub(crate) use interpose;
 
 macro_rules! originals {
-    ($($name:ident($($argument:ty),*) -> $result:ty;)*) => {
+    ($($name:ident $arguments:tt -> $result:ty;)*) => {
         $(
             #[allow(non_upper_case_globals, reason = "named as the function")]
-            pub(crate) static $name: Original<unsafe extern "C-unwind" fn($($argument),*) -> $result> =
+            pub(crate) static $name: Original<unsafe extern "C-unwind" fn $arguments -> $result> =
                 Original::new(match CStr::from_bytes_with_nul(concat!(stringify!($name), "\0").as_bytes()) {
                     Ok(name) => name,
                     Err(_) => unreachable!(),
@@ -123,6 +124,13 @@ originals! {
     time(*mut time_t) -> time_t;
     times(*mut tms) -> clock_t;
     timespec_get(*mut timespec, c_int) -> c_int;
+    ftime(*mut c_void) -> c_int;
+    sysinfo(*mut libc::sysinfo) -> c_int;
+    adjtimex(*mut timex) -> c_int;
+    ntp_adjtime(*mut timex) -> c_int;
+    clock_adjtime(clockid_t, *mut timex) -> c_int;
+    ntp_gettime(*mut timeval) -> c_int;
+    ntp_gettimex(*mut timeval) -> c_int;
     sleep(c_uint) -> c_uint;
     usleep(useconds_t) -> c_int;
     nanosleep(*const timespec, *mut timespec) -> c_int;
@@ -159,12 +167,18 @@ originals! {
     mq_timedsend(mqd_t, *const c_char, size_t, c_uint, *const timespec) -> c_int;
     semtimedop(c_int, *mut sembuf, size_t, *const timespec) -> c_int;
     sigtimedwait(*const sigset_t, *mut siginfo_t, *const timespec) -> c_int;
+    sigwaitinfo(*const sigset_t, *mut siginfo_t) -> c_int;
+    sigaction(c_int, *const libc::sigaction, *mut libc::sigaction) -> c_int;
+    aio_suspend(*const c_void, c_int, *const timespec) -> c_int;
+    aio_suspend64(*const c_void, c_int, *const timespec) -> c_int;
+    gai_suspend(*const c_void, c_int, *const timespec) -> c_int;
     alarm(c_uint) -> c_uint;
     setitimer(c_int, *const itimerval, *mut itimerval) -> c_int;
     getitimer(c_int, *mut itimerval) -> c_int;
     timer_create(clockid_t, *mut sigevent, *mut timer_t) -> c_int;
     timer_settime(timer_t, c_int, *const itimerspec, *mut itimerspec) -> c_int;
     timer_gettime(timer_t, *mut itimerspec) -> c_int;
+    timer_getoverrun(timer_t) -> c_int;
     timer_delete(timer_t) -> c_int;
     ualarm(useconds_t, useconds_t) -> useconds_t;
     timerfd_create(clockid_t, c_int) -> c_int;
@@ -187,6 +201,14 @@ originals! {
     getrandom(*mut c_void, size_t, c_uint) -> ssize_t;
     getentropy(*mut c_void, size_t) -> c_int;
     _Fork() -> pid_t;
+    open(*const c_char, c_int, ...) -> c_int;
+    open64(*const c_char, c_int, ...) -> c_int;
+    openat(c_int, *const c_char, c_int, ...) -> c_int;
+    openat64(c_int, *const c_char, c_int, ...) -> c_int;
+    __open_2(*const c_char, c_int) -> c_int;
+    __open64_2(*const c_char, c_int) -> c_int;
+    __openat_2(c_int, *const c_char, c_int) -> c_int;
+    __openat64_2(c_int, *const c_char, c_int) -> c_int;
     fopen(*const c_char, *const c_char) -> *mut FILE;
     fopen64(*const c_char, *const c_char) -> *mut FILE;
     fread(*mut c_void, size_t, size_t, *mut FILE) -> size_t;
@@ -195,6 +217,30 @@ originals! {
     __fread_unlocked_chk(*mut c_void, size_t, size_t, size_t, *mut FILE) -> size_t;
     read(c_int, *mut c_void, size_t) -> ssize_t;
     __read_chk(c_int, *mut c_void, size_t, size_t) -> ssize_t;
+    readv(c_int, *const iovec, c_int) -> ssize_t;
+    write(c_int, *const c_void, size_t) -> ssize_t;
+    writev(c_int, *const iovec, c_int) -> ssize_t;
+    setsockopt(c_int, c_int, c_int, *const c_void, socklen_t) -> c_int;
+    accept(c_int, *mut sockaddr, *mut socklen_t) -> c_int;
+    accept4(c_int, *mut sockaddr, *mut socklen_t, c_int) -> c_int;
+    recv(c_int, *mut c_void, size_t, c_int) -> ssize_t;
+    __recv_chk(c_int, *mut c_void, size_t, size_t, c_int) -> ssize_t;
+    recvfrom(c_int, *mut c_void, size_t, c_int, *mut sockaddr, *mut socklen_t) -> ssize_t;
+    __recvfrom_chk(c_int, *mut c_void, size_t, size_t, c_int, *mut sockaddr, *mut socklen_t) -> ssize_t;
+    recvmsg(c_int, *mut msghdr, c_int) -> ssize_t;
+    recvmmsg(c_int, *mut mmsghdr, c_uint, c_int, *mut timespec) -> c_int;
+    send(c_int, *const c_void, size_t, c_int) -> ssize_t;
+    sendto(c_int, *const c_void, size_t, c_int, *const sockaddr, socklen_t) -> ssize_t;
+    sendmsg(c_int, *const msghdr, c_int) -> ssize_t;
+    sendmmsg(c_int, *mut mmsghdr, c_uint, c_int) -> c_int;
+    chroot(*const c_char) -> c_int;
+    pivot_root(*const c_char, *const c_char) -> c_int;
+    setns(c_int, c_int) -> c_int;
+    setuid(uid_t) -> c_int;
+    seteuid(uid_t) -> c_int;
+    setreuid(uid_t, uid_t) -> c_int;
+    setresuid(uid_t, uid_t, uid_t) -> c_int;
+    setfsuid(uid_t) -> c_int;
     syscall(c_long, usize, usize, usize, usize, usize, usize) -> c_long;
 }
 

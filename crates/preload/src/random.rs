@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicPtr, Ordering};
 
-use libc::{FILE, c_char, c_int, c_uint, c_void, pid_t, size_t, ssize_t};
+use libc::{FILE, c_int, c_uint, c_void, pid_t, size_t, ssize_t};
 
 use crate::errno::{errno, fail, set_errno};
 use crate::original::{self, interpose};
@@ -140,23 +140,16 @@ unsafe extern "C-unwind" fn arc4random_buf(buffer: *mut c_void, size: size_t) {
     crate::cleanup::without_cancellation(|| unsafe { fill_anyway(buffer, size) });
 }
 
+/// Remembers a new stream if it is a device of random numbers.
+pub(crate) fn after_fopen(fd: c_int, stream: *mut FILE) {
+    if is_seeded() && is_device(fd) {
+        DEVICE_STREAM.store(stream, Ordering::Relaxed);
+    }
+}
+
 /// Streams read by the C library's internal `read`.
 macro_rules! interpose_streams {
-    (open $($open:ident)*; read $($read:ident($($capacity:ident)?))*) => {
-        interpose! {
-            missing std::ptr::null_mut::<FILE>();
-            $(fn $open(path: *const c_char, mode: *const c_char) -> *mut FILE {
-                let original = original::$open.get().filter(|_| is_seeded())?;
-                // SAFETY: the caller's own arguments, and the stream that they have opened.
-                unsafe {
-                    let stream = original(path, mode);
-                    if !stream.is_null() && is_device(libc::fileno(stream)) {
-                        DEVICE_STREAM.store(stream, Ordering::Relaxed);
-                    }
-                    Some(stream)
-                }
-            })*
-        }
+    ($($read:ident($($capacity:ident)?))*) => {
         interpose! {
             missing 0;
             $(fn $read(
@@ -176,6 +169,5 @@ macro_rules! interpose_streams {
 }
 
 interpose_streams! {
-    open fopen fopen64;
-    read fread() fread_unlocked() __fread_chk(capacity) __fread_unlocked_chk(capacity)
+    fread() fread_unlocked() __fread_chk(capacity) __fread_unlocked_chk(capacity)
 }

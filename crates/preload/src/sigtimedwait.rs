@@ -11,19 +11,23 @@ use crate::clock::{Clock, nanoseconds_at, timespec_of};
 use crate::deadline::wait_readable;
 use crate::errno::{errno, fail};
 use crate::original::interpose;
-use crate::{busy_wait, node_socket, original};
+use crate::{busy_wait, node_socket, original, overruns};
 
 interpose! {
     missing fail(libc::ENOSYS);
 
     fn sigtimedwait(set: *const sigset_t, info: *mut siginfo_t, timeout: *const timespec) -> c_int {
         let (clock, original) = (Clock::current()?, original::sigtimedwait.get()?);
+        // SAFETY: the caller's own arguments, but for the time.
+        let take = |timeout: *const timespec| unsafe { overruns::complete(original(set, info, timeout), info) };
+        if timeout.is_null() {
+            return Some(take(timeout));
+        }
         // SAFETY: the caller's own argument.
         let limit = unsafe { nanoseconds_at(timeout) }?;
         let deadline = clock.now().saturating_add(limit);
         loop {
-            // SAFETY: the caller's own arguments.
-            let signal = unsafe { original(set, info, &timespec_of(0)) };
+            let signal = take(&timespec_of(0));
             if signal >= 0 || errno() != libc::EAGAIN {
                 return Some(signal);
             }
@@ -36,8 +40,7 @@ interpose! {
             // SAFETY: the caller's own set, which was just accepted.
             let pending = unsafe { libc::signalfd(-1, set, libc::SFD_CLOEXEC) };
             if pending < 0 {
-                // SAFETY: the caller's own arguments.
-                return Some(unsafe { original(set, info, &clock.until(deadline)) });
+                return Some(take(&clock.until(deadline)));
             }
             let woken = with_cleanup(close, pending as usize as *mut c_void, || {
                 wait_readable(clock, pending, deadline, std::ptr::null())

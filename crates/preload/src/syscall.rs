@@ -1,13 +1,22 @@
-//! `syscall`: timed futex operations of Rust, C++ and GLib, and clocks, sleeps, polls and exec called by number.
+//! `syscall`: leads the calls that programs make by number to this library's functions.
 
-use libc::{c_int, c_long, c_void, clockid_t, timespec};
+use libc::{c_int, c_long, timer_t};
 
-use crate::clock::{Clock, Epoch, nanoseconds};
-use crate::deadline::{time_until, wait_in_slices};
-use crate::errno::{error_of, fail, result_of};
+use crate::clock::Clock;
+use crate::errno::{fail, result_of};
 use crate::exec::completed;
 use crate::not_preloaded::examine;
-use crate::{clock_gettime, epoll, exec, hostname, original, poll, random, random_stream, sleep};
+use crate::{
+    alarm, broker, clock_gettime, epoll, exec, futex, hostname, original, poll, random,
+    random_stream, select, sigtimedwait, sleep, timed_locks, timerfd, timers,
+};
+
+/// Calls a function with arguments of a system call, and returns its result as one.
+macro_rules! call {
+    ($module:ident::$function:ident($($argument:expr),*)) => {
+        $module::$function($($argument as _),*) as c_long
+    };
+}
 
 /// Declared with all arguments that a system call can have. Callers pass fewer; where a variadic function
 /// expects the first seven integers does not depend on their number.
@@ -28,107 +37,153 @@ pub(crate) unsafe extern "C-unwind" fn syscall(
     let Some(original) = original::syscall.get() else {
         return fail(libc::ENOSYS).into();
     };
-    // SAFETY: the caller's own arguments; those of a call that is known have its types.
-    unsafe {
+    // SAFETY: the caller's own arguments, or others of the same types.
+    let kernel = |[a, b, c, d, e, f]: [usize; 6]| unsafe { original(number, a, b, c, d, e, f) };
+    let arguments = [a, b, c, d, e, f];
+    // SAFETY: the caller's own arguments.
+    let result = unsafe {
+        futex::wait(number, arguments)
+            .or_else(|| of_process(number, arguments, kernel))
+            .or_else(|| of_posix_timer(number, arguments, kernel))
+            .or_else(|| of_time(number, arguments))
+    };
+    result.unwrap_or_else(|| kernel(arguments))
+}
+
+/// The calls that start, change or describe a process.
+///
+/// # Safety
+///
+/// As for the system call.
+unsafe fn of_process(
+    number: c_long,
+    arguments: [usize; 6],
+    kernel: impl Fn([usize; 6]) -> c_long,
+) -> Option<c_long> {
+    let [a, b, c, d, e, f] = arguments;
+    // SAFETY: the arguments of a call that is known have its types.
+    Some(unsafe {
         match number {
-            libc::SYS_futex if d != 0 => {
-                if let Some(result) = futex_wait([a, b, c, d, e, f]) {
-                    return result.into();
-                }
-            }
-            libc::SYS_clock_gettime => {
-                return clock_gettime::clock_gettime(a as clockid_t, b as *mut timespec).into();
-            }
-            libc::SYS_nanosleep => {
-                return sleep::nanosleep(a as *const timespec, b as *mut timespec).into();
-            }
-            libc::SYS_clock_nanosleep => {
-                let (time, rest) = (c as *const timespec, d as *mut timespec);
-                let error = sleep::clock_nanosleep(a as clockid_t, b as c_int, time, rest);
-                return result_of(error).into();
-            }
-            libc::SYS_ppoll => {
-                let timeout = c as *const timespec;
-                return poll::ppoll(a as *mut _, b as libc::nfds_t, timeout, d as *const _).into();
-            }
-            libc::SYS_epoll_pwait2 => {
-                let (size, timeout) = (c as c_int, d as *const timespec);
-                return epoll::epoll_pwait2(a as c_int, b as *mut _, size, timeout, e as *const _)
-                    .into();
-            }
-            libc::SYS_execve => {
-                return exec::execve(a as *const _, b as *const _, c as *const _).into();
-            }
+            libc::SYS_execve => call!(exec::execve(a, b, c)),
             libc::SYS_execveat => {
                 examine(a as c_int, b as *const _);
-                let start = |envp| original(number, a, b, c, envp as usize, e, f);
-                return completed(d as *const _, start)
-                    .unwrap_or_else(|| fail(libc::ENOMEM).into());
+                let start = |envp| timers::during_exec(|| kernel([a, b, c, envp as usize, e, f]));
+                completed(d as *const _, start).unwrap_or_else(|| fail(libc::ENOMEM).into())
             }
             // A fork: one of the two is the flags, and the other a null stack.
             libc::SYS_clone
                 if random_stream::is_seeded() && (a | b) & libc::CLONE_VM as usize == 0 =>
             {
-                return random_stream::fork_with(|| original(number, a, b, c, d, e, f));
+                random_stream::fork_with(|| kernel(arguments))
             }
-            libc::SYS_uname => return hostname::uname(a as *mut _).into(),
-            libc::SYS_getrandom => {
-                let written = original(number, a, b, c, d, e, f) as isize;
-                return random::after_getrandom(a as *mut _, written) as c_long;
-            }
-            _ => {}
+            libc::SYS_chroot
+            | libc::SYS_pivot_root
+            | libc::SYS_setns
+            | libc::SYS_setuid
+            | libc::SYS_setreuid
+            | libc::SYS_setresuid
+            | libc::SYS_setfsuid => broker::prepare()?.into(),
+            libc::SYS_uname => call!(hostname::uname(a)),
+            libc::SYS_getrandom => call!(random::after_getrandom(a, kernel(arguments))),
+            _ => return None,
         }
-        original(number, a, b, c, d, e, f)
-    }
+    })
 }
 
-/// A futex operation that waits with a timeout. `None` for others, in real time, and if the original
-/// refuses the timeout.
+/// The calls of POSIX timers, whose ids are not the C library's.
 ///
 /// # Safety
 ///
 /// As for the system call.
-unsafe fn futex_wait([word, operation, value, timeout, second, mask]: [usize; 6]) -> Option<c_int> {
-    let clock = Clock::current()?;
-    let original = original::syscall.get()?;
-    let operation = operation as c_int;
-    let command = operation & libc::FUTEX_CMD_MASK;
-    let epoch = match operation & libc::FUTEX_CLOCK_REALTIME {
-        0 => Epoch::Boot,
-        _ => Epoch::Unix,
-    };
-    let (epoch, relative) = match command {
-        libc::FUTEX_WAIT => (epoch, true),
-        libc::FUTEX_WAIT_BITSET | libc::FUTEX_WAIT_REQUEUE_PI => (epoch, false),
-        libc::FUTEX_LOCK_PI => (Epoch::Unix, false),
-        _ => return None,
-    };
-    // SAFETY: these operations have a time here.
-    let time = nanoseconds(unsafe { (timeout as *const timespec).as_ref() }?)?;
-    let deadline = match relative {
-        true => clock.now().saturating_add(time),
-        false => clock.time_of(epoch, time),
-    };
-    let error = wait_in_slices(clock, epoch, deadline, |until| {
-        let until = if relative {
-            time_until(epoch, until)
-        } else {
-            *until
-        };
-        let timeout = std::ptr::from_ref(&until).cast::<c_void>() as usize;
-        // SAFETY: the caller's own arguments, but for the time.
-        let result = unsafe {
-            original(
-                libc::SYS_futex,
-                word,
-                operation as usize,
-                value,
-                timeout,
-                second,
-                mask,
-            )
-        };
-        error_of(result as c_int)
-    });
-    Some(result_of(error))
+unsafe fn of_posix_timer(
+    number: c_long,
+    arguments: [usize; 6],
+    kernel: impl Fn([usize; 6]) -> c_long,
+) -> Option<c_long> {
+    let [a, b, c, d, e, f] = arguments;
+    let id = |id: u32| id as usize as timer_t;
+    // SAFETY: the arguments of a call that is known have its types.
+    unsafe {
+        match number {
+            libc::SYS_timer_create => {
+                let result = kernel(arguments);
+                if result == 0 {
+                    timers::created(a as _, b as _, id(*(c as *const u32)));
+                }
+                Some(result)
+            }
+            libc::SYS_timer_settime => {
+                let set =
+                    |real: &_| kernel([a, b, std::ptr::from_ref(real) as usize, d, e, f]) as c_int;
+                timers::set(id(a as u32), b as _, c as _, d as _, set).map(c_long::from)
+            }
+            libc::SYS_timer_gettime => timers::get(id(a as u32), b as _).map(c_long::from),
+            libc::SYS_timer_getoverrun => timers::overrun(id(a as u32)).map(c_long::from),
+            libc::SYS_timer_delete => {
+                timers::delete(id(a as u32));
+                None
+            }
+            _ => None,
+        }
+    }
+}
+
+/// The calls that read a clock, wait, or use another timer.
+///
+/// # Safety
+///
+/// As for the system call.
+unsafe fn of_time(number: c_long, [a, b, c, d, e, f]: [usize; 6]) -> Option<c_long> {
+    // In real time the kernel gets the call: the C library may be too old to have the function.
+    macro_rules! virtual_call {
+        ($($call:tt)*) => {{
+            Clock::current()?;
+            call!($($call)*)
+        }};
+    }
+    // SAFETY: the arguments of a call that is known have its types.
+    Some(unsafe {
+        match number {
+            libc::SYS_clock_gettime => virtual_call!(clock_gettime::clock_gettime(a, b)),
+            libc::SYS_gettimeofday => virtual_call!(clock_gettime::gettimeofday(a, b)),
+            libc::SYS_times => virtual_call!(clock_gettime::times(a)),
+            libc::SYS_sysinfo => virtual_call!(clock_gettime::sysinfo(a)),
+            libc::SYS_adjtimex => virtual_call!(clock_gettime::adjtimex(a)),
+            libc::SYS_clock_adjtime => virtual_call!(clock_gettime::clock_adjtime(a, b)),
+            libc::SYS_nanosleep => virtual_call!(sleep::nanosleep(a, b)),
+            libc::SYS_clock_nanosleep => {
+                result_of(virtual_call!(sleep::clock_nanosleep(a, b, c, d)) as c_int).into()
+            }
+            libc::SYS_ppoll => virtual_call!(poll::ppoll(a, b, c, d)),
+            libc::SYS_pselect6 => {
+                let mask = (f as *const usize).as_ref().map_or(0, |mask| *mask);
+                virtual_call!(select::pselect(a, b, c, d, e, mask))
+            }
+            libc::SYS_epoll_pwait => virtual_call!(epoll::epoll_pwait(a, b, c, d, e)),
+            libc::SYS_epoll_pwait2 if d != 0 => virtual_call!(epoll::epoll_pwait2(a, b, c, d, e)),
+            libc::SYS_rt_sigtimedwait if c != 0 => {
+                virtual_call!(sigtimedwait::sigtimedwait(a, b, c))
+            }
+            libc::SYS_mq_timedreceive => virtual_call!(timed_locks::mq_timedreceive(a, b, c, d, e)),
+            libc::SYS_mq_timedsend => virtual_call!(timed_locks::mq_timedsend(a, b, c, d, e)),
+            #[cfg(not(any(target_arch = "powerpc64", target_arch = "s390x")))]
+            libc::SYS_semtimedop => virtual_call!(timed_locks::semtimedop(a, b, c, d)),
+            libc::SYS_setitimer => virtual_call!(alarm::setitimer(a, b, c)),
+            libc::SYS_getitimer => virtual_call!(alarm::getitimer(a, b)),
+            libc::SYS_timerfd_create => virtual_call!(timerfd::timerfd_create(a, b)),
+            libc::SYS_timerfd_settime => virtual_call!(timerfd::timerfd_settime(a, b, c, d)),
+            libc::SYS_timerfd_gettime => virtual_call!(timerfd::timerfd_gettime(a, b)),
+            #[cfg(target_arch = "x86_64")]
+            libc::SYS_time => virtual_call!(clock_gettime::time(a)),
+            #[cfg(target_arch = "x86_64")]
+            libc::SYS_alarm => virtual_call!(alarm::alarm(a)),
+            #[cfg(target_arch = "x86_64")]
+            libc::SYS_poll => virtual_call!(poll::poll(a, b, c)),
+            #[cfg(target_arch = "x86_64")]
+            libc::SYS_select => virtual_call!(select::select(a, b, c, d, e)),
+            #[cfg(target_arch = "x86_64")]
+            libc::SYS_epoll_wait => virtual_call!(epoll::epoll_wait(a, b, c, d)),
+            _ => return None,
+        }
+    })
 }

@@ -1,4 +1,4 @@
-//! Timed waits for mutexes, semaphores, threads and message queues.
+//! Timed waits for mutexes, semaphores, threads, message queues and asynchronous requests.
 
 use libc::{
     c_char, c_int, c_uint, c_void, clockid_t, mqd_t, pthread_mutex_t, pthread_rwlock_t, pthread_t,
@@ -37,8 +37,56 @@ interpose_timed! {
     pthread_clockjoin_np(thread: pthread_t, result: *mut *mut c_void, clock: clockid_t) by clock;
 }
 
+/// Waits by a function that takes a relative time, and returns the error `timed_out` after it. `None` in real time, and
+/// without a valid timeout.
+///
+/// # Safety
+///
+/// `timeout` is null or valid.
+unsafe fn wait_for(
+    timeout: *const timespec,
+    timed_out: c_int,
+    attempt: impl Fn(&timespec) -> c_int,
+) -> Option<c_int> {
+    let clock = Clock::current()?;
+    // SAFETY: by the contract.
+    let deadline = clock
+        .now()
+        .saturating_add(unsafe { nanoseconds_at(timeout) }?);
+    let replace = |error, from, to| if error == from { to } else { error };
+    let error = wait_in_slices(clock, Epoch::Boot, deadline, |until| {
+        replace(
+            attempt(&time_until(Epoch::Boot, until)),
+            timed_out,
+            libc::ETIMEDOUT,
+        )
+    });
+    Some(replace(error, libc::ETIMEDOUT, timed_out))
+}
+
+interpose! {
+    missing libc::EAI_SYSTEM;
+
+    fn gai_suspend(requests: *const c_void, count: c_int, timeout: *const timespec) -> c_int {
+        let original = original::gai_suspend.get()?;
+        // SAFETY: the caller's own arguments, but for the time.
+        unsafe { wait_for(timeout, libc::EAI_AGAIN, |rest| original(requests, count, rest)) }
+    }
+}
+
 interpose! {
     missing fail(libc::ENOSYS);
+
+    fn aio_suspend(requests: *const c_void, count: c_int, timeout: *const timespec) -> c_int {
+        let original = original::aio_suspend.get()?;
+        // SAFETY: the caller's own arguments, but for the time.
+        unsafe { wait_for(timeout, libc::EAGAIN, |rest| error_of(original(requests, count, rest))) }.map(result_of)
+    }
+
+    fn aio_suspend64(requests: *const c_void, count: c_int, timeout: *const timespec) -> c_int {
+        // SAFETY: the caller's own arguments; the functions are equal on 64-bit CPUs.
+        Some(unsafe { aio_suspend(requests, count, timeout) })
+    }
 
     fn mtx_timedlock(mutex: *mut c_void, until: *const timespec) -> c_int {
         let original = original::mtx_timedlock.get()?;
@@ -94,9 +142,7 @@ interpose! {
     }
 
     fn semtimedop(set: c_int, operations: *mut sembuf, count: size_t, timeout: *const timespec) -> c_int {
-        let (original, clock) = (original::semtimedop.get()?, Clock::current()?);
-        // SAFETY: the caller's own argument.
-        let deadline = clock.now().saturating_add(unsafe { nanoseconds_at(timeout) }?);
+        let original = original::semtimedop.get().filter(|_| Clock::current().is_some())?;
         // An operation that must not wait fails with the same error as one that has timed out.
         let no_wait = |at: usize| {
             // SAFETY: the caller's own array.
@@ -106,17 +152,7 @@ interpose! {
         if (0..count).any(no_wait) {
             return None;
         }
-        let error = wait_in_slices(clock, Epoch::Boot, deadline, |until| {
-            let rest = time_until(Epoch::Boot, until);
-            // SAFETY: the caller's own arguments, but for the time.
-            match error_of(unsafe { original(set, operations, count, &rest) }) {
-                libc::EAGAIN => libc::ETIMEDOUT,
-                other => other,
-            }
-        });
-        Some(result_of(match error {
-            libc::ETIMEDOUT => libc::EAGAIN,
-            other => other,
-        }))
+        // SAFETY: the caller's own arguments, but for the time.
+        unsafe { wait_for(timeout, libc::EAGAIN, |rest| error_of(original(set, operations, count, rest))) }.map(result_of)
     }
 }

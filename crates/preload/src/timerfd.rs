@@ -1,123 +1,100 @@
 //! `timerfd_create`, `timerfd_settime` and `timerfd_gettime`.
 //!
-//! **Context.** A timerfd is polled, read, duplicated, inherited and closed like any descriptor, and only the kernel can
-//! make it readable.
-//!
-//! **Decision.** The program gets the connection to the simulation itself as its timerfd. The simulation sends the `u64`
-//! that reading a timerfd returns.
-//!
-//! **Consequence.** A program that is late reads several expirations as several ones, not as their sum. The remaining
-//! time of a timer is returned as 0.
+//! A timerfd is polled, read, duplicated, inherited and closed like any descriptor, and only the kernel can make it
+//! readable. So the program gets a connection to the simulation as its timerfd, on which the first expiration arrives.
+//! `read` adds those that followed it.
 
-use std::mem::offset_of;
+use libc::{c_int, c_void, clockid_t, itimerspec, socklen_t};
+use quorate_clock::timers::{Action, Notification, Request, TimerId};
 
-use libc::{c_int, clockid_t, itimerspec, sockaddr_un, socklen_t};
-use quorate_clock::{NEVER, RequestKind, SOCKET};
-
-use crate::cleanup::without_cancellation;
-use crate::clock::{Clock, Epoch, nanoseconds, real_now, timespec_of};
+use crate::clock::{Clock, Epoch};
 use crate::errno::{errno, fail, set_errno};
-use crate::original::interpose;
-use crate::{deadline, node_socket, original};
+use crate::node_socket::inode;
+use crate::original::{self, interpose};
+use crate::timer_requests::{Setting, atomically, open, request, write_setting};
 
-/// Whether the descriptor is a connection to the simulation.
-fn is_connection(fd: c_int) -> bool {
-    let before = errno();
-    // SAFETY: sockaddr_un is plain data; all zeros is a valid value.
-    let mut address: sockaddr_un = unsafe { std::mem::zeroed() };
-    let mut len = size_of::<sockaddr_un>() as socklen_t;
-    // SAFETY: a local variable of this size.
-    let done = unsafe { libc::getpeername(fd, std::ptr::from_mut(&mut address).cast(), &mut len) };
-    set_errno(before);
-    let len = (len as usize).saturating_sub(offset_of!(sockaddr_un, sun_path));
-    let path = address
-        .sun_path
-        .get(..len.saturating_sub(1))
-        .unwrap_or_default();
-    let end = path.len().saturating_sub(SOCKET.len());
-    let name = path.get(end..).unwrap_or_default();
-    done == 0
-        && name.len() == SOCKET.len()
-        && name
-            .iter()
-            .zip(SOCKET.as_bytes())
-            .all(|(a, b)| *a as u8 == *b)
+/// The value of `SO_RCVLOWAT` that marks a socket as a timerfd. The option has no effect on its type of socket.
+const MARK: c_int = 0x5174_6664;
+
+const MARK_LEN: socklen_t = size_of::<c_int>() as socklen_t;
+
+fn id(socket: c_int) -> TimerId {
+    TimerId::Descriptor(inode(socket))
 }
 
-/// Discards the expirations that the program has not read, when it changes the timer.
-fn discard_expirations(fd: c_int) {
-    let mut count = 0_u64;
-    let buffer = std::ptr::from_mut(&mut count).cast();
-    let before = errno();
+/// The timer of the simulation that a descriptor is.
+fn timer(fd: c_int) -> Option<TimerId> {
+    Clock::current()?;
+    let (reason, mut mark, mut len) = (errno(), 0, MARK_LEN);
     // SAFETY: a local variable of this size.
-    let receive = || unsafe { libc::recv(fd, buffer, size_of::<u64>(), libc::MSG_DONTWAIT) };
-    without_cancellation(|| while receive() > 0 {});
-    set_errno(before);
+    unsafe {
+        libc::getsockopt(
+            fd,
+            libc::SOL_SOCKET,
+            libc::SO_RCVLOWAT,
+            (&raw mut mark).cast(),
+            &mut len,
+        )
+    };
+    set_errno(reason);
+    (mark == MARK).then(|| id(fd))
 }
 
-/// The absolute setting of a kernel's timer that expires after the same time as one in virtual time would.
-pub(crate) fn real_setting(clock: Clock, epoch: Epoch, deadline: u64, interval: u64) -> itimerspec {
-    let rest = deadline.saturating_sub(clock.now());
-    itimerspec {
-        it_value: timespec_of(real_now(epoch.real_clock()).saturating_add(rest)),
-        it_interval: timespec_of(interval),
+/// Completes a number that was read, if it came from a timerfd.
+///
+/// # Safety
+///
+/// The buffer has 8 bytes.
+pub(crate) unsafe fn after_read(fd: c_int, buffer: *mut c_void) {
+    if let Some(reply) = timer(fd).and_then(|timer| request(timer, Action::Received)) {
+        let count = buffer.cast::<u64>();
+        // SAFETY: by the contract.
+        unsafe { count.write_unaligned(count.read_unaligned().saturating_add(reply.overrun)) };
     }
 }
 
 interpose! {
     missing fail(libc::ENOSYS);
 
-    fn timerfd_create(id: clockid_t, flags: c_int) -> c_int {
-        const KNOWN: c_int = libc::TFD_CLOEXEC | libc::TFD_NONBLOCK;
-        Epoch::of(id).filter(|_| flags & !KNOWN == 0)?;
-        let nonblocking = if flags & libc::TFD_NONBLOCK == 0 { 0 } else { libc::SOCK_NONBLOCK };
-        let clock = Clock::current()?;
-        let socket = deadline::new_socket(clock, nonblocking)?;
-        let request = deadline::request(RequestKind::TimerFd, NEVER, 0);
-        if !deadline::connect(clock, socket) || !deadline::send(socket, request) {
-            without_cancellation(|| node_socket::close(socket));
-            return None;
-        }
-        if flags & libc::TFD_CLOEXEC == 0 {
-            // SAFETY: no pointers.
-            unsafe { libc::fcntl(socket, libc::F_SETFD, 0) };
+    fn timerfd_create(clock_id: clockid_t, flags: c_int) -> c_int {
+        let is_known = flags & !(libc::TFD_CLOEXEC | libc::TFD_NONBLOCK) == 0;
+        let (clock, epoch) = (Clock::current()?, Epoch::of(clock_id).filter(|_| is_known)?);
+        let create = Action::Create { is_date: epoch == Epoch::Unix, notification: Notification::default() };
+        let (socket, _) = atomically(|| open(clock, |socket| Request(id(socket), create)))?;
+        let mark = MARK;
+        // SAFETY: a local variable of this size.
+        unsafe {
+            libc::setsockopt(socket, libc::SOL_SOCKET, libc::SO_RCVLOWAT, (&raw const mark).cast(), MARK_LEN);
+            libc::fcntl(socket, libc::F_SETFL, flags & libc::TFD_NONBLOCK);
+            libc::fcntl(socket, libc::F_SETFD, c_int::from(flags & libc::TFD_CLOEXEC != 0));
         }
         Some(socket)
     }
 
     fn timerfd_settime(fd: c_int, flags: c_int, new: *const itimerspec, old: *mut itimerspec) -> c_int {
+        let clock = Clock::current()?;
+        let is_known = flags & !(libc::TFD_TIMER_ABSTIME | libc::TFD_TIMER_CANCEL_ON_SET) == 0;
         // SAFETY: the caller's own argument.
-        let (clock, new) = (Clock::current()?, unsafe { new.as_ref() }?);
-        let (value, interval) = (nanoseconds(&new.it_value)?, nanoseconds(&new.it_interval)?);
-        let is_absolute = flags & libc::TFD_TIMER_ABSTIME != 0;
-        let epoch = Epoch::of_time(value);
-        let deadline = match value {
-            0 => NEVER,
-            _ if is_absolute => clock.time_of(epoch, value),
-            _ => clock.now().saturating_add(value),
+        let setting = unsafe { Setting::at(new, flags & libc::TFD_TIMER_ABSTIME != 0) }.filter(|_| is_known)?;
+        let Some(timer) = timer(fd) else {
+            // SAFETY: the caller's own arguments, but for the time.
+            return Some(unsafe { original::timerfd_settime.get()?(fd, flags, &setting.in_real_time(clock)?, old) });
         };
-        if is_connection(fd) {
-            discard_expirations(fd);
-            if !old.is_null() {
-                // SAFETY: the caller's own argument, not null; all zeros is a valid value.
-                unsafe { old.write(std::mem::zeroed()) };
+        let before = atomically(|| {
+            let before = setting.apply(timer)?;
+            if before.is_queued {
+                // SAFETY: an empty buffer, for which the message is discarded.
+                unsafe { libc::recv(fd, std::ptr::null_mut(), 0, libc::MSG_DONTWAIT) };
             }
-            let request = deadline::request(RequestKind::TimerFd, deadline, interval);
-            return Some(if deadline::send(fd, request) { 0 } else { fail(libc::EIO) });
-        }
-        if value == 0 || !is_absolute {
-            return None;
-        }
-        let original = original::timerfd_settime.get()?;
-        let real = real_setting(clock, epoch, deadline, interval);
-        // SAFETY: the caller's own arguments, but for the time.
-        Some(unsafe { original(fd, flags, &real, old) })
+            Some(before)
+        });
+        // SAFETY: the caller's own argument.
+        Some(before.map_or_else(|| fail(libc::EIO), |before| unsafe { write_setting(before, old) }))
     }
 
     fn timerfd_gettime(fd: c_int, now: *mut itimerspec) -> c_int {
-        Clock::current().filter(|_| is_connection(fd))?;
-        // SAFETY: the caller's own argument; all zeros is a valid value.
-        unsafe { now.write(std::mem::zeroed()) };
-        Some(0)
+        let reply = request(timer(fd)?, Action::Get);
+        // SAFETY: the caller's own argument.
+        Some(unsafe { write_setting(reply.unwrap_or_default(), now) })
     }
 }

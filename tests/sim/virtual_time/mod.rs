@@ -3,12 +3,16 @@
 mod deadlines;
 mod ending;
 mod member;
+mod runtimes;
 mod schedule;
 pub(crate) mod waits;
+mod ways;
 
 pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     deadlines::run_all(suite);
     ending::run_all(suite);
+    runtimes::run_all(suite);
     schedule::run_all(suite);
     waits::run_all(suite);
+    ways::run_all(suite);
 }

@@ -1,7 +1,4 @@
-/* Waits by one function of the C library for 3 s, and prints how long that took by the clock.
- *
- * Usage: waits FUNCTION, or waits --list
- */
+/* Waits by one function of the C library; see waits.h. */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -28,27 +25,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define SECONDS 3
-#define CHECK(condition) check(condition, #condition)
-
-static void check(int holds, const char *condition)
-{
-	if (!holds) {
-		printf("%s: %s\n", condition, strerror(errno));
-		exit(1);
-	}
-}
-
-static struct timespec in(clockid_t clock, int seconds)
-{
-	struct timespec time;
-
-	clock_gettime(clock, &time);
-	time.tv_sec += seconds;
-	return time;
-}
-
-static const struct timespec length = { SECONDS, 0 };
+#include "waits.h"
 
 /* Sleeps */
 
@@ -182,18 +159,6 @@ static void wait_epoll_pwait2_syscall(void)
 	CHECK(syscall(SYS_epoll_pwait2, epoll, &event, 1, &length, NULL, 0) == 0);
 }
 #endif
-
-/* In real time: only the kernel knows of the timeout. */
-static void wait_real_recv(void)
-{
-	struct timeval time = { SECONDS, 0 };
-	int ends[2];
-	char byte;
-
-	CHECK(socketpair(AF_UNIX, SOCK_STREAM, 0, ends) == 0);
-	CHECK(setsockopt(ends[0], SOL_SOCKET, SO_RCVTIMEO, &time, sizeof time) == 0);
-	CHECK(recv(ends[0], &byte, 1, 0) == -1 && errno == EAGAIN);
-}
 
 /* Until an absolute time */
 
@@ -491,6 +456,16 @@ static void wait_alarm(void)
 	CHECK(pause() == -1 && alarms == 1);
 }
 
+static void wait_alarm_blocked(void)
+{
+	sigset_t set;
+
+	sigemptyset(&set);
+	sigaddset(&set, SIGALRM);
+	sigprocmask(SIG_BLOCK, &set, NULL);
+	CHECK(alarm(SECONDS) == 0 && sigwaitinfo(&set, NULL) == SIGALRM);
+}
+
 static void wait_setitimer(void)
 {
 	struct itimerval timer = { .it_value = { 1, 0 }, .it_interval = { 1, 0 } };
@@ -709,12 +684,7 @@ static void wait_tcp(void)
 	sleep(SECONDS);
 }
 
-#define WAIT(name) { #name, wait_##name }
-
-static const struct {
-	const char *name;
-	void (*wait)(void);
-} waits[] = {
+static const struct wait waits[] = {
 	WAIT(sleep), WAIT(times), WAIT(usleep), WAIT(nanosleep), WAIT(thrd_sleep), WAIT(clock_nanosleep),
 	WAIT(clock_nanosleep_until), WAIT(poll), WAIT(poll_many), WAIT(ppoll), WAIT(select), WAIT(select_pipe),
 	WAIT(pselect), WAIT(epoll_wait), WAIT(epoll_pwait),
@@ -729,30 +699,13 @@ static const struct {
 	WAIT(pthread_rwlock_clockrdlock), WAIT(pthread_rwlock_clockwrlock), WAIT(pthread_timedjoin_np),
 	WAIT(pthread_clockjoin_np), WAIT(mq_timedsend),
 	WAIT(mq_timedreceive), WAIT(futex), WAIT(futex_until), WAIT(sigtimedwait), WAIT(alarm),
-	WAIT(setitimer), WAIT(ualarm), WAIT(timer_create), WAIT(timer_create_until), WAIT(timer_create_value),
+	WAIT(alarm_blocked), WAIT(setitimer), WAIT(ualarm), WAIT(timer_create), WAIT(timer_create_until), WAIT(timer_create_value),
 	WAIT(timer_create_thread), WAIT(semtimedop), WAIT(interrupted), WAIT(busy_clock), WAIT(busy_poll),
 	WAIT(child), WAIT(child_without_blocking), WAIT(exec), WAIT(cancelled), WAIT(tcp),
-	WAIT(real_recv),
+	{ 0 },
 };
 
 int main(int argc, char **argv)
 {
-	const char *name = argc == 2 ? argv[1] : "";
-
-	for (size_t i = 0; i < sizeof waits / sizeof *waits; i++) {
-		struct timespec start, end;
-		long long ns;
-
-		if (strcmp(name, "--list") == 0 && strncmp(waits[i].name, "real_", 5) != 0)
-			puts(waits[i].name);
-		if (strcmp(name, waits[i].name) != 0)
-			continue;
-		clock_gettime(CLOCK_MONOTONIC, &start);
-		waits[i].wait();
-		clock_gettime(CLOCK_MONOTONIC, &end);
-		ns = (end.tv_sec - start.tv_sec) * 1000000000LL + end.tv_nsec - start.tv_nsec;
-		printf("%lld.%03lld\n", ns / 1000000000, ns / 1000000 % 1000);
-		return 0;
-	}
-	return strcmp(name, "--list") == 0 ? 0 : 64;
+	return run_wait(argc == 2 ? argv[1] : "", waits);
 }

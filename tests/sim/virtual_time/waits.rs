@@ -33,7 +33,6 @@ pub(crate) fn run_all(suite: &mut Suite) {
         [
             static_program_slows_time_down,
             determinism_check_names_program_in_real_time,
-            socket_timeout_slows_time_down,
             busy_program_slows_time_down,
             polling_program_slows_time_down,
             busy_program_does_not_delay_idle_steps
@@ -73,7 +72,8 @@ fn every_wait_takes_three_virtual_seconds() {
     let wrong: Vec<_> = list
         .lines()
         .map(|function| {
-            let output = unprivileged(&arguments(&file, &[program, function]));
+            let words = arguments(&file, &[program, function]);
+            let output = unprivileged(&[&["--timeout", "120"], &words[..]].concat());
             format!("{function}: {}", String::from_utf8_lossy(&output.stdout))
         })
         .filter(|result| !result.ends_with(": 3.000\n"))
@@ -191,12 +191,6 @@ fn determinism_check_names_program_in_real_time() {
     let cause = "the cause: real_time waits in real time, by clock_nanosleep";
     let errors = errors(&output);
     assert!(errors.contains(cause), "{errors}");
-}
-
-fn socket_timeout_slows_time_down() {
-    let program = waits("socket_waits", &[]);
-    let reason = "waits in real time, by recv: this call is not known to libquorate_preload.so";
-    assert_slows_time_down(&format!("{} real_recv", program.display()), reason);
 }
 
 fn busy_program_slows_time_down() {

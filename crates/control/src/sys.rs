@@ -1,0 +1,106 @@
+//! The calls of the C library that have no safe wrapper.
+#![allow(unsafe_code)]
+
+use std::os::fd::{AsRawFd as _, BorrowedFd};
+
+use libc::{c_int, c_long};
+
+/// The `siginfo_t` of a POSIX timer on 64-bit Linux.
+#[repr(C)]
+pub(crate) struct TimerInfo {
+    signal: c_int,
+    error: c_int,
+    code: c_int,
+    padding: c_int,
+    timer: u32,
+    overrun: c_int,
+    value: u64,
+    rest: [u64; 12],
+}
+
+const _: () = assert!(size_of::<TimerInfo>() == size_of::<libc::siginfo_t>());
+
+impl TimerInfo {
+    pub(crate) fn new(signal: u32, timer: u32, value: u64) -> Self {
+        Self {
+            signal: signal as c_int,
+            error: 0,
+            code: libc::SI_TIMER,
+            padding: 0,
+            timer,
+            overrun: 0,
+            value,
+            rest: [0; 12],
+        }
+    }
+
+    /// Sends the signal to the process of a pidfd, unless it has exited.
+    pub(crate) fn send_to_process(&self, process: BorrowedFd<'_>) {
+        let (process, signal) = (c_long::from(process.as_raw_fd()), c_long::from(self.signal));
+        // SAFETY: the kernel reads a siginfo_t, which this is.
+        unsafe {
+            libc::syscall(
+                libc::SYS_pidfd_send_signal,
+                process,
+                signal,
+                &raw const *self,
+                0_usize,
+            )
+        };
+    }
+
+    /// Sends the signal to a thread, unless it has exited.
+    pub(crate) fn send_to_thread(&self, process: u32, thread: u32) {
+        let (process, thread) = (c_long::from(process), c_long::from(thread));
+        let signal = c_long::from(self.signal);
+        // SAFETY: as above.
+        unsafe {
+            libc::syscall(
+                libc::SYS_rt_tgsigqueueinfo,
+                process,
+                thread,
+                signal,
+                &raw const *self,
+            )
+        };
+    }
+}
+
+/// Whether the peer of a Unix socket has not received all messages yet.
+pub(crate) fn has_unread(socket: BorrowedFd<'_>) -> bool {
+    let mut bytes: c_int = 0;
+    // SAFETY: SIOCOUTQ, which has this number, writes an int.
+    unsafe { libc::ioctl(socket.as_raw_fd(), libc::TIOCOUTQ, &raw mut bytes) };
+    // The count is 1 for a moment while the kernel frees the last message.
+    bytes > 1
+}
+
+/// Whether a descriptor is a terminal on which `read` returns after a time without input (`VTIME`).
+pub(crate) fn has_read_timeout(terminal: BorrowedFd<'_>) -> bool {
+    // SAFETY: termios is plain data, and the call gets a writable one.
+    let settings = unsafe {
+        let mut settings: libc::termios = std::mem::zeroed();
+        libc::tcgetattr(terminal.as_raw_fd(), &mut settings);
+        settings
+    };
+    settings.c_lflag & libc::ICANON == 0
+        && settings.c_cc[libc::VTIME] > 0
+        && settings.c_cc[libc::VMIN] == 0
+}
+
+/// What follows each occurrence of a pattern that is not empty.
+pub(crate) fn after_each<'a>(bytes: &'a [u8], pattern: &[u8]) -> impl Iterator<Item = &'a [u8]> {
+    let next = |rest: &&'a [u8]| {
+        // SAFETY: both are slices of these lengths.
+        let found = unsafe {
+            libc::memmem(
+                rest.as_ptr().cast(),
+                rest.len(),
+                pattern.as_ptr().cast(),
+                pattern.len(),
+            )
+        };
+        (!found.is_null()).then(|| &rest[found.addr() - rest.as_ptr().addr() + pattern.len()..])
+    };
+    std::iter::successors(Some(bytes), next).skip(1)
+}

@@ -1,0 +1,185 @@
+//! One timer: when it expires, and how its program learns of that.
+//!
+//! As in the kernel, a periodic timer that has expired continues when the program has received the expiration. The periods
+//! in between are counted as overruns, so a timer that the program ignores costs nothing.
+
+use std::os::fd::{AsFd as _, OwnedFd};
+use std::sync::Arc;
+
+use quorate_clock::NEVER;
+use quorate_clock::timers::{Notification, Reply, TimerId};
+use rustix::net::{SendFlags, send};
+use rustix::process::{Signal, pidfd_send_signal};
+
+use crate::process::has_signal;
+use crate::sys::{TimerInfo, has_unread};
+
+/// The kernel keeps one instance of a lower signal that a process sends.
+const FIRST_QUEUED_SIGNAL: u32 = 32;
+
+#[derive(Debug)]
+pub(super) struct Timer {
+    id: TimerId,
+    /// The process that created it.
+    pub(super) process: u32,
+    /// Its position among the timers in the order of their creation.
+    pub(super) serial: u64,
+    pub(super) is_date: bool,
+    /// The connection that is the program's timerfd, or a pidfd.
+    target: Arc<OwnedFd>,
+    /// With the thread in this PID namespace.
+    notification: Notification,
+    /// The next expiration, or the one that the program has not received yet.
+    deadline: u64,
+    interval: u64,
+    /// `deadline` has expired.
+    has_expired: bool,
+    /// An expiration was sent, and the program has not received it yet.
+    is_queued: bool,
+    overrun: u64,
+}
+
+impl Timer {
+    pub(super) fn new(
+        id: TimerId,
+        process: u32,
+        serial: u64,
+        target: Arc<OwnedFd>,
+        notification: Notification,
+    ) -> Self {
+        Self {
+            id,
+            process,
+            serial,
+            is_date: false,
+            target,
+            notification,
+            deadline: NEVER,
+            interval: 0,
+            has_expired: false,
+            is_queued: false,
+            overrun: 0,
+        }
+    }
+
+    fn is_descriptor(&self) -> bool {
+        matches!(self.id, TimerId::Descriptor(_))
+    }
+
+    /// When [`Self::expire`] is due.
+    pub(super) fn next_deadline(&self) -> Option<u64> {
+        let notifies = self.is_descriptor() || self.notification.signal != 0;
+        (notifies && !self.has_expired && self.deadline != NEVER).then_some(self.deadline)
+    }
+
+    /// Whether [`Self::refresh`] may have something to do.
+    pub(super) fn awaits_program(&self) -> bool {
+        self.has_expired || self.is_queued
+    }
+
+    pub(super) fn reply(&self, now: u64) -> Reply {
+        let rest = match now.checked_sub(self.deadline) {
+            _ if self.deadline == NEVER => 0,
+            None => self.deadline - now,
+            Some(_) if self.next_deadline().is_some() => 1,
+            Some(late) => late
+                .checked_rem(self.interval)
+                .map_or(0, |part| self.interval - part),
+        };
+        Reply {
+            rest,
+            interval: self.interval,
+            overrun: self.overrun,
+            signal: self.notification.signal,
+            is_queued: self.is_queued,
+        }
+    }
+
+    pub(super) fn set(&mut self, now: u64, deadline: u64, interval: u64) {
+        let keeps_interval = deadline != NEVER || self.is_descriptor();
+        self.interval = if keeps_interval { interval } else { 0 };
+        (self.deadline, self.has_expired, self.overrun) = (deadline, false, 0);
+        // The program discards what it has not read.
+        self.is_queued &= !self.is_descriptor();
+        if self.next_deadline().is_some_and(|deadline| deadline <= now) {
+            self.expire(now);
+        }
+    }
+
+    pub(super) fn expire(&mut self, now: u64) {
+        self.refresh(now);
+        self.has_expired = true;
+        self.send();
+    }
+
+    /// Continues if the program has received the last expiration. Returns whether anything has changed.
+    pub(super) fn refresh(&mut self, now: u64) -> bool {
+        if !self.is_queued {
+            return self.has_expired && self.send();
+        }
+        let is_received = !self.is_pending();
+        if is_received {
+            self.received(now);
+        }
+        is_received
+    }
+
+    /// The reply to a program that has received the last expiration.
+    pub(super) fn acknowledge(&mut self, now: u64) -> Reply {
+        // The pending signal may be that of another timer.
+        if self.is_queued && !self.is_descriptor() {
+            self.received(now);
+        }
+        let reply = self.reply(now);
+        if self.is_descriptor() {
+            self.overrun = 0;
+        }
+        reply
+    }
+
+    fn received(&mut self, now: u64) {
+        self.is_queued = false;
+        if std::mem::take(&mut self.has_expired) {
+            let missed = now.saturating_sub(self.deadline).checked_div(self.interval);
+            self.overrun = missed.unwrap_or(0);
+            self.deadline = missed.map_or(NEVER, |missed| {
+                self.deadline
+                    .saturating_add(self.interval.saturating_mul(missed + 1))
+            });
+        }
+    }
+
+    fn is_pending(&self) -> bool {
+        let Notification { signal, thread, .. } = self.notification;
+        match thread {
+            _ if self.is_descriptor() => has_unread(self.target.as_fd()),
+            0 => has_signal(self.process, self.process, "ShdPnd", signal),
+            _ => has_signal(self.process, thread, "SigPnd", signal),
+        }
+    }
+
+    /// Sends the expiration if that is possible now. What fails has ended meanwhile.
+    fn send(&mut self) -> bool {
+        let Notification {
+            signal,
+            thread,
+            value,
+        } = self.notification;
+        match self.id {
+            _ if self.is_queued => return false,
+            TimerId::Alarm => drop(pidfd_send_signal(&self.target, Signal::ALARM)),
+            TimerId::Posix(_) if signal < FIRST_QUEUED_SIGNAL && self.is_pending() => return false,
+            TimerId::Posix(id) => match (TimerInfo::new(signal, id, value), thread) {
+                (info, 0) => info.send_to_process(self.target.as_fd()),
+                (info, _) => info.send_to_thread(self.process, thread),
+            },
+            TimerId::Descriptor(_) => {
+                // A program that reads by a raw system call has not asked for the overruns.
+                let count = std::mem::take(&mut self.overrun).saturating_add(1);
+                let _ = send(&self.target, &count.to_ne_bytes(), SendFlags::NOSIGNAL);
+            }
+        }
+        self.is_queued = true;
+        true
+    }
+}

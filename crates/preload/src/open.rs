@@ -1,0 +1,99 @@
+//! `open` and `fopen`, for the files whose data this library changes: `/proc/uptime` and devices of random numbers.
+
+use std::ffi::CStr;
+use std::io::Write as _;
+
+use libc::{FILE, c_char, c_int, mode_t};
+
+use crate::cleanup::without_cancellation;
+use crate::clock::Epoch;
+use crate::errno::{errno, fail, set_errno};
+use crate::original::{self, interpose};
+use crate::{clock_gettime, node_socket, random};
+
+/// Replaces a new descriptor of `/proc/uptime` by a file with the virtual time of this moment. Returns the descriptor.
+///
+/// # Safety
+///
+/// `path` is a string if the descriptor is valid.
+unsafe fn opened(path: *const c_char, fd: c_int) -> c_int {
+    // SAFETY: by the contract.
+    if fd >= 0 && unsafe { CStr::from_ptr(path) } == c"/proc/uptime" {
+        let reason = errno();
+        without_cancellation(|| replace_uptime(fd));
+        set_errno(reason);
+    }
+    fd
+}
+
+fn replace_uptime(fd: c_int) -> Option<()> {
+    let now = clock_gettime::read(Epoch::Boot)?;
+    let (mut real, mut text) = ([0_u8; 64], std::io::Cursor::new([0_u8; 128]));
+    // SAFETY: a local variable of this size.
+    let size = unsafe { libc::pread(fd, real.as_mut_ptr().cast(), real.len(), 0) };
+    // The second number is the idle time of the CPUs.
+    let idle = real
+        .get(..usize::try_from(size).ok()?)?
+        .rsplit(|byte| *byte == b' ')
+        .next()?;
+    write!(text, "{}.{:02} ", now.tv_sec, now.tv_nsec / 10_000_000).ok()?;
+    text.write_all(idle).ok()?;
+    // SAFETY: the name is terminated, and the text has this size.
+    unsafe {
+        let file = libc::memfd_create(c"uptime".as_ptr(), libc::MFD_CLOEXEC);
+        if libc::pwrite(
+            file,
+            text.get_ref().as_ptr().cast(),
+            text.position() as usize,
+            0,
+        ) > 0
+        {
+            let flags = if libc::fcntl(fd, libc::F_GETFD) == 0 {
+                0
+            } else {
+                libc::O_CLOEXEC
+            };
+            libc::dup3(file, fd, flags);
+        }
+        node_socket::close(file);
+    }
+    Some(())
+}
+
+/// A variadic function expects `mode` where it is declared here, and does not use it if the program has passed none.
+macro_rules! interpose_opens {
+    ($($name:ident($($dir:ident)?; $($mode:ident)?))*) => {
+        interpose! {
+            missing fail(libc::ENOSYS);
+            $(fn $name($($dir: c_int,)? path: *const c_char, flags: c_int $(, $mode: mode_t)?) -> c_int {
+                // SAFETY: the caller's own arguments.
+                Some(unsafe { opened(path, original::$name.get()?($($dir,)? path, flags $(, $mode)?)) })
+            })*
+        }
+    };
+}
+
+interpose_opens! {
+    open(; mode) open64(; mode) openat(dir; mode) openat64(dir; mode)
+    __open_2(;) __open64_2(;) __openat_2(dir;) __openat64_2(dir;)
+}
+
+interpose! {
+    missing std::ptr::null_mut::<FILE>();
+
+    fn fopen(path: *const c_char, mode: *const c_char) -> *mut FILE {
+        // SAFETY: the caller's own arguments, and the stream that they have opened.
+        unsafe {
+            let stream = original::fopen.get()?(path, mode);
+            if !stream.is_null() {
+                random::after_fopen(opened(path, libc::fileno(stream)), stream);
+            }
+            Some(stream)
+        }
+    }
+
+    fn fopen64(path: *const c_char, mode: *const c_char) -> *mut FILE {
+        // SAFETY: the caller's own arguments; the functions are equal on 64-bit CPUs.
+        Some(unsafe { fopen(path, mode) })
+    }
+}
