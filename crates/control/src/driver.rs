@@ -8,6 +8,7 @@ use std::fmt;
 use std::os::fd::BorrowedFd;
 use std::time::{Duration, Instant};
 
+use quorate_scenario::Coverage;
 use quorate_sim::daemon::{ClientProcess, DaemonError, SimDaemons};
 use quorate_sim::fault::Call;
 use quorate_sim::scenario::{Check, CheckCommand, CommandResult, Player, Report, Scenario, set_up};
@@ -321,7 +322,9 @@ impl<'a> Driver<'a> {
         let (clock, settling) = (&mut self.clock, &mut self.settling);
         let result = self.daemons.with_cluster(|cluster| {
             let is_changing = !cluster.is_stable();
+            player.observe(cluster);
             let result = change(cluster, player);
+            player.observe(cluster);
             self.programs.take_actions(cluster);
             player.verify_if_idle(cluster);
             if is_changing {
@@ -437,6 +440,15 @@ impl<'a> Driver<'a> {
         let mut player = self.player.clone();
         player.check_final_events(self.cluster().now(), &trace);
         player.finish(self.cluster(), exit_code)
+    }
+
+    /// What has reached the programs so far, without the operations.
+    #[must_use]
+    pub fn coverage(&self) -> Coverage {
+        Coverage {
+            triggers: self.player.triggers().clone(),
+            ..self.daemons.coverage()
+        }
     }
 
     /// Connected processes, without some.

@@ -63,7 +63,8 @@ pub(crate) fn arguments_of(service: Option<Service>, event: &str) -> Option<Vec<
 }
 
 /// The names of a service's events; of all services' events, if none is given.
-pub(crate) fn events_of(service: Option<Service>) -> Vec<&'static str> {
+#[must_use]
+pub fn events_of(service: Option<Service>) -> Vec<&'static str> {
     let mut names = Vec::new();
     for (name, _) in events(service) {
         if !names.contains(name) {

@@ -96,9 +96,12 @@ pub enum ScenarioErrorKind {
     /// An unreadable file.
     #[error("cannot be read: {0}")]
     File(String),
-    /// More than one of `at`, `after`, `pace` and `on_call`.
-    #[error("only one of at, after, pace and on_call is permitted")]
+    /// More than one of `at`, `after`, `pace`, `on_call` and `on_event`.
+    #[error("only one of at, after, pace, on_call and on_event is permitted")]
     When,
+    /// An unknown event in `on_event`.
+    #[error("expected \"delivery\", \"membership\" or \"sync_phase\"")]
+    ClusterEvent,
     /// An invalid time.
     #[error("expected a time such as \"500ms\", \"1.5s\" or \"2m\"")]
     Time,
@@ -119,7 +122,7 @@ pub enum ScenarioErrorKind {
     Allow,
     /// A time or an expectation where only an operation is permitted.
     #[error(
-        "only an operation is permitted here; remove at, after, pace, on_call, expect, connected and check"
+        "only an operation is permitted here; remove at, after, pace, on_call, on_event, expect, connected and check"
     )]
     OnlyOperation,
     /// More than one operation.

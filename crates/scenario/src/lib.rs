@@ -25,6 +25,7 @@
 pub mod api;
 pub mod client_event;
 pub mod condition;
+mod coverage;
 mod error;
 mod event_expectation;
 pub mod expectation;
@@ -39,10 +40,12 @@ mod report;
 mod scenario;
 mod state;
 mod time;
+mod trigger;
 mod validate;
 mod values;
 
 pub use condition::{CheckCommand, CommandResult, Condition, ConditionKind};
+pub use coverage::{Counts, Coverage};
 pub use error::{ScenarioError, ScenarioErrorKind};
 pub use event_expectation::{EventExpectation, ExpectedEvent};
 pub use expectation::Expectation;
@@ -54,4 +57,5 @@ pub use report::{Check, Place, Report};
 pub use scenario::*;
 pub use state::DaemonState;
 pub use time::parse as parse_time;
+pub use trigger::{ClusterEvent, EVENT_TIMEOUT, EventTrigger, Trigger};
 pub use validate::{Situation, add_compat};

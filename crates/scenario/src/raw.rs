@@ -39,6 +39,16 @@ pub(super) struct RawScenario {
     #[serde(default)]
     pub(super) step: Vec<Spanned<RawStep>>,
     pub(super) expect: Option<RawFinal>,
+    /// The content of files that the scenario names, if they are not on disk.
+    #[serde(default)]
+    pub(super) files: BTreeMap<String, RawFile>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(untagged, expecting = "expected text in quotes, or a list of bytes")]
+pub(super) enum RawFile {
+    Text(String),
+    Bytes(Vec<u8>),
 }
 
 #[derive(Debug, Deserialize)]
@@ -104,6 +114,20 @@ pub(super) struct RawCall {
     pub(super) function: Spanned<Word>,
     pub(super) nth: Option<Spanned<u64>>,
     pub(super) node: Option<Spanned<Value>>,
+    pub(super) or_after: Option<Spanned<Word>>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(
+    deny_unknown_fields,
+    expecting = "a table like { event = \"delivery\", nth = 3 }"
+)]
+pub(super) struct RawEventTrigger {
+    pub(super) event: Spanned<Word>,
+    pub(super) nth: Option<Spanned<u64>>,
+    pub(super) node: Option<Spanned<Value>>,
+    pub(super) delay: Option<Spanned<Word>>,
+    pub(super) or_after: Option<Spanned<Word>>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -116,6 +140,7 @@ pub(super) struct RawStep {
     pub(super) after: Option<Spanned<Word>>,
     pub(super) pace: Option<Spanned<Word>>,
     pub(super) on_call: Option<Spanned<RawCall>>,
+    pub(super) on_event: Option<Spanned<RawEventTrigger>>,
     pub(super) expect: Option<Spanned<RawExpectations>>,
     pub(super) connected: Option<Spanned<Value>>,
     pub(super) check: Option<Spanned<String>>,
@@ -129,11 +154,12 @@ pub(super) struct RawStep {
 }
 
 /// The keys of a step that are not operations.
-pub(super) const STEP_KEYS: [&str; 9] = [
+pub(super) const STEP_KEYS: [&str; 10] = [
     "at",
     "after",
     "pace",
     "on_call",
+    "on_event",
     "expect",
     "connected",
     "check",

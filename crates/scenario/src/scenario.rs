@@ -11,12 +11,13 @@ use serde::{Serialize, Serializer};
 use crate::condition::{Condition, ConditionKind};
 use crate::event_expectation::EventExpectation;
 use crate::expectation::Expectation;
-use crate::fault::{Fault, Function};
+use crate::fault::Fault;
 use crate::operation::{Operation, Reload};
 use crate::program::{Program, Properties};
 use crate::report::Place;
 use crate::time;
-use crate::values::{self, nodes};
+use crate::trigger::{EventTrigger, Trigger};
+use crate::values;
 
 /// A validated scenario: all nodes exist, and every operation is possible after the previous steps.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -135,6 +136,9 @@ pub enum When {
     /// When a program calls a function, before corosync handles the call.
     #[serde(rename = "on_call")]
     Call(Trigger),
+    /// When something happens on a node.
+    #[serde(rename = "on_event")]
+    Event(EventTrigger),
 }
 
 fn idle<S: Serializer>(to: S) -> Result<S::Ok, S::Error> {
@@ -157,18 +161,6 @@ impl Step {
             .map(|operation| format!("{operation}\n"));
         format!("[[step]]\n{}\n{}", self.when, String::from_iter(operation))
     }
-}
-
-/// A call that a step waits for.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
-pub struct Trigger {
-    /// The function.
-    pub function: Function,
-    /// The number of the call, counted from 1 after the previous step.
-    pub nth: u64,
-    /// The nodes of the program; empty for all nodes.
-    #[serde(rename = "node", with = "nodes", skip_serializing_if = "Vec::is_empty")]
-    pub nodes: Vec<NodeId>,
 }
 
 impl Scenario {

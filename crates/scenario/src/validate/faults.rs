@@ -1,7 +1,8 @@
-//! Validates the tables `[[fault]]` and the key `on_call`.
+//! Validates the tables `[[fault]]` and the keys `on_call` and `on_event`.
 
 use quorate_proto::CsError;
 use std::ops::Range;
+use std::time::Duration;
 
 use quorate_engine::NodeId;
 use toml::{Spanned, Value};
@@ -10,8 +11,8 @@ use super::situation::States;
 use super::source::Source;
 use crate::error::{ScenarioError, ScenarioErrorKind};
 use crate::fault::{Action, CallFilter, Fault, Function, connect_errno, service_named};
-use crate::raw::{RawCall, RawFault};
-use crate::scenario::Trigger;
+use crate::raw::{RawCall, RawEventTrigger, RawFault};
+use crate::trigger::{ClusterEvent, EventTrigger, Trigger};
 use crate::values::{Word, ids};
 
 /// More events would exceed any queue.
@@ -177,19 +178,41 @@ impl FaultChecker<'_> {
     /// Validates `on_call`.
     pub(super) fn trigger(&self, raw: &Spanned<RawCall>) -> Result<Trigger, ScenarioError> {
         let call = raw.get_ref();
-        let function = self.function(&call.function)?;
-        let nth = match &call.nth {
-            Some(nth) if *nth.get_ref() == 0 => {
-                return self.error(nth.span(), ScenarioErrorKind::Zero);
-            }
-            nth => nth.as_ref().map_or(1, |nth| *nth.get_ref()),
-        };
-        let nodes = self.nodes(call.node.as_ref())?;
         Ok(Trigger {
-            nodes,
-            function,
-            nth,
+            function: self.function(&call.function)?,
+            nth: self.nth(call.nth.as_ref())?,
+            nodes: self.nodes(call.node.as_ref())?,
+            or_after: self.time(call.or_after.as_ref())?,
         })
+    }
+
+    /// Validates `on_event`.
+    pub(super) fn event_trigger(
+        &self,
+        raw: &RawEventTrigger,
+    ) -> Result<EventTrigger, ScenarioError> {
+        let mut events = ClusterEvent::ALL.into_iter();
+        let Some(event) = events.find(|event| event.to_string() == **raw.event.get_ref()) else {
+            return self.error(raw.event.span(), ScenarioErrorKind::ClusterEvent);
+        };
+        Ok(EventTrigger {
+            event,
+            nth: self.nth(raw.nth.as_ref())?,
+            nodes: self.nodes(raw.node.as_ref())?,
+            delay: self.time(raw.delay.as_ref())?.unwrap_or_default(),
+            or_after: self.time(raw.or_after.as_ref())?,
+        })
+    }
+
+    fn nth(&self, nth: Option<&Spanned<u64>>) -> Result<u64, ScenarioError> {
+        match nth {
+            Some(nth) if *nth.get_ref() == 0 => self.error(nth.span(), ScenarioErrorKind::Zero),
+            nth => Ok(nth.map_or(1, |nth| *nth.get_ref())),
+        }
+    }
+
+    fn time(&self, text: Option<&Spanned<Word>>) -> Result<Option<Duration>, ScenarioError> {
+        text.map(|text| self.source.time(text)).transpose()
     }
 }
 

@@ -19,7 +19,7 @@ use toml::Spanned;
 
 use crate::error::{ScenarioError, ScenarioErrorKind};
 use crate::operation::Operation;
-use crate::raw::{RawScenario, STEP_KEYS, gather_operations_of_steps};
+use crate::raw::{RawFile, RawScenario, STEP_KEYS, gather_operations_of_steps};
 use crate::scenario::{Allowed, SETTLE, Scenario};
 use crate::state::DaemonState;
 use crate::values::Word;
@@ -68,8 +68,14 @@ impl Scenario {
 }
 
 fn scenario(file: &str, text: &str, read: Read<'_>) -> Result<Scenario, ScenarioError> {
-    let source = &Source::new(file, text, read);
+    let source = Source::new(file, text, read);
     let raw: RawScenario = source.parse(gather_operations_of_steps, &STEP_KEYS)?;
+    let read = |name: &str| match raw.files.get(name) {
+        Some(RawFile::Text(text)) => Ok(text.clone().into_bytes()),
+        Some(RawFile::Bytes(bytes)) => Ok(bytes.clone()),
+        None => read(name),
+    };
+    let source = &Source::new(file, text, &read);
     let cluster = cluster::cluster(source, &raw.cluster)?;
     let state = if cluster.start {
         DaemonState::Up

@@ -55,7 +55,8 @@ impl Situation {
     ) -> Result<Operation, ScenarioError> {
         let timed = step.at.is_some() || step.after.is_some() || step.pace.is_some();
         let waits = step.connected.is_some() || step.check.is_some();
-        if timed || waits || step.on_call.is_some() || step.expect.is_some() {
+        let triggered = step.on_call.is_some() || step.on_event.is_some();
+        if timed || waits || triggered || step.expect.is_some() {
             return Err(source.error(whole, ScenarioErrorKind::OnlyOperation));
         }
         let operation = self.operation(source, step)?;

@@ -87,13 +87,16 @@ impl Checker<'_> {
 
     fn when(&mut self, raw: &Spanned<RawStep>) -> Result<When, ScenarioError> {
         let step = raw.get_ref();
-        if let Some(call) = &step.on_call {
-            if step.at.is_some() || step.after.is_some() || step.pace.is_some() {
-                return Err(self.source.error(raw.span(), ScenarioErrorKind::When));
+        let timed = step.at.is_some() || step.after.is_some() || step.pace.is_some();
+        let (source, nodes) = (self.source, &self.situation.nodes);
+        let checker = FaultChecker { source, nodes };
+        match (&step.on_call, &step.on_event, timed) {
+            (None, None, _) => {}
+            (Some(call), None, false) => return checker.trigger(call).map(When::Call),
+            (None, Some(event), false) => {
+                return checker.event_trigger(event.get_ref()).map(When::Event);
             }
-            let (source, nodes) = (self.source, &self.situation.nodes);
-            let checker = FaultChecker { source, nodes };
-            return checker.trigger(call).map(When::Call);
+            _ => return Err(source.error(raw.span(), ScenarioErrorKind::When)),
         }
         match (&step.at, &step.after, &step.pace) {
             (Some(at), None, None) => {

@@ -131,6 +131,7 @@ impl SimDaemons {
         for (conn, connection) in closed.collect::<Vec<_>>() {
             let unread = self.server.unread_events(conn);
             self.trace.mark_unread(conn, unread);
+            self.trace.counters.connection_lost();
             self.processes.lost(&connection, unread, self.cluster.now());
             self.connections.remove(&conn);
             self.held.remove(conn);

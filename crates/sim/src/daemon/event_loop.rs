@@ -126,6 +126,7 @@ impl SimDaemons {
     ) -> Result<(), E> {
         if let (Some(connection), Some(function)) = (self.connections.get(&conn), function) {
             let node = connection.node;
+            self.trace.counters.call(function);
             on_call(&mut self.cluster, &Call { node, function })?;
             self.dispatch_all()?;
         }

@@ -25,6 +25,8 @@ pub(super) struct FlowControl {
     /// Connections by node.
     connections: BTreeMap<NodeId, BTreeSet<ConnId>>,
     active: BTreeSet<NodeId>,
+    /// How often it began on a node with clients.
+    pub(super) periods: u64,
     /// The connections whose requests wait.
     held: BTreeSet<ConnId>,
     /// Requests that were received before flow control was on.
@@ -84,6 +86,7 @@ impl FlowControl {
             } else {
                 self.active.remove(node)
             };
+            self.periods += u64::from(changed && is_flow_controlled);
             for conn in connections.iter().filter(|_| changed) {
                 if is_flow_controlled {
                     self.held.insert(*conn);

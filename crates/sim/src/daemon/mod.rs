@@ -45,6 +45,7 @@
 mod access;
 mod client_process;
 mod connections;
+mod coverage;
 mod dispatch;
 mod event_loop;
 mod fault_injection;

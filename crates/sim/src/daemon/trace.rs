@@ -7,6 +7,7 @@ use quorate_ipc::Service;
 use quorate_ipc::server::{ConnId, Sent};
 use quorate_proto::{CsError, cmap, cpg, quorum};
 
+use super::coverage::Counters;
 use super::{Connection, SimDaemons};
 use crate::client_event::{ClientEvent, ClientTrace, Delivered};
 use crate::fault::Function;
@@ -17,6 +18,7 @@ use crate::log::LogEvent;
 pub(super) struct Trace {
     events: Option<Vec<(ConnId, Delivered)>>,
     connected: BTreeSet<NodeId>,
+    pub(super) counters: Counters,
 }
 
 impl Trace {
@@ -85,6 +87,7 @@ impl SimDaemons {
             };
             self.cluster.record_on(connection.node, event);
         }
+        self.trace.counters.event(&event);
         self.processes.event_sent(&connection);
         if event.name.ends_with("deliver") {
             self.processes.message_sent(&connection, self.cluster.now());
@@ -99,6 +102,7 @@ impl SimDaemons {
         const ERROR: usize = 16;
         let error = bytes.get(ERROR..).and_then(|rest| rest.first_chunk());
         let error = CsError::from_reply(error.map_or(0, |bytes| i32::from_ne_bytes(*bytes)));
+        self.trace.counters.reply(error);
         let (client, reply) = (connection.number, error.to_string());
         self.trace_call(connection, LogEvent::Reply { client, reply });
     }

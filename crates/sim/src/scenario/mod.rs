@@ -2,6 +2,7 @@
 
 mod compare;
 mod player;
+mod trigger;
 
 pub use player::{Due, Player};
 pub use quorate_scenario::*;

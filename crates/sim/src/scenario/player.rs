@@ -7,11 +7,12 @@ use quorate_engine::NodeId;
 
 use quorate_scenario::condition::{COMMAND_TIMEOUT, RETRY_INTERVAL};
 use quorate_scenario::{
-    Check, CheckCommand, CommandResult, Condition, ConditionKind, EventExpectation, Report,
-    Scenario, Step, Trigger, When,
+    Check, CheckCommand, CommandResult, Condition, ConditionKind, Counts, EventExpectation,
+    EventTrigger, Report, Scenario, Step, Trigger, When,
 };
 
 use super::compare::{differences, nodes_in};
+use super::trigger::Counter;
 use crate::client_event::ClientTrace;
 use crate::cluster::{Cluster, ViolationKind};
 use crate::fault::Call;
@@ -49,8 +50,8 @@ pub struct Player<'a> {
     previous: Duration,
     /// No step is due earlier.
     begin: Duration,
-    /// Matching calls since the previous step.
-    calls: u64,
+    counter: Counter,
+    triggers: Counts,
     /// The last step, if its expectations are examined once the cluster is idle.
     unverified: Option<&'a Step>,
     /// The conditions of the last step that have not held.
@@ -77,7 +78,8 @@ impl<'a> Player<'a> {
             next: 0,
             previous: Duration::ZERO,
             begin: Duration::ZERO,
-            calls: 0,
+            counter: Counter::default(),
+            triggers: Counts::default(),
             unverified: None,
             conditions: &[],
             attempt: Attempt::Due,
@@ -93,6 +95,7 @@ impl<'a> Player<'a> {
     /// Delays steps to this time, when the cluster has formed.
     pub fn begin(&mut self, now: Duration) {
         self.begin = now;
+        self.counter = Counter::default();
     }
 
     /// The checks until now.
@@ -136,7 +139,16 @@ impl<'a> Player<'a> {
             Some(When::At(at)) => Due::At(self.begin.max(*at)),
             Some(When::After(wait)) => Due::At(self.begin.max(self.previous + *wait)),
             Some(When::Idle) => Due::Idle,
-            Some(When::Call(_)) => Due::Call,
+            Some(When::Call(trigger)) => {
+                let due = self
+                    .counter
+                    .call_due(trigger, self.begin.max(self.previous));
+                due.map_or(Due::Call, Due::At)
+            }
+            Some(When::Event(trigger)) => Due::At(
+                self.counter
+                    .event_due(trigger, self.begin.max(self.previous)),
+            ),
         }
     }
 
@@ -161,8 +173,14 @@ impl<'a> Player<'a> {
                 let step = self.scenario.steps.get(self.next)?;
                 let what = match (&step.when, self.due()) {
                     (When::Call(Trigger { function, nth, .. }), _) => {
-                        let (name, calls) = (function.name, self.calls);
+                        let (name, calls) = (function.name, self.counter.count());
                         format!("at call {nth} of {name}, and there have been {calls}")
+                    }
+                    (When::Event(EventTrigger { event, nth, .. }), _) => {
+                        format!(
+                            "at {event} {nth}, and there have been {}",
+                            self.counter.count()
+                        )
                     }
                     (_, Due::At(at)) => format!("at {at:?}"),
                     _ => "when the cluster is idle and programs have settled".to_owned(),
@@ -207,38 +225,37 @@ impl<'a> Player<'a> {
     /// Counts a program's call. Returns `true` if the next step has to [run](Self::run_step) now.
     pub fn on_call(&mut self, cluster: &mut Cluster, call: &Call) -> bool {
         let when = self.scenario.steps.get(self.next).map(|step| &step.when);
-        let Some(When::Call(Trigger {
-            nodes,
-            function,
-            nth,
-        })) = when
-        else {
+        let Some(When::Call(trigger)) = when else {
             return false;
         };
-        let matches =
-            *function == call.function && (nodes.is_empty() || nodes.contains(&call.node));
         // The previous step lasts while the cluster changes.
-        if !matches || (self.unverified.is_some() && !cluster.is_stable()) {
+        if self.unverified.is_some() && !cluster.is_stable() {
             return false;
         }
-        self.calls += 1;
-        let is_due = self.calls >= *nth && self.conditions.is_empty();
+        let is_due = self.counter.call(trigger, call) && self.conditions.is_empty();
         if is_due && self.unverified.is_some() {
             self.run_step(cluster);
         }
         is_due
     }
 
+    /// Counts the events that the next step waits for. Must be called after each event of the cluster.
+    pub fn observe(&mut self, cluster: &Cluster) {
+        let when = self.scenario.steps.get(self.next).map(|step| &step.when);
+        let is_next = self.conditions.is_empty() && self.unverified.is_none();
+        if let Some(When::Event(trigger)) = when.filter(|_| is_next) {
+            self.counter.observe(trigger, cluster);
+        }
+    }
+
+    /// How often steps ran at the call or event that they waited for.
+    #[must_use]
+    pub fn triggers(&self) -> &Counts {
+        &self.triggers
+    }
+
     /// Skips a step whose call will not come, and reports a failure.
     pub fn skip_call(&mut self, cluster: &Cluster) {
-        let Some(step) = self.scenario.steps.get(self.next) else {
-            return;
-        };
-        if let When::Call(Trigger { function, nth, .. }) = &step.when {
-            let failure = Some(format!("it was called {} times", self.calls));
-            let name = format!("{} is called, {nth} times", function.name);
-            self.check(cluster, step.line, &name, failure);
-        }
         self.advance(cluster);
     }
 
@@ -354,8 +371,17 @@ impl<'a> Player<'a> {
     }
 
     fn advance(&mut self, cluster: &Cluster) {
+        let Some(step) = self.scenario.steps.get(self.next) else {
+            return;
+        };
+        let counter = std::mem::take(&mut self.counter);
+        if let Some(trigger) = counter.came(&step.when) {
+            self.triggers.add(trigger, 1);
+        }
+        if let Some((name, failure)) = counter.missed(&step.when) {
+            self.check(cluster, step.line, &name, Some(failure));
+        }
         self.next += 1;
-        self.calls = 0;
         self.previous = cluster.now();
     }
 
@@ -387,9 +413,12 @@ impl<'a> Player<'a> {
         let Some(step) = self.scenario.steps.get(self.next) else {
             return;
         };
+        if let When::Event(_) = step.when {
+            self.run_until_event(cluster);
+        }
         match self.due() {
             Due::At(at) => {
-                if cluster.now() > at {
+                if cluster.now() > at && matches!(step.when, When::At(_) | When::After(_)) {
                     let text = format!("this was due at {at:?} and it is {:?}", cluster.now());
                     self.check(cluster, step.line, "the step is on time", Some(text));
                 }
@@ -398,10 +427,25 @@ impl<'a> Player<'a> {
             Due::Idle | Due::Call | Due::Command | Due::Finished => {}
         }
         self.advance(cluster);
-        self.carry_out(cluster, step);
-        self.unchecked = &step.received;
         self.conditions = &step.conditions;
+        // The events that the operation causes count for the next step.
+        self.observe(cluster);
+        self.carry_out(cluster, step);
+        if self.unverified.is_some() {
+            self.counter = Counter::default();
+        }
+        self.unchecked = &step.received;
         self.attempt = Attempt::Due;
+    }
+
+    /// Runs the cluster's events one by one, until none is left before the next step.
+    fn run_until_event(&mut self, cluster: &mut Cluster) {
+        self.observe(cluster);
+        while matches!((cluster.next_event_at(), self.due()), (Some(next), Due::At(at)) if next <= at)
+        {
+            cluster.step();
+            self.observe(cluster);
+        }
     }
 
     /// Whether [`check_events`](Self::check_events) has to be called before anything else happens.

@@ -153,7 +153,7 @@ fn parse_errors_name_place_and_key() {
         ),
         (
             step("at = \"1s\"\non_call = { function = \"cpg_join\" }\nkill = 1"),
-            "6:1: step: only one of at, after, pace and on_call is permitted",
+            "6:1: step: only one of at, after, pace, on_call and on_event is permitted",
         ),
         (
             step("at = \"1s\"\npower_off = 1\n[[step]]\nat = \"2s\"\nrestart = 1"),

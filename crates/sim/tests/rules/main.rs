@@ -15,6 +15,7 @@ mod search;
 mod seeded;
 mod synchrony;
 mod token_order;
+mod triggers;
 mod votequorum_clients;
 
 use std::time::Duration;

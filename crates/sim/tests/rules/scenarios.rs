@@ -400,7 +400,7 @@ fn parse_errors_name_place_and_key() {
         ),
         (
             step("at = \"1s\"\nafter = \"1s\"\nkill = 3\n"),
-            "3:1: step: only one of at, after, pace and on_call is permitted",
+            "3:1: step: only one of at, after, pace, on_call and on_event is permitted",
         ),
         (
             step("pace = \"slow\"\nkill = 3\n"),

@@ -1,0 +1,74 @@
+//! Steps that are timed by what happens, not by the clock: `on_call` and `on_event`.
+
+use std::fmt;
+use std::time::Duration;
+
+use quorate_engine::NodeId;
+use serde::{Deserialize, Serialize, Serializer};
+
+use crate::fault::Function;
+use crate::time;
+use crate::values::nodes;
+
+/// The virtual time after which `on_event` fails, unless it has `or_after`.
+pub const EVENT_TIMEOUT: Duration = Duration::from_secs(600);
+
+/// A call that a step waits for.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+pub struct Trigger {
+    /// The function.
+    pub function: Function,
+    /// The number of the call, counted from 1 after the previous step.
+    pub nth: u64,
+    /// The nodes of the program; empty for all nodes.
+    #[serde(rename = "node", with = "nodes", skip_serializing_if = "Vec::is_empty")]
+    pub nodes: Vec<NodeId>,
+    /// The time since the previous step at which the step runs without the call.
+    #[serde(serialize_with = "some_time", skip_serializing_if = "Option::is_none")]
+    pub or_after: Option<Duration>,
+}
+
+/// An event of the cluster that a step waits for.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+pub struct EventTrigger {
+    /// The kind of event.
+    pub event: ClusterEvent,
+    /// Its number, counted from 1 after the previous step.
+    pub nth: u64,
+    /// The nodes whose events count; empty for all nodes.
+    #[serde(rename = "node", with = "nodes", skip_serializing_if = "Vec::is_empty")]
+    pub nodes: Vec<NodeId>,
+    /// The time between the event and the step.
+    #[serde(with = "time", skip_serializing_if = "Duration::is_zero")]
+    pub delay: Duration,
+    /// The time since the previous step at which the step runs without the event.
+    #[serde(serialize_with = "some_time", skip_serializing_if = "Option::is_none")]
+    pub or_after: Option<Duration>,
+}
+
+/// What happens on a node, whatever its programs do.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ClusterEvent {
+    /// A message of cpg is delivered.
+    Delivery,
+    /// The node enters a new ring.
+    Membership,
+    /// A phase of its ring's synchronization ends.
+    SyncPhase,
+}
+
+impl ClusterEvent {
+    /// All of them.
+    pub const ALL: [Self; 3] = [Self::Delivery, Self::Membership, Self::SyncPhase];
+}
+
+impl fmt::Display for ClusterEvent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
+}
+
+fn some_time<S: Serializer>(wait: &Option<Duration>, to: S) -> Result<S::Ok, S::Error> {
+    time::serialize(&wait.unwrap_or_default(), to)
+}

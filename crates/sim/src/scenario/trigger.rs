@@ -1,0 +1,103 @@
+//! Counts the calls or events that a step waits for.
+
+use std::time::Duration;
+
+use quorate_scenario::{ClusterEvent, EVENT_TIMEOUT, EventTrigger, Trigger, When};
+
+use crate::cluster::Cluster;
+use crate::fault::Call;
+
+/// What has happened since the previous step.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Counter {
+    count: u64,
+    /// The cluster's count of the event when counting began.
+    start: Option<u64>,
+    /// When the awaited call or event came.
+    came_at: Option<Duration>,
+}
+
+impl Counter {
+    pub(super) fn count(&self) -> u64 {
+        self.count
+    }
+
+    /// Returns whether it is the awaited call, or a later one.
+    pub(super) fn call(&mut self, trigger: &Trigger, call: &Call) -> bool {
+        let on_node = trigger.nodes.is_empty() || trigger.nodes.contains(&call.node);
+        let matches = on_node && trigger.function == call.function;
+        self.count += u64::from(matches);
+        matches && self.count >= trigger.nth
+    }
+
+    /// Counts the events since the last time.
+    pub(super) fn observe(&mut self, trigger: &EventTrigger, cluster: &Cluster) {
+        let counts = |node: &_| trigger.nodes.is_empty() || trigger.nodes.contains(node);
+        let nodes = cluster.nodes().filter(counts);
+        let progress = nodes.map(|node| cluster.progress(node));
+        let total: u64 = progress
+            .map(|progress| match trigger.event {
+                ClusterEvent::Delivery => progress.deliveries,
+                ClusterEvent::Membership => progress.membership_changes,
+                ClusterEvent::SyncPhase => progress.sync_phases,
+            })
+            .sum();
+        self.count = total - *self.start.get_or_insert(total);
+        if self.count >= trigger.nth {
+            self.came_at.get_or_insert(cluster.now());
+        }
+    }
+
+    /// The time of the step unless the call comes first; `None` if only the call can make it due.
+    pub(super) fn call_due(&self, trigger: &Trigger, previous: Duration) -> Option<Duration> {
+        let wait = trigger.or_after.filter(|_| self.count < trigger.nth)?;
+        Some(previous + wait)
+    }
+
+    /// The time of the step unless the event comes first.
+    pub(super) fn event_due(&self, trigger: &EventTrigger, previous: Duration) -> Duration {
+        match self.came_at {
+            Some(at) => at + trigger.delay,
+            None => previous + trigger.or_after.unwrap_or(EVENT_TIMEOUT),
+        }
+    }
+
+    /// The name of the call or event, if the step waited for one and it came.
+    pub(super) fn came(&self, when: &When) -> Option<String> {
+        match when {
+            When::Call(call) if self.count >= call.nth => {
+                Some(format!("on_call {}", call.function.name))
+            }
+            When::Event(event) if self.count >= event.nth => {
+                Some(format!("on_event {}", event.event))
+            }
+            _ => None,
+        }
+    }
+
+    /// The expectation and its failure, if the step runs without a call or event that it requires.
+    pub(super) fn missed(&self, when: &When) -> Option<(String, String)> {
+        let count = self.count;
+        match when {
+            When::Call(Trigger {
+                function,
+                nth,
+                or_after: None,
+                ..
+            }) if count < *nth => Some((
+                format!("{} is called, {nth} times", function.name),
+                format!("it was called {count} times"),
+            )),
+            When::Event(EventTrigger {
+                event,
+                nth,
+                or_after: None,
+                ..
+            }) if count < *nth => Some((
+                format!("the event {event} happens {nth} times"),
+                format!("it happened {count} times in {EVENT_TIMEOUT:?}"),
+            )),
+            _ => None,
+        }
+    }
+}
