@@ -6,7 +6,7 @@ use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use quorate_engine::Compat;
 use quorate_sim::daemon::{DaemonError, SimDaemons};
 use quorate_sim::input;
-use quorate_sim::scenario::{Allowed, Scenario, ScenarioErrorKind, add_compat};
+use quorate_sim::scenario::{Allowed, Scenario, ScenarioError, ScenarioErrorKind, add_compat};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct ClusterArguments {
@@ -61,7 +61,7 @@ impl ClusterArguments {
         if self.allow_users && !nix::unistd::geteuid().is_root() {
             return Err("--allow-users: requires root".to_owned());
         }
-        let (mut scenario, _) = self.read()?;
+        let (mut scenario, _) = self.read(|_, path| input::bytes(path))?;
         if let Some(seed) = self.seed {
             scenario.seed = seed;
         }
@@ -84,60 +84,42 @@ impl ClusterArguments {
         self.seed
     }
 
-    /// The name and text of the scenario, with absolute paths of the files that it names.
-    pub(crate) fn scenario_text(&self) -> Result<(String, String), String> {
-        // Reports errors with line and column.
-        let (_, text) = self.read()?;
-        let mut table = toml::from_str(&text).map_err(|error| error.to_string())?;
-        let (file, directory) = match &self.scenario {
-            Some(path) => (path.display().to_string(), input::directory_of(path)),
-            None => ("cluster".to_owned(), Path::new("")),
-        };
-        for name in file_names(&mut table) {
-            let path = std::path::absolute(directory.join(&*name));
-            let path = path.map_err(|error| format!("{name}: {error}"))?;
-            if !path.is_file() {
-                return Err(format!(
-                    "{name}: every run of a search reads it again; expected a regular file"
-                ));
-            }
-            *name = path
-                .to_str()
-                .ok_or(format!("{name}: not UTF-8"))?
-                .to_owned();
-        }
-        let cluster = table.get_mut("cluster").filter(|_| !self.compat.is_empty());
-        if let Some(toml::Value::Table(cluster)) = cluster {
-            let words = cluster
-                .entry("compat")
-                .or_insert(toml::Value::Array(Vec::new()));
-            if let Some(words) = words.as_array_mut() {
-                words.extend(self.compat.iter().map(|word| word.as_str().into()));
-            }
-        }
-        let text = toml::to_string(&table).map_err(|error| error.to_string())?;
-        Ok((file, text))
+    /// The words of `--compat`.
+    pub(crate) fn compat(&self) -> &[String] {
+        &self.compat
     }
 
-    /// The scenario and its text.
-    fn read(&self) -> Result<(Scenario, String), String> {
-        let read = match &self.scenario {
-            Some(file) => Scenario::load_with_text(file),
+    /// The scenario and its text. `read` gets the name and the path of each file that it names, and returns the content.
+    pub(crate) fn read(
+        &self,
+        read: impl Fn(&str, &Path) -> Result<Vec<u8>, String>,
+    ) -> Result<(Scenario, String), String> {
+        let (file, text) = match &self.scenario {
+            Some(path) => {
+                let file = path.display().to_string();
+                let text = input::text(path).map_err(|reason| {
+                    let file = file.clone();
+                    ScenarioError::Unreadable { file, reason }.render()
+                });
+                (file, text?)
+            }
+            None => ("cluster".to_owned(), self.table().to_string()),
+        };
+        let path = |name: &str| match &self.scenario {
+            Some(scenario) => input::directory_of(scenario).join(name),
             None => {
-                let text = self.table().to_string();
-                // Only a scenario says how a program has to use corosync.
-                let allow = Allowed::ALL.to_vec();
                 // A name in a scenario is Unicode, that of an option need not be.
-                let read = |name: &str| {
-                    let mut options = self.config.iter().chain(&self.hosts);
-                    let option = options.find(|path| path.to_string_lossy() == name);
-                    input::bytes(option.map_or(Path::new(name), PathBuf::as_path))
-                };
-                Scenario::parse("cluster", &text, &read)
-                    .map(|scenario| (Scenario { allow, ..scenario }, text))
+                let mut options = self.config.iter().chain(&self.hosts);
+                let option = options.find(|path| path.to_string_lossy() == name);
+                option.cloned().unwrap_or(name.into())
             }
         };
-        let (scenario, text) = read.map_err(|error| error.render())?;
+        let scenario = Scenario::parse(&file, &text, &|name| read(name, &path(name)));
+        let mut scenario = scenario.map_err(|error| error.render())?;
+        if self.scenario.is_none() {
+            // Only a scenario says how a program has to use corosync.
+            scenario.allow = Allowed::ALL.to_vec();
+        }
         scenario.warnings.iter().for_each(crate::output::warn);
         Ok((scenario, text))
     }
@@ -178,25 +160,4 @@ fn allow_open_files(nodes: usize) -> Result<(), String> {
         }
         _ => Ok(()),
     }
-}
-
-/// The file names in a scenario.
-fn file_names(table: &mut toml::Table) -> Vec<&mut String> {
-    let mut names = Vec::new();
-    for (key, value) in table.iter_mut() {
-        let (words, tables) = match (key.as_str(), value) {
-            ("cluster", cluster) => (&["config", "hosts"][..], vec![cluster]),
-            ("step" | "setup" | "before", toml::Value::Array(steps)) => {
-                (&["reload"][..], steps.iter_mut().collect())
-            }
-            _ => continue,
-        };
-        for table in tables.into_iter().filter_map(toml::Value::as_table_mut) {
-            names.extend(table.iter_mut().filter_map(|(key, value)| match value {
-                toml::Value::String(name) if words.contains(&key.as_str()) => Some(name),
-                _ => None,
-            }));
-        }
-    }
-    names
 }

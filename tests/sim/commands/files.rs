@@ -18,8 +18,10 @@ pub(crate) fn run_all(suite: &mut Suite) {
             hosts_are_read_or_reported,
             invisible_cause_is_named,
             pipes_work_as_files,
+            search_includes_files_that_cannot_be_named,
             nodes_have_lists_ranges_and_names,
             found_scenario_keeps_any_argument,
+            found_program_keeps_any_argument,
             excess_is_refused_briefly,
             large_log_is_drawn_or_refused_in_bounded_memory,
             long_utf16_log_gives_same_result,
@@ -180,10 +182,32 @@ fn pipes_work_as_files() {
             errors(&output)
         );
     }
-    directory.assert_refused(
-        "quorate search --config <(cat corosync.conf) -- true",
-        "expected a regular file",
-    );
+}
+
+/// The find replays when the files are gone. Node 4 is only in the file, and its address only in the hosts file.
+fn search_includes_files_that_cannot_be_named() {
+    for options in [
+        "--config <(cat conf) --hosts <(cat hosts)",
+        "--config - --hosts hosts < conf",
+        "--config /dev/stdin --hosts hosts < conf",
+        r"--config $'c\xff' --hosts $'h\xfe'",
+        r"--scenario $'d\xff'/s.toml",
+    ] {
+        let directory = Directory::new();
+        let conf = directory
+            .read("corosync.conf")
+            .replace("10.77.0.4", "fourth.invalid");
+        directory.write("conf", [b"# caf\xe9\n", conf.as_bytes()].concat());
+        directory.write("hosts", "10.77.0.4 fourth.invalid\n");
+        let script = format!(
+            r#"cp conf $'c\xff'; cp hosts $'h\xfe'; mkdir $'d\xff'; cp conf hosts $'d\xff'
+            printf 'cluster.config = "conf"\ncluster.hosts = "hosts"' > $'d\xff'/s.toml
+            quorate search --runs 1 --node 4 -o found {options} -- false || test $? = 123
+            rm -r conf ?$'\xff' $'h\xfe'
+            quorate run -q --scenario found --node 4 -- "$0" status"#
+        );
+        printed(&directory.run(&script));
+    }
 }
 
 fn nodes_have_lists_ranges_and_names() {
@@ -210,6 +234,19 @@ fn found_scenario_keeps_any_argument() {
         quorate search --runs 1 --timeout 1m -o FILE -- "${words[@]}" || mv seen first
         eval "$(sed -n 's/^#   //p' FILE)" || cmp first seen"#;
     printed(&directory.run(script));
+}
+
+fn found_program_keeps_any_argument() {
+    let directory = Directory::new();
+    for word in ["ä", r"$'a\xff\'b'"] {
+        let script = format!(
+            r#"words=(sh -c 'printf "%s|" "$@" > seen; false' sh 'a b' "it's" $'x\n[y\x01\n' {word} '')
+            "${{words[@]}}" || mv seen first
+            quorate search --nodes 1 --node all --runs 1 -o FILE -- "${{words[@]}}" || rm seen
+            quorate run -q --scenario FILE || cmp first seen"#
+        );
+        printed(&directory.run(&script));
+    }
 }
 
 fn excess_is_refused_briefly() {

@@ -2,12 +2,15 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Output;
+use std::process::{Command, Output};
 
+use nix::sys::signal::Signal;
 use quorate_sim::scenario::{Operation, Scenario};
-use quorate_testkit::command::{config, errors, quorate, quorate_command};
+use quorate_testkit::command::{config, errors, executable, quorate, quorate_command, spawn};
 use quorate_testkit::random::rounds;
-use quorate_testkit::{CProgram, Library, Requirements, Scratch, Suite, add_tests};
+use quorate_testkit::{
+    CProgram, Library, Process, Requirements, Scratch, Suite, add_tests, wait_until,
+};
 
 pub(crate) fn run_all(suite: &mut Suite) {
     let sh = Requirements::none().program("sh");
@@ -30,7 +33,11 @@ pub(crate) fn run_all(suite: &mut Suite) {
         [
             hanging_program_fails,
             program_failing_without_steps_is_reported,
-            scenario_steps_run_first
+            scenario_steps_run_first,
+            programs_and_properties_are_in_find,
+            history_ends_with_all_programs_up,
+            flaky_failure_is_called_so,
+            interrupt_writes_summary_and_report
         ]
     );
     add_tests!(suite, [invalid_arguments_are_rejected]);
@@ -186,6 +193,135 @@ fn scenario_steps_run_first() {
     assert!(shown.contains(why), "{shown}");
 }
 
+/// Each start of a program adds a line to a file of its node.
+const COUNTS_STARTS: &str = "echo >> $QUORATE_NODE_DIR/starts; cp $QUORATE_NODE_DIR/starts $QUORATE_SHARED_DIR/$QUORATE_NODE; exec sleep 999999";
+
+/// A base scenario whose programs need not use corosync.
+fn without_corosync(scratch: &Scratch) -> String {
+    let file = scratch.path().join("base.toml");
+    let text = "cluster.nodes = 3\nexpect.allow = ['no-connection']\n";
+    fs::write(&file, text).expect("a file can be written");
+    format!("--scenario={}", file.display())
+}
+
+fn programs_and_properties_are_in_find() {
+    let scratch = Scratch::new("search");
+    let [found, kept] =
+        ["found.toml", "kept"].map(|name| scratch.path().join(name).display().to_string());
+    let starts_once =
+        "! test -f $QUORATE_SHARED_DIR/3 || test $(wc -l < $QUORATE_SHARED_DIR/3) -lt 2";
+    let base = without_corosync(&scratch);
+    let options = [
+        &base,
+        "--seed=1",
+        "--operations=power_off,partition",
+        "--node=1,2",
+        "-o",
+        &found,
+        "--keep",
+        &kept,
+    ];
+    let properties = [
+        "--invariant",
+        starts_once,
+        "--eventually=true",
+        "--within=1m30s",
+    ];
+    let programs = [
+        "--on=3",
+        "--",
+        "sh",
+        "-c",
+        COUNTS_STARTS,
+        "--",
+        "sleep",
+        "999999",
+    ];
+    let output = search(&[&options[..], &properties, &programs].concat());
+    let shown = errors(&output);
+    assert_eq!(output.status.code(), Some(123), "{shown}");
+    assert!(shown.contains("10 of 10 replays failed"), "{shown}");
+    let scenario = Scenario::load(Path::new(&found)).expect("a scenario");
+    let operations: Vec<_> = scenario.operations().map(ToString::to_string).collect();
+    assert_eq!(operations, ["power_off = 3"]);
+    let programs = scenario
+        .programs
+        .iter()
+        .map(|program| (program.name.as_str(), program.nodes.len()));
+    assert_eq!(Vec::from_iter(programs), [("sleep", 2), ("sh", 1)]);
+    assert!(scenario.seeded_random && scenario.date.is_some());
+    assert_eq!(scenario.properties.within.as_secs(), 90);
+    let again = quorate(&["--quiet", "--scenario", &found]);
+    assert_eq!(again.status.code(), Some(123), "{}", errors(&again));
+    assert!(errors(&again).contains(starts_once), "{}", errors(&again));
+    let starts = fs::read_to_string(Path::new(&kept).join("node3/starts"));
+    assert_eq!(starts.expect("the node's file was kept"), "\n\n");
+}
+
+/// No step waits in vain for an event of these programs, which use no corosync.
+fn history_ends_with_all_programs_up() {
+    let scratch = Scratch::new("search");
+    let all_run = "for n in 1 2 3; do grep -q 'State:.[SR]' /proc/$(cat $QUORATE_SHARED_DIR/$n)/status || exit; done; \
+        quorate ctl status --json | grep -c '\"quorate\": true' | grep -x 3";
+    let program = "echo $$ > $QUORATE_SHARED_DIR/$QUORATE_NODE; exec sleep 999999";
+    let (base, runs) = (without_corosync(&scratch), rounds(60).to_string());
+    let options = [
+        &base,
+        "--seed=1",
+        "--runs",
+        &runs,
+        "--node=all",
+        "--check",
+        all_run,
+    ];
+    let output = search(&[&options[..], &["--", "sh", "-c", program]].concat());
+    assert!(output.status.success(), "{output:?}");
+}
+
+fn flaky_failure_is_called_so() {
+    let scratch = Scratch::new("search");
+    let script = "rm \"$0\" 2>/dev/null || ! touch \"$0\"";
+    let file = scratch.path().join("toggle").display().to_string();
+    let shown = errors(&search(&["--", "sh", "-c", script, &file]));
+    assert!(shown.contains("5 of 10 replays failed\n"), "{shown}");
+    assert!(shown.contains("not deterministic"), "{shown}");
+}
+
+/// The run that the signal ends is no failure.
+fn interrupt_writes_summary_and_report() {
+    let scratch = Scratch::new("search");
+    let [lines, report] = ["lines", "report.xml"].map(|name| scratch.path().join(name));
+    let script = "echo >> \"$0\"; test $(wc -l < \"$0\") -lt 4 || while :; do :; done";
+    let mut command = Command::new(executable());
+    command
+        .args([
+            "search",
+            &without_corosync(&scratch),
+            "--jobs=1",
+            "--timeout=1h",
+            "--junit",
+        ])
+        .arg(&report);
+    let search = Process::new(spawn(command.args(["--", "sh", "-c", script]).arg(&lines)));
+    wait_until("the third history", || match fs::read_to_string(&lines) {
+        Ok(text) if text.len() == 4 => Ok(()),
+        other => Err(format!("{other:?}")),
+    });
+    search.signal(Signal::SIGINT);
+    let output = search.output();
+    let shown = errors(&output);
+    assert_eq!(output.status.code(), Some(130), "{shown}");
+    assert!(
+        shown.contains("  operations  ") && shown.contains("none of 2 runs failed"),
+        "{shown}"
+    );
+    let report = fs::read_to_string(report).expect("the report was written");
+    assert!(
+        report.contains("none of 2 runs fails") && !report.contains("<failure"),
+        "{report}"
+    );
+}
+
 fn invalid_arguments_are_rejected() {
     for (arguments, word) in [
         (
@@ -207,6 +343,15 @@ fn invalid_arguments_are_rejected() {
         ),
         (&["--steps", "0", "--", "true"], "--steps"),
         (&[], "PROGRAM"),
+        (
+            &["--operations", "power_off", "--", "true"],
+            "requires [[program]]",
+        ),
+        (
+            &["--on", "9", "--", "true"],
+            "--on 9: is not in the cluster",
+        ),
+        (&["--node", "all"], "several nodes require a program"),
     ] {
         let output = search(arguments);
         assert_eq!(output.status.code(), Some(64), "{arguments:?}");

@@ -132,9 +132,9 @@ impl From<Pace> for quorate_control::Pace {
 
 /// A program and its node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Command {
-    node: NodeId,
-    words: Vec<OsString>,
+pub(crate) struct Command {
+    pub(crate) node: NodeId,
+    pub(crate) words: Vec<OsString>,
 }
 
 /// What to run, after all files have been read.
@@ -243,7 +243,7 @@ impl Arguments {
 
 /// Splits the words after the first `--` into the main program's and the other commands. `on` is the node of the
 /// first one, unless that is the main program.
-fn commands<'a>(
+pub(crate) fn commands<'a>(
     words: &'a [OsString],
     on: Option<&str>,
     names: &NodeNames,

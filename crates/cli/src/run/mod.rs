@@ -14,8 +14,8 @@ use std::cell::RefCell;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-pub(crate) use arguments::Arguments;
 use arguments::Plan;
+pub(crate) use arguments::{Arguments, commands};
 use determinism::Trace;
 pub(crate) use event_log::EventLog;
 use exit_status::Exits;
@@ -25,7 +25,7 @@ use quorate_control::{ClusterServer, Pace, base, new_cluster};
 use quorate_sim::Record;
 use quorate_sim::daemon::SimDaemons;
 use quorate_sim::scenario::Report;
-pub(crate) use result::{FailedCheck, RunResult};
+pub(crate) use result::RunResult;
 use runner::Runner;
 
 use crate::exit::{CommandError, Exit};
@@ -49,6 +49,7 @@ struct Outcome {
     report: Report,
     exits: Exits,
     log_is_complete: bool,
+    coverage: quorate_scenario::Coverage,
     trace: Trace,
 }
 
@@ -83,7 +84,7 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> Result<Exit, Failure> {
     if let Some(search) = search {
         serde_json::to_writer(
             std::io::BufWriter::new(search),
-            &RunResult::of(&outcome.report),
+            &RunResult::of(&outcome.report, outcome.coverage),
         )?;
     }
     let write = |file: &Option<PathBuf>, text: String| match file {
@@ -171,6 +172,7 @@ fn run_once(
     Ok(Outcome {
         report,
         exits,
+        coverage: driver.coverage(),
         log_is_complete: driver.log_error().is_none(),
         trace: Trace {
             events: events.take(),

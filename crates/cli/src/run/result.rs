@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io;
 use std::os::fd::AsFd as _;
 
-use quorate_scenario::Report;
+use quorate_scenario::{Coverage, Report};
 use serde::{Deserialize, Serialize};
 
 /// The result of a run, as JSON on its standard output.
@@ -12,28 +12,29 @@ use serde::{Deserialize, Serialize};
 pub(crate) struct RunResult {
     /// In the order of the report.
     pub(crate) failures: Vec<FailedCheck>,
+    pub(crate) coverage: Coverage,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct FailedCheck {
     /// The same for the same failure in another history.
     pub(crate) summary: String,
-    /// What the check's command printed.
+    /// What the check's command printed, or the details that the summary leaves out.
     pub(crate) output: String,
 }
 
 impl RunResult {
-    pub(super) fn of(report: &Report) -> Self {
+    pub(super) fn of(report: &Report, coverage: Coverage) -> Self {
         let failures = report.failures().map(|check| FailedCheck {
             summary: check.summary(),
-            output: check
-                .command
-                .iter()
-                .map(|command| command.output.as_str())
-                .collect(),
+            output: match (&check.command, &check.summary) {
+                (Some(command), _) => command.output.clone(),
+                (None, Some(_)) => format!("{check}\n"),
+                (None, None) => String::new(),
+            },
         });
         let failures = failures.collect();
-        Self { failures }
+        Self { failures, coverage }
     }
 }
 

@@ -125,9 +125,10 @@ impl<'a> Runner<'a> {
         report.checks.extend(self.properties.checks(at));
         if let Some((limit, _)) = self.timeout {
             let name = format!("the program ends within {limit:?} of real time");
-            report
-                .checks
-                .push(Check::new(name, at, self.timed_out.take()));
+            report.checks.push(Check {
+                summary: Some(format!("{name}: it was still running")),
+                ..Check::new(name, at, self.timed_out.take())
+            });
         }
         report.checks.extend(self.misuse.take().unwrap_or_default());
         report.checks.extend(exits.early_exit.take());

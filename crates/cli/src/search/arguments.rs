@@ -5,16 +5,21 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use quorate_engine::NodeId;
+use quorate_scenario::{Program, Scenario};
 use quorate_sim::search::{BaseScenario, Generator, HistoryCheck, StepKind};
 
+use super::base_scenario;
 use crate::cluster_arguments::ClusterArguments;
 use crate::confinement::Confinement;
+use crate::programs::Machines;
+use crate::property_arguments::PropertyArguments;
+use crate::run;
 use crate::values::{self, NodeNames};
 
 /// Search for a cluster history that makes a program fail.
 ///
 /// Runs the program in random histories of a simulated cluster until one fails: the exit status is not
-/// 0 (or not the expected one), the program hangs, an expectation of the scenario does not hold, or two
+/// 0 (or not the expected one), the program hangs, a property or an expectation does not hold, or two
 /// partitions are quorate at once. Then shrinks the history while the program fails in the same way, and
 /// prints it as a scenario for 'quorate run'.
 #[derive(Debug, clap::Args)]
@@ -22,9 +27,17 @@ use crate::values::{self, NodeNames};
 pub(crate) struct Arguments {
     #[command(flatten)]
     pub(super) cluster: ClusterArguments,
-    /// The node of the program [default: the first]
-    #[arg(long, value_name = "NODE")]
-    pub(super) node: Option<String>,
+    /// The nodes of the program: one, a list, or all [default: the first]
+    #[arg(long, value_name = "NODES")]
+    node: Option<String>,
+    /// Run another program on these nodes; its command ends at the next --on or --
+    #[arg(long, value_name = "NODES> -- <COMMAND")]
+    on: Option<String>,
+    #[command(flatten)]
+    properties: PropertyArguments,
+    /// Save the directories of the nodes and of the run that fails
+    #[arg(long, value_name = "DIRECTORY")]
+    pub(super) keep: Option<PathBuf>,
     /// The maximum number of runs
     #[arg(long, value_name = "N", default_value_t = 1000)]
     pub(super) runs: u64,
@@ -32,8 +45,7 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "N", default_value_t = 12,
           value_parser = clap::value_parser!(u16).range(1..=1000))]
     steps: u16,
-    /// The operations in a history: up, kill, leave, restart, pause, partition, set_votes, set_expected
-    /// [default: all but the last two]
+    /// The operations in a history; see below
     #[arg(long, value_name = "KIND", value_delimiter = ',')]
     operations: Vec<String>,
     /// Add faults of busy daemons: CS_ERR_TRY_AGAIN, late replies, late events
@@ -60,8 +72,8 @@ pub(crate) struct Arguments {
     #[command(flatten)]
     pub(super) confinement: Confinement,
     /// The program and its arguments
-    #[arg(last = true, required = true, value_name = "PROGRAM")]
-    pub(super) words: Vec<OsString>,
+    #[arg(last = true, value_name = "PROGRAM")]
+    words: Vec<OsString>,
 }
 
 const HELP: &str = "\
@@ -69,6 +81,16 @@ A history has 1 to --steps steps, which run when the cluster is idle or up to 9 
 before. With --scenario, they follow the scenario's own steps, whose expectations apply to every run.
 Time advances as with 'run --pace idle'. At the end of a history the idle program receives SIGTERM.
 The run succeeds if that ends the program, or if its exit status is 0. Standard input is empty.
+
+With [[program]] in the scenario, --on, or several nodes in --node, the seed also decides the schedule
+of the programs, each history has its own few kinds of operations, steps also wait for calls and events,
+and all nodes are up and connected at the end. 'quorate run --scenario FILE' alone replays a find.
+
+Operations:
+  up, kill, leave, restart, pause, partition  of corosync and the network; the default
+  power_off, sigkill, sigterm, sigstop        of programs on several nodes; added by default for them
+  flow_control, late_reader, ring_seq         CS_ERR_TRY_AGAIN, late events, rings near 2^32; likewise
+  set_votes, set_expected                     of an administrator
 
 Run N of seed S is run 0 of seed S + N: '--seed S+N --runs 1' repeats it. Without --seed, a random one
 is chosen and printed. With set_votes or set_expected, two quorate partitions are not a failure, because
@@ -83,32 +105,56 @@ Exit status:
    64  invalid arguments
   123  a run failed; its scenario was printed
   125  quorate itself failed
+  130  Ctrl-C ended the search before a run failed; the summary and the reports were written
 
 Examples:
   quorate search --config corosync.conf --runs 1000 -- ./my_program
   quorate search --nodes 5 --operations kill,up,partition --seed 42 -- ./my_program
   quorate search --check 'quorate status || grep -q stopped state' -- ./my_daemon state
+  quorate search --node all --invariant ./one-leader.sh --eventually ./same-state.sh -- ./my_daemon
   quorate search --scenario start.toml --faults --output found.toml -- ./my_program
   quorate run --scenario found.toml --pace idle --stop-at-end -- ./my_program";
 
+/// What to search, after all files have been read.
+pub(super) struct Plan {
+    pub(super) generator: Generator,
+    /// The seed of the first run.
+    pub(super) seed: u64,
+    /// The arguments of `quorate run` for a single program; empty if the scenario has the programs.
+    pub(super) program: Vec<OsString>,
+}
+
 impl Arguments {
-    /// The generator of histories.
-    pub(super) fn generator(&self) -> Result<Generator, String> {
-        let (file, text) = self.cluster.scenario_text()?;
-        let read = |name: &str| quorate_sim::input::bytes(Path::new(name));
-        let base = BaseScenario::parse(&file, &text, &read).map_err(|error| error.render())?;
-        let nodes = base.scenario().config.nodes();
-        // A configuration without nodes is refused when it is read.
-        let first = nodes.first().map_or(1, |node| node.id.0);
-        let names = NodeNames::of_config(&base.scenario().config);
-        let named = self
-            .node
-            .as_ref()
-            .map_or(Ok(first), |word| names.node(word));
-        let node = NodeId(named.map_err(|error| format!("--node {error}"))?);
-        if !nodes.iter().any(|known| known.id == node) {
-            return Err(format!("--node {node}: is not in the cluster"));
+    /// Reads the files and validates the arguments.
+    pub(super) fn plan(&self) -> Result<Plan, String> {
+        let (mut scenario, mut table) = base_scenario::read(&self.cluster)?;
+        self.properties.add_to(&mut scenario.properties)?;
+        self.keep
+            .as_deref()
+            .map_or(Ok(()), Machines::validate_keep)?;
+        let (node, programs) = self.programs(&scenario)?;
+        let mut program = Vec::new();
+        if !scenario.programs.is_empty() || !programs.is_empty() {
+            base_scenario::add_programs(&mut table, &scenario, &programs);
+        } else if self.words.is_empty() {
+            return Err(
+                "expected -- PROGRAM, or a scenario with [[program]]; see --help".to_owned(),
+            );
+        } else {
+            program.extend(
+                self.node
+                    .iter()
+                    .flat_map(|node| ["--node".into(), node.into()]),
+            );
+            program.push("--".into());
+            program.extend(self.words.iter().cloned());
         }
+        base_scenario::set_properties(&mut table, &scenario.properties);
+        let text = toml::to_string(&table).map_err(|error| error.to_string())?;
+        let read = |name: &str| quorate_sim::input::bytes(Path::new(name));
+        let base =
+            BaseScenario::parse(&scenario.file, &text, &read).map_err(|error| error.render())?;
+        let kinds = self.kinds(base.scenario())?;
         let check = self.check.clone().map(|command| HistoryCheck {
             command,
             node,
@@ -118,22 +164,67 @@ impl Arguments {
             Some(check) => base.with_check(check),
             None => base,
         };
-        Ok(Generator::new(base, &self.kinds()?, self.steps.into()))
+        Ok(Plan {
+            generator: Generator::new(base, &kinds, self.steps.into()),
+            seed: self.seed(),
+            program,
+        })
     }
 
-    fn kinds(&self) -> Result<Vec<StepKind>, String> {
-        let unknown = |name: &String| format!("--operations {name}: unknown operation; see --help");
-        let named = self.operations.iter();
-        let named = named.map(|name| StepKind::named(name).ok_or_else(|| unknown(name)));
+    /// The first node of the program, and the programs that are not just one on one node.
+    fn programs(&self, scenario: &Scenario) -> Result<(NodeId, Vec<Program>), String> {
+        let (all, names) = (scenario.nodes(), NodeNames::of_config(&scenario.config));
+        let nodes = match &self.node {
+            Some(word) => names
+                .list_or_all(word, &all)
+                .map_err(|error| format!("--node {error}"))?,
+            None => Vec::from_iter(all.first().copied()),
+        };
+        let (own, others) = run::commands(&self.words, self.on.as_deref(), &names)?;
+        let named = nodes.iter().map(|node| ("--node", node));
+        let mut named = named.chain(others.iter().map(|other| ("--on", &other.node)));
+        if let Some((option, node)) = named.find(|(_, node)| !all.contains(node)) {
+            return Err(format!("{option} {node}: is not in the cluster"));
+        }
+        // A configuration without nodes is refused when it is read.
+        let first = nodes.first().copied().unwrap_or(NodeId(1));
+        let is_list = self
+            .node
+            .as_ref()
+            .is_some_and(|word| names.node(word).is_err());
+        if is_list && own.is_empty() {
+            return Err("--node: several nodes require a program, after --".to_owned());
+        }
+        let mut programs = Vec::new();
+        if !own.is_empty() && (is_list || !others.is_empty() || !scenario.programs.is_empty()) {
+            programs.push(Program::new(own.to_vec(), nodes));
+        }
+        for other in others {
+            match programs.last_mut() {
+                Some(last) if last.words == other.words && !last.nodes.contains(&other.node) => {
+                    last.nodes.push(other.node)
+                }
+                _ => programs.push(Program::new(other.words, vec![other.node])),
+            }
+        }
+        Ok((first, programs))
+    }
+
+    fn kinds(&self, scenario: &Scenario) -> Result<Vec<StepKind>, String> {
+        let named = self.operations.iter().map(|name| match StepKind::named(name) {
+            None => Err(format!("--operations {name}: unknown operation; see --help")),
+            Some(kind) if kind.requires_programs() && scenario.programs.is_empty() => Err(format!(
+                "--operations {name}: requires [[program]], --on, or several nodes in --node"
+            )),
+            Some(kind) => Ok(kind),
+        });
         let mut kinds = named.collect::<Result<Vec<_>, _>>()?;
         if kinds.is_empty() {
-            let by_default = |kind: &StepKind| {
-                !matches!(
-                    kind,
-                    StepKind::SetVotes | StepKind::SetExpected | StepKind::Fault
-                )
-            };
-            kinds = StepKind::ALL.into_iter().filter(by_default).collect();
+            kinds.extend(
+                StepKind::ALL
+                    .into_iter()
+                    .filter(|kind| kind.is_default(scenario)),
+            );
         }
         if self.faults && !kinds.contains(&StepKind::Fault) {
             kinds.push(StepKind::Fault);
@@ -141,8 +232,7 @@ impl Arguments {
         Ok(kinds)
     }
 
-    /// The seed of the first run.
-    pub(super) fn seed(&self) -> u64 {
+    fn seed(&self) -> u64 {
         self.cluster.seed().unwrap_or_else(|| {
             let since = std::time::SystemTime::UNIX_EPOCH
                 .elapsed()

@@ -4,217 +4,165 @@
 //! saw, and a program that damages its host process ends one run only.
 
 mod arguments;
+mod base_scenario;
+mod conclusion;
+mod explore;
+mod interrupt;
+mod progress;
+mod reduce;
+mod summary;
 mod test_run;
 
-use std::ffi::OsString;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::sync::Arc;
 
 pub(crate) use arguments::Arguments;
-use parking_lot::Mutex;
-use quorate_sim::scenario::{Check, Report};
-use quorate_sim::search::{Generator, History, shrink};
-use test_run::{Failed, Trial};
+use arguments::Plan;
+use explore::{Explored, Found, explore};
+use interrupt::Interrupt;
+use test_run::{Failed, Stop, Trial};
 
 use crate::exit::{CommandError, Exit};
-use crate::files::write;
 use crate::output::{self, report};
-use crate::values::timeout_text;
 
-/// The interval of progress messages.
-const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
-
-/// The number of runs that repeat a failure.
-const REPETITIONS: usize = 3;
-
-/// A run that failed.
-struct Found {
-    run: u64,
-    history: History,
-    failed: Failed,
-}
+/// The number of lines that are shown of the output of programs on many nodes.
+const LAST_LINES: usize = 20;
 
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
-    let generator = arguments.generator().map_err(CommandError::usage)?;
-    search(arguments, &generator).map_err(CommandError::internal)
-}
-
-fn search(arguments: &Arguments, generator: &Generator) -> Result<Exit, String> {
+    let plan = arguments.plan().map_err(CommandError::usage)?;
     arguments.confinement.apply();
-    let trial = Trial::new(arguments);
-    let seed = arguments.seed();
-    let nothing = generator.nothing();
-    if let Some(failed) = trial.run(&nothing.to_toml())? {
-        output::eprint(&failed.output);
-        report(format_args!(
-            "the program fails without any steps: {}",
-            failed.first()
-        ));
-        return conclude(arguments, seed, Some((&nothing, &failed)));
-    }
-    report(format_args!("{} runs from seed {seed}", arguments.runs));
-    let Some(found) = find_failure(arguments, generator, &trial, seed)? else {
-        report(format_args!("none of {} runs failed", arguments.runs));
-        return conclude(arguments, seed, None);
+    let interrupt = Interrupt::catch().map_err(CommandError::internal)?;
+    let trial = Trial::new(
+        plan.program.clone(),
+        arguments.timeout,
+        Arc::clone(&interrupt),
+    );
+    let mut search = Search {
+        arguments,
+        plan,
+        trial,
+        runs: 0,
+        summary: String::new(),
+        found: None,
     };
-    report(format_args!(
-        "run {} (seed {}) failed: {}",
-        found.run,
-        seed.wrapping_add(found.run),
-        found.failed.first()
-    ));
-    let (history, failed) = shrink_failure(&trial, found)?;
-    let mut times = 0;
-    for _ in 0..REPETITIONS {
-        times += usize::from(trial.run(&history.to_toml())?.is_some());
+    match search.run() {
+        Err(Stop::Broken(message)) => return Err(CommandError::internal(message)),
+        Err(Stop::Interrupted) => report("interrupted"),
+        Ok(()) => {}
     }
-    if !failed.output.is_empty() {
-        report("output of the last failed run:");
-    }
-    output::eprint(&failed.output);
-    if times < REPETITIONS {
-        report(format_args!(
-            "the failure is not deterministic: {times} of {REPETITIONS} repetitions failed"
-        ));
-    }
-    conclude(arguments, seed, Some((&history, &failed)))
+    let (found, covered) = (
+        search.found.as_ref(),
+        (search.runs, search.summary.as_str()),
+    );
+    conclusion::write_results((arguments, &search.plan), covered, found)
+        .map_err(CommandError::internal)?;
+    Ok(match (found, interrupt.take_status()) {
+        (Some(_), _) => Exit::Expectation,
+        (None, Some(status)) => Exit::Program(status),
+        (None, None) => Exit::Success,
+    })
 }
 
-/// Runs random histories in parallel. Returns the failure with the lowest number, so that the result
-/// does not depend on timing.
-fn find_failure(
-    arguments: &Arguments,
-    generator: &Generator,
-    trial: &Trial,
-    seed: u64,
-) -> Result<Option<Found>, String> {
-    let next = AtomicU64::new(0);
-    let end = AtomicU64::new(arguments.runs);
-    let found: Mutex<Result<Option<Found>, String>> = Mutex::new(Ok(None));
-    let reported = Mutex::new(Instant::now());
-    let work = || loop {
-        let run = next.fetch_add(1, Ordering::Relaxed);
-        if run >= end.load(Ordering::Relaxed) {
-            return;
+/// A search, and what it has found when it stops.
+struct Search<'a> {
+    arguments: &'a Arguments,
+    plan: Plan,
+    trial: Trial,
+    /// The number of random histories that have run, and what they covered.
+    runs: u64,
+    summary: String,
+    found: Option<Found>,
+}
+
+impl Search<'_> {
+    fn run(&mut self) -> Result<(), Stop> {
+        let history = self.plan.generator.nothing();
+        let outcome = self.trial.run(&history)?;
+        if let Some(failed) = outcome.failed {
+            self.show_output(&failed);
+            report(format_args!(
+                "the program fails without any steps: {}",
+                failed.first()
+            ));
+            let found = self.found.insert(Found { history, failed });
+            if !found.failed.hung {
+                reduce::replay(&self.trial, found)?;
+            }
+            return self.keep();
         }
-        report_progress(&reported, run, arguments.runs);
-        let history = generator.history(seed.wrapping_add(run));
-        let outcome = trial.run(&history.to_toml());
-        if matches!(outcome, Ok(None)) {
-            continue;
-        }
-        // Later runs cannot change the result.
-        end.fetch_min(run, Ordering::Relaxed);
-        let mut found = found.lock();
-        let is_first = !matches!(&*found, Ok(Some(other)) if other.run < run);
-        *found = match (outcome, is_first) {
-            (Err(error), _) => Err(error),
-            (Ok(Some(failed)), true) if found.is_ok() => Ok(Some(Found {
-                run,
-                history,
-                failed,
-            })),
-            _ => continue,
+        self.plan.generator.learn(&outcome.coverage);
+        self.explore()?;
+        let Some(found) = &mut self.found else {
+            return Ok(());
         };
-    };
-    std::thread::scope(|scope| {
-        for _ in 1..arguments.jobs() {
-            scope.spawn(work);
+        reduce::shrink_failure(&self.trial, found)?;
+        reduce::replay(&self.trial, found)?;
+        let failed = found.failed.clone();
+        if !(failed.output.is_empty() && failed.check_output.is_empty()) {
+            report("output of the last failed run:");
         }
-        work();
-    });
-    found.into_inner()
-}
-
-fn report_progress(reported: &Mutex<Instant>, run: u64, runs: u64) {
-    let mut reported = reported.lock();
-    if reported.elapsed() >= PROGRESS_INTERVAL {
-        *reported = Instant::now();
-        report(format_args!("{run} of {runs} runs, none failed"));
+        self.show_output(&failed);
+        self.keep()
     }
-}
 
-/// Shrinks the history while it fails in the same way.
-fn shrink_failure(trial: &Trial, found: Found) -> Result<(History, Failed), String> {
-    let why = found.failed.first().to_owned();
-    let (mut last, mut tried, mut broken) = (found.failed, 0, None);
-    let history = shrink(&found.history, &mut |history| {
-        if broken.is_some() {
-            return false;
-        }
-        tried += 1;
-        match trial.run(&history.to_toml()) {
-            Ok(Some(failed)) if failed.why.contains(&why) => {
-                last = failed;
-                true
-            }
-            Ok(_) => false,
-            Err(error) => {
-                broken = Some(error);
-                false
-            }
-        }
-    });
-    report(format_args!(
-        "{} steps, shrunk to {} in {tried} runs",
-        found.history.len(),
-        history.len()
-    ));
-    broken.map_or(Ok((history, last)), Err)
-}
-
-/// Writes the report and the scenario of the failure, if there is one. Returns the exit status.
-fn conclude(
-    arguments: &Arguments,
-    seed: u64,
-    failure: Option<(&History, &Failed)>,
-) -> Result<Exit, String> {
-    let scenario = failure.map(|(history, failed)| scenario(arguments, history, failed));
-    if let Some(file) = &arguments.junit {
-        let failed = failure.map(|(_, failed)| failed);
-        let check = Check::new(
-            format!("none of {} runs fails", arguments.runs),
-            Duration::ZERO,
-            failed.map(|failed| failed.first().to_owned()),
+    fn explore(&mut self) -> Result<(), Stop> {
+        let (plan, limit) = (&self.plan, self.arguments.runs);
+        report(format_args!("{limit} runs from seed {}", plan.seed));
+        let explored = explore(
+            &plan.generator,
+            &self.trial,
+            plan.seed,
+            limit,
+            self.arguments.jobs(),
         );
-        let output = failed.map_or("", |failed| &failed.output);
-        let report = Report {
-            name: "quorate search".to_owned(),
-            seed,
-            checks: vec![check],
-            output: format!("{}\n{output}", scenario.as_deref().unwrap_or_default()),
+        let Explored {
+            runs,
+            rate,
+            mut coverage,
+            found,
+            stop,
+        } = explored;
+        if let Some(Stop::Broken(message)) = stop {
+            return Err(Stop::Broken(message));
+        }
+        for kind in plan.generator.operations() {
+            coverage.operations.add(kind, 0);
+        }
+        (self.runs, self.summary) = (runs, summary::text(&coverage));
+        report(format_args!(
+            "{runs} runs, {rate:.1} a second, have covered:"
+        ));
+        output::eprint(&self.summary);
+        match &found {
+            Some((run, found)) => report(format_args!(
+                "run {run} (seed {}) failed: {}",
+                plan.seed.wrapping_add(*run),
+                found.failed.first()
+            )),
+            None => report(format_args!("none of {runs} runs failed")),
+        }
+        self.found = found.map(|(_, found)| found);
+        stop.map_or(Ok(()), Err)
+    }
+
+    fn show_output(&self, failed: &Failed) {
+        let lines: Vec<_> = failed.output.lines().collect();
+        let hidden = match self.plan.program.is_empty() {
+            true => lines.len().saturating_sub(LAST_LINES),
+            false => 0,
         };
-        write(file, &crate::report::junit(&report))?;
+        if hidden > 0 {
+            output::eprint(format_args!("({hidden} earlier lines)"));
+        }
+        output::eprint(lines[hidden..].join("\n"));
+        output::eprint(&failed.check_output);
     }
-    match (scenario, &arguments.output) {
-        (None, _) => return Ok(Exit::Success),
-        (Some(scenario), Some(file)) => write(file, &scenario)?,
-        (Some(scenario), None) => output::print(scenario)?,
-    }
-    Ok(Exit::Expectation)
-}
 
-/// The scenario that reproduces a failure.
-fn scenario(arguments: &Arguments, history: &History, failed: &Failed) -> String {
-    let node = arguments.node.as_ref().map(OsString::from);
-    let node = node.map_or(String::new(), |node| format!(" --node {}", quoted(&node)));
-    let timeout = timeout_text(arguments.timeout);
-    let words: Vec<_> = arguments.words.iter().map(quoted).collect();
-    format!(
-        "# {}.\n#\n#   quorate run --scenario FILE --pace idle --stop-at-end --timeout {timeout}{node} -- {}\n\n{}",
-        quorate_sim::escape(failed.first()),
-        words.join(" "),
-        history.to_toml()
-    )
-}
-
-/// A word for a shell, in one line of a comment: what that cannot hold is in the notation `$'\xNN'`.
-fn quoted(word: &OsString) -> String {
-    let plain = word
-        .to_str()
-        .filter(|text| !text.contains('\t') && quorate_sim::escape(text) == *text);
-    match plain.and_then(|text| shlex::try_quote(text).ok()) {
-        Some(text) => text.into_owned(),
-        None => format!("$'{}'", word.as_encoded_bytes().escape_ascii()),
+    /// Runs the history that was found once more, for `--keep`.
+    fn keep(&self) -> Result<(), Stop> {
+        if let (Some(directory), Some(found)) = (&self.arguments.keep, &self.found) {
+            self.trial
+                .run_with(&found.history, &["--keep".into(), directory.into()])?;
+        }
+        Ok(())
     }
 }

@@ -1,24 +1,40 @@
-//! Runs the program in one history, by `quorate run`, so that the printed scenario reproduces the result.
+//! Runs one history by `quorate run`, so that the printed scenario reproduces the result.
 
 use std::ffi::OsString;
 use std::io::Write as _;
 use std::process::{Output, Stdio};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
-use super::Arguments;
+use quorate_scenario::Coverage;
+use quorate_sim::search::History;
+
+use super::interrupt::Interrupt;
 use crate::launch;
-use crate::run::{FailedCheck, RunResult};
+use crate::run::RunResult;
 use crate::values::timeout_text;
 
 /// The file from which a run reads its history.
 const SCENARIO: &str = "/dev/stdin";
 
-/// The result of a failed run.
+/// The result of a run.
+#[derive(Debug)]
+pub(super) struct Outcome {
+    pub(super) failed: Option<Failed>,
+    pub(super) coverage: Coverage,
+}
+
+/// How a run failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Failed {
     /// The expectations that did not hold, in order, without times and line numbers.
     pub(super) why: Vec<String>,
-    /// The output of the program and other messages of quorate.
+    /// The output of the programs and other messages of quorate.
     pub(super) output: String,
+    /// The output of the commands that failed.
+    pub(super) check_output: String,
+    /// Whether it took until the timeout, as each repetition will.
+    pub(super) hung: bool,
 }
 
 impl Failed {
@@ -28,65 +44,118 @@ impl Failed {
     }
 }
 
+/// Why a run has no result.
+#[derive(Debug)]
+pub(super) enum Stop {
+    Interrupted,
+    Broken(String),
+}
+
 /// The command line of the runs.
 #[derive(Clone, Debug)]
 pub(super) struct Trial {
-    arguments: Vec<OsString>,
+    /// The node and the program, unless the scenario has the programs.
+    program: Vec<OsString>,
+    timeout: Duration,
+    interrupt: Arc<Interrupt>,
 }
 
 impl Trial {
-    pub(super) fn new(arguments: &Arguments) -> Self {
-        let mut all: Vec<OsString> = [
+    pub(super) fn new(
+        program: Vec<OsString>,
+        timeout: Duration,
+        interrupt: Arc<Interrupt>,
+    ) -> Self {
+        Self {
+            program,
+            timeout,
+            interrupt,
+        }
+    }
+
+    pub(super) fn run(&self, history: &History) -> Result<Outcome, Stop> {
+        self.run_with(history, &[])
+    }
+
+    /// The failure of a run, if it has this expectation among those that did not hold.
+    pub(super) fn fails(&self, history: &History, why: &str) -> Result<Option<Failed>, Stop> {
+        let failed = self.run(history)?.failed;
+        Ok(failed.filter(|failed| failed.why.iter().any(|other| other == why)))
+    }
+
+    /// With further options of `quorate run`.
+    pub(super) fn run_with(
+        &self,
+        history: &History,
+        options: &[OsString],
+    ) -> Result<Outcome, Stop> {
+        let began = Instant::now();
+        let output = self.output(&history.to_toml(), options);
+        if self.interrupt.has_come() {
+            return Err(Stop::Interrupted);
+        }
+        let output = output.map_err(|error| Stop::Broken(error.to_string()))?;
+        let printed = String::from_utf8_lossy(&output.stderr).into_owned();
+        let result = serde_json::from_slice::<RunResult>(&output.stdout).ok();
+        let result = result.filter(|result| output.status.success() || !result.failures.is_empty());
+        let Some(RunResult {
+            failures,
+            mut coverage,
+        }) = result
+        else {
+            return Err(Stop::Broken(format!(
+                "a run exited with {}: {printed}",
+                output.status
+            )));
+        };
+        history
+            .operations()
+            .for_each(|name| coverage.operations.add(name, 1));
+        let failed = (!failures.is_empty()).then(|| Failed {
+            check_output: failures
+                .iter()
+                .map(|failure| failure.output.as_str())
+                .collect(),
+            why: failures
+                .into_iter()
+                .map(|failure| failure.summary)
+                .collect(),
+            output: printed,
+            hung: began.elapsed() >= self.timeout,
+        });
+        Ok(Outcome { failed, coverage })
+    }
+
+    fn output(&self, scenario: &str, options: &[OsString]) -> std::io::Result<Output> {
+        let timeout = timeout_text(self.timeout);
+        let fixed = [
             launch::SELF,
             "run",
             "--quiet",
-            "--pace",
-            "idle",
+            "--pace=idle",
             "--stop-at-end",
             "--in-search",
+        ];
+        let fixed = fixed
+            .into_iter()
+            .chain(["--timeout", &timeout, "--scenario", SCENARIO]);
+        let words = [
+            &Vec::from_iter(fixed.map(OsString::from)),
+            options,
+            &self.program,
         ]
-        .map(OsString::from)
-        .to_vec();
-        all.extend(["--timeout".into(), timeout_text(arguments.timeout).into()]);
-        if let Some(node) = &arguments.node {
-            all.extend(["--node".into(), node.into()]);
-        }
-        all.extend(["--scenario", SCENARIO, "--"].map(OsString::from));
-        all.extend(arguments.words.iter().cloned());
-        Self { arguments: all }
-    }
-
-    /// Returns `None` if the run succeeds.
-    pub(super) fn run(&self, scenario: &str) -> Result<Option<Failed>, String> {
-        let output = self.output(scenario).map_err(|error| error.to_string())?;
-        let mut printed = String::from_utf8_lossy(&output.stderr).into_owned();
-        let result = serde_json::from_slice::<RunResult>(&output.stdout);
-        match result.map(|result| result.failures) {
-            Ok(failures) if !failures.is_empty() => {
-                printed.extend(failures.iter().map(|failure| failure.output.as_str()));
-                let why = failures
-                    .into_iter()
-                    .map(|FailedCheck { summary, .. }| summary);
-                Ok(Some(Failed {
-                    why: why.collect(),
-                    output: printed,
-                }))
-            }
-            Ok(_) if output.status.success() => Ok(None),
-            _ => Err(format!("a run exited with {}: {printed}", output.status)),
-        }
-    }
-
-    fn output(&self, scenario: &str) -> std::io::Result<Output> {
-        let mut child = launch::command(launch::Options::default(), &[], &self.arguments)
+        .concat();
+        let mut child = launch::command(launch::Options::default(), &[], &words)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .spawn()?;
-        if let Some(mut stdin) = child.stdin.take() {
-            // A run that exits early reports why.
-            let _ = stdin.write_all(scenario.as_bytes());
-        }
-        child.wait_with_output()
+        self.interrupt.during(child.id(), || {
+            if let Some(mut stdin) = child.stdin.take() {
+                // A run that exits early reports why.
+                let _ = stdin.write_all(scenario.as_bytes());
+            }
+            child.wait_with_output()
+        })
     }
 }

@@ -1,17 +1,23 @@
 //! Generates random histories.
 
-use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_engine::NodeId;
+use quorate_ipc::Service;
+use quorate_random::Rng;
+use quorate_scenario::{
+    Coverage, DaemonState, ExpectedVotes, FlowControl, Operation, Program, RingSeq, Signal,
+    Signalling, Votes,
+};
 
-use super::history::{BaseScenario, History, step};
-use super::state::State;
-use crate::cluster::DaemonState;
+use super::base::BaseScenario;
+use super::faults;
+use super::history::{History, step};
+use super::kind::StepKind;
+use super::state::{State, start_programs, thaw};
+use super::timing::Timing;
 use crate::fault::Function;
-use crate::rng::Rng;
-use crate::scenario::{ExpectedVotes, Operation, Votes, When};
 
 /// A generator of random histories.
 #[derive(Clone, Debug)]
@@ -19,6 +25,10 @@ pub struct Generator {
     base: Arc<BaseScenario>,
     kinds: Vec<StepKind>,
     steps: usize,
+    /// The functions that programs call; the more often, the more often they are listed.
+    functions: Vec<Function>,
+    /// The services that they connect to.
+    services: Vec<Service>,
 }
 
 impl Generator {
@@ -37,7 +47,36 @@ impl Generator {
             base: Arc::new(base),
             kinds: kinds.to_vec(),
             steps,
+            functions: Vec::new(),
+            services: Vec::new(),
         }
+    }
+
+    /// Takes what programs did in [the history without steps](Self::nothing). Steps wait for the functions that they
+    /// called there, and hold the events of their services.
+    pub fn learn(&mut self, coverage: &Coverage) {
+        for (name, times) in &coverage.calls.0 {
+            let Some(function) = Function::named(name) else {
+                continue;
+            };
+            // Only the order of magnitude counts, which stays if threads race.
+            let weight = match *times / self.base.scenario().config.nodes().len().max(1) as u64 {
+                _ if !function.has_reply() => 8,
+                0..10 => 1,
+                _ => 4,
+            };
+            self.functions.extend(std::iter::repeat_n(function, weight));
+            self.services
+                .extend(function.connects().then_some(function.service));
+        }
+    }
+
+    /// The names in [`History::operations`] that its kinds of steps stand for.
+    pub fn operations(&self) -> impl Iterator<Item = String> {
+        self.kinds.iter().map(|kind| match kind {
+            StepKind::Fault => "fault_on".to_owned(),
+            kind => kind.to_string(),
+        })
     }
 
     /// The history without random steps.
@@ -53,44 +92,69 @@ impl Generator {
     /// The history of a seed, which is also the cluster's seed.
     #[must_use]
     pub fn history(&self, seed: u64) -> History {
-        let mut random = RandomSteps(Rng::new(seed));
+        let scenario = self.base.scenario();
+        let mut random = RandomSteps {
+            rng: Rng::new(seed),
+            programs: &scenario.programs,
+            services: &self.services,
+            is_seeded: scenario.seeded,
+            target: None,
+            has_raised_ring: false,
+        };
+        let (mut kinds, mut timing) = (self.kinds.clone(), Timing::BY_CLOCK);
+        if scenario.seeded {
+            let totem = scenario.config.timing();
+            kinds = random.swarm(kinds);
+            timing = Timing::draw(
+                &mut random.rng,
+                &self.functions,
+                totem.token + totem.consensus,
+            );
+        }
         let mut history = self.nothing();
         // TOML's integers are signed.
         history.seed = seed >> 1;
         let mut state = self.base.state();
-        let steps = 1 + random.below(self.steps.max(1));
+        let steps = 1 + random.rng.below(self.steps.max(1));
         // Some kinds of steps may not be possible.
         for _ in 0..100 * steps {
             if history.steps.len() == steps {
                 break;
             }
-            let operation = random.kind(&self.kinds);
-            let operation = operation.and_then(|kind| random.operation(kind, &state));
-            if let Some(operation) = operation {
+            let kind = random.kind(&kinds);
+            let operation = kind.and_then(|kind| random.operation(kind, &state));
+            if let Some(operation) = operation.and_then(|operation| state.possible(&operation)) {
+                let previous = history
+                    .steps
+                    .last()
+                    .and_then(|step| step.operation.as_ref());
+                let when = timing.when(&mut random.rng, previous, &operation.transition().nodes);
                 state.carry_out(&operation);
-                history.steps.push(step(random.when(), operation));
+                history.steps.push(step(when, operation));
             }
         }
         history.possible()
     }
 }
 
-struct RandomSteps(Rng);
+struct RandomSteps<'a> {
+    rng: Rng,
+    programs: &'a [Program],
+    services: &'a [Service],
+    is_seeded: bool,
+    /// The node that the last step chose.
+    target: Option<NodeId>,
+    has_raised_ring: bool,
+}
 
-impl RandomSteps {
-    fn below(&mut self, limit: usize) -> usize {
-        // `limit` is a `usize`.
-        self.0.under(limit as u64) as usize
-    }
-
+impl RandomSteps<'_> {
     fn one<T: Copy>(&mut self, list: &[T]) -> Option<T> {
-        let at = self.below(list.len());
-        list.get(at).copied()
+        list.get(self.rng.below(list.len())).copied()
     }
 
     fn kind(&mut self, kinds: &[StepKind]) -> Option<StepKind> {
-        let total = kinds.iter().map(|kind| kind.weight()).sum();
-        let mut left = self.0.under(total);
+        let total: u64 = kinds.iter().map(|kind| kind.weight()).sum();
+        let mut left = self.rng.below(total);
         kinds.iter().copied().find(|kind| {
             let found = left < kind.weight();
             left = left.saturating_sub(kind.weight());
@@ -98,169 +162,155 @@ impl RandomSteps {
         })
     }
 
-    /// Mostly when the cluster is idle, otherwise during the effects of the previous step.
-    fn when(&mut self) -> When {
-        if self.below(5) < 3 {
-            return When::Idle;
+    /// The kinds of one history: a few, and sometimes all.
+    fn swarm(&mut self, mut kinds: Vec<StepKind>) -> Vec<StepKind> {
+        let mut chosen = Vec::from_iter(kinds.contains(&StepKind::Up).then_some(StepKind::Up));
+        for _ in 0..self.rng.pick(&[1, 2, 2, 3, 3, 4, 6, StepKind::ALL.len()]) {
+            kinds.retain(|kind| !chosen.contains(kind));
+            chosen.extend(self.kind(&kinds));
         }
-        let digits = 1 + self.0.under(9);
-        let unit = [1, 10, 100, 1000][self.below(4)];
-        When::After(Duration::from_millis(digits * unit))
+        chosen
     }
 
-    /// One of these nodes, sometimes several.
+    /// One of these nodes. Failures often hit the same node again, while it recovers.
+    fn node(&mut self, nodes: &[NodeId]) -> Option<NodeId> {
+        let again = self
+            .target
+            .filter(|node| self.is_seeded && nodes.contains(node));
+        let node = again
+            .filter(|_| self.rng.chance(35))
+            .or_else(|| self.one(nodes))?;
+        self.target = Some(node);
+        Some(node)
+    }
+
+    /// One of these nodes, sometimes several or all.
     fn some(&mut self, nodes: &[NodeId]) -> Option<Vec<NodeId>> {
-        let first = self.one(nodes)?;
-        let more = self.below(4) == 0;
-        let mut chosen = vec![first];
-        for &node in nodes.iter().filter(|node| **node != first) {
-            if more && self.below(2) == 0 {
-                chosen.push(node);
-            }
-        }
-        chosen.sort_unstable();
-        Some(chosen)
+        let first = self.node(nodes)?;
+        let percent = match self.rng.below(8_usize) {
+            0 if self.is_seeded => 100,
+            0 | 1 => 50,
+            _ => 0,
+        };
+        let chosen = nodes.iter().copied();
+        Some(
+            chosen
+                .filter(|node| *node == first || self.rng.chance(percent))
+                .collect(),
+        )
+    }
+
+    /// Whether to undo a failure of these nodes, not to cause another one.
+    fn undoes(&mut self, failed: &[NodeId]) -> bool {
+        !failed.is_empty() && !self.rng.one_in(3)
     }
 
     fn operation(&mut self, kind: StepKind, state: &State) -> Option<Operation> {
         let up = state.nodes_in(DaemonState::Up);
+        let paused = state.nodes_in(DaemonState::Paused);
+        let [off, frozen, ended] = [&state.powered_off, &state.frozen, &state.ended]
+            .map(|nodes| Vec::from_iter(nodes.iter().copied()));
         Some(match kind {
             StepKind::Up => Operation::Up(self.some(&state.nodes_in(DaemonState::Down))?),
             StepKind::Kill => Operation::Kill(self.some(&up)?),
-            StepKind::Leave => Operation::Leave(vec![self.one(&up)?]),
-            StepKind::Restart => Operation::Restart(vec![self.one(&up)?]),
-            StepKind::Pause => {
-                let paused = state.nodes_in(DaemonState::Paused);
-                match self.one(&paused) {
-                    Some(node) if self.below(3) > 0 => Operation::Resume(vec![node]),
-                    _ => Operation::Pause(vec![self.one(&up)?]),
+            StepKind::Leave => Operation::Leave(vec![self.node(&up)?]),
+            StepKind::Restart => Operation::Restart(vec![self.node(&up)?]),
+            StepKind::Pause if self.undoes(&paused) => Operation::Resume(vec![self.node(&paused)?]),
+            StepKind::Pause => Operation::Pause(vec![self.node(&up)?]),
+            StepKind::Partition if state.partitioned && !self.rng.one_in(3) => Operation::Heal,
+            StepKind::Partition => self.partition(&state.all())?,
+            _ if kind.requires_programs() && self.programs.is_empty() => return None,
+            StepKind::PowerOff if self.undoes(&off) => Operation::PowerOn(self.some(&off)?),
+            StepKind::PowerOff => Operation::PowerOff(self.some(&state.powered())?),
+            StepKind::Sigkill => self.end_or_start(Signal::Kill, state, &ended)?,
+            StepKind::Sigterm => self.end_or_start(Signal::Term, state, &ended)?,
+            StepKind::Sigstop if self.undoes(&frozen) => thaw(self.node(&frozen)?),
+            StepKind::Sigstop => self.signal(Signal::Stop, state)?,
+            StepKind::FlowControl if !self.services.contains(&Service::Cpg) => return None,
+            StepKind::FlowControl => Operation::FlowControl(FlowControl {
+                node: self.some(&up)?,
+                time: Duration::from_millis(self.rng.pick(&[50, 2000, 12_000, 30_000])),
+            }),
+            StepKind::LateReader => {
+                let mut held = state
+                    .faults
+                    .iter()
+                    .filter(|name| faults::as_late_reader(name).is_some());
+                match held.next().filter(|_| self.rng.chance(50)) {
+                    Some(name) => Operation::FaultOff(name.clone()),
+                    None => Operation::FaultOn(faults::late_reader(
+                        self.one(self.services)?,
+                        self.node(&up)?,
+                    )),
                 }
             }
-            StepKind::Partition if self.below(2) == 0 => Operation::Heal,
-            StepKind::Partition => self.partition(&state.all())?,
+            StepKind::RingSeq if std::mem::replace(&mut self.has_raised_ring, true) => return None,
+            // The number of a ring is higher by 4 than that of the one before.
+            StepKind::RingSeq => Operation::RingSeq(RingSeq {
+                node: self.one(&up)?,
+                seq: (1 << 32) - 4 * (1 + self.rng.below(4_u64)),
+            }),
             StepKind::SetVotes => Operation::SetVotes(Votes {
                 on: Some(self.one(&up)?),
                 node: self.one(&up)?,
-                votes: self.0.under(4) as u32,
+                votes: self.rng.below(4),
             }),
             StepKind::SetExpected => Operation::SetExpected(ExpectedVotes {
                 node: self.one(&up)?,
-                votes: 1 + self.0.under(2 * state.all().len() as u64) as u32,
+                votes: 1 + self.rng.below(2 * state.nodes.len() as u32),
             }),
-            StepKind::Fault => {
-                let name = FAULTS[self.below(FAULTS.len())].0.to_owned();
-                match state.faults.contains(&name) {
-                    true => Operation::FaultOff(name),
-                    false => Operation::FaultOn(name),
-                }
-            }
+            StepKind::Fault => match self.rng.pick(&faults::BUSY).0.to_owned() {
+                name if state.faults.contains(&name) => Operation::FaultOff(name),
+                name => Operation::FaultOn(name),
+            },
         })
     }
 
+    /// A signal that ends a program, or the start of one that does not restart by itself.
+    fn end_or_start(
+        &mut self,
+        signal: Signal,
+        state: &State,
+        ended: &[NodeId],
+    ) -> Option<Operation> {
+        let stays_ended = |node: &NodeId| {
+            let mut programs = self
+                .programs
+                .iter()
+                .filter(|program| program.nodes.contains(node));
+            programs.any(|program| program.restart_after.is_none() || signal == Signal::Term)
+        };
+        let ended: Vec<_> = ended.iter().copied().filter(stays_ended).collect();
+        match !ended.is_empty() && self.rng.chance(50) {
+            true => self.node(&ended).map(start_programs),
+            false => self.signal(signal, state),
+        }
+    }
+
+    fn signal(&mut self, signal: Signal, state: &State) -> Option<Operation> {
+        let node = self.node(&state.powered())?;
+        let programs = self
+            .programs
+            .iter()
+            .filter(|program| program.nodes.contains(&node));
+        let names: Vec<_> = programs.map(|program| &program.name).collect();
+        let name = self.one(&names)?;
+        let program = (names.len() > 1).then(|| name.clone());
+        Some(Operation::Signal(Signalling {
+            node,
+            signal,
+            program,
+        }))
+    }
+
     fn partition(&mut self, all: &[NodeId]) -> Option<Operation> {
-        let count = 2 + usize::from(self.below(4) == 0);
+        let count = 2 + usize::from(self.rng.one_in(4));
         let mut groups = vec![Vec::new(); count];
         for &node in all {
-            let group = self.below(count);
-            groups[group].push(node);
+            groups[self.rng.below(count)].push(node);
         }
         groups.retain(|group| !group.is_empty());
         groups.sort();
         (groups.len() > 1).then_some(Operation::Partition(groups))
     }
-}
-
-/// A kind of random steps.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum StepKind {
-    /// Starts nodes.
-    Up,
-    /// Kills nodes.
-    Kill,
-    /// Stops a node cleanly.
-    Leave,
-    /// Kills a node and starts it at once.
-    Restart,
-    /// Pauses or resumes nodes.
-    Pause,
-    /// Partitions or heals the network.
-    Partition,
-    /// Changes a node's votes.
-    SetVotes,
-    /// Changes expected votes.
-    SetExpected,
-    /// Switches a fault of a busy daemon on or off.
-    Fault,
-}
-
-impl StepKind {
-    /// All kinds.
-    pub const ALL: [StepKind; 9] = [
-        StepKind::Up,
-        StepKind::Kill,
-        StepKind::Leave,
-        StepKind::Restart,
-        StepKind::Pause,
-        StepKind::Partition,
-        StepKind::SetVotes,
-        StepKind::SetExpected,
-        StepKind::Fault,
-    ];
-
-    /// The kind with this name.
-    #[must_use]
-    pub fn named(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|kind| kind.to_string() == name)
-    }
-
-    /// The name of the step in scenarios, and its relative frequency.
-    const fn name_and_weight(self) -> (&'static str, u64) {
-        match self {
-            StepKind::Up => ("up", 5),
-            StepKind::Kill => ("kill", 3),
-            StepKind::Leave => ("leave", 1),
-            StepKind::Restart => ("restart", 2),
-            StepKind::Pause => ("pause", 2),
-            StepKind::Partition => ("partition", 4),
-            StepKind::SetVotes => ("set_votes", 1),
-            StepKind::SetExpected => ("set_expected", 1),
-            StepKind::Fault => ("fault", 2),
-        }
-    }
-
-    pub(super) const fn weight(self) -> u64 {
-        self.name_and_weight().1
-    }
-}
-
-impl fmt::Display for StepKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name_and_weight().0)
-    }
-}
-
-const TRY_AGAIN: &str = "error = \"CS_ERR_TRY_AGAIN\"";
-
-/// Faults of a busy daemon: it returns CS_ERR_TRY_AGAIN while it starts or its ring synchronizes,
-/// and replies and sends events late. Those named after a function apply to its calls.
-const FAULTS: [(&str, &str); 8] = [
-    ("votequorum_initialize", TRY_AGAIN),
-    ("quorum_initialize", TRY_AGAIN),
-    ("cpg_initialize", TRY_AGAIN),
-    ("cmap_initialize", TRY_AGAIN),
-    ("cpg_join", "error = \"CS_ERR_TRY_AGAIN\"\nnth = \"1-3\""),
-    ("slow", "delay = \"50ms\""),
-    ("very slow", "delay = \"5s\"\nnth = \"1-2\""),
-    ("late events", "hold_events = true"),
-];
-
-/// The scenario's tables of the faults that are used.
-pub(super) fn fault_tables(is_used: impl Fn(&str) -> bool) -> String {
-    let used = FAULTS.iter().filter(|(name, _)| is_used(name));
-    let tables = used.map(|(name, keys)| {
-        let function = Function::named(name).map(|_| format!("function = \"{name}\"\n"));
-        let function = function.unwrap_or_default();
-        format!("[[fault]]\nname = \"{name}\"\non = false\n{function}{keys}\n")
-    });
-    tables.collect::<Vec<_>>().join("\n")
 }

@@ -4,6 +4,9 @@
 //! steps that are possible in the current state of the nodes. [`shrink`] reduces a failing history
 //! to the simplest one that still fails.
 //!
+//! If the scenario is seeded, each history draws its own few kinds of steps and of timing (swarm testing; Groce and
+//! others, 2012): where everything happens, one failure repairs the damage of another before it shows.
+//!
 //! ```
 //! use quorate_sim::search::{BaseScenario, Generator, StepKind, shrink};
 //!
@@ -19,11 +22,18 @@
 //! # }
 //! ```
 
+mod base;
+mod faults;
 mod generate;
 mod history;
+mod kind;
 mod shrink;
+mod simplify;
 mod state;
+mod timing;
 
-pub use generate::{Generator, StepKind};
-pub use history::{BaseScenario, History, HistoryCheck};
+pub use base::{BaseScenario, HistoryCheck};
+pub use generate::Generator;
+pub use history::History;
+pub use kind::StepKind;
 pub use shrink::shrink;

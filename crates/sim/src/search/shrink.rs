@@ -1,10 +1,14 @@
 //! Reduces a failing history to the simplest one that still fails.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
+
+use quorate_scenario::Step;
 
 use super::history::History;
-use crate::scenario::{Operation, Step, Votes, When};
+use super::simplify::{merged, simpler};
+
+/// The seeds with which a step of a seeded scenario is tried to be removed.
+const SEEDS: u64 = 4;
 
 /// Removes and simplifies steps as long as `fails` returns `true`. Every history is tried once.
 ///
@@ -19,8 +23,9 @@ pub fn shrink(history: &History, fails: &mut dyn FnMut(&History) -> bool) -> His
     loop {
         let before = search.best.to_toml();
         search.remove_steps();
+        search.merge_steps();
         search.simplify();
-        if search.best.to_toml() == before {
+        if search.best.to_toml() == before && !search.remove_with_other_seed() {
             return search.best;
         }
     }
@@ -64,6 +69,39 @@ impl Shrinking<'_> {
         }
     }
 
+    /// A step that has nothing to do with the failure still uses random numbers. Without it the seed may choose another
+    /// schedule, in which the failure hides.
+    fn remove_with_other_seed(&mut self) -> bool {
+        let count = self.best.steps.len();
+        let seeds = if self.best.base.scenario().seeded && count > 1 {
+            SEEDS
+        } else {
+            0
+        };
+        (0..seeds).any(|seed| {
+            (0..count).any(|at| {
+                let mut steps = self.best.steps.clone();
+                steps.remove(at);
+                self.attempt(steps, seed)
+            })
+        })
+    }
+
+    fn merge_steps(&mut self) {
+        for at in (1..self.best.steps.len()).rev() {
+            let Some([first, second]) = self.best.steps.get(at - 1..=at) else {
+                continue;
+            };
+            for step in merged(first, second) {
+                let mut steps = self.best.steps.clone();
+                steps.splice(at - 1..=at, [step]);
+                if self.attempt(steps, self.best.seed) {
+                    break;
+                }
+            }
+        }
+    }
+
     fn simplify(&mut self) {
         self.attempt(self.best.steps.clone(), 0);
         let mut at = 0;
@@ -78,81 +116,4 @@ impl Shrinking<'_> {
             at += usize::from(!found);
         }
     }
-}
-
-/// Simpler variants of a step, the simplest first.
-fn simpler(step: &Step) -> Vec<Step> {
-    let mut all = Vec::new();
-    let whens = match &step.when {
-        When::After(wait) => {
-            let shorter = [1, 10, 100, 1000].map(Duration::from_millis);
-            let shorter = shorter.into_iter().filter(|short| short < wait);
-            [When::Idle]
-                .into_iter()
-                .chain(shorter.map(When::After))
-                .collect()
-        }
-        _ => Vec::new(),
-    };
-    for when in whens {
-        let operation = step.operation.clone();
-        all.push(Step {
-            when,
-            operation,
-            ..step.clone()
-        });
-    }
-    for operation in step.operation.iter().flat_map(simpler_operations) {
-        all.push(Step {
-            operation: Some(operation),
-            ..step.clone()
-        });
-    }
-    all
-}
-
-fn simpler_operations(operation: &Operation) -> Vec<Operation> {
-    let mut all = Vec::new();
-    match operation {
-        Operation::Leave(nodes) | Operation::Pause(nodes) | Operation::Restart(nodes) => {
-            all.push(Operation::Kill(nodes.clone()));
-        }
-        Operation::Partition(groups) => {
-            // Merges a group into the first one, or moves one node there.
-            for (at, group) in groups.iter().enumerate().skip(1) {
-                let mut fewer = groups.clone();
-                fewer.remove(at);
-                if groups.len() > 2 {
-                    fewer[0].extend(group);
-                    fewer[0].sort_unstable();
-                    all.push(Operation::Partition(fewer));
-                }
-            }
-            for (at, group) in groups.iter().enumerate().skip(1) {
-                for (place, node) in group.iter().enumerate().filter(|_| group.len() > 1) {
-                    let mut moved = groups.clone();
-                    moved[at].remove(place);
-                    moved[0].push(*node);
-                    moved[0].sort_unstable();
-                    all.push(Operation::Partition(moved));
-                }
-            }
-        }
-        Operation::SetVotes(set) => {
-            let fewer = [0, 1].into_iter().filter(|fewer| *fewer < set.votes);
-            all.extend(fewer.map(|votes| Operation::SetVotes(Votes { votes, ..*set })));
-            all.extend(
-                set.on
-                    .map(|_| Operation::SetVotes(Votes { on: None, ..*set })),
-            );
-        }
-        _ => {}
-    }
-    let count = operation.clone().nodes_mut().map_or(0, |nodes| nodes.len());
-    for left_out in (0..count).filter(|_| count > 1) {
-        let mut fewer = operation.clone();
-        fewer.nodes_mut().map(|nodes| nodes.remove(left_out));
-        all.push(fewer);
-    }
-    all
 }

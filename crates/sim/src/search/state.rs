@@ -1,15 +1,19 @@
-//! The state of nodes and faults during a history, and the operations that it permits.
+//! The state of nodes, programs and faults during a history, and the operations that it permits.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_engine::NodeId;
+use quorate_scenario::{DaemonState, Operation, Signal, Signalling, Target, Transition};
 
-use crate::cluster::DaemonState;
-use crate::scenario::{Operation, Transition};
-
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct State {
     pub(super) nodes: BTreeMap<NodeId, DaemonState>,
+    pub(super) powered_off: BTreeSet<NodeId>,
+    /// Nodes on which a program may be frozen.
+    pub(super) frozen: BTreeSet<NodeId>,
+    /// Nodes on which a signal may have ended a program.
+    pub(super) ended: BTreeSet<NodeId>,
+    pub(super) partitioned: bool,
     /// The search's faults that are on.
     pub(super) faults: Vec<String>,
 }
@@ -19,9 +23,17 @@ impl State {
         self.nodes.keys().copied().collect()
     }
 
+    pub(super) fn powered(&self) -> Vec<NodeId> {
+        let nodes = self.nodes.keys().copied();
+        nodes
+            .filter(|node| !self.powered_off.contains(node))
+            .collect()
+    }
+
+    /// The nodes that have power and whose corosync is in this state.
     pub(super) fn nodes_in(&self, state: DaemonState) -> Vec<NodeId> {
-        let found = self.nodes.iter().filter(|(_, now)| **now == state);
-        found.map(|(node, _)| *node).collect()
+        let powered = self.powered().into_iter();
+        powered.filter(|node| self.nodes[node] == state).collect()
     }
 
     /// The operation restricted to nodes in a suitable state, or `None` if it has no effect.
@@ -30,10 +42,16 @@ impl State {
             return (self.faults.contains(name) != on).then(|| operation.clone());
         }
         let transition = operation.transition();
+        let has_effect = |node: &NodeId| match operation {
+            Operation::Partition(_) => true,
+            Operation::PowerOn(_) => self.powered_off.contains(node),
+            Operation::StartProgram(_) => self.ended.contains(node),
+            Operation::Signal(sent) if sent.signal == Signal::Cont => self.frozen.contains(node),
+            _ => !self.powered_off.contains(node),
+        };
         let is_ready = |node: &NodeId| {
-            self.nodes
-                .get(node)
-                .is_some_and(|state| transition.from.contains(state))
+            let state = self.nodes.get(node);
+            state.is_some_and(|state| transition.from.contains(state)) && has_effect(node)
         };
         let mut operation = operation.clone();
         let possible = match operation.nodes_mut() {
@@ -52,9 +70,47 @@ impl State {
             self.faults.extend(on.then(|| name.clone()));
         }
         let Transition { nodes, to, .. } = operation.transition();
+        match operation {
+            Operation::Partition(_) => self.partitioned = true,
+            Operation::Heal => self.partitioned = false,
+            Operation::PowerOff(_) => {
+                self.powered_off.extend(&nodes);
+                self.frozen.retain(|node| !nodes.contains(node));
+                self.ended.retain(|node| !nodes.contains(node));
+            }
+            Operation::PowerOn(_) => self.powered_off.retain(|node| !nodes.contains(node)),
+            Operation::Up(_) => {
+                // A scenario's own steps may start corosync alone after a power cut.
+                let cut = nodes.iter().filter(|node| self.powered_off.remove(node));
+                self.ended.extend(cut);
+            }
+            Operation::Signal(sent) => match sent.signal {
+                Signal::Kill | Signal::Term => self.ended.extend(&nodes),
+                Signal::Stop => self.frozen.extend(&nodes),
+                Signal::Cont => self.frozen.retain(|node| *node != sent.node),
+            },
+            _ => {}
+        }
+        // `ended` stays after `start_program`: a program may take longer than that to end.
         self.nodes
             .extend(nodes.into_iter().filter_map(|node| Some((node, to?))));
     }
+}
+
+/// Lets all programs of a node continue.
+pub(super) fn thaw(node: NodeId) -> Operation {
+    let (signal, program) = (Signal::Cont, None);
+    Operation::Signal(Signalling {
+        node,
+        signal,
+        program,
+    })
+}
+
+/// Starts the programs of a node that do not run.
+pub(super) fn start_programs(node: NodeId) -> Operation {
+    let program = None;
+    Operation::StartProgram(Target { node, program })
 }
 
 /// The fault that an operation switches, and whether on.

@@ -1,5 +1,8 @@
 //! Generation and shrinking of random histories.
 
+use std::collections::BTreeSet;
+
+use quorate_scenario::{Coverage, DaemonState};
 use quorate_sim::scenario::{Operation, Scenario};
 use quorate_sim::search::{BaseScenario, Generator, History, StepKind, shrink};
 use quorate_testkit::random::is_long;
@@ -49,6 +52,56 @@ fn generated_histories_are_valid_scenarios() {
             let failed: Vec<_> = report.failures().collect();
             assert!(failed.is_empty(), "{failed:?}\n{}", history.to_toml());
         }
+    }
+}
+
+/// Without programs no call comes, and no message is delivered.
+#[test]
+fn histories_of_programs_have_few_kinds_and_end_whole() {
+    let text =
+        "[cluster]\nnodes = 3\n[[program]]\ncommand = 'a'\n[[program]]\ncommand = 'b'\nnodes = 2\n";
+    let base = parse(text).unwrap();
+    let kinds = Vec::from_iter(
+        StepKind::ALL
+            .into_iter()
+            .filter(|kind| kind.is_default(&base)),
+    );
+    let (mut generator, mut coverage) = (generator(text, &kinds, 12), Coverage::default());
+    coverage.calls.add("cpg_initialize", 3);
+    generator.learn(&coverage);
+    let (mut all, mut texts, mut uniform) = (BTreeSet::new(), String::new(), 0);
+    for seed in 0..if is_long() { 5000 } else { 300 } {
+        let history = generator.history(seed);
+        let (report, mut cluster) = quorate_sim::scenario::run(&scenario(&history)).unwrap();
+        assert!(report.is_success(), "{report:?}\n{}", history.to_toml());
+        cluster.run_until_idle();
+        for node in cluster.nodes() {
+            let is_up = cluster.daemon_state(node) == Some(DaemonState::Up);
+            assert!(
+                is_up && cluster.engine(node).unwrap().is_quorate(),
+                "{}",
+                history.to_toml()
+            );
+        }
+        let own = BTreeSet::from_iter(history.operations());
+        uniform += usize::from(history.len() >= 8 && own.len() <= 2);
+        all.extend(own);
+        texts += &history.to_toml();
+    }
+    assert!(
+        generator.operations().all(|kind| all.contains(&kind)),
+        "{all:?}"
+    );
+    assert!(uniform >= 5, "{uniform}");
+    for part in [
+        "cpg_initialize",
+        "delivery",
+        "membership",
+        "sync_phase",
+        "program = \"b\"",
+        "seq = 42949672",
+    ] {
+        assert!(texts.contains(part), "{part}");
     }
 }
 
@@ -114,7 +167,7 @@ fn shrink_finds_shortest_failing_history() {
         assert!(lost_by_failures(&shortest));
         let text = shortest.to_toml();
         assert!(
-            text.starts_with("name = \"five\"\n") && text.contains("seed = 0\n"),
+            text.contains("name = \"five\"\n") && text.contains("seed = 0\n"),
             "{text}"
         );
         let steps = scenario(&shortest).steps;

@@ -1,0 +1,166 @@
+//! Writes the files and options of a search into one scenario, which runs in any directory and without options.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsString;
+use std::fmt::Write as _;
+use std::path::{Path, PathBuf};
+
+use quorate_scenario::{Program, Properties, Scenario};
+use quorate_sim::input;
+use toml::{Table, Value};
+
+use crate::cluster_arguments::ClusterArguments;
+
+/// The scenario of these arguments, and its table with absolute paths. It has the content of files that cannot be read
+/// again, or whose paths TOML cannot hold.
+pub(super) fn read(cluster: &ClusterArguments) -> Result<(Scenario, Table), String> {
+    let files = RefCell::new(BTreeMap::<String, (PathBuf, Vec<u8>)>::new());
+    let (scenario, text) = cluster.read(|name, path| {
+        let mut files = files.borrow_mut();
+        if !files.contains_key(name) {
+            files.insert(name.to_owned(), (path.to_owned(), input::bytes(path)?));
+        }
+        Ok(files[name].1.clone())
+    })?;
+    let (files, mut included) = (files.into_inner(), Table::new());
+    let mut table: Table = toml::from_str(&text).map_err(|error| error.to_string())?;
+    for name in file_names(&mut table) {
+        let Some((path, content)) = files.get(name) else {
+            continue;
+        };
+        match (lasting_path(path), std::str::from_utf8(content)) {
+            (Some(path), _) => *name = path,
+            (None, Ok(text)) => drop(included.insert(name.clone(), text.into())),
+            (None, Err(_)) => drop(included.insert(name.clone(), content.clone().into())),
+        }
+    }
+    if !included.is_empty() {
+        if let Value::Table(files) = table.entry("files").or_insert(Table::new().into()) {
+            files.extend(included);
+        }
+    }
+    if let Some(Value::Table(section)) = table.get_mut("cluster") {
+        append(section, "compat", cluster.compat());
+    }
+    Ok((scenario, table))
+}
+
+/// The absolute path, if another process can read the same content there.
+fn lasting_path(path: &Path) -> Option<String> {
+    let absolute = std::path::absolute(path).ok()?;
+    let is_descriptor = ["/dev/stdin", "/dev/fd", "/proc"]
+        .iter()
+        .any(|own| absolute.starts_with(own));
+    let lasts = absolute.is_file() && !is_descriptor && !input::is_standard(path);
+    absolute.to_str().filter(|_| lasts).map(str::to_owned)
+}
+
+/// Replaces the properties, which options may have changed.
+pub(super) fn set_properties(table: &mut Table, properties: &Properties) {
+    for (key, list) in [
+        ("invariant", &properties.invariants),
+        ("eventually", &properties.eventually),
+    ] {
+        let commands: Vec<_> = list
+            .iter()
+            .map(|property| property.command.as_str())
+            .collect();
+        table.remove(key);
+        append(table, key, &commands);
+    }
+    table.remove("within");
+    if properties.within != Properties::default().within {
+        let within = humantime::format_duration(properties.within).to_string();
+        table.insert("within".to_owned(), within.into());
+    }
+}
+
+/// Adds values to a key that may be missing, or have a single value.
+fn append<T: Clone + Into<Value>>(table: &mut Table, key: &str, values: &[T]) {
+    let mut all = match table.remove(key) {
+        Some(Value::Array(all)) => all,
+        other => Vec::from_iter(other),
+    };
+    all.extend(values.iter().cloned().map(Into::into));
+    if !all.is_empty() {
+        table.insert(key.to_owned(), all.into());
+    }
+}
+
+/// Adds programs of the command line to those of the scenario. Two with the same name on one node get a number.
+pub(super) fn add_programs(table: &mut Table, scenario: &Scenario, programs: &[Program]) {
+    let taken = scenario.programs.iter();
+    let mut taken: BTreeSet<_> = taken
+        .flat_map(|own| own.nodes.iter().map(|node| (*node, own.name.clone())))
+        .collect();
+    for program in programs {
+        let numbered = (2..).map(|number| format!("{}-{number}", program.name));
+        let mut names = [program.name.clone()].into_iter().chain(numbered);
+        let is_free = |name: &String| {
+            program
+                .nodes
+                .iter()
+                .all(|node| !taken.contains(&(*node, name.clone())))
+        };
+        let name = names.find(is_free).unwrap_or_default();
+        taken.extend(program.nodes.iter().map(|node| (*node, name.clone())));
+        let nodes = match program.nodes == scenario.nodes() {
+            true => "all".into(),
+            false => Value::Array(program.nodes.iter().map(|node| node.0.into()).collect()),
+        };
+        let keys = [
+            ("name", name.into()),
+            ("command", command(&program.words)),
+            ("nodes", nodes),
+        ];
+        append(
+            table,
+            "program",
+            &[Table::from_iter(
+                keys.map(|(key, value)| (key.to_owned(), value)),
+            )],
+        );
+    }
+}
+
+/// The words as a list, or as a line for the shell if they are not UTF-8.
+fn command(words: &[OsString]) -> Value {
+    let texts: Option<Vec<_>> = words.iter().map(|word| word.to_str()).collect();
+    if let Some(texts) = texts {
+        return texts.into();
+    }
+    let mut line = "exec".to_owned();
+    for word in words {
+        line += if word.is_empty() { " ''" } else { " " };
+        for chunk in word.as_encoded_bytes().utf8_chunks() {
+            // Writing to a string does not fail.
+            let _ = write!(line, "'{}'", chunk.valid().replace('\'', "'\\''"));
+            for byte in chunk.invalid() {
+                let _ = write!(line, "\"$(printf '\\{byte:o}')\"");
+            }
+        }
+    }
+    line.into()
+}
+
+/// The file names in a scenario.
+fn file_names(table: &mut Table) -> Vec<&mut String> {
+    let mut names = Vec::new();
+    for (key, value) in table.iter_mut() {
+        let (words, tables) = match (key.as_str(), value) {
+            ("cluster", cluster) => (&["config", "hosts"][..], vec![cluster]),
+            ("step" | "setup" | "before", Value::Array(steps)) => {
+                (&["reload"][..], steps.iter_mut().collect())
+            }
+            _ => continue,
+        };
+        for table in tables.into_iter().filter_map(Value::as_table_mut) {
+            names.extend(table.iter_mut().filter_map(|(key, value)| match value {
+                Value::String(name) if words.contains(&key.as_str()) => Some(name),
+                _ => None,
+            }));
+        }
+    }
+    names
+}

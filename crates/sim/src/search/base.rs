@@ -1,0 +1,134 @@
+//! The scenario to which random steps are added.
+
+use quorate_engine::NodeId;
+use quorate_scenario::{DaemonState, Scenario, ScenarioError};
+
+use super::state::State;
+
+/// The date of all runs, unless the scenario has one.
+const DATE: &str = "2026-01-01T00:00:00Z";
+
+/// A scenario to which random steps are added.
+#[derive(Clone, Debug)]
+pub struct BaseScenario {
+    table: toml::Table,
+    scenario: Scenario,
+    pub(super) check: Option<HistoryCheck>,
+}
+
+/// A shell command that must succeed in every history.
+#[derive(Clone, Debug)]
+pub struct HistoryCheck {
+    /// The command.
+    pub command: String,
+    /// The node of the program.
+    pub node: NodeId,
+    /// Whether it must also succeed after each step.
+    pub always: bool,
+}
+
+impl BaseScenario {
+    /// Reads a scenario as [`Scenario::parse`] does. The date is fixed, random numbers come from the seed, and the
+    /// expected exit code defaults to 0.
+    ///
+    /// # Errors
+    ///
+    /// If the scenario is invalid.
+    pub fn parse(
+        file: &str,
+        text: &str,
+        read: &dyn Fn(&str) -> Result<Vec<u8>, String>,
+    ) -> Result<Self, ScenarioError> {
+        let scenario = Scenario::parse(file, text, read)?;
+        // A valid scenario is a table.
+        let mut table: toml::Table = toml::from_str(text).unwrap_or_default();
+        table.entry("date").or_insert(DATE.into());
+        table.entry("random").or_insert("seeded".into());
+        let mut base = BaseScenario {
+            table,
+            scenario,
+            check: None,
+        };
+        base.value("expect", "exit_code", 0.into());
+        Ok(base)
+    }
+
+    /// Adds a command to every history. It runs while corosync runs on its node, and at the end.
+    #[must_use]
+    pub fn with_check(mut self, check: HistoryCheck) -> Self {
+        self.check = Some(check);
+        self
+    }
+
+    /// The value of a key, or this default.
+    fn value(
+        &mut self,
+        section: &str,
+        key: &str,
+        default: toml::Value,
+    ) -> Option<&mut toml::Value> {
+        let section = self
+            .table
+            .entry(section)
+            .or_insert(toml::Table::new().into());
+        Some(section.as_table_mut()?.entry(key).or_insert(default))
+    }
+
+    pub(super) fn allow_violations(&mut self) {
+        self.value("expect", "violations", "any".into());
+    }
+
+    /// The scenario without random steps.
+    #[must_use]
+    pub fn scenario(&self) -> &Scenario {
+        &self.scenario
+    }
+
+    /// The state after the scenario's own steps.
+    pub(super) fn state(&self) -> State {
+        let initially = match self.scenario.start {
+            true => DaemonState::Up,
+            false => DaemonState::Down,
+        };
+        let nodes = self.scenario.config.nodes().iter();
+        let mut state = State {
+            nodes: nodes.map(|node| (node.id, initially)).collect(),
+            ..State::default()
+        };
+        for operation in self.scenario.operations() {
+            state.carry_out(operation);
+        }
+        // The scenario's own faults stay as they are.
+        state.faults.clear();
+        if self.scenario.programs.is_empty() {
+            // Only `up` follows a power cut then.
+            state.powered_off.clear();
+        }
+        state
+    }
+
+    /// The scenario with this seed, these faults and these steps.
+    pub(super) fn with(&self, seed: u64, faults: &str, steps: &str) -> String {
+        let mut base = self.clone();
+        // TOML's integers are signed.
+        let seed = i64::try_from(seed).unwrap_or(i64::MAX);
+        if let Some(value) = base.value("cluster", "seed", 0.into()) {
+            *value = seed.into();
+        }
+        let expect = base.table.remove("expect");
+        let mut text = toml::to_string(&base.table).unwrap_or_default();
+        for part in [faults, steps] {
+            if !part.is_empty() {
+                text += "\n";
+                text += part;
+            }
+        }
+        if let Some(expect) = expect {
+            let mut last = toml::Table::new();
+            last.insert("expect".to_owned(), expect);
+            text += "\n";
+            text += &toml::to_string(&last).unwrap_or_default();
+        }
+        text
+    }
+}

@@ -1,0 +1,121 @@
+//! The kinds of random steps, which `--operations` names.
+
+use std::fmt;
+
+use quorate_scenario::Scenario;
+
+/// A kind of random steps. Most include the step that undoes them.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum StepKind {
+    /// Starts corosync.
+    Up,
+    /// Kills corosync.
+    Kill,
+    /// Stops corosync cleanly.
+    Leave,
+    /// Kills corosync and starts it at once.
+    Restart,
+    /// Pauses or resumes corosync.
+    Pause,
+    /// Partitions or heals the network.
+    Partition,
+    /// Powers nodes off or on.
+    PowerOff,
+    /// Kills a program, or starts it again.
+    Sigkill,
+    /// Asks a program to end, or starts it again.
+    Sigterm,
+    /// Freezes a program, or lets it continue.
+    Sigstop,
+    /// Refuses multicasts for some time.
+    FlowControl,
+    /// Holds or releases the events of one service on one node.
+    LateReader,
+    /// Raises the ring number to just below 2^32.
+    RingSeq,
+    /// Changes a node's votes.
+    SetVotes,
+    /// Changes expected votes.
+    SetExpected,
+    /// Switches a fault of a busy daemon on or off.
+    Fault,
+}
+
+impl StepKind {
+    /// All kinds.
+    pub const ALL: [Self; 16] = [
+        Self::Up,
+        Self::Kill,
+        Self::Leave,
+        Self::Restart,
+        Self::Pause,
+        Self::Partition,
+        Self::PowerOff,
+        Self::Sigkill,
+        Self::Sigterm,
+        Self::Sigstop,
+        Self::FlowControl,
+        Self::LateReader,
+        Self::RingSeq,
+        Self::SetVotes,
+        Self::SetExpected,
+        Self::Fault,
+    ];
+
+    /// The kind with this name.
+    #[must_use]
+    pub fn named(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|kind| kind.to_string() == name)
+    }
+
+    /// Whether it acts on the programs of a scenario, and is impossible without them.
+    #[must_use]
+    pub fn requires_programs(self) -> bool {
+        matches!(
+            self,
+            Self::PowerOff | Self::Sigkill | Self::Sigterm | Self::Sigstop
+        )
+    }
+
+    /// Whether histories of this scenario have it, unless the user chooses the kinds.
+    #[must_use]
+    pub fn is_default(self, scenario: &Scenario) -> bool {
+        match self {
+            Self::SetVotes | Self::SetExpected | Self::Fault => false,
+            Self::FlowControl | Self::LateReader | Self::RingSeq => scenario.seeded,
+            _ => !self.requires_programs() || !scenario.programs.is_empty(),
+        }
+    }
+
+    /// Its name, and its relative frequency.
+    const fn name_and_weight(self) -> (&'static str, u64) {
+        match self {
+            Self::Up => ("up", 5),
+            Self::Kill => ("kill", 3),
+            Self::Leave => ("leave", 1),
+            Self::Restart => ("restart", 2),
+            Self::Pause => ("pause", 2),
+            Self::Partition => ("partition", 4),
+            Self::PowerOff => ("power_off", 4),
+            Self::Sigkill => ("sigkill", 3),
+            Self::Sigterm => ("sigterm", 1),
+            Self::Sigstop => ("sigstop", 2),
+            Self::FlowControl => ("flow_control", 2),
+            Self::LateReader => ("late_reader", 2),
+            Self::RingSeq => ("ring_seq", 2),
+            Self::SetVotes => ("set_votes", 1),
+            Self::SetExpected => ("set_expected", 1),
+            Self::Fault => ("fault", 2),
+        }
+    }
+
+    pub(super) const fn weight(self) -> u64 {
+        self.name_and_weight().1
+    }
+}
+
+impl fmt::Display for StepKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name_and_weight().0)
+    }
+}

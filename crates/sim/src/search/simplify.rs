@@ -1,0 +1,158 @@
+//! Simpler variants of a step.
+
+use std::time::Duration;
+
+use quorate_scenario::{EventTrigger, Operation, Step, Trigger, Votes, When};
+
+/// Simpler variants of a step, the simplest first.
+pub(super) fn simpler(step: &Step) -> Vec<Step> {
+    let timed = simpler_times(&step.when).into_iter();
+    let timed = timed.map(|when| Step {
+        when,
+        ..step.clone()
+    });
+    let operations = step.operation.iter().flat_map(simpler_operations);
+    let operations = operations.map(|operation| Step {
+        operation: Some(operation),
+        ..step.clone()
+    });
+    timed.chain(operations).collect()
+}
+
+/// Single steps that may replace two: the operation of one also hits the nodes of the other.
+pub(super) fn merged(first: &Step, second: &Step) -> Vec<Step> {
+    let extend = |operation: &Option<Operation>, other: &Option<Operation>| {
+        let (mut operation, other) = (operation.clone()?, other.as_ref()?);
+        let more = match other {
+            Operation::Partition(groups) => groups.iter().min_by_key(|group| group.len())?.clone(),
+            _ => other.transition().nodes,
+        };
+        if let Operation::Partition(groups) = &mut operation {
+            groups
+                .iter_mut()
+                .for_each(|group| group.retain(|node| !more.contains(node)));
+            groups.push(more);
+            groups.retain(|group| !group.is_empty());
+            groups.sort();
+            return (groups.len() > 1).then_some(operation);
+        }
+        let nodes = operation.nodes_mut()?;
+        nodes.extend(more);
+        nodes.sort_unstable();
+        nodes.dedup();
+        Some(operation)
+    };
+    let operations = [
+        extend(&first.operation, &second.operation),
+        extend(&second.operation, &first.operation),
+    ];
+    let operations = operations.into_iter().filter(Option::is_some);
+    operations
+        .map(|operation| Step {
+            operation,
+            ..first.clone()
+        })
+        .collect()
+}
+
+fn simpler_times(when: &When) -> Vec<When> {
+    let waits = [1, 10, 100, 1000].map(Duration::from_millis);
+    let earlier = |nth: u64| {
+        [1, nth / 2, nth - 1]
+            .into_iter()
+            .filter(move |other| (1..nth).contains(other))
+    };
+    let mut all = vec![When::Idle];
+    match when {
+        When::Idle | When::At(_) => all.clear(),
+        When::After(wait) => all.extend(
+            waits
+                .into_iter()
+                .filter(|short| short < wait)
+                .map(When::After),
+        ),
+        // A call or an event may not have come at all.
+        When::Call(call) => {
+            all.extend([waits[0]].into_iter().chain(call.or_after).map(When::After));
+            all.extend(earlier(call.nth).map(|nth| {
+                When::Call(Trigger {
+                    nth,
+                    ..call.clone()
+                })
+            }));
+        }
+        When::Event(event) => {
+            all.extend(
+                [waits[0]]
+                    .into_iter()
+                    .chain(event.or_after)
+                    .map(When::After),
+            );
+            all.extend(earlier(event.nth).map(|nth| {
+                When::Event(EventTrigger {
+                    nth,
+                    ..event.clone()
+                })
+            }));
+            let delay = Duration::ZERO;
+            all.extend((event.delay > delay).then(|| {
+                When::Event(EventTrigger {
+                    delay,
+                    ..event.clone()
+                })
+            }));
+        }
+    }
+    all
+}
+
+fn simpler_operations(operation: &Operation) -> Vec<Operation> {
+    let mut all = Vec::new();
+    match operation {
+        Operation::Leave(nodes) | Operation::Pause(nodes) | Operation::Restart(nodes) => {
+            all.push(Operation::Kill(nodes.clone()));
+        }
+        Operation::Partition(groups) => {
+            // Merges all other groups, or one into the first, or moves one node there.
+            if groups.len() > 2 {
+                let mut rest = groups[1..].concat();
+                rest.sort_unstable();
+                all.push(Operation::Partition(vec![groups[0].clone(), rest]));
+            }
+            for (at, group) in groups.iter().enumerate().skip(1) {
+                let mut fewer = groups.clone();
+                fewer.remove(at);
+                if groups.len() > 2 {
+                    fewer[0].extend(group);
+                    fewer[0].sort_unstable();
+                    all.push(Operation::Partition(fewer));
+                }
+            }
+            for (at, group) in groups.iter().enumerate().skip(1) {
+                for (place, node) in group.iter().enumerate().filter(|_| group.len() > 1) {
+                    let mut moved = groups.clone();
+                    moved[at].remove(place);
+                    moved[0].push(*node);
+                    moved[0].sort_unstable();
+                    all.push(Operation::Partition(moved));
+                }
+            }
+        }
+        Operation::SetVotes(set) => {
+            let fewer = [0, 1].into_iter().filter(|fewer| *fewer < set.votes);
+            all.extend(fewer.map(|votes| Operation::SetVotes(Votes { votes, ..*set })));
+            all.extend(
+                set.on
+                    .map(|_| Operation::SetVotes(Votes { on: None, ..*set })),
+            );
+        }
+        _ => {}
+    }
+    let count = operation.clone().nodes_mut().map_or(0, |nodes| nodes.len());
+    for left_out in (0..count).filter(|_| count > 1) {
+        let mut fewer = operation.clone();
+        fewer.nodes_mut().map(|nodes| nodes.remove(left_out));
+        all.push(fewer);
+    }
+    all
+}

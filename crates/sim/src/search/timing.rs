@@ -1,0 +1,113 @@
+//! Chooses when a random step runs.
+//!
+//! A round of messages takes about a millisecond, and a step that is timed by the clock almost never falls into one. So
+//! most steps of a seeded scenario wait for one of the first calls or events that follow the previous step.
+
+use std::time::Duration;
+
+use quorate_engine::NodeId;
+use quorate_random::Rng;
+use quorate_scenario::{ClusterEvent, EventTrigger, Operation, Trigger, When};
+
+use crate::fault::Function;
+
+/// The timing of one history's steps.
+pub(super) struct Timing<'a> {
+    /// The percentage of steps that wait for a call or an event.
+    triggered: usize,
+    /// The percentage of the others that wait until the cluster is idle.
+    idle: usize,
+    /// The units of a wait, in microseconds.
+    units: &'static [u64],
+    /// The functions that programs call; the more often, the more often they are listed.
+    functions: &'a [Function],
+    /// The longest wait for a call or an event.
+    or_after: Duration,
+}
+
+impl<'a> Timing<'a> {
+    /// Mostly when the cluster is idle, otherwise during the effects of the previous step.
+    pub(super) const BY_CLOCK: Self = Self {
+        triggered: 0,
+        idle: 60,
+        units: &[1000, 10_000, 100_000, 1_000_000],
+        functions: &[],
+        or_after: Duration::ZERO,
+    };
+
+    /// A random mixture. `detection` is the time that the others take to drop a failed node.
+    pub(super) fn draw(rng: &mut Rng, functions: &'a [Function], detection: Duration) -> Self {
+        Self {
+            triggered: rng.pick(&[0, 40, 60, 90]),
+            idle: rng.pick(&[30, 60, 90]),
+            units: &[100, 1000, 10_000, 100_000, 1_000_000, 2_000_000],
+            functions,
+            or_after: Duration::from_secs(detection.as_secs() + 2),
+        }
+    }
+
+    /// The time of a step that concerns these nodes.
+    pub(super) fn when(
+        &self,
+        rng: &mut Rng,
+        previous: Option<&Operation>,
+        nodes: &[NodeId],
+    ) -> When {
+        if matches!(previous, Some(Operation::FlowControl(_))) && rng.chance(80) {
+            // It would be over before the cluster is idle.
+            return When::After(Duration::from_millis(1));
+        }
+        if rng.chance(self.triggered) {
+            return self.trigger(rng, nodes);
+        }
+        if rng.chance(self.idle) {
+            return When::Idle;
+        }
+        When::After(Duration::from_micros(
+            (1 + rng.below(9_u64)) * rng.pick(self.units),
+        ))
+    }
+
+    fn trigger(&self, rng: &mut Rng, nodes: &[NodeId]) -> When {
+        let nodes = match nodes {
+            [_, ..] if rng.chance(50) => vec![rng.pick(nodes)],
+            _ => Vec::new(),
+        };
+        let or_after = Some(self.or_after);
+        let limit = rng.pick(&[1_u64, 1, 2, 4, 8, 32]);
+        let nth = 1 + rng.below(limit);
+        if !self.functions.is_empty() && rng.chance(45) {
+            let function = rng.pick(self.functions);
+            // Others are called once for each connection.
+            let nth = if function.connects() || function.subscribes().is_some() {
+                nth.min(3)
+            } else {
+                nth
+            };
+            return When::Call(Trigger {
+                function,
+                nth,
+                nodes,
+                or_after,
+            });
+        }
+        let event = rng.pick(&ClusterEvent::ALL);
+        let (nth, delay) = match event {
+            // Programs that send all the time use up any number of calls and deliveries before the ring changes.
+            ClusterEvent::Membership => (
+                1 + rng.below(limit.min(3)),
+                rng.below(10_u64) * rng.pick(&[0, 200, 1000, 10_000]),
+            ),
+            ClusterEvent::SyncPhase => (1 + rng.below(limit.clamp(3, 9)), 0),
+            ClusterEvent::Delivery => (nth, 0),
+        };
+        let delay = Duration::from_micros(delay);
+        When::Event(EventTrigger {
+            event,
+            nth,
+            nodes,
+            delay,
+            or_after,
+        })
+    }
+}
