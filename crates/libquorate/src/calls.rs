@@ -229,7 +229,7 @@ pub unsafe extern "C-unwind" fn quorate_partition(
 ) -> quorate_error_t {
     status("quorate_partition", || {
         let names = NodeNames::of_status(query::all(cluster)?);
-        let group = |word| Ok(names.list(word)?.into_iter().map(NodeId).collect());
+        let group = |word| names.group(word);
         let groups: Result<_, String> = text("groups", groups)?
             .split_whitespace()
             .map(group)

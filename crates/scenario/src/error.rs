@@ -235,6 +235,23 @@ pub enum ScenarioErrorKind {
     /// An invalid number of violations.
     #[error("expected a number or \"any\"")]
     Violations,
+    /// An operation on a `corosync-qnetd` that does not exist.
+    #[error("the cluster has no corosync-qnetd; it requires a quorum device of model net")]
+    NoQnetd,
+    /// `corosync-qnetd` in two groups.
+    #[error("qnetd is named twice")]
+    QnetdTwice,
+    /// A result of heuristics that no device runs.
+    #[error(
+        "the quorum device has no heuristics; they require quorum.device.heuristics.mode on or sync"
+    )]
+    NoHeuristics,
+    /// A share above 100 %.
+    #[error("expected a percentage from 0 to 100")]
+    Percent,
+    /// A node's own file that does not have it.
+    #[error("node {0} is not in the node list of this file")]
+    NotInOwnFile(NodeId),
     /// An unknown fault.
     #[error("unknown fault; expected the name of a [[fault]]")]
     UnknownFault,

@@ -46,6 +46,18 @@ impl NodeNames {
         id.ok_or_else(|| format!("'{word}': expected the id or the name of a node"))
     }
 
+    /// A group of a partition: a [list](Self::list) in which `qnetd` is the server of the quorum device.
+    pub fn group(&self, word: &str) -> Result<Vec<crate::NodeId>, String> {
+        let item = |item| match self.list(item) {
+            _ if item == crate::values::QNETD => Ok(vec![0]),
+            Ok(ids) if ids.contains(&0) => Err("node 0 is not in the cluster".to_owned()),
+            Ok(ids) => Ok(ids),
+            Err(_) => self.list(word),
+        };
+        let ids: Vec<Vec<u32>> = word.split(',').map(item).collect::<Result<_, _>>()?;
+        Ok(ids.into_iter().flatten().map(crate::NodeId).collect())
+    }
+
     /// The ids of a list such as `1,3-5,alpha`.
     pub fn list(&self, word: &str) -> Result<Vec<u32>, String> {
         let item = |item: &str| {

@@ -11,6 +11,7 @@ use quorate_engine::NodeId;
 use serde::{Deserialize, Serialize};
 
 use crate::error::ScenarioErrorKind;
+use crate::incident::{Cut, Heuristics, OwnConfig, PacketLoss};
 use crate::program::{Signalling, Target};
 use crate::state::DaemonState::{self, Down, Leaving, Paused, Up};
 use crate::values::{self, Literal, groups, node, nodes, only_true, optional_node};
@@ -35,9 +36,13 @@ pub enum Operation {
     Pause(#[serde(with = "nodes")] Vec<NodeId>),
     /// Resumes corosync (SIGCONT).
     Resume(#[serde(with = "nodes")] Vec<NodeId>),
-    /// Splits the network into these groups.
+    /// Splits the network into these groups. [`NodeId::QDEVICE`] is `corosync-qnetd`, which all nodes reach if no group has it.
     Partition(#[serde(with = "groups")] Vec<Vec<NodeId>>),
-    /// Ends all partitions.
+    /// Drops the packets from some nodes to others.
+    Cut(Cut),
+    /// Drops a share of a node's packets.
+    PacketLoss(PacketLoss),
+    /// Ends all partitions, cuts and packet losses.
     #[serde(with = "only_true")]
     Heal,
     /// Cuts a link of a node.
@@ -50,6 +55,16 @@ pub enum Operation {
     SetExpected(ExpectedVotes),
     /// Controls a node's quorum device.
     Qdevice(Device),
+    /// Kills `corosync-qnetd`.
+    #[serde(with = "only_true")]
+    QnetdDown,
+    /// Starts it again.
+    #[serde(with = "only_true")]
+    QnetdUp,
+    /// Sets the result of a quorum device's heuristics.
+    Heuristics(Heuristics),
+    /// Replaces corosync.conf on one node, without a reload.
+    OwnConfig(OwnConfig),
     /// Replaces corosync.conf on all nodes and reloads it.
     Reload(Reload),
     /// Sets or removes a cmap key.
@@ -96,19 +111,32 @@ impl Operation {
             Self::Pause(nodes) => (nodes.clone(), &[Up], Some(Paused)),
             Self::Resume(nodes) => (nodes.clone(), &[Paused], Some(Up)),
             Self::FlowControl(fault) => (fault.node.clone(), RUNNING, None),
-            Self::Partition(groups) => (groups.concat(), ANY, None),
+            Self::Partition(groups) => {
+                let nodes = groups
+                    .iter()
+                    .flatten()
+                    .filter(|node| **node != NodeId::QDEVICE);
+                (nodes.copied().collect(), ANY, None)
+            }
+            Self::Cut(cut) => ([&cut.from[..], &cut.to].concat(), ANY, None),
             Self::LinkDown(Link { node, .. })
             | Self::LinkUp(Link { node, .. })
             | Self::Signal(Signalling { node, .. })
             | Self::StartProgram(Target { node, .. })
+            | Self::PacketLoss(PacketLoss { node, .. })
+            | Self::Heuristics(Heuristics { node, .. })
+            | Self::OwnConfig(OwnConfig { node, .. })
             | Self::RingSeq(RingSeq { node, .. }) => (vec![*node], ANY, None),
             Self::SetVotes(votes) => (vec![votes.sender()], ANSWERING, None),
             Self::SetExpected(ExpectedVotes { node, .. })
             | Self::Qdevice(Device { node, .. })
             | Self::SetKey(Key { node, .. }) => (vec![*node], ANSWERING, None),
-            Self::Heal | Self::Reload(_) | Self::FaultOn(_) | Self::FaultOff(_) => {
-                (Vec::new(), ANY, None)
-            }
+            Self::Heal
+            | Self::QnetdDown
+            | Self::QnetdUp
+            | Self::Reload(_)
+            | Self::FaultOn(_)
+            | Self::FaultOff(_) => (Vec::new(), ANY, None),
         };
         Transition { nodes, from, to }
     }
@@ -126,7 +154,13 @@ impl Operation {
             | Self::Resume(nodes)
             | Self::FlowControl(FlowControl { node: nodes, .. }) => Some(nodes),
             Self::Partition(_)
+            | Self::Cut(_)
+            | Self::PacketLoss(_)
             | Self::Heal
+            | Self::QnetdDown
+            | Self::QnetdUp
+            | Self::Heuristics(_)
+            | Self::OwnConfig(_)
             | Self::LinkDown(_)
             | Self::LinkUp(_)
             | Self::SetVotes(_)

@@ -99,8 +99,9 @@ spelling!(nodes: Vec<NodeId>, ids, Ids, |nodes| match nodes[..] {
     [node] => node.0.into(),
     _ => array(nodes),
 });
-spelling!(groups: Vec<Vec<NodeId>>, |value| value.as_array()?.iter().map(list).collect(), Groups, |groups| {
-    Value::Array(groups.iter().map(|group| array(group)).collect())
+spelling!(groups: Vec<Vec<NodeId>>, |value| value.as_array()?.iter().map(group).collect(), Groups, |groups| {
+    let member = |node: &NodeId| if *node == NodeId::QDEVICE { QNETD.into() } else { node.0.into() };
+    Value::Array(groups.iter().map(|group| Value::Array(group.iter().map(member).collect())).collect())
 });
 
 /// An operation without an argument: `heal = true`.
@@ -152,6 +153,17 @@ fn id(value: &Value) -> Option<NodeId> {
 
 fn list(value: &Value) -> Option<Vec<NodeId>> {
     value.as_array()?.iter().map(id).collect()
+}
+
+/// The name of `corosync-qnetd` in a partition.
+pub(crate) const QNETD: &str = "qnetd";
+
+fn group(value: &Value) -> Option<Vec<NodeId>> {
+    let member = |value: &Value| match value.as_str() {
+        Some(QNETD) => Some(NodeId::QDEVICE),
+        _ => id(value).filter(|node| *node != NodeId::QDEVICE),
+    };
+    value.as_array()?.iter().map(member).collect()
 }
 
 /// A node id or a list of them.

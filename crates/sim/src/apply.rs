@@ -39,6 +39,20 @@ impl Cluster {
             Operation::Pause(nodes) => self.on_each(nodes, Self::pause)?,
             Operation::Resume(nodes) => self.on_each(nodes, Self::resume)?,
             Operation::Partition(groups) => self.partition(groups)?,
+            Operation::Cut(cut) => self.cut(&cut.from, &cut.to, cut.both_ways)?,
+            Operation::PacketLoss(_) => {
+                return Err(OperationError::NotSimulated("packet loss".to_owned()));
+            }
+            Operation::QnetdDown | Operation::QnetdUp if !self.has_qnetd() => {
+                return Err(OperationError::NoQnetd);
+            }
+            Operation::QnetdDown => self.set_qnetd_reachable(false),
+            Operation::QnetdUp => self.set_qnetd_reachable(true),
+            Operation::Heuristics(result) => self.set_heuristics(result.node, result.pass)?,
+            Operation::OwnConfig(own) => {
+                let config = own.loaded.clone().ok_or_else(|| unread(&own.file))?;
+                self.set_own_config(own.node, *config)?;
+            }
             Operation::Heal => self.heal(),
             Operation::LinkDown(link) => self.set_link(link.node, link.link, false)?,
             Operation::LinkUp(link) => self.set_link(link.node, link.link, true)?,
@@ -46,9 +60,8 @@ impl Cluster {
             Operation::SetExpected(set) => return self.set_expected(set.node, set.votes),
             Operation::Qdevice(device) => self.device(device.node, device.action)?,
             Operation::Reload(reload) => {
-                let unread =
-                    || OperationError::Invalid(format!("{} has not been read", reload.file));
-                let (node, config) = reload.loaded.clone().ok_or_else(unread)?;
+                let (node, config) = reload.loaded.clone().ok_or_else(|| unread(&reload.file))?;
+                self.remove_own_configs();
                 match self.daemon_state(node) {
                     Some(DaemonState::Down) => self.replace_config(*config),
                     _ => drop(self.reload(node, *config)?),
@@ -117,4 +130,8 @@ impl Cluster {
     ) -> Result<(), OperationError> {
         nodes.iter().try_for_each(|&node| change(self, node))
     }
+}
+
+fn unread(file: &str) -> OperationError {
+    OperationError::Invalid(format!("{file} has not been read"))
 }

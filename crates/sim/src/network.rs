@@ -19,6 +19,8 @@ use crate::node::{Node, PerNode};
 struct Endpoint {
     state: DaemonState,
     partition: usize,
+    /// Cuts separate nodes with different numbers.
+    island: usize,
     group: usize,
     /// A bit for each link that it has, and for each that is cut.
     links: u8,
@@ -37,6 +39,7 @@ impl Endpoint {
             (
                 of.state,
                 of.partition,
+                of.island,
                 of.links_up(),
                 Arc::as_ptr(&of.known),
             )
@@ -46,7 +49,7 @@ impl Endpoint {
 
     /// Whether a link works in the direction of another node.
     fn reaches(&self, (id, other): (NodeId, &Endpoint), link: usize) -> bool {
-        self.partition == other.partition
+        (self.partition, self.island) == (other.partition, other.island)
             && self.links_up() & 1 << link != 0
             && self.known.contains(&id)
             && self.state.is_reachable()
@@ -56,6 +59,7 @@ impl Endpoint {
 /// Nodes with the same node list and the same links.
 #[derive(Debug)]
 struct Class {
+    island: usize,
     known: Arc<BTreeSet<NodeId>>,
     links: u8,
     members: Vec<Node>,
@@ -67,7 +71,10 @@ impl Class {
             let mut members = other.members.iter();
             members.all(|member| one.known.contains(&member.id()))
         };
-        self.links & other.links != 0 && knows(self, other) && knows(other, self)
+        self.island == other.island
+            && self.links & other.links != 0
+            && knows(self, other)
+            && knows(other, self)
     }
 }
 
@@ -81,6 +88,9 @@ pub(crate) struct Network {
     history: PerNode<Vec<(Duration, Endpoint)>>,
     /// The partition of the nodes that [`partition`](Self::partition) did not name.
     last_partition: usize,
+    last_island: usize,
+    /// The partition of `corosync-qnetd`; `None` if all nodes reach it.
+    pub(crate) qnetd_partition: Option<usize>,
 }
 
 impl Network {
@@ -127,6 +137,61 @@ impl Network {
         for node in self.nodes.values() {
             self.endpoints[*node].partition = named.get(node).copied().unwrap_or(partitions);
         }
+    }
+
+    /// Separates `from` from `to`. Fails with a node that would still reach both, and changes nothing then.
+    pub(crate) fn cut(&mut self, from: &[Node], to: &[Node], all: &[Node]) -> Result<(), Node> {
+        let island = |node: &Node| self.endpoints[*node].island;
+        let [of_from, of_to] =
+            [from, to].map(|nodes| BTreeSet::from_iter(nodes.iter().map(island)));
+        let is_split =
+            |node: &&Node| of_from.contains(&island(node)) && of_to.contains(&island(node));
+        if let Some(between) = all
+            .iter()
+            .filter(is_split)
+            .find(|node| !from.contains(node) && !to.contains(node))
+        {
+            return Err(*between);
+        }
+        let mut new = BTreeMap::new();
+        for node in Vec::from_iter(from.iter().filter(is_split)) {
+            let island = &mut self.endpoints[*node].island;
+            let next = self.last_island + new.len() + 1;
+            *island = *new.entry(*island).or_insert(next);
+        }
+        self.last_island += new.len();
+        Ok(())
+    }
+
+    /// Ends all partitions and cuts.
+    pub(crate) fn heal(&mut self) {
+        self.partition(&BTreeMap::new(), 0);
+        self.qnetd_partition = None;
+        self.nodes
+            .values()
+            .for_each(|node| self.endpoints[*node].island = 0);
+    }
+
+    /// These nodes by the partitions and cuts between them.
+    pub(crate) fn sides(&self, nodes: &[Node]) -> Vec<Vec<u32>> {
+        let mut sides: BTreeMap<_, Vec<u32>> = BTreeMap::new();
+        for &node in nodes {
+            let endpoint = &self.endpoints[node];
+            sides
+                .entry((endpoint.partition, endpoint.island))
+                .or_default()
+                .push(node.id().0);
+        }
+        sides.into_values().collect()
+    }
+
+    /// The nodes that are not in the partition of `corosync-qnetd`.
+    pub(crate) fn without_qnetd(&self) -> BTreeSet<Node> {
+        let is_cut_off = |node: &Node| {
+            self.qnetd_partition
+                .is_some_and(|of_server| self.endpoints[*node].partition != of_server)
+        };
+        self.nodes().filter(is_cut_off).collect()
     }
 
     pub(crate) fn set_link(&mut self, node: Node, link: u8, up: bool) {
@@ -206,11 +271,12 @@ impl Network {
             let (list, links) = (&endpoint.known, endpoint.links_up());
             let is_same = |class: &&mut Class| {
                 let same_list = Arc::ptr_eq(&class.known, list) || class.known == *list;
-                same_list && class.links == links && links != 0
+                same_list && class.island == endpoint.island && class.links == links && links != 0
             };
             match classes.iter_mut().find(is_same) {
                 Some(class) => class.members.push(node),
                 None => classes.push(Class {
+                    island: endpoint.island,
                     known: Arc::clone(list),
                     links,
                     members: vec![node],

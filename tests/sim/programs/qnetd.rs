@@ -28,6 +28,9 @@ pub(crate) fn run_all(suite: &mut Suite) {
         both(2, "ffsplit", ffsplit)
     });
     suite.test_with("lms_votes_the_same", &needs, || both(3, "lms", lms));
+    suite.test_with("heuristics_decide_the_same", &needs, || {
+        ["ffsplit", "lms"].into_iter().for_each(failed_heuristics);
+    });
     suite.test_with("simulated_qnetd_decides_the_same", &needs, || {
         std::thread::scope(|scope| {
             let histories: Vec<_> = (seed()..)
@@ -429,6 +432,39 @@ fn random_history(seed: u64, algorithm: &str) {
             }
         }
     }
+}
+
+/// Node 1, which would win the tie, fails its heuristics.
+fn failed_heuristics(algorithm: &str) {
+    let (scratch, address) = (Scratch::new("heuristics"), Address::local());
+    let device = address.device(algorithm).replace("votes: 2", "votes: 1");
+    let heuristics = "wait_for_all: 0\ndevice {\nheuristics {\nmode: sync\nexec_a: /bin/true\n}";
+    let config = config_with(&scratch, 2, &device.replace("device {", heuristics));
+    let mut real = QnetdCluster::new(AnyCluster::simulated(algorithm, &config), address);
+    let fail = "corosync-cmapctl -s quorum.device.heuristics.exec_a str /bin/false";
+    printed(&real.cluster.run(1, &["sh", "-c", fail]));
+    let _devices = [1, 2].map(|node| real.start_device(node));
+    let text = fs::read(&config).expect("it was written");
+    let parsed = ClusterConfig::parse("corosync.conf", text).expect("it is valid");
+    let mut model = quorate_sim::Cluster::new(parsed, Compat::COROSYNC_3_1, 1);
+    model.start_qnetd();
+    model
+        .set_heuristics(NodeId(1), false)
+        .expect("the node has a device");
+    model.start_all().expect("the configuration is valid");
+    model.run_until_idle();
+    compare(&mut real, &model, algorithm);
+    real.cluster.partition(&[&[1]]);
+    model
+        .partition(&[vec![NodeId(1)]])
+        .expect("the node exists");
+    model.run_until_idle();
+    compare(&mut real, &model, algorithm);
+    assert!(
+        model
+            .engine(NodeId(2))
+            .is_some_and(|engine| engine.is_quorate())
+    );
 }
 
 /// Waits until all nodes of the real programs' cluster have the model's votes.

@@ -73,6 +73,13 @@ pub(super) enum Command {
         /// The file
         file: PathBuf,
     },
+    /// Replaces corosync.conf on one node, which reads it at its next start or reload
+    OwnConfig {
+        /// The node
+        node: String,
+        /// The file
+        file: std::path::PathBuf,
+    },
     /// Sets a cmap key on a node, like corosync-cmapctl -s
     SetKey {
         /// The node

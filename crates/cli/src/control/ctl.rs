@@ -118,7 +118,10 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
         })),
         Command::Pause(list) => change(Operation::Pause(nodes.all(list)?)),
         Command::Resume(list) => change(Operation::Resume(nodes.all(list)?)),
-        Command::Partition { groups } => change(Operation::Partition(nodes.lists(groups)?)),
+        Command::Partition { groups } => {
+            let groups = nodes.read(|names| groups.iter().map(|word| names.group(word)).collect());
+            change(Operation::Partition(groups?))
+        }
         Command::Heal => change(Operation::Heal),
         Command::LinkDown(link) => change(Operation::LinkDown(nodes.link(link)?)),
         Command::LinkUp(link) => change(Operation::LinkUp(nodes.link(link)?)),
@@ -151,6 +154,18 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
             let text = quorate_sim::input::bytes(file);
             let text = text.map_err(CommandError::usage)?;
             Request::reload(&file.to_string_lossy(), text)
+        }
+        Command::OwnConfig { node, file } => {
+            let text = quorate_sim::input::bytes(file).map_err(CommandError::usage)?;
+            let (node, file) = (nodes.one(node)?, file.to_string_lossy().into_owned());
+            let files = [(file.clone(), text)].into();
+            let step = Operation::OwnConfig(scenario::OwnConfig {
+                node,
+                file,
+                loaded: None,
+            })
+            .to_string();
+            Request::Change { step, files }
         }
         Command::SetKey {
             node, key, value, ..

@@ -19,7 +19,10 @@ pub(super) fn repairs(
         let repair = match operation {
             Operation::FaultOn(name) => Operation::FaultOff(name.clone()),
             Operation::LinkDown(link) => Operation::LinkUp(*link),
-            Operation::Partition(_) => Operation::Heal,
+            Operation::Partition(_) | Operation::Cut(_) | Operation::PacketLoss(_) => {
+                Operation::Heal
+            }
+            Operation::QnetdDown => Operation::QnetdUp,
             other => {
                 undo.remove(&other.to_string());
                 continue;

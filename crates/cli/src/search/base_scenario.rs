@@ -158,6 +158,10 @@ fn file_names(table: &mut Table) -> Vec<&mut String> {
         for table in tables.into_iter().filter_map(Value::as_table_mut) {
             names.extend(table.iter_mut().filter_map(|(key, value)| match value {
                 Value::String(name) if words.contains(&key.as_str()) => Some(name),
+                Value::Table(own) if key == "own_config" => match own.get_mut("file")? {
+                    Value::String(name) => Some(name),
+                    _ => None,
+                },
                 _ => None,
             }));
         }

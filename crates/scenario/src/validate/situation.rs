@@ -87,6 +87,37 @@ impl Situation {
                 self.state(votes.node).map_err(placed)?;
             }
             Operation::Reload(reload) => self.load(source, reload, &span)?,
+            Operation::OwnConfig(own) => {
+                let text = source.content(&Spanned::new(span.clone(), own.file.clone()))?;
+                let config = self.config.reload(&own.file, text)?;
+                config
+                    .node(own.node)
+                    .ok_or_else(|| placed(ScenarioErrorKind::NotInOwnFile(own.node)))?;
+                own.loaded = Some(Box::new(config));
+            }
+            Operation::Partition(groups) => {
+                match groups
+                    .iter()
+                    .flatten()
+                    .filter(|node| **node == NodeId::QDEVICE)
+                    .count()
+                {
+                    0 => {}
+                    1 => self.has_qnetd().map_err(placed)?,
+                    _ => return Err(placed(ScenarioErrorKind::QnetdTwice)),
+                }
+            }
+            Operation::QnetdDown | Operation::QnetdUp => self.has_qnetd().map_err(placed)?,
+            Operation::Heuristics(_) => {
+                self.has_qnetd().map_err(placed)?;
+                let mode = self.config.keys().str("quorum.device.heuristics.mode");
+                if matches!(mode, None | Some("off" | "no" | "false" | "0")) {
+                    return Err(placed(ScenarioErrorKind::NoHeuristics));
+                }
+            }
+            Operation::PacketLoss(loss) if loss.percent > 100 => {
+                return Err(placed(ScenarioErrorKind::Percent));
+            }
             Operation::SetKey(key) => drop(key.typed().map_err(placed)?),
             Operation::FaultOn(name) | Operation::FaultOff(name) => {
                 if name.is_empty() || !self.faults.iter().any(|fault| fault.name == *name) {
@@ -101,7 +132,8 @@ impl Situation {
             | Operation::PowerOn(_)
             | Operation::Pause(_)
             | Operation::Resume(_)
-            | Operation::Partition(_)
+            | Operation::Cut(_)
+            | Operation::PacketLoss(_)
             | Operation::Heal
             | Operation::SetVotes(_)
             | Operation::SetExpected(_)
@@ -136,6 +168,11 @@ impl Situation {
             self.nodes.insert(node, transition.to.unwrap_or(state));
         }
         Ok(())
+    }
+
+    fn has_qnetd(&self) -> Result<(), ScenarioErrorKind> {
+        let is_net = self.config.keys().str("quorum.device.model") == Some("net");
+        is_net.then_some(()).ok_or(ScenarioErrorKind::NoQnetd)
     }
 
     fn has_link(&self, Link { node, link }: Link) -> Result<(), ScenarioErrorKind> {

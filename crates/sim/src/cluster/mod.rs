@@ -8,6 +8,7 @@
 //! Each part has its own state, and is passed those that it uses. All share one [`Timeline`].
 
 mod clients;
+mod devices;
 mod invariants;
 mod operations;
 mod reconfigure;

@@ -1,4 +1,4 @@
-//! Operations on nodes, their quorum devices and the network.
+//! Operations on nodes and the network.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,8 @@ use quorate_engine::{ConfigError, NodeId};
 use quorate_scenario::{ProgramAction, Target};
 use thiserror::Error;
 
-use super::{Cluster, DaemonState, DeviceAction};
+use super::{Cluster, DaemonState};
+use crate::config::Transport;
 use crate::log::LogEvent;
 use crate::node::Node;
 use crate::services::Exit;
@@ -66,6 +67,14 @@ pub enum OperationError {
     /// The quorum device of the node does not run.
     #[error("no quorum device runs on node {0}")]
     NoDevice(NodeId),
+    /// No simulated `corosync-qnetd` runs.
+    #[error(
+        "no corosync-qnetd is simulated: a qdevice step or a program has replaced it, or corosync-qdevice refuses the configuration"
+    )]
+    NoQnetd,
+    /// Only real daemons show what happens.
+    #[error("the simulation does not model {0}; use --real")]
+    NotSimulated(String),
 }
 
 impl Cluster {
@@ -263,36 +272,87 @@ impl Cluster {
     }
 
     /// Splits the network into these groups; nodes that are not listed form one more, also those that
-    /// are added later. Nodes may be down.
+    /// are added later. Nodes may be down. [`NodeId::QDEVICE`] is `corosync-qnetd`, which all nodes
+    /// reach if it is not listed.
     ///
     /// # Errors
     ///
     /// If a node is unknown or listed twice.
     pub fn partition(&mut self, groups: &[Vec<NodeId>]) -> Result<(), OperationError> {
         let mut named = BTreeMap::new();
+        let of_qnetd = groups
+            .iter()
+            .position(|group| group.contains(&NodeId::QDEVICE));
+        if of_qnetd.is_some() && !self.has_qnetd() {
+            return Err(OperationError::NoQnetd);
+        }
+        let is_node = |id: &&NodeId| **id != NodeId::QDEVICE;
         for (number, group) in groups.iter().enumerate() {
-            for &node in group {
+            for &node in group.iter().filter(is_node) {
                 if named.insert(self.known(node)?, number).is_some() {
                     return Err(OperationError::InTwoGroups(node));
                 }
             }
         }
         self.network.partition(&named, groups.len());
-        let names = |group: &Vec<NodeId>| group.iter().map(|node| node.0).collect();
-        let groups = groups.iter().map(names).collect();
+        self.network.qnetd_partition = of_qnetd;
+        let names = |group: &Vec<NodeId>| group.iter().filter(is_node).map(|node| node.0).collect();
+        let groups = groups
+            .iter()
+            .filter(|group| group[..] != [NodeId::QDEVICE])
+            .map(names)
+            .collect();
         self.repartitioned(LogEvent::Partitioned { groups });
         Ok(())
     }
 
-    /// Ends all partitions.
+    /// Drops the packets from some nodes to others until the network [heals](Self::heal). knet uses a link only if
+    /// it works in both directions, so one is as good as both.
+    ///
+    /// # Errors
+    ///
+    /// If a node is unknown, or corosync may form one ring after another: if a node still reaches
+    /// both sides, or only one direction is cut without knet.
+    pub fn cut(
+        &mut self,
+        from: &[NodeId],
+        to: &[NodeId],
+        both_ways: bool,
+    ) -> Result<(), OperationError> {
+        let known = |ids: &[NodeId]| {
+            ids.iter()
+                .map(|&id| self.known(id))
+                .collect::<Result<Vec<_>, _>>()
+        };
+        let (from, to, all) = (
+            known(from)?,
+            known(to)?,
+            Vec::from_iter(self.listed_or_running()),
+        );
+        if !both_ways && self.config().transport() != Transport::Knet {
+            return Err(OperationError::NotSimulated(
+                "a cut in one direction without knet".to_owned(),
+            ));
+        }
+        self.network.cut(&from, &to, &all).map_err(|node| {
+            OperationError::NotSimulated(format!("a cut whose sides both reach node {}", node.id()))
+        })?;
+        let groups = self.network.sides(&all);
+        self.repartitioned(LogEvent::Partitioned { groups });
+        Ok(())
+    }
+
+    /// Ends all partitions and cuts.
     pub fn heal(&mut self) {
-        self.network.partition(&BTreeMap::new(), 0);
+        self.network.heal();
         self.repartitioned(LogEvent::Healed);
     }
 
     fn repartitioned(&mut self, event: LogEvent) {
         self.timeline.record(None, event);
         self.membership.cancel_next_rings();
+        let cut_off = self.network.without_qnetd();
+        self.with_devices(|devices, cx| devices.set_cut_off(cut_off, cx));
         self.network_changed();
     }
 
@@ -336,37 +396,5 @@ impl Cluster {
                 .push(node.id());
         }
         groups.into_values().collect()
-    }
-
-    /// Starts or stops the quorum device of a node, or changes its vote.
-    ///
-    /// # Errors
-    ///
-    /// If the node is unknown, down or paused, or the device does not run.
-    pub fn device(&mut self, node: NodeId, action: DeviceAction) -> Result<(), OperationError> {
-        let node = self.active(node)?;
-        if !self.with_devices(|devices, cx| devices.act(node, action, cx)) {
-            return Err(OperationError::NoDevice(node.id()));
-        }
-        self.check_invariants();
-        Ok(())
-    }
-
-    /// Gives every node of a cluster with a quorum device of model `net` a `corosync-qdevice`, which
-    /// starts with the node, and follows a `corosync-qnetd` outside of the cluster. They end when
-    /// a program registers a quorum device. Must be called before any node starts.
-    pub fn start_qnetd(&mut self) {
-        self.devices.start_qnetd(&self.services.file().keys);
-    }
-
-    /// Whether the devices follow a simulated `corosync-qnetd`.
-    #[must_use]
-    pub fn has_qnetd(&self) -> bool {
-        self.devices.has_qnetd()
-    }
-
-    /// Disconnects all devices from the simulated `corosync-qnetd`, or connects them again.
-    pub fn set_qnetd_reachable(&mut self, reachable: bool) {
-        self.with_devices(|devices, cx| devices.set_qnetd_reachable(reachable, cx));
     }
 }

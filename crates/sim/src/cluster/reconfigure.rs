@@ -114,6 +114,48 @@ impl Cluster {
         self.add_nodes(ids.iter().copied());
     }
 
+    /// Replaces corosync.conf on one node, which reads it at its next start or reload.
+    ///
+    /// # Errors
+    ///
+    /// If the node is unknown, or could not talk to the others with this file.
+    pub fn set_own_config(
+        &mut self,
+        node: NodeId,
+        config: ClusterConfig,
+    ) -> Result<(), OperationError> {
+        let node = self.known(node)?;
+        for name in [
+            "transport",
+            "cluster_name",
+            "secauth",
+            "crypto_cipher",
+            "crypto_hash",
+            "key",
+            "keyfile",
+        ] {
+            let key = format!("totem.{name}");
+            if config.keys().get(&key) != self.config().keys().get(&key) {
+                return Err(OperationError::NotSimulated(format!(
+                    "nodes that differ in {key}"
+                )));
+            }
+        }
+        self.invariants.suspend();
+        self.services
+            .own_files
+            .insert(node, ConfigFile::new(config));
+        if self.network.state(node) == DaemonState::Down {
+            self.services.read_file(node);
+        }
+        Ok(())
+    }
+
+    /// The next [`replace_config`](Self::replace_config) also concerns nodes with their own file.
+    pub(crate) fn remove_own_configs(&mut self) {
+        self.services.own_files.clear();
+    }
+
     /// Sets a cmap key on a node, as `corosync-cmapctl -s` does, or removes it (`None`). votequorum
     /// and totem apply their keys at once. `quorum.cancel_wait_for_all` and `runtime.force_gather`
     /// are commands, which reset their key.

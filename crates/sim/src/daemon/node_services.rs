@@ -85,7 +85,11 @@ impl NodeServices {
             let times = self.join_counts.entry(*node).or_default();
             *times += 1;
             for (key, value) in keys::joined(config, *node, *times) {
-                self.cmap.map.set(server, key.as_bytes(), Some(value));
+                // The node has sent its version, unless it is 0.
+                if !key.ends_with(".config_version") || self.cmap.map.get(key.as_bytes()).is_none()
+                {
+                    self.cmap.map.set(server, key.as_bytes(), Some(value));
+                }
             }
         }
         for node in self.members.iter().filter(|node| !members.contains(node)) {

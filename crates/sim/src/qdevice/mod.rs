@@ -3,7 +3,7 @@
 
 mod qnetd;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use quorate_engine::{ClientId, Input, NodeId, Notification, Reply, Request, RingId, track};
@@ -45,6 +45,13 @@ struct Device {
     vote_pending: bool,
 }
 
+impl Device {
+    /// Whether it connects to `corosync-qnetd`.
+    fn is_client(&self) -> bool {
+        self.follows_qnetd && self.registered
+    }
+}
+
 /// The other parts of the cluster.
 pub(crate) struct Context<'a> {
     pub(crate) services: &'a mut Services,
@@ -67,6 +74,9 @@ pub(crate) struct Devices {
     devices: BTreeMap<Node, Device>,
     qnetd: Option<Qnetd>,
     is_qnetd_reachable: bool,
+    /// Nodes in another partition than `corosync-qnetd`, and those whose heuristics fail.
+    cut_off: BTreeSet<Node>,
+    failing: BTreeSet<Node>,
     /// Programs that register quorum devices, and wait until the simulated ones have ended.
     registrations: Vec<(ClientId, Request)>,
 }
@@ -112,13 +122,61 @@ impl Devices {
         }
         self.is_qnetd_reachable = reachable;
         self.qnetd = Qnetd::new(&cx.services.file().keys);
-        for node in self.nodes_with(|device| device.follows_qnetd && device.registered) {
-            if reachable {
-                self.report_members(node, cx);
-                self.report_quorum(node, cx);
-            } else if !self.votes_without_qnetd(node, &cx.services.config(node).keys) {
-                self.change_vote(node, false, Duration::ZERO, cx);
+        let mut nodes = self.nodes_with(Device::is_client);
+        nodes.retain(|node| !self.cut_off.contains(node));
+        nodes
+            .into_iter()
+            .for_each(|node| self.set_connected(node, reachable, cx));
+    }
+
+    /// The nodes that a partition separates from `corosync-qnetd` have changed.
+    pub(crate) fn set_cut_off(&mut self, cut_off: BTreeSet<Node>, cx: &mut Context<'_>) {
+        let before = std::mem::replace(&mut self.cut_off, cut_off);
+        for node in self.nodes_with(Device::is_client) {
+            let is_connected = !self.cut_off.contains(&node);
+            if self.is_qnetd_reachable && is_connected == before.contains(&node) {
+                let verb = if is_connected { "reaches" } else { "loses" };
+                cx.record(node, &format!("{verb} corosync-qnetd"));
+                self.set_connected(node, is_connected, cx);
             }
+        }
+    }
+
+    fn set_connected(&mut self, node: Node, is_connected: bool, cx: &mut Context<'_>) {
+        if is_connected {
+            self.report_members(node, cx);
+            return self.report_quorum(node, cx);
+        }
+        let votes = self.qnetd.as_mut().map(|qnetd| qnetd.disconnect(node.id()));
+        self.apply_votes(votes.unwrap_or_default(), cx);
+        if !self.votes_without_qnetd(node, &cx.services.config(node).keys) {
+            self.change_vote(node, false, Duration::ZERO, cx);
+        }
+    }
+
+    /// With `mode: sync`, a device reports the result only with its next ring.
+    pub(crate) fn set_heuristics(&mut self, node: Node, pass: bool, cx: &mut Context<'_>) {
+        cx.record(
+            node,
+            if pass {
+                "passes its heuristics"
+            } else {
+                "fails its heuristics"
+            },
+        );
+        match pass {
+            true => self.failing.remove(&node),
+            false => self.failing.insert(node),
+        };
+        let is_regular = cx
+            .services
+            .config(node)
+            .keys
+            .str("quorum.device.heuristics.mode")
+            != Some("sync");
+        if let Some(qnetd) = self.qnetd.as_mut().filter(|_| is_regular) {
+            let votes = qnetd.heuristics(node.id(), pass);
+            self.apply_votes(votes, cx);
         }
     }
 
@@ -251,7 +309,13 @@ impl Devices {
         device.vote_pending = false;
         let listed = quorum_config(&cx.services.config(node).keys).nodelist;
         let listed = listed.into_iter().map(|entry| entry.node).collect();
-        let votes = qnetd.membership(node.id(), listed, device.ring, device.members.clone());
+        let votes = qnetd.membership(
+            node.id(),
+            listed,
+            device.ring,
+            device.members.clone(),
+            !self.failing.contains(&node),
+        );
         self.apply_votes(votes, cx);
     }
 
@@ -351,7 +415,8 @@ impl Devices {
         let Some(device) = self.devices.get_mut(&node) else {
             return;
         };
-        let is_connected = device.follows_qnetd && self.is_qnetd_reachable;
+        let is_connected =
+            device.follows_qnetd && self.is_qnetd_reachable && !self.cut_off.contains(&node);
         match notification {
             Notification::NodeList { ring, members } => {
                 (device.ring, device.members) = (ring, members);

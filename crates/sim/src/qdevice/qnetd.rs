@@ -40,6 +40,9 @@ struct Report {
     configured: Vec<NodeId>,
     ring: RingId,
     members: Vec<NodeId>,
+    /// Whether its heuristics pass, or it has none. The score of a part is proportional to the
+    /// number of these nodes.
+    passes: bool,
     decision: Decision,
 }
 
@@ -100,6 +103,7 @@ impl Qnetd {
         configured: Vec<NodeId>,
         ring: RingId,
         members: Vec<NodeId>,
+        passes: bool,
     ) -> Votes {
         let position = self.reports.iter().position(|report| report.node == node);
         let index = position.unwrap_or_else(|| {
@@ -108,6 +112,7 @@ impl Qnetd {
                 configured: Vec::new(),
                 ring: RingId::default(),
                 members: Vec::new(),
+                passes,
                 decision: Decision::New,
             });
             self.reports.len() - 1
@@ -121,6 +126,7 @@ impl Qnetd {
         report.configured = configured;
         report.ring = ring;
         report.members = members;
+        report.passes = passes;
         match self.algorithm {
             Algorithm::Lms => votes.extend(self.decide_waiting()),
             Algorithm::Ffsplit => votes = self.ffsplit(),
@@ -134,6 +140,18 @@ impl Qnetd {
         match (self.algorithm, position) {
             (Algorithm::Lms, Some(index)) => self.lms(index, self.reports[index].ring),
             _ => Votes::new(),
+        }
+    }
+
+    /// A device reports another result of its heuristics, which lms only notes.
+    pub(super) fn heuristics(&mut self, node: NodeId, passes: bool) -> Votes {
+        let Some(report) = self.reports.iter_mut().find(|report| report.node == node) else {
+            return Votes::new();
+        };
+        report.passes = passes;
+        match self.algorithm {
+            Algorithm::Ffsplit => self.ffsplit(),
+            Algorithm::Lms => Votes::new(),
         }
     }
 
@@ -198,7 +216,14 @@ impl Qnetd {
         let was_active = |report: &Report| {
             self.keeps_active_partition && self.quorate_part.contains(&report.node)
         };
-        let rank = |report| (connected(report), was_active(report));
+        let score = |report: &Report| {
+            let reports = report
+                .members
+                .iter()
+                .filter_map(|node| self.report_of(*node));
+            reports.filter(|other| other.passes).count()
+        };
+        let rank = |report| (score(report), connected(report), was_active(report));
         match rank(one).cmp(&rank(best)) {
             std::cmp::Ordering::Equal => {
                 let preferred = match self.tie_breaker {
@@ -263,6 +288,17 @@ impl Qnetd {
             |other: &Report| other.ring != ring && other.decision == Decision::Votes(true);
         if own.decision == Decision::New && self.reports.iter().any(is_other_active) {
             return None;
+        }
+        let score = |ring: RingId| {
+            self.reports
+                .iter()
+                .filter(|report| report.ring == ring && report.passes)
+                .count()
+        };
+        let best = parts.iter().map(|(ring, _)| score(*ring)).max();
+        let mut with_best = parts.iter().filter(|(ring, _)| Some(score(*ring)) == best);
+        if let (Some((leader, _)), None) = (with_best.next(), with_best.next()) {
+            return Some(Decision::Votes(*leader == ring));
         }
         let largest = parts.iter().map(|(_, count)| *count).max();
         let mut leaders = parts.iter().filter(|(_, count)| Some(*count) == largest);

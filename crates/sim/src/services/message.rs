@@ -15,6 +15,8 @@ pub(crate) enum Message {
     Cpg(cpg::Message, u64),
     /// A message of cpg's synchronization.
     CpgSync(cpg::Message),
+    /// The sender's `totem.config_version`.
+    ConfigVersion(u64),
     /// The sender has finished its part of a phase.
     Barrier,
     /// `corosync-cfgtool -R`: every node of the ring reloads corosync.conf, or refuses it.

@@ -16,6 +16,10 @@ pub(super) struct Process {
     pub(super) stayed: Vec<u32>,
     /// votequorum's phase has begun, and this node has not finished it.
     pub(super) owes_barrier: bool,
+    /// The `totem.config_version` that it has sent last, and the highest one of its ring.
+    pub(super) sent_config_version: u64,
+    pub(super) highest_config_version: u64,
+    pub(super) has_compared_config_versions: bool,
     /// Clients of votequorum.
     pub(super) clients: BTreeSet<ClientId>,
     /// The one that sent the last `votequorum_qdevice_poll`.

@@ -19,6 +19,8 @@ use crate::synchrony::{self, Checker};
 pub(crate) struct Services {
     pub(crate) compat: Compat,
     pub(super) file: ConfigFile,
+    /// The nodes that have another file than that.
+    pub(crate) own_files: BTreeMap<Node, ConfigFile>,
     pub(super) nodes: PerNode<NodeState>,
     pub(super) clients: BTreeMap<ClientId, Node>,
     /// Examines what the nodes receive.
@@ -76,6 +78,7 @@ impl Services {
         Services {
             compat,
             file,
+            own_files: BTreeMap::new(),
             nodes: PerNode::default(),
             clients: BTreeMap::new(),
             checker: Some(Checker::default()),
@@ -107,7 +110,14 @@ impl Services {
     /// Replaces corosync.conf, which these nodes will read when they start.
     pub(crate) fn replace_file(&mut self, file: ConfigFile, down: impl Iterator<Item = Node>) {
         self.file = file;
-        down.for_each(|node| self.nodes[node].config.read(&self.file));
+        down.for_each(|node| self.read_file(node));
+    }
+
+    /// Lets the configuration of a node that is down follow its file.
+    pub(crate) fn read_file(&mut self, node: Node) {
+        self.nodes[node]
+            .config
+            .read(self.own_files.get(&node).unwrap_or(&self.file));
     }
 
     pub(crate) fn config(&self, node: Node) -> &RunningConfig {

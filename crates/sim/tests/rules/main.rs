@@ -5,6 +5,7 @@ mod cpg;
 mod disconnect;
 mod faults;
 mod histories;
+mod incidents;
 mod membership;
 mod options;
 mod qdevice;

@@ -695,7 +695,7 @@ fn operation_parse_checks_state_of_cluster() {
         (words.first(), words.last()),
         (Some(&"up"), Some(&"fault_off"))
     );
-    assert_eq!(words.len(), 23, "{words:?}");
+    assert_eq!(words.len(), 29, "{words:?}");
     for word in &words {
         // The key is known, whatever its value.
         let error = act(&format!("{word} = 1.5")).unwrap_err();

@@ -1,4 +1,4 @@
-//! The cmap keys on which corosync acts when they are set.
+//! The cmap keys on which corosync acts when they are set, and `totem.config_version`.
 
 use std::sync::Arc;
 
@@ -7,6 +7,8 @@ use quorate_engine::Input;
 use super::Corosync;
 use crate::config::Value;
 use crate::log::LogEvent;
+use crate::node::Node;
+use crate::services::{Exit, Message};
 
 const CANCEL_WAIT_FOR_ALL: &str = "quorum.cancel_wait_for_all";
 pub(crate) const FORCE_GATHER: &str = "runtime.force_gather";
@@ -50,7 +52,46 @@ impl Corosync<'_> {
         Ok(())
     }
 
+    /// Sends `totem.config_version` if it has changed. A node that has sent none has version 0.
+    pub(super) fn send_config_version(&mut self) {
+        let version = match self.state.config.keys.get("totem.config_version") {
+            Some(Value::U64(version)) => *version,
+            _ => 0,
+        };
+        if std::mem::replace(&mut self.state.process.sent_config_version, version) != version {
+            self.multicast(Message::ConfigVersion(version));
+        }
+    }
+
+    pub(super) fn on_config_version(&mut self, from: Node, version: u64) {
+        let highest = &mut self.state.process.highest_config_version;
+        *highest = version.max(*highest);
+        self.publish_key(
+            format!("runtime.members.{}.config_version", from.id()),
+            Some(Value::U64(version)),
+        );
+    }
+
+    /// As in `cmap.c`, a node stops if its second ring has a member with a higher version.
+    pub(super) fn compare_config_versions(&mut self) {
+        let process = &mut self.state.process;
+        if process.stayed.is_empty()
+            || std::mem::replace(&mut process.has_compared_config_versions, true)
+        {
+            return;
+        }
+        let (own, highest) = (process.sent_config_version, process.highest_config_version);
+        if own != 0 && highest > own {
+            let text = format!(
+                "Received config version ({highest}) is different than my config version ({own})! Exiting"
+            );
+            self.log("error", text);
+            self.outbox.exits.push((self.node, Exit::Clean));
+        }
+    }
+
     fn read_totem_keys(&mut self) {
+        self.send_config_version();
         let running = &mut self.state.config;
         let changed = Arc::make_mut(&mut running.config).set_totem_parameters(&running.keys);
         for (key, value) in changed {

@@ -45,7 +45,7 @@ impl Services {
             node,
             state: &mut self.nodes[node],
             compat: self.compat,
-            file: &self.file,
+            file: self.own_files.get(&node).unwrap_or(&self.file),
             clients: &mut self.clients,
             checker: &mut self.checker,
             outbox: &mut self.outbox,

@@ -43,7 +43,13 @@ impl Corosync<'_> {
     /// Sends the node's part of a phase.
     pub(crate) fn sync_process(&mut self, phase: Phase) {
         match phase {
-            Phase::ServiceLists => {}
+            Phase::ServiceLists => {
+                (
+                    self.state.process.sent_config_version,
+                    self.state.process.highest_config_version,
+                ) = (0, 0);
+                self.send_config_version();
+            }
             Phase::Cpg => {
                 let cpg = self.state.process.cpg.iter();
                 for message in Vec::from_iter(cpg.flat_map(cpg::Node::own_processes)) {
@@ -60,7 +66,7 @@ impl Corosync<'_> {
     pub(crate) fn sync_activate(&mut self, phase: Phase) {
         self.state.progress.sync_phases += 1;
         match phase {
-            Phase::ServiceLists => {}
+            Phase::ServiceLists => self.compare_config_versions(),
             Phase::Cpg => {
                 self.with_cpg(cpg::Node::sync_activated);
                 self.state.process.owes_barrier = true;
@@ -98,6 +104,7 @@ impl Corosync<'_> {
                 Message::CpgSync(message) => {
                     self.with_cpg(|cpg, outbox| cpg.deliver(from.id().0, message, outbox));
                 }
+                Message::ConfigVersion(version) => self.on_config_version(from, *version),
                 Message::Reload { number, refusal } => self.reload(from, *number, refusal.as_ref()),
                 Message::Kill { node, reason } if *node == self.node.id() => {
                     self.log("notice", format!("Killed by node {} : {reason}", from.id()));
@@ -156,6 +163,7 @@ impl Corosync<'_> {
         });
         if refusal.is_none() {
             self.handle(Input::Reload(Box::new(self.state.config.quorum())));
+            self.send_config_version();
             self.outbox.reloaded_by = Some(from);
         }
     }
