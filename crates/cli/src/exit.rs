@@ -15,6 +15,8 @@ pub(crate) enum Exit {
     Refused,
     /// `status`: the node is not quorate.
     NotQuorate,
+    /// `fence`: the node has no power.
+    PoweredOff,
     /// Invalid arguments or files.
     Usage,
     /// There is no cluster of this name.
@@ -36,7 +38,7 @@ impl From<Exit> for ExitCode {
         Self::from(match exit {
             Exit::Success => 0,
             Exit::Failure | Exit::Advice => 1,
-            Exit::Refused | Exit::NotQuorate => 2,
+            Exit::Refused | Exit::NotQuorate | Exit::PoweredOff => 2,
             // EX_USAGE and EX_UNAVAILABLE of sysexits.h.
             Exit::Usage => 64,
             Exit::NoCluster => 69,

@@ -10,7 +10,7 @@ use std::ffi::{CString, OsStr, OsString};
 use std::io;
 use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command};
+use std::process::Command;
 use std::time::Duration;
 
 use nix::errno::Errno;
@@ -21,6 +21,7 @@ use nix::sys::signalfd::SignalFd;
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{AccessFlags, Pid, access, alarm, getppid};
 use quorate_control::process::{children, with_descendants};
+use quorate_real::Child;
 
 use crate::confinement::Confinement;
 use crate::environment::{RUN_DIR, Variable};
@@ -67,6 +68,9 @@ pub(crate) struct Options {
     /// Keep the program from the corosync of this machine
     #[arg(long)]
     pub(crate) confine: bool,
+    /// The parent is outside of the PID namespace, and so has the id 0.
+    #[arg(skip)]
+    pub(crate) is_private: bool,
 }
 
 /// The command line that runs a program by `quorate launch`, as a child of this process.
@@ -76,7 +80,12 @@ pub(crate) fn command_line(
     words: &[OsString],
 ) -> Vec<OsString> {
     let mut line: Vec<OsString> = vec![SELF.into(), LAUNCH.into()];
-    line.push(format!("--parent={}", std::process::id()).into());
+    let parent = if options.is_private {
+        0
+    } else {
+        std::process::id()
+    };
+    line.push(format!("--parent={parent}").into());
     line.extend(options.node.map(|node| format!("--node={node}").into()));
     line.extend(options.follow.then(|| "--follow".into()));
     line.extend(options.confine.then(|| "--confine".into()));
@@ -122,6 +131,13 @@ pub(crate) fn launch(arguments: &Launch) -> Result<Exit, CommandError> {
     })
 }
 
+/// The signals that are forwarded to the program, SIGCHLD, and [`KILL`].
+pub(crate) fn supervised() -> SigSet {
+    let mut signals = signals::termination_and_children();
+    signals.extend([Signal::SIGQUIT, Signal::SIGUSR1, Signal::SIGUSR2, KILL]);
+    signals
+}
+
 /// Runs a program to its end and forwards signals to it; then ends the processes that it left behind. Returns
 /// the exit status as a shell shows it. `parent`: the program ends with this process. `follow`: see [`Options`].
 pub(crate) fn supervise(
@@ -136,9 +152,7 @@ pub(crate) fn supervise(
         return Ok(Exit::NotRunnable);
     }
     let mut mask = SigSet::thread_get_mask()?;
-    // Those that are forwarded to the program, SIGCHLD, and KILL.
-    let mut signals = signals::termination_and_children();
-    signals.extend([Signal::SIGQUIT, Signal::SIGUSR1, Signal::SIGUSR2, KILL]);
+    let signals = supervised();
     signals.thread_block()?;
     signals.iter().for_each(|signal| mask.remove(signal));
     let program = spawn(words, variables, &mask)?;

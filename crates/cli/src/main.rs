@@ -9,6 +9,7 @@ mod confinement;
 mod control;
 mod environment;
 mod exit;
+mod fence;
 mod files;
 mod json;
 mod launch;
@@ -16,6 +17,7 @@ mod not_preloaded;
 mod observer;
 mod output;
 mod preload;
+mod private;
 mod programs;
 mod property_arguments;
 mod record;
@@ -54,12 +56,15 @@ enum Command {
     Exec(control::Exec),
     Env(control::Env),
     Ctl(control::Ctl),
+    Fence(fence::Arguments),
     Search(search::Arguments),
     Status(status::Arguments),
     Watch(watch::Arguments),
     Timeline(timeline::Arguments),
     #[command(hide = true)]
     Launch(launch::Launch),
+    #[command(hide = true)]
+    Sweep(private::Sweep),
 }
 
 /// The stack that the command needs.
@@ -117,12 +122,16 @@ fn run_command() -> Result<Exit, CommandError> {
         Command::Run(arguments) => run::run(&arguments),
         Command::Search(arguments) => search::run(&arguments),
         Command::Launch(arguments) => launch::launch(&arguments),
+        Command::Sweep(arguments) => private::sweep(&arguments)
+            .map(|()| Exit::Success)
+            .map_err(CommandError::internal),
         Command::Check(arguments) => check::run(&arguments),
         Command::Record(arguments) => record::run(&arguments).map_err(Into::into),
         Command::Serve(arguments) => serve::run(&arguments),
         Command::Exec(arguments) => control::exec(&arguments),
         Command::Env(arguments) => control::env(&arguments),
         Command::Ctl(arguments) => control::ctl(&arguments),
+        Command::Fence(arguments) => fence::run(&arguments),
         Command::Watch(arguments) => watch::run(&arguments).map_err(Into::into),
         Command::Status(arguments) => status::run(&arguments).map_err(Into::into),
         Command::Timeline(arguments) => timeline::run(&arguments).map_err(Into::into),

@@ -1,5 +1,7 @@
 //! The programs that the caller of a [`Driver`] runs on the nodes.
 
+use std::collections::BTreeSet;
+
 use quorate_engine::NodeId;
 use quorate_scenario::log::{LogEvent, Record};
 use quorate_scenario::{Check, ProgramAction, Signal, Target};
@@ -24,6 +26,8 @@ pub struct NodeProgram {
 pub(crate) struct NodePrograms {
     pub(crate) all: Vec<NodeProgram>,
     pub(crate) actions: Vec<(Target, ProgramAction)>,
+    /// The nodes on which no program has been started since they lost power.
+    pub(crate) powered_off: BTreeSet<NodeId>,
 }
 
 impl NodePrograms {
@@ -41,6 +45,11 @@ impl NodePrograms {
                 halted
                     .filter_map(|program| program.process)
                     .for_each(freeze);
+            }
+            match action {
+                ProgramAction::PowerOff => drop(self.powered_off.insert(target.node)),
+                ProgramAction::Start => drop(self.powered_off.remove(&target.node)),
+                ProgramAction::Signal(_) => {}
             }
             self.actions.push((target, action));
         }

@@ -126,7 +126,11 @@ impl ClusterServer<'_> {
             let name = names
                 .get(&node)
                 .map_or(node.to_string(), ToString::to_string);
-            node_status(cluster, node, name)
+            let is_down = cluster.engine(node).is_none();
+            NodeStatus {
+                powered_off: is_down && self.driver.programs.powered_off.contains(&node),
+                ..node_status(cluster, node, name)
+            }
         });
         Reply::Status(Box::new(Status {
             name: self

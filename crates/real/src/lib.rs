@@ -9,6 +9,7 @@
 mod accounts;
 mod child;
 mod disk;
+mod entrance;
 mod error;
 mod mounts;
 mod namespaces;
@@ -17,6 +18,7 @@ mod sys;
 
 pub use child::Child;
 pub use disk::{Disk, remove_tree};
+pub use entrance::{Entrance, Kind};
 pub use error::Error;
 pub use mounts::Mount;
-pub use namespaces::{Kind, Namespaces, Setup};
+pub use namespaces::{Namespaces, Setup};

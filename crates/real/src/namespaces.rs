@@ -8,21 +8,20 @@
 //! **Consequence.** No helper program is required. Programs are children of the owner, not of the first process.
 
 use std::ffi::CString;
-use std::fs::{self, File};
+use std::fs;
 use std::io::{self, Read as _, Write as _};
 use std::net::Shutdown;
 use std::os::unix::net::UnixStream;
-use std::path::Path;
+use std::os::unix::process::ExitStatusExt as _;
 use std::process::Command;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use nix::errno::Errno;
-use nix::sched::CloneFlags;
 use nix::unistd::{Pid, getegid, geteuid};
 use parking_lot::Mutex;
 
 use crate::child::Child;
+use crate::entrance::{Entrance, Kind, pid_namespace, read_number};
 use crate::error::{Error, Stage};
 use crate::mounts::{self, Mount, NEW_ROOT};
 use crate::sys::{self, Call};
@@ -42,41 +41,12 @@ pub struct Setup {
     pub mounts: Vec<Mount>,
 }
 
-/// A kind of namespace.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
-    /// Users and privileges.
-    User,
-    /// System V IPC and message queues.
-    Ipc,
-    /// The host name.
-    Uts,
-    /// Interfaces and abstract sockets.
-    Network,
-    /// The file system.
-    Mount,
-    /// Process ids. Only the children of a process enter it.
-    Pid,
-}
-
-impl Kind {
-    /// With their names in `/proc`. The user namespace is first, because it grants the right to enter the others.
-    const ALL: [(Self, &'static str, CloneFlags); 6] = [
-        (Self::User, "user", CloneFlags::CLONE_NEWUSER),
-        (Self::Ipc, "ipc", CloneFlags::CLONE_NEWIPC),
-        (Self::Uts, "uts", CloneFlags::CLONE_NEWUTS),
-        (Self::Network, "net", CloneFlags::CLONE_NEWNET),
-        (Self::Mount, "mnt", CloneFlags::CLONE_NEWNS),
-        (Self::Pid, "pid", CloneFlags::CLONE_NEWPID),
-    ];
-}
-
 /// One namespace of each [`Kind`]. Dropping them stops all their processes at one instant, and waits for their end.
 #[derive(Debug)]
 pub struct Namespaces {
     first: Child,
     lifeline: UnixStream,
-    files: Vec<(Kind, Arc<File>)>,
+    entrance: Entrance,
     /// The first process ends only after these are reaped.
     children: Mutex<Vec<Child>>,
 }
@@ -95,7 +65,7 @@ impl Namespaces {
         }
         let kinds = Kind::ALL.iter();
         let kinds = kinds.filter(|(kind, ..)| !setup.privileged || *kind != Kind::User);
-        let flags = kinds.clone().map(|(.., flag)| *flag).collect();
+        let flags = kinds.map(|(.., flag)| *flag).collect();
         let lost = |error| Error::new("the first process of the namespaces", error);
         let (lifeline, other_end) = UnixStream::pair().map_err(lost)?;
         let first = sys::start_first_process(flags, &calls, &other_end)
@@ -104,7 +74,7 @@ impl Namespaces {
         let mut namespaces = Self {
             first: Child::new(first),
             lifeline,
-            files: Vec::new(),
+            entrance: Entrance::default(),
             children: Mutex::default(),
         };
         if !setup.privileged {
@@ -119,47 +89,57 @@ impl Namespaces {
             0 => {}
             errno => return Err(failure(&calls, call as usize, Errno::from_raw(errno))),
         }
-        for (kind, name, _) in kinds {
-            let path = format!("/proc/{first}/ns/{name}");
-            let file = File::open(&path).map_err(Error::at(path.as_ref()))?;
-            namespaces.files.push((*kind, Arc::new(file)));
-        }
+        namespaces.entrance = Entrance::of(namespaces.first.id(), flags)?;
         Ok(namespaces)
     }
 
-    /// The first process. If a program calls reboot(2), it ends by SIGHUP for a restart, and otherwise by SIGINT.
+    /// The id of the first process.
     #[must_use]
-    pub fn first_process(&self) -> Child {
-        self.first.clone()
+    pub fn id(&self) -> u32 {
+        self.first.id()
     }
 
-    /// Makes a command enter these of the namespaces. A mount namespace sets its working directory to `/`.
+    /// The text by which another process [opens](Entrance::open) them.
+    #[must_use]
+    pub fn address(&self) -> String {
+        let id = self.id().to_string();
+        format!("{id} {}", pid_namespace(&id).unwrap_or_default())
+    }
+
+    /// As [`Entrance::enter`].
     pub fn enter(&self, command: &mut Command, kinds: &[Kind]) {
-        let files = self.files.iter();
-        let files = files.filter(|(kind, _)| *kind == Kind::User || kinds.contains(kind));
-        sys::enter(command, files.map(|(_, file)| file.clone()).collect(), None);
+        self.entrance.enter(command, kinds);
     }
 
-    /// Starts a command in all namespaces, as a child of this process. Its parent process id is 0. The caller creates
-    /// any pipes.
+    /// As [`Entrance::spawn`].
     ///
     /// # Errors
     ///
-    /// If it cannot be started.
-    pub fn spawn(&self, mut command: Command) -> io::Result<Child> {
-        let here = std::env::current_dir().unwrap_or_default();
-        let directory = here.join(command.get_current_dir().unwrap_or(Path::new("")));
-        let files = self.files.iter().map(|(_, file)| file.clone());
-        sys::enter(&mut command, files.collect(), mounts::text(&directory).ok());
-        let (report, other_end) = UnixStream::pair()?;
-        sys::execute_in_sibling(&mut command, other_end);
-        let started = command.spawn().and_then(|mut forked| forked.wait());
-        report.set_nonblocking(true)?;
-        let child = read_number(&report).map(|id| Child::new(Pid::from_raw(id)));
+    /// If the command cannot be started.
+    pub fn spawn(&self, command: Command) -> io::Result<Child> {
+        let child = self.entrance.spawn(command)?;
         let mut children = self.children.lock();
         children.retain_mut(|child| matches!(child.try_wait(), Ok(None)));
-        children.extend(child.as_ref().ok().cloned());
-        started.and(child)
+        children.push(child.clone());
+        Ok(child)
+    }
+
+    /// Whether one of their processes has called reboot(2), which ends them all.
+    #[must_use]
+    pub fn have_ended(&self) -> bool {
+        // The first process answers unless SIGKILL is pending.
+        let mut lifeline = &self.lifeline;
+        let asked = lifeline.write_all(&[0]);
+        asked.and_then(|()| lifeline.read_exact(&mut [0])).is_err()
+    }
+
+    /// Ends them as dropping does. Returns whether reboot(2) had asked for a restart.
+    #[must_use]
+    pub fn end(self) -> bool {
+        let mut first = self.first.clone();
+        drop(self);
+        let status = first.try_wait().ok().flatten();
+        status.is_some_and(|status| status.signal() == Some(libc::SIGHUP))
     }
 }
 
@@ -176,12 +156,6 @@ impl Drop for Namespaces {
             children.retain_mut(|child| matches!(child.try_wait(), Ok(None)));
         }
     }
-}
-
-fn read_number(mut socket: &UnixStream) -> io::Result<i32> {
-    let mut bytes = [0; 4];
-    socket.read_exact(&mut bytes)?;
-    Ok(i32::from_ne_bytes(bytes))
 }
 
 /// Makes the caller root in the user namespace of a process. Root keeps all other ids, and so its access to their files.

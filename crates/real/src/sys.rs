@@ -120,7 +120,8 @@ unsafe fn fork_with(flags: CloneFlags) -> Result<libc::pid_t, Errno> {
 /// Starts the first process of new namespaces, which include a PID namespace.
 ///
 /// It waits for a byte on `lifeline`, makes the calls, and answers with two `u32`: the number of the call that failed,
-/// and its errno or 0. It ends all processes of the namespaces when the other end of `lifeline` is shut down or closed.
+/// and its errno or 0. Then it echoes bytes. It ends all processes of the namespaces when the other end of `lifeline` is
+/// shut down or closed.
 pub(crate) fn start_first_process(
     flags: CloneFlags,
     calls: &[Call],
@@ -150,7 +151,9 @@ fn first_process(calls: &[Call], lifeline: RawFd) -> ! {
             let answer: [u32; 2] = failure.unwrap_or_default();
             close_from(1);
             libc::write(0, answer.as_ptr().cast(), size_of_val(&answer));
-            libc::read(0, (&raw mut byte).cast(), 1);
+            while libc::read(0, (&raw mut byte).cast(), 1) == 1 {
+                libc::write(0, (&raw const byte).cast(), 1);
+            }
         }
         // -1 stands for the other processes of this PID namespace. No process can fork during such a call, and once
         // all are stopped, none sees another one die.

@@ -279,6 +279,17 @@ pub enum ScenarioErrorKind {
     /// A `restart_after` that would let no time pass.
     #[error("expected a time of at least 1ms")]
     RestartAfter,
+    /// An invalid `private`.
+    #[error(
+        "expected a list of absolute paths like [\"/run\"], without \"/\", \"/proc\", \"/dev\" or \"..\""
+    )]
+    Private,
+    /// An invalid `users`.
+    #[error("expected a list of names like [\"hacluster\"] or [\"user:group\"]")]
+    Users,
+    /// `users` without `private`.
+    #[error("users exist only in a node's namespaces; add private = []")]
+    UsersNotPrivate,
     /// An invalid state.
     #[error("expected \"up\", \"down\" or \"paused\"")]
     DaemonState,

@@ -168,6 +168,9 @@ pub struct NodeStatus {
     pub id: u32,
     /// The node's name.
     pub name: String,
+    /// Whether it is down because it has lost power, and so has no programs either.
+    #[serde(default)]
+    pub powered_off: bool,
     /// `up`, `down`, `leaving` or `paused`. The following fields are empty or 0 if it is down.
     pub running: String,
     /// Whether its partition is quorate.

@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 use std::fmt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -27,6 +27,34 @@ pub struct Program {
     pub nodes: Vec<NodeId>,
     /// The time after which it is started again if it has failed.
     pub restart_after: Option<Duration>,
+    /// What it requires of its nodes, if they have namespaces for it.
+    pub private: Option<Private>,
+}
+
+/// What a node has of its own. It applies to all programs and checks of the node.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Private {
+    /// Absolute paths of directories.
+    pub paths: Vec<PathBuf>,
+    /// Accounts that are further names of root: `USER` or `USER:GROUP`.
+    pub users: Vec<String>,
+}
+
+impl Private {
+    /// The sum of what these programs require of a node; `None` if it needs no namespaces.
+    #[must_use]
+    pub fn of_node(programs: &[Program], node: NodeId) -> Option<Self> {
+        let here = programs
+            .iter()
+            .filter(|program| program.nodes.contains(&node));
+        let all = here.filter_map(|program| program.private.clone());
+        all.reduce(|mut sum, mut more| {
+            sum.paths.append(&mut more.paths);
+            more.users.retain(|user| !sum.users.contains(user));
+            sum.users.append(&mut more.users);
+            sum
+        })
+    }
 }
 
 impl Program {
@@ -40,6 +68,7 @@ impl Program {
             words,
             nodes,
             restart_after: None,
+            private: None,
         }
     }
 }

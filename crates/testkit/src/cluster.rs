@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use quorate_real::Mount;
 
 use crate::config::Settings;
 use crate::namespace::NodeSpace;
@@ -111,12 +112,23 @@ impl Builder {
     /// If this machine can't run a cluster.
     #[must_use]
     pub fn prepare(self) -> Cluster {
+        self.prepare_with(|_| Vec::new())
+    }
+
+    /// The same with further mounts on each node.
+    ///
+    /// # Panics
+    ///
+    /// As for [`Self::prepare`].
+    #[must_use]
+    pub fn prepare_with(self, mounts: impl Fn(u32) -> Vec<Mount>) -> Cluster {
         if let Err(why) = Requirements::cluster().check() {
             panic!("no private cluster on this machine: {why}");
         }
         let scratch = Scratch::new("cluster");
-        let spaces: Vec<_> = (0..self.settings.nodes)
-            .map(|_| NodeSpace::new().map(Arc::new))
+        let spaces: Vec<_> = (1..)
+            .take(self.settings.nodes)
+            .map(|id| NodeSpace::with_mounts(mounts(id)).map(Arc::new))
             .collect::<Result<_, _>>()
             .unwrap_or_else(|why| panic!("{why}"));
         let switch = Switch::new(&spaces).unwrap_or_else(|why| panic!("{why}"));

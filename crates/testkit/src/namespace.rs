@@ -63,7 +63,7 @@ impl NodeSpace {
             File::open(&path).map_err(|why| format!("{path}: {why}"))
         };
         Ok(Self {
-            processes: open(namespaces.first_process().id())?,
+            processes: open(namespaces.id())?,
             own_processes: open(std::process::id())?,
             namespaces,
         })
@@ -72,7 +72,7 @@ impl NodeSpace {
     /// Id of a process in the network namespace, for ip(8).
     #[must_use]
     pub fn pid(&self) -> Pid {
-        Pid::from_raw(self.namespaces.first_process().id() as i32)
+        Pid::from_raw(self.namespaces.id() as i32)
     }
 
     /// A command inside the network namespace only.

@@ -15,6 +15,7 @@ pub struct Requirements {
     programs: BTreeSet<String>,
     files: BTreeSet<PathBuf>,
     namespaces: bool,
+    user_namespaces: bool,
     root: bool,
     ours: bool,
 }
@@ -33,6 +34,12 @@ impl Requirements {
             .program("unshare");
         needs.namespaces = true;
         needs.header("corosync/votequorum.h").program("cc")
+    }
+
+    /// Requires that an ordinary user may create namespaces.
+    pub fn user_namespaces(mut self) -> Self {
+        self.user_namespaces = true;
+        self.programs(&["setpriv", "unshare"])
     }
 
     /// Requires a program.
@@ -89,6 +96,9 @@ impl Requirements {
         if self.namespaces && missing.is_empty() {
             missing.extend(namespaces().err());
         }
+        if self.user_namespaces && missing.is_empty() && !has_user_namespaces() {
+            missing.push("the kernel refuses namespaces to ordinary users".into());
+        }
         if self.root && !nix::unistd::Uid::effective().is_root() {
             missing.push("not root".into());
         }
@@ -101,6 +111,15 @@ impl Requirements {
             Err(missing.join("; "))
         }
     }
+}
+
+fn has_user_namespaces() -> bool {
+    static ANSWER: OnceLock<bool> = OnceLock::new();
+    *ANSWER.get_or_init(|| {
+        let mut unshare = crate::command::as_nobody("unshare");
+        let output = unshare.args(["-rmnpf", "--mount-proc", "true"]).output();
+        output.is_ok_and(|output| output.status.success())
+    })
 }
 
 /// Whether the process can create namespaces, bridges and veth pairs. Tried once.

@@ -5,6 +5,7 @@ mod confinement;
 mod ctl;
 mod environment;
 mod escapes;
+mod fence;
 mod files;
 mod manual;
 mod older_daemons;
@@ -23,6 +24,7 @@ pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     ctl::run_all(suite);
     environment::run_all(suite);
     escapes::run_all(suite);
+    fence::run_all(suite);
     files::run_all(suite);
     manual::run_all(suite);
     older_daemons::run_all(suite);

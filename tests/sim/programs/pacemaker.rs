@@ -1,145 +1,390 @@
-//! Pacemaker's daemons and `crm_mon` behave the same in a real and a simulated cluster, where they
-//! run unprivileged in user namespaces, and with corosync's libraries and ours.
+//! `examples/pacemaker`. Pacemaker's daemons and `crm_mon` behave the same in a real and a simulated cluster, where they
+//! run unprivileged in virtual time, and with corosync's libraries and ours.
 
-use std::fs;
+use std::fmt::Write as _;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+use std::process::{Output, Stdio};
+use std::thread;
 
-use quorate_testkit::any_cluster::RunningProgram;
-use quorate_testkit::setting::{Setting, compare};
-use quorate_testkit::{Requirements, Suite, wait_until};
+use quorate_real::{Disk, Mount};
+use quorate_testkit::any_cluster::AnyCluster;
+use quorate_testkit::command::{as_nobody, config, errors, executable, printed};
+use quorate_testkit::compare::assert_same;
+use quorate_testkit::random::is_long;
+use quorate_testkit::{
+    Cluster, Library, Node, Requirements, Scratch, Suite, add_tests, source_root, wait_until,
+};
 
 pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = ["pacemakerd", "crm_mon", "setpriv", "ip", "unshare"]
-        .iter()
-        .fold(Requirements::cluster(), |needs, name| needs.program(name))
-        .ours();
-    suite.test_with("one_node_behaves_the_same", &needs, || compare(1, one_node));
-    suite.test_with("three_nodes_behave_the_same", &needs, || {
-        compare(3, three_nodes)
-    });
-    suite.test_with(
-        "killed_node_is_fenced_and_its_resource_moves",
-        &needs,
-        || compare(3, fenced_node),
+    let needs = |base: Requirements| base.programs(&["pacemakerd", "crm_mon"]).user_namespaces();
+    add_tests!(
+        suite,
+        &needs(Requirements::cluster().ours()),
+        [
+            one_node_behaves_the_same,
+            three_nodes_behave_the_same,
+            killed_node_is_fenced_and_its_resource_moves
+        ]
+    );
+    add_tests!(
+        suite,
+        &needs(Requirements::none()),
+        [
+            fenced_node_reboots_and_takes_resource_back,
+            search_without_fencing_finds_resource_active_twice
+        ]
+    );
+    if is_long() {
+        add_tests!(
+            suite,
+            &needs(Requirements::none()),
+            [search_with_fencing_finds_nothing]
+        );
+    }
+}
+
+/// Options of the CIB in place of the example's.
+const FENCING: &str = r#"name="stonith-enabled" value="true""#;
+const NO_FENCING: &str = r#"name="stonith-enabled" value="false""#;
+const NO_REBOOT: &str = r#"name="stonith-action" value="off""#;
+
+/// A writable copy of the example.
+struct Example {
+    scratch: Scratch,
+    scenario: String,
+}
+
+impl Example {
+    fn new(option: &str) -> Self {
+        let read = |name| fs::read_to_string(source_root().join("examples/pacemaker").join(name));
+        let [scenario, cib] =
+            ["pacemaker.toml", "cib.xml"].map(|name| read(name).expect("the example has it"));
+        assert!(scenario.lines().count() <= 40 && cib.contains(FENCING));
+        let scratch = Scratch::new("pacemaker");
+        fs::set_permissions(scratch.path(), Permissions::from_mode(0o777)).expect("it is ours");
+        fs::write(scratch.path().join("cib.xml"), cib.replace(FENCING, option))
+            .expect("it can be written");
+        Self { scratch, scenario }
+    }
+
+    /// Its table `[[program]]`.
+    fn program(&self) -> &str {
+        let start = self.scenario.find("[[program]]").expect("it has a program");
+        self.scenario[start..]
+            .split("[[step]]")
+            .next()
+            .unwrap_or_default()
+    }
+
+    /// The strings in the value of a key of that table.
+    fn strings(&self, key: &str) -> Vec<String> {
+        let line = self.program().lines().find(|line| line.starts_with(key));
+        let parts = line.expect("the program has the key").split('"');
+        parts.skip(1).step_by(2).map(Into::into).collect()
+    }
+
+    /// Runs a subcommand on a scenario, as nobody.
+    fn quorate(&self, words: &str, scenario: &str, library: Library) -> Output {
+        fs::write(self.scratch.path().join("test.toml"), scenario).expect("it can be written");
+        let mut command = as_nobody(executable());
+        command
+            .args(words.split(' '))
+            .args(["--timeout", "5m", "--scenario", "test.toml"]);
+        if library == Library::Ours {
+            command.env("LD_LIBRARY_PATH", library.find().expect("checked before"));
+        }
+        command
+            .current_dir(self.scratch.path())
+            .stdin(Stdio::null());
+        command.output().expect("quorate starts")
+    }
+}
+
+fn fenced_node_reboots_and_takes_resource_back() {
+    let example = Example::new(FENCING);
+    let runs_on = |node| {
+        let check = format!("crm_resource --resource service --locate | grep node{node}");
+        format!("[[step]]\ncheck = '{check}'\nwithin = '2m'\n")
+    };
+    let steps = [
+        "[[step]]\npartition = [[1, 2], [3]]\n",
+        &runs_on(2),
+        "[[step]]\nheal = true\n",
+        &runs_on(3),
+    ];
+    let scenario = format!("{}{}", example.scenario, steps.concat());
+    printed(&example.quorate("run --quiet --log log", &scenario, Library::Original));
+    let log = fs::read_to_string(example.scratch.path().join("log")).expect("it is written");
+    let power = Vec::from_iter(log.lines().filter(|line| line.contains("powered_o")));
+    assert_eq!(power.len(), 2, "{power:?}");
+    assert!(
+        power.iter().all(|line| line.contains(r#""node":3"#)),
+        "{power:?}"
     );
 }
 
-fn start(setting: &Setting, node: u32, arguments: &[&str]) -> RunningProgram {
-    setting.start_script(node, "pacemaker.sh", arguments)
+fn search_without_fencing_finds_resource_active_twice() {
+    let example = Example::new(NO_FENCING);
+    let words = match is_long() {
+        true => "search --seed 1 --runs 50 --output found.toml",
+        false => {
+            "search --seed 1 --runs 20 --jobs 1 --steps 1 --operations kill --output found.toml"
+        }
+    };
+    let search = example.quorate(words, &example.scenario, Library::Original);
+    assert_eq!(search.status.code(), Some(123), "{}", errors(&search));
+    let found =
+        fs::read_to_string(example.scratch.path().join("found.toml")).expect("it is written");
+    let replay = errors(&example.quorate("run --quiet", &found, Library::Original));
+    let is_active = |node: &u32| replay.contains(&format!("node{node}/run/Dummy-service.state"));
+    assert_eq!((1..=3).filter(is_active).count(), 2, "{found}\n{replay}");
 }
 
-/// Waits until `crm_mon` on a node prints all these parts, and returns its output without the DC,
-/// which depends on timing.
-fn says(setting: &Setting, node: u32, parts: &[String]) -> String {
-    let file = setting.cluster.directory().join(format!("monitor.{node}"));
-    let text = wait_until(&format!("crm_mon on node {node} to say {parts:?}"), || {
-        let text = fs::read_to_string(&file).unwrap_or_default();
-        match parts.iter().all(|part| text.contains(part.as_str())) {
-            true => Ok(text),
-            false => Err(text),
-        }
-    });
-    let mut certain = format!("node {node}:\n");
-    for line in text.lines() {
-        let line = line.trim_start_matches([' ', '*']);
+fn search_with_fencing_finds_nothing() {
+    let example = Example::new(FENCING);
+    printed(&example.quorate(
+        "search --seed 1 --runs 20",
+        &example.scenario,
+        Library::Original,
+    ));
+}
+
+/// A step on real and on simulated nodes.
+enum Step {
+    /// Waits until a script succeeds on a node, and keeps its output.
+    Observe(u32, String),
+    /// Parts node 1 from the others.
+    Partition,
+    Heal,
+    Kill(u32),
+}
+
+/// Waits until `crm_mon` on a node prints all these parts.
+fn shows(node: u32, parts: &[&str]) -> Step {
+    let mut script = "text=$(crm_mon -1)".to_owned();
+    for part in parts {
+        let _ = write!(script, r#" && echo "$text" | grep -qF "{part}""#);
+    }
+    Step::Observe(node, format!(r#"{script} && echo "$text""#))
+}
+
+/// Waits until each of these nodes has exactly them online. The line about the DC may begin with MIXED-VERSION: when a
+/// partition heals, Pacemaker sometimes loses the attribute with a node's version (ClusterLabs/pacemaker#3295).
+fn online(nodes: &[u32], quorum: &str) -> Vec<Step> {
+    let list = |state: &str, here: bool| {
+        let listed = (1..=3).filter(|node| nodes.contains(node) == here);
+        let names: String = listed.map(|node| format!("node{node} ")).collect();
+        (!names.is_empty()).then(|| format!("{state}: [ {names}]"))
+    };
+    let parts = [
+        list("Online", true),
+        list("OFFLINE", false),
+        Some(format!(" partition {quorum} quorum")),
+    ];
+    let parts = Vec::from_iter(parts.iter().flatten().map(String::as_str));
+    nodes.iter().map(|node| shows(*node, &parts)).collect()
+}
+
+/// The output of the scripts without what depends on timing, such as the DC.
+fn certain(text: &str) -> String {
+    let known = ["Stack:", "Online:", "OFFLINE:", "Status:"];
+    let mut certain = String::new();
+    for line in text.lines().map(|line| line.trim_start_matches([' ', '*'])) {
         if let Some((_, quorum)) = line.split_once(" partition ") {
             certain += &format!("partition {quorum}\n");
-        }
-        let known = ["Stack:", "Online:", "OFFLINE:"];
-        if known.iter().any(|start| line.starts_with(start)) || line.contains("configured") {
+        } else if known.iter().any(|start| line.starts_with(start)) || line.contains("configured") {
             certain += &format!("{line}\n");
         }
     }
     certain
 }
 
-/// The end of the line about the DC in `crm_mon`, without MIXED-VERSION before it: when a partition heals, Pacemaker
-/// sometimes loses the attribute with a node's version (ClusterLabs/pacemaker#3295).
-fn partition(quorum: &str) -> String {
-    format!(" partition {quorum}")
-}
-
-fn one_node(setting: &Setting) -> String {
-    let _pacemaker = start(setting, 1, &[]);
-    says(
-        setting,
-        1,
-        &["Online: [ node1 ]".into(), partition("with quorum")],
-    )
-}
-
-fn three_nodes(setting: &Setting) -> String {
-    let cluster = &setting.cluster;
-    let _pacemakers = [1, 2, 3].map(|node| start(setting, node, &[]));
-    let mut text = String::new();
-    let mut all_say = |nodes: &[u32], quorum: &str| {
-        let list = |state: &str, here: bool| {
-            let listed = (1..=3).filter(|node| nodes.contains(node) == here);
-            let names: String = listed.map(|node| format!("node{node} ")).collect();
-            (!names.is_empty()).then(|| format!("{state}: [ {names}]"))
-        };
-        let states = [list("Online", true), list("OFFLINE", false)];
-        let mut parts: Vec<_> = states.into_iter().flatten().collect();
-        parts.push(partition(quorum));
-        for node in nodes {
-            text += &says(setting, *node, &parts);
-        }
+/// A script that succeeds if Pacemaker has loaded the client libraries of this implementation, and no others.
+fn has_loaded(library: Library) -> Step {
+    let directory = library.find().expect("checked before");
+    let file = |name| {
+        directory
+            .join(name)
+            .canonicalize()
+            .expect("it is there")
+            .display()
+            .to_string()
     };
-    all_say(&[1, 2, 3], "with quorum");
-    cluster.partition(&[&[1], &[2, 3]]);
-    all_say(&[1], "WITHOUT quorum");
-    all_say(&[2, 3], "with quorum");
-    cluster.heal();
-    all_say(&[1, 2, 3], "with quorum");
-    cluster.kill(3);
-    all_say(&[1, 2], "with quorum");
-    text
-}
-
-/// A resource that prefers node 3, then node 2, and the fencing agent of `agents/`, which writes to `LOG`.
-const RESOURCES: &str = r#"
-<cib validate-with="pacemaker-3.0" epoch="1" num_updates="0" admin_epoch="0">
-  <configuration>
-    <crm_config>
-      <cluster_property_set id="set">
-        <nvpair id="deadtime" name="dc-deadtime" value="4s"/>
-      </cluster_property_set>
-    </crm_config>
-    <nodes/>
-    <resources>
-      <primitive id="fencing" class="stonith" type="fence_test">
-        <instance_attributes id="fencing-attributes"><nvpair id="log" name="log" value="LOG"/></instance_attributes>
-      </primitive>
-      <primitive id="service" class="ocf" provider="pacemaker" type="Dummy"/>
-    </resources>
-    <constraints>
-      <rsc_location id="first" rsc="service" node="node3" score="200"/>
-      <rsc_location id="second" rsc="service" node="node2" score="100"/>
-    </constraints>
-  </configuration>
-  <status/>
-</cib>
-"#;
-
-fn fenced_node(setting: &Setting) -> String {
-    let directory = setting.cluster.directory();
-    let [log, cib] = ["fenced", "cib.xml"].map(|name| directory.join(name));
-    let resources = RESOURCES.replace("LOG", &log.display().to_string());
-    fs::write(&cib, resources).expect("it can be written");
-    let cib = cib.display().to_string();
-    let [_first, _second, third] = [1, 2, 3].map(|node| start(setting, node, &[&cib]));
-    let runs_on = |node: u32| format!("service	(ocf:pacemaker:Dummy):	 Started node{node}");
-    let mut text = says(setting, 1, &[runs_on(3)]);
-    let libraries = [
+    let files = [
         "libcfg.so.7",
         "libcmap.so.4",
         "libcpg.so.4",
         "libquorum.so.5",
+    ]
+    .map(file)
+    .join(" ");
+    let maps = "$(pidof pacemakerd pacemaker-controld | sed -E 's,[0-9]+,/proc/&/maps,g')";
+    let loaded = format!(
+        r"grep -ohE '/.*/lib(cfg|cmap|cpg|quorum|votequorum)\.so.*' {maps} /dev/null | sort -u | xargs"
+    );
+    Step::Observe(
+        1,
+        format!(r#"{loaded} | tee /dev/stderr | grep -qFx "{files}""#),
+    )
+}
+
+fn simulated(example: &Example, nodes: usize, steps: &[&Step], library: Library) -> String {
+    config(&example.scratch, nodes);
+    let mut scenario = format!(
+        "[cluster]\nconfig = 'corosync.conf'\ncompat = ['corosync-3.1']\n{}",
+        example.program()
+    );
+    for step in steps {
+        scenario += "[[step]]\n";
+        scenario += &match step {
+            Step::Observe(node, script) => {
+                format!("node = {node}\nwithin = '2m'\ncheck = '''({script}) >> observed'''\n")
+            }
+            Step::Partition => "partition = [[1], [2, 3]]\n".to_owned(),
+            Step::Heal => "heal = true\n".to_owned(),
+            Step::Kill(node) => format!("kill = {node}\n"),
+        };
+    }
+    printed(&example.quorate("run --quiet", &scenario, library));
+    certain(&fs::read_to_string(example.scratch.path().join("observed")).expect("it is written"))
+}
+
+/// The real nodes have the example's private paths and users. Their fence agent switches the nodes of a served cluster.
+fn real(example: &Example, nodes: usize, steps: &[&Step], library: Library) -> String {
+    let switched = AnyCluster::simulated("fenced", &config(&example.scratch, nodes));
+    let AnyCluster::Simulated { name, .. } = &switched else {
+        unreachable!()
+    };
+    let nobody = "setpriv --reuid 65534 --regid 65534 --clear-groups";
+    let agent = format!(
+        "#!/bin/sh\nexec {nobody} {} fence --name {name} \"$@\"\n",
+        executable()
+    );
+    let paths = Vec::from_iter(example.strings("private").into_iter().map(Into::into));
+    let cluster = Cluster::builder().nodes(nodes).prepare_with(|node| {
+        let directory = example.scratch.path().join(format!("node{node}"));
+        let mut disk = Disk::new(&directory, &paths).expect("the paths are directories");
+        disk.add_accounts(&example.strings("users"))
+            .expect("the files can be written");
+        disk.add_file(
+            Path::new("/usr/sbin/fence_quorate"),
+            agent.as_bytes(),
+            0o755,
+        )
+        .expect("it can be written");
+        let served = Mount::Keep(format!("/dev/shm/quorate-served-65534-{name}").into());
+        [
+            disk.mounts().expect("the directories can be made"),
+            vec![served],
+        ]
+        .concat()
+    });
+    cluster.nodes().iter().for_each(Node::launch);
+    cluster.wait_all_members();
+    let shell = |node: &Node, script: &str| {
+        let script = format!("cd {}; {script}", example.scratch.path().display());
+        let mut command = node.command("sh").with_args(["-c", &script]);
+        command.env("LD_LIBRARY_PATH", library.find().expect("checked before"));
+        command
+    };
+    let start = |node| {
+        let mut command = shell(node, &example.strings("command")[0]);
+        command
+            .stdin(Stdio::null())
+            .stdout(Stdio::null())
+            .stderr(Stdio::null());
+        command.spawn().expect("it starts")
+    };
+    let _pacemakers = Vec::from_iter(cluster.nodes().iter().map(start));
+    let mut text = String::new();
+    for step in steps {
+        match step {
+            Step::Observe(node, script) => {
+                text += &wait_until(&format!("node {node}: {script}"), || {
+                    let output = shell(cluster.node(*node), script)
+                        .output()
+                        .expect("it runs");
+                    if output.status.success() {
+                        return Ok(printed(&output));
+                    }
+                    // Each attempt starts several programs.
+                    thread::sleep(std::time::Duration::from_millis(500));
+                    Err(errors(&output))
+                });
+            }
+            Step::Partition => cluster.partition(&[&[1], &[2, 3]]),
+            Step::Heal => cluster.heal(),
+            Step::Kill(node) => cluster.node(*node).kill(),
+        }
+    }
+    certain(&text)
+}
+
+/// Plays the steps in a real and a simulated cluster with both libraries, and compares the results.
+fn compare(nodes: usize, option: &str, steps: &[Step]) {
+    type Play = fn(&Example, usize, &[&Step], Library) -> String;
+    let play = |play: Play, library| {
+        let loaded = has_loaded(library);
+        let steps = Vec::from_iter(steps.iter().chain([&loaded]));
+        play(&Example::new(option), nodes, &steps, library)
+    };
+    // Real daemons spend their time waiting.
+    let [expected, ours] = thread::scope(|scope| {
+        let threads = Library::BOTH.map(|library| scope.spawn(move || play(real, library)));
+        threads.map(|thread| {
+            thread
+                .join()
+                .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+        })
+    });
+    assert!(expected.contains("Stack: corosync"), "{expected}");
+    assert_same("our libraries", &expected, &ours);
+    for library in Library::BOTH {
+        let _busy = (nodes == 1 && library == Library::Ours)
+            .then(crate::virtual_time::waits::keep_processors_busy);
+        assert_same(
+            &format!("simulated, {library:?}"),
+            &expected,
+            &play(simulated, library),
+        );
+    }
+}
+
+fn one_node_behaves_the_same() {
+    compare(
+        1,
+        NO_FENCING,
+        &[shows(1, &["Online: [ node1 ]", " partition with quorum"])],
+    );
+}
+
+fn three_nodes_behave_the_same() {
+    let steps = [
+        online(&[1, 2, 3], "with"),
+        vec![Step::Partition],
+        online(&[1], "WITHOUT"),
+        online(&[2, 3], "with"),
+        vec![Step::Heal],
+        online(&[1, 2, 3], "with"),
+        vec![Step::Kill(3)],
+        online(&[1, 2], "with"),
     ];
-    setting.wait_loaded(&third, &libraries);
-    drop(third);
-    setting.cluster.kill(3);
-    text += &says(setting, 1, &[runs_on(2), "OFFLINE: [ node3 ]".into()]);
-    let fenced = fs::read_to_string(log).expect("the agent was called");
-    assert_eq!(fenced, "reboot node3\n");
-    text
+    compare(3, NO_FENCING, &Vec::from_iter(steps.into_iter().flatten()));
+}
+
+fn killed_node_is_fenced_and_its_resource_moves() {
+    let runs_on = |node: u32| format!("(ocf:pacemaker:Dummy):\t Started node{node}");
+    let power = "for n in 1 2 3; do fence_quorate -o status -n node$n; done | xargs";
+    let steps = [
+        shows(1, &[&runs_on(3)]),
+        Step::Kill(3),
+        shows(1, &[&runs_on(2), "OFFLINE: [ node3 ]"]),
+        Step::Observe(
+            1,
+            format!("{power} | grep -x 'Status: ON Status: ON Status: OFF'"),
+        ),
+    ];
+    compare(3, NO_REBOOT, &steps);
 }

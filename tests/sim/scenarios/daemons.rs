@@ -7,7 +7,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::process::Stdio;
 
 use quorate_testkit::command::{as_nobody, config_with, errors, executable, printed};
-use quorate_testkit::{CProgram, Library, Requirements, Scratch, Suite, add_tests, source_root};
+use quorate_testkit::{CProgram, Library, Requirements, Scratch, Suite, add_tests};
 
 use crate::virtual_time::waits::keep_processors_busy;
 
@@ -24,12 +24,6 @@ pub(crate) fn run_all(suite: &mut Suite) {
     add_tests!(suite, &sbd, [sbd_polls_every_second]);
     let qdevice = needs(&["corosync-qdevice", "corosync-qnetd", "corosync-quorumtool"]);
     add_tests!(suite, &qdevice, [qdevice_keeps_node_quorate]);
-    let pacemaker = needs(&["pacemakerd", "crm_mon", "ip", "unshare"]);
-    add_tests!(
-        suite,
-        &pacemaker,
-        [pacemaker_runs_on_one_node, pacemaker_follows_membership]
-    );
 }
 
 /// Runs programs with one of the libraries through a scenario, in a directory that they can write to. Returns `result`
@@ -182,51 +176,4 @@ fn qdevice_keeps_node_quorate() {
     play_twice(Library::BOTH, &device, &steps, &programs, |_, _| {
         String::new()
     });
-}
-
-/// `unshare` ignores SIGTERM.
-const PACEMAKER: &str = "trap 'kill -KILL $!; exit 0' TERM
-    INTERVAL=5 unshare -rmnpf --kill-child --mount-proc $0 $1 $PWD & wait";
-
-/// A step that waits until `crm_mon` says which nodes are online.
-fn online(node: u32, nodes: &str, quorum: &str) -> String {
-    let file = format!("monitor.{node}");
-    let check = format!(
-        "grep -q 'Online: . {nodes} ]' {file} && grep -q 'partition {quorum} quorum' {file}"
-    );
-    format!("[[step]]\ncheck = \"{check}\"\nwithin = \"2m\"\n")
-}
-
-fn pacemaker(library: Library, steps: &str, nodes: &[&str]) {
-    let script = source_root().join("tests/sim/programs/pacemaker.sh");
-    let script = script.to_str().expect("text");
-    let others = nodes.iter().skip(1);
-    let others = others.flat_map(|node| ["--on", node, "--", "sh", "-c", PACEMAKER, script, node]);
-    let first = ["--", "sh", "-c", PACEMAKER, script, "1"];
-    let programs: Vec<_> = others.chain(first).collect();
-    let head = format!("[cluster]\nnodes = {}\n", nodes.len());
-    let allow = "[expect]\nallow = [\"unread-events\"]\n";
-    let steps = format!("{head}{allow}{steps}");
-    play(library, "", &steps, &programs, |_, _| String::new());
-}
-
-fn pacemaker_runs_on_one_node() {
-    let steps = online(1, "node1", "with");
-    pacemaker(Library::Original, &steps, &["1"]);
-    let _busy = keep_processors_busy();
-    pacemaker(Library::Ours, &steps, &["1"]);
-}
-
-fn pacemaker_follows_membership() {
-    let steps = [
-        online(1, "node1 node2 node3", "with"),
-        "[[step]]\npartition = [[1], [2, 3]]\n".to_owned(),
-        online(1, "node1", "WITHOUT"),
-        online(2, "node2 node3", "with"),
-        "[[step]]\nheal = true\n".to_owned(),
-        online(1, "node1 node2 node3", "with"),
-        "[[step]]\nkill = 3\n".to_owned(),
-        online(1, "node1 node2", "with"),
-    ];
-    pacemaker(Library::Ours, &steps.concat(), &["1", "2", "3"]);
 }

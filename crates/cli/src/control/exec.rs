@@ -9,7 +9,7 @@ use crate::exit::{CommandError, Exit};
 use crate::not_preloaded::NotPreloaded;
 use crate::output;
 use crate::values::NodeNames;
-use crate::{environment, launch, preload};
+use crate::{environment, launch, preload, private, programs};
 
 /// Run a program on a node of a served cluster.
 ///
@@ -69,13 +69,33 @@ pub(crate) fn exec(arguments: &Exec) -> Result<Exit, CommandError> {
     let run_dir = run_dir(&arguments.cluster, arguments.node.as_ref())?;
     let cluster = run_dir.parent().unwrap_or(&run_dir);
     let variables = environment::of_program(&run_dir)?;
+    let entrance = private::entrance(&run_dir).map_err(|reason| {
+        let node = run_dir.file_name().unwrap_or_default().to_string_lossy();
+        format!("node {}: {reason}", node.trim_start_matches("node"))
+    })?;
     // A run has confined all its programs together, and reports on them.
     let not_preloaded = (!is_run(cluster)).then(|| {
-        arguments.confinement.apply();
+        // No abstract socket of the machine is in the network of a private node.
+        if !private::is_private(&run_dir) {
+            arguments.confinement.apply();
+        }
         NotPreloaded::from_now(cluster)
     });
-    let line = launch::command_line(launch::Options::default(), &variables, &arguments.words);
-    let code = launch::supervise(&line, &[], None, false);
+    let options = launch::Options {
+        is_private: entrance.is_some(),
+        ..launch::Options::default()
+    };
+    let code = match &entrance {
+        Some(entrance) => {
+            let launch = launch::command(options, &variables, &arguments.words);
+            private::run_inside(entrance, launch)
+                .map(|status| Exit::Program(programs::code(status) as u8))
+        }
+        None => {
+            let line = launch::command_line(options, &variables, &arguments.words);
+            launch::supervise(&line, &[], None, false)
+        }
+    };
     not_preloaded.iter().for_each(NotPreloaded::report);
     code.map_err(|error| CommandError::new(error, Exit::NotRunnable))
 }
@@ -88,6 +108,11 @@ pub(crate) fn env(arguments: &Env) -> Result<Exit, CommandError> {
     let variables = environment::of_node(&run_dir, &preload::lasting_library()?);
     if !run_dir.parent().is_some_and(is_run) {
         warn_about_shell();
+    }
+    if !matches!(private::entrance(&run_dir), Ok(None)) {
+        output::report(
+            "warning: a shell does not see the private paths of its node; 'quorate exec' does",
+        );
     }
     let lines = variables
         .map(|(name, value)| [b"export ", name.as_bytes(), b"=", &quoted(&value), b"\n"].concat());

@@ -1,4 +1,4 @@
-//! What a node's machine gives its processes: directories, variables, a host name and random numbers.
+//! What a node's machine gives its processes: directories, variables, a host name, random numbers and namespaces.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -6,15 +6,17 @@ use std::ffi::OsString;
 use std::io;
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Stdio};
+use std::process::Stdio;
 
 use quorate_control::Driver;
 use quorate_engine::NodeId;
 use quorate_random::Rng;
-use quorate_scenario::Scenario;
+use quorate_real::Child;
+use quorate_scenario::{Private, Scenario};
 
 use crate::environment::{self, Variable};
 use crate::launch::{self, Options};
+use crate::private::{PrivateNode, Sweeper};
 
 const SHARED: &str = "shared";
 
@@ -29,6 +31,9 @@ pub(crate) struct Machines {
     /// Whether each process is confined by itself, since this one is not.
     pub(crate) confines: bool,
     variables: BTreeMap<NodeId, Vec<Variable>>,
+    private: BTreeMap<NodeId, PrivateNode>,
+    /// Dropped after the private nodes.
+    sweeper: Option<Sweeper>,
 }
 
 /// A process to start.
@@ -61,17 +66,33 @@ impl Machines {
         driver: &Driver<'_>,
         keep: Option<&Path>,
     ) -> Result<Self, String> {
-        let own = driver.daemons().server().runtime_dir().join("files");
+        let cluster = driver.daemons().server().runtime_dir();
+        let own = cluster.join("files");
         let failed = |error: io::Error| format!("{}: {error}", keep.unwrap_or(&own).display());
         let files = std::path::absolute(keep.unwrap_or(&own)).map_err(failed)?;
         std::fs::create_dir_all(files.join(SHARED)).map_err(failed)?;
-        Ok(Self {
+        let mut machines = Self {
             files,
             has_host_names: scenario.seeded,
             seed: scenario.seeded_random.then_some(scenario.seed),
             confines: false,
             variables: BTreeMap::new(),
-        })
+            private: BTreeMap::new(),
+            sweeper: None,
+        };
+        for node in scenario.nodes() {
+            if let Some(private) = Private::of_node(&scenario.programs, node) {
+                let (directory, run_dir) =
+                    (machines.node_dir(node), driver.daemons().run_dir(node));
+                let new = PrivateNode::new(&private, host_name(driver, node), &directory, &run_dir);
+                let new = new.map_err(|error| on(node)(error).to_string())?;
+                machines.private.insert(node, new);
+            }
+        }
+        if !machines.private.is_empty() {
+            machines.sweeper = Some(Sweeper::start(cluster, own.clone()).map_err(failed)?);
+        }
+        Ok(machines)
     }
 
     /// Refuses a directory for `--keep` that has the files of another run, which would change this one.
@@ -105,6 +126,7 @@ impl Machines {
             node: Some(start.node.0).filter(|_| start.role == Role::Foreground),
             follow: start.role == Role::Service,
             confine: self.confines,
+            is_private: self.is_private(start.node),
         };
         let mut command = launch::command(options, &variables, start.words);
         if start.role != Role::Foreground {
@@ -113,7 +135,30 @@ impl Machines {
         if let Some([stdout, stderr]) = start.output {
             command.stdout(stdout).stderr(stderr);
         }
-        command.spawn()
+        match self.private.get_mut(&start.node) {
+            Some(node) => node.spawn(command).map_err(on(start.node)),
+            None => command.spawn().map(Child::from),
+        }
+    }
+
+    pub(crate) fn is_private(&self, node: NodeId) -> bool {
+        self.private.contains_key(&node)
+    }
+
+    /// Ends the namespaces of a private node, with the checks and the programs of `exec` in them.
+    pub(super) fn power_off(&mut self, node: NodeId) -> io::Result<()> {
+        let private = self.private.get_mut(&node);
+        private
+            .map_or(Ok(()), PrivateNode::power_off)
+            .map_err(on(node))
+    }
+
+    /// See [`PrivateNode::take_reset`].
+    pub(super) fn take_reset(&mut self, node: NodeId) -> io::Result<Option<bool>> {
+        let private = self.private.get_mut(&node);
+        private
+            .map_or(Ok(None), PrivateNode::take_reset)
+            .map_err(on(node))
     }
 
     fn variables(&mut self, driver: &Driver<'_>, node: NodeId) -> io::Result<&Vec<Variable>> {
@@ -131,14 +176,22 @@ impl Machines {
             ("QUORATE_SHARED_DIR", self.files.join(SHARED).into()),
         ]);
         if self.has_host_names {
-            let config = driver.cluster().config().node(node);
-            let name = config.map_or_else(|| format!("node{node}"), |config| config.name.clone());
             // Output is labelled with the time at which it is written.
             variables.extend([
-                ("QUORATE_HOSTNAME", name.into()),
+                ("QUORATE_HOSTNAME", host_name(driver, node).into()),
                 ("PYTHONUNBUFFERED", "1".into()),
             ]);
         }
         Ok(new.insert(variables))
     }
+}
+
+fn host_name(driver: &Driver<'_>, node: NodeId) -> String {
+    let config = driver.cluster().config().node(node);
+    config.map_or_else(|| format!("node{node}"), |config| config.name.clone())
+}
+
+/// Names the node in an error.
+fn on(node: NodeId) -> impl Fn(io::Error) -> io::Error {
+    move |error| io::Error::new(error.kind(), format!("node {node}: {error}"))
 }

@@ -154,10 +154,31 @@ impl<'a> Programs<'a> {
         for at in 0..self.all.len() {
             let child = self.all[at].child.as_mut();
             if let Some(status) = child.map_or(Ok(None), |child| child.try_wait())? {
-                self.ended(driver, at, code(status));
+                let node = self.all[at].spec.node;
+                match self.machines.take_reset(node)? {
+                    Some(restarts) => self.reset(driver, node, restarts)?,
+                    None => self.ended(driver, at, code(status)),
+                }
             }
         }
         Ok(())
+    }
+
+    /// A private node has ended itself by reboot(2), as a node does that fences itself.
+    fn reset(&mut self, driver: &mut Driver<'_>, node: NodeId, restarts: bool) -> io::Result<()> {
+        let operations = [
+            Operation::PowerOff(vec![node]),
+            Operation::PowerOn(vec![node]),
+        ];
+        for operation in &operations[..1 + usize::from(restarts)] {
+            let result = driver.with_cluster(|cluster, player| {
+                player.expect_interference();
+                cluster.operate(operation)
+            });
+            // The log says why a node does not start.
+            drop(result.map_err(io::Error::other)?);
+        }
+        self.follow(driver)
     }
 
     /// Carries out what the last turn of the cluster has done to programs.
@@ -184,10 +205,14 @@ impl<'a> Programs<'a> {
         target: &Target,
         action: ProgramAction,
     ) -> io::Result<()> {
-        match action {
-            ProgramAction::PowerOff => drop(self.powered_off.insert(target.node)),
-            ProgramAction::Start => drop(self.powered_off.remove(&target.node)),
-            ProgramAction::Signal(_) => {}
+        // A boot ends the checks that have run on the node while it had no power.
+        let is_cut = match action {
+            ProgramAction::PowerOff => self.powered_off.insert(target.node),
+            ProgramAction::Start => self.powered_off.remove(&target.node),
+            ProgramAction::Signal(_) => false,
+        };
+        if is_cut {
+            self.machines.power_off(target.node)?;
         }
         for at in 0..self.all.len() {
             let spec = &self.all[at].spec;
@@ -292,10 +317,12 @@ impl<'a> Programs<'a> {
             return Ok(());
         };
         program.life.told = Some(Signal::SIGKILL);
-        send_to_descendants(child.id(), Signal::SIGKILL);
-        // It kills what was started meanwhile.
-        send(child.id(), launch::KILL);
-        child.wait()?;
+        if child.try_wait()?.is_none() {
+            send_to_descendants(child.id(), Signal::SIGKILL);
+            // It kills what was started meanwhile.
+            send(child.id(), launch::KILL);
+            child.wait()?;
+        }
         self.ended(driver, at, 128 + Signal::SIGKILL as i32);
         Ok(())
     }

@@ -2,18 +2,25 @@
 
 use std::fs::File;
 use std::io::{self, Read as _, Seek as _};
-use std::process::Child;
+use std::os::unix::process::ExitStatusExt as _;
 
 use nix::sys::memfd::{MFdFlags, memfd_create};
 use quorate_control::Driver;
 use quorate_engine::NodeId;
+use quorate_real::Child;
 use quorate_scenario::CommandResult;
 
 use crate::launch;
 use crate::programs::{MAX_REPORTED, Machines, Role, Start, code};
 
+/// How often a command is started again after its private node has lost power. It may be the cause of that.
+const REPETITIONS: u32 = 3;
+
 #[derive(Debug)]
 pub(super) struct RunningCommand {
+    node: NodeId,
+    command: String,
+    repetitions: u32,
     child: Child,
     output: File,
 }
@@ -35,7 +42,13 @@ impl RunningCommand {
             stream: [u64::MAX, driver.cluster().now().as_micros() as u64],
         };
         let child = machines.spawn(driver, start)?;
-        Ok(Self { child, output })
+        Ok(Self {
+            node,
+            command: command.to_owned(),
+            repetitions: 0,
+            child,
+            output,
+        })
     }
 
     pub(super) fn process(&self) -> u32 {
@@ -43,10 +56,22 @@ impl RunningCommand {
     }
 
     /// Its result, once it has ended.
-    pub(super) fn result(&mut self) -> io::Result<Option<CommandResult>> {
+    pub(super) fn result(
+        &mut self,
+        machines: &mut Machines,
+        driver: &Driver<'_>,
+    ) -> io::Result<Option<CommandResult>> {
         let Some(status) = self.child.try_wait()? else {
             return Ok(None);
         };
+        // `quorate launch` exits with the status of the command, unless it is killed with the node.
+        let lost_power = status.signal().is_some() && machines.is_private(self.node);
+        if lost_power && self.repetitions < REPETITIONS {
+            let repetitions = self.repetitions + 1;
+            *self = Self::start(machines, driver, self.node, &self.command)?;
+            self.repetitions = repetitions;
+            return Ok(None);
+        }
         let mut output = Vec::new();
         self.output.rewind()?;
         (&self.output)

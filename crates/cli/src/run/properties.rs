@@ -207,7 +207,7 @@ impl<'a> Properties<'a> {
     ) -> io::Result<()> {
         let now = driver.cluster().now();
         if let Some(mut running) = self.running.take() {
-            let result = running.command.result()?;
+            let result = running.command.result(machines, driver)?;
             if result.is_none() && now < running.since + COMMAND_TIMEOUT {
                 let next = now + FIRST_POLL.max(now - running.since);
                 running.poll = next.min(running.since + COMMAND_TIMEOUT);

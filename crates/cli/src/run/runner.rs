@@ -38,9 +38,10 @@ enum Phase {
 }
 
 pub(super) struct Runner<'a> {
-    pub(super) server: ClusterServer<'a>,
     plan: &'a Plan,
+    /// Dropped before the server, which removes the directory that they write to.
     programs: Programs<'a>,
+    pub(super) server: ClusterServer<'a>,
     properties: Properties<'a>,
     signals: &'a SignalFd,
     /// Whether a signal or output may be waiting.
@@ -332,7 +333,7 @@ impl<'a> Runner<'a> {
         match &mut self.command {
             Some(_) if !driver.player().expects_command() => self.command = None,
             Some(command) => {
-                if let Some(result) = command.result()? {
+                if let Some(result) = command.result(&mut self.programs.machines, driver)? {
                     self.command = None;
                     driver.command_ended(result);
                 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
+use std::path::{Component, Path};
 use std::time::{Duration, SystemTime};
 
 use quorate_engine::NodeId;
@@ -9,7 +10,7 @@ use toml::{Spanned, Value};
 
 use super::source::Source;
 use crate::error::{ScenarioError, ScenarioErrorKind};
-use crate::program::{Program, Property};
+use crate::program::{Private, Program, Property};
 use crate::raw::{RawProgram, RawScenario};
 use crate::scenario::Scenario;
 use crate::values::{Word, ids};
@@ -103,7 +104,42 @@ fn program(
         program.restart_after =
             Some(time.ok_or_else(|| source.error(text.span(), ScenarioErrorKind::RestartAfter))?);
     }
+    program.private = private(source, raw)?;
     Ok(program)
+}
+
+fn private(source: &Source<'_>, raw: &RawProgram) -> Result<Option<Private>, ScenarioError> {
+    let list = |raw: &Spanned<Value>, is_valid: fn(&str) -> bool, kind| {
+        let texts = texts(raw.get_ref()).filter(|all| all.iter().all(|text| is_valid(text)));
+        let texts = texts.ok_or_else(|| source.error(raw.span(), kind))?;
+        Ok::<Vec<String>, ScenarioError>(texts.into_iter().map(Into::into).collect())
+    };
+    let users = match (&raw.users, &raw.private) {
+        (None, _) => Vec::new(),
+        (Some(users), Some(_)) => list(users, is_account, ScenarioErrorKind::Users)?,
+        (Some(users), None) => {
+            return Err(source.error(users.span(), ScenarioErrorKind::UsersNotPrivate));
+        }
+    };
+    let Some(paths) = &raw.private else {
+        return Ok(None);
+    };
+    let paths = list(paths, can_be_private, ScenarioErrorKind::Private)?;
+    let paths = paths.into_iter().map(Into::into).collect();
+    Ok(Some(Private { paths, users }))
+}
+
+fn can_be_private(path: &str) -> bool {
+    let path = Path::new(path);
+    let is_needed =
+        path.parent().is_none() || path.starts_with("/proc") || path == Path::new("/dev");
+    path.is_absolute() && !is_needed && path.components().all(|part| part != Component::ParentDir)
+}
+
+fn is_account(account: &str) -> bool {
+    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "._-$".contains(letter);
+    let mut names = account.splitn(2, ':');
+    names.all(|name| !name.is_empty() && name.chars().all(is_plain))
 }
 
 fn listed(value: &Value, all: &[NodeId]) -> Result<Vec<NodeId>, ScenarioErrorKind> {

@@ -1,0 +1,50 @@
+//! `quorate fence`, as Pacemaker and as an administrator call it.
+
+use quorate_testkit::command::{errors, printed, unprivileged};
+use quorate_testkit::{Requirements, Suite, add_tests};
+
+pub(crate) fn run_all(suite: &mut Suite) {
+    let needs = Requirements::none().program("setpriv");
+    add_tests!(
+        suite,
+        &needs,
+        [actions_switch_power, invalid_requests_fail_with_1]
+    );
+}
+
+fn run(script: &str) -> std::process::Output {
+    let script = format!("quorate status > /dev/null; {script}; exit 0");
+    unprivileged(&["--quiet", "--nodes", "3", "--", "sh", "-c", &script])
+}
+
+fn actions_switch_power() {
+    let script = r#"status() { quorate fence -o status -n node2; echo $?; }
+        agent() { printf '%s\n' '# a comment' "$@" CRM_meta_timeout=20000 | quorate fence || echo failed; }
+        agent action=list; agent action=monitor; agent action=metadata | grep -c 'name="fence_quorate"'
+        quorate ctl kill 2; status
+        agent action=off port=node2; agent action=off plug=2; status
+        agent action=on nodename=node2; agent action=on plug=node2; status
+        agent action=off plug=2; agent plug=node2; status"#;
+    let expected = "node1 node2 node3 1 Status: ON 0 Status: OFF 2 Status: ON 0 Status: ON 0 ";
+    assert_eq!(printed(&run(script)).replace('\n', " "), expected);
+}
+
+fn invalid_requests_fail_with_1() {
+    for (command, message) in [
+        ("quorate fence -o off", "requires a node"),
+        ("quorate fence -o off -n 9", "node 9 is not in the cluster"),
+        ("quorate fence -o off -n other", "other"),
+        (
+            "echo action=melt | quorate fence",
+            "unknown action \"melt\"",
+        ),
+        (
+            "quorate fence --name no-such-cluster -o monitor",
+            "no-such-cluster",
+        ),
+    ] {
+        let output = run(&format!("{command}; echo $?"));
+        assert_eq!(printed(&output), "1\n", "{command}");
+        assert!(errors(&output).contains(message), "{command}: {output:?}");
+    }
+}
