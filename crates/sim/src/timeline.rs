@@ -46,6 +46,8 @@ pub(crate) struct Timeline {
     /// Whether the seed also decides on losses, see [`Cluster::set_seeded`](crate::Cluster::set_seeded).
     pub(crate) is_seeded: bool,
     pub(crate) log: Vec<Record>,
+    /// Whether services log the events for their clients. Daemons that delay them do so themselves.
+    pub(crate) logs_notifications: bool,
 }
 
 impl Timeline {
@@ -58,6 +60,7 @@ impl Timeline {
             rng: Rng::new(seed),
             is_seeded: false,
             log: Vec::new(),
+            logs_notifications: true,
         }
     }
 

@@ -116,6 +116,20 @@ fn seeds_choose_orders_and_batches() {
         let (_, after) = text.split_once("lost corosync").expect("node 3 is killed");
         let at = |line: &str| after.find(line).unwrap_or_else(|| panic!("{line}: {text}"));
         let is_cpg_first = at("node 1: group of 2") < at("node 1: ring of 2");
+        // The log has the program's order, which is its own for events that arrive together.
+        if !after.contains("node 1: together") {
+            let log = run.log();
+            let (_, log) = log.split_once("\"killed\"").expect("node 3 is killed");
+            let events = log
+                .lines()
+                .filter(|line| line.contains(r#""node":1,"event":"notification""#));
+            let first = events.take(1).collect::<String>();
+            assert_eq!(
+                first.contains("cpg confchg"),
+                is_cpg_first,
+                "seed {seed}: {first}"
+            );
+        }
         seen.insert(wanted[usize::from(!is_cpg_first)]);
         seen.extend(after.contains("node 1: together").then_some(wanted[2]));
         seen.insert(wanted[3 + usize::from(at("node 2: group") < at("node 1: group"))]);

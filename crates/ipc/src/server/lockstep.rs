@@ -79,6 +79,15 @@ impl Server {
         new.map(std::mem::take).unwrap_or_default()
     }
 
+    /// The oldest held output of a connection, if it is an event.
+    #[must_use]
+    pub fn held_event(&self, conn: ConnId) -> Option<&[u8]> {
+        match self.lockstep.as_ref()?.held.get(&conn.0)?.front()? {
+            Output::Event(bytes) => Some(bytes),
+            _ => None,
+        }
+    }
+
     /// Carries out the oldest held output of a connection, unless the connection has ended.
     pub fn release(&mut self, conn: ConnId) {
         let lockstep = self.lockstep.as_mut();

@@ -231,6 +231,10 @@ impl Cluster {
         self.timeline.record(self.network.node(node), event);
     }
 
+    pub(crate) fn stop_logging_notifications(&mut self) {
+        self.timeline.logs_notifications = false;
+    }
+
     pub(crate) fn number(&mut self) -> u64 {
         self.timeline.number()
     }

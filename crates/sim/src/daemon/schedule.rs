@@ -145,6 +145,7 @@ impl SimDaemons {
     /// [releases](Self::release) them. The caller [serves](Self::serve) clients only while all of them are blocked.
     pub fn schedule_by(&mut self, seed: u64) {
         self.server.begin_lockstep();
+        self.cluster.stop_logging_notifications();
         self.schedule = Some(Schedule::new(seed));
     }
 
@@ -194,8 +195,10 @@ impl SimDaemons {
 
     /// Sends what was chosen. Faults react to it in the next [`with_cluster`](Self::with_cluster).
     pub fn release(&mut self, release: Release) {
-        let outputs = release.outputs.into_iter();
-        outputs.for_each(|conn| self.server.release(conn));
+        for conn in release.outputs {
+            self.trace_release(conn);
+            self.server.release(conn);
+        }
     }
 
     /// The process that was woken while clients were served in lockstep.

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use quorate_engine::NodeId;
 use quorate_ipc::Service;
 use quorate_ipc::server::{ConnId, Sent};
-use quorate_proto::{CsError, cmap, cpg, quorum};
+use quorate_proto::{CsError, cmap, cpg, quorum, votequorum};
 
 use super::coverage::Counters;
 use super::{Connection, SimDaemons};
@@ -79,7 +79,8 @@ impl SimDaemons {
             return;
         };
         // The cluster itself logs the events of the others.
-        if !matches!(connection.service, Service::VoteQuorum | Service::Cpg) {
+        let is_logged = matches!(connection.service, Service::VoteQuorum | Service::Cpg);
+        if !is_logged && self.schedule.is_none() {
             let (client, notification) = (connection.number, event.to_string());
             let event = LogEvent::Notification {
                 client,
@@ -96,6 +97,26 @@ impl SimDaemons {
             let (node, read) = (connection.node, true);
             events.push((sent.conn, Delivered { node, event, read }));
         }
+    }
+
+    /// Logs the event that a seeded schedule is about to release, so that the log has the program's order of events.
+    pub(super) fn trace_release(&mut self, conn: ConnId) -> Option<()> {
+        let (connection, bytes) = (self.connections.get(&conn)?, self.server.held_event(conn)?);
+        let notification = match connection.service {
+            Service::VoteQuorum => {
+                crate::notification(&votequorum::Event::decode(&mut bytes.to_vec()).ok()??)
+            }
+            service => ClientEvent::decode(service, bytes)?.log_text(),
+        };
+        let client = connection.number;
+        self.cluster.record_on(
+            connection.node,
+            LogEvent::Notification {
+                client,
+                notification,
+            },
+        );
+        Some(())
     }
 
     fn trace_reply(&mut self, connection: Connection, bytes: &[u8]) {

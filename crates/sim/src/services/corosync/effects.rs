@@ -162,10 +162,12 @@ impl Corosync<'_> {
     }
 
     fn record_notification(&mut self, ClientId(client): ClientId, notification: String) {
-        self.record(LogEvent::Notification {
-            client,
-            notification,
-        });
+        if self.timeline.logs_notifications {
+            self.record(LogEvent::Notification {
+                client,
+                notification,
+            });
+        }
     }
 
     fn record_quorum(&mut self, members: usize, quorate: bool) {
