@@ -9,7 +9,7 @@ use quorate_sim::{LogEvent, Record, View};
 
 use super::activity::Activity;
 use super::model::{Cell, Kind, Life, MAX_NODES, MOMENT, Row, State, Timeline, time};
-use super::words;
+use super::{clues, words};
 use crate::output::groups;
 
 /// The most bytes of all rows: about 150,000 rows of three nodes.
@@ -349,6 +349,7 @@ impl Builder {
         if self.is_shown {
             self.add_activity(Kind::Cluster);
         }
+        clues::mark(&mut self.rows);
         let cell = |row: &Row, index: usize| *row.cells.get(index).unwrap_or(&row.cells[0]);
         // A history is the rows at which a cell changes.
         let mut histories: HashMap<Vec<(usize, Cell)>, Vec<u32>> = HashMap::new();

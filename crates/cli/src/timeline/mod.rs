@@ -2,6 +2,7 @@
 
 mod activity;
 mod build;
+mod clues;
 mod model;
 mod svg;
 mod terminal;

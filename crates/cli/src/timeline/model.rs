@@ -61,6 +61,8 @@ pub(super) enum Kind {
     Messages,
     /// A line that a program or a check printed.
     Output,
+    /// A line of a program that the output of a failed check speaks of.
+    Clue,
     /// A program started or ended, or got a signal.
     Process,
     /// A program ended in a way that fails the run.
@@ -76,7 +78,7 @@ impl Kind {
     pub(super) fn is_detail(self) -> bool {
         matches!(
             self,
-            Kind::Program | Kind::Messages | Kind::Output | Kind::Omitted
+            Kind::Program | Kind::Messages | Kind::Output | Kind::Clue | Kind::Omitted
         )
     }
 
@@ -205,6 +207,7 @@ impl Row {
         match (self.nodes.as_slice(), self.kind) {
             ([], Kind::Output) => format!("> {text}"),
             (_, Kind::Output) => format!("{names}> {text}"),
+            (_, Kind::Clue) => format!("{names}> {text} <- named by the failed check"),
             (_, Kind::Process | Kind::Crash) => format!("{names}: {text}"),
             ([], _) => text.clone(),
             ([_], Kind::Program | Kind::Messages) => format!("{names}: program {text}"),

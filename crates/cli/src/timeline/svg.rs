@@ -35,7 +35,8 @@ text{font:12px 'DejaVu Sans',Verdana,sans-serif;fill:#1b1f24}
 .time,.program{fill:#57606a}
 .error{fill:#b3001b;font-weight:bold}
 .ground{fill:#fff}
-.output{font-family:'DejaVu Sans Mono',monospace;font-size:11px;fill:#0b6b3a}
+.output,.clue{font-family:'DejaVu Sans Mono',monospace;font-size:11px;fill:#0b6b3a}
+.clue{fill:#b3001b;font-weight:bold}
 .running,.stopped,.ended{stroke:#0b6b3a;stroke-width:3}
 .stopped{stroke-dasharray:2 4}
 .ended{stroke:#b3001b;stroke-width:2.5}
@@ -51,7 +52,7 @@ text{font:12px 'DejaVu Sans',Verdana,sans-serif;fill:#1b1f24}
 @media (prefers-color-scheme:dark){
 text{fill:#e6edf3}.time,.program,.on-paused,.on-down,.on-not-seen{fill:#9da7b3}
 .on-quorate{fill:#fff}.on-not-quorate{fill:#1b1f24}
-.ground{fill:#0d1117}.line{stroke:#30363d}.wall{stroke:#e6edf3}.error{fill:#ff7b86}
+.ground{fill:#0d1117}.line{stroke:#30363d}.wall{stroke:#e6edf3}.error,.clue{fill:#ff7b86}
 .output{fill:#6fdd8b}.running,.stopped{stroke:#6fdd8b}.ended{stroke:#ff7b86}
 }
 ";
@@ -82,6 +83,7 @@ pub(super) fn draw(timeline: &Timeline) -> String {
         }
         let (class, indent) = match row.kind {
             Kind::Program | Kind::Messages | Kind::Omitted => ("program", 16.0),
+            Kind::Clue => ("clue", 16.0),
             Kind::Output => ("output", 16.0),
             Kind::Error | Kind::Crash => ("error", 0.0),
             Kind::Quorum | Kind::Cluster | Kind::Process => ("", 0.0),

@@ -1,6 +1,6 @@
 //! The timeline as text: time runs down, beside the states of the nodes stands what happened.
 
-use super::model::{Life, Row, State, Timeline, time};
+use super::model::{Kind, Life, Row, State, Timeline, time};
 use crate::output::{Text, truncate, wrap};
 
 /// The terminal's properties.
@@ -74,7 +74,11 @@ pub(super) fn draw(timeline: &Timeline, style: Style) -> Text {
         }
         let indent = if row.kind.is_detail() { 3 } else { 1 };
         let left = TIME + 2 + (cell + gap) * count + indent;
-        let color = if row.kind.is_failure() { "31" } else { "" };
+        let color = if row.kind.is_failure() || row.kind == Kind::Clue {
+            "31"
+        } else {
+            ""
+        };
         for text in wrap(&row.text(), style.width - left) {
             let mut line = vec![("", format!("{now:>TIME$}  "))];
             if cell > 0 {

@@ -405,3 +405,23 @@ fn programs_have_lines_output_and_failures() {
     // A cross has two lines.
     assert_eq!(["running", "stopped", "ended"].map(count), [4, 1, 4]);
 }
+
+#[test]
+fn output_with_rare_identifier_of_failed_check_is_marked() {
+    let prints = |number: u64| {
+        let text = format!("wrote entry{number} in round77 quickly");
+        line(
+            number,
+            1,
+            &format!(r#""output","program":"d","text":"{text}""#),
+        )
+    };
+    let check =
+        r#""check","check":"c","failure":"f","output":"entry2 of round77 vanished quickly""#;
+    let mut rows = texts(&((1..=5).map(prints).collect::<String>() + &line(9, 1, check)));
+    rows.retain(|row| row.contains("<-"));
+    assert_eq!(
+        rows,
+        ["node 1> wrote entry2 in round77 quickly <- named by the failed check"]
+    );
+}
