@@ -1,7 +1,7 @@
 //! Detects timers that the kernel expires in real time.
 //!
 //! A program that the preload library does not reach, or that makes its own system calls, may be blocked without a
-//! timeout while such a timer runs. `/proc` shows timerfds and POSIX timers. It does not show `alarm`, so a program without
+//! timeout while such a timer runs. `/proc` shows timerfds, POSIX timers and requests of io_uring. It does not show `alarm`, so a program without
 //! the library is taken to have one if it handles `SIGALRM` or can call that function.
 //!
 //! Reading all that costs as much as a wait. So a process that has run is scanned again after 1, 2, 3, 4, 8, 16… runs,
@@ -10,6 +10,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
@@ -111,8 +112,8 @@ impl Process {
 
     fn scan(&self, id: u32, timers: &Timers) -> Option<&'static str> {
         self.program?;
-        if has_running_timerfd(id) {
-            return Some("a timerfd");
+        if let Some(timer) = descriptor_with_timer(id) {
+            return Some(timer);
         }
         if posix_timers(id) > timers.posix_timers(id) {
             return Some("a timer");
@@ -127,20 +128,28 @@ fn file_id(path: &str) -> Option<FileId> {
     fs::metadata(path).ok().map(|meta| (meta.dev(), meta.ino()))
 }
 
-fn has_running_timerfd(process: u32) -> bool {
-    let descriptors = fs::read_dir(format!("/proc/{process}/fd"))
-        .into_iter()
-        .flatten()
-        .flatten();
-    let is_timerfd = |entry: &fs::DirEntry| {
-        fs::read_link(entry.path()).is_ok_and(|kind| kind.as_os_str() == "anon_inode:[timerfd]")
-    };
-    descriptors.filter(is_timerfd).any(|entry| {
-        let path = format!(
-            "/proc/{process}/fdinfo/{}",
-            entry.file_name().to_string_lossy()
-        );
-        fs::read_to_string(path).is_ok_and(|info| !info.contains("it_value: (0, 0)"))
+/// A timerfd that is running, or an io_uring with an unfinished request, which may be a timeout.
+fn descriptor_with_timer(process: u32) -> Option<&'static str> {
+    let mut descriptors = fs::read_dir(format!("/proc/{process}/fd")).ok()?.flatten();
+    descriptors.find_map(|entry| {
+        let field = |name: &str| {
+            let path = Path::new(&format!("/proc/{process}/fdinfo")).join(entry.file_name());
+            let info = fs::read_to_string(path).ok()?;
+            Some(
+                info.lines()
+                    .find_map(|line| line.strip_prefix(name))?
+                    .trim()
+                    .to_owned(),
+            )
+        };
+        let count = |name| field(name)?.parse::<u32>().ok();
+        match fs::read_link(entry.path()).ok()?.to_str()? {
+            "anon_inode:[timerfd]" => (field("it_value:")? != "(0, 0)").then_some("a timerfd"),
+            "anon_inode:[io_uring]" => {
+                (count("SqHead:")? > count("CqTail:")?).then_some("io_uring")
+            }
+            _ => None,
+        }
     })
 }
 
@@ -155,7 +164,7 @@ fn posix_timers(process: u32) -> usize {
         .count()
 }
 
-/// Whether a program imports a function that sets an alarm, or is static and contains the system call.
+/// Whether a program imports a function that sets an alarm, or is static and has the code for that.
 fn can_set_alarm(file: &[u8]) -> bool {
     let contains = |pattern: &[u8]| after_each(file, pattern).next().is_some();
     if Obstacle::of(0, [true; 2], file) != Some(Obstacle::Static) {
@@ -163,12 +172,33 @@ fn can_set_alarm(file: &[u8]) -> bool {
             .into_iter()
             .any(contains);
     }
-    // The instruction that loads the number of the call, and soon after it the one that enters the kernel.
-    let (numbers, enter): (&[&[u8]], &[u8]) = match std::env::consts::ARCH {
-        "x86_64" => (&[b"\xb8\x25\0\0\0", b"\xb8\x26\0\0\0"], b"\x0f\x05"),
-        "aarch64" => (&[b"\xe8\x0c\x80\xd2"], b"\x01\0\0\xd4"),
-        _ => return false,
+    cfg!(target_arch = "x86_64") && has_alarm_code(file)
+}
+
+/// Whether x86-64 code contains `alarm`, or calls `setitimer` with `ITIMER_REAL`. Every static program of glibc contains
+/// `setitimer` itself, for profiling.
+fn has_alarm_code(file: &[u8]) -> bool {
+    const SYSCALL: &[u8] = b"\x0f\x05";
+    const CALL: &[u8] = b"\xe8";
+    // `xor edi, edi` and `mov edi, 0`.
+    const FIRST_ARGUMENT_0: [&[u8]; 2] = [b"\x31\xff", b"\xbf\0\0\0\0"];
+    let has = |code: &[u8], pattern| after_each(code, pattern).next().is_some();
+    // The offset after `mov eax, number`, if a system call follows soon.
+    let system_call = |number: u8| {
+        let load = [0xb8, number, 0, 0, 0];
+        let rest = after_each(file, &load).find(|rest| has(&rest[..rest.len().min(16)], SYSCALL));
+        rest.map(|rest| file.len() - rest.len())
     };
-    let mut following = numbers.iter().flat_map(|number| after_each(file, number));
-    following.any(|code| code.windows(enter.len()).take(16).any(|next| next == enter))
+    let calls_with_0 = |function: usize| {
+        after_each(file, CALL).any(|rest| {
+            let at = file.len() - rest.len();
+            let distance = rest.first_chunk().map(|bytes| i32::from_le_bytes(*bytes));
+            let target =
+                distance.and_then(|distance| (at + 4).checked_add_signed(distance as isize));
+            let before = &file[at.saturating_sub(48)..at];
+            target.is_some_and(|target| (target..target + 16).contains(&function))
+                && FIRST_ARGUMENT_0.iter().any(|pattern| has(before, pattern))
+        })
+    };
+    system_call(37).is_some() || system_call(38).is_some_and(calls_with_0)
 }

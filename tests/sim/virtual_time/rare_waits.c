@@ -2,10 +2,12 @@
 #include <aio.h>
 #include <dlfcn.h>
 #include <fcntl.h>
+#include <linux/io_uring.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdint.h>
 #include <sys/epoll.h>
+#include <sys/mman.h>
 #include <sys/syscall.h>
 #include <sys/sysinfo.h>
 #include <sys/time.h>
@@ -143,23 +145,42 @@ static void wait_real_terminal(void)
 }
 
 /* Exits with 77 if the kernel refuses io_uring. */
-static void wait_real_io_uring(void)
+static int new_ring(struct io_uring_params *parameters)
 {
-	enum { GET_EVENTS = 1, EXTENDED_ARGUMENT = 8 };
-	uint64_t parameters[15] = { 0 }, argument[] = { 0, 0, (uintptr_t)&length };
 	int ring = syscall(IO_URING_SETUP, 1, parameters);
 
 	if (ring < 0)
 		exit(77);
-	CHECK(syscall(IO_URING_ENTER, ring, 0, 1, GET_EVENTS | EXTENDED_ARGUMENT, argument, sizeof argument) == -1);
+	return ring;
+}
+
+static void wait_real_io_uring(void)
+{
+	enum { EXTENDED_ARGUMENT = 8 };
+	uint64_t argument[] = { 0, 0, (uintptr_t)&length };
+	int ring = new_ring(&(struct io_uring_params) { 0 });
+
+	CHECK(syscall(IO_URING_ENTER, ring, 0, 1, IORING_ENTER_GETEVENTS | EXTENDED_ARGUMENT, argument, sizeof argument) == -1);
 	CHECK(errno == ETIME);
+}
+
+static void wait_real_io_uring_polled(void)
+{
+	struct io_uring_params parameters = { 0 };
+	struct pollfd ring = { new_ring(&parameters), POLLIN, 0 };
+	char *queue = mmap(NULL, parameters.sq_off.array + 4, PROT_WRITE, MAP_SHARED, ring.fd, IORING_OFF_SQ_RING);
+	struct io_uring_sqe *request = mmap(NULL, sizeof *request, PROT_WRITE, MAP_SHARED, ring.fd, IORING_OFF_SQES);
+
+	*request = (struct io_uring_sqe) { .opcode = IORING_OP_TIMEOUT, .addr = (uintptr_t)&length, .len = 1 };
+	*(uint32_t *)(queue + parameters.sq_off.tail) = 1;
+	CHECK(syscall(IO_URING_ENTER, ring.fd, 1, 0, 0, NULL, 0) == 1 && poll(&ring, 1, -1) == 1);
 }
 
 static const struct wait waits[] = {
 	WAIT(ftime), WAIT(adjtimex), WAIT(clock_adjtime), WAIT(ntp_gettime), WAIT(gettimeofday_by_number), WAIT(sysinfo),
 	WAIT(uptime_stream), WAIT(uptime_file), WAIT(aio_suspend), WAIT(futex_waitv), WAIT(pselect_by_number),
 	WAIT(epoll_by_number), WAIT(sigtimedwait_by_number), WAIT(setitimer_by_number), WAIT(real_timerfd), WAIT(real_timer),
-	WAIT(real_terminal), WAIT(real_io_uring), { 0 },
+	WAIT(real_terminal), WAIT(real_io_uring), WAIT(real_io_uring_polled), { 0 },
 };
 
 int main(int argc, char **argv)

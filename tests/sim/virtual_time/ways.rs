@@ -23,7 +23,8 @@ pub(crate) fn run_all(suite: &mut Suite) {
             raw_timers_are_reported,
             terminal_timeout_is_reported,
             io_uring_is_reported,
-            alarm_of_static_program_is_reported
+            alarm_of_static_program_is_reported,
+            static_program_without_timer_lets_time_skip
         ]
     );
     add_tests!(
@@ -151,21 +152,35 @@ fn terminal_timeout_is_reported() {
 }
 
 fn io_uring_is_reported() -> Outcome {
-    let output = run(&[&build("rare_waits", "io_uring", &[]), "real_io_uring"]);
+    let program = build("rare_waits", "io_uring", &[]);
+    let output = run(&[&program, "real_io_uring"]);
     if output.status.code() == Some(77) {
         return Outcome::Skipped("the kernel refuses io_uring".into());
     }
     assert_reported(&output, "by io_uring_enter:");
+    assert_reported(&run(&[&program, "real_io_uring_polled"]), "by io_uring:");
     Outcome::Passed
 }
 
 fn alarm_of_static_program_is_reported() {
     let program = build("waits", "static_alarm", &["-static"]);
     let notice = "by an alarm that it may have set: it is statically linked";
-    // In the second way, the signal has no handler.
-    for way in ["alarm", "alarm_blocked"] {
-        assert_reported(&run_timed(&[&program, way]), notice);
+    assert_reported(&run_timed(&[&program, "alarm"]), notice);
+    // Without a handler, only the program's code shows the alarm.
+    if cfg!(target_arch = "x86_64") {
+        assert_reported(&run_timed(&[&program, "alarm_blocked"]), notice);
+        let program = build("static_waits", "static_itimer", &["-static", "-DITIMER"]);
+        let script =
+            format!("mkfifo $QUORATE_RUN_DIR/input; ! {program} <> $QUORATE_RUN_DIR/input");
+        assert_reported(&run_timed(&["sh", "-c", &script]), notice);
     }
+}
+
+fn static_program_without_timer_lets_time_skip() {
+    let program = build("static_waits", "static_reader", &["-static"]);
+    let output = run_timed(&["sh", "-c", &format!("sleep 300 | {program}")]);
+    assert_eq!(printed(&output), "300\n");
+    assert!(!errors(&output).contains("real time"), "{output:?}");
 }
 
 fn flock_gives_up_after_its_timeout() {
