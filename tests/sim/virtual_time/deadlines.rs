@@ -55,7 +55,7 @@ fn assert_exact(header: &str, wrapper: &[&str], seeds: u32) {
         let options = ["--quiet", "--timeout", "60", "--scenario", &file, "--"];
         let output = quorate(&[&options, wrapper, &[&program, &seed]].concat());
         let (printed, errors) = (printed(&output), errors(&output));
-        let is_exact = !printed.is_empty() && printed.lines().all(|line| line == "ok");
+        let is_exact = !printed.is_empty() && printed.lines().all(|line| line.ends_with("ok"));
         assert!(is_exact, "seed {seed}: {printed}");
         assert!(!errors.contains("real time"), "seed {seed}: {errors}");
     }

@@ -47,7 +47,15 @@ pub(crate) fn run_all(suite: &mut Suite) {
 /// The time in microseconds of the last line that contains a text.
 fn last(printed: &str, text: &str) -> u64 {
     let line = printed.lines().rfind(|line| line.contains(text));
-    let time = line.and_then(|line| line.split(' ').next()?.parse().ok());
+    // A seeded run puts a label before it.
+    let time = line.and_then(|line| {
+        line.rsplit_once(" node ")?
+            .0
+            .rsplit(' ')
+            .next()?
+            .parse()
+            .ok()
+    });
     time.unwrap_or_else(|| panic!("no '{text}' in {printed}"))
 }
 
