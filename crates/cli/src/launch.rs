@@ -7,8 +7,11 @@
 //! that a daemon can end its own helpers. After [`TERMINATION_TIMEOUT`] all of them are killed.
 
 use std::ffi::{CString, OsStr, OsString};
-use std::io;
+use std::fs::File;
+use std::io::{self, Read as _, Write as _};
+use std::os::fd::AsFd as _;
 use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
+use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -19,7 +22,7 @@ use nix::sys::prctl::{set_child_subreaper, set_pdeathsig};
 use nix::sys::signal::{SigSet, Signal, kill};
 use nix::sys::signalfd::SignalFd;
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
-use nix::unistd::{AccessFlags, Pid, access, alarm, getppid};
+use nix::unistd::{AccessFlags, Pid, access, alarm, dup2_stdin, getppid};
 use quorate_control::process::{children, with_descendants};
 use quorate_real::Child;
 
@@ -68,6 +71,9 @@ pub(crate) struct Options {
     /// Keep the program from the corosync of this machine
     #[arg(long)]
     pub(crate) confine: bool,
+    /// Write the exit status to standard input, a socket, and run the program again for each byte from there
+    #[arg(long)]
+    pub(crate) repeat: bool,
     /// The parent is outside of the PID namespace, and so has the id 0.
     #[arg(skip)]
     pub(crate) is_private: bool,
@@ -89,6 +95,7 @@ pub(crate) fn command_line(
     line.extend(options.node.map(|node| format!("--node={node}").into()));
     line.extend(options.follow.then(|| "--follow".into()));
     line.extend(options.confine.then(|| "--confine".into()));
+    line.extend(options.repeat.then(|| "--repeat".into()));
     for (name, value) in variables {
         let mut variable = OsString::from(format!("--env={name}="));
         variable.push(value);
@@ -113,13 +120,13 @@ pub(crate) fn launch(arguments: &Launch) -> Result<Exit, CommandError> {
     if arguments.options.confine {
         Confinement::default().apply();
     }
-    supervise(
-        &arguments.words,
-        &arguments.env,
-        Some(arguments.parent),
-        arguments.options.follow,
-    )
-    .map_err(|error| {
+    let (parent, follow) = (Some(arguments.parent), arguments.options.follow);
+    let run = || supervise(&arguments.words, &arguments.env, parent, follow);
+    let exit = match arguments.options.repeat {
+        true => repeat(run),
+        false => run(),
+    };
+    exit.map_err(|error| {
         let node = arguments.options.node.map(|node| format!("node {node}: "));
         let node = node.unwrap_or_default();
         let program = arguments.words[0].to_string_lossy();
@@ -129,6 +136,23 @@ pub(crate) fn launch(arguments: &Launch) -> Result<Exit, CommandError> {
         };
         CommandError::new(format_args!("{node}{program}: {error}"), exit)
     })
+}
+
+/// Runs a program until the socket that is standard input ends. That saves starting this process each time.
+fn repeat(run: impl Fn() -> io::Result<Exit>) -> io::Result<Exit> {
+    let mut socket = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
+    dup2_stdin(File::open("/dev/null")?)?;
+    loop {
+        let exit = run()?;
+        alarm::cancel();
+        let Exit::Program(status) = exit else {
+            return Ok(exit);
+        };
+        let sent = socket.write_all(&[status]);
+        if sent.and_then(|()| socket.read_exact(&mut [0])).is_err() {
+            return Ok(exit);
+        }
+    }
 }
 
 /// The signals that are forwarded to the program, SIGCHLD, and [`KILL`].

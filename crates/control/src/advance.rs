@@ -49,7 +49,8 @@ impl Driver<'_> {
     /// Whether time has reached the [pause](Self::pause_at), all programs are blocked, and nothing is pending: what the caller
     /// does now happens at the same point in every run. With [`Pace::Real`] only the time counts.
     pub fn is_paused(&mut self, programs: &[u32]) -> bool {
-        self.is_at_pause() && (self.clock.is_none() || self.is_quiet(programs, &[]))
+        self.is_at_pause()
+            && (self.is_stopped || self.clock.is_none() || self.is_quiet(programs, &[]))
     }
 
     fn is_at_pause(&self) -> bool {

@@ -308,7 +308,7 @@ impl<'a> Driver<'a> {
         &mut self,
         change: impl FnOnce(&mut Cluster, &mut Player<'a>) -> R,
     ) -> Result<R, DriverError> {
-        self.reported_settled = false;
+        (self.reported_settled, self.is_stopped) = (false, false);
         let result = self.apply(change)?;
         self.settling.changed(self.cluster().now());
         Ok(result)

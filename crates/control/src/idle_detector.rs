@@ -21,7 +21,7 @@ const COMPUTING_LIMIT: Duration = Duration::from_secs(1);
 
 /// CPU time after which a thread that corosync refuses is taken to retry without a pause; less if it has done so before.
 const SPINNING_LIMIT: Duration = Duration::from_millis(100);
-const SPINNING_AGAIN: Duration = Duration::from_millis(2);
+const SPINNING_AGAIN: Duration = Duration::from_millis(5);
 
 /// How long a wait may remain unregistered before it counts as a wait in real time. The preload library registers
 /// its own within [`FIRST_SLICE_LIMIT`].

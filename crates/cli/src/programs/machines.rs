@@ -43,6 +43,8 @@ pub(crate) struct Start<'a> {
     pub(crate) words: &'a [OsString],
     /// Its standard output and standard error, unless they are inherited.
     pub(crate) output: Option<[OwnedFd; 2]>,
+    /// The socket of `quorate launch --repeat`.
+    pub(crate) repeat: Option<OwnedFd>,
     pub(crate) role: Role,
     /// Tells it from the node's other processes, and from its own other starts.
     pub(crate) stream: [u64; 2],
@@ -126,11 +128,12 @@ impl Machines {
             node: Some(start.node.0).filter(|_| start.role == Role::Foreground),
             follow: start.role == Role::Service,
             confine: self.confines,
+            repeat: start.repeat.is_some(),
             is_private: self.is_private(start.node),
         };
         let mut command = launch::command(options, &variables, start.words);
         if start.role != Role::Foreground {
-            command.stdin(Stdio::null());
+            command.stdin(start.repeat.map_or_else(Stdio::null, Stdio::from));
         }
         if let Some([stdout, stderr]) = start.output {
             command.stdout(stdout).stderr(stderr);

@@ -289,6 +289,7 @@ impl<'a> Programs<'a> {
         let program = &mut self.all[at];
         let Spec { node, role, .. } = program.spec;
         let start = Start {
+            repeat: None,
             node,
             words: &program.spec.words,
             output: self.output.borrow_mut().add(at, &program.spec, driver)?,

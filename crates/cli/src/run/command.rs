@@ -1,7 +1,9 @@
 //! Runs a shell command that examines what programs have done: a `check` or a property.
 
 use std::fs::File;
-use std::io::{self, Read as _, Seek as _};
+use std::io::{self, ErrorKind, Read as _, Seek as _, Write as _};
+use std::os::fd::{AsFd as _, OwnedFd};
+use std::os::unix::net::UnixStream;
 use std::os::unix::process::ExitStatusExt as _;
 
 use nix::sys::memfd::{MFdFlags, memfd_create};
@@ -23,6 +25,9 @@ pub(super) struct RunningCommand {
     repetitions: u32,
     child: Child,
     output: File,
+    /// The socket of a `quorate launch` that can run the command again, and the exit status that it has sent.
+    socket: Option<UnixStream>,
+    status: Option<u8>,
 }
 
 impl RunningCommand {
@@ -33,11 +38,42 @@ impl RunningCommand {
         node: NodeId,
         command: &str,
     ) -> io::Result<Self> {
+        Self::launch(machines, driver, node, command, None)
+    }
+
+    /// As [`Self::start`], for a command that is to be [repeated](Self::repeat). The caller calls [`Self::receive`] whenever a
+    /// watched descriptor is readable.
+    pub(super) fn start_repeatable(
+        machines: &mut Machines,
+        driver: &Driver<'_>,
+        node: NodeId,
+        command: &str,
+    ) -> io::Result<Self> {
+        // Its namespaces end whenever it loses power.
+        if machines.is_private(node) {
+            return Self::start(machines, driver, node, command);
+        }
+        let (socket, other) = UnixStream::pair()?;
+        socket.set_nonblocking(true)?;
+        driver.watch_fd(socket.as_fd()).map_err(io::Error::other)?;
+        let mut running = Self::launch(machines, driver, node, command, Some(other.into()))?;
+        running.socket = Some(socket);
+        Ok(running)
+    }
+
+    fn launch(
+        machines: &mut Machines,
+        driver: &Driver<'_>,
+        node: NodeId,
+        command: &str,
+        repeat: Option<OwnedFd>,
+    ) -> io::Result<Self> {
         let output = File::from(memfd_create("output", MFdFlags::MFD_CLOEXEC)?);
         let start = Start {
             node,
             words: &["sh", "-c", command].map(Into::into),
             output: Some([output.try_clone()?.into(), output.try_clone()?.into()]),
+            repeat,
             role: Role::Check,
             stream: [u64::MAX, driver.cluster().now().as_micros() as u64],
         };
@@ -48,11 +84,33 @@ impl RunningCommand {
             repetitions: 0,
             child,
             output,
+            socket: None,
+            status: None,
         })
     }
 
-    pub(super) fn process(&self) -> u32 {
-        self.child.id()
+    /// Runs this command again after it has ended; `None` if it has to be started anew.
+    pub(super) fn repeat(mut self) -> Option<Self> {
+        self.status.take()?;
+        self.output.set_len(0).ok()?;
+        self.output.rewind().ok()?;
+        self.socket.as_ref()?.write_all(&[0]).ok()?;
+        Some(self)
+    }
+
+    /// Reads the exit status if it has been sent.
+    pub(super) fn receive(&mut self) {
+        let mut status = [0];
+        match self.socket.as_mut().map(|socket| socket.read(&mut status)) {
+            Some(Ok(1)) => self.status = Some(status[0]),
+            Some(Err(error)) if error.kind() == ErrorKind::WouldBlock => {}
+            _ => self.socket = None,
+        }
+    }
+
+    /// Its `quorate launch`, unless that only waits for a repetition.
+    pub(super) fn process(&self) -> Option<u32> {
+        self.status.is_none().then(|| self.child.id())
     }
 
     /// Its result, once it has ended.
@@ -61,6 +119,10 @@ impl RunningCommand {
         machines: &mut Machines,
         driver: &Driver<'_>,
     ) -> io::Result<Option<CommandResult>> {
+        self.receive();
+        if let Some(status) = self.status {
+            return self.result_with(status.into());
+        }
         let Some(status) = self.child.try_wait()? else {
             return Ok(None);
         };
@@ -72,13 +134,17 @@ impl RunningCommand {
             self.repetitions = repetitions;
             return Ok(None);
         }
+        self.result_with(code(status))
+    }
+
+    fn result_with(&mut self, status: i32) -> io::Result<Option<CommandResult>> {
         let mut output = Vec::new();
         self.output.rewind()?;
         (&self.output)
             .take(MAX_REPORTED as u64)
             .read_to_end(&mut output)?;
         Ok(Some(CommandResult {
-            status: code(status),
+            status,
             output: String::from_utf8_lossy(&output).into_owned(),
         }))
     }
@@ -86,6 +152,8 @@ impl RunningCommand {
 
 impl Drop for RunningCommand {
     fn drop(&mut self) {
+        // Ends one that waits for a repetition.
+        self.socket = None;
         launch::kill_program(&mut self.child);
     }
 }

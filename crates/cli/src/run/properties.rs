@@ -7,7 +7,7 @@
 //! membership change, when programs hand over their duties, and others ever more seldom while nothing changes. The moments
 //! count from the last step, so that most stay when `quorate search` removes other steps.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::time::Duration;
 
@@ -51,6 +51,8 @@ pub(super) struct Properties<'a> {
     unmet: &'a [Property],
     attempts: Option<Attempts>,
     running: Option<Running<'a>>,
+    /// Commands that have ended, which are repeated faster than they are started.
+    ended: BTreeMap<&'a str, RunningCommand>,
     has_failed: bool,
 }
 
@@ -113,6 +115,7 @@ impl<'a> Properties<'a> {
             unmet: &scenario.properties.eventually,
             attempts: None,
             running: None,
+            ended: BTreeMap::new(),
             has_failed: false,
         }
     }
@@ -122,9 +125,15 @@ impl<'a> Properties<'a> {
     }
 
     pub(super) fn process(&self) -> Option<u32> {
-        self.running
-            .as_ref()
-            .map(|running| running.command.process())
+        self.running.as_ref()?.command.process()
+    }
+
+    /// Reads what has made a watched descriptor readable.
+    pub(super) fn collect(&mut self) {
+        let running = self.running.iter_mut().map(|running| &mut running.command);
+        running
+            .chain(self.ended.values_mut())
+            .for_each(RunningCommand::receive);
     }
 
     /// Whether a command runs, or waits for its turn.
@@ -214,7 +223,12 @@ impl<'a> Properties<'a> {
                 self.running = Some(running);
                 return Ok(());
             }
+            let has_ended = result.is_some();
             self.judge(driver, &running, result);
+            if has_ended {
+                self.ended
+                    .insert(&running.property.command, running.command);
+            }
             return Ok(());
         }
         if self.due.is_empty() && self.moments.next.is_some_and(|next| next <= now) {
@@ -228,7 +242,11 @@ impl<'a> Properties<'a> {
                 .is_some_and(|attempts| attempts.next <= now)
         });
         if let Some(property) = self.due.pop_front().or(attempt) {
-            let command = RunningCommand::start(machines, driver, self.node, &property.command)?;
+            let text = property.command.as_str();
+            let command = match self.ended.remove(text).and_then(RunningCommand::repeat) {
+                Some(command) => command,
+                None => RunningCommand::start_repeatable(machines, driver, self.node, text)?,
+            };
             self.running = Some(Running {
                 property,
                 is_invariant,

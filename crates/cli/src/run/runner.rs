@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 use nix::sys::signalfd::SignalFd;
-use quorate_control::{ClusterServer, IDLE_POLL};
+use quorate_control::{ClusterServer, IDLE_POLL, Pace};
 use quorate_scenario::{Check, Operation, Report};
 use quorate_sim::scenario::Due;
 
@@ -21,6 +21,10 @@ use crate::{output, signals};
 
 /// How long a busy program may delay SIGTERM for the next one, unless the schedule is seeded.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// How long a property's command is left alone, unless it calls corosync, sleeps or ends. Examining it costs as much as
+/// running it.
+const COMMAND_TIME: Duration = Duration::from_millis(20);
 
 /// The progress of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -204,11 +208,16 @@ impl<'a> Runner<'a> {
         if self.is_due() {
             let running = self.running();
             let driver = &mut self.server.driver;
+            timeout = soon(timeout);
             if driver.is_paused(&running) && !self.programs.wake_next(driver)? {
                 self.properties.act(&mut self.programs.machines, driver)?;
-                timeout = Some(Duration::ZERO);
+                let is_awaited = self.properties.process().is_some() && driver.pace() == Pace::Idle;
+                timeout = Some(if is_awaited {
+                    COMMAND_TIME
+                } else {
+                    Duration::ZERO
+                });
             }
-            timeout = soon(timeout);
         } else if self.server.driver.player().due() == Due::Finished && !self.properties.is_busy() {
             timeout = self.conclude(timeout)?;
         } else if self.programs.have_ended()
@@ -355,7 +364,7 @@ impl<'a> Runner<'a> {
 
     /// The processes that must be idle before virtual time advances.
     fn running(&self) -> Vec<u32> {
-        let command = self.command.iter().map(RunningCommand::process);
+        let command = self.command.iter().filter_map(RunningCommand::process);
         let commands = command.chain(self.properties.process());
         self.programs.running().chain(commands).collect()
     }
@@ -406,6 +415,7 @@ impl<'a> Runner<'a> {
         if !std::mem::take(&mut self.is_readable) {
             return Ok(());
         }
+        self.properties.collect();
         while let Some(info) = self.signals.read_signal()? {
             let signal = Signal::try_from(info.ssi_signo as i32).ok();
             let Some(signal) = signal.filter(|signal| *signal != Signal::SIGCHLD) else {
