@@ -4,7 +4,7 @@ use std::ffi::c_void;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use libc::{c_int, pollfd, sigset_t};
-use quorate_clock::{Request, RequestKind, SLICE_NS, SOCKET};
+use quorate_clock::{NEVER, Request, RequestKind, SLICE_NS, SOCKET};
 
 use crate::cleanup::{with_cleanup, without_cancellation};
 use crate::clock::{Clock, Epoch, nanoseconds, nanoseconds_at, real_now, timespec_of};
@@ -158,6 +158,9 @@ pub(crate) fn wait_readable(
     deadline: u64,
     mask: *const sigset_t,
 ) -> c_int {
+    if deadline == NEVER {
+        return whole_batch(clock, || poll_real(&mut readable(fd), 1, None, mask));
+    }
     let wait = |registration: Registration| {
         let fds = &mut [readable(fd), readable(registration.fd())];
         let ready = whole_batch(clock, || poll_real(fds.as_mut_ptr(), fds.len(), None, mask));

@@ -4,7 +4,7 @@
 //! program sees neither the additional entry nor, after a signal, a change.
 
 use libc::{c_int, nfds_t, pollfd, sigset_t, size_t, timespec};
-use quorate_clock::RequestKind;
+use quorate_clock::{NEVER, RequestKind};
 
 use crate::clock::{Clock, timespec_of};
 use crate::deadline::{Registration, poll_real, readable, register, whole_batch};
@@ -26,6 +26,9 @@ pub(crate) unsafe fn poll_for(
     timeout: u64,
     mask: *const sigset_t,
 ) -> c_int {
+    if timeout == NEVER {
+        return whole_batch(clock, || poll_real(fds, count, None, mask));
+    }
     let at_once = timespec_of(0);
     let ready = poll_real(fds, count, Some(at_once), mask);
     if ready != 0 || timeout == 0 {
