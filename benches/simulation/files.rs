@@ -129,7 +129,7 @@ fn scenario(steps: u64) -> String {
 }
 
 /// Milliseconds of CPU time of all children that have ended.
-fn children_time() -> f64 {
+pub(crate) fn children_time() -> f64 {
     let usage = getrusage(UsageWho::RUSAGE_CHILDREN).expect("getrusage succeeds");
     (usage.user_time() + usage.system_time()).num_microseconds() as f64 / 1e3
 }

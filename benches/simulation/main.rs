@@ -6,6 +6,7 @@ mod clients;
 mod cpg;
 mod files;
 mod growth;
+mod search;
 mod startup;
 mod virtual_time;
 mod vqsim;
@@ -49,6 +50,9 @@ fn main() {
     if arguments.iter().any(|argument| argument == files::MODE) {
         return println!("{}", files::measure());
     }
+    if arguments.iter().any(|argument| argument == search::MODE) {
+        return println!("{}", search::measure());
+    }
     if let Err(why) = needs.check() {
         eprintln!("nothing was measured: {why}");
         std::process::exit(1);
@@ -65,6 +69,8 @@ fn main() {
     text.push_str(&table(&rows));
     text.push_str("\n### A minute of virtual time\n\n");
     text.push_str(&virtual_time::measure());
+    text.push_str("\n### Histories of a search\n\n");
+    text.push_str(&search::measure());
     text.push_str("\n### CPG messages\n\n");
     let (cpg_table, cpg_rows) = cpg::measure();
     text.push_str(&cpg_table);
