@@ -10,28 +10,39 @@
 #![forbid(unsafe_code)]
 
 mod accounts;
+mod addresses;
 mod advice;
 mod derive;
+mod device;
 mod error;
 mod escape;
+mod finding;
 pub mod input;
 mod keys;
+mod known_keys;
 mod logging;
 mod machine;
 mod parser;
 mod problem;
+mod review;
 mod source_span;
 mod start;
 mod timeouts;
 mod totem;
 mod typing;
+mod unused_keys;
+mod versions;
 
-pub use advice::Advice;
+pub use addresses::Addresses;
+pub use advice::closest_to_half;
 pub use derive::{NodeConfig, quorum_config};
+pub use device::{Device, is_on};
 pub use error::ConfigError;
 pub use escape::{escape, escape_xml};
+pub use finding::Advice;
 pub use keys::{Keys, RELOADED, Value, is_read_only};
 pub use machine::Machine;
+pub use review::Review;
 pub use source_span::SourceSpan;
 pub use timeouts::Timing;
 pub use totem::Transport;

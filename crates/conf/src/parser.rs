@@ -28,9 +28,30 @@ pub(super) struct Parsed {
     pub(super) errors: Vec<ConfigError>,
     /// The place of each key and section.
     places: BTreeMap<String, Place>,
+    /// Every line with a key, in the order of the file.
+    pub(super) entries: Vec<Entry>,
+}
+
+/// A line with a key.
+#[derive(Clone, Debug)]
+pub(super) struct Entry {
+    /// The sections around it and its name: `nodelist.node.name`.
+    pub(super) path: String,
+    /// Tells sections of the same name apart: the position of a node, the line of another section that can be repeated, or 0.
+    pub(super) instance: usize,
+    /// From 1.
+    pub(super) line: usize,
+    pub(super) value: String,
 }
 
 impl Parsed {
+    /// The line of a key or section, from 1.
+    pub(super) fn line_of(&self, key: &str) -> Option<usize> {
+        let entry = || self.entries.iter().find(|entry| entry.path == key);
+        let place = self.places.get(key).map(|(line, _)| line + 1);
+        place.or_else(|| Some(entry()?.line))
+    }
+
     /// The place of a key; of the section around it if it is missing.
     pub(super) fn place_of(&self, file: &str, text: &[u8], key: &str) -> SourceSpan {
         let mut name = key;
@@ -270,6 +291,20 @@ impl Parser<'_> {
             Some(open) => (open.section, &open.path[..]),
             None => (Section::Plain, ""),
         };
+        let instance = match (section, self.open.last()) {
+            (Section::Node, _) => self.node_position,
+            (Section::Interface | Section::Logger | Section::LoggingDaemon, Some(open)) => {
+                open.place.0
+            }
+            (Section::Member | Section::Uidgid, _) => place.0,
+            _ => 0,
+        };
+        self.parsed.entries.push(Entry {
+            path: path.clone(),
+            instance,
+            line: place.0 + 1,
+            value: String::from_utf8_lossy(text).into_owned(),
+        });
         let value = || Value::text(text);
         match section {
             Section::Node => {

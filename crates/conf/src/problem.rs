@@ -161,6 +161,8 @@ problems! {
         "no multicast address; set totem.cluster_name or totem.interface.mcastaddr";
     NoPort: "No multicast port specified for interface {0}",
         "totem.interface.mcastport: 0 is not a port; remove the key or expected 1 to 65535";
+    LinkNotLocal: "No multicast port specified for interface {0}",
+        "link {0}: missing on {1}; add ring{0}_addr there, or remove the link";
     TtlWithoutMulticast: "Can only set ttl on multicast transport types for interface {0}",
         "totem.interface.ttl: only for the transport udp; remove the key";
     PriorityWithoutKnet: "Can only set link priority on knet transport type for interface {0}",
@@ -201,7 +203,7 @@ problems! {
     NodeWithoutName: "for a multi-link configuration, all nodes must have a 'name' attribute",
         "name: missing; with several links every node requires one";
     LinksDiffer: "Not all nodes have the same number of links",
-        "link {0}: not on every node; add the missing ring{0}_addr or remove the others";
+        "link {0}: missing on {1}; add ring{0}_addr there, or remove the link";
     FamiliesDiffer: "Nodes for link {0} have different IP families (compared {1} with {2})",
         "{1} and {2} are of different IP versions; a link uses one of them";
     DuplicateId: "Nodeid {0} appears twice in corosync.conf",

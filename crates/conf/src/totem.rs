@@ -248,7 +248,7 @@ impl Totem {
     }
 
     /// Whether messages are encrypted, and whether they are authenticated.
-    fn crypto(keys: &Keys) -> (bool, bool) {
+    pub(super) fn crypto(keys: &Keys) -> (bool, bool) {
         let default = text(keys, "totem.secauth").as_deref() == Some("on");
         let is_on = |key| text(keys, key).map_or(default, |value| value != "none");
         (is_on("totem.crypto_cipher"), is_on("totem.crypto_hash"))
@@ -566,7 +566,7 @@ impl Totem {
         }
     }
 
-    fn check_interfaces(&mut self, _: &mut Keys, _: &Machine) -> Result<(), Failure> {
+    fn check_interfaces(&mut self, keys: &mut Keys, _: &Machine) -> Result<(), Failure> {
         let udp = self.transport == Transport::Udp;
         let all_known = self.has_all_members();
         let mut failures = Vec::new();
@@ -602,8 +602,16 @@ impl Totem {
                 ),
             ];
             for (fails, problem, name) in checks {
-                if fails {
-                    let key = format!("totem.interface.{number}.{name}");
+                let key = format!("totem.interface.{number}.{name}");
+                // Only the links of the local node have a default port.
+                if fails && problem == Problem::NoPort && keys.get(&key).is_none() {
+                    let lacking = nodes_without_link(keys, number);
+                    failures.push(failure(
+                        Problem::LinkNotLocal,
+                        "nodelist",
+                        [&number, &lacking],
+                    ));
+                } else if fails {
                     failures.push(failure(problem, &key, [&number]));
                 }
             }
@@ -665,8 +673,15 @@ impl Totem {
                 }
             }
             let mut links = self.configured().filter(|_| self.has_all_members());
-            if let Some((number, _)) = links.find(|(_, link)| link.members.len() != members) {
-                failures.push(failure(Problem::LinksDiffer, "nodelist", [&number]));
+            if links.any(|(_, link)| link.members.len() != members) {
+                let shortest = self.configured().min_by_key(|(_, link)| link.members.len());
+                let number = shortest.map_or(0, |(number, _)| number);
+                let lacking = nodes_without_link(keys, number);
+                failures.push(failure(
+                    Problem::LinksDiffer,
+                    "nodelist",
+                    [&number, &lacking],
+                ));
             }
         }
         for (number, link) in self.configured() {
@@ -732,6 +747,19 @@ impl Totem {
         }
         Ok(())
     }
+}
+
+/// The names of the nodes that have no address on a link.
+fn nodes_without_link(keys: &Keys, link: usize) -> String {
+    let value = |position, name: &str| keys.get(&node_key(position, name));
+    let mut positions = keys.node_positions();
+    positions.retain(|&position| value(position, &format!("ring{link}_addr")).is_none());
+    let name = |position| {
+        let mut keys = ["name", "ring0_addr", "nodeid"].into_iter();
+        let name = keys.find_map(|key| value(position, key));
+        name.map_or("a node without a name".to_owned(), ToString::to_string)
+    };
+    Vec::from_iter(positions.into_iter().map(name)).join(", ")
 }
 
 /// corosync reads the node list only if its first node has a name or an address.

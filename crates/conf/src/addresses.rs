@@ -1,0 +1,142 @@
+//! Addresses and names that corosync accepts, and with which a node or a link does not work.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use quorate_engine::NodeId;
+
+use super::ClusterConfig;
+use super::derive::NodeConfig;
+use super::finding::Advice;
+
+/// What the addresses of a node list do to its cluster.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Addresses {
+    /// The nodes that do not start. Of two with one address or name, this is the later one.
+    pub absent: Vec<NodeId>,
+    /// The links of nodes that reach no other machine.
+    pub dead_links: Vec<(NodeId, u8)>,
+    pub(super) advice: Vec<Advice>,
+}
+
+/// Whether no other machine reaches this address.
+pub(super) fn is_local(address: IpAddr) -> bool {
+    address.is_loopback() || address.is_unspecified()
+}
+
+fn key_of(node: &NodeConfig, name: &str) -> String {
+    format!("nodelist.node.{}.{name}", node.position)
+}
+
+impl ClusterConfig {
+    /// Examines the addresses and names of the nodes.
+    #[must_use]
+    pub fn addresses(&self) -> Addresses {
+        let mut found = Addresses::default();
+        let (mut names, mut owners) = (BTreeMap::new(), BTreeMap::new());
+        for node in &self.nodes {
+            let before = found.advice.len();
+            if let Some(name) = self.keys.str(&key_of(node, "name")) {
+                let first: NodeId = *names.entry(name.to_lowercase()).or_insert(node.id);
+                if first != node.id {
+                    let reason = format!(
+                        "nodes {first} and {} are both named {name}, and corosync finds its node by \
+                         the name: one of them does not join, here node {0}",
+                        node.id
+                    );
+                    let change = "give every node the name of its machine";
+                    found.add(&key_of(node, "name"), reason, change);
+                }
+            }
+            for (link, address) in node.links().filter(|(_, address)| !is_local(*address)) {
+                let first: &NodeConfig = owners.entry(address).or_insert(node);
+                if first.id != node.id {
+                    let reason = format!(
+                        "{} and {} both have the address {address}: one of them does not start, \
+                         here {1}",
+                        first.name, node.name
+                    );
+                    let key = key_of(node, &format!("ring{link}_addr"));
+                    found.add(&key, reason, "give every node its own address");
+                }
+            }
+            if node.links().next().is_none() {
+                let reason = format!("{} has no address, and does not start", node.name);
+                found.add(&key_of(node, "ring0_addr"), reason, "add it");
+            }
+            if found.advice.len() > before {
+                found.absent.push(node.id);
+            }
+        }
+        if self.nodes.len() > 1 {
+            self.nodes
+                .iter()
+                .for_each(|node| found.examine_links(self, node));
+            found.examine_missing_links(self);
+        }
+        found
+    }
+}
+
+impl Addresses {
+    fn add(&mut self, key: &str, reason: String, change: &str) {
+        self.advice.push(Advice::new(key, reason, change));
+    }
+
+    fn examine_links(&mut self, config: &ClusterConfig, node: &NodeConfig) {
+        for (link, address) in node.links() {
+            let key = key_of(node, &format!("ring{link}_addr"));
+            let same = |(other, its): &(usize, IpAddr)| *other < link && *its == address;
+            if is_local(address) {
+                let what = match config.keys.str(&key) {
+                    Some(name) if name.parse() != Ok(address) => format!("{name} resolves to"),
+                    _ => "it is".to_owned(),
+                };
+                let reason = format!(
+                    "{what} the loopback address {address}, so {} reaches no other machine on \
+                     link {link}",
+                    node.name
+                );
+                self.add(
+                    &key,
+                    reason,
+                    "write the node's address in the cluster's network",
+                );
+                self.dead_links.push((node.id, link as u8));
+            } else if let Some((other, _)) = node.links().find(same) {
+                let reason = format!(
+                    "{} has the same address on links {other} and {link}, so both fail together",
+                    node.name
+                );
+                self.add(&key, reason, "give each link a network of its own");
+            }
+        }
+    }
+
+    /// corosync only compares the numbers of nodes on the links.
+    fn examine_missing_links(&mut self, config: &ClusterConfig) {
+        let starts = |node: &&NodeConfig| !self.absent.contains(&node.id);
+        let nodes = Vec::from_iter(config.nodes.iter().filter(starts));
+        for link in 0..nodes.first().map_or(0, |node| node.addresses.len()) {
+            let lacking = nodes.iter().filter(|node| node.addresses[link].is_none());
+            let names = Vec::from_iter(lacking.clone().map(|node| &node.name[..]));
+            if (1..nodes.len()).contains(&names.len()) {
+                // Without an interface section, the link has no port on a node that lacks it.
+                let has_section = config
+                    .keys
+                    .below(&format!("totem.interface.{link}."))
+                    .next()
+                    .is_some();
+                let effect = match has_section {
+                    true => "nodes without a common link do not reach each other",
+                    false => "corosync does not start there",
+                };
+                self.absent
+                    .extend(lacking.filter(|_| !has_section).map(|node| node.id));
+                let reason = format!("missing on {}: {effect}", names.join(", "));
+                let key = format!("nodelist.node.ring{link}_addr");
+                self.add(&key, reason, "give all nodes the same links");
+            }
+        }
+    }
+}

@@ -1,0 +1,353 @@
+//! The quorum device: what corosync-qdevice 3.0 refuses at its start, where its server is, and advice on it.
+
+use std::net::IpAddr;
+
+use quorate_engine::{DeviceConfig, NodeId};
+
+use super::ClusterConfig;
+use super::addresses::is_local;
+use super::derive::{NodeConfig, quorum_config};
+use super::finding::Advice;
+use super::machine::IpVersion;
+use super::typing::strtoll;
+
+/// A quorum device that runs.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Device {
+    /// The node on which its server runs; `None` for another machine.
+    pub server: Option<NodeId>,
+    /// The link in whose network that node has the server's address.
+    pub server_link: Option<u8>,
+    /// Whether commands on the nodes take part in the server's decision.
+    pub has_heuristics: bool,
+}
+
+const HOST: &str = "quorum.device.net.host";
+const ALGORITHM: &str = "quorum.device.net.algorithm";
+const VOTES: &str = "quorum.device.votes";
+const MODE: &str = "quorum.device.heuristics.mode";
+/// With more commands, corosync-qdevice disables heuristics.
+const COMMANDS_MAX: usize = 32;
+
+/// Keys of `quorum.device` with numbers, and their ranges.
+const RANGES: [(&str, i64, i64); 5] = [
+    ("heuristics.timeout", 1000, 120_000),
+    ("heuristics.sync_timeout", 1000, 120_000),
+    ("heuristics.interval", 1000, 3_600_000),
+    ("net.port", 1, 65535),
+    ("net.connect_timeout", 1000, 120_000),
+];
+
+/// Keys that are on or off, and their third value.
+const SWITCHES: [(&str, Option<&str>); 3] = [
+    ("heuristics.mode", Some("sync")),
+    ("net.tls", Some("required")),
+    ("net.keep_active_partition_tie_breaker", None),
+];
+
+/// A switch as corosync-qdevice reads it.
+#[must_use]
+pub fn is_on(text: &str) -> Option<bool> {
+    match &text.to_lowercase()[..] {
+        "on" | "yes" | "1" => Some(true),
+        "off" | "no" | "0" => Some(false),
+        _ => None,
+    }
+}
+
+impl ClusterConfig {
+    fn device_config(&self) -> Option<DeviceConfig> {
+        let device = quorum_config(&self.keys).device;
+        device.filter(|device| !device.model.is_empty())
+    }
+
+    fn text(&self, key: &str) -> Option<String> {
+        self.keys.get(key).map(ToString::to_string)
+    }
+
+    /// Whether every node has one vote.
+    pub(super) fn has_single_votes(&self) -> bool {
+        self.nodes.iter().all(|node| self.votes(node) == 1)
+    }
+
+    /// The votes of a node.
+    #[must_use]
+    pub fn votes(&self, node: &NodeConfig) -> u32 {
+        let key = format!("nodelist.node.{}.quorum_votes", node.position);
+        self.keys.u32(&key).unwrap_or(1)
+    }
+
+    /// The reasons why corosync-qdevice exits at its start; none without a device.
+    #[must_use]
+    pub fn device_refusals(&self) -> Vec<Advice> {
+        let Some(device) = self.device_config() else {
+            return Vec::new();
+        };
+        let mut found = Vec::new();
+        if device.model != "net" {
+            let (key, reason) = ("quorum.device.model", "its only model is net");
+            found.push(Advice::new(key, reason, "set it to net").sets(key, "net"));
+        }
+        self.refuse_values(&mut found);
+        if self.text(HOST).is_none_or(|host| host.is_empty()) {
+            let change = "set it to the host of corosync-qnetd";
+            found.push(Advice::new(HOST, "it requires this key", change));
+        }
+        if self.keys.get("totem.cluster_name").is_none() {
+            let change = "set it to a name that no other cluster of the server has";
+            found.push(Advice::new(
+                "totem.cluster_name",
+                "it requires this key",
+                change,
+            ));
+        }
+        match self.text(ALGORITHM).as_deref() {
+            None | Some("ffsplit") => {
+                if device.votes != Some(1) {
+                    let reason = "ffsplit requires one vote of the device";
+                    found.push(Advice::new(VOTES, reason, "set it to 1").sets(VOTES, 1));
+                }
+                if !self.has_single_votes() {
+                    let reason = "ffsplit requires one vote of every node";
+                    found.push(Advice::removal(
+                        "nodelist.node.quorum_votes",
+                        reason,
+                        "remove it",
+                    ));
+                }
+            }
+            Some("lms") => {}
+            Some("2nodelms") if self.nodes.len() == 2 => {}
+            Some(other) => {
+                let reason = format!("'{other}' is not an algorithm for this cluster");
+                found.push(use_ffsplit(reason));
+            }
+        }
+        for advice in &mut found {
+            advice.reason = format!("corosync-qdevice does not start: {}", advice.reason);
+        }
+        found
+    }
+
+    fn refuse_values(&self, found: &mut Vec<Advice>) {
+        let mut examine = |name: &str, expected: String, is_valid: &dyn Fn(&str) -> bool| {
+            let key = format!("quorum.device.{name}");
+            if let Some(text) = self.text(&key).filter(|text| !is_valid(text)) {
+                let reason = format!("expected {expected}, found '{text}'");
+                found.push(Advice::removal(&key, reason, "correct or remove it"));
+            }
+        };
+        let is_in = |text: &str, min, max| {
+            strtoll(text.as_bytes()).is_some_and(|number| (min..=max).contains(&number))
+        };
+        for (name, min, max) in RANGES {
+            examine(name, format!("{min} to {max}"), &|text| {
+                is_in(text, min, max)
+            });
+        }
+        for (name, third) in SWITCHES {
+            let expected =
+                third.map_or("on or off".to_owned(), |word| format!("on, off or {word}"));
+            examine(name, expected, &|text| {
+                is_on(text).is_some() || third.is_some_and(|word| word.eq_ignore_ascii_case(text))
+            });
+        }
+        examine("net.force_ip_version", "0, 4 or 6".to_owned(), &|text| {
+            matches!(strtoll(text.as_bytes()), Some(0 | 4 | 6))
+        });
+        examine(
+            "net.tie_breaker",
+            "lowest, highest or a node id".to_owned(),
+            &|text| matches!(text, "lowest" | "highest") || is_in(text, 1, u32::MAX.into()),
+        );
+    }
+
+    /// An address with which the devices start, and never reach one server.
+    fn unreachable_server(&self) -> Option<Advice> {
+        let host = self.text(HOST)?;
+        let address = self.machine.listed(&host);
+        if host == "localhost" || address.is_some_and(is_local) {
+            let reason = format!("{host} is a loopback address: the nodes reach no common server");
+            return Some(Advice::new(
+                HOST,
+                reason,
+                "write the server's address in the network",
+            ));
+        }
+        if host.contains([' ', '\t', '#', '"', ',']) || host.parse::<std::net::SocketAddr>().is_ok()
+        {
+            let reason =
+                format!("'{host}' is not a host name or address: no device finds the server");
+            return Some(Advice::new(HOST, reason, "write nothing else in the line"));
+        }
+        let key = "quorum.device.net.force_ip_version";
+        let other = if host.parse::<IpAddr>().ok()?.is_ipv4() {
+            6
+        } else {
+            4
+        };
+        let reason = format!("{host} is not an IPv{other} address: no device finds the server");
+        (strtoll(self.text(key)?.as_bytes()) == Some(other))
+            .then(|| Advice::removal(key, reason, "remove it"))
+    }
+
+    /// The quorum device; `None` if there is none, or if it does not run.
+    #[must_use]
+    pub fn device(&self) -> Option<Device> {
+        self.device_config()
+            .filter(|_| self.device_refusals().is_empty() && self.unreachable_server().is_none())?;
+        let host = self.text(HOST)?.to_lowercase();
+        let versions = [IpVersion::PreferV4, IpVersion::PreferV6];
+        let addresses = versions.map(|version| self.machine.resolve(&host, version));
+        let link_of = |node: &NodeConfig| {
+            let mut links = node.links();
+            let (link, _) = links.find(|(_, address)| addresses.contains(&Some(*address)))?;
+            Some(link as u8)
+        };
+        // A name with its domain and one without are the same machine.
+        let is_named = |node: &NodeConfig| {
+            let name = node.name.to_lowercase();
+            let extends = |long: &str, short: &str| {
+                !short.contains('.') && long.split('.').next() == Some(short)
+            };
+            name == host
+                || host.parse::<IpAddr>().is_err()
+                    && (extends(&name, &host) || extends(&host, &name))
+        };
+        let mut nodes = self.nodes.iter();
+        let server = nodes.find(|node| link_of(node).is_some() || is_named(node));
+        Some(Device {
+            server: server.map(|node| node.id),
+            server_link: server.and_then(link_of),
+            has_heuristics: self.wants_heuristics()
+                && (1..=COMMANDS_MAX).contains(&self.commands()),
+        })
+    }
+
+    fn wants_heuristics(&self) -> bool {
+        self.text(MODE)
+            .is_some_and(|mode| is_on(&mode) != Some(false))
+    }
+
+    fn commands(&self) -> usize {
+        let commands = self.keys.below("quorum.device.heuristics.exec_");
+        commands
+            .filter(|(name, _)| !name.is_empty() && !name.contains('.'))
+            .count()
+    }
+
+    pub(super) fn advise_on_device(&self, advice: &mut Vec<Advice>) {
+        let Some(device) = self.device_config() else {
+            return;
+        };
+        advice.extend(self.device_refusals());
+        advice.extend(self.unreachable_server());
+        let server = self.device().and_then(|device| self.node(device.server?));
+        if let Some(NodeConfig { name, .. }) = server {
+            let reason =
+                format!("the server runs on {name}, whose loss takes the device's votes with it");
+            advice.push(Advice::new(
+                HOST,
+                reason,
+                "run corosync-qnetd on a machine outside of the cluster",
+            ));
+        }
+        let timing = self.timing();
+        let detected = (timing.token + timing.consensus).as_millis();
+        // corosync-qnetd gives a silent node up after 1.5 intervals of 80 % of the timeout.
+        let given_up = u128::from(device.timeout) * 6 / 5;
+        if detected + u128::from(device.sync_timeout) < given_up {
+            let (key, least) = ("quorum.device.sync_timeout", given_up - detected);
+            let reason = "too short: when a node loses power, the others stop waiting for the device \
+                          before corosync-qnetd notices, lose quorum, and may be fenced as well";
+            advice.push(
+                Advice::new(key, reason, format!("set it to at least {least}")).sets(key, least),
+            );
+        }
+        if self
+            .keys
+            .u8("quorum.wait_for_all")
+            .is_some_and(|on| on != 0)
+        {
+            advice.push(Advice::removal(
+                "quorum.wait_for_all",
+                "with a quorum device, a short loss of the device while a node is down stops the \
+                 others until every node is back",
+                "remove it",
+            ));
+        }
+        let key = "quorum.device.net.tie_breaker";
+        let id = self
+            .text(key)
+            .and_then(|text| text.parse().ok())
+            .filter(|id| *id != 0);
+        if let Some(id) = id.filter(|id| self.node(NodeId(*id)).is_none()) {
+            let reason = format!(
+                "no node has the id {id}, so a tie is decided by chance or for neither side"
+            );
+            advice.push(Advice::removal(key, reason, "correct or remove it"));
+        }
+        advice.extend(self.advise_on_algorithm(&device));
+        advice.extend(self.advise_on_heuristics());
+    }
+
+    fn advise_on_algorithm(&self, device: &DeviceConfig) -> Option<Advice> {
+        let nodes = self.nodes.len();
+        match self.text(ALGORITHM).as_deref() {
+            None | Some("ffsplit") if nodes % 2 == 1 && self.has_single_votes() => {
+                let reason = "ffsplit only helps an even number of nodes; here its vote raises quorum, \
+                              and without the device fewer failures are survived";
+                let change = "remove quorum.device: an odd number of nodes has no tie";
+                Some(Advice::new(ALGORITHM, reason, change).removes("quorum.device"))
+            }
+            Some("lms") if device.votes.is_some_and(|votes| votes as usize + 1 < nodes) => {
+                let reason =
+                    "too low for lms: the last node is not quorate with the device's votes";
+                let votes = nodes - 1;
+                let change = format!("set it to {votes}, one less than the number of nodes");
+                self.has_single_votes()
+                    .then(|| Advice::new(VOTES, reason, change).sets(VOTES, votes))
+            }
+            Some("2nodelms") if nodes == 2 => Some(use_ffsplit("not an algorithm for production")),
+            _ => None,
+        }
+    }
+
+    fn advise_on_heuristics(&self) -> Option<Advice> {
+        match (self.keys.get(MODE), self.commands()) {
+            (None, 1..) => {
+                let reason = "missing, so the commands of the heuristics never run";
+                Some(Advice::new(MODE, reason, "set it to on").sets(MODE, "on"))
+            }
+            (_, commands) if self.wants_heuristics() && !(1..=COMMANDS_MAX).contains(&commands) => {
+                let reason = format!(
+                    "no effect with {commands} commands; expected 1 to {COMMANDS_MAX} keys exec_NAME"
+                );
+                Some(Advice::new(MODE, reason, "correct them, or set it to off").sets(MODE, "off"))
+            }
+            _ => None,
+        }
+    }
+
+    /// The price of lms, which an administrator may have chosen to pay.
+    pub(super) fn note_on_lms(&self) -> Option<Advice> {
+        let (nodes, votes) = (self.nodes.len(), self.device_config()?.votes);
+        let is_lms = self.text(ALGORITHM).as_deref() == Some("lms") && self.has_single_votes();
+        let has_all_votes = votes.is_none_or(|votes| votes as usize + 1 >= nodes);
+        (is_lms && has_all_votes && nodes > 2).then(|| {
+            Advice::new(
+                ALGORITHM,
+                "lms keeps the last node running, but while its server is down the cluster \
+                 survives the loss of no node",
+                "keep it only if the server is as reliable as the nodes",
+            )
+        })
+    }
+}
+
+fn use_ffsplit(reason: impl Into<String>) -> Advice {
+    let change = "set it to ffsplit, with quorum.device.votes: 1";
+    Advice::new(ALGORITHM, reason, change)
+        .sets(ALGORITHM, "ffsplit")
+        .sets(VOTES, 1)
+}

@@ -1,0 +1,111 @@
+//! Everything that can be said about a file without simulating its cluster.
+
+use super::ClusterConfig;
+use super::error::ConfigError;
+use super::finding::Advice;
+use super::machine::Machine;
+use super::parser::{self, Parsed};
+use super::{unused_keys, versions};
+
+/// The errors, advice and notes of a corosync.conf.
+#[derive(Clone, Debug)]
+pub struct Review {
+    /// Why corosync 3.1.7 does not start with the file.
+    pub errors: Vec<ConfigError>,
+    /// Whether the file is written for corosync 2.
+    pub is_for_corosync_2: bool,
+    /// The cluster of the file, or of `upgraded`.
+    pub config: Option<ClusterConfig>,
+    /// For a file that only corosync 2 runs: one for corosync 3 with the same nodes, quorum and timeouts.
+    pub upgraded: Option<String>,
+    /// Dangerous settings.
+    pub advice: Vec<Advice>,
+    /// What changes nothing about quorum or timing.
+    pub notes: Vec<Advice>,
+    parsed: Parsed,
+}
+
+impl Review {
+    /// Reviews a file; `file` is its name in errors.
+    #[must_use]
+    pub fn of(machine: &Machine, file: &str, text: &[u8]) -> Self {
+        let (config, mut errors) = match ClusterConfig::parse_on(machine, file, text) {
+            Ok(config) => (Some(config), Vec::new()),
+            Err(mut first) => {
+                let others = std::mem::take(&mut first.others);
+                (None, [vec![first], others].concat())
+            }
+        };
+        let parsed = parser::parse(machine, file, text).unwrap_or_default();
+        let is_for_corosync_2 = versions::is_for_corosync_2(&parsed, &errors);
+        let mut upgraded = None;
+        if is_for_corosync_2 && config.is_none() {
+            errors.iter_mut().for_each(versions::reword);
+            upgraded = Some(versions::upgraded(&parsed, machine));
+        }
+        let config =
+            config.or_else(|| ClusterConfig::parse_on(machine, file, upgraded.as_ref()?).ok());
+        let mut review = Review {
+            errors,
+            is_for_corosync_2,
+            config,
+            upgraded,
+            advice: Vec::new(),
+            notes: Vec::new(),
+            parsed,
+        };
+        review.examine();
+        review
+    }
+
+    fn examine(&mut self) {
+        for (advice, matters) in unused_keys::find(&self.parsed) {
+            match matters {
+                true => self.advise(advice),
+                false => self.note(advice),
+            }
+        }
+        let Some(config) = self.config.clone() else {
+            return;
+        };
+        config
+            .advice()
+            .into_iter()
+            .for_each(|advice| self.advise(advice));
+        let notes = versions::notes(&self.parsed.keys, &self.parsed.entries);
+        for note in config.note_on_lms().into_iter().chain(notes) {
+            self.note(note);
+        }
+    }
+
+    /// Adds advice, with its line and with the weaknesses that its fix brings.
+    pub fn advise(&mut self, mut advice: Advice) {
+        advice.line = advice.line.or_else(|| self.parsed.line_of(&advice.key));
+        let is_followed = !advice.fix.is_empty() && self.advice.len() < super::MAX_ERRORS;
+        if let Some(config) = self.config.as_ref().filter(|_| is_followed) {
+            advice.brings = brings(config, &advice);
+        }
+        self.advice.push(advice);
+    }
+
+    /// Adds a note, with its line.
+    pub fn note(&mut self, mut note: Advice) {
+        note.line = note.line.or_else(|| self.parsed.line_of(&note.key));
+        self.notes.push(note);
+    }
+}
+
+fn brings(config: &ClusterConfig, advice: &Advice) -> Vec<String> {
+    let weaknesses = |config: &ClusterConfig| {
+        let all = config.advice().into_iter().chain(config.note_on_lms());
+        Vec::from_iter(all.map(|advice| format!("{}: {}", advice.key, advice.reason)))
+    };
+    match config.fixed(advice) {
+        Ok(fixed) => {
+            let (before, mut after) = (weaknesses(config), weaknesses(&fixed));
+            after.retain(|weakness| !before.contains(weakness));
+            after
+        }
+        Err(reason) => vec![format!("corosync refuses the file: {reason}")],
+    }
+}
