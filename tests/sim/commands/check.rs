@@ -34,14 +34,14 @@ fn text(output: &Output) -> String {
     assert_eq!(long, None);
     let (first, rest) = text.split_once('\n').expect("several lines");
     assert!(
-        first.ends_with("corosync.conf: valid, corosync starts with it"),
+        first.ends_with("corosync.conf: valid, corosync 3.1.7 starts with it"),
         "{first}"
     );
     rest.to_owned()
 }
 
 const FFSPLIT: &str =
-    "device {\nmodel: net\nvotes: 1\nnet {\nhost: qnetd\nalgorithm: ffsplit\n}\n}";
+    "device {\nmodel: net\nvotes: 1\nnet {\nhost: 10.77.0.100\nalgorithm: ffsplit\n}\n}";
 
 fn file_with_errors_lists_all_of_them() {
     let scratch = Scratch::new("check");
@@ -55,7 +55,7 @@ fn file_with_errors_lists_all_of_them() {
     let output = quorate_command("check", &[name]);
     assert_eq!(output.status.code(), Some(2));
     let expected = "\
-FILE: corosync refuses it: 3 errors
+FILE: corosync 3.1.7 refuses it: 3 errors
   3:12: totem.token: expected a number from 0 to 4294967295, found '5s'
       corosync: Value of key \"totem.token\" is expected to be integer in range
       (0..4294967295), but \"5s\" was given
@@ -75,24 +75,47 @@ fn four_nodes_with_ffsplit_survive_two_nodes() {
 Cluster quorate
     4 nodes, 5 votes, 1 of them from the quorum device; quorum is 3
   + survives any 2 nodes, at once or one after another
-  + a split 2 | 2 keeps the side with node 1
+    the loss of a node stalls the cluster for about 12 s
+  + a split 2 | 2 keeps the side with node1, if both sides reach the server
   + any other split keeps the larger side
+  ? if the server stands at one of two sites, the loss of that site can stop the
+    cluster
+  ! the loss of the only link stops the cluster
   + without the quorum device, survives any 1 node
+  ? unless a row says otherwise, the server accepts the nodes, and they reach it
+    outside of the cluster's links
 
 Advice
   ! nodelist.node.ring1_addr: with a single link, one switch or cable can split
     the cluster; add a second network, unless the first is redundant by itself
 
-Failure                               Quorate                Without quorum
-any 1 node                            3 nodes                -
-uneven split                          the larger side        the smaller side
-split into halves                     2 nodes, with node 1   2 nodes
-the only link                         -                      4 single nodes
-the quorum device                     4 nodes                -
-any 2 nodes                           2 nodes                -
-any 1 node and the only link          -                      3 single nodes
-any 1 node and the quorum device      3 nodes                -
-the only link and the quorum device   -                      4 single nodes
+Notes
+  - totem.crypto_cipher (line 7): corosync's main branch refuses a cluster
+    without encryption unless it is built with --enable-unencrypted; turn
+    encryption on, with a key from corosync-keygen
+  - totem.token (line 5): a failure stalls the cluster for up to 16 s, above
+    sbd's default watchdog timeout of 5 s; if the nodes run sbd, state its
+    timeout with --watchdog
+
+Failure                              Quorate             Without quorum    Stall
+any 1 node                           3 nodes             -                  12 s
+uneven split, server at a third      the larger side     the smaller side  2.2 s
+ site
+uneven split, server at the larger   the larger side     the smaller side   16 s
+ side
+uneven split, server at the smaller  the larger side     the smaller side   16 s
+ side
+split into halves, server at a       the side with node1 the other side    2.2 s
+ third site
+split into halves, server at either  the server's side   the other side     16 s
+ side
+the only link                        -                   4 single nodes    2.2 s
+the quorum device                    4 nodes             -                   0 s
+any 2 nodes                          2 nodes             -                  12 s
+any 1 node and the only link         -                   3 single nodes     12 s
+any 1 node and the quorum device     3 nodes             -                  16 s
+the only link and the quorum device  -                   4 single nodes     16 s
+the worst 3 nodes at once            -                   1 node             12 s
 ";
     assert_eq!(text(&check(4, FFSPLIT, &[])), expected);
 }
@@ -101,8 +124,8 @@ fn two_node_cluster_has_two_quorate_sides() {
     let text = text(&check(2, "two_node: 1", &["--color", "never"]));
     for line in [
         "  + survives any 1 node\n",
-        "  ! a split 1 | 1 leaves TWO quorate sides: only fencing helps\n",
-        "split into halves                     2 single nodes         SPLIT BRAIN\n",
+        "  ! a split 1 | 1 can leave TWO quorate sides\n",
+        "split into halves                    both sides          SPLIT BRAIN       2.2 s\n",
     ] {
         assert!(text.contains(line), "{text}");
     }

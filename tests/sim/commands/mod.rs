@@ -1,6 +1,9 @@
 //! The command `quorate`: a file for each subcommand, and for what all of them must handle.
 
 mod check;
+pub(crate) mod check_advice;
+pub(crate) mod check_files;
+mod check_table;
 mod confinement;
 mod ctl;
 mod environment;
@@ -20,6 +23,8 @@ mod watch;
 
 pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     check::run_all(suite);
+    check_advice::run_all(suite);
+    check_table::run_all(suite);
     confinement::run_all(suite);
     ctl::run_all(suite);
     environment::run_all(suite);

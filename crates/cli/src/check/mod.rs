@@ -1,17 +1,22 @@
 //! `quorate check`: judges a corosync.conf, and simulates the failures of its cluster.
 
+mod advice;
+mod outcome;
 mod report;
 mod rows;
+mod rules;
+mod scenarios;
 mod summary;
+mod verdict;
 
 use std::path::PathBuf;
+use std::time::Duration;
 
-use quorate_sim::config::{Advice, ClusterConfig, ConfigError, Machine};
-use quorate_sim::failures::{Failures, simulate_failures};
-use serde::Serialize;
+use quorate_sim::config::{Machine, Review};
 
 use crate::exit::{CommandError, Exit};
 use crate::output::Color;
+use verdict::Verdict;
 
 /// Check a corosync.conf, and show which failures its cluster survives.
 ///
@@ -31,7 +36,13 @@ pub(crate) struct Arguments {
     /// the key, directories and users that it names
     #[arg(long)]
     other_machine: bool,
-    /// Exit with 1 if there is advice
+    /// The timeout of the nodes' watchdog, which a stall must not come near [default: 60s, as in Proxmox]
+    #[arg(long, value_name = "TIME", value_parser = crate::values::timeout)]
+    watchdog: Option<Duration>,
+    /// Write each row of the table into this new directory, as a scenario for quorate run
+    #[arg(long, value_name = "DIRECTORY")]
+    scenarios: Option<PathBuf>,
+    /// Exit with 1 if there is advice; notes do not count
     #[arg(long)]
     strict: bool,
     /// Print JSON instead of text
@@ -46,49 +57,14 @@ const HELP: &str = "\
 Exit status:
    0  corosync starts with the file
    1  it does, but there is advice, with --strict
-   2  corosync refuses the file
+   2  corosync 3 refuses the file
   64  invalid arguments, or the file can't be read
 
 Examples:
   quorate check /etc/corosync/corosync.conf
   quorate check --other-machine --strict production.conf
+  quorate check --watchdog 30s --scenarios rows corosync.conf
   quorate check --json corosync.conf | jq '.failures.cases[] | select(.quorate | length > 1)'";
-
-/// The result, as in the output of `--json`.
-#[derive(Debug, Serialize)]
-struct Verdict {
-    file: String,
-    /// Whether corosync starts with the file.
-    valid: bool,
-    errors: Vec<FileError>,
-    advice: Vec<Advice>,
-    /// `None` if corosync does not start, or without votequorum.
-    failures: Option<Failures>,
-}
-
-#[derive(Debug, Serialize)]
-struct FileError {
-    line: Option<usize>,
-    column: Option<usize>,
-    reason: String,
-    /// corosync's message.
-    corosync: String,
-    /// Whether `corosync -t` accepts the file although the daemon does not start.
-    passes_test: bool,
-}
-
-impl From<&ConfigError> for FileError {
-    fn from(error: &ConfigError) -> Self {
-        let place = error.place.as_ref();
-        FileError {
-            line: place.map(|place| place.line),
-            column: place.map(|place| place.column),
-            reason: error.reason.clone(),
-            corosync: error.corosync.clone(),
-            passes_test: error.passes_test(),
-        }
-    }
-}
 
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     let read = |path: &PathBuf| {
@@ -96,41 +72,48 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
         quorate_sim::input::bytes(path).map_err(|cause| CommandError::usage(error(cause)))
     };
     let mut machine = Machine::default();
-    if let Some(hosts) = &arguments.hosts {
+    let hosts = arguments.hosts.as_ref().map(read).transpose()?;
+    if let Some((path, hosts)) = arguments.hosts.as_ref().zip(hosts.as_ref()) {
         let warnings;
-        (machine, warnings) = machine.with_hosts_file(&hosts.display().to_string(), &read(hosts)?);
+        (machine, warnings) = machine.with_hosts_file(&path.display().to_string(), hosts);
         warnings.iter().for_each(crate::output::warn);
     }
     if arguments.other_machine {
         machine = machine.other();
     }
-    let file = arguments.file.display().to_string();
-    let config = ClusterConfig::parse_on(&machine, &file, read(&arguments.file)?);
-    let verdict = Verdict::new(file, config.as_ref())?;
+    let (file, text) = (arguments.file.display().to_string(), read(&arguments.file)?);
+    let mut review = Review::of(&machine, &file, &text);
+    let verdict = Verdict::new(file, &mut review, arguments.watchdog)?;
+    if let Some(directory) = &arguments.scenarios {
+        match verdict
+            .failures
+            .as_ref()
+            .filter(|_| !verdict.rows.is_empty())
+        {
+            None => crate::output::warn("--scenarios: there is no table, so nothing is written"),
+            Some(failures) => {
+                let cluster = scenarios::Cluster {
+                    config: review.upgraded.as_ref().map_or(&text[..], String::as_bytes),
+                    hosts: hosts.as_deref(),
+                    is_other_machine: arguments.other_machine,
+                    splits_brain: verdict.advice.iter().any(|advice| advice.split_brain),
+                    failures,
+                };
+                let failed = |error| {
+                    CommandError::usage(format!("--scenarios {}: {error}", directory.display()))
+                };
+                scenarios::write(directory, &cluster, &verdict.rows).map_err(failed)?;
+            }
+        }
+    }
     if arguments.json {
         crate::json::print(&verdict)?;
     } else {
-        report::report(&verdict, config.as_ref().ok(), arguments.color.is_on()).print()?;
+        report::report(&verdict, arguments.color.is_on()).print()?;
     }
     Ok(match verdict {
         Verdict { valid: false, .. } => Exit::Refused,
         verdict if arguments.strict && !verdict.advice.is_empty() => Exit::Advice,
         _ => Exit::Success,
     })
-}
-
-impl Verdict {
-    fn new(file: String, config: Result<&ClusterConfig, &ConfigError>) -> Result<Self, String> {
-        let errors = config.err().into_iter();
-        let errors = errors.flat_map(|first| [first].into_iter().chain(&first.others));
-        let has_votequorum = |config: &&ClusterConfig| config.has_votequorum();
-        let failures = config.ok().filter(has_votequorum).map(simulate_failures);
-        Ok(Verdict {
-            file,
-            valid: config.is_ok(),
-            errors: errors.map(FileError::from).collect(),
-            advice: config.map_or(Vec::new(), ClusterConfig::advice),
-            failures: failures.transpose().map_err(|error| error.to_string())?,
-        })
-    }
 }

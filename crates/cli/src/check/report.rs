@@ -1,17 +1,18 @@
 //! The text of `quorate check`, for 80 columns.
 
-use quorate_sim::config::ClusterConfig;
+use quorate_sim::config::Advice;
+use quorate_sim::escape;
 
-use super::Verdict;
-use super::rows::{Effect, rows};
-use super::summary::summary;
+use super::outcome::{Effect, count, seconds};
+use super::summary::Sign;
+use super::verdict::{COROSYNC, Verdict};
 use crate::output::{Text, wrap};
 
 const WIDTH: usize = 80;
-/// The number of errors that are shown.
-const ERRORS: usize = 20;
-/// The width of the columns of the table; a blank separates them.
-const COLUMNS: [usize; 3] = [37, 22, 18];
+/// The number of errors, pieces of advice and notes that are shown.
+const SHOWN: usize = 20;
+/// The width of the columns of the table, without the blanks between them.
+const COLUMNS: [usize; 4] = [35, 19, 16, 6];
 
 const GOOD: &str = "32";
 const WARNING: &str = "33";
@@ -59,96 +60,144 @@ impl Report {
     }
 }
 
-/// `1 node` or `3 nodes`.
-fn count(number: usize, of: &str) -> String {
-    match number {
-        1 => format!("1 {of}"),
-        _ => format!("{number} {of}s"),
-    }
-}
-
-pub(super) fn report(verdict: &Verdict, config: Option<&ClusterConfig>, has_colors: bool) -> Text {
+pub(super) fn report(verdict: &Verdict, has_colors: bool) -> Text {
     let mut report = Report {
         text: Text::default(),
         has_colors,
     };
-    let Verdict { file, errors, .. } = verdict;
-    if !verdict.valid {
-        let found = count(errors.len(), "error");
-        report.line(&[(BAD, format!("{file}: corosync refuses it: {found}"))]);
-        for error in errors.iter().take(ERRORS) {
-            let place = [error.line, error.column].map(|n| n.unwrap_or(0).to_string());
-            report.item(BAD, &format!("{}:", place.join(":")), &error.reason);
-            let says = match (error.passes_test, &error.corosync[..]) {
-                (_, "") => continue,
-                (true, says) => format!("corosync -t accepts it, but the daemon says: {says}"),
-                (false, says) => format!("corosync: {says}"),
-            };
-            report.item("", "   ", &says);
-        }
-        if errors.len() > ERRORS {
-            let more = format!("and {} more; --json has all", errors.len() - ERRORS);
-            report.item(BAD, " ", &more);
-        }
-        return report.text;
+    report.errors(verdict);
+    if !verdict.summary.is_empty() {
+        let name = verdict.cluster_name.as_deref().unwrap_or("without a name");
+        let version = if verdict.valid { "" } else { ", on corosync 2" };
+        report.title(&format!("Cluster {}{version}", escape(name)));
     }
-    report.line(&[(GOOD, format!("{file}: valid, corosync starts with it"))]);
-    if let Some(failures) = &verdict.failures {
-        let nodes = count(failures.classes.iter().map(Vec::len).sum(), "node");
-        let name = config.and_then(ClusterConfig::cluster_name);
-        let device = match failures.device_votes {
-            0 => String::new(),
-            votes => format!(", {votes} of them from the quorum device"),
+    for statement in &verdict.summary {
+        let (color, mark) = match statement.sign {
+            Sign::Fact => ("", " "),
+            Sign::Survives => (GOOD, "+"),
+            Sign::Weakness => (BAD, "!"),
+            Sign::Depends | Sign::NotSimulated => (WARNING, "?"),
         };
-        let votes = count(failures.votes as usize, "vote");
-        let quorum = failures.quorum;
-        report.title(&format!("Cluster {}", name.unwrap_or("without a name")));
-        report.item(
-            "",
-            " ",
-            &format!("{nodes}, {votes}{device}; quorum is {quorum}"),
-        );
-        for (effect, line) in summary(failures) {
-            let mark = if effect <= Effect::Part { "+" } else { "!" };
-            report.item(color(effect), mark, &line);
-        }
+        report.item(color, mark, &statement.text);
     }
-    if !verdict.advice.is_empty() {
-        report.title("Advice");
-        for advice in &verdict.advice {
-            let text = format!("{}: {}; {}", advice.key, advice.reason, advice.change);
-            report.item(WARNING, "!", &text);
-        }
-    }
-    let failures = verdict.failures.as_ref();
-    if let Some(failures) = failures.filter(|failures| failures.classes.concat().len() > 1) {
+    report.advice("Advice", (WARNING, "!"), &verdict.advice);
+    report.advice("Notes", ("", "-"), &verdict.notes);
+    if !verdict.rows.is_empty() {
         report.line(&[]);
-        let titles = ["Failure", "Quorate", "Without quorum"].map(str::to_owned);
-        report.table_line(TITLE, &titles);
-        for row in rows(failures) {
-            let inquorate = match row.effect {
-                Effect::SplitBrain => "SPLIT BRAIN".to_owned(),
-                _ => row.inquorate,
-            };
-            report.table_line(color(row.effect), &[row.failures, row.quorate, inquorate]);
-        }
+        report.table_line(TITLE, ["Failure", "Quorate", "Without quorum", "Stall"]);
+    }
+    for row in &verdict.rows {
+        let inquorate = match row.effect {
+            Effect::SplitBrain => "SPLIT BRAIN",
+            _ => &row.inquorate,
+        };
+        let stall = row.stall_ms.map_or("?".to_owned(), seconds);
+        report.table_line(
+            color(row.effect),
+            [&row.failure, &row.quorate, inquorate, &stall],
+        );
     }
     report.text
 }
 
 impl Report {
-    fn table_line(&mut self, color: &str, cells: &[String; 3]) {
-        let mut columns = [0, 1, 2].map(|column| wrap(&cells[column], COLUMNS[column]).into_iter());
+    /// The verdict, and the errors.
+    fn errors(&mut self, verdict: &Verdict) {
+        let Verdict { file, errors, .. } = verdict;
+        let (color, text) = match (verdict.valid, verdict.written_for) {
+            (true, 2) => (
+                GOOD,
+                format!("written for corosync 2; corosync {COROSYNC} starts with it"),
+            ),
+            (true, _) => (GOOD, format!("valid, corosync {COROSYNC} starts with it")),
+            (false, 2) => {
+                let changes = count(errors.len(), "change");
+                (
+                    WARNING,
+                    format!("written for corosync 2; an upgrade to {COROSYNC} requires {changes}"),
+                )
+            }
+            (false, _) => (
+                BAD,
+                format!(
+                    "corosync {COROSYNC} refuses it: {}",
+                    count(errors.len(), "error")
+                ),
+            ),
+        };
+        let absent = verdict.failures.iter().flat_map(|failures| &failures.nodes);
+        match absent.filter(|node| verdict.valid && !node.joins).count() {
+            0 => self.line(&[(color, format!("{file}: {text}"))]),
+            nodes => {
+                let text = format!(
+                    "corosync {COROSYNC} accepts it, but {} cannot join",
+                    count(nodes, "node")
+                );
+                self.line(&[(BAD, format!("{file}: {text}"))]);
+            }
+        }
+        for error in errors.iter().take(SHOWN) {
+            let place = [error.line, error.column].map(|n| n.unwrap_or(0).to_string());
+            self.item(BAD, &format!("{}:", place.join(":")), &error.reason);
+            let says = match (error.passes_test, &error.corosync[..]) {
+                (_, "") => continue,
+                (true, says) => format!("corosync -t accepts it, but the daemon says: {says}"),
+                (false, says) => format!("corosync: {says}"),
+            };
+            self.item("", "   ", &says);
+        }
+        self.more(errors.len());
+    }
+
+    fn more(&mut self, items: usize) {
+        if items > SHOWN {
+            self.item(
+                "",
+                " ",
+                &format!("and {} more; --json has all", items - SHOWN),
+            );
+        }
+    }
+
+    fn advice(&mut self, title: &str, (color, mark): (&str, &str), items: &[Advice]) {
+        if !items.is_empty() {
+            self.title(title);
+        }
+        for advice in items.iter().take(SHOWN) {
+            let line = advice
+                .line
+                .map_or(String::new(), |line| format!(" (line {line})"));
+            let text = format!("{}{line}: {}; {}", advice.key, advice.reason, advice.change);
+            self.item(color, mark, &escape(&text));
+            for weakness in &advice.brings {
+                self.item(
+                    "",
+                    "   ",
+                    &escape(&format!("after that change: {weakness}")),
+                );
+            }
+        }
+        self.more(items.len());
+    }
+
+    fn table_line(&mut self, color: &str, cells: [&str; 4]) {
+        let mut columns =
+            [0, 1, 2, 3].map(|column| wrap(cells[column], COLUMNS[column]).into_iter());
+        let mut indent = "";
         loop {
             let line = columns.each_mut().map(Iterator::next);
             if line.iter().all(Option::is_none) {
                 break;
             }
-            let [failure, quorate, inquorate] = line.map(Option::unwrap_or_default);
-            let [first, second, _] = COLUMNS;
-            let left = format!("{failure:first$} ");
-            let right = format!("{quorate:second$} {inquorate}");
-            self.line(&[("", left), (color, right.trim_end().to_owned())]);
+            let [failure, quorate, inquorate, stall] = line.map(Option::unwrap_or_default);
+            let [first, second, third, fourth] = COLUMNS;
+            let left = format!("{:1$}", format!("{indent}{failure}"), first + 2);
+            let right = format!("{quorate:second$} {inquorate:third$} {stall:>fourth$}");
+            match right.trim_end() {
+                "" => self.line(&[("", left.trim_end().to_owned())]),
+                right => self.line(&[("", left), (color, right.to_owned())]),
+            }
+            indent = " ";
         }
     }
 }

@@ -2,245 +2,191 @@
 
 use std::collections::BTreeMap;
 
-use quorate_sim::failures::{Case, Failure, Failures};
+use quorate_sim::config::Device;
+use quorate_sim::failures::{Case, Failure, Failures, Limit};
+use serde::Serialize;
 
-use crate::output::ranges;
+use super::outcome::{
+    Effect, Favored, Kind, ONE_SIDE, always_quorate, count, kinds, name, outcome,
+};
+use super::rules::{describe, divide};
 
 /// Failures of one kind with the same effect.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(super) struct Row {
-    pub(super) failures: String,
+    pub(super) failure: String,
     /// The nodes that are quorate, and those that run without quorum.
     pub(super) quorate: String,
     pub(super) inquorate: String,
     pub(super) effect: Effect,
+    /// The longest of its cases.
+    pub(super) stall_ms: Option<u64>,
+    /// One of its cases.
+    pub(super) case: Case,
 }
 
-/// The effect on the nodes that still run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Effect {
-    /// All of them are quorate.
-    None,
-    /// One part is quorate.
-    Part,
-    /// No node is quorate.
-    Stop,
-    /// Several parts are quorate.
-    SplitBrain,
+struct Table<'a> {
+    failures: &'a Failures,
+    /// Whether the file leaves open where the quorum device's server stands.
+    has_remote_server: bool,
+    rows: Vec<Row>,
 }
 
-impl Effect {
-    pub(super) fn of(case: &Case) -> Self {
-        match (case.quorate.len(), case.inquorate.len()) {
-            (0, _) => Effect::Stop,
-            (1, 0) => Effect::None,
-            (1, _) => Effect::Part,
-            _ => Effect::SplitBrain,
-        }
-    }
-}
-
-/// The number of cases that a row names one by one.
-const NAMED: usize = 6;
-
-/// The kind of each failure, such as `1 node`.
-pub(super) type Kind = Vec<&'static str>;
-
-pub(super) const NODE: &str = "1 node";
-pub(super) const LINK: &str = "1 link";
-pub(super) const DEVICE: &str = "the quorum device";
-pub(super) const HALVES: &str = "split into halves";
-pub(super) const UNEVEN: &str = "uneven split";
-
-/// The kind of a case in a cluster with this number of nodes.
-pub(super) fn kind(case: &Case, nodes: usize) -> Kind {
-    let kind = |failure: &Failure| match failure {
-        Failure::Node(_) => NODE,
-        Failure::Link(_) => LINK,
-        Failure::Device => DEVICE,
-        Failure::Split(part) if part.len() * 2 == nodes => HALVES,
-        Failure::Split(_) => UNEVEN,
+pub(super) fn rows(failures: &Failures, device: Option<Device>) -> Vec<Row> {
+    let mut table = Table {
+        failures,
+        has_remote_server: device.is_some_and(|device| device.server.is_none()),
+        rows: Vec::new(),
     };
-    case.failures.iter().map(kind).collect()
-}
-
-/// The texts of a row for the nodes that are quorate, and for those that run without quorum.
-fn sides(case: &Case, nodes: usize) -> (String, String) {
-    let side = |parts: &[Vec<u32>]| match parts {
-        [] => "-".to_owned(),
-        [part] if kind(case, nodes) == [UNEVEN] => match part.len() * 2 > nodes {
-            true => "the larger side".to_owned(),
-            false => "the smaller side".to_owned(),
-        },
-        [part] if part.len() == 1 => "1 node".to_owned(),
-        [part] => format!("{} nodes", part.len()),
-        _ if kind(case, nodes) == [UNEVEN] => "both sides".to_owned(),
-        _ if parts.iter().all(|part| part.len() == 1) => format!("{} single nodes", parts.len()),
-        _ => {
-            let sizes: Vec<_> = parts.iter().map(|part| part.len().to_string()).collect();
-            format!("{} nodes", sizes.join(" + "))
-        }
-    };
-    (side(&case.quorate), side(&case.inquorate))
-}
-
-/// Cases with the same texts.
-type Group<'a> = ((String, String), Vec<&'a Case>);
-
-fn group<'a>(cases: &[&'a Case], nodes: usize) -> Vec<Group<'a>> {
-    let mut groups: Vec<Group<'a>> = Vec::new();
-    for case in cases {
-        let sides = sides(case, nodes);
-        match groups.iter_mut().find(|(other, _)| *other == sides) {
-            Some((_, cases)) => cases.push(case),
-            None => groups.push((sides, vec![case])),
-        }
+    if failures.nodes.len() < 2 {
+        return table.rows;
     }
-    groups
-}
-
-pub(super) fn rows(failures: &Failures) -> Vec<Row> {
-    let nodes = failures.classes.iter().map(Vec::len).sum();
     // By the kinds without their order.
-    let mut kinds: Vec<(Kind, Vec<&Case>)> = Vec::new();
+    let mut groups: BTreeMap<_, Vec<&Case>> = BTreeMap::new();
     let runs = |case: &&Case| !case.quorate.is_empty() || !case.inquorate.is_empty();
-    for case in failures.cases[1..].iter().filter(runs) {
-        let mut kind = kind(case, nodes);
-        let order = [NODE, UNEVEN, HALVES, LINK, DEVICE];
-        kind.sort_by_key(|kind| order.iter().position(|other| other == kind));
-        match kinds.iter_mut().find(|(other, _)| *other == kind) {
-            Some((_, cases)) => cases.push(case),
-            None => kinds.push((kind, vec![case])),
+    for case in failures.cases.iter().skip(1).filter(runs) {
+        let mut kinds = kinds(failures, case);
+        kinds.sort_unstable();
+        groups.entry((kinds.len(), kinds)).or_default().push(case);
+    }
+    for ((_, kinds), cases) in groups {
+        table.add_kind(&kinds, cases);
+    }
+    if let Some(survives) = &failures.survives {
+        let in_turn = survives.one_after_another.as_ref();
+        table.add_limit(&survives.at_once, "at once");
+        if let Some(limit) = in_turn.filter(|limit| limit.nodes != survives.at_once.nodes) {
+            table.add_limit(limit, "one after another");
         }
     }
-    let has_one_link = kinds
-        .iter()
-        .filter(|(kind, _)| *kind == [LINK])
-        .all(|(_, cases)| cases.len() == 1);
-    let order = [NODE, UNEVEN, HALVES, LINK, DEVICE];
-    let rank = |kind: &&str| order.iter().position(|other| other == kind);
-    kinds.sort_by_key(|(kind, _)| (kind.len(), kind.iter().map(rank).collect::<Vec<_>>()));
-    let mut rows = Vec::new();
-    for (kinds, cases) in &kinds {
-        let label = match kinds[..] {
-            [one] => one.to_owned(),
-            [one, other] if one == other => format!("2 {}s", &one[2..]),
-            _ => kinds.join(" and "),
+    table.rows
+}
+
+impl Table<'_> {
+    fn label(&self, kind: Kind) -> String {
+        let (split, favored) = match kind {
+            Kind::Node => return "1 node".to_owned(),
+            Kind::Link if self.failures.links.len() > 1 => return "1 link".to_owned(),
+            Kind::Link => return "the only link".to_owned(),
+            Kind::Device => return "the quorum device".to_owned(),
+            Kind::Uneven(favored) => ("uneven split", favored),
+            Kind::Halves(Favored::Server(_)) => {
+                return "split into halves, server at either side".to_owned();
+            }
+            Kind::Halves(Favored::Heuristics(_)) => {
+                return "split into halves, heuristics fail on one side".to_owned();
+            }
+            Kind::Halves(favored) => ("split into halves", favored),
         };
-        let label = match has_one_link {
-            true => label.replace(LINK, "the only link"),
-            false => label,
-        };
-        if kinds.len() == 1 || group(cases, nodes).len() == 1 {
-            add_rows(&mut rows, &label, cases, nodes);
-            continue;
+        let sides = ["larger", "smaller"];
+        match favored {
+            Favored::Neither if self.has_remote_server => {
+                format!("{split}, server at a third site")
+            }
+            Favored::Neither => split.to_owned(),
+            Favored::Server(side) => format!("{split}, server at the {} side", sides[side]),
+            Favored::Heuristics(side) => {
+                format!("{split}, heuristics fail on the {} side", sides[1 - side])
+            }
         }
-        // The order matters.
-        let mut orders: BTreeMap<Option<Kind>, Vec<&Case>> = BTreeMap::new();
+    }
+
+    fn add_kind(&mut self, kinds: &[Kind], mut cases: Vec<&Case>) {
+        let labels = |table: &Self, kinds: &[Kind]| {
+            Vec::from_iter(kinds.iter().map(|kind| table.label(*kind)))
+        };
+        let label = match kinds {
+            [Kind::Node, Kind::Node] => "2 nodes".to_owned(),
+            [Kind::Link, Kind::Link] => "2 links".to_owned(),
+            _ => labels(self, kinds).join(" and "),
+        };
+        if !self.order_matters(&cases) {
+            cases.sort_by_key(|case| !case.at_once);
+            return self.add_rows(&label, cases);
+        }
+        let mut orders: BTreeMap<Option<Vec<Kind>>, Vec<&Case>> = BTreeMap::new();
         for case in cases {
-            let order = (!case.at_once).then(|| kind(case, nodes));
+            let order = (!case.at_once).then(|| super::outcome::kinds(self.failures, case));
             orders.entry(order).or_default().push(case);
         }
         for (order, cases) in orders {
             let label = match order {
                 None => format!("{label} at once"),
                 Some(order) if order[0] == order[1] => format!("{label} one after another"),
-                Some(order) if has_one_link => order.join(", then ").replace(LINK, "the only link"),
-                Some(order) => order.join(", then "),
+                Some(order) => labels(self, &order).join(", then "),
             };
-            add_rows(&mut rows, &label, &cases, nodes);
+            self.add_rows(&label, cases);
         }
     }
-    rows
-}
 
-/// Adds a row for each effect. If there are several, they say which nodes fail.
-fn add_rows(rows: &mut Vec<Row>, label: &str, cases: &[&Case], nodes: usize) {
-    let groups = group(cases, nodes);
-    if let [(sides, cases)] = &groups[..] {
-        let any = match label.starts_with(|first: char| first.is_ascii_digit()) {
-            true => format!("any {label}"),
-            false => label.to_owned(),
-        };
-        return rows.push(row(any, sides.clone(), cases));
-    }
-    // One group may be that of all failures with a certain node.
-    let deciding = |(_, cases): &Group<'_>| {
-        let mut ids = failed(cases[0]).into_iter();
-        ids.find(|id| {
-            let has = |case: &&&Case| failed(case).contains(id);
-            cases.iter().filter(has).count() == cases.len()
-                && all(&groups).filter(has).count() == cases.len()
+    fn order_matters(&self, cases: &[&Case]) -> bool {
+        let mut outcomes = BTreeMap::new();
+        cases.iter().any(|case| {
+            let (mut set, own) = (case.failures.clone(), outcome(self.failures, case));
+            set.sort();
+            *outcomes.entry(set).or_insert(own.clone()) != own
         })
-    };
-    let deciding = groups
-        .iter()
-        .find_map(deciding)
-        .filter(|_| groups.len() == 2);
-    for (sides, cases) in &groups {
-        let names: Vec<u32> = cases.iter().flat_map(|case| failed(case)).collect();
-        let label = match (label, deciding) {
-            (NODE, _) => format!("node {}", ranges(&names)),
-            (_, Some(id)) if names.contains(&id) => label
-                .replace(NODE, &format!("node {id}"))
-                .replace("2 nodes", &format!("node {id} and another")),
-            (_, Some(_)) => label
-                .replace(NODE, "another node")
-                .replace("2 nodes", "2 other nodes"),
-            _ => format!("{label}: {}", list(cases)),
+    }
+
+    fn add_rows(&mut self, label: &str, cases: Vec<&Case>) {
+        let loses_node = |case: &&Case| {
+            case.failures
+                .iter()
+                .any(|failure| matches!(failure, Failure::Node(_)))
         };
-        rows.push(row(label, sides.clone(), cases));
-    }
-}
-
-fn all<'a>(groups: &'a [Group<'a>]) -> impl Iterator<Item = &'a &'a Case> {
-    groups.iter().flat_map(|(_, cases)| cases)
-}
-
-/// The nodes that fail, or one side of a split.
-fn failed(case: &Case) -> Vec<u32> {
-    let nodes = |failure: &Failure| match failure {
-        Failure::Node(node) => vec![*node],
-        Failure::Split(part) => part.clone(),
-        Failure::Link(_) | Failure::Device => Vec::new(),
-    };
-    case.failures.iter().flat_map(nodes).collect()
-}
-
-/// The nodes of the first cases.
-fn list(cases: &[&Case]) -> String {
-    let named = cases.iter().take(NAMED).map(|case| {
-        let nodes = failed(case);
-        let nodes: Vec<_> = nodes.iter().map(ToString::to_string).collect();
-        nodes.join(" ")
-    });
-    let mut names = named.collect::<Vec<_>>().join(", ");
-    if cases.len() > NAMED {
-        names += &format!(" and {} more", cases.len() - NAMED);
-    }
-    names
-}
-
-fn row(failures: String, (mut quorate, inquorate): (String, String), cases: &[&Case]) -> Row {
-    let effect = Effect::of(cases[0]);
-    let is_halved = matches!(&cases[0].failures[..], [Failure::Split(_)]) && effect == Effect::Part;
-    if is_halved && !quorate.starts_with("the") {
-        if let Some(node) = common(cases).first() {
-            quorate += &format!(", with node {node}");
+        let loses_link = |case: &&Case| {
+            case.failures
+                .iter()
+                .any(|failure| matches!(failure, Failure::Link(_)))
+        };
+        let lacks_links = !self.failures.has_all_links;
+        let is_complete = !(lacks_links && cases.iter().any(loses_link))
+            && (self.failures.has_all_nodes || !cases.iter().any(loses_node));
+        let mut links = self.failures.links.iter();
+        let in_all = links.find(|link| {
+            cases
+                .iter()
+                .all(|case| case.failures.contains(&Failure::Link(**link)))
+        });
+        let label = &in_all.map_or(label.to_owned(), |link| {
+            label.replace("1 link", &format!("link {link}"))
+        });
+        for group in divide(self.failures, cases) {
+            let is_any = is_complete && group.0.is_empty() && label.starts_with(['1', '2']);
+            let any = if is_any { "any " } else { "" };
+            self.add(
+                format!("{any}{}", describe(self.failures, label, &group)),
+                &group.1,
+            );
         }
     }
-    Row {
-        failures,
-        quorate,
-        inquorate,
-        effect,
-    }
-}
 
-/// The nodes that are quorate in all cases.
-pub(super) fn common(cases: &[&Case]) -> Vec<u32> {
-    let quorate = |case: &&Case| case.quorate.concat();
-    let first = cases.first().map(quorate).unwrap_or_default();
-    let in_all = |node: &u32| cases.iter().all(|case| quorate(case).contains(node));
-    first.into_iter().filter(in_all).collect()
+    /// The rows for more than two nodes.
+    fn add_limit(&mut self, limit: &Limit, how: &str) {
+        let is_new = |case: &&Case| case.failures.len() > 2;
+        if let Some(case) = limit.survived.as_ref().filter(is_new) {
+            self.add(format!("any {} {how}", count(limit.nodes, "node")), &[case]);
+        }
+        if let Some(case) = limit.fatal.as_ref().filter(is_new) {
+            self.add(
+                format!("the worst {} nodes {how}", limit.nodes + 1),
+                &[case],
+            );
+        }
+    }
+
+    fn add(&mut self, failure: String, cases: &[&Case]) {
+        let [mut quorate, inquorate] = outcome(self.failures, cases[0]);
+        if let Some(node) = always_quorate(self.failures, cases).filter(|_| quorate == ONE_SIDE) {
+            quorate = format!("the side with {}", name(self.failures, node));
+        }
+        self.rows.push(Row {
+            failure,
+            quorate,
+            inquorate,
+            effect: Effect::of(cases[0]),
+            stall_ms: cases.iter().map(|case| case.stall_ms).max().flatten(),
+            case: cases[0].clone(),
+        });
+    }
 }

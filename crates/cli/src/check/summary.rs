@@ -1,134 +1,314 @@
 //! Says in a few sentences which failures a cluster survives.
 
+use std::collections::BTreeMap;
+
+use quorate_sim::config::ClusterConfig;
 use quorate_sim::failures::{Case, Failure, Failures};
+use serde::Serialize;
 
-use super::rows::{DEVICE, Effect, HALVES, LINK, NODE, UNEVEN, common, kind};
-use crate::output::ranges;
+use super::outcome::{Effect, Favored, Kind, LARGER, SERVERS_SIDE};
+use super::outcome::{
+    always_quorate, count, kinds, lost, name, names, outcome, seconds, split, votes,
+};
 
-/// Sentences with the worst effect that they concern.
-pub(super) fn summary(failures: &Failures) -> Vec<(Effect, String)> {
-    let nodes: usize = failures.classes.iter().map(Vec::len).sum();
-    let cases = &failures.cases[1..];
-    if Effect::of(&failures.cases[0]) != Effect::None {
-        return vec![(
-            Effect::Stop,
-            "the complete cluster is not quorate".to_owned(),
-        )];
+/// What a statement means for the cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Sign {
+    Fact,
+    /// One part of the cluster continues.
+    Survives,
+    /// The cluster stops or has two quorate sides, or a part of it does not work.
+    Weakness,
+    /// The file cannot say it.
+    Depends,
+    NotSimulated,
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub(super) struct Statement {
+    pub(super) sign: Sign,
+    pub(super) text: String,
+}
+
+struct Summary<'a> {
+    failures: &'a Failures,
+    statements: Vec<Statement>,
+}
+
+pub(super) fn summary(config: &ClusterConfig, failures: &Failures) -> Vec<Statement> {
+    let statements = Vec::new();
+    let mut summary = Summary {
+        failures,
+        statements,
+    };
+    summary.add_premises(config);
+    match failures.cases.first().map(Effect::of) {
+        None => {}
+        Some(Effect::Stop) => summary.say(Sign::Weakness, "the cluster never becomes quorate"),
+        Some(Effect::SplitBrain) => {
+            summary.say(Sign::Weakness, "SEVERAL parts are quorate from the start")
+        }
+        Some(_) if failures.classes.concat().len() < 2 => {
+            summary.say(
+                Sign::Weakness,
+                "the loss of the only node stops the cluster",
+            );
+        }
+        Some(_) => {
+            summary.add_nodes();
+            summary.add_splits(config);
+            summary.add_links();
+            summary.add_device(config);
+        }
     }
-    let mut lines = Vec::new();
-    if nodes > 1 {
-        lines.push(lost_nodes(cases, nodes));
-        lines.extend(splits(cases, nodes));
+    for what in &failures.not_simulated {
+        summary.say(Sign::NotSimulated, format!("not simulated: {what}"));
     }
-    let links: Vec<_> = select(cases, &[LINK], nodes);
-    if links.len() > 1 && all(&links, Effect::None) {
-        lines.push((Effect::None, "survives any 1 link".to_owned()));
+    summary.statements
+}
+
+fn worst(cases: &[&Case]) -> Option<Effect> {
+    cases.iter().map(|case| Effect::of(case)).max()
+}
+
+impl<'a> Summary<'a> {
+    fn say(&mut self, sign: Sign, text: impl Into<String>) {
+        let text = text.into();
+        self.statements.push(Statement { sign, text });
     }
-    let device: Vec<_> = select(cases, &[DEVICE], nodes);
-    if !device.is_empty() {
-        let then: Vec<_> = select(cases, &[DEVICE, NODE], nodes);
-        let (effect, then) = match (all(&device, Effect::None), survivors(&then)) {
-            (false, _) => (Effect::Stop, "the cluster stops".to_owned()),
-            (true, alive) if alive.len() == then.len() => {
-                (Effect::None, "survives any 1 node".to_owned())
-            }
-            (true, alive) if alive.is_empty() => (
-                Effect::Part,
-                "the loss of any node stops the cluster".to_owned(),
+
+    fn select(&self, wanted: &[Kind]) -> Vec<&'a Case> {
+        let cases = self.failures.cases.iter();
+        cases
+            .filter(|case| kinds(self.failures, case) == wanted)
+            .collect()
+    }
+
+    fn add_premises(&mut self, config: &ClusterConfig) {
+        let Failures { nodes, quorum, .. } = self.failures;
+        let device = match self.failures.device_votes {
+            0 => String::new(),
+            votes => format!(", {votes} of them from the quorum device"),
+        };
+        let total = count(self.failures.votes, "vote");
+        self.say(
+            Sign::Fact,
+            format!(
+                "{}, {total}{device}; quorum is {quorum}",
+                count(nodes.len(), "node")
             ),
-            (true, alive) => {
-                let lost: Vec<_> = alive.iter().map(|case| last_node(case)).collect();
-                (
-                    Effect::Part,
-                    format!("survives the loss of node {} only", ranges(&lost)),
-                )
-            }
-        };
-        lines.push((effect, format!("without the quorum device, {then}")));
-    }
-    lines
-}
-
-fn select<'a>(cases: &'a [Case], wanted: &[&str], nodes: usize) -> Vec<&'a Case> {
-    let is_wanted = |case: &&Case| kind(case, nodes) == wanted;
-    cases.iter().filter(is_wanted).collect()
-}
-
-fn all(cases: &[&Case], effect: Effect) -> bool {
-    cases.iter().all(|case| Effect::of(case) == effect)
-}
-
-/// The cases after which all running nodes are quorate.
-fn survivors<'a>(cases: &[&'a Case]) -> Vec<&'a Case> {
-    let alive = cases.iter().filter(|case| Effect::of(case) == Effect::None);
-    alive.copied().collect()
-}
-
-fn last_node(case: &Case) -> u32 {
-    match case.failures.last() {
-        Some(Failure::Node(node)) => *node,
-        _ => 0,
-    }
-}
-
-fn lost_nodes(cases: &[Case], nodes: usize) -> (Effect, String) {
-    let one: Vec<_> = select(cases, &[NODE], nodes);
-    let two = |at_once: bool| {
-        let mut two = select(cases, &[NODE, NODE], nodes);
-        two.retain(|case| case.at_once == at_once);
-        nodes > 2 && all(&two, Effect::None)
-    };
-    let alive = survivors(&one);
-    if alive.is_empty() {
-        return (
-            Effect::Stop,
-            "the loss of any node stops the cluster".to_owned(),
         );
+        let mut by_votes: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
+        for node in nodes {
+            by_votes.entry(node.votes).or_default().push(node.id);
+        }
+        let have = |(votes, ids): (&u32, &Vec<u32>)| {
+            format!(
+                "{} for {}",
+                count(votes, "vote"),
+                names(self.failures, ids, "and")
+            )
+        };
+        let shares = match Vec::from_iter(by_votes.keys())[..] {
+            [] | [_] => None,
+            [least, _, _, _, .., most] => Some(format!("a node has {least} to {most} votes")),
+            _ => Some(Vec::from_iter(by_votes.iter().rev().map(have)).join("; ")),
+        };
+        if let Some(shares) = shares {
+            self.say(
+                Sign::Fact,
+                format!("{shares}; the larger side of a split is the one with more votes"),
+            );
+        }
+        for node in nodes.iter().filter(|node| !node.joins) {
+            let name = name(self.failures, node.id);
+            let text = format!(
+                "node {} ({name}) does not join; the figures are for the other nodes",
+                node.id
+            );
+            self.say(Sign::Weakness, text);
+        }
+        if self.failures.device_votes == 0 && config.keys().get("quorum.device.model").is_some() {
+            self.say(
+                Sign::Weakness,
+                "the quorum device does not work; the figures are without its votes",
+            );
+        }
     }
-    if alive.len() < one.len() {
-        let lost: Vec<_> = alive.iter().map(|case| last_node(case)).collect();
-        let text = format!("survives the loss of node {} only", ranges(&lost));
-        return (Effect::Part, text);
-    }
-    let text = match (two(true), two(false)) {
-        (true, true) => "survives any 2 nodes, at once or one after another",
-        (false, true) => "survives any 2 nodes one after another, and any 1 at once",
-        _ => "survives any 1 node",
-    };
-    (Effect::None, text.to_owned())
-}
 
-fn splits(cases: &[Case], nodes: usize) -> Vec<(Effect, String)> {
-    let mut lines = Vec::new();
-    let worst = |cases: &[&Case]| cases.iter().map(|case| Effect::of(case)).max();
-    let (halves, uneven) = (
-        select(cases, &[HALVES], nodes),
-        select(cases, &[UNEVEN], nodes),
-    );
-    let half = nodes / 2;
-    if halves.is_empty() && uneven.is_empty() {
-        let text = "splits are not simulated: too many nodes have different votes";
-        lines.push((Effect::Part, text.to_owned()));
-    }
-    if let Some(worst) = worst(&halves) {
-        let text = match (worst, common(&halves).first()) {
-            (Effect::SplitBrain, _) => "leaves TWO quorate sides: only fencing helps".to_owned(),
-            (Effect::Stop, _) => "stops the whole cluster".to_owned(),
-            (_, Some(node)) => format!("keeps the side with node {node}"),
-            (_, None) => "keeps one side".to_owned(),
+    /// The nodes whose loss stops the cluster in these cases, in words; `None` if there is none.
+    fn fatal(&self, cases: &[&Case]) -> Option<String> {
+        let stops = Vec::from_iter(cases.iter().filter(|case| Effect::of(case) == Effect::Stop));
+        let nodes = Vec::from_iter(stops.iter().flat_map(|case| lost(case)));
+        let classes = self
+            .failures
+            .classes
+            .iter()
+            .filter(|class| nodes.contains(&class[0]));
+        let which = match stops.len() {
+            0 => return None,
+            stops if stops == cases.len() => "any node".to_owned(),
+            _ => names(
+                self.failures,
+                &Vec::from_iter(classes.flatten().copied()),
+                "or",
+            ),
         };
-        lines.push((worst, format!("a split {half} | {half} {text}")));
+        Some(format!("the loss of {which} stops the cluster"))
     }
-    if let Some(worst) = worst(&uneven) {
-        let keeps_larger = |case: &&Case| case.quorate.concat().len() * 2 > nodes;
-        let text = match worst {
-            Effect::SplitBrain => "some uneven splits leave TWO quorate sides",
-            Effect::Stop => "some uneven splits stop the whole cluster",
-            _ if !uneven.iter().all(keeps_larger) => "an uneven split keeps one side",
-            _ if halves.is_empty() => "any split keeps the larger side",
-            _ => "any other split keeps the larger side",
+
+    fn add_nodes(&mut self) {
+        let Some(survives) = &self.failures.survives else {
+            return;
         };
-        lines.push((worst, text.to_owned()));
+        let ones = self.select(&[Kind::Node]);
+        let at_once = survives.at_once.nodes;
+        let any = format!("survives any {}", count(at_once, "node"));
+        let in_turn = survives.one_after_another.as_ref().map(|limit| limit.nodes);
+        match (self.fatal(&ones), in_turn) {
+            (Some(fatal), _) => self.say(Sign::Weakness, fatal),
+            (_, Some(1)) if at_once == 1 => self.say(Sign::Survives, any),
+            (_, Some(in_turn)) if in_turn == at_once => {
+                self.say(Sign::Survives, any + ", at once or one after another")
+            }
+            (_, Some(in_turn)) => self.say(
+                Sign::Survives,
+                format!("{any} at once, and any {in_turn} one after another"),
+            ),
+            (_, None) => self.say(Sign::Survives, any + " at once"),
+        }
+        if let Some(stall) = ones.iter().filter_map(|case| case.stall_ms).max() {
+            self.say(
+                Sign::Fact,
+                format!(
+                    "the loss of a node stalls the cluster for about {}",
+                    seconds(stall)
+                ),
+            );
+        }
     }
-    lines
+
+    fn add_splits(&mut self, config: &ClusterConfig) {
+        let failures = self.failures;
+        let device = config.device();
+        let premise = match device {
+            Some(device) if device.server.is_none() => ", if both sides reach the server",
+            _ => "",
+        };
+        let halves = self.select(&[Kind::Halves(Favored::Neither)]);
+        if let Some(sides) = halves.first().and_then(|case| split(failures, case)) {
+            let half = votes(failures, &sides.sides[0]);
+            let unit = if failures.nodes.iter().all(|node| node.votes == 1) {
+                ""
+            } else {
+                " votes"
+            };
+            let all_agree = halves
+                .iter()
+                .all(|case| Some(Effect::of(case)) == worst(&halves));
+            let (sign, text) = match (worst(&halves), always_quorate(failures, &halves)) {
+                (Some(Effect::SplitBrain), _) => {
+                    (Sign::Weakness, "can leave TWO quorate sides".to_owned())
+                }
+                (Some(Effect::Stop), _) if all_agree => {
+                    (Sign::Weakness, "stops the whole cluster".to_owned())
+                }
+                (Some(Effect::Stop), _) => {
+                    (Sign::Weakness, "can stop the whole cluster".to_owned())
+                }
+                (_, Some(node)) => (
+                    Sign::Survives,
+                    format!("keeps the side with {}{premise}", name(failures, node)),
+                ),
+                (_, None) => (Sign::Survives, format!("keeps one side{premise}")),
+            };
+            if sign == Sign::Weakness || failures.has_all_splits {
+                self.say(sign, format!("a split {half} | {half}{unit} {text}"));
+            }
+        }
+        let uneven = self.select(&[Kind::Uneven(Favored::Neither)]);
+        let at_sites = [0, 1]
+            .map(|side| self.select(&[Kind::Uneven(Favored::Server(side))]))
+            .concat();
+        let keeps_larger = |cases: &[&Case]| {
+            cases
+                .iter()
+                .all(|case| outcome(failures, case)[0] == LARGER)
+        };
+        let premise = if keeps_larger(&at_sites) { "" } else { premise };
+        let any = if halves.is_empty() {
+            "any split"
+        } else {
+            "any other split"
+        };
+        match worst(&uneven) {
+            Some(Effect::SplitBrain) => self.say(
+                Sign::Weakness,
+                "an uneven split can leave TWO quorate sides",
+            ),
+            Some(Effect::Stop) => {
+                self.say(Sign::Weakness, "an uneven split can stop the whole cluster")
+            }
+            Some(_) if failures.has_all_splits => {
+                let side = if keeps_larger(&uneven) {
+                    LARGER
+                } else {
+                    "one side"
+                };
+                self.say(Sign::Survives, format!("{any} keeps {side}{premise}"));
+            }
+            _ => {}
+        }
+        let halves = self.select(&[Kind::Halves(Favored::Server(0))]);
+        let needs_server = |case: &&Case| outcome(failures, case)[0] == SERVERS_SIDE;
+        if halves.iter().any(needs_server) || !keeps_larger(&at_sites) && keeps_larger(&uneven) {
+            let text = "if the server stands at one of two sites, the loss of that site can stop the cluster";
+            self.say(Sign::Depends, text);
+        }
+        if device.is_some_and(|device| device.has_heuristics) {
+            let text = "these statements hold while the heuristics pass on all nodes; the table has the other cases";
+            self.say(Sign::Depends, text);
+        }
+    }
+
+    fn add_links(&mut self) {
+        let links = self.select(&[Kind::Link]);
+        let has_several = self.failures.links.len() > 1;
+        let is_whole = |case: &&Case| case.quorate == self.failures.cases[0].quorate;
+        if has_several && links.len() == self.failures.links.len() && links.iter().all(is_whole) {
+            self.say(Sign::Survives, "survives any 1 link");
+        }
+        for case in links.into_iter().filter(|case| !is_whole(case)) {
+            let link = match case.failures[..] {
+                [Failure::Link(link)] if has_several => format!("link {link}"),
+                _ => "the only link".to_owned(),
+            };
+            let effect = match Effect::of(case) {
+                Effect::SplitBrain => "leaves SEVERAL quorate sides".to_owned(),
+                Effect::Stop => "stops the cluster".to_owned(),
+                _ => format!("leaves at most {} quorate", outcome(self.failures, case)[0]),
+            };
+            self.say(Sign::Weakness, format!("the loss of {link} {effect}"));
+        }
+    }
+
+    fn add_device(&mut self, config: &ClusterConfig) {
+        let Some(effect) = worst(&self.select(&[Kind::Device])) else {
+            return;
+        };
+        let (sign, then) = match self.fatal(&self.select(&[Kind::Device, Kind::Node])) {
+            _ if effect == Effect::Stop => (Sign::Weakness, "the cluster stops".to_owned()),
+            Some(fatal) => (Sign::Weakness, fatal),
+            None => (Sign::Survives, "survives any 1 node".to_owned()),
+        };
+        self.say(sign, format!("without the quorum device, {then}"));
+        if config
+            .device()
+            .is_some_and(|device| device.server.is_none())
+        {
+            let text = "unless a row says otherwise, the server accepts the nodes, and they reach it outside of the cluster's links";
+            self.say(Sign::Depends, text);
+        }
+    }
 }

@@ -23,7 +23,9 @@ impl Cluster {
     /// starts with the node, and follows a `corosync-qnetd` outside of the cluster. They end when
     /// a program registers a quorum device. Must be called before any node starts.
     pub fn start_qnetd(&mut self) {
-        self.devices.start_qnetd(&self.services.file().keys);
+        if self.config().device_refusals().is_empty() {
+            self.devices.start_qnetd(&self.services.file().keys);
+        }
     }
 
     /// Whether the devices follow a simulated `corosync-qnetd`.

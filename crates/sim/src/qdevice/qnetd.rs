@@ -5,7 +5,7 @@
 
 use quorate_engine::{NodeId, RingId};
 
-use crate::config::{Keys, quorum_config};
+use crate::config::{Keys, is_on, quorum_config};
 
 /// `quorum.device.net.algorithm`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -78,7 +78,7 @@ impl Qnetd {
         let algorithm = match net("algorithm") {
             None | Some("ffsplit") if !suits_ffsplit => return None,
             None | Some("ffsplit") => Algorithm::Ffsplit,
-            Some("lms") => Algorithm::Lms,
+            Some("lms" | "2nodelms") => Algorithm::Lms,
             Some(_) => return None,
         };
         let tie_breaker = match net("tie_breaker") {
@@ -86,7 +86,7 @@ impl Qnetd {
             Some("highest") => TieBreaker::Highest,
             Some(id) => TieBreaker::Node(NodeId(id.parse().ok()?)),
         };
-        let is_off = |text: &str| matches!(text, "off" | "no" | "false" | "0");
+        let is_off = |text: &str| is_on(text) == Some(false);
         Some(Qnetd {
             algorithm,
             tie_breaker,

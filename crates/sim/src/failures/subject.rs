@@ -1,0 +1,297 @@
+//! A cluster as it would really run, and what a failure does to it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use quorate_engine::{Compat, Engine, NodeId};
+use quorate_scenario::{Heuristics, Link, Operation};
+
+use super::case::{Case, Failure};
+use crate::cluster::{Cluster, OperationError};
+use crate::config::{Addresses, ClusterConfig, Device, Value, quorum_config};
+
+/// The cluster whose failures are simulated.
+pub(super) struct Subject<'a> {
+    pub(super) config: &'a ClusterConfig,
+    pub(super) addresses: Addresses,
+    pub(super) device: Option<Device>,
+    /// The nodes that start and reach others, with their votes.
+    pub(super) members: BTreeMap<u32, u32>,
+    /// The operations that start it.
+    pub(super) setup: Vec<Operation>,
+    /// Before any failure.
+    pub(super) complete: Cluster,
+}
+
+fn ids(nodes: &[u32]) -> Vec<NodeId> {
+    nodes.iter().copied().map(NodeId).collect()
+}
+
+/// Runs operations at once, and waits until nothing changes without a further one.
+fn operate(cluster: &mut Cluster, operations: &[Operation]) -> Result<(), OperationError> {
+    for operation in operations {
+        cluster.operate(operation)?;
+    }
+    cluster.run_until_idle();
+    cluster.take_log();
+    cluster.take_outputs();
+    Ok(())
+}
+
+impl<'a> Subject<'a> {
+    pub(super) fn start(config: &'a ClusterConfig) -> Result<Self, OperationError> {
+        let (addresses, device) = (config.addresses(), config.device());
+        let mut complete = Cluster::new(config.clone(), Compat::COROSYNC_3_1, 1);
+        complete.start_qnetd();
+        let mut started = Vec::from_iter(config.nodes());
+        started.retain(|node| !addresses.absent.contains(&node.id));
+        let cut = |&(node, link)| Operation::LinkDown(Link { node, link });
+        let mut setup = Vec::from_iter(addresses.dead_links.iter().map(cut));
+        let is_there = |node: NodeId| !addresses.absent.contains(&node);
+        let device = device.filter(|device| device.server.is_none_or(is_there));
+        if device.is_none() && complete.has_qnetd() {
+            setup.push(Operation::QnetdDown);
+        }
+        if !started.is_empty() {
+            setup.push(Operation::Up(started.iter().map(|node| node.id).collect()));
+        }
+        operate(&mut complete, &setup)?;
+        let is_dead = |node, link: usize| addresses.dead_links.contains(&(node, link as u8));
+        started.retain(|node| node.links().any(|(link, _)| !is_dead(node.id, link)));
+        Ok(Subject {
+            members: started
+                .iter()
+                .map(|node| (node.id.0, config.votes(node)))
+                .collect(),
+            config,
+            addresses,
+            device,
+            setup,
+            complete,
+        })
+    }
+
+    /// The member on which the quorum device's server runs.
+    pub(super) fn server(&self) -> Option<u32> {
+        self.device?.server.map(|node| node.0)
+    }
+
+    /// The other members.
+    pub(super) fn rest(&self, part: &[u32]) -> Vec<u32> {
+        self.members
+            .keys()
+            .copied()
+            .filter(|node| !part.contains(node))
+            .collect()
+    }
+
+    /// The links that work on a node after these failures. Links with one address fail together.
+    pub(super) fn links(&self, id: u32, failures: &[Failure]) -> BTreeSet<u8> {
+        let node = self.config.node(NodeId(id));
+        let all = Vec::from_iter(node.iter().flat_map(|node| node.links()));
+        let has_failed = |address| {
+            let mut same = all.iter().filter(|(_, other)| *other == address);
+            same.any(|(link, _)| failures.contains(&Failure::Link(*link as u8)))
+        };
+        let works = all.iter().filter(|(_, address)| !has_failed(*address));
+        let works = works.map(|(link, _)| *link as u8);
+        works
+            .filter(|link| !self.addresses.dead_links.contains(&(NodeId(id), *link)))
+            .collect()
+    }
+
+    /// The different sets of links that the members have after these failures.
+    fn link_sets(&self, failures: &[Failure]) -> BTreeSet<BTreeSet<u8>> {
+        self.members
+            .keys()
+            .map(|id| self.links(*id, failures))
+            .collect()
+    }
+
+    /// What keeps the simulation from giving corosync's answer to these failures.
+    pub(super) fn obstacle(&self, failures: &[Failure]) -> Option<&'static str> {
+        let sets = self.link_sets(failures);
+        let is_bridge = |middle: &BTreeSet<u8>| {
+            let reached = Vec::from_iter(sets.iter().filter(|set| !set.is_disjoint(middle)));
+            reached
+                .iter()
+                .any(|one| reached.iter().any(|other| one.is_disjoint(other)))
+        };
+        if sets.iter().any(is_bridge) {
+            return Some("networks in which two nodes without a common link both reach a third");
+        }
+        (self.loses_server_link(failures) && sets.iter().any(|set| !set.is_empty()))
+            .then_some("the loss of the link with the address of the quorum device's server")
+    }
+
+    fn loses_server_link(&self, failures: &[Failure]) -> bool {
+        let link = self.device.and_then(|device| device.server_link);
+        link.is_some_and(|link| failures.contains(&Failure::Link(link)))
+    }
+
+    fn loses_server(&self, failures: &[Failure]) -> bool {
+        let server = self.server().map(Failure::Node);
+        failures
+            .iter()
+            .any(|failure| *failure == Failure::Device || Some(failure) == server.as_ref())
+    }
+
+    /// The operations of one of these failures.
+    fn operations(&self, failures: &[Failure], index: usize) -> Vec<Operation> {
+        let (before, with) = (&failures[..index], &failures[..=index]);
+        let mut operations = match &failures[index] {
+            Failure::Node(node) => vec![Operation::PowerOff(vec![NodeId(*node)])],
+            Failure::Link(_) => {
+                let cuts = |&id: &u32| {
+                    let lost = &self.links(id, before) - &self.links(id, with);
+                    let node = NodeId(id);
+                    lost.into_iter()
+                        .map(move |link| Operation::LinkDown(Link { node, link }))
+                };
+                self.members.keys().flat_map(cuts).collect()
+            }
+            Failure::Split(part) => vec![self.partition(part, failures)],
+            Failure::Heuristics(side) => {
+                let fails = |node| Operation::Heuristics(Heuristics { node, pass: false });
+                ids(side).into_iter().map(fails).collect()
+            }
+            Failure::Device | Failure::CutFromServer(_) => Vec::new(),
+        };
+        if self.loses_server(with) && !self.loses_server(before) {
+            operations.push(Operation::QnetdDown);
+        }
+        if self.loses_server_link(with) && !self.loses_server_link(before) {
+            operations.extend(self.server().map(|server| self.partition(&[server], &[])));
+        }
+        operations
+    }
+
+    fn partition(&self, part: &[u32], failures: &[Failure]) -> Operation {
+        let group = |side: &[u32]| {
+            let is_cut =
+                |failure: &Failure| matches!(failure, Failure::CutFromServer(cut) if cut != side);
+            let has_server = self.server().is_some_and(|server| side.contains(&server))
+                || failures.iter().any(is_cut);
+            Vec::from_iter(
+                ids(side)
+                    .into_iter()
+                    .chain(has_server.then_some(NodeId::QDEVICE)),
+            )
+        };
+        let mut groups = vec![group(part), group(&self.rest(part))];
+        groups.retain(|group| !group.is_empty());
+        Operation::Partition(groups)
+    }
+
+    /// The complete cluster after failures at once.
+    pub(super) fn at_once(
+        &self,
+        failures: Vec<Failure>,
+    ) -> Result<(Case, Cluster), OperationError> {
+        self.simulate(&self.complete, failures, 0)
+    }
+
+    /// The cluster of a case after one more failure.
+    pub(super) fn then(
+        &self,
+        (case, cluster): &(Case, Cluster),
+        failure: Failure,
+    ) -> Result<(Case, Cluster), OperationError> {
+        let failures = [&case.failures[..], &[failure]].concat();
+        self.simulate(cluster, failures, case.failures.len())
+    }
+
+    /// Applies the failures from this index on to a cluster that has had those before it.
+    fn simulate(
+        &self,
+        cluster: &Cluster,
+        failures: Vec<Failure>,
+        from: usize,
+    ) -> Result<(Case, Cluster), OperationError> {
+        let operations =
+            Vec::from_iter((0..failures.len()).map(|index| self.operations(&failures, index)));
+        let mut cluster = cluster.clone();
+        operate(&mut cluster, &operations[from..].concat())?;
+        let parts = |is_quorate| {
+            let has_it =
+                |node: &NodeId| cluster.engine(*node).map(Engine::is_quorate) == Some(is_quorate);
+            let part = |group: Vec<NodeId>| {
+                Vec::from_iter(group.into_iter().filter(has_it).map(|node| node.0))
+            };
+            cluster
+                .groups()
+                .into_iter()
+                .map(part)
+                .filter(|part| !part.is_empty())
+                .collect()
+        };
+        let case = Case {
+            at_once: from == 0 && failures.len() > 1,
+            quorate: parts(true),
+            inquorate: parts(false),
+            stall_ms: u64::try_from(self.stall(&failures).as_millis()).ok(),
+            failures,
+            operations,
+        };
+        Ok((case, cluster))
+    }
+
+    /// The longest stall, for a machine or network that falls silent.
+    fn stall(&self, failures: &[Failure]) -> Duration {
+        let has = |is_it: fn(&Failure) -> bool| failures.iter().any(is_it);
+        let loses_node = has(|failure| matches!(failure, Failure::Node(_)));
+        let splits = has(|failure| matches!(failure, Failure::Split(_)));
+        let loses_link = has(|failure| matches!(failure, Failure::Link(_)));
+        let is_cut = loses_link && self.members.len() > 1 && {
+            let sets = self.link_sets(failures);
+            sets.iter()
+                .any(|one| sets.iter().any(|other| one.is_disjoint(other)))
+        };
+        if !(loses_node || splits || is_cut) {
+            return failures
+                .iter()
+                .map(|failure| self.link_stall(failure))
+                .max()
+                .unwrap_or_default();
+        }
+        let timing = self.config.timing();
+        let membership = timing.token + timing.consensus;
+        let device = quorum_config(self.config.keys()).device;
+        let Some(device) = device.filter(|_| self.device.is_some()) else {
+            return membership;
+        };
+        let heartbeat =
+            Duration::from_millis((u64::from(device.timeout) * 4 / 5).clamp(1000, 120_000));
+        let misses_server = self.loses_server(failures)
+            || has(|failure| matches!(failure, Failure::CutFromServer(_)))
+            || self.server().is_some() && (splits || is_cut);
+        // A device gives its server up after at most two heartbeats, the server a device after one and a half.
+        let decided = match (misses_server, loses_node) {
+            (true, _) => heartbeat * 2,
+            (false, true) => heartbeat * 3 / 2,
+            (false, false) => Duration::ZERO,
+        };
+        decided.clamp(
+            membership,
+            membership + Duration::from_millis(device.sync_timeout.into()),
+        )
+    }
+
+    /// Unless knet sends on all links, it uses one until its pings time out.
+    fn link_stall(&self, failure: &Failure) -> Duration {
+        let is_active = self.config.keys().str("totem.link_mode") == Some("active");
+        let (Failure::Link(link), false) = (failure, is_active) else {
+            return Duration::ZERO;
+        };
+        let key = format!("runtime.config.totem.interface.{link}.knet_ping_timeout");
+        match self
+            .config
+            .runtime_keys()
+            .into_iter()
+            .find(|(other, _)| *other == key)
+        {
+            Some((_, Value::U32(timeout))) => Duration::from_millis(timeout.into()),
+            _ => Duration::ZERO,
+        }
+    }
+}

@@ -1,0 +1,190 @@
+//! corosync.conf files for the tests of `quorate check`, made of keys.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::PathBuf;
+use std::process::Output;
+
+use quorate_testkit::command::{errors, quorate_command};
+use quorate_testkit::{Random, Scratch};
+use serde_json::Value;
+
+/// A quorum device with the algorithm ffsplit, for [`File::with`].
+pub(crate) const DEVICE: &str = "quorum.device.model=net quorum.device.votes=1 \
+    quorum.device.net.host=10.0.0.100 quorum.device.net.tls=off";
+/// Turns it into one with lms.
+pub(crate) const LMS: &str = "quorum.device.net.algorithm=lms quorum.device.votes=";
+/// Adds heuristics to it.
+pub(crate) const HEURISTICS: &str =
+    "quorum.device.heuristics.mode=on quorum.device.heuristics.exec_ok=/bin/true";
+
+/// The keys of a file, by their names in cmap.
+#[derive(Clone, Debug)]
+pub(crate) struct File(BTreeMap<String, String>);
+
+impl File {
+    /// Nodes `n1`, `n2`, … with two links and a token timeout of 1000 ms.
+    pub(crate) fn of(nodes: usize) -> Self {
+        let totem =
+            "totem.version=2 totem.cluster_name=test totem.token=1000 totem.token_coefficient=0";
+        let file = File(BTreeMap::new())
+            .with(totem)
+            .with("quorum.provider=corosync_votequorum");
+        (1..=nodes).fold(file, |file, id| {
+            let node = format!("nodelist.node.{}", id - 1);
+            file.with(&format!(
+                "{node}.nodeid={id} {node}.name=n{id} {node}.ring0_addr=10.0.0.{id} {node}.ring1_addr=10.0.1.{id}"
+            ))
+        })
+    }
+
+    /// Nodes with these votes.
+    pub(crate) fn with_votes(votes: &[u32]) -> Self {
+        votes
+            .iter()
+            .enumerate()
+            .fold(File::of(votes.len()), |file, (position, votes)| {
+                file.with(&format!("nodelist.node.{position}.quorum_votes={votes}"))
+            })
+    }
+
+    /// Applies words `KEY=VALUE`; without a value, the key or section is removed. A key of `nodelist.node` without a
+    /// position is removed from every node.
+    pub(crate) fn with(mut self, changes: &str) -> Self {
+        for change in changes.split_whitespace() {
+            let (key, value) = change.split_once('=').expect("KEY=VALUE");
+            let of_all = key
+                .strip_prefix("nodelist.node.")
+                .filter(|name| !name.contains('.'));
+            self.0.retain(|other, _| {
+                let is_of_node = of_all
+                    .is_some_and(|name| other.starts_with("nodelist.") && other.ends_with(name));
+                other != key && !other.starts_with(&format!("{key}.")) && !is_of_node
+            });
+            self.0
+                .extend((!value.is_empty()).then(|| (key.to_owned(), value.to_owned())));
+        }
+        self
+    }
+
+    /// A random file of at most five nodes, which corosync may refuse.
+    pub(crate) fn random(random: &mut Random) -> Self {
+        let (nodes, is_uneven) = (2 + random.below(4_usize), random.one_in(3));
+        let votes = (0..nodes).map(|_| {
+            if is_uneven {
+                1 + random.below(3_u32)
+            } else {
+                1
+            }
+        });
+        let mut file = File::with_votes(&Vec::from_iter(votes));
+        let lms = format!("{DEVICE} {LMS}");
+        let heuristics = format!("{DEVICE} {HEURISTICS}");
+        for changes in [
+            "nodelist.node.ring1_addr=",
+            "quorum.two_node=1",
+            "quorum.auto_tie_breaker=1",
+            "quorum.wait_for_all=1",
+            "quorum.last_man_standing=1 quorum.last_man_standing_window=1000",
+            DEVICE,
+            &lms,
+            &heuristics,
+        ] {
+            if random.one_in(5) {
+                file = file.with(changes);
+            }
+        }
+        file
+    }
+
+    pub(crate) fn text(&self) -> String {
+        let (mut text, mut open) = (String::new(), Vec::new());
+        for (key, value) in &self.0 {
+            let mut sections = Vec::from_iter(key.split('.'));
+            let name = sections.pop().expect("a key has a name");
+            if sections.first() == Some(&"nodelist") {
+                sections.remove(1);
+            }
+            let common = open
+                .iter()
+                .zip(&sections)
+                .take_while(|(a, b)| a == b)
+                .count();
+            text += &"}\n".repeat(open.len() - common);
+            for section in &sections[common..] {
+                let is_position = section.parse::<u32>().is_ok();
+                text += &format!("{} {{\n", if is_position { "node" } else { section });
+            }
+            text += &format!("{name}: {value}\n");
+            open = sections;
+        }
+        text + &"}\n".repeat(open.len())
+    }
+
+    pub(crate) fn json(&self) -> Value {
+        json(&self.text(), &[])
+    }
+
+    /// Writes the scenarios of its rows; none if corosync refuses it.
+    pub(crate) fn scenarios(&self, scratch: &Scratch) -> Vec<PathBuf> {
+        let directory = scratch.path().join("rows");
+        let verdict = json(
+            &self.text(),
+            &["--scenarios", directory.to_str().expect("UTF-8")],
+        );
+        let entries = fs::read_dir(&directory).into_iter().flatten();
+        let mut files =
+            Vec::from_iter(entries.map(|entry| entry.expect("it can be listed").path()));
+        files.retain(|file| {
+            file.extension()
+                .is_some_and(|extension| extension == "toml")
+        });
+        files.sort();
+        assert_eq!(files.len(), list(&verdict["rows"]).len());
+        files
+    }
+}
+
+/// A file of each kind that an administrator was once told something wrong about.
+pub(crate) fn incidents() -> Vec<File> {
+    vec![
+        File::of(5).with("quorum.two_node=1"),
+        File::of(2)
+            .with(DEVICE)
+            .with("quorum.device.net.tls=enabled"),
+        File::of(2)
+            .with(DEVICE)
+            .with("quorum.device.net.host=10.0.0.1"),
+        File::of(5).with("nodelist.node.4.ring0_addr=10.0.0.4"),
+        File::of(2).with("quorum.two_nodes=1"),
+        File::of(5).with(DEVICE).with(LMS),
+        File::with_votes(&[2, 1, 1, 1, 1]),
+        File::of(4).with(DEVICE).with(HEURISTICS),
+    ]
+}
+
+/// Runs `quorate check --other-machine` on this text.
+pub(crate) fn check(text: &str, options: &[&str]) -> Output {
+    let scratch = Scratch::new("check");
+    let file = scratch.path().join("corosync.conf");
+    fs::write(&file, text).expect("it can be written");
+    let file = file.to_str().expect("a scratch directory is UTF-8");
+    quorate_command("check", &[options, &["--other-machine", file]].concat())
+}
+
+pub(crate) fn json(text: &str, options: &[&str]) -> Value {
+    let output = check(text, &[options, &["--json"]].concat());
+    serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{text}{}", errors(&output)))
+}
+
+pub(crate) fn list(value: &Value) -> &[Value] {
+    value.as_array().expect("a list")
+}
+
+/// This field of each item.
+pub(crate) fn texts<'a>(items: &'a Value, field: &str) -> Vec<&'a str> {
+    list(items)
+        .iter()
+        .map(|item| item[field].as_str().expect("a string"))
+        .collect()
+}
