@@ -207,6 +207,14 @@ impl Network {
         )
     }
 
+    /// Starts [`link_counts`](Self::link_counts) again with the last change of each node.
+    pub(crate) fn forget_history(&mut self) {
+        for node in self.nodes.values() {
+            let history = &mut self.history[*node];
+            history.drain(..history.len().saturating_sub(1));
+        }
+    }
+
     /// How often a link has gone down and come up since the first node started. As in knet, it starts
     /// down, and an interruption shorter than `timeout` does not count.
     pub(crate) fn link_counts(

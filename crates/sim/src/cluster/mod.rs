@@ -177,6 +177,13 @@ impl Cluster {
         std::mem::take(&mut self.timeline.log)
     }
 
+    /// Forgets the log and the history of the links, so that the cost of a copy does not grow with time. The links'
+    /// statistics are wrong afterwards.
+    pub(crate) fn forget_past(&mut self) {
+        self.take_log();
+        self.network.forget_history();
+    }
+
     /// The virtual time of the next scheduled event.
     #[must_use]
     pub fn next_event_at(&self) -> Option<Duration> {

@@ -140,7 +140,7 @@ impl Candidate {
 
     /// Moves the past out of the candidate, so that the cost of a copy does not grow with the recording.
     pub(super) fn archive(&mut self, archive: &mut Archive) {
-        self.cluster.take_log();
+        self.cluster.forget_past();
         let before = self.archived.0;
         self.archived = (Some(archive.0.len()), self.cost().0);
         archive
@@ -325,4 +325,30 @@ impl Candidate {
 
 fn ids<'a>(nodes: impl IntoIterator<Item = &'a u32>) -> Vec<NodeId> {
     nodes.into_iter().copied().map(NodeId).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A replay copies its candidates for each event, so anything that they accumulate makes it quadratic.
+    #[test]
+    fn archived_candidate_does_not_grow() {
+        let config = ClusterConfig::with_nodes(1..=3);
+        let mut candidate = Candidate::new(config, Compat::default(), NodeId(1), Vec::new());
+        candidate.cluster.start_all().unwrap();
+        let mut size_after = |flaps: usize| {
+            for _ in 0..flaps {
+                candidate.cluster.partition(&[ids(&[3])]).unwrap();
+                candidate.cluster.run_until_idle();
+                candidate.cluster.heal();
+                candidate.cluster.run_until_idle();
+            }
+            candidate.cluster.take_outputs();
+            candidate.archive(&mut Archive::default());
+            format!("{candidate:?}").len()
+        };
+        let (early, late) = (size_after(10), size_after(200));
+        assert!(late < early + early / 10, "{early} bytes, then {late}");
+    }
 }
