@@ -11,10 +11,10 @@ use quorate_control::process::{ancestors, run_dir_of};
 use crate::preload::{self, is_plain, own_directory};
 
 /// The directory of the node's sockets.
-pub(crate) const RUN_DIR: &str = "QUORATE_RUN_DIR";
+pub const RUN_DIR: &str = "QUORATE_RUN_DIR";
 
 /// A variable and its value.
-pub(crate) type Variable = (&'static str, OsString);
+pub type Variable = (&'static str, OsString);
 
 /// Our libraries that no distribution has. Those of corosync stay the ones that a program finds by itself.
 const OWN_LIBRARIES: [&str; 2] = ["libncssdk.so.1", "libquorate.so.0"];
@@ -23,7 +23,7 @@ const OWN_LIBRARIES: [&str; 2] = ["libncssdk.so.1", "libquorate.so.0"];
 const SYSTEM_PROGRAMS: [&str; 2] = ["/usr/sbin", "/sbin"];
 
 /// The variables that lead to a node with this copy of the preload library.
-pub(crate) fn of_node(run_dir: &Path, library: &Path) -> [Variable; 2] {
+pub fn of_node(run_dir: &Path, library: &Path) -> [Variable; 2] {
     // Other preloaded libraries follow, but not that of a cluster in which this command runs.
     let inherited = std::env::var_os("LD_PRELOAD").unwrap_or_default();
     let others = inherited.as_bytes().split(|byte| b" :".contains(byte));
@@ -34,7 +34,7 @@ pub(crate) fn of_node(run_dir: &Path, library: &Path) -> [Variable; 2] {
 }
 
 /// The variables of a program that this command starts on a node.
-pub(crate) fn of_program(run_dir: &Path) -> Result<Vec<Variable>, String> {
+pub fn of_program(run_dir: &Path) -> Result<Vec<Variable>, String> {
     let mut variables = of_node(run_dir, preload::library()?).to_vec();
     let programs = SYSTEM_PROGRAMS.map(PathBuf::from).into_iter();
     variables.push(extended(
@@ -93,7 +93,7 @@ fn link_own_libraries(cluster: &Path) -> Option<PathBuf> {
 
 /// The directory of the node on which this command runs. A set-user-ID or static program between the cluster and this
 /// command may have removed the variable.
-pub(crate) fn own_run_dir() -> Option<PathBuf> {
+pub fn own_run_dir() -> Option<PathBuf> {
     let own = std::env::var_os(RUN_DIR).filter(|dir| !dir.is_empty());
     own.map(PathBuf::from).or_else(|| {
         let mut inherited = ancestors(std::process::id())

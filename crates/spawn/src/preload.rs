@@ -21,7 +21,7 @@ use quorate_clock::programs::LIBRARY;
 static BYTES: &[u8] = quorate_embed::include_cdylib!(quorate_preload);
 
 /// The library, for as long as this process runs.
-pub(crate) fn library() -> Result<&'static Path, String> {
+pub fn library() -> Result<&'static Path, String> {
     static PATH: OnceLock<Result<PathBuf, String>> = OnceLock::new();
     let find = || {
         lasting_library()
@@ -31,7 +31,7 @@ pub(crate) fn library() -> Result<&'static Path, String> {
 }
 
 /// The library as a file that outlasts this process.
-pub(crate) fn lasting_library() -> Result<PathBuf, String> {
+pub fn lasting_library() -> Result<PathBuf, String> {
     let installed = own_directory().map(|here| here.join("../lib/quorate").join(LIBRARY));
     if let Some(path) = installed.filter(|path| path.is_file() && check_loadable(path).is_ok()) {
         return Ok(path);
@@ -59,12 +59,12 @@ pub(crate) fn lasting_library() -> Result<PathBuf, String> {
 }
 
 /// The directory of this command.
-pub(crate) fn own_directory() -> Option<PathBuf> {
+pub fn own_directory() -> Option<PathBuf> {
     Some(std::env::current_exe().ok()?.parent()?.to_owned())
 }
 
 /// Whether the dynamic linker takes a path in its lists as it is.
-pub(crate) fn is_plain(path: &Path) -> bool {
+pub fn is_plain(path: &Path) -> bool {
     let bytes = path.as_os_str().as_bytes();
     path.is_absolute() && !bytes.iter().any(|byte| b" :;$".contains(byte))
 }

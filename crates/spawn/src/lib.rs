@@ -1,0 +1,9 @@
+//! What a program needs to run on a node of a test cluster: variables, the preload library, and confinement.
+//!
+//! Internal to Quorate: any release may change its interface.
+
+#![forbid(unsafe_code)]
+
+pub mod confinement;
+pub mod environment;
+pub mod preload;
