@@ -58,7 +58,7 @@ impl Driver<'_> {
     }
 
     /// Whether nothing happens before time advances, as far as that can be awaited.
-    fn is_quiet(&mut self, programs: &[u32], except: &[u32]) -> bool {
+    pub(crate) fn is_quiet(&mut self, programs: &[u32], except: &[u32]) -> bool {
         // The next turn reports an error of the system.
         let is_blocked = self.programs_are_blocked(programs, except).unwrap_or(false);
         let is_quiet = is_blocked
@@ -106,6 +106,7 @@ impl Driver<'_> {
             );
         }
         processes.extend(programs);
+        processes.extend(self.attached.processes().filter(|id| !except.contains(id)));
         processes.extend(
             self.programs
                 .processes()
@@ -114,7 +115,8 @@ impl Driver<'_> {
         processes.sort_unstable();
         processes.dedup();
         let refused = self.daemons.refused_processes();
-        if !self.idle.is_blocked(&processes, &refused) {
+        // A client may be waiting for the exit of a program.
+        if !self.idle.is_blocked(&processes, &refused) || self.attached.remove_exited() {
             return Ok(false);
         }
         Ok(!self.serve_clock()? && !self.daemons.is_ready()?)
@@ -162,7 +164,7 @@ impl Driver<'_> {
         }
         if !self.programs_are_blocked(programs, except)? {
             return match (self.idle.computes(), limit) {
-                (Some(program), _) if self.pace() == Pace::Idle => {
+                (Some(program), _) if self.waits_for_real_time() => {
                     self.advance_with_real_time(program, limit)
                 }
                 (Some(_), Some(limit)) => self.advance_regardless(limit),
@@ -173,7 +175,7 @@ impl Driver<'_> {
             Some(timeout) => Some(timeout),
             None => match self.deadlines() {
                 Deadlines::Awaited => return Ok(Some(self.next_poll())),
-                Deadlines::Real(program, _) if self.pace() == Pace::Idle => {
+                Deadlines::Real(program, _) if self.waits_for_real_time() => {
                     return self.advance_with_real_time(program, limit);
                 }
                 // With Pace::Manual, the control client decides how far time advances.
@@ -188,6 +190,11 @@ impl Driver<'_> {
             self.set_anchor();
         }
         Ok(timeout)
+    }
+
+    /// Whether time must not skip past a program that computes or waits in real time.
+    fn waits_for_real_time(&self) -> bool {
+        self.pace() == Pace::Idle || !self.attached.is_empty()
     }
 
     /// The time until programs are examined again, which grows while they run.
@@ -316,7 +323,7 @@ impl Driver<'_> {
         if self.is_at_pause() || self.player.due() == Due::Command {
             return Ok(Some(IDLE_POLL));
         }
-        let now = self.now();
+        let now = self.anchor.1 + self.anchor.0.elapsed();
         let timeout = self.advance_regardless(limit.map_or(now, |limit| limit.min(now)))?;
         // Such a program may never count as idle otherwise.
         if self.player.due() == Due::Idle && self.is_settled() {

@@ -15,6 +15,7 @@ use quorate_sim::scenario::{Check, CheckCommand, CommandResult, Player, Report, 
 use quorate_sim::{Cluster, LogEvent, OperationError, Record};
 use thiserror::Error;
 
+use crate::attached::Attached;
 use crate::idle_detector::IdleDetector;
 use crate::process;
 use crate::programs::NodePrograms;
@@ -64,6 +65,8 @@ pub type EventLog<'a> = Box<dyn FnMut(&[Record]) -> Result<(), String> + 'a>;
 
 /// A simulated cluster with its scenario, its programs and its clock.
 pub struct Driver<'a> {
+    /// Killed before the daemons end.
+    pub(crate) attached: Attached,
     pub(crate) daemons: SimDaemons,
     pub(crate) player: Player<'a>,
     pub(crate) pace: Pace,
@@ -142,6 +145,7 @@ impl<'a> Driver<'a> {
             }
         };
         let mut driver = Self {
+            attached: Attached::default(),
             daemons,
             player: Player::new(scenario),
             pace,

@@ -1,4 +1,4 @@
-//! Drives a simulated cluster: event loop, control socket and its client.
+#![doc = include_str!("../README.md")]
 //!
 //! [`TestCluster`] and the types of its interface are stable. The rest is internal to Quorate: any release may change it.
 //!
@@ -26,6 +26,7 @@
 #![deny(unsafe_code)]
 
 mod advance;
+mod attached;
 mod broker;
 mod client;
 mod cluster_name;
@@ -48,6 +49,7 @@ mod settle;
 mod stall;
 mod sys;
 mod test_cluster;
+mod test_waits;
 mod thread_state;
 mod timers;
 mod virtual_clock;

@@ -20,6 +20,7 @@ use crate::message::{
 };
 use crate::process::{self, ancestors};
 use crate::server::{ClusterServer, IdleWait, PendingWait, micros};
+use crate::test_waits::{ProgramWait, RealTimeWait};
 
 /// The maximum for [`Request::Advance`].
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
@@ -55,7 +56,9 @@ impl ClusterServer<'_> {
                 self.stopping = true;
                 return Ok(Some(self.done(true)));
             }
-            Request::Advance { us } if Duration::from_micros(us) > DAY => {
+            Request::Advance { us } | Request::AdvanceUntil { us, .. }
+                if Duration::from_micros(us) > DAY =>
+            {
                 let text = "time can be advanced by a day at most";
                 return Ok(Some(Reply::refused(ErrorKind::Invalid, text)));
             }
@@ -68,6 +71,17 @@ impl ClusterServer<'_> {
                 let clients = ancestors(process);
                 PendingWait::Time { until, clients }
             }
+            Request::Attach {
+                node,
+                process: child,
+            } => match self.attach(NodeId(node), child, process) {
+                Ok(()) => self.program_wait(Duration::ZERO, None, process),
+                Err(text) => return Ok(Some(Reply::refused(ErrorKind::Invalid, text))),
+            },
+            Request::AdvanceUntil { us, exit } => {
+                self.program_wait(Duration::from_micros(us), exit, process)
+            }
+            Request::FollowRealTime => PendingWait::RealTime(RealTimeWait::new(ancestors(process))),
             Request::Wait { limit_ms } => idle(None, limit_ms),
             Request::WaitConnected {
                 node,
@@ -83,6 +97,20 @@ impl ClusterServer<'_> {
         };
         self.waits.insert(client, wait);
         Ok(None)
+    }
+
+    fn attach(&mut self, node: NodeId, child: u32, client: u32) -> Result<(), String> {
+        if self.driver.cluster().daemon_state(node).is_none() {
+            return Err(format!("node {node} is not in the cluster"));
+        }
+        let run_dir = self.driver.daemons().run_dir(node);
+        let added = self.driver.attached.add(node, run_dir, child, client);
+        added.map_err(|error| format!("process {child}: {error}"))
+    }
+
+    fn program_wait(&mut self, time: Duration, exit: Option<u32>, client: u32) -> PendingWait {
+        let clients = ancestors(client);
+        PendingWait::Programs(ProgramWait::new(&mut self.driver, time, exit, clients))
     }
 
     fn change(
@@ -110,6 +138,11 @@ impl ClusterServer<'_> {
             return Ok(Reply::refused(ErrorKind::Invalid, reason));
         }
         self.driver.player.expect_interference();
+        // They are killed after the operation, so that corosync does not see them end.
+        let _frozen = match &operation {
+            Operation::PowerOff(nodes) => Some(self.driver.attached.freeze(nodes)),
+            _ => None,
+        };
         let applied = self
             .driver
             .with_cluster(|cluster, _| apply(&operation, cluster))?;

@@ -14,6 +14,7 @@ use crate::cluster_name::{ClusterName, base};
 use crate::control_socket::{ConnectionId, ControlSocket};
 use crate::driver::{Driver, DriverError, EventLog, IDLE_POLL, Pace};
 use crate::message::{ErrorKind, Event, Reply};
+use crate::test_waits::{ProgramWait, RealTimeWait};
 
 /// The number of recent events that are kept.
 const MAX_EVENTS: usize = 256;
@@ -29,6 +30,10 @@ pub(crate) enum PendingWait {
     },
     /// When the cluster and all programs are idle.
     Idle(IdleWait),
+    /// When a time is reached or a program has exited, and programs are blocked.
+    Programs(ProgramWait),
+    /// Never.
+    RealTime(RealTimeWait),
 }
 
 #[derive(Clone, Debug)]
@@ -119,7 +124,7 @@ impl<'a> ClusterServer<'a> {
         // Time must not skip past the end of a wait.
         let ends = self.waits.values().filter_map(|wait| match wait {
             PendingWait::Time { until, .. } => Some(*until),
-            PendingWait::Idle(_) => None,
+            PendingWait::Idle(_) | PendingWait::Programs(_) | PendingWait::RealTime(_) => None,
         });
         self.driver.limit = ends.min();
         let awaits_idle = |wait: &PendingWait| matches!(wait, PendingWait::Idle(wait) if wait.connections.is_none());
@@ -151,6 +156,15 @@ impl<'a> ClusterServer<'a> {
                     }
                     IDLE_POLL
                 }
+                PendingWait::Programs(wait) => {
+                    let Some(next) = wait.poll(&mut self.driver)? else {
+                        let reply = self.done(wait.has_exited(&self.driver));
+                        self.socket.reply(client, &reply);
+                        continue;
+                    };
+                    next
+                }
+                PendingWait::RealTime(wait) => wait.poll(&mut self.driver)?,
             };
             timeout = Some(timeout.map_or(next, |timeout| timeout.min(next)));
             self.waits.insert(client, wait);

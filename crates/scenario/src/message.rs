@@ -49,6 +49,25 @@ pub enum Request {
         /// Timeout in real time, in milliseconds.
         limit_ms: u64,
     },
+    /// Makes a child of the requesting process a program of a node. Virtual time waits for it and its descendants, and
+    /// they are killed when a request powers the node off or the cluster stops. The reply is sent when all programs are
+    /// blocked.
+    Attach {
+        /// The node.
+        node: u32,
+        /// The process id.
+        process: u32,
+    },
+    /// As [`Request::Advance`], but replies only when all programs are blocked.
+    AdvanceUntil {
+        /// Microseconds, at most a day.
+        us: u64,
+        /// An attached process whose exit ends the request early.
+        #[serde(default)]
+        exit: Option<u32>,
+    },
+    /// Makes a manual pace advance with real time as well, until this connection is closed. There is no reply.
+    FollowRealTime,
     /// Stops the cluster. The connection is closed when all its files are removed.
     Stop,
 }
@@ -80,7 +99,7 @@ pub enum Reply {
     Done {
         /// Virtual time since the cluster was created, in microseconds.
         time_us: u64,
-        /// For [`Request::Step`]: whether there was an event.
+        /// For [`Request::Step`]: whether there was an event. For [`Request::AdvanceUntil`]: whether the process has exited.
         happened: bool,
     },
     /// The cluster's state.

@@ -1,7 +1,10 @@
 //! `quorate exec` and `quorate env`: programs on the nodes of a served cluster.
 
 use std::ffi::{OsStr, OsString};
+use std::io::ErrorKind;
+use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
+use std::process::Command;
 
 use super::{ClusterSelection, is_run};
 use crate::confinement::{Confinement, warn_about_shell};
@@ -24,6 +27,9 @@ pub(crate) struct Exec {
     node: Option<String>,
     #[command(flatten)]
     confinement: Confinement,
+    /// Replace this process by the program, under this name; the caller ends what it leaves behind
+    #[arg(long, hide = true, value_name = "ARGV0")]
+    in_place: Option<OsString>,
     /// The program and its arguments
     #[arg(last = true, required = true, value_name = "PROGRAM")]
     words: Vec<OsString>,
@@ -42,6 +48,9 @@ pub(crate) struct Env {
     /// The node, as an option
     #[arg(long = "node", value_name = "NODE", conflicts_with = "node")]
     option: Option<String>,
+    /// Print the variables as a JSON object
+    #[arg(long)]
+    json: bool,
 }
 
 /// The directory of a node.
@@ -81,6 +90,10 @@ pub(crate) fn exec(arguments: &Exec) -> Result<Exit, CommandError> {
         }
         NotPreloaded::from_now(cluster)
     });
+    // Only a child can enter the PID namespace of a private node.
+    if let (Some(name), None) = (&arguments.in_place, &entrance) {
+        return Err(replace_process(name, &arguments.words, variables));
+    }
     let options = launch::Options {
         is_private: entrance.is_some(),
         ..launch::Options::default()
@@ -100,6 +113,22 @@ pub(crate) fn exec(arguments: &Exec) -> Result<Exit, CommandError> {
     code.map_err(|error| CommandError::new(error, Exit::NotRunnable))
 }
 
+/// Returns only if the program cannot be executed.
+fn replace_process(
+    name: &OsStr,
+    words: &[OsString],
+    variables: Vec<environment::Variable>,
+) -> CommandError {
+    let mut command = Command::new(&words[0]);
+    let error = command.arg0(name).args(&words[1..]).envs(variables).exec();
+    let exit = match error.kind() {
+        ErrorKind::NotFound => Exit::NotFound,
+        _ => Exit::NotRunnable,
+    };
+    let program = words[0].to_string_lossy();
+    CommandError::new(format_args!("{program}: {error}"), exit)
+}
+
 pub(crate) fn env(arguments: &Env) -> Result<Exit, CommandError> {
     let run_dir = run_dir(
         &arguments.cluster,
@@ -113,6 +142,15 @@ pub(crate) fn env(arguments: &Env) -> Result<Exit, CommandError> {
         output::report(
             "warning: a shell does not see the private paths of its node; 'quorate exec' does",
         );
+    }
+    if arguments.json {
+        let mut object = serde_json::Map::new();
+        for (name, value) in variables {
+            let text = value.to_str().ok_or(format!("{name}: not UTF-8"))?;
+            object.insert(name.to_owned(), text.into());
+        }
+        output::print_bytes(format!("{:#}\n", serde_json::Value::Object(object)).as_bytes())?;
+        return Ok(Exit::Success);
     }
     let lines = variables
         .map(|(name, value)| [b"export ", name.as_bytes(), b"=", &quoted(&value), b"\n"].concat());
