@@ -25,7 +25,8 @@ jobs:
           docker run --rm --volume "$PWD:/source" --workdir /source quay.io/pypa/manylinux_2_28_${{ matrix.machine }} sh -ec '
             dnf install --assumeyes rpm-build
             curl --fail --silent --show-error https://sh.rustup.rs | sh -s -- -y --profile minimal
-            PATH=$HOME/.cargo/bin:$PATH make all dist rpm'
+            PATH=$HOME/.cargo/bin:$PATH make all dist rpm
+            PATH=$HOME/.cargo/bin:$PATH pipx run maturin build --release --out build/dist'
       - if: matrix.machine == 'x86_64' || matrix.machine == 'aarch64'
         run: PATH=$PWD/build/dist/quorate-linux-${{ matrix.machine }}/bin:$PATH quorate run --nodes 3 -- quorate status
       - uses: actions/upload-artifact@v4
@@ -33,6 +34,7 @@ jobs:
           name: portable-${{ matrix.machine }}
           path: |
             build/dist/*.tar.gz*
+            build/dist/*.whl
             build/rpm/*/*.rpm
 
   debian:
@@ -75,7 +77,7 @@ jobs:
     steps:
       - uses: actions/download-artifact@v5
       - run: mkdir release && find . -path ./release -prune -o -type f -exec mv --target-directory=release {} +
-      - run: cd release && sha256sum -- *.deb *.rpm *.tar.gz > SHA256SUMS
+      - run: cd release && sha256sum -- *.deb *.rpm *.tar.gz *.whl > SHA256SUMS
       - run: gh release create "$GITHUB_REF_NAME" --draft --repo "$GITHUB_REPOSITORY" release/*
         env:
           GH_TOKEN: ${{ github.token }}

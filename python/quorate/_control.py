@@ -1,0 +1,79 @@
+"""The client of the control socket: a request and its reply are one line of JSON each."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import socket
+import threading
+from pathlib import Path
+from typing import Any
+
+from ._errors import Error, InvalidError, StateError, WaitTimeoutError
+
+_REFUSALS = {"invalid": InvalidError, "state": StateError, "timeout": WaitTimeoutError}
+
+DAY = 24 * 60 * 60
+
+
+class Connection:
+    """A connection that threads can share."""
+
+    def __init__(self, directory: Path) -> None:
+        self.directory = directory
+        self._lock = threading.Lock()
+        self._socket: socket.socket | None = None
+
+    def send(self, request: str, **fields: object) -> socket.socket:
+        """Sends a request, and connects first if necessary."""
+        if self._socket is None:
+            self._socket = socket.socket(socket.AF_UNIX)
+            # The path of a socket must be short.
+            handle = os.open(self.directory, os.O_PATH)
+            try:
+                self._socket.connect(f"/proc/self/fd/{handle}/control")
+            finally:
+                os.close(handle)
+        self._socket.sendall(json.dumps({"request": request, **fields}).encode() + b"\n")
+        return self._socket
+
+    def ask(self, request: str, **fields: object) -> dict[str, Any]:
+        """Returns the reply, or raises the refusal."""
+        __tracebackhide__ = True
+        with self._lock:
+            line = b""
+            try:
+                with self.send(request, **fields).makefile("rb") as stream:
+                    line = stream.readline()
+            except OSError as error:
+                raise Error(f"the cluster has ended: {error}") from None
+            finally:
+                # After an interrupt, a late reply must not be taken for that of the next request.
+                if not line:
+                    self.close()
+        if not line.endswith(b"\n"):
+            raise Error("the cluster has ended")
+        reply: dict[str, Any] = json.loads(line)
+        if reply["reply"] == "refused":
+            raise _REFUSALS.get(reply["kind"], Error)(reply["text"])
+        return reply
+
+    def status(self) -> dict[str, Any]:
+        return self.ask("status")
+
+    def advance(self, seconds: float, exit: int | None = None) -> tuple[float, bool]:
+        """Advances virtual time until the process `exit` has exited at most. Returns the time, and whether it has."""
+        __tracebackhide__ = True
+        if not 0 <= seconds <= DAY:
+            raise InvalidError(f"{seconds} s: time can be advanced by 0 s to a day")
+        reply = self.ask("advance_until", us=round(seconds * 1e6), exit=exit)
+        return reply["time_us"] / 1e6, reply["happened"]
+
+    def close(self) -> None:
+        if self._socket is not None:
+            # A forked child may have the socket too.
+            with contextlib.suppress(OSError):
+                self._socket.shutdown(socket.SHUT_RDWR)
+            self._socket.close()
+            self._socket = None

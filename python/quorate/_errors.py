@@ -1,0 +1,17 @@
+"""Exceptions."""
+
+
+class Error(Exception):
+    """The cluster cannot be started, has ended, or cannot do what was asked."""
+
+
+class InvalidError(Error, ValueError):
+    """An argument is invalid: an unknown node, or a file with an error."""
+
+
+class StateError(Error):
+    """The cluster's state does not permit the operation: the node is down."""
+
+
+class WaitTimeoutError(Error, TimeoutError):
+    """A wait has timed out."""

@@ -1,0 +1,123 @@
+"""Runs `quorate serve`, and other subcommands for its cluster."""
+
+from __future__ import annotations
+
+import functools
+import importlib.metadata
+import itertools
+import json
+import os
+import shutil
+import subprocess
+import tempfile
+import threading
+import time
+from pathlib import Path
+from typing import Any
+
+from ._control import Connection
+from ._errors import Error, InvalidError
+
+_USAGE = 64
+_numbers = itertools.count()
+
+#: Its attribute `active` is true while a thread starts a process that no `with node` block may move to its node.
+own_launch = threading.local()
+
+
+@functools.cache
+def command() -> str:
+    """The command in QUORATE_COMMAND, that of this wheel, or that in PATH."""
+    if named := os.environ.get("QUORATE_COMMAND"):
+        return os.path.abspath(shutil.which(named) or named)
+    try:
+        files = importlib.metadata.files("quorate") or []
+    except importlib.metadata.PackageNotFoundError:
+        files = []
+    own = (str(file.locate()) for file in files if file.name == "quorate")
+    found = next(filter(os.path.isfile, own), None) or shutil.which("quorate")
+    if found is None:
+        raise Error("the command quorate is not installed; install the wheel, or set QUORATE_COMMAND")
+    return os.path.abspath(found)
+
+
+def outside_environment(environment: Any) -> dict[str, str]:
+    """The environment without the variables that lead to a node."""
+    result = {os.fsdecode(name): os.fsdecode(value) for name, value in environment.items()}
+    result.pop("QUORATE_RUN_DIR", None)
+    libraries = result.pop("LD_PRELOAD", "").replace(":", " ").split()
+    if others := [library for library in libraries if not library.endswith("libquorate_preload.so")]:
+        result["LD_PRELOAD"] = " ".join(others)
+    return result
+
+
+def _start(words: list[str], **options: Any) -> subprocess.Popen[bytes]:
+    environment = outside_environment(os.environ)
+    own_launch.active = True
+    try:
+        return subprocess.Popen([command(), *words], stdin=subprocess.DEVNULL, env=environment, **options)
+    finally:
+        own_launch.active = False
+
+
+def output_of(*words: str) -> str:
+    """The output of a subcommand."""
+    __tracebackhide__ = True
+    process = _start(list(words), stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+    output, errors = (text.decode(errors="replace") for text in process.communicate())
+    if process.returncode != 0:
+        raise (InvalidError if process.returncode == _USAGE else Error)(errors.strip())
+    return output
+
+
+class Server:
+    """A served cluster. It stops with this process at the latest."""
+
+    def __init__(self, options: list[str]) -> None:
+        __tracebackhide__ = True
+        self.name = f"python-{os.getpid()}-{next(_numbers)}"
+        self.files = Path(tempfile.mkdtemp(prefix=f"quorate-{self.name}-"))
+        self.log = self.files / "cluster.jsonl"
+        self._process: subprocess.Popen[bytes] | None = None
+        try:
+            self._serve(options)
+            self.connection = Connection(Path(self.variables(None)["QUORATE_RUN_DIR"]).parent)
+        except BaseException:
+            self.stop()
+            raise
+
+    def _serve(self, options: list[str]) -> None:
+        __tracebackhide__ = True
+        words = ["serve", "--quiet", f"--name={self.name}", f"--owner={os.getpid()}", f"--log={self.log}", *options]
+        with open(self.files / "stdout", "wb") as stdout, open(self.files / "stderr", "wb") as stderr:
+            # Ctrl-C is for the test, which then stops the cluster.
+            self._process = _start(words, stdout=stdout, stderr=stderr, start_new_session=True)
+        # The server prints nothing before it is ready.
+        while (self.files / "stdout").stat().st_size == 0:
+            if (status := self._process.poll()) is not None:
+                raise (InvalidError if status == _USAGE else Error)(self.printed("stderr").strip())
+            time.sleep(0.002)
+
+    def printed(self, stream: str) -> str:
+        return (self.files / stream).read_text(errors="replace")
+
+    def variables(self, node: int | None) -> dict[str, str]:
+        """The environment variables of a node."""
+        selection = [] if node is None else [str(node)]
+        variables: dict[str, str] = json.loads(output_of("env", "--json", f"--name={self.name}", *selection))
+        return variables
+
+    def stop(self) -> str | None:
+        """Stops the server and removes the files. Returns its message if it has failed."""
+        try:
+            if self._process is None:
+                return None
+            self._process.terminate()
+            try:
+                status = self._process.wait(60)
+            except subprocess.TimeoutExpired:
+                self._process.kill()
+                status = self._process.wait()
+            return None if status == 0 else self.printed("stderr").strip() or f"quorate serve ended with {status}"
+        finally:
+            shutil.rmtree(self.files)

@@ -1,0 +1,57 @@
+"""The fixtures `cluster` and `make_cluster`, the marker `cluster`, and the report of a failed test."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable, Generator, Iterator
+from typing import Any
+
+import pytest
+
+from ._cluster import Cluster
+
+_CLUSTERS = pytest.StashKey[list[Cluster]]()
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    group = parser.getgroup("quorate")
+    group.addoption("--quorate-seed", type=int, metavar="SEED", help="the seed of all test clusters")
+    group.addoption("--quorate-real", action="store_true", help="use private corosync daemons, not simulated nodes")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    config.addinivalue_line("markers", "cluster(nodes, config, scenario, seed, real): describes the fixture `cluster`")
+
+
+@pytest.fixture
+def make_cluster(request: pytest.FixtureRequest) -> Iterator[Callable[..., Cluster]]:
+    """Starts a cluster with the arguments of `quorate.Cluster`. It stops at the end of the test."""
+    with contextlib.ExitStack() as running:
+
+        def make(*arguments: Any, **options: Any) -> Cluster:
+            __tracebackhide__ = True
+            if (seed := request.config.getoption("quorate_seed")) is not None:
+                options["seed"] = seed
+            options.setdefault("real", request.config.getoption("quorate_real"))
+            cluster = running.enter_context(Cluster(*arguments, **options))
+            request.node.stash.setdefault(_CLUSTERS, []).append(cluster)
+            return cluster
+
+        yield make
+
+
+@pytest.fixture
+def cluster(request: pytest.FixtureRequest, make_cluster: Callable[..., Cluster]) -> Cluster:
+    """Three nodes, or what the marker `cluster` describes with the arguments of `quorate.Cluster`."""
+    marker = request.node.get_closest_marker("cluster")
+    return make_cluster() if marker is None else make_cluster(*marker.args, **marker.kwargs)
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
+    report = (yield).get_result()
+    if report.failed:
+        # Those of the user's own fixtures too, which may have a wider scope.
+        others = [value for value in getattr(item, "funcargs", {}).values() if isinstance(value, Cluster)]
+        for cluster in dict.fromkeys([*item.stash.get(_CLUSTERS, []), *others]):
+            report.sections.append((f"quorate (repeat with --quorate-seed={cluster.seed})", cluster.report()))

@@ -1,0 +1,118 @@
+"""Operations, errors, and the pytest plugin."""
+
+import signal
+from pathlib import Path
+
+import pytest
+
+import quorate
+
+
+def write_config(nodes, quorum=""):
+    nodelist = "".join(f"node {{\nnodeid: {id}\nname: n{id}\nring0_addr: 10.0.0.{id}\n}}\n" for id in nodes)
+    totem = "totem {\nversion: 2\ncluster_name: test\n}\n"
+    quorum = f"quorum {{\nprovider: corosync_votequorum\n{quorum}\n}}\n"
+    Path("corosync.conf").write_text(f"{totem}nodelist {{\n{nodelist}}}\n{quorum}")
+    return Path("corosync.conf")
+
+
+def settled(cluster):
+    cluster.wait_idle()
+    return cluster.node(1).status()
+
+
+@pytest.mark.parametrize("pair", ["kill up", "leave up", "pause resume", "power_off power_on"])
+def test_operation_removes_and_restores_node(cluster, pair):
+    for name, members in zip(pair.split(), ([1, 2], [1, 2, 3])):
+        getattr(cluster, name)(3)
+        assert settled(cluster).members == members
+
+
+@pytest.mark.cluster(nodes=5)
+def test_links_votes_and_keys_change(cluster):
+    cluster.link_down(2, 0)
+    assert settled(cluster).members == [1, 3, 4, 5]
+    cluster.link_up(2, 0)
+    cluster.wait_idle()
+    cluster.set_votes(2, 2, on=1)
+    cluster.set_expected(1, 7)
+    assert (settled(cluster).total_votes, settled(cluster).expected_votes) == (6, 7)
+    for value, expected in (('ä "b"', 'test.key (str) = ä "b"\n'), (None, "")):
+        cluster.set_key(1, "test.key", value)
+        assert cluster.node(1).run(["corosync-cmapctl", "test."], capture_output=True).stdout.decode() == expected
+    cluster.flow_control(1, 2, seconds=0.5)
+    cluster.restart(4, 5)
+    assert len(settled(cluster).members) == 5
+
+
+def test_reload_adds_node(make_cluster):
+    cluster = make_cluster(config=write_config([1, 2, 3]))
+    cluster.reload(write_config([1, 2, 3, 4]))
+    cluster.up(4)
+    assert settled(cluster).members == [1, 2, 3, 4]
+    assert cluster.node("n4").id == 4
+
+
+def test_quorum_device_decides_between_halves(make_cluster):
+    device = "device {\nmodel: net\nvotes: 1\nnet {\nhost: 10.0.0.9\nalgorithm: ffsplit\ntls: off\n}\n"
+    heuristics = "heuristics {\nmode: on\nexec_check: /bin/true\n}\n}"
+    cluster = make_cluster(config=write_config([1, 2], device + heuristics))
+    cluster.partition([1], [2, "qnetd"])
+    cluster.advance(120)
+    assert [node.is_quorate() for node in cluster.nodes] == [False, True]
+    cluster.heal()
+    cluster.heuristics(2, False)
+    cluster.advance(120)
+    cluster.cut([1], [2], both_ways=True)
+    cluster.advance(120)
+    assert [node.is_quorate() for node in cluster.nodes] == [True, False]
+    cluster.qnetd_down()
+    cluster.wait_until(lambda: not cluster.node(1).is_quorate(), interval=1)
+    cluster.qnetd_up()
+    cluster.own_config(2, "corosync.conf")
+    with pytest.raises(quorate.Error, match="--real"):
+        cluster.packet_loss(1, 10)
+
+
+def test_programs_of_scenario_are_signalled_and_started(make_cluster):
+    program = f"[[program]]\nnodes = [1]\ncommand = ['{Path.cwd()}/daemon', '{Path.cwd()}/state']"
+    Path("programs.toml").write_text(f"cluster.nodes = 3\n{program}")
+    cluster = make_cluster(scenario="programs.toml")
+    cluster.wait_connected(1)
+    cluster.signal(1, signal.SIGKILL)
+    cluster.wait_until(lambda: not cluster.status()["connections"])
+    cluster.start_program(1)
+    cluster.wait_connected(1)
+
+
+def test_errors_name_their_cause(cluster):
+    with pytest.raises(quorate.InvalidError, match="9"):
+        cluster.kill(9)
+    with pytest.raises(quorate.InvalidError, match="node 9"):
+        cluster.node(9)
+    with pytest.raises(quorate.StateError, match="1"):
+        cluster.up(1)
+    with pytest.raises(quorate.InvalidError, match=r"absent\.conf"):
+        cluster.reload("absent.conf")
+    with pytest.raises(quorate.InvalidError, match=r"absent\.conf"):
+        quorate.Cluster(config="absent.conf")
+    with pytest.raises(TimeoutError, match="60 s"):
+        cluster.wait_until(Path("absent").read_text)
+
+
+def test_failed_expectation_of_scenario_raises_at_stop():
+    Path("wrong.toml").write_text("cluster.nodes = 3\n[[step]]\nkill = 3\nexpect = { node = 1, quorate = false }")
+    with pytest.raises(quorate.Error, match=r"wrong\.toml"), quorate.Cluster(scenario="wrong.toml") as cluster:
+        cluster.advance(60)
+
+
+def test_failed_test_shows_seed_timeline_and_output(pytester):
+    pytester.makepyfile("""
+        def test_fails(cluster):
+            cluster.node(2).spawn("echo $((6 * 7)); sleep 1000", shell=True)
+            cluster.kill(3)
+            cluster.wait_until(lambda: False)
+    """)
+    result = pytester.runpytest_subprocess("-n1", "--quorate-seed=77")
+    result.assert_outcomes(failed=1)
+    result.stdout.fnmatch_lines(["*--quorate-seed=77*", "*node 3*", "node 2: * runs", "    42"])

@@ -1,0 +1,80 @@
+"""`run` and `spawn` follow subprocess, in virtual time."""
+
+import signal
+import subprocess
+from pathlib import Path
+from subprocess import PIPE, STDOUT
+
+import pytest
+
+import quorate
+
+
+@pytest.mark.parametrize(
+    ("args", "options"),
+    [
+        (["sh", "-c", "echo out; echo err >&2; exit 3"], {"capture_output": True}),
+        ("printf 'a\\r\\n'; echo b >&2", {"shell": True, "stdout": PIPE, "stderr": STDOUT, "text": True}),
+        (["cat"], {"input": b"x" * 1_000_000, "stdout": PIPE, "timeout": 5}),
+        (["true"], {"input": "x" * 1_000_000, "text": True}),
+        (["sh", "-c", "kill -SEGV $$"], {}),
+        (["other", "-c", "echo $0 $A; pwd"], {"executable": "sh", "env": {"A": "1"}, "cwd": "/", "stdout": PIPE}),
+        (["false"], {"check": True}),
+        (["absent"], {}),
+        (["/etc/passwd"], {}),
+        (["sh", "-c", "echo begun; exec sleep 100"], {"timeout": 2, "stdout": PIPE}),
+    ],
+    ids=range(10),
+)
+def test_run_matches_subprocess(cluster, args, options):
+    def outcome(run):
+        try:
+            return vars(run(args, **options))
+        except (OSError, subprocess.SubprocessError) as error:
+            return type(error), str(error).split(" after ")[0], getattr(error, "stdout", None)
+
+    assert outcome(cluster.node(1).run) == outcome(subprocess.run)
+
+
+def test_run_ends_at_virtual_time_of_exit(cluster):
+    start = cluster.time()
+    cluster.node(1).run(["sleep", "3600.25"], check=True)
+    assert cluster.time() - start == pytest.approx(3600.25)
+
+
+def test_reading_a_pipe_advances_time(cluster):
+    process = cluster.node(1).spawn("sleep 30; echo one; sleep 1000", shell=True, stdout=PIPE, text=True)
+    assert process.stdout.readline() == "one\n"
+    with pytest.raises(subprocess.TimeoutExpired):
+        process.wait(10)
+    process.terminate()
+    assert process.wait() == -signal.SIGTERM
+
+
+def test_computing_program_does_not_use_up_its_timeout(cluster):
+    script = "import time\nwhile time.process_time() < 1.5: pass"
+    cluster.node(1).run(["python3", "-c", script], timeout=600, check=True)
+
+
+def test_daemon_follows_partition_and_heal(cluster):
+    daemon = cluster.node(1).spawn(["./daemon", "state"])
+    cluster.wait_until(lambda: "started" in Path("state").read_text())
+    cluster.partition([1], [2, 3])
+    cluster.wait_until(lambda: "stopped" in Path("state").read_text())
+    cluster.heal()
+    cluster.wait_until(lambda: daemon.output.count("service started") == 2)
+
+
+def test_power_off_and_stop_kill_programs_and_their_daemons():
+    with quorate.Cluster() as cluster:
+        script = "(setsid sleep 1000000 &); sleep 1000000"
+        first, second = (cluster.node(id).spawn(script, shell=True, stdout=PIPE) for id in (1, 2))
+        cluster.power_off(1)
+        # The pipe ends with the last process that has it.
+        assert first.communicate(timeout=600) == (b"", None)
+        assert (first.returncode, second.poll()) == (-signal.SIGKILL, None)
+        pipe = open(f"/proc/self/fd/{second.stdout.fileno()}", "rb")  # noqa: SIM115
+    with pipe:
+        assert pipe.read() == b""
+    assert not cluster._server.files.exists()
+    assert not cluster._connection.directory.exists()
