@@ -50,6 +50,8 @@ pub(crate) fn run_all(suite: &mut Suite) {
         &corosync,
         [readme_commands_succeed, quorumd_makefile_tests_and_searches]
     );
+    let needs = quorate_testkit::Requirements::none().program("cc").ours();
+    add_tests!(suite, &needs, [novell_guide_fails_over_only_with_two_node]);
 }
 
 fn examples() -> PathBuf {
@@ -433,6 +435,40 @@ fn readme_commands_succeed() {
     assert_ne!(wrong, scenario);
     let output = run(&wrong);
     assert!(!output.status.success(), "{output:?}");
+}
+
+fn novell_guide_fails_over_only_with_two_node() {
+    let text = fs::read_to_string(source_root().join("docs/guide/novell-sdk.md")).expect("text");
+    let between = |start: &str, end: &str| {
+        let (_, rest) = text.split_once(start).expect("the page has the part");
+        rest.split_once(end).expect("the part ends").0
+    };
+    let scratch = Scratch::new("novell");
+    let path = |name: &str| scratch.path().join(name);
+    for name in ["examples", "include", "build"] {
+        symlink(source_root().join(name), path(name)).expect("a link");
+    }
+    fs::create_dir_all(path("target/release")).expect("a directory");
+    symlink(executable(), path("target/release/quorate")).expect("a link");
+    let workers = |scenario: &str| {
+        fs::write(path("failover.toml"), scenario).expect("it can be written");
+        let mut shell = Command::new("sh");
+        shell.args(["-ec", between("\n    make\n", "\n\n")]);
+        let output = shell
+            .current_dir(scratch.path())
+            .output()
+            .expect("sh starts");
+        let printed = String::from_utf8_lossy(&output.stdout).into_owned();
+        let jobs = printed.lines().filter(|line| line.ends_with("has the job"));
+        let is_first: Vec<_> = jobs.map(|line| line.contains("first")).collect();
+        (output.status.success(), is_first)
+    };
+    let scenario = between("```toml\n", "```");
+    assert_eq!(workers(scenario), (true, vec![true, false]));
+    assert_eq!(
+        workers(&scenario.replace("two_node = 1", "")),
+        (false, vec![true])
+    );
 }
 
 /// `make check` passes, `make search` finds the bug.
