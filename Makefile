@@ -13,6 +13,9 @@ LIBDIR ?= $(PREFIX)/lib
 INCLUDEDIR ?= $(PREFIX)/include
 PKGCONFIGDIR ?= $(LIBDIR)/pkgconfig
 MANDIR ?= $(PREFIX)/share/man
+BASH_COMPLETION ?= $(PREFIX)/share/bash-completion/completions/quorate
+ZSH_COMPLETION ?= $(PREFIX)/share/zsh/site-functions/_quorate
+FISH_COMPLETION ?= $(PREFIX)/share/fish/vendor_completions.d/quorate.fish
 
 QUORATE_VERSION := $(shell sed -n '/^\[workspace.package\]/,/^\[/s/^version = "\(.*\)"/\1/p' Cargo.toml)
 # The newest corosync release whose API these libraries provide, for pkg-config.
@@ -24,6 +27,7 @@ COROSYNC_LOGDIR ?= /var/log/$(if $(wildcard /etc/debian_version),corosync,cluste
 BUILD ?= build
 RPM ?= $(BUILD)/rpm
 DIST ?= $(BUILD)/dist
+VENV := $(BUILD)/venv
 PROFILE ?= release
 # For another processor, cargo takes CARGO_BUILD_TARGET from the environment, as .ci/arch sets it.
 CPU := $(subst powerpc,ppc,$(or $(firstword $(subst -, ,$(CARGO_BUILD_TARGET))),$(shell uname -m)))
@@ -60,7 +64,7 @@ STATIC_LIBRARIES := $(addprefix $(BUILD)/lib/,libvotequorum.a libquorum.a libcma
 PKGCONFIG := libvotequorum.pc libquorum.pc libcmap.pc libcfg.pc libcpg.pc libcorosync_common.pc corosync.pc ncssdk.pc quorate.pc
 HEADERS := $(addprefix include/corosync/,votequorum.h quorum.h cmap.h cfg.h cpg.h corotypes.h corodefs.h hdb.h)
 
-.PHONY: all libraries clients command manual headers install install-command uninstall deb rpm dist check-deb deps cargo-deny lint msrv advisories test-programs test check \
+.PHONY: all libraries clients command manual headers install install-command uninstall deb rpm dist wheel check-deb deps cargo-deny lint msrv advisories test-programs test check \
 	check-glibc check-arch packages check-instrumented check-long fuzz bench bench-client bench-ncs bench-sim demo demo-real clean help FORCE
 
 all: libraries command manual $(addprefix $(BUILD)/pkgconfig/,$(PKGCONFIG)) ## build everything
@@ -159,8 +163,13 @@ manual:
 	@rm -rf $(BUILD)/man
 	@$(call pages,$(BUILD)/man,$(wildcard man/*.?))
 
-demo: libraries command ## run a C program in simulated clusters that lose and regain quorum
-	@QUORATE=$(QUORATE) BUILD=$(BUILD) CC="$(CC)" examples/demo.sh
+# One call of cargo builds the command and the libraries' code, so that they share their dependencies.
+demo: ## run a daemon through a partition, and find a bug in a replicated log
+	@echo "Building Quorate; the first time takes a minute or two."
+	@$(CARGO) build --quiet --locked --profile demo --package quorate-cli --package quorate
+	@$(MAKE) --silent PROFILE=demo BUILD=$(BUILD)/demo CARGO=true \
+		$(patsubst $(BUILD)/%,$(BUILD)/demo/%,$(VOTEQUORUM) $(QUORUM) $(CPG))
+	@QUORATE=$(TARGET_DIR)/demo/quorate BUILD=$(BUILD)/demo CC="$(CC)" examples/demo.sh
 
 demo-real: libraries ## the same with real daemons; requires root and corosync
 	@$(CARGO) run --quiet --package quorate-testkit --example demo
@@ -191,6 +200,9 @@ install-command: ## install only the command and libquorate; corosync's librarie
 	$(INSTALL) -d $(addprefix $(DESTDIR),$(BINDIR) $(PRIVATELIBDIR) $(LIBDIR) $(INCLUDEDIR) $(PKGCONFIGDIR))
 	$(INSTALL) -m 755 $(QUORATE) $(DESTDIR)$(BINDIR)
 	$(INSTALL) -m 755 $(PRELOAD) $(DESTDIR)$(PRIVATELIBDIR)
+	$(INSTALL) -D -m 644 completions/quorate.bash $(DESTDIR)$(BASH_COMPLETION)
+	$(INSTALL) -D -m 644 completions/quorate.zsh $(DESTDIR)$(ZSH_COMPLETION)
+	$(INSTALL) -D -m 644 completions/quorate.fish $(DESTDIR)$(FISH_COMPLETION)
 	$(call install_libraries,$(CONTROL))
 	$(INSTALL) -m 644 include/quorate.h $(DESTDIR)$(INCLUDEDIR)
 	@$(call pages,$(DESTDIR)$(MANDIR),$(COMMAND_PAGES))
@@ -200,6 +212,7 @@ uninstall: ## remove the installed files
 	rm -f $(addprefix $(DESTDIR)$(LIBDIR)/,$(notdir $(STATIC_LIBRARIES) $(LIBRARIES)) \
 		$(foreach library,$(LIBRARIES),$(call links,$(library))))
 	rm -f $(DESTDIR)$(BINDIR)/quorate $(DESTDIR)$(PRIVATELIBDIR)/libquorate_preload.so
+	rm -f $(addprefix $(DESTDIR),$(BASH_COMPLETION) $(ZSH_COMPLETION) $(FISH_COMPLETION))
 	rmdir $(DESTDIR)$(PRIVATELIBDIR) 2>/dev/null || true
 	rm -f $(addprefix $(DESTDIR)$(INCLUDEDIR)/corosync/,$(notdir $(HEADERS)))
 	rm -f $(DESTDIR)$(INCLUDEDIR)/ncssdk.h $(DESTDIR)$(INCLUDEDIR)/quorate.h
@@ -237,25 +250,39 @@ dist: ## pack the results of make for use in any directory: build/dist/*.tar.gz
 	$(MAKE) install DESTDIR=$(DIST)/$(RELEASE) PREFIX=
 	sed -i 's|^prefix=.*|prefix=$${pcfiledir}/../..|; s,^\(libdir\|includedir\)=/,\1=$${prefix}/,' \
 		$(DIST)/$(RELEASE)/lib/pkgconfig/*.pc
-	cp LICENSE-APACHE LICENSE-MIT $(DIST)/$(RELEASE)
+	tar -c --exclude=target LICENSE-APACHE LICENSE-MIT README.md docs examples | tar -x -C $(DIST)/$(RELEASE)
 	cd $(DIST) && tar --owner=0 --group=0 --sort=name -czf $(RELEASE).tar.gz $(RELEASE)
 	cd $(DIST) && sha256sum $(RELEASE).tar.gz > $(RELEASE).tar.gz.sha256
 	@echo "requires $$(find $(DIST)/$(RELEASE) -type f -perm -100 -exec $(OBJDUMP) -T {} + | \
 		grep -o 'GLIBC_[0-9.]*' | sort -Vu | tail -n 1)"
+
+wheel: $(VENV) ## build the Python package with the command in build/dist
+	$(VENV)/bin/maturin build --release --out $(DIST)
 
 check-deb: deb ## test the packages in a chroot; requires root and debootstrap
 	tests/packaging/deb.sh
 
 deps: ## install the Debian packages that the tests require; without root, print the command
 	@tests/deps.sh
+	@$(MAKE) --silent $(VENV) || echo "deps: the tests of the Python package will be skipped" >&2
+
+$(VENV): python/requirements.txt
+	rm -rf $@
+	python3 -m venv $@ && $@/bin/pip install --quiet --disable-pip-version-check -r $< || { rm -rf $@; exit 1; }
+	touch $@
 
 # Every shell script, except those with findings from before this check.
 UNCHECKED_SCRIPTS := .ci/arch .ci/glibc .ci/msrv fuzz/run.sh tests/deps.sh
 SCRIPTS = $(filter-out $(UNCHECKED_SCRIPTS),$(shell git ls-files | xargs awk '/^.!.*[\/ ](ba)?sh( |$$)/ { print FILENAME } { nextfile }'))
 
-lint: cargo-deny ## check format, lints, documentation, and the dependencies' licenses and sources
+PYTHON_FILES = $(shell git ls-files '*.py')
+
+lint: cargo-deny $(VENV) ## check format, lints, documentation, and the dependencies' licenses and sources
 	$(CARGO) fmt --all --check
 	shellcheck $(SCRIPTS)
+	$(VENV)/bin/ruff check $(PYTHON_FILES)
+	$(VENV)/bin/ruff format --check python
+	$(VENV)/bin/mypy
 	$(DENY) check licenses bans sources
 	$(CARGO) clippy --workspace --all-targets -- -D warnings
 	RUSTDOCFLAGS=-Dwarnings $(CARGO) doc --workspace --no-deps --quiet

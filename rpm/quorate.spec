@@ -77,6 +77,9 @@ echo %{private} > %{buildroot}%{_sysconfdir}/ld.so.conf.d/00-quorate-%{_arch}.co
 %{_includedir}/quorate.h
 %{_libdir}/libquorate.so*
 %{_libdir}/pkgconfig/quorate.pc
+%{_prefix}/share/bash-completion/completions/quorate
+%{_prefix}/share/fish/vendor_completions.d/quorate.fish
+%{_prefix}/share/zsh/site-functions/_quorate
 %{_mandir}/man1/quorate.1*
 %{_mandir}/man3/libquorate_overview.3*
 %{_mandir}/man3/quorate_*

@@ -30,7 +30,7 @@ pub(crate) fn run(suite: &mut Suite) {
     );
 }
 
-const INSTALLED: [&str; 52] = [
+const INSTALLED: [&str; 55] = [
     "bin/quorate",
     "include/corosync/cfg.h",
     "include/corosync/cmap.h",
@@ -83,6 +83,9 @@ const INSTALLED: [&str; 52] = [
     "lib/pkgconfig/ncssdk.pc",
     "lib/pkgconfig/quorate.pc",
     "lib/quorate/libquorate_preload.so",
+    "share/bash-completion/completions/quorate",
+    "share/fish/vendor_completions.d/quorate.fish",
+    "share/zsh/site-functions/_quorate",
 ];
 
 /// One for every page of the source tree and one for every function.
@@ -278,4 +281,10 @@ fn tarball_works_where_it_is_unpacked() {
             .arg("--extract"),
     );
     programs_compile_and_run(&directory);
+    for file in ["README.md", "docs/README.md", "examples/quorumd/quorumd.c"] {
+        assert!(directory.join(file).is_file(), "{file}");
+    }
+    let command = directory.join("bin/quorate");
+    let sections = output_of(Command::new("readelf").arg("--sections").arg(command));
+    assert!(!sections.contains(".symtab"), "not stripped: {sections}");
 }

@@ -7,6 +7,7 @@ use std::process::{Command, ExitCode};
 
 use quorate_testkit::{Library, Requirements, Suite, add_tests, source_root};
 
+mod bindings;
 mod command;
 mod dependencies;
 mod headers;
@@ -47,6 +48,7 @@ fn main() -> ExitCode {
     manual::run(&mut suite);
     install::run(&mut suite);
     command::run(&mut suite);
+    bindings::run(&mut suite);
     pipelines::run(&mut suite);
     rpm::run(&mut suite);
     suite.run()

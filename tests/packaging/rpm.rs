@@ -51,6 +51,9 @@ const FILES: [(&str, &[&str]); 5] = [
             "/usr/lib64/libquorate.so.0",
             "/usr/lib64/libquorate.so.0.1.0",
             "/usr/lib64/pkgconfig/quorate.pc",
+            "/usr/share/bash-completion/completions/quorate",
+            "/usr/share/fish/vendor_completions.d/quorate.fish",
+            "/usr/share/zsh/site-functions/_quorate",
         ],
     ),
     (

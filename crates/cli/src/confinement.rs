@@ -46,4 +46,3 @@ pub(crate) fn warn_about_shell() {
         ));
     }
 }
-

@@ -5,11 +5,13 @@
 
 mod check;
 mod cluster_arguments;
+mod completions;
 mod confinement;
 mod control;
 mod exit;
 mod fence;
 mod files;
+mod help;
 mod json;
 mod launch;
 mod not_preloaded;
@@ -30,7 +32,7 @@ mod values;
 mod watch;
 
 use clap::error::ErrorKind;
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory as _, Parser, Subcommand};
 use nix::sys::resource::{Resource, getrlimit};
 use nix::sys::signal::{SigSet, SigmaskHow};
 use quorate_spawn::{environment, preload};
@@ -40,7 +42,7 @@ use exit::{CommandError, Exit};
 
 /// Test programs in simulated corosync clusters, and observe real ones.
 #[derive(Debug, Parser)]
-#[command(name = "quorate", version, max_term_width = 100)]
+#[command(name = "quorate", version)]
 struct Arguments {
     #[command(subcommand)]
     command: Command,
@@ -60,6 +62,7 @@ enum Command {
     Status(status::Arguments),
     Watch(watch::Arguments),
     Timeline(timeline::Arguments),
+    Completions(completions::Arguments),
     #[command(hide = true)]
     Launch(launch::Launch),
     #[command(hide = true)]
@@ -101,6 +104,9 @@ fn run_command() -> Result<Exit, CommandError> {
     let arguments = match Arguments::try_parse() {
         Ok(arguments) => arguments,
         Err(error) => {
+            // Only now, because every program of a run starts through this command.
+            let again = help::fitted(Arguments::command()).try_get_matches();
+            let error = again.err().unwrap_or(error);
             if !error.use_stderr() {
                 // Help or version.
                 let _ = error.print();
@@ -133,6 +139,9 @@ fn run_command() -> Result<Exit, CommandError> {
         Command::Fence(arguments) => fence::run(&arguments),
         Command::Watch(arguments) => watch::run(&arguments).map_err(Into::into),
         Command::Status(arguments) => status::run(&arguments).map_err(Into::into),
+        Command::Completions(arguments) => {
+            completions::run(&arguments, &Arguments::command()).map_err(Into::into)
+        }
         Command::Timeline(arguments) => timeline::run(&arguments).map_err(Into::into),
     }
 }

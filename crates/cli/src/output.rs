@@ -2,9 +2,10 @@
 //! so clippy denies the print macros everywhere.
 
 use std::fmt::{Display, Write as _};
-use std::io::{self, ErrorKind, IsTerminal as _, Write};
+use std::io::{self, ErrorKind, Write};
 use std::os::fd::AsFd;
 
+use anstream::{AutoStream, ColorChoice};
 use quorate_sim::escape;
 
 use crate::signals;
@@ -70,12 +71,8 @@ pub(crate) enum Color {
 impl Color {
     /// Whether standard output gets colors.
     pub(crate) fn is_on(self) -> bool {
-        let set = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
         match self {
-            Color::Auto => {
-                let dumb = set("TERM").is_none_or(|term| term == "dumb");
-                io::stdout().is_terminal() && !dumb && set("NO_COLOR").is_none()
-            }
+            Color::Auto => AutoStream::choice(&io::stdout()) != ColorChoice::Never,
             Color::Always => true,
             Color::Never => false,
         }

@@ -1,4 +1,4 @@
-//! Corosync's services for Rust programs.
+#![doc = include_str!("../README.md")]
 //!
 //! A session is a connection to one service of a corosync daemon. It has a method for each function of corosync's C
 //! library, which can be found by the C name, and iterates over events instead of calling back. Threads can share it.

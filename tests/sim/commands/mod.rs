@@ -4,6 +4,7 @@ mod check;
 pub(crate) mod check_advice;
 pub(crate) mod check_files;
 mod check_table;
+mod comforts;
 mod confinement;
 mod ctl;
 mod environment;
@@ -25,6 +26,7 @@ pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     check::run_all(suite);
     check_advice::run_all(suite);
     check_table::run_all(suite);
+    comforts::run_all(suite);
     confinement::run_all(suite);
     ctl::run_all(suite);
     environment::run_all(suite);

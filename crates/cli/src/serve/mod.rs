@@ -75,14 +75,15 @@ Exit status:
   125  quorate itself failed, the name is in use, or the event log is incomplete
 
 Examples:
-  quorate serve                                     in one terminal, and in another one:
+  quorate serve
+  # In another terminal:
   quorate exec --node 2 -- corosync-quorumtool -s
-  eval \"$(quorate env 2)\"                           run all programs of this shell on node 2
+  eval \"$(quorate env 2)\"
   quorate ctl partition 1,2 3
   quorate watch
 
-  quorate serve --detach --name test --pace manual --owner $$
-                                                    in a script: stops with the script";
+  # In a script, with which it stops:
+  quorate serve --detach --name test --pace manual --owner $$";
 
 /// How virtual time advances.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]

@@ -1,0 +1,88 @@
+//! A program that the test has started on a node.
+
+use std::io;
+use std::process::{Child, ChildStderr, ChildStdin, ChildStdout, ExitStatus};
+use std::time::Duration;
+
+use quorate_control::Request;
+use quorate_scenario::Signal;
+use rustix::process::{self, Pid, kill_process};
+
+use crate::connection::Connection;
+use crate::error::Result;
+
+/// The virtual time of one request while the test waits without a timeout.
+const SLICE: Duration = Duration::from_secs(10);
+
+/// A running program, like a [`Child`]. Virtual time passes while the test waits for its end, but not while it reads from a pipe.
+///
+/// The program continues if this is dropped. It is killed when its node is powered off or the cluster is dropped.
+#[derive(Debug)]
+pub struct Program<'a> {
+    connection: &'a Connection,
+    child: Child,
+    /// Its standard input, if that is piped.
+    pub stdin: Option<ChildStdin>,
+    /// Its standard output, if that is piped.
+    pub stdout: Option<ChildStdout>,
+    /// Its standard error, if that is piped.
+    pub stderr: Option<ChildStderr>,
+}
+
+impl<'a> Program<'a> {
+    pub(crate) fn attach(connection: &'a Connection, node: u32, mut child: Child) -> Result<Self> {
+        let process = child.id();
+        if let Err(error) = connection.ask(&Request::Attach { node, process }) {
+            let _ = child.kill().and_then(|()| child.wait());
+            return Err(error);
+        }
+        Ok(Self {
+            connection,
+            stdin: child.stdin.take(),
+            stdout: child.stdout.take(),
+            stderr: child.stderr.take(),
+            child,
+        })
+    }
+
+    /// Its process id.
+    #[must_use]
+    pub fn id(&self) -> u32 {
+        self.child.id()
+    }
+
+    /// Sends a signal, unless it has exited.
+    pub fn signal(&mut self, signal: Signal) -> Result {
+        let signal = match signal {
+            Signal::Kill => process::Signal::KILL,
+            Signal::Term => process::Signal::TERM,
+            Signal::Stop => process::Signal::STOP,
+            Signal::Cont => process::Signal::CONT,
+        };
+        if self.try_wait()?.is_none() {
+            kill_process(Pid::from_child(&self.child), signal).map_err(io::Error::from)?;
+        }
+        Ok(())
+    }
+
+    /// Its exit status, if it has exited.
+    pub fn try_wait(&mut self) -> Result<Option<ExitStatus>> {
+        Ok(self.child.try_wait()?)
+    }
+
+    /// Closes its standard input, and advances virtual time until it exits.
+    pub fn wait(&mut self) -> Result<ExitStatus> {
+        self.stdin = None;
+        loop {
+            if let Some(status) = self.wait_timeout(SLICE)? {
+                return Ok(status);
+            }
+        }
+    }
+
+    /// Advances virtual time until it exits; `None` if it still runs after the timeout, which is at most a day.
+    pub fn wait_timeout(&mut self, timeout: Duration) -> Result<Option<ExitStatus>> {
+        let has_exited = self.connection.advance(timeout, Some(self.id()))?;
+        Ok(has_exited.then(|| self.child.wait()).transpose()?)
+    }
+}

@@ -1,0 +1,155 @@
+//! The Python package and `quorate-test` are complete, and work outside the checkout however they were installed.
+
+use std::path::Path;
+use std::process::Command;
+use std::{env, fs};
+
+use quorate_sim::scenario::Operation;
+use quorate_testkit::command::executable;
+use quorate_testkit::{Requirements, Scratch, Suite, add_tests, source_root};
+
+use crate::output_of;
+
+const GUIDE: &str = "docs/guide/tests-in-code.md";
+
+pub(crate) fn run(suite: &mut Suite) {
+    add_tests!(
+        suite,
+        [every_operation_is_a_method, rust_example_of_guide_is_a_test]
+    );
+    let needs = Requirements::none()
+        .programs(&["cc", "corosync-quorumtool"])
+        .header("corosync/votequorum.h")
+        .file(source_root().join("build/venv/bin/pytest"));
+    add_tests!(suite, &needs, [wheel_of_built_command_passes_pytest]);
+    // Each compiles the simulation.
+    if env::var_os("QUORATE_LONG").is_some() {
+        let needs = needs.program("git");
+        add_tests!(
+            suite,
+            &needs,
+            [
+                wheel_of_maturin_passes_pytest,
+                pip_from_git_passes_pytest,
+                crate_from_git_passes_guide
+            ]
+        );
+    }
+}
+
+fn read(file: &str) -> String {
+    fs::read_to_string(source_root().join(file)).expect("the file is committed")
+}
+
+/// The first block of code in this language.
+fn example(page: &str, language: &str) -> String {
+    let text = read(page);
+    let (_, rest) = text
+        .split_once(&format!("```{language}\n"))
+        .expect("the page has an example");
+    rest.split_once("```")
+        .expect("the example ends")
+        .0
+        .to_owned()
+}
+
+fn every_operation_is_a_method() {
+    let error = serde_json::from_str::<Operation>(r#"{"?": 1}"#).expect_err("an unknown operation");
+    let error = error.to_string();
+    let names: Vec<_> = error.split('`').skip(3).step_by(2).collect();
+    assert!(names.contains(&"partition"), "{error}");
+    for (file, keyword, others) in [
+        // An old name.
+        ("python/quorate/_operations.py", "def", &["ring_number"][..]),
+        // A test in Rust starts all programs itself, and has no real daemons.
+        (
+            "crates/test/src/operations.rs",
+            "pub fn",
+            &["ring_number", "signal", "start_program", "packet_loss"],
+        ),
+    ] {
+        let source = read(file);
+        for name in names.iter().filter(|name| !others.contains(name)) {
+            let method = if *name == "qdevice" {
+                "qdevice_vote"
+            } else {
+                name
+            };
+            assert!(
+                source.contains(&format!("{keyword} {method}(")),
+                "{file} lacks {name}"
+            );
+        }
+    }
+}
+
+fn rust_example_of_guide_is_a_test() {
+    assert!(read("crates/test/tests/guide.rs").ends_with(&example(GUIDE, "rust")));
+}
+
+fn shell(script: &str, directory: &Path) -> String {
+    let mut command = Command::new("sh");
+    command.args(["-ec", script]).current_dir(directory);
+    command
+        .env("SOURCE", source_root())
+        .env("BUILT", executable());
+    command.env("CARGO_TARGET_DIR", directory.join("target"));
+    output_of(
+        command
+            .env_remove("QUORATE_COMMAND")
+            .env_remove("PYTHONPATH"),
+    )
+}
+
+/// Runs a script that installs the package in a new virtual environment, then the package's tests and the pages' examples.
+fn passes_pytest(install: &str) {
+    let scratch = Scratch::new("python");
+    for (name, page) in [
+        ("test_guide.py", GUIDE),
+        ("test_readme.py", "python/README.md"),
+    ] {
+        fs::write(scratch.path().join(name), example(page, "python"))
+            .expect("a file can be written");
+    }
+    // pytest is that of `make deps`, so that the test needs no network.
+    let script = format!(
+        r#"tools=$SOURCE/build/venv
+        "$tools/bin/python" -m venv --without-pip venv
+        pip() {{ "$tools/bin/pip" --python venv/bin/python --quiet --disable-pip-version-check "$@"; }}
+        {install}
+        echo "$tools"/lib/*/site-packages > "$(echo venv/lib/*/site-packages)/tools.pth"
+        cp "$SOURCE"/python/tests/*.py .
+        cc "$SOURCE/examples/quorumd/quorumd.c" -lvotequorum -lcorosync_common -o quorumd
+        venv/bin/quorate run -q -- corosync-quorumtool -s
+        QUORUMD=$PWD/quorumd timeout 600 venv/bin/python -m pytest -n2 --basetemp=tmp ./test_*.py"#
+    );
+    let output = shell(&script, scratch.path());
+    assert!(
+        output.contains("Total votes:      3") && output.contains(" passed"),
+        "{output}"
+    );
+}
+
+fn wheel_of_built_command_passes_pytest() {
+    passes_pytest(
+        r#"venv/bin/python "$SOURCE/tests/packaging/wheel.py" "$BUILT" .; pip install --no-index ./*.whl"#,
+    );
+}
+
+fn wheel_of_maturin_passes_pytest() {
+    passes_pytest(r#"make -C "$SOURCE" wheel DIST="$PWD"; pip install --no-index ./*.whl"#);
+}
+
+fn pip_from_git_passes_pytest() {
+    passes_pytest(r#"pip install "git+file://$SOURCE""#);
+}
+
+fn crate_from_git_passes_guide() {
+    let scratch = Scratch::new("crate");
+    let script = r#"cargo init --quiet --lib --vcs none --name outside
+        cargo add --dev quorate-test --git "file://$SOURCE"
+        mkdir tests; cp "$SOURCE/crates/test/tests/guide.rs" tests
+        cargo test"#;
+    let output = shell(script, scratch.path());
+    assert!(output.contains("minority_loses_quorum ... ok"), "{output}");
+}
