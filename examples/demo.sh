@@ -1,46 +1,42 @@
 #!/bin/bash
-# `make demo`: runs examples/watcher.c on node 1 of simulated clusters, and searches for a bug in examples/replicated.
+# `make demo`: runs examples/quorumd through a partition, and searches for a bug in examples/replicated.
 # The Makefile sets the variables.
 set -eu -o pipefail
 cd "$(dirname "$0")/.."
+command=$(realpath "$QUORATE")
+work=$(realpath "$BUILD")
 
-watcher=$BUILD/watcher
-$CC -Iinclude examples/watcher.c -o "$watcher" -L"$BUILD/lib" -lvotequorum -lcorosync_common
-export LD_LIBRARY_PATH="$PWD/$BUILD/lib"
-
-# Indents the program's output. The exit status is that of quorate (pipefail).
-watch() {
-    scenario=$1
-    shift
-    "$QUORATE" run --scenario "examples/$scenario" --pace idle "$@" 2>&1 |
-        sed -u -e '/^ *[0-9]*\.[0-9]\{6\}  /!s/^/                      the program on node 1: /'
+# compile OUTPUT ARGUMENT...: the program finds our libraries by itself.
+compile() {
+    $CC -Iinclude -L"$work/lib" -Wl,--disable-new-dtags,-rpath,"$work/lib" -o "$@" -lcorosync_common
 }
 
-echo "* Three nodes: node 3 crashes, nodes 1 and 2 are partitioned, all recover, node 1 crashes."
-echo "  (virtual time in seconds, source, event; the program is examples/watcher.c)"
-watch split-brain.toml -- "$watcher" 1
+# quietly STATUS ARGUMENT...: runs quorate, and shows its output only if it ends with another status.
+quietly() {
+    local status=0
+    "$command" "${@:2}" > "$work/output" 2>&1 || status=$?
+    [ "$status" = "$1" ] || { cat "$work/output" >&2; exit 1; }
+}
+
+echo "1. A daemon on node 1 must stop its service when the node has no quorum:"
+compile "$work/quorumd" examples/quorumd/quorumd.c -lvotequorum
+(cd "$work" && quietly 0 run --scenario "$OLDPWD/examples/quorumd/restart.toml" --stop-at-end --log run.jsonl -- ./quorumd state)
+# Without the title, and the daemon's calls, which are indented.
+"$command" timeline --width 80 "$work/run.jsonl" | sed -E '1,2d; /^.{44}  /d'
+
 echo
-echo "* Three nodes with 200 votes each, and a corosync that stores the required votes in eight bits:"
-echo "  when partitioned, every node is quorate."
-watch triple-split-brain.toml --stop-at-end -- "$watcher"
-echo
-echo "* A replicated log on three nodes (examples/replicated), with a bug planted in it:"
+echo "2. A replicated log on three nodes promises one leader. We plant a bug in it:"
 bug=$PWD/tests/sim/programs/replicated/frozen-corosync.patch
-command=$(realpath "$QUORATE")
-service=$BUILD/replicated
-grep '^[-+] ' "$bug"
-mkdir -p "$service"
-cp examples/replicated/*.{c,h,awk,toml} "$service"
-patch --quiet --directory "$service" --input "$bug"
-$CC -Iinclude "$service"/*.c -o "$service/replicated" -L"$BUILD/lib" -lcpg -lquorum -Wl,--disable-new-dtags,-rpath,"$LD_LIBRARY_PATH"
-echo "  The search knows only the service's promises, and tries random failures until one is broken."
-status=0
-(cd "$service" && "$command" search --scenario replicated.toml --seed 1000 --output found.toml) || status=$?
-if [ $status != 123 ]; then
-    echo "* The search should have found the bug." >&2
-    exit 1
-fi
+sed -n 's/^\([-+]\)  */     \1 /p' "$bug"
+mkdir -p "$work/replicated"
+cp examples/replicated/*.{c,h,awk,toml} "$work/replicated"
+patch --quiet --directory "$work/replicated" --input "$bug"
+compile "$work/replicated/replicated" "$work"/replicated/*.c -lcpg -lquorum
+cd "$work/replicated"
+echo "   quorate search tries random failures, and reduces one that breaks it to:"
+quietly 123 search --scenario replicated.toml --seed 1000 --output found.toml
+sed -n '/^\[\[step\]\]/,/^$/{/^\[\[\|^pace\|^$/!s/^/     /p}' found.toml
+echo "   The result: $(tail -n 1 "$work/output")."
 echo
-echo "* The bug shows with these steps:"
-sed -n '/^\[\[step\]\]/,/^$/s/^/    /p' "$service/found.toml"
-echo "* To replay them: cd $service && $command run --quiet --scenario found.toml"
+echo "Replay: cd $BUILD/replicated; ../quorate run -q --scenario found.toml"
+ln -sf "$command" "$work/quorate"
