@@ -130,8 +130,13 @@ fn timeout_names_waiting_step() {
         ),
         (STEPS, "the scenario is over"),
     ];
-    for (scenario, expected) in cases {
-        let output = Run::new(scenario).output(&["--timeout", "2"], 2, &[program(), "heartbeat"]);
+    let started = cases.map(|(scenario, expected)| {
+        let run = Run::new(scenario);
+        let child = spawn(&mut run.command(&["--timeout", "4"], 2, &[program(), "heartbeat"]));
+        (Process::new(child), run, expected)
+    });
+    for (process, _run, expected) in started {
+        let output = process.output();
         assert!(!output.status.success());
         assert!(errors(&output).contains(expected), "{}", errors(&output));
     }
