@@ -176,11 +176,15 @@ impl IdleDetector {
         State::Running
     }
 
-    /// Examines the threads of the last examination in a circle, until all in a row have not run.
-    fn known_are_blocked(&mut self, refused: &[u32]) -> bool {
+    fn known(&self) -> Vec<ThreadId> {
         let processes = self.processes.iter();
         let known = processes.flat_map(|(&id, process)| process.ids(id));
-        let known: Vec<ThreadId> = known.collect();
+        known.collect()
+    }
+
+    /// Examines the threads of the last examination in a circle, until all in a row have not run.
+    fn known_are_blocked(&mut self, refused: &[u32]) -> bool {
+        let known = self.known();
         let first = known.iter().position(|id| Some(*id) == self.running);
         let circle = known.iter().cycle().skip(first.unwrap_or(0));
         let mut in_a_row = 0;
@@ -215,8 +219,11 @@ impl IdleDetector {
                 None => return false,
                 Some(false) => {}
                 Some(true) => {
-                    self.complete_at = last_pid;
-                    return true;
+                    // A thread may have run, and reaped a child, before its children were read.
+                    let mut known = self.known().into_iter();
+                    let is_blocked = known.all(|id| self.examine(id, refused) == State::Blocked);
+                    self.complete_at = last_pid.filter(|_| is_blocked);
+                    return is_blocked;
                 }
             }
         }
