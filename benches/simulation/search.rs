@@ -38,7 +38,12 @@ pub(crate) fn measure() -> String {
             .output();
         let output = output.expect("quorate starts");
         let errors = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.success(), "{name}: {errors}");
+        if !output.status.success() {
+            // The other measurements have taken long.
+            eprintln!("{name}: {errors}");
+            text += &format!("| {name} | a run has failed | |\n");
+            return;
+        }
         let rate = f64::from(runs) / start.elapsed().as_secs_f64();
         let cpu = (children_time() - cpu) / f64::from(runs);
         writeln!(text, "| {name} | {rate:.1} | {cpu:.0} ms |").expect("a string can be extended");
