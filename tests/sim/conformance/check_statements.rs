@@ -1,12 +1,14 @@
 //! What `quorate check` says of a corosync.conf, tried on real clusters with that file.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use quorate_testkit::any_cluster::RunningProgram;
 use quorate_testkit::command::{printed, quorate_command};
 use quorate_testkit::{Cluster, Node, Requirements, Signal, Suite, add_tests};
 use serde_json::{Value, json};
 
+use crate::commands::check_advice::REFUSED;
 use crate::programs::qnetd::{self, QnetdCluster, VOTES, VOTES_NOT};
 
 pub(crate) fn run_all(suite: &mut Suite) {
@@ -30,7 +32,8 @@ pub(crate) fn run_all(suite: &mut Suite) {
         &needs,
         [
             wait_for_all_prolongs_loss_of_device,
-            short_sync_timeout_stops_survivor
+            short_sync_timeout_stops_survivor,
+            device_refuses_what_check_says
         ]
     );
 }
@@ -173,6 +176,42 @@ fn short_sync_timeout_stops_survivor() {
     test.cluster.real().node(2).pause();
     test.expect(1, false, 1, &[(1, " NA,NV,NMW")]);
     test.expect(1, true, 2, &[(1, VOTES)]);
+}
+
+/// Values at the edge of those that corosync-qdevice accepts.
+const ACCEPTED: [&str; 4] = [
+    "quorum.device.net.tls=No",
+    "quorum.device.net.connect_timeout=1000",
+    "quorum.device.net.keep_active_partition_tie_breaker=OFF",
+    "quorum.device.heuristics.interval=3600000",
+];
+
+fn device_refuses_what_check_says() {
+    // A later line cannot remove a key.
+    for change in REFUSED
+        .iter()
+        .chain(&ACCEPTED)
+        .filter(|change| !change.ends_with('='))
+    {
+        let line = change.replace("quorum.device.", "").replace('=', ": ");
+        let lines = line
+            .split_once('.')
+            .map_or(line.clone(), |(section, line)| {
+                format!("{section} {{\n{line}\n}}")
+            });
+        let mut test = QnetdCluster::real_with(Cluster::builder().nodes(1), "ffsplit", &lines);
+        let file = test.cluster.real().node(1).config_path();
+        let text = printed(&quorate_command("check", &[file]));
+        println!("{change}");
+        test.start_qnetd();
+        let mut device = test.start_device(1);
+        if text.contains("the quorum device does not work") {
+            let status = device.process.wait_for(Duration::from_secs(60));
+            assert_eq!(status.expect("corosync-qdevice exits").code(), Some(1));
+        } else {
+            test.expect(1, true, 2, &[(1, VOTES)]);
+        }
+    }
 }
 
 fn try_all(trials: &[Trial]) {
