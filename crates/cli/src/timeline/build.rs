@@ -222,7 +222,7 @@ impl Builder {
                     self.size += (index + 1 - row.cells.len()) * size_of::<Cell>();
                     row.cells.resize(index + 1, row.cells[0]);
                 }
-                row.cells[index] = self.now[index];
+                change(&mut row.cells[index]);
             }
         }
     }
@@ -307,7 +307,10 @@ impl Builder {
             return 0;
         }
         let is_same = |row: &Row| row.kind == kind && row.text == text && !nodes.is_empty();
+        // Nodes that boot together do so one after another.
+        let boot = [LogEvent::PoweredOn, LogEvent::Started].map(|event| event.to_string());
         let is_operation = |row: &Row| match row.kind {
+            Kind::Cluster if boot.contains(&text) && boot.contains(&row.text) => false,
             Kind::Process => kind == Kind::Process,
             other => other != Kind::Quorum && !other.is_detail(),
         };

@@ -425,3 +425,10 @@ fn output_with_rare_identifier_of_failed_check_is_marked() {
         ["node 1> wrote entry2 in round77 quickly <- named by the failed check"]
     );
 }
+
+#[test]
+fn nodes_that_boot_together_share_rows() {
+    let boots = |node| line(1, node, r#""powered_on""#) + &line(1, node, r#""started""#);
+    let rows = texts(&[1, 2, 3].map(boots).concat());
+    assert_eq!(rows, ["nodes 1-3 powered on", "nodes 1-3 started"]);
+}
