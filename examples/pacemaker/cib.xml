@@ -1,4 +1,5 @@
-<!-- The resource "service" prefers node 3, then node 2. -->
+<!-- The resource "service" prefers node 3, then node 2. The fencing device prefers node 3 too: that node stops last, so no
+     resource moves while Pacemaker shuts down. -->
 <cib validate-with="pacemaker-3.0" epoch="1" num_updates="0" admin_epoch="0">
   <configuration>
     <crm_config>
@@ -15,6 +16,7 @@
     <constraints>
       <rsc_location id="first" rsc="service" node="node3" score="200"/>
       <rsc_location id="second" rsc="service" node="node2" score="100"/>
+      <rsc_location id="device" rsc="fencing" node="node3" score="100"/>
     </constraints>
   </configuration>
   <status/>
