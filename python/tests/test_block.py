@@ -3,6 +3,7 @@
 import ctypes
 import os
 import subprocess
+import sys
 import threading
 import time
 
@@ -86,3 +87,26 @@ def test_block_of_second_thread_raises(cluster):
         thread.start()
         thread.join()
     assert raised
+
+
+BESIDE_COROSYNC = """
+import ctypes, os, select, socket, subprocess, quorate, pytest
+
+stand_in = socket.socket(socket.AF_UNIX)
+stand_in.bind(b"\\0quorum".ljust(108, b"\\0"))
+stand_in.listen()
+initialize = ctypes.CDLL("libquorum.so.5").quorum_initialize
+arguments = ctypes.byref(ctypes.c_uint64()), None, ctypes.byref(ctypes.c_uint32())
+with quorate.Cluster() as cluster:
+    with cluster.node(1):
+        assert initialize(*arguments) == 1
+        subprocess.run(["corosync-quorumtool", "-s"], env={}, check=True)
+        pytest.raises(quorate.Error, os.system, "true")
+    assert initialize(*arguments) != 1
+assert not select.select([stand_in], [], [], 0)[0]
+"""
+
+
+def test_corosync_of_the_machine_is_not_reached():
+    """A socket in a new network namespace stands in for it."""
+    subprocess.run(["unshare", "--map-root-user", "--net", sys.executable, "-c", BESIDE_COROSYNC], check=True)
