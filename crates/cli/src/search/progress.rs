@@ -37,14 +37,15 @@ impl Progress {
     /// A run has ended. The message gets the number of runs and their rate.
     pub(super) fn advance(&self, message: impl FnOnce(u64, f64) -> String) {
         let mut reported = self.reported.lock();
-        self.bar.inc(1);
-        let message = message(self.bar.position(), self.rate());
+        let runs = self.bar.position() + 1;
+        let message = message(runs, runs as f64 / self.bar.elapsed().as_secs_f64());
         if !self.bar.is_hidden() {
             self.bar.set_message(message);
         } else if reported.elapsed() >= INTERVAL {
             *reported = Instant::now();
             report(message);
         }
+        self.bar.inc(1);
     }
 
     /// Runs a second.

@@ -104,7 +104,7 @@ impl Generator {
         let (mut kinds, mut timing) = (self.kinds.clone(), Timing::BY_CLOCK);
         if scenario.seeded {
             let totem = scenario.config.timing();
-            kinds = random.swarm(kinds);
+            kinds = random.swarm(&kinds);
             timing = Timing::draw(
                 &mut random.rng,
                 &self.functions,
@@ -116,21 +116,23 @@ impl Generator {
         history.seed = seed >> 1;
         let mut state = self.base.state();
         let steps = 1 + random.rng.below(self.steps.max(1));
+        let mut last_kind = None;
         // Some kinds of steps may not be possible.
         for _ in 0..100 * steps {
             if history.steps.len() == steps {
                 break;
             }
-            let kind = random.kind(&kinds);
+            let kind = random.next_kind(&kinds, last_kind);
             let operation = kind.and_then(|kind| random.operation(kind, &state));
             if let Some(operation) = operation.and_then(|operation| state.possible(&operation)) {
                 let previous = history
                     .steps
                     .last()
                     .and_then(|step| step.operation.as_ref());
-                let when = timing.when(&mut random.rng, previous, &operation.transition().nodes);
+                let when = timing.when(&mut random.rng, previous, &operation);
                 state.carry_out(&operation);
                 history.steps.push(step(when, operation));
+                last_kind = kind;
             }
         }
         history.possible()
@@ -162,14 +164,28 @@ impl RandomSteps<'_> {
         })
     }
 
-    /// The kinds of one history: a few, and sometimes all.
-    fn swarm(&mut self, mut kinds: Vec<StepKind>) -> Vec<StepKind> {
-        let mut chosen = Vec::from_iter(kinds.contains(&StepKind::Up).then_some(StepKind::Up));
-        for _ in 0..self.rng.pick(&[1, 2, 2, 3, 3, 4, 6, StepKind::ALL.len()]) {
-            kinds.retain(|kind| !chosen.contains(kind));
-            chosen.extend(self.kind(&kinds));
+    /// The kinds of one history: a few failures, sometimes all, and each handicap in every third history.
+    fn swarm(&mut self, kinds: &[StepKind]) -> Vec<StepKind> {
+        let is_failure = |kind: &StepKind| *kind != StepKind::Up && !kind.is_handicap();
+        let (mut failures, mut chosen): (Vec<_>, Vec<_>) =
+            kinds.iter().copied().partition(is_failure);
+        chosen.retain(|kind| *kind == StepKind::Up || failures.is_empty() || self.rng.one_in(3));
+        for _ in 0..self.rng.pick(&[1, 1, 2, 2, 2, 3, 4, StepKind::ALL.len()]) {
+            failures.retain(|kind| !chosen.contains(kind));
+            chosen.extend(self.kind(&failures));
         }
         chosen
+    }
+
+    /// The kind of the next step. In a seeded history the ring number is raised first, so that the following rings pass
+    /// 2^32, and a handicap is seldom followed by another.
+    fn next_kind(&mut self, kinds: &[StepKind], previous: Option<StepKind>) -> Option<StepKind> {
+        if self.is_seeded && !self.has_raised_ring && kinds.contains(&StepKind::RingSeq) {
+            return Some(StepKind::RingSeq);
+        }
+        let kind = self.kind(kinds)?;
+        let repeats = kind.is_handicap() && previous.is_some_and(StepKind::is_handicap);
+        (!(self.is_seeded && repeats) || self.rng.one_in(4)).then_some(kind)
     }
 
     /// One of these nodes. Failures often hit the same node again, while it recovers.

@@ -77,6 +77,14 @@ impl StepKind {
         )
     }
 
+    /// Whether it does little by itself, and makes the next failure harder to handle.
+    pub(super) fn is_handicap(self) -> bool {
+        matches!(
+            self,
+            Self::FlowControl | Self::LateReader | Self::RingSeq | Self::Fault
+        )
+    }
+
     /// Whether histories of this scenario have it, unless the user chooses the kinds.
     #[must_use]
     pub fn is_default(self, scenario: &Scenario) -> bool {

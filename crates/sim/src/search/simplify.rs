@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use quorate_scenario::{EventTrigger, Operation, Step, Trigger, Votes, When};
 
+use super::state::victims;
+
 /// Simpler variants of a step, the simplest first.
 pub(super) fn simpler(step: &Step) -> Vec<Step> {
     let timed = simpler_times(&step.when).into_iter();
@@ -23,10 +25,7 @@ pub(super) fn simpler(step: &Step) -> Vec<Step> {
 pub(super) fn merged(first: &Step, second: &Step) -> Vec<Step> {
     let extend = |operation: &Option<Operation>, other: &Option<Operation>| {
         let (mut operation, other) = (operation.clone()?, other.as_ref()?);
-        let more = match other {
-            Operation::Partition(groups) => groups.iter().min_by_key(|group| group.len())?.clone(),
-            _ => other.transition().nodes,
-        };
+        let more = victims(other);
         if let Operation::Partition(groups) = &mut operation {
             groups
                 .iter_mut()

@@ -97,6 +97,18 @@ impl State {
     }
 }
 
+/// The nodes that an operation hits: of a partition, the smallest group.
+pub(super) fn victims(operation: &Operation) -> Vec<NodeId> {
+    match operation {
+        Operation::Partition(groups) => groups
+            .iter()
+            .min_by_key(|group| group.len())
+            .cloned()
+            .unwrap_or_default(),
+        _ => operation.transition().nodes,
+    }
+}
+
 /// Lets all programs of a node continue.
 pub(super) fn thaw(node: NodeId) -> Operation {
     let (signal, program) = (Signal::Cont, None);

@@ -9,6 +9,7 @@ use quorate_engine::NodeId;
 use quorate_random::Rng;
 use quorate_scenario::{ClusterEvent, EventTrigger, Operation, Trigger, When};
 
+use super::state::victims;
 use crate::fault::Function;
 
 /// The timing of one history's steps.
@@ -38,7 +39,7 @@ impl<'a> Timing<'a> {
     /// A random mixture. `detection` is the time that the others take to drop a failed node.
     pub(super) fn draw(rng: &mut Rng, functions: &'a [Function], detection: Duration) -> Self {
         Self {
-            triggered: rng.pick(&[0, 40, 60, 90]),
+            triggered: rng.pick(&[20, 60, 80, 95]),
             idle: rng.pick(&[30, 60, 90]),
             units: &[100, 1000, 10_000, 100_000, 1_000_000, 2_000_000],
             functions,
@@ -46,19 +47,23 @@ impl<'a> Timing<'a> {
         }
     }
 
-    /// The time of a step that concerns these nodes.
+    /// The time of a step with this operation.
     pub(super) fn when(
         &self,
         rng: &mut Rng,
         previous: Option<&Operation>,
-        nodes: &[NodeId],
+        operation: &Operation,
     ) -> When {
         if matches!(previous, Some(Operation::FlowControl(_))) && rng.chance(80) {
             // It would be over before the cluster is idle.
             return When::After(Duration::from_millis(1));
         }
+        if matches!(operation, Operation::RingSeq(_)) {
+            // It has no effect before the next ring.
+            return When::After(Duration::ZERO);
+        }
         if rng.chance(self.triggered) {
-            return self.trigger(rng, nodes);
+            return self.trigger(rng, &victims(operation));
         }
         if rng.chance(self.idle) {
             return When::Idle;
@@ -99,7 +104,8 @@ impl<'a> Timing<'a> {
                 rng.below(10_u64) * rng.pick(&[0, 200, 1000, 10_000]),
             ),
             ClusterEvent::SyncPhase => (1 + rng.below(limit.clamp(3, 9)), 0),
-            ClusterEvent::Delivery => (nth, 0),
+            // Without a delay, the program has not read the message.
+            ClusterEvent::Delivery => (nth, rng.pick(&[0, 0, 100, 1000])),
         };
         let delay = Duration::from_micros(delay);
         When::Event(EventTrigger {
