@@ -8,6 +8,7 @@ mod notifyd;
 mod pacemaker;
 pub(crate) mod qnetd;
 mod quorumtool;
+mod replicated;
 mod rust_corosync;
 mod sbd;
 mod soak;
@@ -21,6 +22,7 @@ pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     pacemaker::run_all(suite);
     qnetd::run_all(suite);
     quorumtool::run_all(suite);
+    replicated::run_all(suite);
     rust_corosync::run_all(suite);
     sbd::run_all(suite);
     soak::run_all(suite);

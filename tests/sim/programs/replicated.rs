@@ -1,0 +1,166 @@
+//! `examples/replicated` with bugs that programs on corosync have had: the search finds each one, and its find replays.
+//!
+//! `replicated/BUG.patch` plants a bug, and `replicated/BUG.toml` is what `quorate search` printed for it.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output};
+
+use quorate_scenario::Scenario;
+use quorate_testkit::command::{errors, executable};
+use quorate_testkit::random::is_long;
+use quorate_testkit::{Requirements, Scratch, Suite, add_tests, source_root};
+
+const EXAMPLE: &str = "examples/replicated";
+const BUGS: &str = "tests/sim/programs/replicated";
+
+/// The bugs that the short form searches for.
+const ALWAYS_SEARCHED: [&str; 2] = ["lost-voter", "frozen-corosync"];
+
+const FAILED: Option<i32> = Some(123);
+
+pub(crate) fn run_all(suite: &mut Suite) {
+    let programs = ["cc", "make", "patch", "awk"].into_iter();
+    let needs = programs.fold(Requirements::none(), Requirements::program);
+    let needs = needs.header("corosync/cpg.h").header("corosync/quorum.h");
+    add_tests!(
+        suite,
+        &needs,
+        [
+            correct_service_passes_random_histories,
+            correct_service_passes_all_finds
+        ]
+    );
+    for bug in bugs() {
+        let name = bug.clone();
+        let replay = move || stored_find_fails(&name);
+        suite.test_with(&format!("stored_find_fails/{bug}"), &needs, replay);
+        if is_long() || ALWAYS_SEARCHED.contains(&bug.as_str()) {
+            let test = format!("search_finds_short_history/{bug}");
+            suite.test_with(&test, &needs, move || search_finds_short_history(&bug));
+        }
+    }
+}
+
+fn bugs() -> Vec<String> {
+    let files = fs::read_dir(source_root().join(BUGS)).expect("the patches have a directory");
+    let names = files.flatten().map(|file| file.file_name());
+    let bugs = names.filter_map(|name| Some(name.to_str()?.strip_suffix(".patch")?.to_owned()));
+    let mut bugs: Vec<_> = bugs.collect();
+    bugs.sort();
+    bugs
+}
+
+fn file_of(bug: &str, extension: &str) -> PathBuf {
+    source_root().join(BUGS).join(bug).with_extension(extension)
+}
+
+/// A built copy of the example.
+struct Service(Scratch);
+
+impl Service {
+    fn build(bug: Option<&str>) -> Self {
+        let service = Self(Scratch::new("replicated"));
+        let files = fs::read_dir(source_root().join(EXAMPLE)).expect("the example has a directory");
+        for file in files
+            .flatten()
+            .filter(|file| file.file_name() != "replicated")
+        {
+            let copy = service.0.path().join(file.file_name());
+            fs::copy(file.path(), copy).expect("the example can be copied");
+        }
+        let run = |command: &mut Command| {
+            let output = service.output(command);
+            assert!(output.status.success(), "{command:?}: {output:?}");
+        };
+        if let Some(bug) = bug {
+            let patch = file_of(bug, "patch");
+            run(Command::new("patch").args(["-F0", "-i"]).arg(patch));
+        }
+        let flags = "CFLAGS=-Wall -Wextra -Wno-unused-parameter -Werror";
+        run(Command::new("make").env_remove("MAKEFLAGS").arg(flags));
+        service
+    }
+
+    fn output(&self, command: &mut Command) -> Output {
+        let output = command.current_dir(self.0.path()).output();
+        output.expect("the command starts")
+    }
+
+    fn search(&self, seed: u64, runs: u64) -> Output {
+        let mut command = Command::new(executable());
+        command.args([
+            "search",
+            "--scenario",
+            "replicated.toml",
+            "-o",
+            "found.toml",
+        ]);
+        self.output(command.args([format!("--seed={seed}"), format!("--runs={runs}")]))
+    }
+
+    fn run(&self, scenario: &Path, seed: Option<u64>) -> Output {
+        let mut command = Command::new(executable());
+        command.args(["run", "--quiet", "--scenario"]).arg(scenario);
+        self.output(command.args(seed.map(|seed| format!("--seed={seed}"))))
+    }
+
+    fn assert_passes(&self, scenario: &Path) {
+        let output = self.run(scenario, None);
+        let name = scenario.display();
+        assert!(output.status.success(), "{name}: {}", errors(&output));
+    }
+}
+
+fn correct_service_passes_random_histories() {
+    let runs = if is_long() { 5000 } else { 25 };
+    let service = Service::build(None);
+    let output = service.search(1, runs);
+    let found = fs::read_to_string(service.0.path().join("found.toml"));
+    let shown = errors(&output) + &found.unwrap_or_default();
+    assert!(output.status.success(), "{shown}");
+    assert!(shown.contains(&format!("none of {runs} runs failed")));
+    for covered in ["power_off", "flow_control", "on_event", "cpg deliver"] {
+        let never = format!("{covered} 0");
+        assert!(
+            shown.contains(covered) && !shown.contains(&never),
+            "{covered}: {shown}"
+        );
+    }
+}
+
+fn correct_service_passes_all_finds() {
+    let service = Service::build(None);
+    for bug in bugs() {
+        service.assert_passes(&file_of(&bug, "toml"));
+    }
+}
+
+/// A property fails, twice with the same output. A change of the simulation changes what a seed does, so other seeds
+/// may stand in for the stored one.
+fn stored_find_fails(bug: &str) {
+    let (service, find) = (Service::build(Some(bug)), file_of(bug, "toml"));
+    let seeds = [None].into_iter().chain((1..=40).map(Some));
+    let mut runs = seeds.map(|seed| (seed, service.run(&find, seed)));
+    let failed = runs.find(|(_, output)| !output.status.success());
+    let (seed, first) = failed.expect("the steps show the bug");
+    assert_eq!(first.status.code(), FAILED, "{}", errors(&first));
+    assert!(errors(&first).contains(".awk"), "{}", errors(&first));
+    assert_eq!(service.run(&find, seed), first);
+}
+
+fn search_finds_short_history(bug: &str) {
+    let (service, correct) = (Service::build(Some(bug)), Service::build(None));
+    let seeds = if is_long() { 3 } else { 1 };
+    for seed in [1000, 2000, 3000].into_iter().take(seeds) {
+        let output = service.search(seed, 500);
+        let shown = errors(&output);
+        assert_eq!(output.status.code(), FAILED, "seed {seed}: {shown}");
+        assert!(shown.contains("10 of 10 replays failed"), "{shown}");
+        let found = service.0.path().join("found.toml");
+        let steps = Scenario::load(&found).expect("a find is valid").steps;
+        assert!((1..=5).contains(&steps.len()), "seed {seed}: {steps:#?}");
+        assert_eq!(service.run(&found, None).status.code(), FAILED);
+        correct.assert_passes(&found);
+    }
+}
