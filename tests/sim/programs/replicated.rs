@@ -28,7 +28,8 @@ pub(crate) fn run_all(suite: &mut Suite) {
         &needs,
         [
             correct_service_passes_random_histories,
-            correct_service_passes_all_finds
+            correct_service_passes_all_finds,
+            service_terminated_while_stopped_is_started_again
         ]
     );
     for bug in bugs() {
@@ -134,6 +135,18 @@ fn correct_service_passes_all_finds() {
     for bug in bugs() {
         service.assert_passes(&file_of(&bug, "toml"));
     }
+}
+
+/// It ends only when the run lets it continue, after the last step.
+fn service_terminated_while_stopped_is_started_again() {
+    let service = Service::build(None);
+    let scenario = service.0.path().join("replicated.toml");
+    let mut text = fs::read_to_string(&scenario).expect("the example has a scenario");
+    for signal in ["STOP", "TERM"] {
+        text += &format!("[[step]]\nsignal = {{ node = 3, signal = '{signal}' }}\n");
+    }
+    fs::write(&scenario, text).expect("a file can be written");
+    service.assert_passes(&scenario);
 }
 
 /// A property fails, twice with the same output. A change of the simulation changes what a seed does, so other seeds

@@ -282,11 +282,14 @@ impl<'a> Runner<'a> {
             Phase::Settled if self.properties.is_unmet() => return Ok(timeout),
             _ if !self.is_idle() => return Ok(soon(timeout)),
             Phase::Steps if self.properties.is_unmet() => {
-                self.repair()?;
+                let cluster = self.server.driver.cluster();
+                self.repair(repairs(&self.plan.scenario, cluster, &self.programs))?;
                 self.properties.begin_attempts(now);
                 self.phase = Phase::Repaired;
             }
             Phase::Repaired => {
+                // A program that was stopped, or waited for corosync, has only now followed a step's SIGTERM.
+                self.repair(self.programs.revivals().collect())?;
                 self.properties.attempt(now);
                 self.phase = Phase::Settled;
             }
@@ -303,12 +306,8 @@ impl<'a> Runner<'a> {
         Ok(Some(Duration::ZERO))
     }
 
-    fn repair(&mut self) -> Result<(), Failure> {
-        for repair in repairs(
-            &self.plan.scenario,
-            self.server.driver.cluster(),
-            &self.programs,
-        ) {
+    fn repair(&mut self, repairs: Vec<Operation>) -> Result<(), Failure> {
+        for repair in repairs {
             // The log says why a node does not start, and the property then what follows from that.
             drop(
                 self.server
