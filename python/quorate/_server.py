@@ -81,7 +81,7 @@ class Server:
         self._process: subprocess.Popen[bytes] | None = None
         try:
             self._serve(options)
-            self.connection = Connection(Path(self.variables(None)["QUORATE_RUN_DIR"]).parent)
+            self.connection = Connection(Path(output_of("env", "--directory", f"--name={self.name}")))
         except BaseException:
             self.stop()
             raise
@@ -101,10 +101,9 @@ class Server:
     def printed(self, stream: str) -> str:
         return (self.files / stream).read_text(errors="replace")
 
-    def variables(self, node: int | None) -> dict[str, str]:
+    def variables(self, node: int) -> dict[str, str]:
         """The environment variables of a node."""
-        selection = [] if node is None else [str(node)]
-        variables: dict[str, str] = json.loads(output_of("env", "--json", f"--name={self.name}", *selection))
+        variables: dict[str, str] = json.loads(output_of("env", "--json", f"--name={self.name}", str(node)))
         return variables
 
     def stop(self) -> str | None:

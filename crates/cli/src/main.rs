@@ -3,6 +3,7 @@
 #![forbid(unsafe_code)]
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 
+mod agent;
 mod check;
 mod cluster_arguments;
 mod completions;
@@ -20,6 +21,7 @@ mod output;
 mod private;
 mod programs;
 mod property_arguments;
+mod real;
 mod record;
 mod report;
 mod run;
@@ -67,6 +69,8 @@ enum Command {
     Launch(launch::Launch),
     #[command(hide = true)]
     Sweep(private::Sweep),
+    #[command(hide = true)]
+    Agent(agent::Arguments),
 }
 
 /// The stack that the command needs.
@@ -130,6 +134,7 @@ fn run_command() -> Result<Exit, CommandError> {
         Command::Sweep(arguments) => private::sweep(&arguments)
             .map(|()| Exit::Success)
             .map_err(CommandError::internal),
+        Command::Agent(arguments) => agent::run(&arguments),
         Command::Check(arguments) => check::run(&arguments),
         Command::Record(arguments) => record::run(&arguments).map_err(Into::into),
         Command::Serve(arguments) => serve::run(&arguments),

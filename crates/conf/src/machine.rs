@@ -108,6 +108,16 @@ impl Machine {
         self.other
     }
 
+    /// The address of a host name, by the added names only, or of an address as text.
+    #[must_use]
+    pub fn listed_address(&self, name: &str) -> Option<IpAddr> {
+        let listed = self
+            .hosts
+            .iter()
+            .find(|(_, other)| other.eq_ignore_ascii_case(name));
+        name.parse().ok().or(listed.map(|(address, _)| *address))
+    }
+
     /// The address of a host name or of an address as text, as corosync chooses it.
     pub(super) fn resolve(&self, name: &str, version: IpVersion) -> Option<IpAddr> {
         if let Ok(address) = name.parse::<IpAddr>() {

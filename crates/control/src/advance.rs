@@ -33,6 +33,9 @@ impl Driver<'_> {
     /// Whether the cluster is idle, and all programs are blocked and have settled. The processes `except`
     /// are ignored. A program that computes without end counts as blocked.
     pub fn is_idle(&mut self, programs: &[u32], except: &[u32]) -> bool {
+        if self.is_real() {
+            return self.has_settled_real();
+        }
         if self.is_in_lockstep() && self.player.due() == Due::Finished && !self.stops_when_idle {
             // Another examination could find them blocked earlier in one run than in another.
             return self.is_stopped && self.is_settled();

@@ -8,7 +8,10 @@ use std::fmt;
 use std::os::fd::BorrowedFd;
 use std::time::{Duration, Instant};
 
-use quorate_scenario::Coverage;
+use quorate_proto::CsError;
+use quorate_real::RealCluster;
+use quorate_scenario::message::{Connection, Refusal};
+use quorate_scenario::{Coverage, Nodes, Operation};
 use quorate_sim::daemon::{ClientProcess, DaemonError, SimDaemons};
 use quorate_sim::fault::Call;
 use quorate_sim::scenario::{Check, CheckCommand, CommandResult, Player, Report, Scenario, set_up};
@@ -63,11 +66,30 @@ pub enum DriverError {
 /// Receives the events of the cluster before the programs do. An error says why a log is incomplete.
 pub type EventLog<'a> = Box<dyn FnMut(&[Record]) -> Result<(), String> + 'a>;
 
-/// A simulated cluster with its scenario, its programs and its clock.
+/// The daemons of a cluster, all down.
+#[derive(Debug)]
+pub struct Daemons {
+    /// They have the cluster's directory.
+    pub simulated: SimDaemons,
+    /// If there are real ones, the simulated ones stay down.
+    pub real: Option<RealCluster>,
+}
+
+impl From<SimDaemons> for Daemons {
+    fn from(simulated: SimDaemons) -> Self {
+        Self {
+            simulated,
+            real: None,
+        }
+    }
+}
+
+/// A cluster with its scenario, its programs and its clock.
 pub struct Driver<'a> {
     /// Killed before the daemons end.
     pub(crate) attached: Attached,
     pub(crate) daemons: SimDaemons,
+    pub(crate) real: Option<RealCluster>,
     pub(crate) player: Player<'a>,
     pub(crate) pace: Pace,
     log: EventLog<'a>,
@@ -120,11 +142,16 @@ impl<'a> Driver<'a> {
     ///
     /// If the configuration is contradictory, or the system refuses sockets.
     pub fn start(
-        mut daemons: SimDaemons,
+        daemons: impl Into<Daemons>,
         scenario: &'a Scenario,
         pace: Pace,
         log: EventLog<'a>,
     ) -> Result<Self, DriverError> {
+        let Daemons {
+            simulated: mut daemons,
+            real,
+        } = daemons.into();
+        let pace = real.as_ref().map_or(pace, |_| Pace::Real(1.0));
         if scenario.expects_events() {
             daemons.trace_clients();
         }
@@ -147,6 +174,7 @@ impl<'a> Driver<'a> {
         let mut driver = Self {
             attached: Attached::default(),
             daemons,
+            real: None,
             player: Player::new(scenario),
             pace,
             log,
@@ -172,9 +200,12 @@ impl<'a> Driver<'a> {
             limit: None,
             stops_when_idle: false,
         };
-        set_up(scenario, |change| {
-            Ok::<_, DriverError>(driver.with_cluster(|cluster, _| change(cluster))??)
-        })?;
+        match real {
+            Some(real) => driver.set_up_real(real, scenario)?,
+            None => set_up(scenario, |change| {
+                Ok::<_, DriverError>(driver.with_cluster(|cluster, _| change(cluster))??)
+            })?,
+        }
         driver.player.begin(driver.daemons.cluster().now());
         driver.set_anchor();
         Ok(driver)
@@ -286,7 +317,7 @@ impl<'a> Driver<'a> {
         let on_call = |cluster: &mut Cluster, call: &Call| {
             if player.on_call(cluster, call) {
                 player.run_step(cluster);
-                self.programs.take_actions(cluster);
+                self.programs.take(cluster.take_program_actions());
                 settling.changed(cluster.now());
                 write(log, log_error, &cluster.take_log());
                 if let Some(clock) = clock {
@@ -318,6 +349,26 @@ impl<'a> Driver<'a> {
         Ok(result)
     }
 
+    /// Runs an operation beside the scenario. Returns the answer of votequorum, if it is a request to that.
+    ///
+    /// # Errors
+    ///
+    /// If the system refuses sockets.
+    pub fn operate(
+        &mut self,
+        operation: &Operation,
+    ) -> Result<Result<CsError, Refusal>, DriverError> {
+        match self.is_real() {
+            true => self.operate_real(operation),
+            false => self.with_cluster(|cluster, _| cluster.apply(operation)),
+        }
+    }
+
+    /// See [`Player::expect_interference`].
+    pub fn expect_interference(&mut self) {
+        self.player.expect_interference();
+    }
+
     pub(crate) fn apply<R>(
         &mut self,
         change: impl FnOnce(&mut Cluster, &mut Player<'a>) -> R,
@@ -329,8 +380,10 @@ impl<'a> Driver<'a> {
             player.observe(cluster);
             let result = change(cluster, player);
             player.observe(cluster);
-            self.programs.take_actions(cluster);
-            player.verify_if_idle(cluster);
+            self.programs.take(cluster.take_program_actions());
+            if self.real.is_none() {
+                player.verify_if_idle(cluster);
+            }
             if is_changing {
                 settling.changed(cluster.now());
             }
@@ -443,7 +496,7 @@ impl<'a> Driver<'a> {
         let trace = self.daemons.client_trace();
         let mut player = self.player.clone();
         player.check_final_events(self.cluster().now(), &trace);
-        player.finish(self.cluster(), exit_code)
+        player.finish_on(self.cluster(), self.nodes(), exit_code)
     }
 
     /// What has reached the programs so far, without the operations.
@@ -453,6 +506,19 @@ impl<'a> Driver<'a> {
             triggers: self.player.triggers().clone(),
             ..self.daemons.coverage()
         }
+    }
+
+    /// The connections of programs.
+    pub(crate) fn connections(&self) -> Vec<Connection> {
+        let simulated = self.daemons.clients().into_iter().map(|client| Connection {
+            node: client.node.0,
+            service: client.service.name().to_owned(),
+            process: client.pid,
+            program: process::name(client.pid),
+        });
+        simulated
+            .chain(self.real.iter().flat_map(RealCluster::connections))
+            .collect()
     }
 
     /// Connected processes, without some.

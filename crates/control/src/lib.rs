@@ -42,6 +42,7 @@ mod programs;
 mod protocol;
 mod real_time;
 mod real_timers;
+mod real_turn;
 mod real_wait;
 mod requests;
 mod server;
@@ -59,7 +60,7 @@ pub use client::{CONNECT_INTERVAL, Client, ClientError};
 pub use cluster_name::{ClusterName, ClusterNameError, SOCKET, base};
 pub use connector::start_connector;
 pub use deprecated::*;
-pub use driver::{Driver, DriverError, EventLog, IDLE_POLL, Pace};
+pub use driver::{Daemons, Driver, DriverError, EventLog, IDLE_POLL, Pace};
 pub use message::{
     Connection, ErrorKind, Event, NodeStatus, Qdevice, Refusal, Reply, Request, RingId, Status,
 };

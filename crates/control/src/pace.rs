@@ -17,7 +17,10 @@ impl Driver<'_> {
     ///
     /// If the simulation cannot continue.
     pub fn turn(&mut self, programs: &[u32]) -> Result<Option<Duration>, DriverError> {
-        let timeout = self.serve_and_advance(programs)?;
+        let timeout = match self.is_real() {
+            true => Some(self.turn_real()?),
+            false => self.serve_and_advance(programs)?,
+        };
         let stall = (!programs.is_empty()).then(|| self.report_stall());
         Ok(timeout.into_iter().chain(stall.flatten()).min())
     }
@@ -99,6 +102,8 @@ impl Driver<'_> {
             Due::Call => self.player.skip_call(self.daemons.cluster()),
             Due::Command if self.is_in_lockstep() && !self.is_stopped => self.is_stopped = true,
             Due::Command => self.player.skip_command(self.daemons.cluster()),
+            // A turn runs it when it is due.
+            _ if self.is_real() => {}
             _ => self.run_step()?,
         }
         self.log_new_checks();
@@ -116,7 +121,7 @@ impl Driver<'_> {
             let next = self.advance_if_blocked(&[], except, Some(until))?;
             return Ok(next.unwrap_or(IDLE_POLL));
         }
-        if self.pace == Pace::Idle {
+        if self.pace == Pace::Idle || self.is_real() {
             // Each turn advances.
             return Ok(IDLE_POLL);
         }

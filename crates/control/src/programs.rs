@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use quorate_engine::NodeId;
 use quorate_scenario::log::{LogEvent, Record};
 use quorate_scenario::{Check, ProgramAction, Signal, Target};
-use quorate_sim::Cluster;
 
 use crate::driver::Driver;
 use crate::process::freeze;
@@ -33,8 +32,8 @@ pub(crate) struct NodePrograms {
 impl NodePrograms {
     /// Takes the actions of operations that have just run. Programs that are to halt do so here, before the daemons
     /// close a connection: a machine that loses its power does not see corosync die.
-    pub(crate) fn take_actions(&mut self, cluster: &mut Cluster) {
-        for (target, action) in cluster.take_program_actions() {
+    pub(crate) fn take(&mut self, actions: Vec<(Target, ProgramAction)>) {
+        for (target, action) in actions {
             if let ProgramAction::PowerOff | ProgramAction::Signal(Signal::Kill | Signal::Stop) =
                 action
             {

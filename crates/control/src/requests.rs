@@ -3,22 +3,14 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use quorate_engine::{Engine, NodeId, NodeInfo};
+use quorate_engine::NodeId;
 use quorate_proto::CsError;
-use quorate_proto::votequorum::{
-    VOTEQUORUM_INFO_QDEVICE_ALIVE, VOTEQUORUM_INFO_QDEVICE_CAST_VOTE,
-    VOTEQUORUM_INFO_QDEVICE_REGISTERED,
-};
-use quorate_sim::daemon::SimDaemons;
-use quorate_sim::scenario::{Operation, ScenarioError, ScenarioErrorKind};
-use quorate_sim::{Cluster, OperationError};
+use quorate_sim::scenario::{Nodes, Operation, ScenarioError, ScenarioErrorKind};
 
 use crate::control_socket::ConnectionId;
 use crate::driver::{DriverError, Pace};
-use crate::message::{
-    Connection, ErrorKind, NodeStatus, Qdevice, Refusal, Reply, Request, RingId, Status,
-};
-use crate::process::{self, ancestors};
+use crate::message::{ErrorKind, NodeStatus, Reply, Request, Status};
+use crate::process::ancestors;
 use crate::server::{ClusterServer, IdleWait, PendingWait, micros};
 use crate::test_waits::{ProgramWait, RealTimeWait};
 
@@ -44,6 +36,12 @@ impl ClusterServer<'_> {
         let wait = match request {
             Request::Change { step, files } => return Ok(Some(self.change(&step, &files)?)),
             Request::Status { events_after } => return Ok(Some(self.status(events_after))),
+            Request::Step if self.driver.is_real() => {
+                return Ok(Some(Reply::refused(
+                    ErrorKind::State,
+                    "real daemons do not run step by step",
+                )));
+            }
             Request::Step => {
                 let happened = self.driver.step()?;
                 return Ok(Some(self.done(happened)));
@@ -88,7 +86,7 @@ impl ClusterServer<'_> {
                 connections,
                 limit_ms,
             } => {
-                if self.driver.cluster().daemon_state(NodeId(node)).is_none() {
+                if self.driver.nodes().daemon_state(NodeId(node)).is_none() {
                     let text = format!("node {node} is not in the cluster");
                     return Ok(Some(Reply::refused(ErrorKind::Invalid, text)));
                 }
@@ -124,7 +122,7 @@ impl ClusterServer<'_> {
         };
         let operation = match self
             .driver
-            .cluster()
+            .nodes()
             .situation()
             .parse("control", step, &read)
         {
@@ -137,29 +135,34 @@ impl ClusterServer<'_> {
         {
             return Ok(Reply::refused(ErrorKind::Invalid, reason));
         }
-        self.driver.player.expect_interference();
         // They are killed after the operation, so that corosync does not see them end.
         let _frozen = match &operation {
             Operation::PowerOff(nodes) => Some(self.driver.attached.freeze(nodes)),
             _ => None,
         };
-        let applied = self
-            .driver
-            .with_cluster(|cluster, _| apply(&operation, cluster))?;
-        Ok(applied.map_or_else(Reply::Refused, |()| self.done(true)))
+        self.driver.expect_interference();
+        Ok(match self.driver.operate(&operation)? {
+            Ok(CsError::CS_OK) => self.done(true),
+            // Unlike in a scenario, this is an error.
+            Ok(refused) => Reply::refused(
+                ErrorKind::State,
+                format!("votequorum refuses this: {refused}"),
+            ),
+            Err(refusal) => Reply::Refused(refusal),
+        })
     }
 
     fn status(&self, events_after: u64) -> Reply {
-        let cluster = self.driver.cluster();
+        let cluster = self.driver.nodes();
         let player = self.driver.player();
         let ids = |group: Vec<NodeId>| group.iter().map(|node| node.0).collect();
         let names = cluster.config().nodes().iter();
         let names: BTreeMap<_, _> = names.map(|node| (node.id, node.name.as_str())).collect();
-        let nodes = cluster.nodes().map(|node| {
+        let nodes = cluster.ids().into_iter().map(|node| {
             let name = names
                 .get(&node)
                 .map_or(node.to_string(), ToString::to_string);
-            let is_down = cluster.engine(node).is_none();
+            let is_down = cluster.daemon_state(node) == Some(quorate_sim::DaemonState::Down);
             NodeStatus {
                 powered_off: is_down && self.driver.programs.powered_off.contains(&node),
                 ..node_status(cluster, node, name)
@@ -176,11 +179,11 @@ impl ClusterServer<'_> {
                 Pace::Real(speed) => speed,
                 Pace::Idle | Pace::Manual => 0.0,
             },
-            seed: cluster.seed(),
+            seed: self.driver.cluster().seed(),
             idle: cluster.is_idle(),
             groups: cluster.groups().into_iter().map(ids).collect(),
             nodes: nodes.collect(),
-            connections: connections(self.driver.daemons()),
+            connections: self.driver.connections(),
             violations: cluster.violations().len(),
             steps_left: player.steps_left(),
             failures: player.failures(),
@@ -200,62 +203,11 @@ fn kind_of(error: &ScenarioError) -> ErrorKind {
     }
 }
 
-/// Applies an operation. Unlike in a scenario, a refusal by votequorum is an error.
-fn apply(operation: &Operation, cluster: &mut Cluster) -> Result<(), Refusal> {
-    let (kind, text) = match cluster.operate(operation) {
-        Ok(CsError::CS_OK) => return Ok(()),
-        Ok(refused) => (
-            ErrorKind::State,
-            format!("votequorum refuses this: {refused}"),
-        ),
-        Err(error @ OperationError::KeyName(_)) => (ErrorKind::Invalid, error.to_string()),
-        Err(error) => (ErrorKind::State, error.to_string()),
-    };
-    Err(Refusal::new(kind, text))
-}
-
-fn node_status(cluster: &Cluster, node: NodeId, name: String) -> NodeStatus {
-    let running = cluster.daemon_state(node).unwrap_or_default();
-    let engine = cluster.engine(node);
-    let state = engine.and_then(|engine| Some(engine_status(engine, &engine.node_info(node)?)));
+fn node_status(nodes: &dyn Nodes, node: NodeId, name: String) -> NodeStatus {
     NodeStatus {
         id: node.0,
         name,
-        running: running.to_string(),
-        ..state.unwrap_or_default()
+        running: nodes.daemon_state(node).unwrap_or_default().to_string(),
+        ..nodes.votequorum(node).unwrap_or_default()
     }
-}
-
-fn engine_status(engine: &Engine, info: &NodeInfo) -> NodeStatus {
-    let has = |flag| info.flags & flag != 0;
-    let (node, seq) = (engine.ring().node.0, engine.ring().seq);
-    NodeStatus {
-        quorate: engine.is_quorate(),
-        ring: RingId { node, seq },
-        members: engine.members().iter().map(|member| member.0).collect(),
-        votes: info.votes,
-        expected_votes: info.expected_votes,
-        highest_expected: info.highest_expected,
-        total_votes: info.total_votes,
-        quorum: info.quorum,
-        flags: info.flags,
-        qdevice: has(VOTEQUORUM_INFO_QDEVICE_REGISTERED).then(|| Qdevice {
-            name: String::from_utf8_lossy(&info.qdevice_name).into_owned(),
-            votes: info.qdevice_votes,
-            alive: has(VOTEQUORUM_INFO_QDEVICE_ALIVE),
-            casts_vote: has(VOTEQUORUM_INFO_QDEVICE_CAST_VOTE),
-        }),
-        ..NodeStatus::default()
-    }
-}
-
-fn connections(daemons: &SimDaemons) -> Vec<Connection> {
-    let connections = daemons.clients().into_iter();
-    let connections = connections.map(|client| Connection {
-        node: client.node.0,
-        service: client.service.name().to_owned(),
-        process: client.pid,
-        program: process::name(client.pid),
-    });
-    connections.collect()
 }

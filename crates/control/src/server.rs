@@ -12,7 +12,7 @@ use quorate_sim::scenario::{Scenario, new_cluster};
 
 use crate::cluster_name::{ClusterName, base};
 use crate::control_socket::{ConnectionId, ControlSocket};
-use crate::driver::{Driver, DriverError, EventLog, IDLE_POLL, Pace};
+use crate::driver::{Daemons, Driver, DriverError, EventLog, IDLE_POLL, Pace};
 use crate::message::{ErrorKind, Event, Reply};
 use crate::test_waits::{ProgramWait, RealTimeWait};
 
@@ -76,7 +76,7 @@ impl<'a> ClusterServer<'a> {
     ///
     /// As [`Driver::start`], or if the control socket cannot be created.
     pub fn start(
-        daemons: SimDaemons,
+        daemons: impl Into<Daemons>,
         name: Option<ClusterName>,
         scenario: &'a Scenario,
         pace: Pace,
@@ -177,9 +177,9 @@ impl<'a> ClusterServer<'a> {
         self.driver.advance_until_idle(clients)?;
         let expired = wait.since.elapsed() >= limit;
         if let Some((node, expected)) = wait.connections {
-            let programs = self.driver.daemons().clients().into_iter();
+            let programs = self.driver.connections().into_iter();
             let open = programs
-                .filter(|program| program.node == node && !clients.contains(&program.pid))
+                .filter(|program| program.node == node.0 && !clients.contains(&program.process))
                 .count();
             if open < expected {
                 let text = format!(
@@ -196,7 +196,7 @@ impl<'a> ClusterServer<'a> {
         if !expired {
             return Ok(None);
         }
-        let text = if self.driver.cluster().is_idle() {
+        let text = if self.driver.nodes().is_idle() {
             let processes = self.driver.connected_processes(clients);
             format!("after {limit:?} not all programs are idle: processes {processes:?}")
         } else {

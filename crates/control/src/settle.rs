@@ -36,6 +36,10 @@ impl Settling {
         self.traffic_since = None;
     }
 
+    pub(crate) fn time(&self) -> Duration {
+        self.time
+    }
+
     pub(crate) fn changed_at(&self) -> Duration {
         self.changed_at
     }

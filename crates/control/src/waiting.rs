@@ -31,14 +31,17 @@ impl Driver<'_> {
     }
 
     fn is_past_settling(&self) -> bool {
-        self.cluster().now() >= self.settling.end() || self.is_settled()
+        match self.is_real() {
+            true => self.has_settled_real(),
+            false => self.cluster().now() >= self.settling.end() || self.is_settled(),
+        }
     }
 
     fn obstacle(&self) -> String {
         let is_real = self.in_real_time || matches!(self.pace(), Pace::Real(_));
         if let Some(process) = self.idle.computing().filter(|_| !is_real) {
             format!("{} (pid {process}) to block", process::name(process))
-        } else if !self.cluster().is_stable() {
+        } else if !self.cluster().is_stable() || (self.is_real() && !self.nodes().is_idle()) {
             "the cluster to finish a change".into()
         } else if is_real {
             "virtual time, which passes as real time does".into()

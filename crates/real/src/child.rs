@@ -29,6 +29,15 @@ impl Child {
         self.id.as_raw().unsigned_abs()
     }
 
+    /// The process id in its own PID namespace.
+    pub(crate) fn inner_id(&self) -> Option<u32> {
+        let status = std::fs::read_to_string(format!("/proc/{}/status", self.id)).ok()?;
+        let ids = status
+            .lines()
+            .find_map(|line| line.strip_prefix("NSpid:"))?;
+        ids.split_whitespace().last()?.parse().ok()
+    }
+
     /// The exit status, if the process has ended.
     ///
     /// # Errors

@@ -51,12 +51,8 @@ impl Disk {
     ///
     /// If it cannot be written.
     pub fn add_file(&mut self, path: &Path, content: &[u8], mode: u32) -> Result<(), Error> {
-        let source = self.stored(path);
-        fs::create_dir_all(source.parent().unwrap_or(&source))
-            .and_then(|()| fs::write(&source, content))
-            .and_then(|()| fs::set_permissions(&source, Permissions::from_mode(mode)))
-            .map_err(Error::at(&source))?;
-        let path = path.to_owned();
+        self.write(path, content, mode)?;
+        let (source, path) = (self.stored(path), path.to_owned());
         self.files.push(Mount::Bind { source, path });
         Ok(())
     }
@@ -109,7 +105,20 @@ impl Disk {
         stored.try_for_each(|path| remove_tree(&path).map_err(Error::at(&path)))
     }
 
-    fn stored(&self, path: &Path) -> PathBuf {
+    /// Writes a file below a private path, or one that was added.
+    pub(crate) fn write(&self, path: &Path, content: &[u8], mode: u32) -> Result<(), Error> {
+        let source = self.stored(path);
+        fs::create_dir_all(source.parent().unwrap_or(&source))
+            .and_then(|()| fs::write(&source, content))
+            .and_then(|()| fs::set_permissions(&source, Permissions::from_mode(mode)))
+            .map_err(Error::at(&source))
+    }
+
+    pub(crate) fn directory(&self) -> &Path {
+        &self.directory
+    }
+
+    pub(crate) fn stored(&self, path: &Path) -> PathBuf {
         self.directory.join(path.strip_prefix("/").unwrap_or(path))
     }
 }

@@ -84,6 +84,18 @@ impl Entrance {
         sys::enter(command, files.map(|(_, file)| file.clone()).collect(), None);
     }
 
+    /// A socket that reads and writes the frames of an interface in the network namespace.
+    pub(crate) fn packet_socket(&self, interface: i32) -> io::Result<std::os::fd::OwnedFd> {
+        let files = self
+            .0
+            .iter()
+            .filter(|(kind, _)| [Kind::User, Kind::Network].contains(kind));
+        sys::packet_socket(
+            &Vec::from_iter(files.map(|(_, file)| file.clone())),
+            interface,
+        )
+    }
+
     /// Starts a command in all namespaces, as a child of this process. Its parent process id is 0. The caller creates
     /// any pipes.
     ///

@@ -1,24 +1,36 @@
-//! Linux namespaces for the nodes of test clusters.
+//! Linux namespaces for the nodes of test clusters, and real corosync daemons in them.
 //!
 //! Internal to Quorate: any release may change its interface.
 //!
 //! [`Namespaces`] are one boot of a node: they need no privileges, and end with their owner, also if that is killed.
-//! A [`Disk`] holds the node's private paths from one boot to the next.
+//! A [`Disk`] holds the node's private paths from one boot to the next. A [`RealCluster`] runs corosync on each [`Machine`].
 #![deny(unsafe_code)]
 
 mod accounts;
+mod agent;
 mod child;
+mod cluster;
 mod disk;
 mod entrance;
 mod error;
+mod files;
+mod machine;
 mod mounts;
 mod namespaces;
+mod network;
+mod node;
+mod programs;
+mod stability;
 #[allow(unsafe_code)]
 mod sys;
 
+pub use agent::Observation;
 pub use child::Child;
+pub use cluster::RealCluster;
 pub use disk::{Disk, remove_tree};
 pub use entrance::{Entrance, Kind};
 pub use error::Error;
+pub use machine::Machine;
 pub use mounts::Mount;
 pub use namespaces::{Namespaces, Setup};
+pub use programs::Corosync;

@@ -46,7 +46,7 @@ pub struct Setup {
 pub struct Namespaces {
     first: Child,
     lifeline: UnixStream,
-    entrance: Entrance,
+    pub(crate) entrance: Entrance,
     /// The first process ends only after these are reaped.
     children: Mutex<Vec<Child>>,
 }

@@ -5,7 +5,7 @@
 use std::ffi::{CStr, CString};
 use std::fs::File;
 use std::io;
-use std::os::fd::{AsRawFd as _, RawFd};
+use std::os::fd::{AsRawFd as _, FromRawFd as _, OwnedFd, RawFd};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
@@ -15,6 +15,7 @@ use std::sync::Arc;
 use libc::{c_int, c_ulong};
 use nix::errno::Errno;
 use nix::sched::{CloneFlags, setns};
+use nix::sys::resource::{Resource, setrlimit};
 use nix::sys::signal::SigSet;
 use nix::unistd::{Pid, chdir};
 
@@ -217,6 +218,81 @@ pub(crate) fn execute_in_sibling(command: &mut Command, report: UnixStream) {
     };
     // SAFETY: the closure only makes system calls.
     unsafe { command.pre_exec(fork) };
+}
+
+/// Detaches the command's process from this one's terminal and signal mask. It can neither lock memory, which the limit of
+/// an ordinary user would exhaust, nor take real-time priority.
+pub(crate) fn as_daemon(command: &mut Command) {
+    let detach = || {
+        SigSet::empty().thread_set_mask()?;
+        nix::unistd::setsid()?;
+        setrlimit(Resource::RLIMIT_MEMLOCK, 0, 0)?;
+        Ok(setrlimit(Resource::RLIMIT_RTPRIO, 0, 0)?)
+    };
+    // SAFETY: the closure only makes system calls.
+    unsafe { command.pre_exec(detach) };
+}
+
+/// Opens a packet socket on an interface of other namespaces, whose frames have a `struct virtio_net_hdr` before them.
+/// A child enters them; it shares this process's descriptors.
+pub(crate) fn packet_socket(namespaces: &[Arc<File>], interface: c_int) -> io::Result<OwnedFd> {
+    const PACKET_VNET_HDR: c_int = 15;
+    const BUFFER: c_int = 4 << 20;
+    let protocol = (libc::ETH_P_ALL as u16).to_be();
+    // The child replaces this descriptor.
+    let socket = OwnedFd::from(File::open("/dev/null")?);
+    let open = || -> Result<(), Errno> {
+        for namespace in namespaces {
+            setns(namespace, CloneFlags::empty())?;
+        }
+        // SAFETY: the descriptor is new, and the addresses are those of local variables with the given sizes.
+        unsafe {
+            let new = libc::socket(libc::AF_PACKET, libc::SOCK_RAW | libc::SOCK_CLOEXEC, 0);
+            let new = OwnedFd::from_raw_fd(Errno::result(new)?);
+            let options = [
+                (libc::SOL_PACKET, PACKET_VNET_HDR, 1),
+                (libc::SOL_SOCKET, libc::SO_RCVBUF, BUFFER),
+            ];
+            for (level, name, value) in options {
+                let value: c_int = value;
+                Errno::result(libc::setsockopt(
+                    new.as_raw_fd(),
+                    level,
+                    name,
+                    (&raw const value).cast(),
+                    4,
+                ))?;
+            }
+            let mut address: libc::sockaddr_ll = std::mem::zeroed();
+            (address.sll_family, address.sll_protocol) = (libc::AF_PACKET as u16, protocol);
+            address.sll_ifindex = interface;
+            let length = size_of_val(&address) as libc::socklen_t;
+            Errno::result(libc::bind(
+                new.as_raw_fd(),
+                (&raw const address).cast(),
+                length,
+            ))?;
+            Errno::result(libc::dup3(
+                new.as_raw_fd(),
+                socket.as_raw_fd(),
+                libc::O_CLOEXEC,
+            ))
+            .map(drop)
+        }
+    };
+    // SAFETY: the child only makes system calls, and exits.
+    let child = match unsafe { fork_with(CloneFlags::CLONE_FILES) }? {
+        // SAFETY: no destructor has to run.
+        0 => unsafe { libc::_exit(open().map_or_else(|errno| errno as c_int, |()| 0)) },
+        id => Pid::from_raw(id),
+    };
+    match wait(child, true)?.unwrap_or_default() {
+        0 => Ok(socket),
+        status => Err(io::Error::other(format!(
+            "a packet socket: {}",
+            Errno::from_raw(libc::WEXITSTATUS(status))
+        ))),
+    }
 }
 
 /// The wait status of a child, once it has ended.

@@ -91,25 +91,6 @@ impl Cluster {
         Ok(CsError::CS_OK)
     }
 
-    /// Runs an operation without the nodes whose state does not permit it, and logs which those are.
-    pub(crate) fn operate_where_possible(
-        &mut self,
-        operation: &Operation,
-    ) -> Result<(), OperationError> {
-        let mut operation = operation.clone();
-        while let Err(OperationError::State(node, state)) = self.permits(&operation) {
-            self.warn(
-                node,
-                format!("left out of '{operation}', since it is {state}"),
-            );
-            match operation.nodes_mut() {
-                Some(nodes) => nodes.retain(|other| *other != node),
-                None => return Ok(()),
-            }
-        }
-        self.operate(&operation).map(drop)
-    }
-
     /// Examines all nodes of an operation first, so that it is not half done.
     fn permits(&self, operation: &Operation) -> Result<(), OperationError> {
         let transition = operation.transition();

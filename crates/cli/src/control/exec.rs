@@ -48,6 +48,9 @@ pub(crate) struct Env {
     /// The node, as an option
     #[arg(long = "node", value_name = "NODE", conflicts_with = "node")]
     option: Option<String>,
+    /// Print the directory of the control socket instead
+    #[arg(long, hide = true)]
+    directory: bool,
     /// Print the variables as a JSON object
     #[arg(long)]
     json: bool,
@@ -77,7 +80,8 @@ fn run_dir(cluster: &ClusterSelection, node: Option<&String>) -> Result<PathBuf,
 pub(crate) fn exec(arguments: &Exec) -> Result<Exit, CommandError> {
     let run_dir = run_dir(&arguments.cluster, arguments.node.as_ref())?;
     let cluster = run_dir.parent().unwrap_or(&run_dir);
-    let variables = environment::of_program(&run_dir)?;
+    let mut variables = environment::of_program(&run_dir)?;
+    crate::real::adapt(&mut variables, &run_dir);
     let entrance = private::entrance(&run_dir).map_err(|reason| {
         let node = run_dir.file_name().unwrap_or_default().to_string_lossy();
         format!("node {}: {reason}", node.trim_start_matches("node"))
@@ -134,6 +138,21 @@ pub(crate) fn env(arguments: &Env) -> Result<Exit, CommandError> {
         &arguments.cluster,
         arguments.node.as_ref().or(arguments.option.as_ref()),
     )?;
+    if arguments.directory {
+        output::print_bytes(
+            run_dir
+                .parent()
+                .unwrap_or(&run_dir)
+                .as_os_str()
+                .as_encoded_bytes(),
+        )?;
+        return Ok(Exit::Success);
+    }
+    if crate::real::is_real(&run_dir) {
+        return Err(CommandError::usage(
+            "a running process cannot enter a real node; 'quorate exec' starts one there",
+        ));
+    }
     let variables = environment::of_node(&run_dir, &preload::lasting_library()?);
     if !run_dir.parent().is_some_and(is_run) {
         warn_about_shell();

@@ -38,7 +38,7 @@ impl ClusterSelection {
         if let Some(name) = &self.name {
             return Client::find(name, timeout);
         }
-        let Some(run_dir) = own_run_dir() else {
+        let Some(run_dir) = own_run_dir().or_else(crate::real::own_run_dir) else {
             return Client::find(&ClusterName::default(), timeout);
         };
         let directory = run_dir.parent().unwrap_or(&run_dir);

@@ -1,12 +1,12 @@
 //! Nodes with `private` paths, whose programs and checks run in namespaces of the node.
 
 mod exec;
-mod node;
+mod machine;
 mod sweep;
 
 pub(crate) use exec::{entrance, is_private, run_inside};
-pub(crate) use node::PrivateNode;
+pub(crate) use machine::machine;
 pub(crate) use sweep::{Sweep, Sweeper, sweep};
 
 /// The file beside a private node's sockets that has the address of its namespaces. It is empty while there are none.
-const ADDRESS: &str = "namespaces";
+pub(crate) const ADDRESS: &str = "namespaces";

@@ -1,5 +1,6 @@
 //! What a node's machine gives its processes: directories, variables, a host name, random numbers and namespaces.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::ffi::OsString;
@@ -7,16 +8,19 @@ use std::io;
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
+use std::rc::Rc;
 
-use quorate_control::Driver;
+use quorate_control::{Daemons, Driver};
 use quorate_engine::NodeId;
 use quorate_random::Rng;
-use quorate_real::Child;
+use quorate_real::{Child, Corosync, Machine, RealCluster};
 use quorate_scenario::{Private, Scenario};
+use quorate_sim::daemon::SimDaemons;
 
 use crate::environment::{self, Variable};
 use crate::launch::{self, Options};
-use crate::private::{PrivateNode, Sweeper};
+use crate::private::{self, Sweeper};
+use crate::real;
 
 const SHARED: &str = "shared";
 
@@ -31,7 +35,9 @@ pub(crate) struct Machines {
     /// Whether each process is confined by itself, since this one is not.
     pub(crate) confines: bool,
     variables: BTreeMap<NodeId, Vec<Variable>>,
-    private: BTreeMap<NodeId, PrivateNode>,
+    /// Shared with the real daemons, if the cluster has those.
+    private: BTreeMap<NodeId, Rc<RefCell<Machine>>>,
+    is_real: bool,
     /// Dropped after the private nodes.
     sweeper: Option<Sweeper>,
 }
@@ -62,13 +68,15 @@ pub(crate) enum Role {
 }
 
 impl Machines {
-    /// Creates the directories in `keep`, or else in the cluster's own, with which they are removed.
+    /// Creates the directories in `keep`, or else in the cluster's own, with which they are removed. With `corosync`, also
+    /// returns the real daemons that run on the machines.
     pub(crate) fn new(
         scenario: &Scenario,
-        driver: &Driver<'_>,
+        simulated: SimDaemons,
+        corosync: Option<&Corosync>,
         keep: Option<&Path>,
-    ) -> Result<Self, String> {
-        let cluster = driver.daemons().server().runtime_dir();
+    ) -> Result<(Self, Daemons), String> {
+        let cluster = simulated.server().runtime_dir();
         let own = cluster.join("files");
         let failed = |error: io::Error| format!("{}: {error}", keep.unwrap_or(&own).display());
         let files = std::path::absolute(keep.unwrap_or(&own)).map_err(failed)?;
@@ -80,21 +88,50 @@ impl Machines {
             confines: false,
             variables: BTreeMap::new(),
             private: BTreeMap::new(),
+            is_real: corosync.is_some(),
             sweeper: None,
         };
-        for node in scenario.nodes() {
-            if let Some(private) = Private::of_node(&scenario.programs, node) {
-                let (directory, run_dir) =
-                    (machines.node_dir(node), driver.daemons().run_dir(node));
-                let new = PrivateNode::new(&private, host_name(driver, node), &directory, &run_dir);
+        let server = corosync.map(|_| NodeId::QDEVICE);
+        for node in scenario.nodes().into_iter().chain(server) {
+            let mut private = Private::of_node(&scenario.programs, node);
+            if let Some(corosync) = corosync {
+                private
+                    .get_or_insert_default()
+                    .paths
+                    .extend(corosync.private_paths());
+            }
+            if let Some(private) = private {
+                let run_dir = simulated.run_dir(node);
+                let name = host_name(&scenario.config, node);
+                let new = std::fs::create_dir_all(&run_dir).and_then(|()| {
+                    private::machine(&private, name, &machines.node_dir(node), &run_dir)
+                });
                 let new = new.map_err(|error| on(node)(error).to_string())?;
-                machines.private.insert(node, new);
+                machines.private.insert(node, Rc::new(RefCell::new(new)));
             }
         }
         if !machines.private.is_empty() {
             machines.sweeper = Some(Sweeper::start(cluster, own.clone()).map_err(failed)?);
         }
-        Ok(machines)
+        let real = |corosync: &Corosync| {
+            std::fs::write(cluster.join(real::MARK), "")?;
+            // Without this file, `exec` on a node that has never had power would reach the machine's corosync.
+            for node in machines.private.keys() {
+                std::fs::write(simulated.run_dir(*node).join(private::ADDRESS), "")?;
+            }
+            let agent = vec![std::env::current_exe()?.into(), "agent".into()];
+            RealCluster::new(scenario, corosync.clone(), agent, &machines.private)
+        };
+        let real = corosync
+            .map(real)
+            .transpose()
+            .map_err(|error| format!("--real: {error}"))?;
+        Ok((machines, Daemons { simulated, real }))
+    }
+
+    /// Has a directory for each node.
+    pub(crate) fn files(&self) -> &Path {
+        &self.files
     }
 
     /// Refuses a directory for `--keep` that has the files of another run, which would change this one.
@@ -139,7 +176,7 @@ impl Machines {
             command.stdout(stdout).stderr(stderr);
         }
         match self.private.get_mut(&start.node) {
-            Some(node) => node.spawn(command).map_err(on(start.node)),
+            Some(node) => node.borrow_mut().spawn(command).map_err(on(start.node)),
             None => command.spawn().map(Child::from),
         }
     }
@@ -150,17 +187,18 @@ impl Machines {
 
     /// Ends the namespaces of a private node, with the checks and the programs of `exec` in them.
     pub(super) fn power_off(&mut self, node: NodeId) -> io::Result<()> {
-        let private = self.private.get_mut(&node);
+        // Real daemons have done that, and may have booted again.
+        let private = self.private.get(&node).filter(|_| !self.is_real);
         private
-            .map_or(Ok(()), PrivateNode::power_off)
+            .map_or(Ok(()), |machine| machine.borrow_mut().power_off())
             .map_err(on(node))
     }
 
-    /// See [`PrivateNode::take_reset`].
+    /// See [`Machine::take_reset`].
     pub(super) fn take_reset(&mut self, node: NodeId) -> io::Result<Option<bool>> {
         let private = self.private.get_mut(&node);
         private
-            .map_or(Ok(None), PrivateNode::take_reset)
+            .map_or(Ok(None), |machine| machine.borrow_mut().take_reset())
             .map_err(on(node))
     }
 
@@ -173,6 +211,7 @@ impl Machines {
         std::fs::create_dir_all(&directory)?;
         let mut variables =
             environment::of_program(&driver.daemons().run_dir(node)).map_err(io::Error::other)?;
+        real::adapt(&mut variables, &driver.daemons().run_dir(node));
         variables.extend([
             ("QUORATE_NODE", node.to_string().into()),
             ("QUORATE_NODE_DIR", directory.into()),
@@ -181,7 +220,10 @@ impl Machines {
         if self.has_host_names {
             // Output is labelled with the time at which it is written.
             variables.extend([
-                ("QUORATE_HOSTNAME", host_name(driver, node).into()),
+                (
+                    "QUORATE_HOSTNAME",
+                    host_name(driver.nodes().config(), node).into(),
+                ),
                 ("PYTHONUNBUFFERED", "1".into()),
             ]);
         }
@@ -189,8 +231,8 @@ impl Machines {
     }
 }
 
-fn host_name(driver: &Driver<'_>, node: NodeId) -> String {
-    let config = driver.cluster().config().node(node);
+fn host_name(config: &quorate_sim::config::ClusterConfig, node: NodeId) -> String {
+    let config = config.node(node);
     config.map_or_else(|| format!("node{node}"), |config| config.name.clone())
 }
 

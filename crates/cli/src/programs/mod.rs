@@ -104,7 +104,7 @@ impl<'a> Programs<'a> {
         };
         // A node that only a later corosync.conf has, or that the setup has powered off, waits for `power_on`.
         let is_absent = |spec: &Spec| {
-            spec.role == Role::Service && driver.cluster().config().node(spec.node).is_none()
+            spec.role == Role::Service && driver.nodes().config().node(spec.node).is_none()
         };
         programs.queue.retain(|(at, _)| !is_absent(&specs[*at]));
         let setup = driver.take_program_actions().into_iter();
@@ -171,12 +171,9 @@ impl<'a> Programs<'a> {
             Operation::PowerOn(vec![node]),
         ];
         for operation in &operations[..1 + usize::from(restarts)] {
-            let result = driver.with_cluster(|cluster, player| {
-                player.expect_interference();
-                cluster.operate(operation)
-            });
+            driver.expect_interference();
             // The log says why a node does not start.
-            drop(result.map_err(io::Error::other)?);
+            drop(driver.operate(operation).map_err(io::Error::other)?);
         }
         self.follow(driver)
     }
@@ -300,7 +297,7 @@ impl<'a> Programs<'a> {
         program.starts += 1;
         program.restart_at = None;
         program.life = Life {
-            began_without_corosync: driver.cluster().daemon_state(node) != Some(DaemonState::Up),
+            began_without_corosync: driver.nodes().daemon_state(node) != Some(DaemonState::Up),
             ..Life::default()
         };
         if self.scenario.seeded {

@@ -14,13 +14,17 @@ use super::program::Program;
 
 /// Whether corosync does not run on a program's node, or the program has not connected since it was gone.
 pub(super) fn lacks_corosync(driver: &mut Driver<'_>, program: &Program) -> bool {
+    if driver.is_real() {
+        // Its connections are not seen.
+        return driver.has_lately_lacked_corosync(program.spec.node);
+    }
     let all = driver.client_processes();
     let own = own(&all, program);
     let has_lost = match own.iter().map(|process| process.connected).max() {
         Some(connected) => own.iter().any(|process| process.lost >= Some(connected)),
         None => program.life.began_without_corosync,
     };
-    has_lost || driver.cluster().daemon_state(program.spec.node) != Some(DaemonState::Up)
+    has_lost || driver.nodes().daemon_state(program.spec.node) != Some(DaemonState::Up)
 }
 
 fn own<'a>(all: &'a [ClientProcess], program: &Program) -> Vec<&'a ClientProcess> {
@@ -38,6 +42,9 @@ pub(super) fn failures(
     scenario: &Scenario,
     have_settled: bool,
 ) -> Vec<Check> {
+    if driver.is_real() {
+        return Vec::new();
+    }
     let all = driver.client_processes();
     let now = driver.cluster().now();
     let any_has_connected = programs.iter().any(|program| program.has_ever_connected);
@@ -52,7 +59,7 @@ pub(super) fn failures(
             continue;
         };
         let allowed = misuse.allowed;
-        let is_up = driver.cluster().daemon_state(program.spec.node) == Some(DaemonState::Up);
+        let is_up = driver.nodes().daemon_state(program.spec.node) == Some(DaemonState::Up);
         // A scenario may have helpers and clients beside the programs on corosync.
         let is_helper = allowed == Allowed::NoConnection
             && program.spec.role == Role::Service

@@ -14,6 +14,7 @@ use crate::cluster_arguments::ClusterArguments;
 use crate::confinement::Confinement;
 use crate::programs::{self, Machines, Spec};
 use crate::property_arguments::PropertyArguments;
+use crate::real::RealArguments;
 use crate::values::{self, NodeNames};
 
 /// Run programs in a simulated cluster.
@@ -26,8 +27,10 @@ use crate::values::{self, NodeNames};
 pub(crate) struct Arguments {
     #[command(flatten)]
     pub(super) cluster: ClusterArguments,
+    #[command(flatten)]
+    real: RealArguments,
     /// Replay a recording made by `quorate record`
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["nodes", "config", "scenario", "seed"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["nodes", "config", "scenario", "seed", "real"])]
     replay: Option<PathBuf>,
     /// The node of the program [default: the first, or the recorded one]. Several, or 'all', make it a [[program]]
     #[arg(long, value_name = "NODES")]
@@ -36,7 +39,7 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "NODE> -- <COMMAND")]
     on: Option<String>,
     /// How virtual time advances [default: idle with a scenario, a recording or several nodes, otherwise real]
-    #[arg(long, value_enum)]
+    #[arg(long, value_enum, conflicts_with = "real")]
     pace: Option<Pace>,
     #[command(flatten)]
     properties: PropertyArguments,
@@ -53,7 +56,7 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "FILE")]
     pub(super) log: Option<PathBuf>,
     /// Run twice with --pace idle and compare the events
-    #[arg(long)]
+    #[arg(long, conflicts_with = "real")]
     pub(super) check_determinism: bool,
     /// Write the results as TAP 13
     #[arg(long, value_name = "FILE")]
@@ -112,6 +115,7 @@ Examples:
   quorate run --on 2 -- ./other --on 3 -- ./other -- ./my_program
   quorate run --scenario split-brain.toml --node all --invariant ./one-leader -- ./my_daemon
   quorate run --scenario split-brain.toml --check-determinism
+  quorate run --scenario split-brain.toml --real -- ./my_program
   quorate run --replay incident.jsonl --pace idle -- ./my_program";
 
 /// How virtual time advances.
@@ -146,6 +150,8 @@ pub(super) struct Plan {
     /// The main program first.
     pub(super) programs: Vec<Spec>,
     pub(super) pace: quorate_control::Pace,
+    /// With `--real`.
+    pub(super) corosync: Option<quorate_real::Corosync>,
     /// The node of the main program, and of commands that name none.
     pub(super) node: NodeId,
 }
@@ -210,7 +216,7 @@ impl Arguments {
         if programs.is_empty() && !has_steps {
             return Err("expected a program or a scenario; see --help".to_owned());
         }
-        let pace = if has_steps || scenario.seeded {
+        let pace = if (has_steps || scenario.seeded) && !self.real.real {
             Pace::Idle
         } else {
             Pace::Real
@@ -218,6 +224,7 @@ impl Arguments {
         // The same in both runs of --check-determinism.
         scenario.date.get_or_insert_with(SystemTime::now);
         Ok(Plan {
+            corosync: self.real.corosync(&scenario)?,
             scenario,
             deviations,
             programs,

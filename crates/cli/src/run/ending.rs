@@ -2,15 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use quorate_scenario::{DaemonState, Operation, Scenario};
-use quorate_sim::Cluster;
+use quorate_scenario::{DaemonState, Nodes, Operation, Scenario};
 
 use crate::programs::Programs;
 
 /// The operations that undo what steps have broken: faults, links and partitions, then nodes, then programs.
 pub(super) fn repairs(
     scenario: &Scenario,
-    cluster: &Cluster,
+    cluster: &dyn Nodes,
     programs: &Programs<'_>,
 ) -> Vec<Operation> {
     // By their text, so that a later step cancels an earlier one.

@@ -49,6 +49,8 @@ struct Outcome {
     report: Report,
     exits: Exits,
     log_is_complete: bool,
+    /// Those of real daemons, unless they are kept anyway.
+    daemon_logs: Vec<(String, Vec<u8>)>,
     coverage: quorate_scenario::Coverage,
     trace: Trace,
 }
@@ -60,7 +62,11 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
 
 fn run_plan(arguments: &Arguments, plan: &Plan) -> Result<Exit, Failure> {
     let log = EventLog::open(arguments.quiet, arguments.log.as_deref())?;
-    if !arguments.in_search && (!plan.programs.is_empty() || plan.scenario.has_commands()) {
+    // Real nodes have networks of their own.
+    if !arguments.in_search
+        && plan.corosync.is_none()
+        && (!plan.programs.is_empty() || plan.scenario.has_commands())
+    {
         arguments.confinement.apply();
     }
     let search = arguments
@@ -102,7 +108,11 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> Result<Exit, Failure> {
             success = false;
         }
     }
-    Ok(outcome.exits.status(success, outcome.log_is_complete))
+    let exit = outcome.exits.status(success, outcome.log_is_complete);
+    if !matches!(exit, Exit::Success | Exit::Program(0)) {
+        crate::real::keep_logs(&outcome.daemon_logs);
+    }
+    Ok(exit)
 }
 
 /// Reports the expectations that did not hold; returns whether all did.
@@ -150,12 +160,13 @@ fn run_once(
         log.write(records)
     });
     let not_preloaded = NotPreloaded::from_now(daemons.server().runtime_dir());
+    let (machines, daemons) = Machines::new(scenario, daemons, plan.corosync.as_ref(), keep)?;
+    let files = machines.files().to_owned();
     let mut server = ClusterServer::start(daemons, None, scenario, pace, log)?;
     let driver = &mut server.driver;
     if check {
         driver.record_activities();
     }
-    let machines = Machines::new(scenario, driver, keep)?;
     let programs = Programs::start(
         scenario,
         &plan.programs,
@@ -172,6 +183,10 @@ fn run_once(
     Ok(Outcome {
         report,
         exits,
+        daemon_logs: match driver.is_real() && keep.is_none() && !arguments.in_search {
+            true => crate::real::read_logs(&files),
+            false => Vec::new(),
+        },
         coverage: driver.coverage(),
         log_is_complete: driver.log_error().is_none(),
         trace: Trace {

@@ -100,7 +100,7 @@ impl<'a> Properties<'a> {
             rng: Rng::new(scenario.seed),
             steps: 0,
             since: now,
-            rings: rings(driver),
+            rings: driver.nodes().rings(),
             next: None,
         };
         if !scenario.properties.invariants.is_empty() {
@@ -152,7 +152,7 @@ impl<'a> Properties<'a> {
             return;
         }
         let (moments, now) = (&mut self.moments, driver.cluster().now());
-        let (steps, rings) = (driver.player().position(), rings(driver));
+        let (steps, rings) = (driver.player().position(), driver.nodes().rings());
         if steps != moments.steps {
             let operation = self.scenario.steps[steps - 1].operation.as_ref();
             let text = operation.map(ToString::to_string).unwrap_or_default();
@@ -312,11 +312,4 @@ fn name(property: &Property, is_invariant: bool) -> String {
         "eventually"
     };
     format!("{kind} {}", property.command)
-}
-
-/// A number that changes whenever a node installs a membership.
-fn rings(driver: &Driver<'_>) -> u64 {
-    let cluster = driver.cluster();
-    let engines = cluster.nodes().filter_map(|node| cluster.engine(node));
-    engines.fold(0, |sum, engine| sum.wrapping_add(engine.ring().seq))
 }

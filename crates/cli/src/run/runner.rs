@@ -182,9 +182,11 @@ impl<'a> Runner<'a> {
                 self.phase == Phase::Stopping || self.plan.scenario.properties.is_empty();
             self.run_command()?;
             let is_awaited = self.is_due() || self.properties.is_busy() || is_finished;
-            if is_finished && (is_concluded || self.is_cut_short()) {
+            // Real time cannot be skipped.
+            let is_real = self.server.driver.is_real();
+            if (is_finished && is_concluded) || ((is_finished || is_real) && self.is_cut_short()) {
                 break;
-            } else if self.command.is_some() || (is_awaited && !self.is_cut_short()) {
+            } else if self.command.is_some() || ((is_awaited || is_real) && !self.is_cut_short()) {
                 self.turn()?;
             } else {
                 self.server.driver.force_step()?;
@@ -309,11 +311,7 @@ impl<'a> Runner<'a> {
     fn repair(&mut self, repairs: Vec<Operation>) -> Result<(), Failure> {
         for repair in repairs {
             // The log says why a node does not start, and the property then what follows from that.
-            drop(
-                self.server
-                    .driver
-                    .with_cluster(|cluster, _| cluster.operate(&repair))?,
-            );
+            drop(self.server.driver.operate(&repair)?);
         }
         self.follow()
     }

@@ -13,6 +13,7 @@ use crate::cluster_arguments::ClusterArguments;
 use crate::confinement::Confinement;
 use crate::programs::Machines;
 use crate::property_arguments::PropertyArguments;
+use crate::real::RealArguments;
 use crate::run;
 use crate::values::{self, NodeNames};
 
@@ -27,6 +28,8 @@ use crate::values::{self, NodeNames};
 pub(crate) struct Arguments {
     #[command(flatten)]
     pub(super) cluster: ClusterArguments,
+    #[command(flatten)]
+    pub(super) real: RealArguments,
     /// The nodes of the program: one, a list, or all [default: the first]
     #[arg(long, value_name = "NODES")]
     node: Option<String>,
@@ -49,7 +52,7 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "KIND", value_delimiter = ',')]
     operations: Vec<String>,
     /// Add faults of busy daemons: CS_ERR_TRY_AGAIN, late replies, late events
-    #[arg(long)]
+    #[arg(long, conflicts_with = "real")]
     faults: bool,
     /// A shell command that must exit with 0 at the end of every history, within 10 s of virtual time
     #[arg(long, value_name = "COMMAND")]
@@ -60,8 +63,8 @@ pub(crate) struct Arguments {
     /// The number of parallel runs [default: the number of processors; 1 with --check]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024))]
     jobs: Option<u16>,
-    /// The real time after which a run counts as hanging; a number is seconds
-    #[arg(long, value_name = "TIME", default_value = "30", value_parser = values::timeout)]
+    /// The real time after which a run counts as hanging; a number is seconds [with --real: 600]
+    #[arg(long, value_name = "TIME", default_value = "30", default_value_if("real", "true", "600"), value_parser = values::timeout)]
     pub(super) timeout: Duration,
     /// Write the scenario to a file instead of standard output
     #[arg(long, short, value_name = "FILE")]
@@ -164,8 +167,13 @@ impl Arguments {
             Some(check) => base.with_check(check),
             None => base,
         };
+        self.real.corosync(&scenario)?;
+        let mut generator = Generator::new(base, &kinds, self.steps.into());
+        if self.real.real {
+            generator.omit_triggers();
+        }
         Ok(Plan {
-            generator: Generator::new(base, &kinds, self.steps.into()),
+            generator,
             seed: self.seed(),
             program,
         })
@@ -216,15 +224,14 @@ impl Arguments {
             Some(kind) if kind.requires_programs() && scenario.programs.is_empty() => Err(format!(
                 "--operations {name}: requires [[program]], --on, or several nodes in --node"
             )),
+            Some(kind) if kind.is_simulated_only() && self.real.real => Err(format!("--operations {name}: only the simulation can do this; remove it, or --real")),
             Some(kind) => Ok(kind),
         });
         let mut kinds = named.collect::<Result<Vec<_>, _>>()?;
         if kinds.is_empty() {
-            kinds.extend(
-                StepKind::ALL
-                    .into_iter()
-                    .filter(|kind| kind.is_default(scenario)),
-            );
+            kinds.extend(StepKind::ALL.into_iter().filter(|kind| {
+                kind.is_default(scenario) && !(kind.is_simulated_only() && self.real.real)
+            }));
         }
         if self.faults && !kinds.contains(&StepKind::Fault) {
             kinds.push(StepKind::Fault);

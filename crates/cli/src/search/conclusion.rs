@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 use std::time::Duration;
 
-use quorate_scenario::{Check, Report};
+use quorate_scenario::{Check, Report, Scenario};
 
 use super::arguments::{Arguments, Plan};
 use super::explore::Found;
@@ -51,15 +51,32 @@ pub(super) fn write_results(
 fn scenario(arguments: &Arguments, plan: &Plan, found: &Found) -> String {
     let timeout = format!(" --timeout {}", timeout_text(arguments.timeout));
     let words: Vec<_> = plan.program.iter().map(quoted).collect();
-    let options = match words.is_empty() {
-        true if found.failed.hung => timeout,
-        true => String::new(),
-        false => format!(" --pace idle --stop-at-end{timeout} {}", words.join(" ")),
+    let program = format!(" --stop-at-end{timeout} {}", words.join(" "));
+    let (simulated, real) = match words.is_empty() {
+        true if found.failed.hung => (timeout, String::new()),
+        true => (String::new(), String::new()),
+        false => (
+            format!(" --pace idle{program}"),
+            format!(" --stop-at-end {}", words.join(" ")),
+        ),
+    };
+    let (run, text) = ("#   quorate run --scenario FILE", found.history.to_toml());
+    let read = |name: &str| quorate_sim::input::bytes(name.as_ref());
+    let allows_real =
+        Scenario::parse("", &text, &read).is_ok_and(|scenario| scenario.simulated_only().is_none());
+    let commands = match (arguments.real.real, allows_real) {
+        (true, _) => format!(
+            "{run} {}{real}",
+            Vec::from_iter(arguments.real.run_options().iter().map(quoted)).join(" ")
+        ),
+        (false, true) => {
+            format!("{run}{simulated}\n#\n# To try it on real daemons:\n#\n{run} --real{real}")
+        }
+        (false, false) => format!("{run}{simulated}"),
     };
     format!(
-        "# {}.\n#\n#   quorate run --scenario FILE{options}\n\n{}",
-        quorate_sim::escape(found.failed.first()),
-        found.history.to_toml()
+        "# {}.\n#\n{commands}\n\n{text}",
+        quorate_sim::escape(found.failed.first())
     )
 }
 

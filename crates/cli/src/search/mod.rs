@@ -29,10 +29,12 @@ const LAST_LINES: usize = 20;
 
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     let plan = arguments.plan().map_err(CommandError::usage)?;
-    arguments.confinement.apply();
+    if !arguments.real.real {
+        arguments.confinement.apply();
+    }
     let interrupt = Interrupt::catch().map_err(CommandError::internal)?;
     let trial = Trial::new(
-        plan.program.clone(),
+        [arguments.real.run_options(), plan.program.clone()].concat(),
         arguments.timeout,
         Arc::clone(&interrupt),
     );

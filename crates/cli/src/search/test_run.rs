@@ -54,7 +54,7 @@ pub(super) enum Stop {
 /// The command line of the runs.
 #[derive(Clone, Debug)]
 pub(super) struct Trial {
-    /// The node and the program, unless the scenario has the programs.
+    /// The daemons; the node and the program, unless the scenario has the programs.
     program: Vec<OsString>,
     timeout: Duration,
     interrupt: Arc<Interrupt>,
@@ -132,7 +132,6 @@ impl Trial {
             launch::SELF,
             "run",
             "--quiet",
-            "--pace=idle",
             "--stop-at-end",
             "--in-search",
         ];

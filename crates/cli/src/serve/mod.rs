@@ -15,6 +15,7 @@ use nix::unistd::getppid;
 use quorate_client::wait;
 use quorate_control::process::exit_descriptor;
 use quorate_control::{ClusterName, ClusterServer, IDLE_POLL, start_connector};
+use quorate_real::Corosync;
 use quorate_sim::Record;
 use quorate_sim::daemon::DaemonError;
 use quorate_sim::scenario::Scenario;
@@ -23,6 +24,7 @@ use crate::cluster_arguments::ClusterArguments;
 use crate::exit::{CommandError, Exit};
 use crate::output;
 use crate::programs::{self, Machines, Mode, ProgramOutput, Programs, Spec};
+use crate::real::{self, RealArguments};
 use crate::run::{EventLog, Failure, report_failures};
 use crate::signals;
 
@@ -39,11 +41,13 @@ pub(crate) struct Arguments {
     name: ClusterName,
     #[command(flatten)]
     cluster: ClusterArguments,
+    #[command(flatten)]
+    real: RealArguments,
     /// How virtual time advances
-    #[arg(long, value_enum, default_value_t = Pace::Real)]
+    #[arg(long, value_enum, default_value_t = Pace::Real, conflicts_with = "real")]
     pace: Pace,
     /// Virtual seconds per real second, with --pace real
-    #[arg(long, value_name = "FACTOR", default_value_t = 1.0, value_parser = speed)]
+    #[arg(long, value_name = "FACTOR", default_value_t = 1.0, value_parser = speed, conflicts_with = "real")]
     speed: f64,
     /// Write all events to a file, as JSON lines
     #[arg(long, value_name = "FILE")]
@@ -110,12 +114,21 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
             return Err(CommandError::usage(message));
         }
         let programs = programs::specs(&scenario, Vec::new()).map_err(CommandError::usage)?;
-        serve(arguments, &scenario, &programs)
+        let corosync = arguments
+            .real
+            .corosync(&scenario)
+            .map_err(CommandError::usage)?;
+        serve(arguments, &scenario, &programs, corosync.as_ref())
     };
     result.map_err(|Failure(message)| CommandError::internal(message))
 }
 
-fn serve(arguments: &Arguments, scenario: &Scenario, specs: &[Spec]) -> Result<Exit, Failure> {
+fn serve(
+    arguments: &Arguments,
+    scenario: &Scenario,
+    specs: &[Spec],
+    corosync: Option<&Corosync>,
+) -> Result<Exit, Failure> {
     if arguments.detached {
         nix::unistd::setsid()?;
     }
@@ -138,6 +151,8 @@ fn serve(arguments: &Arguments, scenario: &Scenario, specs: &[Spec]) -> Result<E
         Pace::Manual => quorate_control::Pace::Manual,
     };
     let write = Box::new(move |records: &[Record]| log.write(records));
+    let (mut machines, daemons) = Machines::new(scenario, daemons, corosync, None)?;
+    let files = machines.files().to_owned();
     let mut server = ClusterServer::start(daemons, Some(name.clone()), scenario, pace, write)?;
     start_connector(server.driver.daemons().server().runtime_dir())?;
     // Standard output may be closed.
@@ -152,9 +167,8 @@ fn serve(arguments: &Arguments, scenario: &Scenario, specs: &[Spec]) -> Result<E
         server.driver.watch_fd(*end)?;
     }
     server.driver.watch_fd(children.as_fd())?;
-    let mut machines = Machines::new(scenario, &server.driver, None)?;
     // The server has to reach the sockets of all programs.
-    machines.confines = true;
+    machines.confines = corosync.is_none();
     let output = Rc::new(RefCell::new(ProgramOutput::new(Mode::Labelled)));
     let mut programs = Programs::start(scenario, specs, machines, output, &mut server.driver)?;
     let (mut readable, mut failed) = (true, BTreeSet::new());
@@ -189,6 +203,9 @@ fn serve(arguments: &Arguments, scenario: &Scenario, specs: &[Spec]) -> Result<E
     }
     programs.abort(&mut server.driver)?;
     let success = report_failures(&server.driver.report(None));
+    if !success && corosync.is_some() {
+        real::keep_logs(&real::read_logs(&files));
+    }
     Ok(match success {
         false => Exit::Expectation,
         true if server.driver.log_error().is_some() => Exit::Internal,

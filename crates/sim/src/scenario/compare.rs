@@ -4,14 +4,13 @@ use std::fmt;
 
 use quorate_engine::NodeId;
 use quorate_scenario::expectation::{Expectation, text};
-
-use crate::cluster::{Cluster, DaemonState};
+use quorate_scenario::{DaemonState, Nodes};
 
 /// The nodes that are checked.
-pub(super) fn nodes_in(expectation: &Expectation, cluster: &Cluster) -> Vec<NodeId> {
+pub(super) fn nodes_in(expectation: &Expectation, cluster: &dyn Nodes) -> Vec<NodeId> {
     if expectation.nodes.is_empty() {
         let is_up = |node: &NodeId| cluster.daemon_state(*node) == Some(DaemonState::Up);
-        cluster.nodes().filter(is_up).collect()
+        cluster.ids().into_iter().filter(is_up).collect()
     } else {
         expectation.nodes.clone()
     }
@@ -20,7 +19,7 @@ pub(super) fn nodes_in(expectation: &Expectation, cluster: &Cluster) -> Vec<Node
 /// Returns the differences; empty if the expectation holds.
 pub(super) fn differences(
     expectation: &Expectation,
-    cluster: &Cluster,
+    cluster: &dyn Nodes,
     node: NodeId,
 ) -> Vec<String> {
     let mut differences = Vec::new();
@@ -32,8 +31,7 @@ pub(super) fn differences(
         state: None,
         ..expectation.clone()
     } != Expectation::default();
-    let engine = cluster.engine(node);
-    let Some((engine, info)) = engine.and_then(|e| Some((e, e.node_info(node)?))) else {
+    let Some(info) = cluster.votequorum(node) else {
         if expects_more {
             differences.push("the node is down".to_owned());
         }
@@ -43,7 +41,7 @@ pub(super) fn differences(
         &mut differences,
         "quorate",
         expectation.quorate,
-        engine.is_quorate(),
+        info.quorate,
     );
     differ(
         &mut differences,
@@ -58,7 +56,7 @@ pub(super) fn differences(
         info.expected_votes,
     );
     differ(&mut differences, "quorum", expectation.quorum, info.quorum);
-    let members = engine.members().to_vec();
+    let members = info.members.into_iter().map(NodeId).collect();
     differ(
         &mut differences,
         "members",

@@ -1,6 +1,7 @@
 //! Runs scenarios on a simulated cluster.
 
 mod compare;
+mod nodes;
 mod player;
 mod trigger;
 

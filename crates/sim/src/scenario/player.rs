@@ -8,7 +8,7 @@ use quorate_engine::NodeId;
 use quorate_scenario::condition::{COMMAND_TIMEOUT, RETRY_INTERVAL};
 use quorate_scenario::{
     Check, CheckCommand, CommandResult, Condition, ConditionKind, Counts, EventExpectation,
-    EventTrigger, Report, Scenario, Step, Trigger, When,
+    EventTrigger, Nodes, Report, Scenario, Step, Trigger, When,
 };
 
 use super::compare::{differences, nodes_in};
@@ -255,7 +255,7 @@ impl<'a> Player<'a> {
     }
 
     /// Skips a step whose call will not come, and reports a failure.
-    pub fn skip_call(&mut self, cluster: &Cluster) {
+    pub fn skip_call(&mut self, cluster: &dyn Nodes) {
         self.advance(cluster);
     }
 
@@ -303,7 +303,7 @@ impl<'a> Player<'a> {
     }
 
     /// Skips a command that cannot run, and reports a failure.
-    pub fn skip_command(&mut self, cluster: &Cluster) {
+    pub fn skip_command(&mut self, cluster: &dyn Nodes) {
         let failure = "commands only run in 'quorate run' and 'quorate search'".to_owned();
         self.end_condition(cluster.now(), Some(failure), None);
     }
@@ -370,7 +370,7 @@ impl<'a> Player<'a> {
         self.end_condition(now, Some(failure), None);
     }
 
-    fn advance(&mut self, cluster: &Cluster) {
+    fn advance(&mut self, cluster: &dyn Nodes) {
         let Some(step) = self.scenario.steps.get(self.next) else {
             return;
         };
@@ -401,41 +401,51 @@ impl<'a> Player<'a> {
     /// As [`run_step`](Self::run_step), but does not advance until the cluster is idle, which would skip the timeouts of
     /// programs. The caller does, and calls [`verify_if_idle`](Self::verify_if_idle) after each event.
     pub fn start_step(&mut self, cluster: &mut Cluster) {
-        if self.unverified.is_some() {
-            return self.verify(cluster);
-        }
-        if let Some(condition) = self.conditions.first() {
-            if let Due::At(at) = self.due() {
-                cluster.run_until(at);
-            }
-            return self.retry(cluster.now(), condition);
-        }
-        let Some(step) = self.scenario.steps.get(self.next) else {
-            return;
-        };
-        if let When::Event(_) = step.when {
+        let when = self.scenario.steps.get(self.next).map(|step| &step.when);
+        if self.unverified.is_none()
+            && self.conditions.is_empty()
+            && matches!(when, Some(When::Event(_)))
+        {
             self.run_until_event(cluster);
         }
-        match self.due() {
-            Due::At(at) => {
-                if cluster.now() > at && matches!(step.when, When::At(_) | When::After(_)) {
-                    let text = format!("this was due at {at:?} and it is {:?}", cluster.now());
-                    self.check(cluster, step.line, "the step is on time", Some(text));
-                }
-                cluster.run_until(at);
-            }
-            Due::Idle | Due::Call | Due::Command | Due::Finished => {}
+        if let Some(step) = self.reach_step(cluster) {
+            // The events that the operation causes count for the next step.
+            self.observe(cluster);
+            self.carry_out(cluster, step);
+        }
+    }
+
+    /// As [`start_step`](Self::start_step), for nodes whose calls and events cannot be observed.
+    pub fn start_unobserved_step(&mut self, nodes: &mut dyn Nodes) {
+        if let Some(step) = self.reach_step(nodes) {
+            self.carry_out(nodes, step);
+        }
+    }
+
+    /// Continues with what is left of the last step, or else advances to the next one and returns it.
+    fn reach_step(&mut self, cluster: &mut dyn Nodes) -> Option<&'a Step> {
+        if self.unverified.is_some() {
+            self.verify(cluster);
+            return None;
+        }
+        let late = match self.due() {
+            Due::At(at) => (!cluster.reach(at)).then_some(at),
+            Due::Idle | Due::Call | Due::Command | Due::Finished => None,
+        };
+        if let Some(condition) = self.conditions.first() {
+            self.retry(cluster.now(), condition);
+            return None;
+        }
+        let step = self.scenario.steps.get(self.next)?;
+        if let (Some(at), When::At(_) | When::After(_)) = (late, &step.when) {
+            let text = format!("this was due at {at:?} and it is {:?}", cluster.now());
+            self.check(cluster, step.line, "the step is on time", Some(text));
         }
         self.advance(cluster);
         self.conditions = &step.conditions;
-        // The events that the operation causes count for the next step.
-        self.observe(cluster);
-        self.carry_out(cluster, step);
-        if self.unverified.is_some() {
-            self.counter = Counter::default();
-        }
         self.unchecked = &step.received;
         self.attempt = Attempt::Due;
+        Some(step)
     }
 
     /// Runs the cluster's events one by one, until none is left before the next step.
@@ -489,18 +499,19 @@ impl<'a> Player<'a> {
         }));
     }
 
-    fn carry_out(&mut self, cluster: &mut Cluster, step: &'a Step) {
+    fn carry_out(&mut self, cluster: &mut dyn Nodes, step: &'a Step) {
         self.unverified = Some(step);
         if let Some(operation) = &step.operation {
             let result = match self.is_lenient {
-                true => cluster.operate_where_possible(operation),
-                false => cluster.operate(operation).map(drop),
+                true => cluster.apply_where_possible(operation),
+                false => cluster.apply(operation),
             };
             if let Err(error) = result {
                 let failure = Some(error.to_string());
                 self.check(cluster, step.line, "the step is carried out", failure);
             }
             if step.when == When::Idle && !step.expect.is_empty() {
+                self.counter = Counter::default();
                 return;
             }
         }
@@ -508,13 +519,13 @@ impl<'a> Player<'a> {
     }
 
     /// Examines the expectations that wait for an idle cluster, if it is idle.
-    pub fn verify_if_idle(&mut self, cluster: &Cluster) {
+    pub fn verify_if_idle(&mut self, cluster: &dyn Nodes) {
         if self.unverified.is_some() && cluster.is_idle() {
             self.verify(cluster);
         }
     }
 
-    fn verify(&mut self, cluster: &Cluster) {
+    fn verify(&mut self, cluster: &dyn Nodes) {
         for expectation in self.unverified.take().iter().flat_map(|step| &step.expect) {
             for node in nodes_in(expectation, cluster) {
                 let differences = differences(expectation, cluster, node);
@@ -525,7 +536,7 @@ impl<'a> Player<'a> {
         }
     }
 
-    fn check(&mut self, cluster: &Cluster, line: usize, name: &str, failure: Option<String>) {
+    fn check(&mut self, cluster: &dyn Nodes, line: usize, name: &str, failure: Option<String>) {
         self.checks.push(Check {
             place: Some(self.scenario.place(line)),
             ..Check::new(name.to_owned(), cluster.now(), failure)
@@ -534,7 +545,18 @@ impl<'a> Player<'a> {
 
     /// Returns the report, with the exit code of the program if there was one.
     #[must_use]
-    pub fn finish(mut self, cluster: &Cluster, exit_code: Option<i32>) -> Report {
+    pub fn finish(self, cluster: &Cluster, exit_code: Option<i32>) -> Report {
+        self.finish_on(cluster, cluster, exit_code)
+    }
+
+    /// As [`finish`](Self::finish), if the steps have run on other `nodes`.
+    #[must_use]
+    pub fn finish_on(
+        mut self,
+        cluster: &Cluster,
+        nodes: &dyn Nodes,
+        exit_code: Option<i32>,
+    ) -> Report {
         // Without programs there are no events.
         let nothing = ClientTrace::default();
         self.check_events(cluster.now(), &nothing);
@@ -559,12 +581,10 @@ impl<'a> Player<'a> {
             }
         }
         if let Some(expected) = self.scenario.violations {
-            let violations = cluster.violations();
+            let violations = nodes.violations();
             let found = violations.len();
-            let failure = (expected != found).then(|| {
-                let texts: Vec<_> = violations.iter().map(ToString::to_string).collect();
-                format!("found {found}: {}", texts.join("; "))
-            });
+            let failure =
+                (expected != found).then(|| format!("found {found}: {}", violations.join("; ")));
             let name = format!("{expected} violations of the invariants");
             self.checks.push(Check {
                 summary: Some("the invariants are violated".to_owned()),

@@ -29,6 +29,8 @@ pub struct Generator {
     functions: Vec<Function>,
     /// The services that they connect to.
     services: Vec<Service>,
+    /// Whether steps may wait for calls and events.
+    has_triggers: bool,
 }
 
 impl Generator {
@@ -49,7 +51,13 @@ impl Generator {
             steps,
             functions: Vec::new(),
             services: Vec::new(),
+            has_triggers: true,
         }
+    }
+
+    /// Times all steps by the clock, as real daemons require.
+    pub fn omit_triggers(&mut self) {
+        self.has_triggers = false;
     }
 
     /// Takes what programs did in [the history without steps](Self::nothing). Steps wait for the functions that they
@@ -103,8 +111,10 @@ impl Generator {
         };
         let (mut kinds, mut timing) = (self.kinds.clone(), Timing::BY_CLOCK);
         if scenario.seeded {
-            let totem = scenario.config.timing();
             kinds = random.swarm(&kinds);
+        }
+        if scenario.seeded && self.has_triggers {
+            let totem = scenario.config.timing();
             timing = Timing::draw(
                 &mut random.rng,
                 &self.functions,

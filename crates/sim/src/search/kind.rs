@@ -79,6 +79,12 @@ impl StepKind {
 
     /// Whether it does little by itself, and makes the next failure harder to handle.
     pub(super) fn is_handicap(self) -> bool {
+        self.is_simulated_only()
+    }
+
+    /// Whether real daemons cannot do it.
+    #[must_use]
+    pub fn is_simulated_only(self) -> bool {
         matches!(
             self,
             Self::FlowControl | Self::LateReader | Self::RingSeq | Self::Fault

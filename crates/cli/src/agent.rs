@@ -1,0 +1,128 @@
+//! `quorate agent`: the client of a real node's corosync, for the cluster outside the node's namespaces.
+
+use std::time::Duration;
+
+use quorate_client::votequorum::InfoFlags;
+use quorate_client::{
+    Cfg, Cmap, Endpoint, Error, Options, Quorum, TrackFlags, VoteQuorum, quorum, wait,
+};
+use quorate_proto::CsError;
+use quorate_real::Observation;
+use quorate_scenario::Operation;
+use quorate_scenario::message::{NodeStatus, Qdevice, RingId};
+
+use crate::exit::{CommandError, Exit};
+use crate::observer::{Queried, query};
+use crate::output;
+
+/// The interval of connection attempts, and that of queries for changes without an event.
+const RETRY: Duration = Duration::from_millis(20);
+const INTERVAL: Duration = Duration::from_millis(200);
+
+/// How long a request is repeated while corosync starts or synchronizes.
+const ATTEMPTS: u32 = 500;
+
+/// Report the state of the local corosync, or send it one request.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Arguments {
+    /// Carry out this operation, and print the number of its cs_error_t
+    #[arg(long = "do")]
+    operation: Option<String>,
+}
+
+pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
+    let endpoint = Endpoint::with_run_dir(None);
+    let mut options = Options {
+        endpoint,
+        timeout: None,
+        busy_poll: false,
+    };
+    let Some(text) = &arguments.operation else {
+        let mut last = None;
+        loop {
+            // The cluster ends this process with its corosync.
+            drop(observe(&options, &mut last));
+            std::thread::sleep(RETRY);
+        }
+    };
+    options.timeout = Some(RETRY * ATTEMPTS);
+    let operation: Operation = toml::from_str(text).map_err(CommandError::usage)?;
+    let mut code = CsError::CS_OK;
+    for _ in 0..ATTEMPTS {
+        code = request(&options, &operation).map_or_else(|error| error.code(), |()| CsError::CS_OK);
+        if ![CsError::CS_ERR_TRY_AGAIN, CsError::CS_ERR_LIBRARY].contains(&code) {
+            break;
+        }
+        std::thread::sleep(RETRY);
+    }
+    output::print(code as u32)?;
+    Ok(Exit::Success)
+}
+
+fn request(options: &Options, operation: &Operation) -> Result<(), Error> {
+    match operation {
+        Operation::SetVotes(set) => VoteQuorum::connect(options)?.set_votes(set.node, set.votes),
+        Operation::SetExpected(set) => VoteQuorum::connect(options)?.set_expected_votes(set.votes),
+        Operation::Reload(_) => Cfg::connect(options)?.reload(),
+        Operation::SetKey(key) => match key
+            .typed()
+            .map_err(|_| Error::Argument("an invalid value"))?
+        {
+            (_, key, Some(value)) => {
+                let (kind, bytes) = value.encode();
+                Cmap::connect(options)?.set_bytes(key, kind, &bytes)
+            }
+            (_, key, None) => Cmap::connect(options)?.delete(key),
+        },
+        _ => Err(Error::Argument("not a request to corosync")),
+    }
+}
+
+/// Prints an observation whenever it differs from the last one, until a call fails.
+fn observe(options: &Options, last: &mut Option<Observation>) -> Result<(), Error> {
+    let (votequorum, quorum) = (VoteQuorum::connect(options)?, Quorum::connect(options)?);
+    quorum.track(TrackFlags::CURRENT | TrackFlags::CHANGES)?;
+    // libquorum reports quorum when the synchronization of a ring is over.
+    let mut synchronized = None;
+    loop {
+        let Queried { local, ring, view } = query(&votequorum)?;
+        for event in quorum.queued_events() {
+            if let quorum::Event::Quorum { ring, .. } = event? {
+                synchronized = Some(ring.seq);
+            }
+        }
+        let has = |flag| local.flags.contains(flag);
+        let status = NodeStatus {
+            quorate: view.quorate,
+            ring: RingId {
+                node: ring.node.0,
+                seq: ring.seq,
+            },
+            members: view.members,
+            votes: local.votes,
+            expected_votes: local.expected_votes,
+            highest_expected: local.highest_expected,
+            total_votes: local.total_votes,
+            quorum: local.quorum,
+            flags: local.flags.0,
+            qdevice: has(InfoFlags::QDEVICE_REGISTERED).then(|| Qdevice {
+                name: local.qdevice_name.clone(),
+                votes: local.qdevice_votes,
+                alive: has(InfoFlags::QDEVICE_ALIVE),
+                casts_vote: has(InfoFlags::QDEVICE_CAST_VOTE),
+            }),
+            ..NodeStatus::default()
+        };
+        let observation = Observation {
+            status,
+            is_synchronized: synchronized == Some(ring.seq),
+        };
+        if last.as_ref() != Some(&observation) {
+            // Numbers and strings cannot fail to be written, and the reader outlives this process.
+            let _ = output::print(serde_json::to_string(&observation).unwrap_or_default());
+            *last = Some(observation);
+            continue;
+        }
+        wait::readable(quorum.descriptors(), Some(INTERVAL))?;
+    }
+}

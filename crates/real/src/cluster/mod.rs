@@ -1,0 +1,459 @@
+//! A cluster of real daemons, and what they report.
+
+mod operations;
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsString;
+use std::fs::File;
+use std::io::{self, Read as _};
+use std::rc::Rc;
+use std::time::Duration;
+
+use quorate_conf::ClusterConfig;
+use quorate_proto::CsError;
+use quorate_scenario::log::{LogEvent, Record};
+use quorate_scenario::message::{Connection, ErrorKind, NodeStatus, Refusal};
+use quorate_scenario::{
+    DaemonState, NodeId, Nodes, Operation, ProgramAction, Scenario, Situation, Target,
+};
+
+use crate::agent::Observation;
+use crate::files;
+use crate::machine::Machine;
+use crate::network::{Network, SERVER};
+use crate::node::Node;
+use crate::programs::{Corosync, find_program};
+use crate::stability::{Shape, Stability};
+
+/// Private corosync daemons, each on a [`Machine`] of its own.
+#[derive(Debug)]
+pub struct RealCluster {
+    corosync: Corosync,
+    /// The command line of the agent.
+    agent: Vec<OsString>,
+    config: ClusterConfig,
+    nodes: BTreeMap<NodeId, Node>,
+    /// The machine of the quorum device's server.
+    server: Node,
+    is_server_up: bool,
+    network: Network,
+    now: Duration,
+    stability: Stability,
+    /// The rings that the log has.
+    rings: BTreeSet<String>,
+    /// When each node's corosync last began to answer.
+    answered: BTreeMap<NodeId, Duration>,
+    /// The nodes whose programs start when corosync answers or has ended, as with systemd's `After=`.
+    booting: BTreeSet<NodeId>,
+    violations: Vec<String>,
+    is_violating: bool,
+    has_warned: bool,
+    log: Vec<Record>,
+    actions: Vec<(Target, ProgramAction)>,
+}
+
+impl RealCluster {
+    /// A cluster whose nodes are down. `machines` has one for each node of the scenario, and that of the quorum device's
+    /// server as node 0.
+    ///
+    /// # Errors
+    ///
+    /// If a daemon is not installed, or the nodes' files cannot be written.
+    pub fn new(
+        scenario: &Scenario,
+        corosync: Corosync,
+        agent: Vec<OsString>,
+        machines: &BTreeMap<NodeId, Rc<RefCell<Machine>>>,
+    ) -> io::Result<Self> {
+        let config = scenario.config.clone();
+        if files::server(&config).is_some() {
+            find_program("corosync-qdevice", "corosync-qdevice")?;
+            find_program("corosync-qnetd", "corosync-qnetd")?;
+        }
+        let mut key = [0; 256];
+        File::open("/dev/urandom")?.read_exact(&mut key)?;
+        let nodes = machines
+            .iter()
+            .map(|(id, machine)| Ok((*id, Node::new(Rc::clone(machine), &config, &key)?)));
+        let mut nodes: BTreeMap<_, _> = nodes.collect::<io::Result<_>>()?;
+        Ok(Self {
+            corosync,
+            agent,
+            config,
+            server: nodes.remove(&SERVER).ok_or(io::ErrorKind::InvalidInput)?,
+            is_server_up: true,
+            nodes,
+            network: Network::new(scenario.seed)?,
+            now: Duration::ZERO,
+            stability: Stability::default(),
+            rings: BTreeSet::new(),
+            answered: BTreeMap::new(),
+            booting: BTreeSet::new(),
+            violations: Vec::new(),
+            is_violating: false,
+            has_warned: false,
+            log: Vec::new(),
+            actions: Vec::new(),
+        })
+    }
+
+    /// Takes note of the time, and of what the daemons have done.
+    ///
+    /// # Errors
+    ///
+    /// If corosync-qdevice cannot be started.
+    pub fn poll(&mut self, now: Duration) -> io::Result<()> {
+        self.now = now;
+        for id in Vec::from_iter(self.nodes.keys().copied()) {
+            for observation in self.node(id)?.observe()? {
+                self.observed(id, observation)?;
+            }
+            let node = self.node(id)?;
+            let (has_run, was_leaving) =
+                (node.observed.is_some(), node.state == DaemonState::Leaving);
+            if node.take_exit()?.is_some() {
+                let reason = node.last_words("corosync");
+                self.stability.changed(now);
+                if has_run && !was_leaving {
+                    self.warn(id, format!("corosync has exited: {reason}"));
+                }
+                self.record(
+                    Some(id),
+                    if has_run || was_leaving {
+                        LogEvent::Stopped
+                    } else {
+                        LogEvent::StartFailed { reason }
+                    },
+                );
+            } else if node.take_qdevice_exit() && !was_leaving {
+                let reason = node.last_words("corosync-qdevice");
+                self.warn(id, format!("corosync-qdevice has exited: {reason}"));
+            }
+        }
+        let has_booted = |id: &NodeId| {
+            self.nodes
+                .get(id)
+                .is_some_and(|node| node.observed.is_some() || node.state == DaemonState::Down)
+        };
+        for node in Vec::from_iter(self.booting.iter().copied().filter(has_booted)) {
+            self.booting.remove(&node);
+            self.actions.push((
+                Target {
+                    node,
+                    program: None,
+                },
+                ProgramAction::Start,
+            ));
+        }
+        self.examine();
+        Ok(())
+    }
+
+    fn node(&mut self, id: NodeId) -> io::Result<&mut Node> {
+        let unknown = || {
+            io::Error::other(format!(
+                "node {id} is not in the scenario, which names all real nodes"
+            ))
+        };
+        match id {
+            SERVER => Ok(&mut self.server),
+            id => self.nodes.get_mut(&id).ok_or_else(unknown),
+        }
+    }
+
+    fn observed(&mut self, id: NodeId, observation: Observation) -> io::Result<()> {
+        let before = self.node(id)?.observed.replace(observation.clone());
+        self.stability.changed(self.now);
+        if before.is_none() {
+            self.answered.insert(id, self.now);
+        }
+        let status = &observation.status;
+        let ring = format!("{:x}.{:x}", status.ring.node, status.ring.seq);
+        if status.ring.seq != 0 && self.rings.insert(ring.clone()) {
+            let members = status.members.clone();
+            self.record(None, LogEvent::Ring { ring, members });
+        }
+        let quorum = |observation: &Observation| {
+            let status = &observation.status;
+            let event = LogEvent::Quorum {
+                quorate: status.quorate,
+                members: status.members.len(),
+                votes: status.total_votes,
+                expected: status.highest_expected,
+                quorum: status.quorum,
+            };
+            observation.is_synchronized.then_some((status.ring, event))
+        };
+        if let Some((_, event)) = quorum(&observation)
+            .filter(|new| before.as_ref().and_then(quorum).as_ref() != Some(new))
+        {
+            self.record(Some(id), event);
+        }
+        Ok(())
+    }
+
+    /// Reports two quorate rings that last, and a cluster that does not come to rest.
+    fn examine(&mut self) {
+        self.stability.observe(self.now, self.shape(), &self.config);
+        if !self.is_idle() {
+            return;
+        }
+        let quorate = self
+            .running()
+            .filter_map(|(_, node)| node.observed.as_ref())
+            .map(|observed| &observed.status);
+        let quorate = BTreeSet::from_iter(
+            quorate
+                .filter(|status| status.quorate)
+                .map(|status| status.members.clone()),
+        );
+        let are_apart = |one: &Vec<u32>| {
+            quorate
+                .iter()
+                .any(|other| one.iter().all(|node| !other.contains(node)))
+        };
+        let is_violating = quorate.iter().any(are_apart);
+        if !std::mem::replace(&mut self.is_violating, is_violating) && is_violating {
+            let text = format!("two partitions are quorate: {:?}", Vec::from_iter(&quorate));
+            self.violations.push(text.clone());
+            self.record(None, LogEvent::Violation { text });
+        }
+        if self
+            .stability
+            .is_restless(self.now, self.shape(), &self.config)
+            && !std::mem::replace(&mut self.has_warned, true)
+        {
+            let (level, text) = (
+                "warning".into(),
+                "the cluster does not come to rest; the scenario continues".to_owned(),
+            );
+            self.record(None, LogEvent::Log { level, text });
+        }
+    }
+
+    fn running(&self) -> impl Iterator<Item = (&NodeId, &Node)> {
+        self.nodes
+            .iter()
+            .filter(|(_, node)| node.state.is_reachable())
+    }
+
+    fn shape(&self) -> Shape {
+        let (rules, mut shape) = (self.network.rules(), Shape::Expected);
+        let is_whole = rules.groups.is_empty() && rules.cuts.is_empty() && self.is_server_up;
+        for (&id, node) in self.running() {
+            let observed = node
+                .observed
+                .as_ref()
+                .filter(|observed| observed.is_synchronized);
+            let Some(Observation { status, .. }) =
+                observed.filter(|_| node.state == DaemonState::Up)
+            else {
+                return Shape::Changing;
+            };
+            let reached = self
+                .running()
+                .filter(|(other, _)| self.reach_each_other(&rules, id, **other));
+            let reached = Vec::from_iter(reached);
+            let is_member = |(other, node): &(&NodeId, &Node)| {
+                status.members.contains(&other.0)
+                    && node
+                        .observed
+                        .as_ref()
+                        .is_some_and(|its| its.status.ring == status.ring)
+            };
+            let lacks_vote = node.has_qdevice()
+                && is_whole
+                && status
+                    .qdevice
+                    .as_ref()
+                    .is_none_or(|device| !device.casts_vote);
+            if lacks_vote || reached.len() != status.members.len() || !reached.iter().all(is_member)
+            {
+                shape = Shape::Unexpected;
+            }
+        }
+        shape
+    }
+
+    fn reach_each_other(&self, rules: &crate::network::Rules, one: NodeId, other: NodeId) -> bool {
+        let mut links = self
+            .config
+            .node(one)
+            .into_iter()
+            .flat_map(|node| node.links());
+        one == other
+            || links.any(|(link, _)| {
+                rules.permits(one, other, Some(link)) && rules.permits(other, one, Some(link))
+            })
+    }
+
+    fn record(&mut self, node: Option<NodeId>, event: LogEvent) {
+        self.log.push(Record {
+            at: self.now,
+            node,
+            event,
+        });
+    }
+
+    /// The events since the last call.
+    pub fn take_log(&mut self) -> Vec<Record> {
+        std::mem::take(&mut self.log)
+    }
+
+    /// What operations have done to programs since the last call, which the caller has to carry out.
+    pub fn take_program_actions(&mut self) -> Vec<(Target, ProgramAction)> {
+        std::mem::take(&mut self.actions)
+    }
+
+    /// The last errors of a node's corosync.
+    #[must_use]
+    pub fn last_words(&self, node: NodeId) -> String {
+        self.nodes
+            .get(&node)
+            .map(|node| node.last_words("corosync"))
+            .unwrap_or_default()
+    }
+
+    /// Since when a node's corosync has been up and answering, if it is.
+    #[must_use]
+    pub fn serves_since(&self, id: NodeId) -> Option<Duration> {
+        let node = self
+            .nodes
+            .get(&id)
+            .filter(|node| node.state == DaemonState::Up);
+        node?.observed.as_ref().and(self.answered.get(&id).copied())
+    }
+
+    /// When the last step ran, or a node last changed.
+    #[must_use]
+    pub fn changed_at(&self) -> Duration {
+        self.stability.changed_at()
+    }
+
+    /// The connections of programs, with the process ids that they have on their nodes.
+    #[must_use]
+    pub fn connections(&self) -> Vec<Connection> {
+        let of_node = |(id, node): (&NodeId, &Node)| {
+            let (id, clients) = (id.0, node.clients().into_iter());
+            clients.map(move |(service, process, program)| Connection {
+                node: id,
+                service,
+                process,
+                program,
+            })
+        };
+        self.nodes.iter().flat_map(of_node).collect()
+    }
+}
+
+impl Nodes for RealCluster {
+    fn now(&self) -> Duration {
+        self.now
+    }
+
+    fn config(&self) -> &ClusterConfig {
+        &self.config
+    }
+
+    fn ids(&self) -> Vec<NodeId> {
+        let exists = |(id, node): &(&NodeId, &Node)| {
+            node.state != DaemonState::Down || node.config.node(**id).is_some()
+        };
+        self.nodes
+            .iter()
+            .filter(exists)
+            .map(|(id, _)| *id)
+            .collect()
+    }
+
+    fn daemon_state(&self, node: NodeId) -> Option<DaemonState> {
+        self.nodes.get(&node).map(|node| node.state)
+    }
+
+    fn votequorum(&self, node: NodeId) -> Option<NodeStatus> {
+        Some(self.nodes.get(&node)?.observed.as_ref()?.status.clone())
+    }
+
+    fn rings(&self) -> u64 {
+        self.rings.len() as u64
+    }
+
+    fn groups(&self) -> Vec<Vec<NodeId>> {
+        let (rules, mut groups) = (self.network.rules(), Vec::<Vec<NodeId>>::new());
+        for id in self.ids() {
+            match groups.iter_mut().find(|group| {
+                group
+                    .iter()
+                    .any(|other| self.reach_each_other(&rules, id, *other))
+            }) {
+                Some(group) => group.push(id),
+                None => groups.push(vec![id]),
+            }
+        }
+        groups
+    }
+
+    fn is_idle(&self) -> bool {
+        self.stability.is_idle(self.now, self.shape(), &self.config)
+    }
+
+    fn violations(&self) -> Vec<String> {
+        self.violations.clone()
+    }
+
+    fn situation(&self) -> Situation {
+        let state = |id| match self.daemon_state(id)? {
+            DaemonState::Leaving => Some((id, DaemonState::Down)),
+            state => Some((id, state)),
+        };
+        let nodes = self.ids().into_iter().filter_map(state).collect();
+        Situation {
+            nodes,
+            config: self.config.clone(),
+            faults: Vec::new(),
+        }
+    }
+
+    fn apply(&mut self, operation: &Operation) -> Result<CsError, Refusal> {
+        let transition = operation.transition();
+        for node in transition.nodes.into_iter().filter(|node| *node != SERVER) {
+            match self.daemon_state(node) {
+                Some(state) if transition.from.contains(&state) => {}
+                Some(state) => {
+                    return Err(Refusal::new(
+                        ErrorKind::State,
+                        format!("node {node} is {state}"),
+                    ));
+                }
+                None => {
+                    return Err(Refusal::new(
+                        ErrorKind::Invalid,
+                        format!("node {node} is not in the scenario, which names all real nodes"),
+                    ));
+                }
+            }
+        }
+        if operation.is_simulated_only() {
+            return Err(Refusal::new(
+                ErrorKind::Invalid,
+                format!("only the simulation can do '{operation}'"),
+            ));
+        }
+        let was_idle = self.is_idle();
+        self.stability
+            .step(self.now, operations::has_timeouts(operation), was_idle);
+        self.has_warned = false;
+        self.operate(operation)
+            .map_err(|error| Refusal::new(ErrorKind::System, error.to_string()))
+    }
+
+    fn warn(&mut self, node: NodeId, text: String) {
+        let level = "warning".into();
+        self.record(Some(node), LogEvent::Log { level, text });
+    }
+
+    fn reach(&mut self, _: Duration) -> bool {
+        true
+    }
+}

@@ -1,0 +1,218 @@
+//! The corosync.conf and the hosts of a real node.
+//!
+//! The file is written from the keys of the user's, so that a scenario's settings apply too. It differs only where a daemon
+//! would otherwise need or change something outside its namespaces:
+//!
+//! * It logs to standard error, takes no priority, stays in its cgroup, and has no watchdog and no nozzle device.
+//! * The cluster has a key of its own, and the quorum device uses no TLS.
+//! * The device's heuristics pass unless a step says otherwise.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::net::{IpAddr, Ipv4Addr};
+
+use quorate_conf::{ClusterConfig, Keys};
+use quorate_scenario::NodeId;
+
+pub(crate) const CONFIG: &str = "/etc/corosync/corosync.conf";
+pub(crate) const KEY: &str = "/etc/corosync/authkey";
+pub(crate) const HOSTS: &str = "/etc/hosts";
+
+/// The heuristics of a node fail while this file exists.
+pub(crate) const HEURISTICS_FAIL: &str = "/etc/corosync/heuristics-fail";
+
+const HEURISTICS: &str = "quorum.device.heuristics.exec_";
+const TLS: &str = "quorum.device.net.tls";
+
+/// The beginnings of the keys that are left out.
+const LEFT_OUT: [&str; 7] = [
+    "logging.",
+    "resources.",
+    "nozzle.",
+    "uidgid.",
+    "config.",
+    "totem.keyfile",
+    HEURISTICS,
+];
+
+const SETTINGS: [(&str, &str); 8] = [
+    ("logging.to_stderr", "yes"),
+    ("logging.to_syslog", "no"),
+    ("logging.timestamp", "on"),
+    ("system.sched_rr", "no"),
+    ("system.move_to_root_cgroup", "no"),
+    ("system.allow_knet_handle_fallback", "yes"),
+    ("system.state_dir", "/var/lib/corosync"),
+    ("resources.watchdog_device", "off"),
+];
+
+/// The address of a server that the file only names.
+const SERVER_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(198, 51, 100, 254));
+
+#[derive(Default)]
+struct Section {
+    values: Vec<(String, String)>,
+    /// By name, and by the number of those that are repeated.
+    sections: BTreeMap<(String, Option<u32>), Section>,
+}
+
+impl Section {
+    fn insert(&mut self, key: &str, value: String) {
+        let Some((name, rest)) = key.split_once('.') else {
+            return self.values.push((key.to_owned(), value));
+        };
+        let numbered = rest
+            .split_once('.')
+            .and_then(|(number, rest)| Some((number.parse().ok()?, rest)));
+        let (number, rest) = numbered
+            .filter(|_| ["node", "interface"].contains(&name))
+            .map_or((None, rest), |(number, rest)| (Some(number), rest));
+        // The keys member.N come from memberaddr.
+        let rest = if name == "member" { "memberaddr" } else { rest };
+        self.sections
+            .entry((name.to_owned(), number))
+            .or_default()
+            .insert(rest, value);
+    }
+
+    fn write(&self, text: &mut String, indent: &str) -> std::fmt::Result {
+        for (key, value) in &self.values {
+            writeln!(text, "{indent}{key}: {value}")?;
+        }
+        for ((name, number), section) in &self.sections {
+            writeln!(text, "{indent}{name} {{")?;
+            if let Some(number) = number.filter(|_| name == "interface") {
+                writeln!(text, "{indent}    linknumber: {number}")?;
+            }
+            section.write(text, &format!("{indent}    "))?;
+            writeln!(text, "{indent}}}")?;
+        }
+        Ok(())
+    }
+}
+
+/// The text of corosync.conf.
+pub(crate) fn config(keys: &Keys) -> String {
+    let mut file = Section::default();
+    let has_valid_tls = keys
+        .str(TLS)
+        .is_none_or(|tls| ["on", "yes", "1", "required"].contains(&tls));
+    let mut own = Vec::from(SETTINGS.map(|(key, value)| (key.to_owned(), value.to_owned())));
+    if keys.str("quorum.device.model") == Some("net") && has_valid_tls {
+        own.push((TLS.to_owned(), "off".to_owned()));
+    }
+    if keys.iter().any(|(key, _)| key.starts_with(HEURISTICS)) {
+        own.push((
+            format!("{HEURISTICS}step"),
+            format!("/usr/bin/env test ! -e {HEURISTICS_FAIL}"),
+        ));
+    }
+    for (key, value) in keys.iter() {
+        if let Some((kind, id)) = key
+            .strip_prefix("uidgid.config.")
+            .and_then(|rest| rest.split_once('.'))
+        {
+            file.insert(&format!("uidgid.{kind}"), id.to_owned());
+        } else if !LEFT_OUT.iter().any(|start| key.starts_with(start))
+            && own.iter().all(|(own, _)| own != key)
+        {
+            file.insert(key, value.to_string());
+        }
+    }
+    own.into_iter()
+        .for_each(|(key, value)| file.insert(&key, value));
+    let mut text = String::new();
+    // Writing to a string does not fail.
+    let _ = file.write(&mut text, "");
+    text
+}
+
+/// The text of `/etc/hosts`, in which each name has the address that it had when the file was read.
+pub(crate) fn hosts(config: &ClusterConfig) -> String {
+    let mut names = Vec::new();
+    for node in config.nodes() {
+        for (link, address) in node.links() {
+            let key = format!("nodelist.node.{}.ring{link}_addr", node.position);
+            names.extend(config.keys().str(&key).map(|name| (address, name)));
+        }
+        names.extend(
+            node.links()
+                .next()
+                .map(|(_, address)| (address, node.name.as_str())),
+        );
+    }
+    names.extend(server(config).map(|server| (server.address, server.name)));
+    let mut text = "127.0.0.1 localhost\n".to_owned();
+    let mut seen = std::collections::BTreeSet::new();
+    for (address, name) in names
+        .into_iter()
+        .filter(|(_, name)| name.parse::<IpAddr>().is_err() && seen.insert(*name))
+    {
+        text += &format!("{address} {name}\n");
+    }
+    text
+}
+
+/// The server of a quorum device of model net.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Server<'a> {
+    name: &'a str,
+    pub(crate) address: IpAddr,
+    /// The node that has this address, if it is not a machine of its own.
+    pub(crate) node: Option<NodeId>,
+}
+
+pub(crate) fn server(config: &ClusterConfig) -> Option<Server<'_>> {
+    let keys = config.keys();
+    let name = keys
+        .str("quorum.device.net.host")
+        .filter(|_| keys.str("quorum.device.model") == Some("net"))?;
+    let named = config.nodes().iter().find_map(|node| {
+        let mut links = node.links();
+        let is_named = |link| {
+            node.name == name
+                || keys.str(&format!("nodelist.node.{}.ring{link}_addr", node.position))
+                    == Some(name)
+        };
+        links
+            .find(|(link, _)| is_named(*link))
+            .map(|(_, address)| address)
+    });
+    let address = named
+        .or_else(|| config.machine().listed_address(name))
+        .unwrap_or(SERVER_ADDRESS);
+    let node = config
+        .nodes()
+        .iter()
+        .find(|node| node.links().any(|(_, own)| own == address));
+    Some(Server {
+        name,
+        address,
+        node: node.map(|node| node.id),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn config_keeps_keys_but_those_of_the_machine() {
+        let nodes: String = (1..=12).map(|id| format!("node {{\nnodeid: {id}\nname: n{id}\nring0_addr: 10.0.0.{id}\nring1_addr: 10.0.1.{id}\n}}\n")).collect();
+        let text = format!(
+            "totem {{\nversion: 2\ncluster_name: a b\ninterface {{\nlinknumber: 1\nknet_link_priority: 7\n}}\n}}\nnodelist {{\n{nodes}}}\n\
+             quorum {{\nprovider: corosync_votequorum\n}}\nlogging {{\nlogfile: /tmp/x\n}}\nsystem {{\nsched_rr: yes\n}}\nuidgid {{\nuid: 0\n}}\n"
+        );
+        let before = ClusterConfig::parse("before", text).unwrap();
+        let machine = quorate_conf::Machine::default().other();
+        let after = ClusterConfig::parse_on(&machine, "after", config(before.keys())).unwrap();
+        let changed = before
+            .keys()
+            .iter()
+            .filter(|(key, value)| after.keys().get(key) != Some(value));
+        assert_eq!(
+            Vec::from_iter(changed.map(|(key, _)| key)),
+            ["logging.logfile", "system.sched_rr"]
+        );
+    }
+}

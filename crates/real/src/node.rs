@@ -1,0 +1,317 @@
+//! One real node: its corosync, its corosync-qdevice, and the agent that observes them.
+
+use std::cell::RefCell;
+use std::ffi::{OsStr, OsString};
+use std::fs::{self, File};
+use std::io::{self, Read as _, Seek as _};
+use std::os::fd::OwnedFd;
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitStatus, Stdio};
+use std::rc::Rc;
+
+use nix::sys::memfd::{MFdFlags, memfd_create};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use quorate_conf::ClusterConfig;
+use quorate_scenario::DaemonState;
+
+use crate::agent::{Observation, Observations};
+use crate::child::Child;
+use crate::files;
+use crate::machine::Machine;
+use crate::programs::{Corosync, find_program};
+use crate::sys;
+
+/// The lines of a daemon's log that explain its exit.
+const LAST_LINES: usize = 3;
+
+/// A node, or the machine of the quorum device's server.
+#[derive(Debug)]
+pub(crate) struct Node {
+    pub(crate) machine: Rc<RefCell<Machine>>,
+    /// Whether it has power, and so a network.
+    pub(crate) is_on: bool,
+    pub(crate) state: DaemonState,
+    /// Its corosync.conf.
+    pub(crate) config: ClusterConfig,
+    /// The last observation since corosync was started.
+    pub(crate) observed: Option<Observation>,
+    corosync: Option<Child>,
+    agent: Option<(Child, Observations)>,
+    qdevice: Option<Child>,
+    pub(crate) qnetd: Option<Child>,
+}
+
+impl Node {
+    pub(crate) fn new(
+        machine: Rc<RefCell<Machine>>,
+        config: &ClusterConfig,
+        key: &[u8],
+    ) -> io::Result<Self> {
+        machine
+            .borrow_mut()
+            .disk
+            .add_file(files::HOSTS.as_ref(), b"", 0o644)?;
+        machine
+            .borrow_mut()
+            .disk
+            .write(files::KEY.as_ref(), key, 0o600)?;
+        let mut node = Self {
+            machine,
+            is_on: false,
+            state: DaemonState::Down,
+            config: config.clone(),
+            observed: None,
+            corosync: None,
+            agent: None,
+            qdevice: None,
+            qnetd: None,
+        };
+        node.install(config)?;
+        Ok(node)
+    }
+
+    /// Replaces its corosync.conf.
+    pub(crate) fn install(&mut self, config: &ClusterConfig) -> io::Result<()> {
+        self.config = config.clone();
+        let disk = &self.machine.borrow().disk;
+        disk.write(
+            files::CONFIG.as_ref(),
+            files::config(config.keys()).as_bytes(),
+            0o644,
+        )?;
+        Ok(disk.write(
+            files::HOSTS.as_ref(),
+            files::hosts(config).as_bytes(),
+            0o644,
+        )?)
+    }
+
+    pub(crate) fn start(&mut self, corosync: &Corosync, agent: &[OsString]) -> io::Result<()> {
+        let mut daemon = self.daemon(&corosync.file, "corosync")?;
+        daemon
+            .arg("-f")
+            .env("COROSYNC_MAIN_CONFIG_FILE", files::CONFIG)
+            .env("COROSYNC_TOTEM_AUTHKEY_FILE", files::KEY);
+        if corosync.has_option_c {
+            daemon.args(["-c", files::CONFIG]);
+        }
+        self.corosync = Some(self.machine.borrow_mut().spawn(daemon)?);
+        self.state = DaemonState::Up;
+        let (observations, writer) = Observations::new()?;
+        let mut command = agent_command(agent);
+        command.stdout(OwnedFd::from(writer));
+        self.agent = Some((self.machine.borrow_mut().spawn(command)?, observations));
+        Ok(())
+    }
+
+    /// A daemon that logs to `NAME.log` in the node's directory.
+    pub(crate) fn daemon(&self, file: &Path, name: &str) -> io::Result<Command> {
+        let log = File::options()
+            .create(true)
+            .append(true)
+            .open(self.log_file(name))?;
+        let mut command = inside(file.as_os_str());
+        command.stdout(log.try_clone()?).stderr(log);
+        Ok(command)
+    }
+
+    pub(crate) fn log_file(&self, name: &str) -> PathBuf {
+        self.machine
+            .borrow()
+            .disk
+            .directory()
+            .join(format!("{name}.log"))
+    }
+
+    /// The end of a daemon's log, in one line.
+    pub(crate) fn last_words(&self, name: &str) -> String {
+        let log = fs::read(self.log_file(name)).unwrap_or_default();
+        let log = String::from_utf8_lossy(&log);
+        let is_error = |line: &&str| {
+            [" error ", " crit ", "rror", "Exiting"]
+                .iter()
+                .any(|word| line.contains(word))
+        };
+        let mut lines =
+            Vec::from_iter(log.lines().rev().take(20).filter(is_error).take(LAST_LINES));
+        if lines.is_empty() {
+            lines.extend(log.lines().last());
+        }
+        let text = |line: &&str| {
+            line.split_once("] ")
+                .map_or(*line, |(_, text)| text)
+                .trim()
+                .to_owned()
+        };
+        Vec::from_iter(lines.iter().rev().map(text)).join("; ")
+    }
+
+    /// The new observations. corosync-qdevice starts after the first.
+    pub(crate) fn observe(&mut self) -> io::Result<Vec<Observation>> {
+        let new = self
+            .agent
+            .as_mut()
+            .map(|(_, observations)| observations.take())
+            .unwrap_or_default();
+        let has_device = self.config.keys().str("quorum.device.model").is_some();
+        if self.observed.is_none() && !new.is_empty() && has_device {
+            self.start_qdevice()?;
+        }
+        Ok(new)
+    }
+
+    fn start_qdevice(&mut self) -> io::Result<()> {
+        let mut daemon = self.daemon(
+            &find_program("corosync-qdevice", "corosync-qdevice")?,
+            "corosync-qdevice",
+        )?;
+        daemon.arg("-f");
+        fs::create_dir_all(
+            self.machine
+                .borrow()
+                .disk
+                .stored("/run/corosync-qdevice".as_ref()),
+        )?;
+        self.qdevice = Some(self.machine.borrow_mut().spawn(daemon)?);
+        Ok(())
+    }
+
+    pub(crate) fn has_qdevice(&self) -> bool {
+        self.qdevice.is_some()
+    }
+
+    /// Whether corosync-qdevice has ended since the last call.
+    pub(crate) fn take_qdevice_exit(&mut self) -> bool {
+        self.qdevice
+            .take_if(|child| !matches!(child.try_wait(), Ok(None)))
+            .is_some()
+    }
+
+    /// The exit status of corosync, if it has ended since the last call.
+    pub(crate) fn take_exit(&mut self) -> io::Result<Option<ExitStatus>> {
+        let status = self.corosync.as_mut().map_or(Ok(None), Child::try_wait)?;
+        if status.is_some() {
+            self.corosync = None;
+            self.kill();
+        }
+        Ok(status)
+    }
+
+    pub(crate) fn signal(&mut self, signal: Signal, state: DaemonState) {
+        if let Some(corosync) = &self.corosync {
+            // It is a child that has not been reaped.
+            let _ = kill(Pid::from_raw(corosync.id() as i32), signal);
+            self.state = state;
+        }
+    }
+
+    /// Kills corosync, and what depends on it.
+    pub(crate) fn kill(&mut self) {
+        let agent = self.agent.take().map(|(agent, _)| agent);
+        [self.corosync.take(), self.qdevice.take(), agent]
+            .into_iter()
+            .flatten()
+            .for_each(end);
+        (self.state, self.observed) = (DaemonState::Down, None);
+    }
+
+    pub(crate) fn power_off(&mut self) -> io::Result<()> {
+        self.machine.borrow_mut().power_off()?;
+        self.is_on = false;
+        self.kill();
+        self.qnetd.take().into_iter().for_each(end);
+        Ok(())
+    }
+
+    /// Has an agent send a request to corosync. Returns the number of the `cs_error_t`, or else what the agent says.
+    pub(crate) fn request(&mut self, agent: &[OsString], operation: &str) -> io::Result<u32> {
+        let mut output = File::from(memfd_create("agent", MFdFlags::MFD_CLOEXEC)?);
+        let mut command = agent_command(agent);
+        command
+            .args(["--do", operation])
+            .stdout(output.try_clone()?)
+            .stderr(output.try_clone()?);
+        let mut child = self.machine.borrow_mut().spawn(command)?;
+        child.wait()?;
+        let mut text = String::new();
+        output.rewind()?;
+        output.read_to_string(&mut text)?;
+        text.trim()
+            .parse()
+            .map_err(|_| io::Error::other(text.trim().to_owned()))
+    }
+
+    /// The service, the process id on the node and the name of each client of corosync, but for the cluster's own.
+    pub(crate) fn clients(&self) -> Vec<(String, u32, String)> {
+        let Some(root) = self
+            .machine
+            .borrow()
+            .root()
+            .filter(|_| self.state != DaemonState::Down)
+        else {
+            return Vec::new();
+        };
+        let names = |directory: &Path| {
+            let entries = fs::read_dir(directory).into_iter().flatten().flatten();
+            Vec::from_iter(entries.filter_map(|entry| entry.file_name().into_string().ok()))
+        };
+        let own = [
+            self.agent.as_ref().map(|(agent, _)| agent),
+            self.qdevice.as_ref(),
+            self.corosync.as_ref(),
+        ];
+        let [agent, qdevice, corosync] = own.map(|child| child.and_then(Child::inner_id));
+        // libqb names the directory of a connection qb-SERVER-CLIENT-…, and its files after the service.
+        let client = |directory: String| {
+            let mut numbers = directory
+                .strip_prefix("qb-")?
+                .split('-')
+                .map(|number| number.parse().ok());
+            let (server, process) = (numbers.next()?, numbers.next()??);
+            let files = names(&root.join("dev/shm").join(&directory));
+            let file = files.iter().find_map(|file| {
+                file.strip_prefix("qb-request-")
+                    .or(file.strip_prefix("qb-control-"))
+            })?;
+            let name = fs::read_to_string(root.join(format!("proc/{process}/comm"))).ok()?;
+            let is_program = server == corosync && ![agent, qdevice].contains(&Some(process));
+            is_program.then(|| {
+                (
+                    file.split('-').next().unwrap_or_default().to_owned(),
+                    process,
+                    name.trim_end().to_owned(),
+                )
+            })
+        };
+        names(&root.join("dev/shm"))
+            .into_iter()
+            .filter_map(client)
+            .collect()
+    }
+}
+
+/// Kills a daemon and waits for its end.
+pub(crate) fn end(mut child: Child) {
+    if let Ok(None) = child.try_wait() {
+        let _ = kill(Pid::from_raw(child.id() as i32), Signal::SIGKILL);
+        let _ = child.wait();
+    }
+}
+
+fn agent_command(words: &[OsString]) -> Command {
+    let mut command = inside(&words[0]);
+    command.args(&words[1..]);
+    command
+}
+
+/// A process of the cluster itself. It is not led to a simulated cluster in which this one may run.
+fn inside(file: &OsStr) -> Command {
+    let mut command = Command::new(file);
+    command
+        .env_remove("QUORATE_RUN_DIR")
+        .env_remove("LD_PRELOAD")
+        .stdin(Stdio::null());
+    sys::as_daemon(&mut command);
+    command
+}

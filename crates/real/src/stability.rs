@@ -1,0 +1,119 @@
+//! Decides when a real cluster has finished reacting to a step.
+//!
+//! No daemon says that. So the cluster counts as idle when its nodes have not changed for a while: briefly if their rings
+//! are those that the network allows, and otherwise for longer than any timeout that may still change them.
+
+use std::time::Duration;
+
+use quorate_conf::ClusterConfig;
+
+/// The time without a change after which rings that fit the network are final.
+const BRIEF: Duration = Duration::from_millis(400);
+
+/// What knet needs to find a link working, beyond totem's timeouts.
+const LINK_UP: Duration = Duration::from_secs(3);
+
+/// How many of the longest waits a cluster gets to stop changing.
+const ROUNDS: u32 = 5;
+
+/// What the nodes look like.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Shape {
+    /// A node is starting, stopping or synchronizing.
+    Changing,
+    /// Nodes that reach each other are in different rings, or the reverse.
+    Unexpected,
+    Expected,
+}
+
+/// The times, since the start, that matter.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Stability {
+    step: Duration,
+    /// Whether the step may have effects that show only after a timeout.
+    has_timeouts: bool,
+    change: Duration,
+    has_rested: bool,
+}
+
+impl Stability {
+    pub(crate) fn step(&mut self, now: Duration, has_timeouts: bool, was_idle: bool) {
+        let has_timeouts = has_timeouts || (self.has_timeouts && !was_idle);
+        *self = Self {
+            step: now,
+            has_timeouts,
+            change: now,
+            has_rested: false,
+        };
+    }
+
+    pub(crate) fn changed(&mut self, now: Duration) {
+        self.change = now;
+    }
+
+    /// Gives a cluster that changes after it was idle its time anew.
+    pub(crate) fn observe(&mut self, now: Duration, shape: Shape, config: &ClusterConfig) {
+        if self.is_quiet(now, shape, config) {
+            self.has_rested = true;
+        } else if self.has_rested {
+            // It changes by itself, or because a program has made it.
+            self.step(now, false, true);
+        }
+    }
+
+    /// The last step or change.
+    pub(crate) fn changed_at(&self) -> Duration {
+        self.change
+    }
+
+    pub(crate) fn is_idle(&self, now: Duration, shape: Shape, config: &ClusterConfig) -> bool {
+        self.is_quiet(now, shape, config) || self.is_overdue(now, config)
+    }
+
+    /// Whether it counts as idle only because its time is over.
+    pub(crate) fn is_restless(&self, now: Duration, shape: Shape, config: &ClusterConfig) -> bool {
+        self.is_overdue(now, config) && !self.is_quiet(now, shape, config)
+    }
+
+    fn is_quiet(&self, now: Duration, shape: Shape, config: &ClusterConfig) -> bool {
+        let quiet = match shape {
+            Shape::Changing => Duration::MAX,
+            Shape::Unexpected => longest(config),
+            Shape::Expected if !self.has_timeouts => BRIEF,
+            // The loss of a token has not shown yet.
+            Shape::Expected if self.change == self.step => {
+                detection(config) + BRIEF + later(config)
+            }
+            Shape::Expected => BRIEF + later(config),
+        };
+        now.saturating_sub(self.change) >= quiet
+    }
+
+    /// Whether the cluster has had all the time that it gets after a step.
+    fn is_overdue(&self, now: Duration, config: &ClusterConfig) -> bool {
+        let end = self.step + ROUNDS * longest(config);
+        now >= end && !self.has_rested
+    }
+}
+
+fn detection(config: &ClusterConfig) -> Duration {
+    config.timing().token + config.timing().consensus
+}
+
+/// The time for which votes may still change in a stable ring.
+fn later(config: &ClusterConfig) -> Duration {
+    let keys = config.keys();
+    let milliseconds =
+        |key, default| Duration::from_millis(keys.u32(key).unwrap_or(default).into());
+    // The server gives up on a client after one and a half of its heartbeats, which are 0.8 of this timeout.
+    let device = keys
+        .str("quorum.device.model")
+        .map(|_| milliseconds("quorum.device.timeout", 10_000) * 3 / 2);
+    let window = keys.u8("quorum.last_man_standing").filter(|on| *on != 0);
+    let window = window.map(|_| milliseconds("quorum.last_man_standing_window", 10_000) + BRIEF);
+    device.max(window).unwrap_or_default()
+}
+
+fn longest(config: &ClusterConfig) -> Duration {
+    2 * detection(config) + LINK_UP + later(config)
+}

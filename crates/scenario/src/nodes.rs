@@ -1,0 +1,108 @@
+//! What a scenario needs of the cluster that it is played on, which is simulated or real.
+
+use std::time::Duration;
+
+use quorate_conf::ClusterConfig;
+use quorate_engine::NodeId;
+use quorate_proto::CsError;
+
+use crate::message::{NodeStatus, Refusal};
+use crate::operation::Operation;
+use crate::scenario::{Scenario, When};
+use crate::state::DaemonState;
+use crate::validate::Situation;
+
+/// The nodes of a cluster.
+pub trait Nodes {
+    /// The time since the cluster was created.
+    fn now(&self) -> Duration;
+    /// The last corosync.conf.
+    fn config(&self) -> &ClusterConfig;
+    /// All nodes, ascending.
+    fn ids(&self) -> Vec<NodeId>;
+    /// The state of a node's corosync; `None` if there is no such node.
+    fn daemon_state(&self, node: NodeId) -> Option<DaemonState>;
+    /// What a node's votequorum says, without its id, name and state; `None` if it does not run.
+    fn votequorum(&self, node: NodeId) -> Option<NodeStatus>;
+    /// A number that changes whenever a node installs a membership.
+    fn rings(&self) -> u64;
+    /// The nodes that reach each other.
+    fn groups(&self) -> Vec<Vec<NodeId>>;
+    /// Whether nothing changes without a further step or call.
+    fn is_idle(&self) -> bool;
+    /// The violations of quorum's invariants so far.
+    fn violations(&self) -> Vec<String>;
+    /// What decides which operations are possible now.
+    fn situation(&self) -> Situation;
+    /// Runs an operation. Returns the answer of votequorum, if the operation is a request to it.
+    fn apply(&mut self, operation: &Operation) -> Result<CsError, Refusal>;
+    /// Writes a warning to the log.
+    fn warn(&mut self, node: NodeId, text: String);
+    /// Skips to the time of a step. Returns false if it has passed, although time can be stopped.
+    fn reach(&mut self, time: Duration) -> bool;
+
+    /// Runs an operation without the nodes whose state does not permit it, and logs which those are.
+    fn apply_where_possible(&mut self, operation: &Operation) -> Result<CsError, Refusal> {
+        let (transition, mut operation) = (operation.transition(), operation.clone());
+        for node in transition.nodes {
+            let Some(state) = self
+                .daemon_state(node)
+                .filter(|state| !transition.from.contains(state))
+            else {
+                continue;
+            };
+            self.warn(
+                node,
+                format!("left out of '{operation}', since it is {state}"),
+            );
+            match operation.nodes_mut() {
+                Some(nodes) => nodes.retain(|other| *other != node),
+                None => return Ok(CsError::CS_OK),
+            }
+        }
+        self.apply(&operation)
+    }
+}
+
+impl Operation {
+    /// Whether only the simulation can do it.
+    #[must_use]
+    pub fn is_simulated_only(&self) -> bool {
+        matches!(
+            self,
+            Self::Qdevice(_)
+                | Self::RingSeq(_)
+                | Self::FlowControl(_)
+                | Self::FaultOn(_)
+                | Self::FaultOff(_)
+        )
+    }
+}
+
+impl Scenario {
+    /// The first part that only the simulation can do, with its place: `s.toml:7: on_call`.
+    #[must_use]
+    pub fn simulated_only(&self) -> Option<String> {
+        let key = |text: String| text.split(' ').next().unwrap_or_default().to_owned();
+        let of_operation = |operation: &Operation| {
+            operation
+                .is_simulated_only()
+                .then(|| key(operation.to_string()))
+        };
+        let of_step = self.steps.iter().find_map(|step| {
+            let trigger = matches!(step.when, When::Call(_) | When::Event(_))
+                .then(|| key(step.when.to_string()));
+            let received = (!step.received.is_empty()).then(|| "received".to_owned());
+            let found = trigger
+                .or(step.operation.as_ref().and_then(of_operation))
+                .or(received)?;
+            Some(format!("{}: {found}", self.place(step.line)))
+        });
+        let fault = (!self.faults.is_empty()).then(|| "[[fault]]".to_owned());
+        let received = (!self.received.is_empty()).then(|| "received".to_owned());
+        let other = fault
+            .or(received)
+            .or(self.setup.iter().find_map(of_operation));
+        of_step.or(other.map(|key| format!("{}: {key}", self.file)))
+    }
+}

@@ -1,0 +1,99 @@
+//! The simulated cluster as the nodes of a scenario.
+
+use std::time::Duration;
+
+use quorate_conf::ClusterConfig;
+use quorate_engine::{Engine, NodeId, NodeInfo};
+use quorate_proto::CsError;
+use quorate_proto::votequorum::{
+    VOTEQUORUM_INFO_QDEVICE_ALIVE, VOTEQUORUM_INFO_QDEVICE_CAST_VOTE,
+    VOTEQUORUM_INFO_QDEVICE_REGISTERED,
+};
+use quorate_scenario::message::{ErrorKind, NodeStatus, Qdevice, Refusal, RingId};
+use quorate_scenario::{DaemonState, Nodes, Operation, Situation};
+
+use crate::cluster::{Cluster, OperationError};
+
+impl Nodes for Cluster {
+    fn now(&self) -> Duration {
+        self.now()
+    }
+
+    fn config(&self) -> &ClusterConfig {
+        self.config()
+    }
+
+    fn ids(&self) -> Vec<NodeId> {
+        self.nodes().collect()
+    }
+
+    fn daemon_state(&self, node: NodeId) -> Option<DaemonState> {
+        self.daemon_state(node)
+    }
+
+    fn votequorum(&self, node: NodeId) -> Option<NodeStatus> {
+        let engine = self.engine(node)?;
+        Some(engine_status(engine, &engine.node_info(node)?))
+    }
+
+    fn rings(&self) -> u64 {
+        let engines = self.nodes().filter_map(|node| self.engine(node));
+        engines.fold(0, |sum, engine| sum.wrapping_add(engine.ring().seq))
+    }
+
+    fn groups(&self) -> Vec<Vec<NodeId>> {
+        self.groups()
+    }
+
+    fn is_idle(&self) -> bool {
+        self.is_idle()
+    }
+
+    fn violations(&self) -> Vec<String> {
+        self.violations().iter().map(ToString::to_string).collect()
+    }
+
+    fn situation(&self) -> Situation {
+        self.situation()
+    }
+
+    fn apply(&mut self, operation: &Operation) -> Result<CsError, Refusal> {
+        self.operate(operation).map_err(|error| match error {
+            OperationError::KeyName(_) => Refusal::new(ErrorKind::Invalid, error.to_string()),
+            _ => Refusal::new(ErrorKind::State, error.to_string()),
+        })
+    }
+
+    fn warn(&mut self, node: NodeId, text: String) {
+        self.warn(node, text);
+    }
+
+    fn reach(&mut self, time: Duration) -> bool {
+        let is_on_time = self.now() <= time;
+        self.run_until(time);
+        is_on_time
+    }
+}
+
+fn engine_status(engine: &Engine, info: &NodeInfo) -> NodeStatus {
+    let has = |flag| info.flags & flag != 0;
+    let (node, seq) = (engine.ring().node.0, engine.ring().seq);
+    NodeStatus {
+        quorate: engine.is_quorate(),
+        ring: RingId { node, seq },
+        members: engine.members().iter().map(|member| member.0).collect(),
+        votes: info.votes,
+        expected_votes: info.expected_votes,
+        highest_expected: info.highest_expected,
+        total_votes: info.total_votes,
+        quorum: info.quorum,
+        flags: info.flags,
+        qdevice: has(VOTEQUORUM_INFO_QDEVICE_REGISTERED).then(|| Qdevice {
+            name: String::from_utf8_lossy(&info.qdevice_name).into_owned(),
+            votes: info.qdevice_votes,
+            alive: has(VOTEQUORUM_INFO_QDEVICE_ALIVE),
+            casts_vote: has(VOTEQUORUM_INFO_QDEVICE_CAST_VOTE),
+        }),
+        ..NodeStatus::default()
+    }
+}
