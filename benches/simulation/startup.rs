@@ -1,11 +1,9 @@
-//! Time from the start to a quorate cluster of three nodes.
+//! Time from the start to a quorate cluster of three nodes: `quorate run` with and without `--real`.
 
 use std::env;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::Instant;
-
-use quorate_testkit::Cluster;
 
 use crate::clients;
 use crate::figures::{Ratio, median};
@@ -24,10 +22,12 @@ pub(crate) fn quorate() -> Command {
 }
 
 /// Nanoseconds.
-fn simulated() -> f64 {
+fn start(options: &[&str]) -> f64 {
     let start = Instant::now();
     let status = quorate()
-        .args(["run", "--quiet", "--nodes", "3", "--"])
+        .args(["run", "--quiet", "--nodes", "3"])
+        .args(options)
+        .arg("--")
         .arg(env::current_exe().expect("this program has a path"))
         .args([clients::MODE, "0"])
         .stdout(Stdio::null())
@@ -36,30 +36,11 @@ fn simulated() -> f64 {
     start.elapsed().as_secs_f64() * 1e9
 }
 
-fn real() -> f64 {
-    let cluster = Cluster::builder()
-        .system("sched_rr: yes")
-        .nodes(3)
-        .prepare();
-    let start = Instant::now();
-    for node in cluster.nodes() {
-        node.launch();
-    }
-    let this = env::current_exe().expect("this program has a path");
-    let mut command = cluster
-        .node(1)
-        .command(this)
-        .with_args([clients::MODE, "0"]);
-    command.stdout(Stdio::null());
-    assert!(command.status().expect("it can be run").success());
-    start.elapsed().as_secs_f64() * 1e9
-}
-
 pub(crate) fn measure() -> Vec<Row> {
     let (mut ours, mut theirs) = (Vec::new(), Vec::new());
     for _ in 0..ROUNDS {
-        theirs.push(real());
-        ours.push(simulated());
+        theirs.push(start(&["--real"]));
+        ours.push(start(&[]));
     }
     vec![Row::new(
         "start of three nodes until quorate",

@@ -116,3 +116,12 @@ def test_failed_test_shows_seed_timeline_and_output(pytester):
     result = pytester.runpytest_subprocess("-n1", "--quorate-seed=77")
     result.assert_outcomes(failed=1)
     result.stdout.fnmatch_lines(["*--quorate-seed=77*", "*node 3*", "node 2: * runs", "    42"])
+
+
+@pytest.mark.cluster(nodes=2, real=True)
+def test_real_daemons(cluster):
+    assert cluster.node(1).run(["corosync-quorumtool", "-s"]).returncode == 0
+    cluster.leave(2)
+    cluster.wait_until(lambda: not cluster.node(1).is_quorate())
+    with pytest.raises(quorate.Error, match="real node"), cluster.node(1):
+        pass

@@ -14,6 +14,7 @@ mod files;
 mod manual;
 mod older_daemons;
 mod processes;
+mod real;
 mod record;
 mod replay;
 mod run;
@@ -36,6 +37,7 @@ pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     manual::run_all(suite);
     older_daemons::run_all(suite);
     processes::run_all(suite);
+    real::run_all(suite);
     record::run_all(suite);
     replay::run_all(suite);
     run::run_all(suite);

@@ -1,5 +1,6 @@
 //! A simulated cluster behaves as a real one: each test runs both and compares them.
 
+mod both;
 mod cfg;
 mod check_statements;
 mod cpg;
@@ -18,6 +19,7 @@ pub(crate) mod votequorum;
 mod vqsim;
 
 pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
+    both::run_all(suite);
     cfg::run_all(suite);
     check_statements::run_all(suite);
     cpg::run_all(suite);

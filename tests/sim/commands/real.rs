@@ -1,0 +1,186 @@
+//! `--real`. `conformance/both.rs` compares its results with the simulation's.
+
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+use std::process::{Child, Output};
+
+use quorate_testkit::command::{as_nobody, config, errors, executable, finish, printed, spawn};
+use quorate_testkit::{Process, Requirements, Scratch, Signal, Suite, add_tests, wait_until};
+
+pub(crate) fn run_all(suite: &mut Suite) {
+    let needs = Requirements::none()
+        .user_namespaces()
+        .programs(&["corosync", "ip", "python3"]);
+    add_tests!(
+        suite,
+        &needs,
+        [
+            simulated_parts_are_refused_by_name,
+            programs_live_on_their_nodes,
+            failure_keeps_logs_of_daemons,
+            served_cluster_leaves_nothing_after_sigkill,
+            node_without_power_runs_nothing
+        ]
+    );
+    if quorate_testkit::random::is_long() {
+        // It replays its find ten times, in real time.
+        add_tests!(suite, &needs, [search_finds_failure]);
+    }
+}
+
+/// A directory with `test.toml`, which has two nodes.
+struct Test(Scratch);
+
+impl Test {
+    fn new(rest: &str) -> Self {
+        let scratch = Scratch::new("real");
+        fs::set_permissions(scratch.path(), Permissions::from_mode(0o777)).expect("it is ours");
+        config(&scratch, 2);
+        let text = format!("[cluster]\nconfig = 'corosync.conf'\n{rest}");
+        fs::write(scratch.path().join("test.toml"), text).expect("it can be written");
+        Self(scratch)
+    }
+
+    fn start(&self, words: &str) -> Child {
+        let mut command = as_nobody(executable());
+        command.args(words.split(' ')).env("TMPDIR", self.0.path());
+        spawn(command.current_dir(self.0.path()))
+    }
+
+    fn run(&self, words: &str) -> Output {
+        finish(self.start(words))
+    }
+}
+
+const RUN: &str = "run --real --scenario test.toml";
+
+fn simulated_parts_are_refused_by_name() {
+    for (rest, words, message) in [
+        (
+            "[[step]]\non_call = { function = 'cpg_join' }\nkill = 2",
+            RUN,
+            "test.toml:3: on_call: only the simulation",
+        ),
+        (
+            "[[step]]\nflow_control = { node = 1, for = '1s' }",
+            RUN,
+            "test.toml:3: flow_control: only the simulation",
+        ),
+        (
+            "",
+            "serve --real --corosync /bin/true",
+            "true: expected the daemon corosync",
+        ),
+        ("", "run --real --pace idle -- true", "--pace"),
+        (
+            "",
+            "search --real --operations ring_seq -- true",
+            "--operations ring_seq: only the simulation",
+        ),
+    ] {
+        let output = Test::new(rest).run(words);
+        assert_eq!(output.status.code(), Some(64), "{words}: {output:?}");
+        assert!(errors(&output).contains(message), "{words}: {output:?}");
+    }
+}
+
+/// The program is not restarted, so after the power cut it has to start when corosync answers.
+fn programs_live_on_their_nodes() {
+    let connect = "python3 -c 'import socket; socket.create_connection((\"node2\", 8000), 2)'";
+    let test = Test::new(&format!(
+        "[[program]]\ncommand = ['sh', '-ec', 'corosync-cmapctl -g totem.version; exec python3 -m http.server 8000']\n\
+         [[step]]\npower_off = 2\n[[step]]\npower_on = 2\n\
+         [[step]]\nnode = 1\nwithin = '60s'\ncheck = '''{connect} '''\n\
+         [[step]]\npartition = [[1], [2]]\nnode = 1\ncheck = '''! {connect} '''\n"
+    ));
+    let output = test.run(RUN);
+    let text = printed(&output) + &errors(&output);
+    assert_eq!(text.matches("totem.version (u32) = 2").count(), 3, "{text}");
+}
+
+fn failure_keeps_logs_of_daemons() {
+    let test = Test::new("[[step]]\nexpect = [{ node = 1, votes = 3 }]");
+    let output = test.run(RUN);
+    let text = errors(&output);
+    assert_eq!(output.status.code(), Some(123), "{text}");
+    assert!(text.contains("votes: expected 3, found 2"), "{text}");
+    let (_, directory) = text
+        .split_once("the daemons' logs are in ")
+        .expect("it says where");
+    let log = fs::read_to_string(Path::new(directory.trim_end()).join("node2-corosync.log"));
+    assert!(log.expect("it is there").contains("Members[2]: 1 2"));
+}
+
+fn served_cluster_leaves_nothing_after_sigkill() {
+    let (test, name) = (Test::new(""), format!("--name real-{}", std::process::id()));
+    let server =
+        Process::new(test.start(&format!("serve {name} --real --quiet --scenario test.toml")));
+    let ctl = |words| test.run(&format!("ctl {name} {words}"));
+    wait_until("the cluster", || {
+        ctl("status")
+            .status
+            .success()
+            .then_some(())
+            .ok_or(String::new())
+    });
+    printed(&ctl("kill 2"));
+    printed(&ctl("wait"));
+    let exec = |words| test.run(&format!("exec {name} --node 1 -- {words}"));
+    let status = String::from_utf8_lossy(&exec("corosync-quorumtool -s").stdout).into_owned();
+    assert!(status.contains("Activity blocked"), "{status}");
+    assert_eq!(test.run(&format!("env {name}")).status.code(), Some(64));
+
+    let namespace = printed(&exec("readlink /proc/self/ns/pid"));
+    let directory = printed(&exec("printenv QUORATE_REAL_DIR"));
+    let remains = || {
+        let processes = fs::read_dir("/proc")
+            .expect("it is there")
+            .flatten()
+            .map(|entry| entry.path());
+        let running = processes.filter(|path| fs::read_link(path.join("cwd")).is_ok());
+        let mut spaces = running.flat_map(|path| fs::read_link(path.join("ns/pid")));
+        [
+            spaces.any(|space| space == Path::new(namespace.trim_end())),
+            Path::new(directory.trim_end()).exists(),
+        ]
+    };
+    assert_eq!(remains(), [true; 2]);
+    server.signal(Signal::SIGKILL);
+    wait_until("processes and files to be gone", || match remains() {
+        [false, false] => Ok(()),
+        left => Err(format!("{left:?}")),
+    });
+}
+
+fn node_without_power_runs_nothing() {
+    let (test, name) = (
+        Test::new("start = false"),
+        format!("--name off-{}", std::process::id()),
+    );
+    let _server =
+        Process::new(test.start(&format!("serve {name} --real --quiet --scenario test.toml")));
+    wait_until("the cluster", || {
+        test.run(&format!("ctl {name} status"))
+            .status
+            .success()
+            .then_some(())
+            .ok_or(String::new())
+    });
+    let output = test.run(&format!("exec {name} -- touch ran"));
+    assert!(errors(&output).contains("no power"), "{output:?}");
+    assert!(!test.0.path().join("ran").exists());
+}
+
+/// Whichever node is killed, its program fails.
+fn search_finds_failure() {
+    let test = Test::new("[[program]]\ncommand = ['corosync-quorumtool', '-m']");
+    let output = test
+        .run("search --real --scenario test.toml --operations kill --steps 1 --runs 1 --seed 1");
+    assert_eq!(output.status.code(), Some(123), "{output:?}");
+    let found = String::from_utf8_lossy(&output.stdout);
+    assert!(
+        found.contains("quorate run --scenario FILE --real\n") && found.contains("kill = "),
+        "{found}"
+    );
+}
