@@ -2,6 +2,7 @@
 
 mod both;
 mod cfg;
+mod check_rows;
 mod check_statements;
 mod cpg;
 mod daemon_end;
@@ -21,6 +22,7 @@ mod vqsim;
 pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     both::run_all(suite);
     cfg::run_all(suite);
+    check_rows::run_all(suite);
     check_statements::run_all(suite);
     cpg::run_all(suite);
     daemon_end::run_all(suite);
