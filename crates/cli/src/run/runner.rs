@@ -284,7 +284,7 @@ impl<'a> Runner<'a> {
             Phase::Settled if self.properties.is_unmet() => return Ok(timeout),
             _ if !self.is_idle() => return Ok(soon(timeout)),
             Phase::Steps if self.properties.is_unmet() => {
-                let cluster = self.server.driver.cluster();
+                let cluster = self.server.driver.nodes();
                 self.repair(repairs(&self.plan.scenario, cluster, &self.programs))?;
                 self.properties.begin_attempts(now);
                 self.phase = Phase::Repaired;
