@@ -58,11 +58,6 @@ impl Rng {
         limit.reduce(self.next_u64())
     }
 
-    /// [`Self::below`] for a `u64`.
-    pub fn under(&mut self, limit: u64) -> u64 {
-        self.below(limit)
-    }
-
     /// True with a probability of 1 in `chances`.
     pub fn one_in(&mut self, chances: u64) -> bool {
         self.below(chances) == 0

@@ -50,7 +50,7 @@ impl Faults {
                 CallFilter::Range(first, last) => (first..=last).contains(count),
                 CallFilter::Every(step) => *count % step == 0,
                 CallFilter::Probability(millionths) => {
-                    self.rng.under(1_000_000) < u64::from(millionths)
+                    self.rng.below(1_000_000) < u64::from(millionths)
                 }
             };
             if applies {

@@ -98,7 +98,7 @@ fn trackstart_while_tracking_returns_exist_and_keeps_context() {
     );
     cluster.events(1);
     cluster.crash(2);
-    assert_eq!(contexts(cluster.events(1)), []);
+    assert!(contexts(cluster.events(1)).is_empty());
 }
 
 #[test]
