@@ -2,7 +2,7 @@
 //!
 //! It is told only what each node receives: rings, and messages that their senders have numbered
 //! one by one. It therefore judges real daemons as well as simulated ones. The reports of different
-//! nodes may be interleaved in any way. Each [`Error`] is one rule.
+//! nodes may be interleaved in any way. Each [`enum@Error`] is one rule.
 //!
 //! The sides of a ring that breaks may receive different messages, and after a lost one a side
 //! still receives those of its own members (`messages_deliver_to_app` in `totemsrp.c`).
