@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_sim::Cluster;
 use quorate_sim::config::ClusterConfig;
-use quorate_sim::scenario::{Due, Operation, Player, Scenario};
+use quorate_sim::scenario::{Due, Player, Scenario};
 
 const FILE: &str = "fuzz";
 

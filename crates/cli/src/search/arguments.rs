@@ -93,6 +93,7 @@ Operations:
   up, kill, leave, restart, pause, partition  of corosync and the network; the default
   power_off, sigkill, sigterm, sigstop        of programs on several nodes; added by default for them
   flow_control, late_reader, ring_seq         CS_ERR_TRY_AGAIN, late events, rings near 2^32; likewise
+  cut                                         of one node, mostly in one direction; a default with --real
   set_votes, set_expected                     of an administrator
 
 Run N of seed S is run 0 of seed S + N: '--seed S+N --runs 1' repeats it. Without --seed, a random one
@@ -170,7 +171,7 @@ impl Arguments {
         self.real.corosync(&scenario)?;
         let mut generator = Generator::new(base, &kinds, self.steps.into());
         if self.real.real {
-            generator.omit_triggers();
+            generator.use_real_daemons();
         }
         Ok(Plan {
             generator,
@@ -229,9 +230,17 @@ impl Arguments {
         });
         let mut kinds = named.collect::<Result<Vec<_>, _>>()?;
         if kinds.is_empty() {
-            kinds.extend(StepKind::ALL.into_iter().filter(|kind| {
-                kind.is_default(scenario) && !(kind.is_simulated_only() && self.real.real)
-            }));
+            kinds.extend(
+                StepKind::ALL
+                    .into_iter()
+                    .filter(|kind| match self.real.real {
+                        true => {
+                            *kind == StepKind::Cut
+                                || (kind.is_default(scenario) && !kind.is_simulated_only())
+                        }
+                        false => kind.is_default(scenario),
+                    }),
+            );
         }
         if self.faults && !kinds.contains(&StepKind::Fault) {
             kinds.push(StepKind::Fault);

@@ -3,11 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_conf::Transport;
 use quorate_engine::NodeId;
 use quorate_ipc::Service;
 use quorate_random::Rng;
 use quorate_scenario::{
-    Coverage, DaemonState, ExpectedVotes, FlowControl, Operation, Program, RingSeq, Signal,
+    Coverage, Cut, DaemonState, ExpectedVotes, FlowControl, Operation, Program, RingSeq, Signal,
     Signalling, Votes,
 };
 
@@ -19,6 +20,9 @@ use super::state::{State, start_programs, thaw};
 use super::timing::Timing;
 use crate::fault::Function;
 
+/// More than there are kinds of failures.
+const ALL_FAILURES: usize = 16;
+
 /// A generator of random histories.
 #[derive(Clone, Debug)]
 pub struct Generator {
@@ -29,8 +33,7 @@ pub struct Generator {
     functions: Vec<Function>,
     /// The services that they connect to.
     services: Vec<Service>,
-    /// Whether steps may wait for calls and events.
-    has_triggers: bool,
+    is_for_real_daemons: bool,
 }
 
 impl Generator {
@@ -51,13 +54,13 @@ impl Generator {
             steps,
             functions: Vec::new(),
             services: Vec::new(),
-            has_triggers: true,
+            is_for_real_daemons: false,
         }
     }
 
-    /// Times all steps by the clock, as real daemons require.
-    pub fn omit_triggers(&mut self) {
-        self.has_triggers = false;
+    /// Times all steps by the clock, and also cuts a node from only some of the others.
+    pub fn use_real_daemons(&mut self) {
+        self.is_for_real_daemons = true;
     }
 
     /// Takes what programs did in [the history without steps](Self::nothing). Steps wait for the functions that they
@@ -106,6 +109,9 @@ impl Generator {
             programs: &scenario.programs,
             services: &self.services,
             is_seeded: scenario.seeded,
+            cuts_partly: self.is_for_real_daemons,
+            cuts_one_way: self.is_for_real_daemons
+                || scenario.config.transport() == Transport::Knet,
             target: None,
             has_raised_ring: false,
         };
@@ -113,7 +119,7 @@ impl Generator {
         if scenario.seeded {
             kinds = random.swarm(&kinds);
         }
-        if scenario.seeded && self.has_triggers {
+        if scenario.seeded && !self.is_for_real_daemons {
             let totem = scenario.config.timing();
             timing = Timing::draw(
                 &mut random.rng,
@@ -154,6 +160,9 @@ struct RandomSteps<'a> {
     programs: &'a [Program],
     services: &'a [Service],
     is_seeded: bool,
+    /// Which cuts the daemons can do.
+    cuts_partly: bool,
+    cuts_one_way: bool,
     /// The node that the last step chose.
     target: Option<NodeId>,
     has_raised_ring: bool,
@@ -180,7 +189,7 @@ impl RandomSteps<'_> {
         let (mut failures, mut chosen): (Vec<_>, Vec<_>) =
             kinds.iter().copied().partition(is_failure);
         chosen.retain(|kind| *kind == StepKind::Up || failures.is_empty() || self.rng.one_in(3));
-        for _ in 0..self.rng.pick(&[1, 1, 2, 2, 2, 3, 4, StepKind::ALL.len()]) {
+        for _ in 0..self.rng.pick(&[1, 1, 2, 2, 2, 3, 4, ALL_FAILURES]) {
             failures.retain(|kind| !chosen.contains(kind));
             chosen.extend(self.kind(&failures));
         }
@@ -243,8 +252,11 @@ impl RandomSteps<'_> {
             StepKind::Restart => Operation::Restart(vec![self.node(&up)?]),
             StepKind::Pause if self.undoes(&paused) => Operation::Resume(vec![self.node(&paused)?]),
             StepKind::Pause => Operation::Pause(vec![self.node(&up)?]),
-            StepKind::Partition if state.partitioned && !self.rng.one_in(3) => Operation::Heal,
+            StepKind::Partition | StepKind::Cut if state.partitioned && !self.rng.one_in(3) => {
+                Operation::Heal
+            }
             StepKind::Partition => self.partition(&state.all())?,
+            StepKind::Cut => self.cut(state.all())?,
             _ if kind.requires_programs() && self.programs.is_empty() => return None,
             StepKind::PowerOff if self.undoes(&off) => Operation::PowerOn(self.some(&off)?),
             StepKind::PowerOff => Operation::PowerOff(self.some(&state.powered())?),
@@ -290,6 +302,25 @@ impl RandomSteps<'_> {
                 name => Operation::FaultOn(name),
             },
         })
+    }
+
+    fn cut(&mut self, mut others: Vec<NodeId>) -> Option<Operation> {
+        let node = self.node(&others)?;
+        others.retain(|other| *other != node);
+        let one = self.one(&others)?;
+        if self.cuts_partly && self.rng.chance(50) {
+            others = vec![one];
+        }
+        let (from, to) = match self.rng.chance(50) {
+            true => (vec![node], others),
+            false => (others, vec![node]),
+        };
+        let both_ways = !self.cuts_one_way || self.rng.one_in(3);
+        Some(Operation::Cut(Cut {
+            from,
+            to,
+            both_ways,
+        }))
     }
 
     /// A signal that ends a program, or the start of one that does not restart by itself.

@@ -19,6 +19,8 @@ pub enum StepKind {
     Pause,
     /// Partitions or heals the network.
     Partition,
+    /// Cuts a node from others, mostly in one direction, or heals the network.
+    Cut,
     /// Powers nodes off or on.
     PowerOff,
     /// Kills a program, or starts it again.
@@ -43,13 +45,14 @@ pub enum StepKind {
 
 impl StepKind {
     /// All kinds.
-    pub const ALL: [Self; 16] = [
+    pub const ALL: [Self; 17] = [
         Self::Up,
         Self::Kill,
         Self::Leave,
         Self::Restart,
         Self::Pause,
         Self::Partition,
+        Self::Cut,
         Self::PowerOff,
         Self::Sigkill,
         Self::Sigterm,
@@ -95,7 +98,7 @@ impl StepKind {
     #[must_use]
     pub fn is_default(self, scenario: &Scenario) -> bool {
         match self {
-            Self::SetVotes | Self::SetExpected | Self::Fault => false,
+            Self::Cut | Self::SetVotes | Self::SetExpected | Self::Fault => false,
             Self::FlowControl | Self::LateReader | Self::RingSeq => scenario.seeded,
             _ => !self.requires_programs() || !scenario.programs.is_empty(),
         }
@@ -110,6 +113,7 @@ impl StepKind {
             Self::Restart => ("restart", 2),
             Self::Pause => ("pause", 2),
             Self::Partition => ("partition", 4),
+            Self::Cut => ("cut", 2),
             Self::PowerOff => ("power_off", 4),
             Self::Sigkill => ("sigkill", 3),
             Self::Sigterm => ("sigterm", 1),

@@ -43,7 +43,7 @@ impl State {
         }
         let transition = operation.transition();
         let has_effect = |node: &NodeId| match operation {
-            Operation::Partition(_) => true,
+            Operation::Partition(_) | Operation::Cut(_) => true,
             Operation::PowerOn(_) => self.powered_off.contains(node),
             Operation::StartProgram(_) => self.ended.contains(node),
             Operation::Signal(sent) if sent.signal == Signal::Cont => self.frozen.contains(node),
@@ -71,7 +71,7 @@ impl State {
         }
         let Transition { nodes, to, .. } = operation.transition();
         match operation {
-            Operation::Partition(_) => self.partitioned = true,
+            Operation::Partition(_) | Operation::Cut(_) => self.partitioned = true,
             Operation::Heal => self.partitioned = false,
             Operation::PowerOff(_) => {
                 self.powered_off.extend(&nodes);
