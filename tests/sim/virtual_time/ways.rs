@@ -85,7 +85,7 @@ fn assert_virtual(source: &str) {
     let on_kernel = Vec::from_iter(list.lines().map(start));
     let mut wrong = Vec::new();
     for (way, on_kernel) in list.lines().zip(on_kernel) {
-        let (simulated, on_kernel) = (run(&[&program, way]), finish(on_kernel));
+        let (simulated, on_kernel) = (run(&[program.as_str(), way]), finish(on_kernel));
         if !on_kernel.status.success() {
             wrong.push(format!("{way} without Quorate: {on_kernel:?}"));
         }
@@ -124,41 +124,44 @@ fn waits_after_setuid_and_chroot_are_virtual() {
 fn waits_without_access_to_cluster_are_reported() {
     let program = build("daemon_waits", "cut_off_waits", &[]);
     for way in ["real_sleep", "real_alarm"] {
-        assert_reported(&run(&[&program, way]), "waits in real time");
+        assert_reported(&run(&[program.as_str(), way]), "waits in real time");
     }
 }
 
 fn unseen_socket_timeouts_are_reported() {
     let program = build("sockets", "unseen_sockets", &[]);
     assert_reported(
-        &run(&[&program, "real_stream"]),
+        &run(&[program.as_str(), "real_stream"]),
         "by read: this call is not known",
     );
     assert_reported(
-        &run(&[&program, "real_inherited"]),
+        &run(&[program.as_str(), "real_inherited"]),
         "by readv: this call is not known",
     );
 }
 
 fn raw_timers_are_reported() {
     let program = build("rare_waits", "raw_timers", &[]);
-    assert_reported(&run(&[&program, "real_timerfd"]), "by a timerfd:");
-    assert_reported(&run(&[&program, "real_timer"]), "by a timer:");
+    assert_reported(&run(&[program.as_str(), "real_timerfd"]), "by a timerfd:");
+    assert_reported(&run(&[program.as_str(), "real_timer"]), "by a timer:");
 }
 
 fn terminal_timeout_is_reported() {
     let program = build("rare_waits", "terminal_timeout", &[]);
-    assert_reported(&run(&[&program, "real_terminal"]), "by read:");
+    assert_reported(&run(&[program.as_str(), "real_terminal"]), "by read:");
 }
 
 fn io_uring_is_reported() -> Outcome {
     let program = build("rare_waits", "io_uring", &[]);
-    let output = run(&[&program, "real_io_uring"]);
+    let output = run(&[program.as_str(), "real_io_uring"]);
     if output.status.code() == Some(77) {
         return Outcome::Skipped("the kernel refuses io_uring".into());
     }
     assert_reported(&output, "by io_uring_enter:");
-    assert_reported(&run(&[&program, "real_io_uring_polled"]), "by io_uring:");
+    assert_reported(
+        &run(&[program.as_str(), "real_io_uring_polled"]),
+        "by io_uring:",
+    );
     Outcome::Passed
 }
 
