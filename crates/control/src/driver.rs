@@ -9,9 +9,8 @@ use std::os::fd::BorrowedFd;
 use std::time::{Duration, Instant};
 
 use quorate_proto::CsError;
-use quorate_real::RealCluster;
 use quorate_scenario::message::{Connection, Refusal};
-use quorate_scenario::{Coverage, Nodes, Operation};
+use quorate_scenario::{Coverage, Nodes, Operation, RealNodes};
 use quorate_sim::daemon::{ClientProcess, DaemonError, SimDaemons};
 use quorate_sim::fault::Call;
 use quorate_sim::scenario::{Check, CheckCommand, CommandResult, Player, Report, Scenario, set_up};
@@ -72,7 +71,7 @@ pub struct Daemons {
     /// They have the cluster's directory.
     pub simulated: SimDaemons,
     /// If there are real ones, the simulated ones stay down.
-    pub real: Option<RealCluster>,
+    pub real: Option<Box<dyn RealNodes>>,
 }
 
 impl From<SimDaemons> for Daemons {
@@ -89,7 +88,7 @@ pub struct Driver<'a> {
     /// Killed before the daemons end.
     pub(crate) attached: Attached,
     pub(crate) daemons: SimDaemons,
-    pub(crate) real: Option<RealCluster>,
+    pub(crate) real: Option<Box<dyn RealNodes>>,
     pub(crate) player: Player<'a>,
     pub(crate) pace: Pace,
     log: EventLog<'a>,
@@ -517,7 +516,7 @@ impl<'a> Driver<'a> {
             program: process::name(client.pid),
         });
         simulated
-            .chain(self.real.iter().flat_map(RealCluster::connections))
+            .chain(self.real.iter().flat_map(|real| real.connections()))
             .collect()
     }
 

@@ -6,9 +6,8 @@ use std::time::Duration;
 
 use quorate_engine::NodeId;
 use quorate_proto::CsError;
-use quorate_real::RealCluster;
 use quorate_scenario::message::Refusal;
-use quorate_scenario::{DaemonState, Nodes, Operation, Scenario};
+use quorate_scenario::{DaemonState, Nodes, Operation, RealNodes, Scenario};
 use quorate_sim::scenario::Due;
 
 use crate::driver::{Driver, DriverError};
@@ -21,7 +20,7 @@ impl Driver<'_> {
     #[must_use]
     pub fn nodes(&self) -> &dyn Nodes {
         match &self.real {
-            Some(real) => real,
+            Some(real) => real.nodes(),
             None => self.cluster(),
         }
     }
@@ -42,7 +41,7 @@ impl Driver<'_> {
     /// Starts the daemons and runs the setup. Returns when the cluster is idle.
     pub(crate) fn set_up_real(
         &mut self,
-        real: RealCluster,
+        real: Box<dyn RealNodes>,
         scenario: &Scenario,
     ) -> Result<(), DriverError> {
         self.real = Some(real);
@@ -100,7 +99,7 @@ impl Driver<'_> {
     pub(crate) fn follow_real(&mut self) {
         let Some(real) = &mut self.real else { return };
         self.programs.take(real.take_program_actions());
-        self.player.verify_if_idle(real);
+        self.player.verify_if_idle(real.nodes());
         if self.player.expects_connection() {
             let nodes = real
                 .connections()
@@ -129,7 +128,7 @@ impl Driver<'_> {
             .as_mut()
             .filter(|_| is_due && self.pause.is_none_or(|at| at > now))
         {
-            self.player.start_unobserved_step(real);
+            self.player.start_unobserved_step(real.nodes_mut());
             self.follow_real();
             return Ok(Duration::ZERO);
         }
@@ -144,11 +143,11 @@ impl Driver<'_> {
     /// Whether the cluster is idle, and programs have had the time `settle`: when they are blocked cannot be known.
     pub(crate) fn has_settled_real(&self) -> bool {
         let has_programs = self.programs.processes().next().is_some();
-        let has_settled = |real: &RealCluster| {
+        let has_settled = |real: &dyn RealNodes| {
             !has_programs || real.now() >= real.changed_at() + self.settling.time()
         };
         self.real
             .as_ref()
-            .is_some_and(|real| real.is_idle() && has_settled(real))
+            .is_some_and(|real| real.is_idle() && has_settled(real.as_ref()))
     }
 }

@@ -23,6 +23,8 @@ pub(crate) enum Shape {
     Changing,
     /// Nodes that reach each other are in different rings, or the reverse.
     Unexpected,
+    /// The rings fit, but some packets pass between them, after which a node may be forming the next one unseen.
+    Leaky,
     Expected,
 }
 
@@ -79,6 +81,7 @@ impl Stability {
         let quiet = match shape {
             Shape::Changing => Duration::MAX,
             Shape::Unexpected => longest(config),
+            Shape::Leaky => detection(config) + BRIEF + later(config),
             Shape::Expected if !self.has_timeouts => BRIEF,
             // The loss of a token has not shown yet.
             Shape::Expected if self.change == self.step => {

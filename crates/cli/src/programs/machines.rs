@@ -14,7 +14,7 @@ use quorate_control::{Daemons, Driver};
 use quorate_engine::NodeId;
 use quorate_random::Rng;
 use quorate_real::{Child, Corosync, Machine, RealCluster};
-use quorate_scenario::{Private, Scenario};
+use quorate_scenario::{Private, RealNodes, Scenario};
 use quorate_sim::daemon::SimDaemons;
 
 use crate::environment::{self, Variable};
@@ -120,7 +120,8 @@ impl Machines {
                 std::fs::write(simulated.run_dir(*node).join(private::ADDRESS), "")?;
             }
             let agent = vec![std::env::current_exe()?.into(), "agent".into()];
-            RealCluster::new(scenario, corosync.clone(), agent, &machines.private)
+            let cluster = RealCluster::new(scenario, corosync.clone(), agent, &machines.private)?;
+            Ok::<Box<dyn RealNodes>, io::Error>(Box::new(cluster))
         };
         let real = corosync
             .map(real)

@@ -15,7 +15,7 @@ use quorate_proto::CsError;
 use quorate_scenario::log::{LogEvent, Record};
 use quorate_scenario::message::{Connection, ErrorKind, NodeStatus, Refusal};
 use quorate_scenario::{
-    DaemonState, NodeId, Nodes, Operation, ProgramAction, Scenario, Situation, Target,
+    DaemonState, NodeId, Nodes, Operation, ProgramAction, RealNodes, Scenario, Situation, Target,
 };
 
 use crate::agent::Observation;
@@ -96,58 +96,6 @@ impl RealCluster {
             log: Vec::new(),
             actions: Vec::new(),
         })
-    }
-
-    /// Takes note of the time, and of what the daemons have done.
-    ///
-    /// # Errors
-    ///
-    /// If corosync-qdevice cannot be started.
-    pub fn poll(&mut self, now: Duration) -> io::Result<()> {
-        self.now = now;
-        for id in Vec::from_iter(self.nodes.keys().copied()) {
-            for observation in self.node(id)?.observe()? {
-                self.observed(id, observation)?;
-            }
-            let node = self.node(id)?;
-            let (has_run, was_leaving) =
-                (node.observed.is_some(), node.state == DaemonState::Leaving);
-            if node.take_exit()?.is_some() {
-                let reason = node.last_words("corosync");
-                self.stability.changed(now);
-                if has_run && !was_leaving {
-                    self.warn(id, format!("corosync has exited: {reason}"));
-                }
-                self.record(
-                    Some(id),
-                    if has_run || was_leaving {
-                        LogEvent::Stopped
-                    } else {
-                        LogEvent::StartFailed { reason }
-                    },
-                );
-            } else if node.take_qdevice_exit() && !was_leaving {
-                let reason = node.last_words("corosync-qdevice");
-                self.warn(id, format!("corosync-qdevice has exited: {reason}"));
-            }
-        }
-        let has_booted = |id: &NodeId| {
-            self.nodes
-                .get(id)
-                .is_some_and(|node| node.observed.is_some() || node.state == DaemonState::Down)
-        };
-        for node in Vec::from_iter(self.booting.iter().copied().filter(has_booted)) {
-            self.booting.remove(&node);
-            self.actions.push((
-                Target {
-                    node,
-                    program: None,
-                },
-                ProgramAction::Start,
-            ));
-        }
-        self.examine();
-        Ok(())
     }
 
     fn node(&mut self, id: NodeId) -> io::Result<&mut Node> {
@@ -239,7 +187,11 @@ impl RealCluster {
     }
 
     fn shape(&self) -> Shape {
-        let (rules, mut shape) = (self.network.rules(), Shape::Expected);
+        let rules = self.network.rules();
+        let mut shape = match rules.cuts.is_empty() && rules.loss.is_empty() {
+            true => Shape::Expected,
+            false => Shape::Leaky,
+        };
         let is_whole = rules.groups.is_empty() && rules.cuts.is_empty() && self.is_server_up;
         for (&id, node) in self.running() {
             let observed = node
@@ -295,29 +247,80 @@ impl RealCluster {
             event,
         });
     }
+}
 
-    /// The events since the last call.
-    pub fn take_log(&mut self) -> Vec<Record> {
+impl RealNodes for RealCluster {
+    fn nodes(&self) -> &dyn Nodes {
+        self
+    }
+
+    fn nodes_mut(&mut self) -> &mut dyn Nodes {
+        self
+    }
+
+    fn poll(&mut self, now: Duration) -> io::Result<()> {
+        self.now = now;
+        for id in Vec::from_iter(self.nodes.keys().copied()) {
+            for observation in self.node(id)?.observe()? {
+                self.observed(id, observation)?;
+            }
+            let node = self.node(id)?;
+            let (has_run, was_leaving) =
+                (node.observed.is_some(), node.state == DaemonState::Leaving);
+            if node.take_exit()?.is_some() {
+                let reason = node.last_words("corosync");
+                self.stability.changed(now);
+                if has_run && !was_leaving {
+                    self.warn(id, format!("corosync has exited: {reason}"));
+                }
+                self.record(
+                    Some(id),
+                    if has_run || was_leaving {
+                        LogEvent::Stopped
+                    } else {
+                        LogEvent::StartFailed { reason }
+                    },
+                );
+            } else if node.take_qdevice_exit() && !was_leaving {
+                let reason = node.last_words("corosync-qdevice");
+                self.warn(id, format!("corosync-qdevice has exited: {reason}"));
+            }
+        }
+        let has_booted = |id: &NodeId| {
+            self.nodes
+                .get(id)
+                .is_some_and(|node| node.observed.is_some() || node.state == DaemonState::Down)
+        };
+        for node in Vec::from_iter(self.booting.iter().copied().filter(has_booted)) {
+            self.booting.remove(&node);
+            self.actions.push((
+                Target {
+                    node,
+                    program: None,
+                },
+                ProgramAction::Start,
+            ));
+        }
+        self.examine();
+        Ok(())
+    }
+
+    fn take_log(&mut self) -> Vec<Record> {
         std::mem::take(&mut self.log)
     }
 
-    /// What operations have done to programs since the last call, which the caller has to carry out.
-    pub fn take_program_actions(&mut self) -> Vec<(Target, ProgramAction)> {
+    fn take_program_actions(&mut self) -> Vec<(Target, ProgramAction)> {
         std::mem::take(&mut self.actions)
     }
 
-    /// The last errors of a node's corosync.
-    #[must_use]
-    pub fn last_words(&self, node: NodeId) -> String {
+    fn last_words(&self, node: NodeId) -> String {
         self.nodes
             .get(&node)
             .map(|node| node.last_words("corosync"))
             .unwrap_or_default()
     }
 
-    /// Since when a node's corosync has been up and answering, if it is.
-    #[must_use]
-    pub fn serves_since(&self, id: NodeId) -> Option<Duration> {
+    fn serves_since(&self, id: NodeId) -> Option<Duration> {
         let node = self
             .nodes
             .get(&id)
@@ -325,15 +328,11 @@ impl RealCluster {
         node?.observed.as_ref().and(self.answered.get(&id).copied())
     }
 
-    /// When the last step ran, or a node last changed.
-    #[must_use]
-    pub fn changed_at(&self) -> Duration {
+    fn changed_at(&self) -> Duration {
         self.stability.changed_at()
     }
 
-    /// The connections of programs, with the process ids that they have on their nodes.
-    #[must_use]
-    pub fn connections(&self) -> Vec<Connection> {
+    fn connections(&self) -> Vec<Connection> {
         let of_node = |(id, node): (&NodeId, &Node)| {
             let (id, clients) = (id.0, node.clients().into_iter());
             clients.map(move |(service, process, program)| Connection {
