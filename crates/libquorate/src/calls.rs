@@ -11,8 +11,8 @@ use quorate_scenario::{
 };
 
 use crate::error::{Error, status};
+use crate::registry;
 use crate::types::{quorate_error_t, quorate_t};
-use crate::{query, registry};
 
 /// Runs an operation.
 #[inline(always)]
@@ -228,16 +228,14 @@ pub unsafe extern "C-unwind" fn quorate_partition(
     groups: *const c_char,
 ) -> quorate_error_t {
     status("quorate_partition", || {
-        let names = NodeNames::of_status(query::all(cluster)?);
-        let group = |word| names.group(word);
+        let cluster = registry::find(cluster)?;
+        let group = |word| NodeNames::default().group(word);
         let groups: Result<_, String> = text("groups", groups)?
             .split_whitespace()
             .map(group)
             .collect();
         let operation = Operation::Partition(groups.map_err(Error::invalid)?);
-        registry::find(cluster)?
-            .ask(&Request::from(&operation))
-            .map(drop)
+        cluster.ask(&Request::from(&operation)).map(drop)
     })
 }
 
