@@ -5,6 +5,7 @@
 
 use std::fs;
 use std::os::fd::{AsFd as _, OwnedFd};
+use std::os::unix::fs::MetadataExt as _;
 
 use rustix::net::sockopt::{self, socket_timeout};
 use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
@@ -95,8 +96,7 @@ pub(crate) fn timed_call(process: u32, syscall: &str) -> Option<&'static str> {
     let mut words = syscall.split_whitespace();
     let number: i64 = words.next()?.parse().ok()?;
     if let Some((_, name, timeout)) = SOCKET_CALLS.iter().find(|call| call.0 == number) {
-        let descriptor = i32::from_str_radix(words.next()?.strip_prefix("0x")?, 16).ok()?;
-        return has_timeout(process, descriptor, *timeout).then_some(name);
+        return has_timeout(process, descriptor(words.next()?)?, *timeout).then_some(name);
     }
     let (_, name, position, timeout) = CALLS.iter().find(|call| call.0 == number)?;
     let argument = words.nth(*position)?.strip_prefix("0x")?;
@@ -107,6 +107,23 @@ pub(crate) fn timed_call(process: u32, syscall: &str) -> Option<&'static str> {
         Hidden => true,
     };
     is_timed.then_some(name)
+}
+
+/// Whether a thread writes to this process's standard output or error. Their reader, such as a pager, lives in real time.
+pub(crate) fn awaits_reader(process: u32, syscall: &str) -> bool {
+    let identity = |path: String| fs::metadata(path).ok().map(|it| (it.dev(), it.ino()));
+    let mut words = syscall.split_whitespace();
+    let number = words.next().and_then(|number| number.parse().ok());
+    matches!(number, Some(libc::SYS_write | libc::SYS_writev))
+        && (words.next().and_then(descriptor))
+            .and_then(|descriptor| identity(format!("/proc/{process}/fd/{descriptor}")))
+            .is_some_and(|file| {
+                (1..=2).any(|own| identity(format!("/proc/self/fd/{own}")) == Some(file))
+            })
+}
+
+fn descriptor(argument: &str) -> Option<i32> {
+    i32::from_str_radix(argument.strip_prefix("0x")?, 16).ok()
 }
 
 /// Whether a process's descriptor is a socket or a terminal with a timeout.

@@ -11,7 +11,7 @@ use std::os::unix::fs::FileExt as _;
 use std::time::{Duration, Instant};
 
 use crate::process::{ids, own_id};
-use crate::real_wait::timed_call;
+use crate::real_wait::{awaits_reader, timed_call};
 
 /// How long a thread must sleep to count as blocked if it cannot be examined exactly.
 const UNTRACEABLE_GRACE: Duration = Duration::from_millis(5);
@@ -22,7 +22,7 @@ const START_CODE: usize = 26;
 /// The result of an examination.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum State {
-    /// It runs, or waits for a CPU or a disk.
+    /// It runs, or waits for a CPU, a disk or the reader of the command's output.
     Running,
     /// It is blocked, and has run since the last examination.
     HasRun,
@@ -121,6 +121,10 @@ impl Thread {
             }
             (Some('S'), Some(wchan)) => {
                 self.call = match self.syscall.as_ref().and_then(read_from) {
+                    Some(call) if awaits_reader(self.process, &call) => {
+                        self.sleeps = false;
+                        return false;
+                    }
                     Some(call) => timed_call(self.process, &call).map_or(self.call, Call::Timed),
                     None if wchan.contains("futex") => Call::HiddenFutex,
                     None => Call::Untimed,

@@ -39,6 +39,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
             bursts_without_pause_are_delivered,
             wrapper_that_restarts_its_daemon_is_terminated,
             timeout_names_waiting_step,
+            time_waits_for_reader_of_output,
             endless_run_is_reported
         ]
     );
@@ -140,6 +141,16 @@ fn timeout_names_waiting_step() {
         assert!(!output.status.success());
         assert!(errors(&output).contains(expected), "{}", errors(&output));
     }
+}
+
+fn time_waits_for_reader_of_output() {
+    let run = Run::new(
+        "[cluster]\nnodes = 1\n[[step]]\nat = '1000s'\nkill = 1\n[expect]\nallow = ['no-connection']",
+    );
+    let script = "start=$(date +%s); head -c 1000000 /dev/zero; echo $(($(date +%s) - start)) >&2; sleep 2000";
+    let process = Process::new(spawn(&mut run.command(&[], 1, &["sh", "-c", script])));
+    std::thread::sleep(std::time::Duration::from_secs(1));
+    assert_eq!(errors(&process.output()), "0\n");
 }
 
 fn endless_run_is_reported() {
