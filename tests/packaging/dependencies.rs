@@ -45,6 +45,7 @@ const LIBRARIES: [(&str, &str, &[&str]); 3] = [
             "serde_derive",
             "serde_json",
             "serde_spanned",
+            "strsim",
             "syn",
             "thiserror",
             "thiserror-impl",

@@ -190,7 +190,12 @@ fn random_faults(ipc_type: IpcType) {
     });
     let options = options(&daemon, SHORT);
     let (mut failed, mut committed) = (0, 0);
-    for seed in 0..rounds(RANDOM_CONVERSATIONS) as u64 {
+    // On a busy machine many conversations time out before their first fault, so more of them follow.
+    let planned = rounds(RANDOM_CONVERSATIONS) as u64;
+    for seed in 0..20 * planned {
+        if seed >= planned && committed > rounds(250) {
+            break;
+        }
         *log.lock().unwrap() = (seed, Vec::new());
         let mut random = Random::new(!seed);
         let function = &FUNCTIONS[random.below(FUNCTIONS.len())];

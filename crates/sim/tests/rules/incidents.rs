@@ -6,6 +6,8 @@ use quorate_sim::{Cluster, DaemonState};
 
 use crate::{quorate, view};
 
+/// corosync-qdevice requires it.
+const NAMED: &str = "cluster_name: test";
 const DEVICE: &str = "device {\nmodel: net\nvotes: 1\nnet {\nhost: q\nalgorithm: ffsplit\n}\nheuristics {\nmode: on\nexec_a: /bin/true\n}\n}";
 
 fn file(nodes: u32, totem: &str, quorum: &str) -> String {
@@ -112,7 +114,7 @@ fn what_is_not_modelled_is_refused() {
 
 #[test]
 fn qnetd_in_partition_votes_for_its_side() {
-    let mut cluster = started(&file(4, "", DEVICE));
+    let mut cluster = started(&file(4, NAMED, DEVICE));
     for (text, expected) in [
         ("partition = [[1, 2], [3, 4]]", [true, false]),
         ("partition = [[1, 2], [3, 4, \"qnetd\"]]", [false, true]),
@@ -136,7 +138,7 @@ fn qnetd_in_partition_votes_for_its_side() {
 #[test]
 fn heuristics_move_the_vote_at_once_only_in_mode_on() {
     for (mode, expected) in [("mode: on", [false, true]), ("mode: sync", [true, false])] {
-        let mut cluster = started(&file(2, "", &DEVICE.replace("mode: on", mode)));
+        let mut cluster = started(&file(2, NAMED, &DEVICE.replace("mode: on", mode)));
         step(&mut cluster, "partition = [[1], [2]]").unwrap();
         step(&mut cluster, "heuristics = { node = 1, pass = false }").unwrap();
         assert_eq!(quorate(&cluster, &[1, 2]), expected, "{mode}");
