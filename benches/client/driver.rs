@@ -23,10 +23,43 @@ pub(crate) fn program() -> PathBuf {
     .build()
 }
 
-/// A command on a node that loads this library.
-pub(crate) fn command(node: &Node, program: &Path, library: Library) -> NodeCommand {
-    let mut command = node.command(program);
-    library.apply(&mut command, Load::Path);
+/// What a driver measures.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Side {
+    Original,
+    Ours,
+    /// Ours without the guard's system calls: the best that any other way to hold back signals could reach.
+    Unguarded,
+}
+
+impl Side {
+    pub(crate) const ALL: [Self; 3] = [Self::Original, Self::Ours, Self::Unguarded];
+
+    fn library(self) -> Library {
+        match self {
+            Self::Original => Library::Original,
+            Self::Ours | Self::Unguarded => Library::Ours,
+        }
+    }
+}
+
+impl From<Library> for Side {
+    fn from(library: Library) -> Self {
+        match library {
+            Library::Original => Self::Original,
+            Library::Ours => Self::Ours,
+        }
+    }
+}
+
+/// A command on a node that loads this side's library.
+pub(crate) fn command(node: &Node, program: &Path, side: impl Into<Side>) -> NodeCommand {
+    let (side, mut command) = (side.into(), node.command(program));
+    side.library().apply(&mut command, Load::Path);
+    if side == Side::Unguarded {
+        let shim = CProgram::new("unguarded.so").source("benches/client/unguarded.c");
+        command.env("LD_PRELOAD", shim.flag("-O2").shared().build());
+    }
     command
 }
 
@@ -76,15 +109,15 @@ pub(crate) struct Driver {
 }
 
 impl Driver {
-    pub(crate) fn start(node: &Node, program: &Path, library: Library) -> Self {
-        Self::spawn(command(node, program, library), library)
+    pub(crate) fn start(node: &Node, program: &Path, side: Side) -> Self {
+        Self::spawn(command(node, program, side), side.library())
     }
 
     /// On one processor only.
-    pub(crate) fn start_on(processor: &str, node: &Node, program: &Path, library: Library) -> Self {
-        let mut command = command(node, "taskset".as_ref(), library);
+    pub(crate) fn start_on(processor: &str, node: &Node, program: &Path, side: Side) -> Self {
+        let mut command = command(node, "taskset".as_ref(), side);
         command.args(["-c", processor]).arg(program);
-        Self::spawn(command, library)
+        Self::spawn(command, side.library())
     }
 
     fn spawn(mut command: NodeCommand, library: Library) -> Self {

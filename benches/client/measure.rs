@@ -5,30 +5,21 @@ use std::time::Instant;
 
 use quorate_testkit::{Library, Node};
 
-use crate::driver::{self, Driver, of_kind};
+use crate::driver::{self, Driver, Side, of_kind};
 use crate::figures::{Ratio, digits, median, percentile};
 use crate::report::{Bound, Row, Unit};
 
-/// Both drivers on one node.
-pub(crate) struct Pair {
-    theirs: Driver,
-    ours: Driver,
-}
+/// The drivers of all sides on one node.
+pub(crate) struct Pair([Driver; 3]);
 
 impl Pair {
     pub(crate) fn start(node: &Node, program: &Path) -> Self {
-        Self {
-            theirs: Driver::start(node, program, Library::Original),
-            ours: Driver::start(node, program, Library::Ours),
-        }
+        Self(Side::ALL.map(|side| Driver::start(node, program, side)))
     }
 
     /// On one processor: the first, like the daemon, or another one.
     pub(crate) fn start_on(processor: &str, node: &Node, program: &Path) -> Self {
-        Self {
-            theirs: Driver::start_on(processor, node, program, Library::Original),
-            ours: Driver::start_on(processor, node, program, Library::Ours),
-        }
+        Self(Side::ALL.map(|side| Driver::start_on(processor, node, program, side)))
     }
 
     /// The median and the 99th percentile of `getinfo`, and the processor time of client and daemon per call.
@@ -41,15 +32,15 @@ impl Pair {
     ) -> Vec<Row> {
         let daemon = node.daemon_pid().as_raw();
         let mut all = [(); 3].map(|()| Both::default());
-        for library in by_turns(40) {
-            let driver = self.driver(library);
+        for side in sides(40) {
+            let driver = self.driver(side);
             let used = |pid| driver::processor_time(pid) + driver::processor_time(daemon);
             let before = used(driver.pid());
             let times = of_kind(&driver.ask(&format!("{kind} {calls}")), kind);
             let after = used(driver.pid());
-            all[0].push(library, median(&times));
-            all[1].push(library, percentile(&times, 0.99));
-            all[2].push(library, (after - before) / times.len() as f64);
+            all[0].push(side, median(&times));
+            all[1].push(side, percentile(&times, 0.99));
+            all[2].push(side, (after - before) / times.len() as f64);
         }
         let what = ["median", "99th percentile", "processor time"];
         let rows = all.iter().zip(what).zip(bounds);
@@ -120,29 +111,27 @@ impl Pair {
         summary: fn(&[f64]) -> f64,
     ) -> Both {
         let mut both = Both::default();
-        for library in by_turns(rounds) {
-            let samples = self.driver(library).ask(command);
-            both.push(library, summary(&of_kind(&samples, kind)));
+        for side in sides(rounds) {
+            let samples = self.driver(side).ask(command);
+            both.push(side, summary(&of_kind(&samples, kind)));
         }
         both
     }
 
-    pub(crate) fn driver(&mut self, library: Library) -> &mut Driver {
-        match library {
-            Library::Original => &mut self.theirs,
-            Library::Ours => &mut self.ours,
-        }
+    pub(crate) fn driver(&mut self, side: impl Into<Side>) -> &mut Driver {
+        &mut self.0[side.into() as usize]
     }
 
     /// Sends the command to both once.
     fn once(&mut self, command: &str, kinds: &[&str]) -> Vec<Both> {
-        let theirs = self.theirs.ask(command);
-        let ours = self.ours.ask(command);
+        let theirs = self.driver(Side::Original).ask(command);
+        let ours = self.driver(Side::Ours).ask(command);
         kinds
             .iter()
             .map(|kind| Both {
                 theirs: of_kind(&theirs, kind),
                 ours: of_kind(&ours, kind),
+                unguarded: Vec::new(),
             })
             .collect()
     }
@@ -151,10 +140,10 @@ impl Pair {
         // Each run yields a median and a 99th percentile.
         let mut medians = Both::default();
         let mut tails = Both::default();
-        for library in by_turns(40) {
-            let times = of_kind(&self.driver(library).ask("getinfo 2000"), "getinfo");
-            medians.push(library, median(&times));
-            tails.push(library, percentile(&times, 0.99));
+        for side in sides(40) {
+            let times = of_kind(&self.driver(side).ask("getinfo 2000"), "getinfo");
+            medians.push(side, median(&times));
+            tails.push(side, percentile(&times, 0.99));
         }
         let cycles = self.rounds(20, "cycles 20", "cycle", median);
         let mut rows = vec![
@@ -185,7 +174,7 @@ impl Pair {
             rows.push(
                 burst
                     .row(&what, Unit::Microseconds)
-                    .target(Bound::AtMost(1.1)),
+                    .target(Bound::AtMost(1.0)),
             );
         }
         rows
@@ -193,7 +182,10 @@ impl Pair {
 
     /// The time that the guard's system calls add to each use of a connection.
     pub(crate) fn guard(&mut self) -> String {
-        let time = median(&of_kind(&self.ours.ask("guard 10000"), "guard"));
+        let time = median(&of_kind(
+            &self.driver(Side::Ours).ask("guard 10000"),
+            "guard",
+        ));
         format!(
             "The guard's two system calls take {} µs.",
             digits(time / 1e3)
@@ -241,15 +233,12 @@ impl Pair {
             (8, 0, "8 threads, a handle each"),
         ] {
             let mut both = Both::default();
-            for library in by_turns(10) {
-                let lock = match library {
-                    Library::Original => lock,
-                    Library::Ours => 0,
-                };
+            for side in sides(10) {
+                let lock = if side == Side::Original { lock } else { 0 };
                 let command = format!("threads 8 {handles} {lock} 1000");
-                let samples = self.driver(library).ask(&command);
+                let samples = self.driver(side).ask(&command);
                 assert_eq!(of_kind(&samples, "threads-wrong"), [0.0], "wrong answers");
-                both.push(library, median(&of_kind(&samples, "threads-call")));
+                both.push(side, median(&of_kind(&samples, "threads-call")));
             }
             rows.push(both.row(what, Unit::PerSecond).target(Bound::AtLeast(1.0)));
         }
@@ -269,12 +258,10 @@ impl Pair {
             (1_000_000, 1, 40),
         ] {
             let [mut sending, mut receiving] = [(); 2].map(|()| Both::default());
-            for library in by_turns(20) {
-                let samples = self
-                    .driver(library)
-                    .ask(&format!("messages {bytes} {burst}"));
-                sending.push(library, median(&of_kind(&samples, "cpg-send")));
-                receiving.push(library, median(&of_kind(&samples, "cpg-receive")));
+            for side in sides(20) {
+                let samples = self.driver(side).ask(&format!("messages {bytes} {burst}"));
+                sending.push(side, median(&of_kind(&samples, "cpg-send")));
+                receiving.push(side, median(&of_kind(&samples, "cpg-receive")));
             }
             for (both, what) in [(sending, "sending"), (receiving, "receiving")] {
                 let row = both.row(&format!("{bytes} bytes, {what}"), Unit::PerSecond);
@@ -293,14 +280,14 @@ impl Pair {
                 ),
             ] {
                 let [mut both, mut load] = [(); 2].map(|()| Both::default());
-                for library in by_turns(20) {
-                    let lock = i32::from(library == Library::Original);
+                for side in sides(20) {
+                    let lock = i32::from(side == Side::Original);
                     let command = format!("stream {threads} {lock} {bytes} {stream}");
                     let (start, before) = (Instant::now(), driver::processor_time(daemon));
-                    let samples = self.driver(library).ask(&command);
+                    let samples = self.driver(side).ask(&command);
                     let used = driver::processor_time(daemon) - before;
-                    load.push(library, 100.0 * used / start.elapsed().as_nanos() as f64);
-                    both.push(library, median(&of_kind(&samples, "cpg-stream")));
+                    load.push(side, 100.0 * used / start.elapsed().as_nanos() as f64);
+                    both.push(side, median(&of_kind(&samples, "cpg-stream")));
                 }
                 let row = both.row(&format!("{bytes} bytes, {what}"), Unit::PerSecond);
                 rows.push(row.target(Bound::AtLeast(1.0)));
@@ -318,6 +305,13 @@ pub(crate) fn by_turns(rounds: usize) -> impl Iterator<Item = Library> {
         0 => [theirs, ours],
         _ => [ours, theirs],
     })
+}
+
+/// [`by_turns`] for all three sides.
+fn sides(rounds: usize) -> impl Iterator<Item = Side> {
+    // All six orders, so that no side always follows the same one.
+    (0..rounds)
+        .flat_map(move |round| [0, 1, 2].map(|at| Side::ALL[(round + at * (1 + round % 2)) % 3]))
 }
 
 /// A process that loads the library, makes one call and exits.
@@ -346,13 +340,16 @@ pub(crate) fn loading(node: &Node, program: &Path) -> Vec<Row> {
 pub(crate) struct Both {
     pub(crate) theirs: Vec<f64>,
     pub(crate) ours: Vec<f64>,
+    /// Of the same number, or none.
+    unguarded: Vec<f64>,
 }
 
 impl Both {
-    pub(crate) fn push(&mut self, library: Library, number: f64) {
-        match library {
-            Library::Original => self.theirs.push(number),
-            Library::Ours => self.ours.push(number),
+    pub(crate) fn push(&mut self, side: impl Into<Side>, number: f64) {
+        match side.into() {
+            Side::Original => self.theirs.push(number),
+            Side::Ours => self.ours.push(number),
+            Side::Unguarded => self.unguarded.push(number),
         }
     }
 
@@ -361,6 +358,9 @@ impl Both {
         let ratio = Ratio::of(&self.ours, &self.theirs);
         let mut row = Row::new(what, unit, median(&self.theirs), median(&self.ours), ratio);
         row.noise = self.noise();
+        if !self.unguarded.is_empty() {
+            row.set_unguarded(Ratio::of(&self.unguarded, &self.theirs));
+        }
         row
     }
 

@@ -78,7 +78,7 @@ impl Many {
         let mut columns: [Both; COLUMNS.len()] = Default::default();
         for library in by_turns(4) {
             let mut drivers: Vec<Driver> = (0..count)
-                .map(|_| Driver::start(node, program, library))
+                .map(|_| Driver::start(node, program, library.into()))
                 .collect();
             let start = Instant::now();
             for driver in &mut drivers {

@@ -58,6 +58,8 @@ pub struct Row {
     pub target: Option<Bound>,
     /// How far the original differs from itself, as a share.
     pub noise: Option<f64>,
+    /// The ratio without the system calls of the libraries' guard.
+    unguarded: Option<Ratio>,
 }
 
 impl Row {
@@ -75,7 +77,13 @@ impl Row {
             ratio,
             target: None,
             noise: None,
+            unguarded: None,
         }
+    }
+
+    pub fn set_unguarded(&mut self, ratio: Ratio) {
+        let is_rate = self.unit == Unit::PerSecond;
+        self.unguarded = Some(if is_rate { ratio.inverse() } else { ratio });
     }
 
     pub fn target(mut self, bound: Bound) -> Self {
@@ -111,17 +119,22 @@ impl Row {
         self.noise.map(percent).unwrap_or_default()
     }
 
-    /// The target and whether it is met.
-    fn verdict(&self) -> Option<(String, bool)> {
+    fn unguarded_text(&self) -> String {
+        let middle = self.unguarded.as_ref().map(|ratio| digits(ratio.middle));
+        middle.unwrap_or_default()
+    }
+
+    /// The target and whether this ratio meets it.
+    fn verdict(&self, ratio: &Ratio) -> Option<(String, bool)> {
         let margin = 1.0 + self.noise.unwrap_or(0.0);
         Some(match self.target? {
             Bound::AtMost(bound) => (
                 format!("≤ {}", digits(bound)),
-                self.ratio.middle <= bound * margin,
+                ratio.middle <= bound * margin,
             ),
             Bound::AtLeast(bound) => (
                 format!("≥ {}", digits(bound)),
-                self.ratio.middle >= bound / margin,
+                ratio.middle >= bound / margin,
             ),
             Bound::OursAtMost(bound) => (
                 format!("ours ≤ {}", self.unit.show(bound)),
@@ -131,11 +144,11 @@ impl Row {
     }
 }
 
-/// A Markdown table, with a column for the noise if it was measured.
+/// A Markdown table, with columns for the noise and the guard if they were measured.
 pub fn table(rows: &[Row]) -> String {
     let has_noise = rows.iter().any(|row| row.noise.is_some());
     let (head, rule) = if has_noise {
-        (" noise |", "---|")
+        (" noise | without the guard |", "---|---|")
     } else {
         ("", "")
     };
@@ -145,7 +158,7 @@ pub fn table(rows: &[Row]) -> String {
         let [theirs, ours] = [row.theirs, row.ours].map(|number| row.unit.show(number));
         let _ = write!(text, "| {} | {theirs} | {ours} | {} |", row.what, row.ratio);
         if has_noise {
-            let _ = write!(text, " {} |", row.noise_text());
+            let _ = write!(text, " {} | {} |", row.noise_text(), row.unguarded_text());
         }
         text.push('\n');
     }
@@ -173,8 +186,14 @@ pub fn targets(rows: &[Row]) -> String {
     let mut text =
         String::from("| | ours / original | noise | target | met |\n|---|---|---|---|---|\n");
     for row in rows {
-        if let Some((target, is_met)) = row.verdict() {
-            let (met, noise) = (if is_met { "yes" } else { "**no**" }, row.noise_text());
+        if let Some((target, is_met)) = row.verdict(&row.ratio) {
+            let unguarded = row.unguarded.as_ref().and_then(|ratio| row.verdict(ratio));
+            let met = match (is_met, unguarded) {
+                (true, _) => "yes",
+                (false, Some((_, true))) => "only without the guard",
+                (false, _) => "**no**",
+            };
+            let noise = row.noise_text();
             let _ = writeln!(
                 text,
                 "| {} | {} | {noise} | {target} | {met} |",
