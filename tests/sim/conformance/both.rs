@@ -1,66 +1,142 @@
-//! Scenarios whose expectations hold in the simulation and with `--real`: the files in `both`, and random ones.
+//! Scenarios that run in the simulation and with `--real`: the files in `both`, and random ones.
+//!
+//! Their expectations hold on both back ends, and their programs print the same. A scenario without programs gets a
+//! [witness] on every node.
 
+mod witness;
+
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::fs;
-use std::path::Path;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::{PermissionsExt as _, symlink};
+use std::path::PathBuf;
 
+use quorate_scenario::log::{LogEvent, Record};
 use quorate_scenario::{DaemonState, Nodes, Scenario};
 use quorate_sim::search::{BaseScenario, Generator, StepKind};
-use quorate_testkit::command::{config, errors, unprivileged};
+use quorate_testkit::command::{as_nobody, config, errors, executable, finish, spawn};
+use quorate_testkit::compare::assert_same;
 use quorate_testkit::random::is_long;
-use quorate_testkit::{Requirements, Scratch, Suite};
+use quorate_testkit::{CProgram, Library, Requirements, Scratch, Suite, add_tests, source_root};
 
-const FILES: &str = concat!(
-    env!("CARGO_MANIFEST_DIR"),
-    "/../../tests/sim/conformance/both"
-);
+use super::votequorum::without_rings;
+use witness::missed_message_is_detected;
+
+/// The programs of the scenarios: name, source below `tests`, libraries.
+const PROGRAMS: [(&str, &str, &[&str]); 4] = [
+    (
+        "witness",
+        "sim/conformance/both/witness.c",
+        &["cpg", "quorum"],
+    ),
+    ("cpg-script", "cpg/script.c", &["cpg"]),
+    ("quorum-watch", "quorum/watch.c", &["quorum"]),
+    ("votequorum-watch", "votequorum/watch.c", &["votequorum"]),
+];
 
 pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::none().user_namespaces().programs(&[
-        "corosync",
-        "corosync-qdevice",
-        "corosync-qnetd",
-        "ip",
-    ]);
-    for name in ["network", "nodes", "older-file", "two-sites"] {
-        suite.test_with(&format!("file_{name}"), &needs, move || file_holds(name));
+    add_tests!(suite, [missed_message_is_detected]);
+    let needs = Requirements::none()
+        .user_namespaces()
+        .programs(&["corosync", "corosync-qdevice", "corosync-qnetd", "ip", "cc"])
+        .header("corosync/cpg.h")
+        .header("corosync/quorum.h")
+        .header("corosync/votequorum.h")
+        .ours();
+    for file in files().filter(|file| file.extension().is_some_and(|end| end == "toml")) {
+        let name = file.file_stem().unwrap_or_default().to_string_lossy();
+        suite.test_with(&format!("file_{name}"), &needs, {
+            let text = fs::read_to_string(&file).expect("text");
+            move || agrees(&directory(), &text)
+        });
     }
     for seed in 0..if is_long() { 50 } else { 2 } {
         suite.test_with(&format!("random_{seed}"), &needs, move || {
-            random_scenario_holds(seed)
+            let directory = directory();
+            agrees(&directory, &random_scenario(&directory, seed));
         });
     }
 }
 
-fn holds_on_both(file: &Path) {
-    for daemons in ["--compat=corosync-3.1", "--real"] {
-        let output = unprivileged(&[daemons.as_ref(), "--scenario".as_ref(), file.as_os_str()]);
-        let text = fs::read_to_string(file).expect("it has been written");
-        assert!(
-            output.status.success(),
-            "{daemons}:\n{text}\n{}",
-            errors(&output)
-        );
-    }
+fn files() -> impl Iterator<Item = PathBuf> {
+    let entries = fs::read_dir(source_root().join("tests/sim/conformance/both"));
+    let entries = entries.expect("it is there").flatten();
+    entries.map(|entry| entry.path())
 }
 
-fn file_holds(name: &str) {
-    // Nobody may be unable to read the checkout.
+/// The working directory of a scenario: a copy of `both`, the programs, and our libraries as `ours`.
+fn directory() -> Scratch {
     let scratch = Scratch::new("both");
-    for entry in fs::read_dir(FILES).expect("it is there").flatten() {
-        fs::copy(entry.path(), scratch.path().join(entry.file_name())).expect("it can be copied");
+    let path = scratch.path();
+    fs::set_permissions(path, Permissions::from_mode(0o777)).expect("it is ours");
+    for file in files() {
+        fs::copy(&file, path.join(file.file_name().unwrap_or_default())).expect("a copy");
     }
-    holds_on_both(&scratch.path().join(format!("{name}.toml")));
+    for (name, source, libraries) in PROGRAMS {
+        let program = CProgram::new(name).source(&format!("tests/{source}"));
+        let program = libraries.iter().fold(program, |it, name| it.link(name));
+        symlink(program.build(), path.join(name)).expect("a link");
+    }
+    let ours = Library::Ours.find().expect("it is required");
+    symlink(ours, path.join("ours")).expect("a link");
+    scratch
+}
+
+fn agrees(directory: &Scratch, scenario: &str) {
+    let has_programs = scenario.contains("[[program]]");
+    let scenario = match has_programs {
+        true => scenario.to_owned(),
+        false => witness::added_to(scenario),
+    };
+    fs::write(directory.path().join("test.toml"), &scenario).expect("it can be written");
+    let [simulated, real] = ["--compat=corosync-3.1", "--real"].map(|daemons| {
+        let mut command = as_nobody(executable());
+        command.args(["run", daemons, "--scenario=test.toml", "--log=log.jsonl"]);
+        let output = finish(spawn(command.current_dir(directory.path())));
+        let failure = |text: &str| format!("{daemons}: {text}\n{scenario}\n{}", errors(&output));
+        assert!(output.status.success(), "{}", failure("the run fails"));
+        let log = fs::read_to_string(directory.path().join("log.jsonl")).expect("a log");
+        let record = |line| serde_json::from_str(line).expect("a record");
+        let log = Vec::from_iter(log.lines().map(record));
+        if has_programs {
+            return printed(&log);
+        }
+        witness::summary(&log).unwrap_or_else(|error| {
+            let text = format!("{error}\n{}", String::from_utf8_lossy(&output.stdout));
+            panic!("{}", failure(&text))
+        })
+    });
+    assert!(real.lines().count() > 2, "{real}");
+    assert_same(&scenario, &real, &simulated);
+}
+
+/// The output of each program, without ring numbers. A program `NAME-ours` must have printed the same as `NAME`.
+fn printed(log: &[Record]) -> String {
+    let mut outputs = BTreeMap::<_, String>::new();
+    for record in log {
+        if let LogEvent::Output { program, text } = &record.event {
+            *outputs.entry((record.node, &program[..])).or_default() += &format!("{text}\n");
+        }
+    }
+    let mut all = String::new();
+    for (&(node, program), text) in &outputs {
+        if let Some(original) = program.strip_suffix("-ours") {
+            assert_same(program, &outputs[&(node, original)], text);
+        }
+        all += &format!("{program} on {node:?}:\n{}", without_rings(text));
+    }
+    all
 }
 
 /// Each step of a random history expects the state in which it leaves the simulation.
-fn random_scenario_holds(seed: u64) {
-    let scratch = Scratch::new("both");
-    let config = config(&scratch, 3 + seed as usize % 2);
+fn random_scenario(directory: &Scratch, seed: u64) -> String {
+    let config = config(directory, 3 + seed as usize % 2);
     let mut text = format!("[cluster]\nconfig = {config:?}\ncompat = ['corosync-3.1']\n");
     let read = |name: &str| fs::read(name).map_err(|error| error.to_string());
     let base = BaseScenario::parse("base", &text, &read).expect("it is valid");
-    let has_kind = |kind: &StepKind| !kind.is_simulated_only() && !kind.requires_programs();
+    let has_kind = |kind: &StepKind| {
+        !kind.is_simulated_only() && (!kind.requires_programs() || *kind == StepKind::PowerOff)
+    };
     let kinds = Vec::from_iter(StepKind::ALL.into_iter().filter(has_kind));
     let history = Generator::new(base, &kinds, 6).history(seed).to_toml();
     let history = Scenario::parse("history", &history, &read).expect("it is valid");
@@ -76,9 +152,7 @@ fn random_scenario_holds(seed: u64) {
         )
         .expect("a string grows");
     }
-    let file = scratch.path().join("random.toml");
-    fs::write(&file, text).expect("it can be written");
-    holds_on_both(&file);
+    text
 }
 
 fn expectations(cluster: &dyn Nodes) -> String {

@@ -1,7 +1,6 @@
 //! Programs with the original libcpg receive the same events in the same order in a real and a
 //! simulated cluster.
 
-mod history;
 mod stream;
 
 use std::fs;
@@ -12,7 +11,6 @@ use quorate_testkit::command::{config, printed, simulated};
 use quorate_testkit::compare::assert_same;
 use quorate_testkit::{CProgram, Cluster, Requirements, Scratch, Suite, add_tests};
 
-use history::{membership_changes_deliver_same_events, stopped_node_delivers_same_events};
 use stream::{
     different_order_is_detected, messages_during_partition_agree, messages_have_total_order,
 };
@@ -29,8 +27,6 @@ pub(crate) fn run_all(suite: &mut Suite) {
         [
             calls_return_same,
             cpgtool_prints_same_output,
-            membership_changes_deliver_same_events,
-            stopped_node_delivers_same_events,
             messages_have_total_order,
             messages_during_partition_agree
         ]

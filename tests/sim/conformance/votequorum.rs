@@ -8,9 +8,7 @@ use std::process::Output;
 
 use quorate_testkit::command::{config, printed, simulated, unprivileged};
 use quorate_testkit::compare::assert_same;
-use quorate_testkit::{
-    CProgram, Cluster, Library, Load, Requirements, Scratch, Suite, Watcher, add_tests,
-};
+use quorate_testkit::{CProgram, Cluster, Library, Load, Requirements, Scratch, Suite, add_tests};
 
 pub(crate) fn run_all(suite: &mut Suite) {
     let needs = Requirements::cluster()
@@ -20,14 +18,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
     add_tests!(suite, [different_output_is_detected]);
     suite.test_with("calls_on_one_node_return_same", &needs, || calls(1));
     suite.test_with("calls_on_three_nodes_return_same", &needs, || calls(3));
-    add_tests!(
-        suite,
-        &needs,
-        [
-            callbacks_receive_same_events,
-            dispatch_fails_for_more_than_512_nodes
-        ]
-    );
+    add_tests!(suite, &needs, [dispatch_fails_for_more_than_512_nodes]);
 }
 
 /// The output of a program in all four combinations.
@@ -150,70 +141,6 @@ fn program(service: &str, name: &str) -> PathBuf {
         .source(&format!("tests/{service}/{name}.c"))
         .link(service)
         .build()
-}
-
-/// The same changes cause the same callbacks in the same order.
-fn callbacks_receive_same_events() {
-    let watchers = [
-        (program("votequorum", "watch"), &["blocking"][..], "votes=4"),
-        (program("quorum", "watch"), &["0", "blocking"], "quorate=1"),
-        (program("quorum", "watch"), &["1", "blocking"], "quorate=1"),
-    ];
-    let real = real_history(&watchers);
-    for ((program, arguments, _), real) in watchers.iter().zip(real) {
-        let simulated = simulated_history(program, arguments);
-        let matrix = Matrix { real, simulated };
-        matrix.check(&format!("{} {arguments:?}", program.display()));
-        let text = &matrix.real[0];
-        assert!(
-            text.contains("quorate=0")
-                && text.ends_with("dispatch = CS_ERR_LIBRARY\nfinalize = CS_OK\n"),
-            "{text}"
-        );
-    }
-}
-
-/// The output of each program with each library. A program has printed `last` when it has all events before node 3
-/// leaves.
-fn real_history(programs: &[(PathBuf, &[&str], &str)]) -> Vec<[String; 2]> {
-    let cluster = Cluster::builder().nodes(3).start();
-    let start = |(program, arguments, _): &(PathBuf, &[&str], &str)| {
-        Library::BOTH.map(|library| {
-            let node = cluster.node(1);
-            let watcher = Watcher::start(node, program, arguments, library, Load::Path);
-            watcher.wait_printed("quorate=1");
-            watcher
-        })
-    };
-    let watchers: Vec<_> = programs.iter().map(start).collect();
-    cluster.crash_and_partition();
-    let mut command = cluster.node(2).command("corosync-quorumtool");
-    command.args(["-e", "4"]);
-    printed(&command.output().expect("it runs"));
-    for (watchers, (_, _, last)) in watchers.iter().zip(programs) {
-        watchers.iter().for_each(|one| one.wait_printed(last));
-    }
-    cluster.node(3).stop();
-    cluster.wait_members(&[1, 2], false);
-    cluster.node(1).kill();
-    let finish = |mut watcher: Watcher| {
-        watcher.wait_end();
-        watcher.finish()
-    };
-    watchers.into_iter().map(|pair| pair.map(finish)).collect()
-}
-
-fn simulated_history(program: &Path, arguments: &[&str]) -> [String; 2] {
-    let steps = [
-        "kill = 3",
-        "up = 3",
-        "partition = [[1], [2, 3]]",
-        "heal = true",
-        "set_expected = { node = 2, votes = 4 }",
-        "leave = 3",
-        "kill = 1",
-    ];
-    Library::BOTH.map(|library| watch_simulated(library, program, arguments, 3, &steps))
 }
 
 /// The output of `watch` on node 1 of a simulated cluster with these steps.

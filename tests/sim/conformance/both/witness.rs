@@ -1,0 +1,184 @@
+//! Judges the lines of `witness.c`: checks virtual synchrony, and sums up what each step has shown to each node.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
+
+use quorate_engine::{NodeId, RingId};
+use quorate_scenario::log::{LogEvent, Record};
+use quorate_sim::synchrony::{Checker, Error};
+
+/// The check that ends a step.
+const MARK: &str = "true";
+
+/// The scenario with a witness on every node, and a mark before the first step and after each.
+pub(super) fn added_to(scenario: &str) -> String {
+    let marked = format!("[[step]]\ncheck = '{MARK}'\n");
+    let steps = scenario.replace("[[step]]\n", &marked);
+    let steps = steps.replacen("[[step]]\n", &format!("{marked}[[step]]\n"), 1);
+    format!("settle = '1s'\n{steps}\n[[program]]\ncommand = ['./witness']\n")
+}
+
+/// A line for each step and node that has received a change.
+///
+/// Real nodes may reach their last ring by way of others, so the nodes that joined and left are those of all of a step's rings.
+pub(super) fn summary(log: &[Record]) -> Result<String, Error> {
+    let (mut checker, mut text, mut step) = (Checker::default(), String::new(), 0);
+    let mut groups = BTreeMap::<u32, Group>::new();
+    let mut changes = BTreeMap::<u32, Changes>::new();
+    let is_mark = |record: &Record| matches!(&record.event, LogEvent::Check { check, .. } if check.contains(MARK));
+    // Afterwards the witnesses are ended.
+    let end = log.iter().rposition(is_mark).expect("it has a mark");
+    for record in &log[..=end] {
+        if let (Some(NodeId(node)), LogEvent::Output { text, .. }) = (record.node, &record.event) {
+            let words = Vec::from_iter(text.split(' '));
+            changes.entry(node).or_default().add(&words);
+            let group = groups.entry(node).or_default();
+            group.report(&mut checker, node, &words)?;
+        } else if is_mark(record) {
+            for (node, changes) in std::mem::take(&mut changes) {
+                if let Some(changes) = changes.describe() {
+                    writeln!(text, "step {step}, node {node}: {changes}").expect("a string grows");
+                }
+            }
+            step += 1;
+        }
+    }
+    assert!(groups.values().all(|group| group.messages > 0), "{text}");
+    Ok(text)
+}
+
+fn nodes(list: &str) -> BTreeSet<u32> {
+    let ids = list.split_terminator(',');
+    ids.map(|id| id.parse().expect("a node id")).collect()
+}
+
+/// A witness's group. Its messages start and end with its membership, so the checker gets each of its views as a ring.
+#[derive(Default)]
+struct Group {
+    ring: Option<RingId>,
+    members: BTreeSet<u32>,
+    stayed: BTreeSet<u32>,
+    messages: usize,
+}
+
+impl Group {
+    /// The views of a ring are numbered by their size: processes join after a start, and leave as their corosync stops.
+    const VIEWS: u64 = 100;
+
+    fn report(&mut self, checker: &mut Checker, node: u32, words: &[&str]) -> Result<(), Error> {
+        let number = |word: &str| word.parse::<u64>().expect("a number");
+        let view = match *words {
+            ["connected"] => {
+                checker.stopped(node);
+                (self.ring, self.stayed) = (None, BTreeSet::new());
+                None
+            }
+            ["message", sender, message] => {
+                self.messages += 1;
+                return checker.message(node, number(sender) as u32, number(message));
+            }
+            ["group", members, _, left, cause] => {
+                self.members = nodes(members);
+                self.stayed = &self.stayed - &nodes(left);
+                let size = self.members.len() as u64;
+                match (cause, left) {
+                    // The ring follows.
+                    ("node", _) => None,
+                    (_, "") => Some(size),
+                    _ => Some(Self::VIEWS - 1 - size),
+                }
+            }
+            ["ring", representative, seq] => {
+                let (node, seq) = (NodeId(number(representative) as u32), number(seq));
+                self.ring = Some(RingId { node, seq });
+                Some(self.members.len() as u64)
+            }
+            _ => None,
+        };
+        let (Some(view), Some(ring)) = (view, self.ring) else {
+            return Ok(());
+        };
+        let seq = ring.seq * Self::VIEWS + view;
+        let stayed = std::mem::replace(&mut self.stayed, self.members.clone());
+        let [members, stayed] = [&self.members, &stayed].map(|set| Vec::from_iter(set.clone()));
+        checker.ring(node, RingId { seq, ..ring }, &members, &stayed)
+    }
+}
+
+/// What a witness has received during one step.
+#[derive(Default)]
+struct Changes {
+    /// Its last connection or disconnection.
+    connection: Option<bool>,
+    quorate: Option<bool>,
+    /// The last members, and all that joined and left, by event.
+    lists: BTreeMap<String, [BTreeSet<u32>; 3]>,
+}
+
+impl Changes {
+    fn add(&mut self, words: &[&str]) {
+        match *words {
+            [word @ ("connected" | "disconnected")] => self.connection = Some(word == "connected"),
+            ["quorate", value] => self.quorate = Some(value == "1"),
+            [event @ ("group" | "nodelist"), members, joined, left, ..] => {
+                let lists = self.lists.entry(event.to_owned()).or_default();
+                lists[0] = nodes(members);
+                lists[1].extend(nodes(joined));
+                lists[2].extend(nodes(left));
+            }
+            _ => {}
+        }
+    }
+
+    fn describe(&self) -> Option<String> {
+        if self.connection == Some(false) {
+            return Some("disconnected".to_owned());
+        }
+        let list = |(event, [members, joined, left]): (&String, &[BTreeSet<u32>; 3])| {
+            match self.connection {
+                // Whether it connects before or after its node has joined the others is a race.
+                Some(_) => format!("{event} {members:?} after connecting"),
+                None => format!("{event} {members:?}, joined {joined:?}, left {left:?}"),
+            }
+        };
+        let quorate = self.quorate.map(|quorate| format!("quorate {quorate}"));
+        let parts = Vec::from_iter(self.lists.iter().map(list).chain(quorate));
+        (!parts.is_empty()).then(|| parts.join("; "))
+    }
+}
+
+/// The judge itself: two nodes that stay together, and then the same with a message that one of them misses.
+pub(super) fn missed_message_is_detected() {
+    let judge = |second: &str| {
+        let lines = |node, lines: String| {
+            let record = move |text: &str| Record {
+                at: std::time::Duration::ZERO,
+                node: Some(NodeId(node)),
+                event: match text {
+                    MARK => LogEvent::Check {
+                        check: text.to_owned(),
+                        failure: None,
+                        output: None,
+                    },
+                    _ => LogEvent::Output {
+                        program: "witness".to_owned(),
+                        text: text.to_owned(),
+                    },
+                },
+            };
+            Vec::from_iter(lines.split(';').map(record))
+        };
+        let start = "connected;group 1, 1,  process;ring 1 8;group 1,2, 2,  process";
+        let end = "message 2 1;ring 1 12;true";
+        let log = [
+            lines(1, format!("{start};message 1 1;{end}")),
+            lines(
+                2,
+                format!("connected;group 1,2, 2,  process;ring 1 8;{second}{end}"),
+            ),
+        ];
+        summary(&log.concat())
+    };
+    assert!(judge("message 1 1;").is_ok());
+    assert!(matches!(judge(""), Err(Error::Atomicity { .. })));
+}
