@@ -159,8 +159,10 @@ static cs_error_t iterate(cpg_handle_t handle, cpg_iteration_type_t type, struct
 	cs_error_t result = cpg_iteration_initialize(handle, type, group, &list);
 
 	while (result == CS_OK && (result = cpg_iteration_next(list, &entry)) == CS_OK) {
+		int mine = entry.nodeid == local && entry.pid == (uint32_t)getpid();
+
 		printf("  %.*s %u %s\n", (int)entry.group.length, entry.group.value, entry.nodeid,
-		       entry.pid == (uint32_t)getpid() ? "*" : entry.pid == 0 ? "0" : "");
+		       mine ? "*" : entry.pid == 0 ? "0" : "");
 	}
 	printf("  ended %s\n", cs_error_name(cpg_iteration_finalize(list)));
 	return result;

@@ -1,6 +1,7 @@
 //! Carries out an [`Operation`] on real daemons.
 
 use std::io;
+use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use quorate_conf::ClusterConfig;
@@ -13,6 +14,9 @@ use crate::files;
 use crate::network::{Rules, SERVER};
 use crate::node::end;
 use crate::programs::find_program;
+
+/// knet multiplies the timeout of a new link by `KNET_LINK_PONG_TIMEOUT_BACKOFF`, 10, and lowers that factor by one each second.
+const KNET_BACKOFF: Duration = Duration::from_secs(10);
 
 /// Whether the effect of an operation may show only after a timeout.
 pub(super) fn has_timeouts(operation: &Operation) -> bool {
@@ -105,6 +109,15 @@ impl RealCluster {
                 self.network
                     .change(|rules| rules.links_down.insert((link.node, link.link.into())));
                 self.record(Some(link.node), LogEvent::LinkDown { link: link.link });
+                if self
+                    .answered
+                    .values()
+                    .any(|at| self.now < *at + KNET_BACKOFF)
+                {
+                    let text = "knet is up to ten times slower to leave a link that came up less than 10 s ago; \
+                        for a cluster that has run longer, delay this step";
+                    self.warn(link.node, text.to_owned());
+                }
             }
             Operation::LinkUp(link) => {
                 self.network

@@ -25,6 +25,7 @@ pub(super) fn summary(log: &[Record]) -> Result<String, Error> {
     let (mut checker, mut text, mut step) = (Checker::default(), String::new(), 0);
     let mut groups = BTreeMap::<u32, Group>::new();
     let mut changes = BTreeMap::<u32, Changes>::new();
+    let mut quorate = BTreeMap::new();
     let is_mark = |record: &Record| matches!(&record.event, LogEvent::Check { check, .. } if check.contains(MARK));
     // Afterwards the witnesses are ended.
     let end = log.iter().rposition(is_mark).expect("it has a mark");
@@ -36,7 +37,9 @@ pub(super) fn summary(log: &[Record]) -> Result<String, Error> {
             group.report(&mut checker, node, &words)?;
         } else if is_mark(record) {
             for (node, changes) in std::mem::take(&mut changes) {
-                if let Some(changes) = changes.describe() {
+                let was_quorate = quorate.get(&node).copied();
+                quorate.extend(changes.quorate.map(|now| (node, now)));
+                if let Some(changes) = changes.describe(was_quorate) {
                     writeln!(text, "step {step}, node {node}: {changes}").expect("a string grows");
                 }
             }
@@ -70,7 +73,10 @@ impl Group {
         let view = match *words {
             ["connected"] => {
                 checker.stopped(node);
-                (self.ring, self.stayed) = (None, BTreeSet::new());
+                *self = Self {
+                    messages: self.messages,
+                    ..Self::default()
+                };
                 None
             }
             ["message", sender, message] => {
@@ -95,6 +101,8 @@ impl Group {
             }
             _ => None,
         };
+        // The first ring comes with any process's join, so it may precede the first view.
+        let view = view.filter(|_| self.members.contains(&node));
         let (Some(view), Some(ring)) = (view, self.ring) else {
             return Ok(());
         };
@@ -123,26 +131,36 @@ impl Changes {
             [event @ ("group" | "nodelist"), members, joined, left, ..] => {
                 let lists = self.lists.entry(event.to_owned()).or_default();
                 lists[0] = nodes(members);
+                for node in nodes(left) {
+                    // A node that stops while it joins is reported by the services that have synchronized by then.
+                    if !lists[1].remove(&node) {
+                        lists[2].insert(node);
+                    }
+                }
                 lists[1].extend(nodes(joined));
-                lists[2].extend(nodes(left));
             }
             _ => {}
         }
     }
 
-    fn describe(&self) -> Option<String> {
+    fn describe(&self, was_quorate: Option<bool>) -> Option<String> {
         if self.connection == Some(false) {
             return Some("disconnected".to_owned());
         }
         let list = |(event, [members, joined, left]): (&String, &[BTreeSet<u32>; 3])| {
             match self.connection {
                 // Whether it connects before or after its node has joined the others is a race.
-                Some(_) => format!("{event} {members:?} after connecting"),
-                None => format!("{event} {members:?}, joined {joined:?}, left {left:?}"),
+                Some(_) => Some(format!("{event} {members:?} after connecting")),
+                None if joined.is_empty() && left.is_empty() => None,
+                None => Some(format!(
+                    "{event} {members:?}, joined {joined:?}, left {left:?}"
+                )),
             }
         };
-        let quorate = self.quorate.map(|quorate| format!("quorate {quorate}"));
-        let parts = Vec::from_iter(self.lists.iter().map(list).chain(quorate));
+        let mut parts = Vec::from_iter(self.lists.iter().filter_map(list));
+        let has_changed = |_: &bool| !parts.is_empty() || self.quorate != was_quorate;
+        let quorate = self.quorate.filter(has_changed);
+        parts.extend(quorate.map(|quorate| format!("quorate {quorate}")));
         (!parts.is_empty()).then(|| parts.join("; "))
     }
 }
