@@ -23,6 +23,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
             daemon_may_fork_into_background,
             main_program_returns_with_its_node,
             call_that_cannot_come_fails_step,
+            call_that_meets_pause_is_answered_after_it,
             seed_repeats_log_output_and_random_numbers,
             errors_name_line_and_cause,
             ctl_acts_on_served_programs
@@ -214,6 +215,20 @@ fn main_program_returns_with_its_node() {
     let directory = Directory::new(&[THREE, &steps(&["power_off = 1", "power_on = 1"])]);
     printed(&directory.run(&["--stop-at-end", "--", "./service"]));
     assert_eq!(directory.life(1), "start start");
+}
+
+fn call_that_meets_pause_is_answered_after_it() {
+    let pause = "on_call = { function = 'cpg_join', node = 3 }\npause = 3";
+    let delay = "[[fault]]\nnode = 3\nfunction = 'cpg_join'\ndelay = '2s'\n";
+    for (fault, pause) in [("", pause), (delay, "at = '1s'\npause = 3")] {
+        let steps = steps(&[pause, "after = '20s'\nresume = 3"]);
+        let directory = Directory::new(&[SERVICE, fault, &steps]);
+        let output = printed(&directory.run(&[]));
+        let mut of_third = output.lines().filter(|line| line.contains("node 3"));
+        let joined = of_third.find(|line| line.contains("members"));
+        let joined = joined.unwrap_or_else(|| panic!("{output}"));
+        assert!(joined.trim_start().starts_with('2'), "{output}");
+    }
 }
 
 fn call_that_cannot_come_fails_step() {

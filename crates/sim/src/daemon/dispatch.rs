@@ -113,7 +113,10 @@ impl SimDaemons {
                     server.event(*conn, message);
                 }
             }
-            OutputKind::Paused(paused) => services.pause(server, paused)?,
+            OutputKind::Paused(paused) => {
+                self.flow_control.pause(node, paused);
+                services.pause(server, paused)?;
+            }
             OutputKind::Started | OutputKind::Stopped => {}
         }
         Ok(())

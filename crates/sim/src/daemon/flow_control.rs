@@ -29,7 +29,9 @@ pub(super) struct FlowControl {
     pub(super) periods: u64,
     /// The connections whose requests wait.
     held: BTreeSet<ConnId>,
-    /// Requests that were received before flow control was on.
+    /// The connections of paused nodes.
+    paused: BTreeSet<ConnId>,
+    /// Requests that were received before flow control was on, or before a pause.
     queued: VecDeque<(ConnId, Vec<u8>)>,
 }
 
@@ -40,6 +42,7 @@ impl FlowControl {
 
     pub(super) fn disconnected(&mut self, conn: ConnId, node: NodeId) {
         self.held.remove(&conn);
+        self.paused.remove(&conn);
         if let Some(here) = self.connections.get_mut(&node) {
             here.remove(&conn);
             if here.is_empty() {
@@ -48,13 +51,27 @@ impl FlowControl {
         }
     }
 
-    /// Queues the request if flow control is on; false if it can be handled now.
+    /// Queues the request if flow control is on or its node is paused; false if it can be handled now.
     pub(super) fn queue(&mut self, conn: ConnId, bytes: &[u8]) -> bool {
-        let is_held = self.held.contains(&conn);
+        let is_held = self.waits(conn);
         if is_held {
             self.queued.push_back((conn, bytes.to_vec()));
         }
         is_held
+    }
+
+    fn waits(&self, conn: ConnId) -> bool {
+        self.held.contains(&conn) || self.paused.contains(&conn)
+    }
+
+    /// Makes the requests of a node wait that have been read already, or ends that.
+    pub(super) fn pause(&mut self, node: NodeId, is_paused: bool) {
+        for conn in self.connections.get(&node).into_iter().flatten() {
+            match is_paused {
+                true => self.paused.insert(*conn),
+                false => self.paused.remove(conn),
+            };
+        }
     }
 
     /// Whether a request on a connection that is not held has to be repeated later.
@@ -69,7 +86,7 @@ impl FlowControl {
         let found = queued.position(|(conn, _)| match of {
             Some(this) => this == *conn,
             // Requests of closed connections are handled as well.
-            None => !self.held.contains(conn),
+            None => !self.waits(*conn),
         });
         self.queued.remove(found?)
     }
