@@ -60,7 +60,7 @@ pub(crate) struct Arguments {
     /// Run --check after every step, while corosync runs on the program's node
     #[arg(long, requires = "check")]
     always: bool,
-    /// The number of parallel runs [default: the number of processors; 1 with --check]
+    /// The number of parallel runs [default: by the number of processors; 1 with --check]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024))]
     jobs: Option<u16>,
     /// The real time after which a run counts as hanging; a number is seconds [with --real: 600]
@@ -258,12 +258,15 @@ impl Arguments {
         })
     }
 
-    pub(super) fn jobs(&self) -> usize {
+    pub(super) fn jobs(&self, is_in_lockstep: bool) -> usize {
         // The command looks at files that parallel runs may share.
-        let processors = || match self.check {
+        let processors = std::thread::available_parallelism().map_or(1, usize::from);
+        let default = match self.check {
             Some(_) => 1,
-            None => std::thread::available_parallelism().map_or(1, |number| number.get()),
+            // Its driver and its programs take turns, and leave a fifth of a processor idle.
+            None if is_in_lockstep => processors + processors.div_ceil(2),
+            None => processors,
         };
-        self.jobs.map_or_else(processors, usize::from)
+        self.jobs.map_or(default, usize::from)
     }
 }

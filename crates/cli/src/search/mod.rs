@@ -114,7 +114,7 @@ impl Search<'_> {
             &self.trial,
             plan.seed,
             limit,
-            self.arguments.jobs(),
+            self.arguments.jobs(plan.generator.scenario().seeded),
         );
         let Explored {
             runs,

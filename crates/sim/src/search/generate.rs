@@ -58,6 +58,12 @@ impl Generator {
         }
     }
 
+    /// The scenario to which it adds steps.
+    #[must_use]
+    pub fn scenario(&self) -> &quorate_scenario::Scenario {
+        self.base.scenario()
+    }
+
     /// Times all steps by the clock, and also cuts a node from only some of the others.
     pub fn use_real_daemons(&mut self) {
         self.is_for_real_daemons = true;
