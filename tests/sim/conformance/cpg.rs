@@ -19,6 +19,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
     let needs = Requirements::cluster()
         .program("corosync-cpgtool")
         .program("setpriv")
+        .user_namespaces()
         .program("mkfifo")
         .header("corosync/cpg.h");
     add_tests!(

@@ -1,14 +1,11 @@
 //! Programs that send continuously during membership changes: members that pass from one view to
 //! the next together have received the same messages in the same order.
 
-use std::ffi::OsStr;
-use std::fs::{self, File};
-use std::path::{Path, PathBuf};
+use std::fs;
+use std::path::Path;
 
-use quorate_testkit::command::{printed, unprivileged};
+use quorate_testkit::command::{as_nobody, config, executable, finish, printed, spawn};
 use quorate_testkit::compare::fails;
-use quorate_testkit::wait::LIMIT;
-use quorate_testkit::{Cluster, wait_until};
 
 use super::{program, shared_scratch};
 
@@ -79,16 +76,16 @@ fn words(program: &Path, arguments: &str) -> Vec<String> {
         .collect()
 }
 
-/// The logs of three programs in a simulated cluster with these steps.
-fn simulated(pace: &str, steps: &str, arguments: &str) -> [String; 3] {
+/// The logs of three programs in a run with this option and these steps.
+fn logs(option: &str, steps: &str, arguments: &str) -> [String; 3] {
     let program = program("stream");
     let scratch = shared_scratch();
     let scenario = scratch.path().join("scenario.toml");
-    let text = format!("[cluster]\nnodes = 3\n{steps}");
+    let text = format!("[cluster]\nconfig = {:?}\n{steps}", config(&scratch, 3));
     fs::write(&scenario, text).expect("it can be written");
     let log = |node: u32| scratch.path().join(format!("{node}.log"));
     let scenario = scenario.display().to_string();
-    let start = ["--quiet", "--pace", pace, "--scenario", &scenario];
+    let start = ["run", "--quiet", option, "--scenario", &scenario];
     let mut all = start.map(str::to_owned).to_vec();
     let others = [log(2), log(3)].map(|log| log.display().to_string());
     for node in [2, 3, 1] {
@@ -107,16 +104,18 @@ fn simulated(pace: &str, steps: &str, arguments: &str) -> [String; 3] {
         all.extend(["--", "sh", "-c", script, &log, &others.join(" ")].map(str::to_owned));
         all.extend(words(&program, arguments));
     }
-    let all: Vec<_> = all.iter().map(OsStr::new).collect();
-    printed(&unprivileged(&all));
+    let mut command = as_nobody(executable());
+    printed(&finish(spawn(
+        command.args(all).current_dir(scratch.path()),
+    )));
     [1, 2, 3].map(|node| fs::read_to_string(log(node)).expect("text"))
 }
 
 /// Messages of several sizes without membership changes.
 pub(super) fn messages_have_total_order() {
-    for pace in ["idle", "real"] {
+    for pace in ["--pace=idle", "--pace=real"] {
         for arguments in ["3 1 2000 100 50", "3 1 500 20000 200", "3 1 20 900000 5"] {
-            let logs = simulated(pace, "", arguments);
+            let logs = logs(pace, "", arguments);
             assert!(assert_agreement(&logs) >= 3, "{logs:#?}");
         }
     }
@@ -130,14 +129,15 @@ pub(super) fn messages_during_partition_agree() {
     let steps = format!(
         "[[step]]\n{ON_CALL}\npartition = [[1], [2, 3]]\n[[step]]\n{ON_CALL}\nheal = true\n"
     );
-    check_in_flight(&simulated("idle", &steps, IN_FLIGHT), "2,3");
-    let real = Real::start(IN_FLIGHT);
-    real.cluster.partition(&[&[1], &[2, 3]]);
-    for node in [1, 2, 3] {
-        real.wait(node, "view 1,2,3 ");
-    }
-    real.cluster.heal();
-    check_in_flight(&real.finish(), "2,3");
+    check_in_flight(&logs("--pace=idle", &steps, IN_FLIGHT), "2,3");
+    // Real daemons show no calls.
+    let step = |operation: &str, printed: &str| {
+        let check = format!("[ $(grep -l '{printed}' ?.log | wc -l) = 3 ]");
+        format!("[[step]]\nafter = '0s'\n{operation}\ncheck = {check:?}\nwithin = '60s'\n")
+    };
+    let steps = step("", "all here") + &step("partition = [[1], [2, 3]]", "view 1,2,3 ");
+    let steps = steps + "[[step]]\nafter = '0s'\nheal = true\n";
+    check_in_flight(&logs("--real", &steps, IN_FLIGHT), "2,3");
 }
 
 /// Members that stayed together received the same messages, also in the old view.
@@ -150,53 +150,4 @@ fn check_in_flight(logs: &[String; 3], together: &str) {
         "{logs:#?}"
     );
     assert!(assert_agreement(logs) > common, "{logs:#?}");
-}
-
-/// Three programs in a real cluster.
-struct Real {
-    cluster: Cluster,
-    programs: Vec<(PathBuf, quorate_testkit::Process)>,
-}
-
-impl Real {
-    /// Returns when all programs send.
-    fn start(arguments: &str) -> Self {
-        let program = program("stream");
-        let cluster = Cluster::builder().nodes(3).start();
-        let start = |node: &quorate_testkit::Node| {
-            let log = node.directory().join("stream.log");
-            let mut command = node
-                .command(&program)
-                .with_args(&words(&program, arguments)[1..]);
-            command.stdout(File::create(&log).expect("it can be made"));
-            (log, command.spawn().expect("it starts"))
-        };
-        let programs = cluster.nodes().iter().map(start).collect();
-        let real = Self { cluster, programs };
-        for node in [1, 2, 3] {
-            // The last program to join has received nothing before.
-            real.wait(node, "all here");
-        }
-        real
-    }
-
-    fn wait(&self, node: usize, part: &str) {
-        wait_until(&format!("node {node}: {part}"), || {
-            let text = fs::read_to_string(&self.programs[node - 1].0).expect("text");
-            if text.contains(part) {
-                Ok(())
-            } else {
-                Err(text)
-            }
-        });
-    }
-
-    fn finish(self) -> [String; 3] {
-        let logs = self.programs.into_iter().map(|(log, mut process)| {
-            process.wait_for(LIMIT).expect("it ends");
-            fs::read_to_string(log).expect("text")
-        });
-        let logs: Vec<_> = logs.collect();
-        logs.try_into().expect("three programs")
-    }
 }
