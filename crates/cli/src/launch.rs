@@ -184,12 +184,20 @@ pub(crate) fn supervise(
     let (mut code, mut remaining) = (None, Remaining::default());
     loop {
         loop {
-            let decides = |pid| pid == program || (follow && code == Some(0));
+            let decides = |pid| {
+                code.is_none_or(|code| code == 0) && (pid == program || (follow && code == Some(0)))
+            };
             match waitpid(None, Some(WaitPidFlag::WNOHANG)) {
                 Ok(WaitStatus::Exited(pid, status)) if decides(pid) => {
                     code = Some(status as u8);
                 }
                 Ok(WaitStatus::Signaled(pid, signal, _)) if decides(pid) => {
+                    code = Some(128 + signal as u8);
+                }
+                // A daemon that has forked into the background, while the program that started it still runs.
+                Ok(WaitStatus::Signaled(_, signal, _))
+                    if follow && code.is_none() && signals::is_crash(signal) =>
+                {
                     code = Some(128 + signal as u8);
                 }
                 Ok(WaitStatus::StillAlive) => break,

@@ -72,3 +72,9 @@ pub(crate) fn unblocked<T>(code: impl FnOnce() -> T) -> Result<T, String> {
     signals.thread_block().map_err(failed)?;
     Ok(result)
 }
+
+/// Whether a signal comes from a fault of the process that it ends.
+pub(crate) fn is_crash(signal: Signal) -> bool {
+    use Signal::{SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGSYS, SIGTRAP};
+    [SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGSYS, SIGTRAP].contains(&signal)
+}

@@ -49,6 +49,11 @@ impl Driver<'_> {
         self.pause = time;
     }
 
+    /// Makes time stop again once programs have settled, although they have done nothing since it last did.
+    pub fn stop_when_settled(&mut self) {
+        self.reported_settled = false;
+    }
+
     /// Whether time has reached the [pause](Self::pause_at), all programs are blocked, and nothing is pending: what the caller
     /// does now happens at the same point in every run. With [`Pace::Real`] only the time counts.
     pub fn is_paused(&mut self, programs: &[u32]) -> bool {

@@ -175,7 +175,10 @@ fn check_is_repeated_after_power_cut() {
     let step = "[[step]]\nat = '20s'\nnode = 2\ncheck = 'echo began >> result; sleep 2; echo ended >> result'\n";
     let test = Test::new(script, &format!("private = []\n{step}"));
     printed(&test.run());
-    assert_eq!(test.read("result"), "began\nbegan\nended\n");
+    // The agent's reboot is two requests. A check that starts between them is ended by the second.
+    let result = test.read("result");
+    let once_more = result.strip_suffix("began\nbegan\nended\n");
+    assert!(matches!(once_more, Some("" | "began\n")), "{result}");
 }
 
 fn run_directories_stay_visible_below_private_paths() {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use quorate_testkit::command::printed;
 use quorate_testkit::{Suite, add_tests};
 
-use super::service::{Directory, SERVICE, THREE, assert_fails, requirements, steps};
+use super::service::{Directory, SERVICE, THREE, assert_fails, requirements, script, steps};
 
 pub(crate) fn run_all(suite: &mut Suite) {
     add_tests!(
@@ -20,6 +20,8 @@ pub(crate) fn run_all(suite: &mut Suite) {
             restart_follows_kill_but_not_term_or_power_off,
             exit_without_corosync_fails_unless_restarted,
             failure_is_not_excused_by_restart,
+            failure_is_not_hidden_by_step_or_starter,
+            error_after_sigterm_is_not_restarted,
             daemon_may_fork_into_background,
             main_program_returns_with_its_node,
             call_that_cannot_come_fails_step,
@@ -215,6 +217,41 @@ fn main_program_returns_with_its_node() {
     let directory = Directory::new(&[THREE, &steps(&["power_off = 1", "power_on = 1"])]);
     printed(&directory.run(&["--stop-at-end", "--", "./service"]));
     assert_eq!(directory.life(1), "start start");
+}
+
+fn failure_is_not_hidden_by_step_or_starter() {
+    let helper = "(trap 'sleep 3; exit' TERM; while :; do sleep 1; done) & sleep 2;";
+    let power_off = steps(&["at = '3s'\npower_off = 1"]);
+    let signal = |name| steps(&[&format!("signal = {{ node = 1, signal = '{name}' }}")]);
+    let later = steps(&["at = '60s'\nheal = true"]);
+    for (program, rest, status) in [
+        (&*format!("{helper} kill -SEGV $$"), power_off.clone(), 139),
+        (&*format!("{helper} exit 3"), power_off, 3),
+        ("trap '' TERM; sleep 30; exit 3", signal("TERM") + &later, 3),
+        (
+            "( (sleep 1; exec sh -c 'kill -SEGV $$') & ); sleep 2; sleep 1000 &",
+            later.clone(),
+            139,
+        ),
+        (
+            "test -e once && kill -SEGV $$; touch once; exec sleep 1000",
+            "restart_after = '10s'\n".to_owned() + &signal("KILL"),
+            139,
+        ),
+    ] {
+        let output = Directory::new(&[&script(program), &rest]).run(&[]);
+        assert_fails(&output, status, &format!("ended with {status}"));
+    }
+}
+
+fn error_after_sigterm_is_not_restarted() {
+    let program = script("echo start; trap 'exit 1' TERM; while :; do sleep 1; done");
+    let history = [
+        "signal = { node = 1, signal = 'TERM' }",
+        "after = '9s'\nheal = true",
+    ];
+    let directory = Directory::new(&[&program, "restart_after = '1s'\n", &steps(&history)]);
+    assert_eq!(printed(&directory.run(&[])).lines().count(), 1);
 }
 
 fn call_that_meets_pause_is_answered_after_it() {

@@ -3,7 +3,7 @@
 use quorate_testkit::command::printed;
 use quorate_testkit::{Suite, add_tests};
 
-use super::service::{Directory, SERVICE, THREE, assert_fails, requirements, steps};
+use super::service::{Directory, SERVICE, THREE, assert_fails, requirements, script, steps};
 
 pub(crate) fn run_all(suite: &mut Suite) {
     add_tests!(
@@ -16,6 +16,8 @@ pub(crate) fn run_all(suite: &mut Suite) {
             invariant_applies_to_main_program_and_to_none,
             eventually_follows_repair_of_everything,
             eventually_fails_after_within,
+            eventually_is_tried_and_ends_run_when_programs_have_settled,
+            eventually_gets_programs_that_end_late_or_never_had_power,
             arguments_are_validated
         ]
     );
@@ -126,6 +128,28 @@ fn eventually_fails_after_within() {
         123,
         "it ended with 2, 30s after the cluster was whole again\nls: ",
     );
+}
+
+fn eventually_is_tried_and_ends_run_when_programs_have_settled() {
+    let program = script("touch up; sleep 30; rm up; sleep 1000; exit 3");
+    for history in [&[][..], &["kill = 2"]] {
+        let directory = Directory::new(&[&program, &steps(history)]);
+        printed(&directory.run(&["--eventually", "test -e up"]));
+    }
+}
+
+fn eventually_gets_programs_that_end_late_or_never_had_power() {
+    let slow = "trap 'rm up; for i in $(seq 12); do sleep 1; done; exit' TERM; touch up; while :; do sleep 1; done";
+    for (program, history) in [
+        (slow, steps(&["signal = { node = 1, signal = 'TERM' }"])),
+        (
+            "touch up; exec sleep 1000",
+            steps(&["up = 1"]) + "[[setup]]\npower_off = 1\n",
+        ),
+    ] {
+        let directory = Directory::new(&[&script(program), &history]);
+        printed(&directory.run(&["--eventually", "test -e up"]));
+    }
 }
 
 fn arguments_are_validated() {

@@ -24,6 +24,13 @@ pub(super) fn steps(lines: &[&str]) -> String {
         .collect()
 }
 
+/// Three nodes, and a shell script on the first that need not connect. Further keys of its table may follow.
+pub(super) fn script(text: &str) -> String {
+    format!(
+        "{THREE}[expect]\nallow = ['no-connection']\n[[program]]\nnodes = 1\ncommand = {text:?}\n"
+    )
+}
+
 /// A directory with `./service` and the scenario `s.toml`.
 pub(super) struct Directory(Scratch);
 

@@ -30,7 +30,7 @@ use quorate_scenario::{
     Target,
 };
 
-use crate::launch;
+use crate::{launch, signals};
 use program::Life;
 
 /// What makes a program run.
@@ -270,8 +270,10 @@ impl<'a> Programs<'a> {
         match (wake, program.process()) {
             (Wake::Start, None) if self.ending.is_empty() => self.spawn(driver, at)?,
             (Wake::Terminate, Some(launch)) => {
-                program.life.told = Some(Signal::SIGTERM);
                 let processes = processes::to_terminate(launch, &program.life.connected);
+                if !processes.iter().all(|id| processes::ignores_sigterm(*id)) {
+                    program.life.told = Some(Signal::SIGTERM);
+                }
                 processes
                     .into_iter()
                     .for_each(|process| send(process, Signal::SIGTERM));
@@ -314,14 +316,22 @@ impl<'a> Programs<'a> {
         let Some(child) = &mut program.child else {
             return Ok(());
         };
-        program.life.told = Some(Signal::SIGKILL);
         if child.try_wait()?.is_none() {
             send_to_descendants(child.id(), Signal::SIGKILL);
             // It kills what was started meanwhile.
             send(child.id(), launch::KILL);
-            child.wait()?;
         }
-        self.ended(driver, at, 128 + Signal::SIGKILL as i32);
+        // The program may have failed before, and left processes that were still ending. An exit status shows that only
+        // if the program cannot have run since the step.
+        let code = code(child.wait()?);
+        let is_exact = self.scenario.seeded && !driver.is_real();
+        let has_crashed = Signal::try_from(code - 128).is_ok_and(signals::is_crash);
+        if has_crashed || (is_exact && (1..=125).contains(&code)) {
+            self.ended(driver, at, code);
+        } else {
+            program.life.told = Some(Signal::SIGKILL);
+            self.ended(driver, at, 128 + Signal::SIGKILL as i32);
+        }
         Ok(())
     }
 
@@ -339,8 +349,9 @@ impl<'a> Programs<'a> {
             || ended
                 .signal()
                 .is_some_and(|signal| self.ending.contains(&signal));
-        let is_stopped =
-            is_clean || !self.ending.is_empty() || ended.signal() == Some(Signal::SIGTERM);
+        let is_terminated = ended.signal() == Some(Signal::SIGTERM)
+            || (program.life.told == Some(Signal::SIGTERM) && program.was_ended_by_step());
+        let is_stopped = is_clean || !self.ending.is_empty() || is_terminated;
         let restart = program.spec.restart_after.filter(|_| !is_stopped);
         program.restart_at = restart.map(|after| ended.at + after);
         // A service may leave it to systemd to bring it back with corosync, but must not crash.
@@ -417,8 +428,9 @@ impl<'a> Programs<'a> {
                     program: name,
                 }));
             }
-            let is_down = program.was_ended_by_step() && program.restart_at.is_none();
-            is_down.then_some(Operation::StartProgram(Target {
+            let has_no_power = self.is_powered_off(node) && program.child.is_none();
+            let is_down = program.was_ended_by_step() || has_no_power;
+            (is_down && program.restart_at.is_none()).then_some(Operation::StartProgram(Target {
                 node,
                 program: name,
             }))

@@ -39,6 +39,14 @@ pub(super) fn to_terminate(launch: u32, connected: &BTreeSet<u32>) -> Vec<u32> {
     found
 }
 
+/// Whether SIGTERM cannot be the reason for a later end of this process.
+pub(super) fn ignores_sigterm(process: u32) -> bool {
+    let status = std::fs::read_to_string(format!("/proc/{process}/status")).unwrap_or_default();
+    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
+    let mask = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
+    mask.is_some_and(|mask| mask >> (Signal::SIGTERM as u32 - 1) & 1 == 1)
+}
+
 /// The first of the ancestors below `launch` that run the same executable: a program may connect to corosync in
 /// a child process.
 fn first_of_program(process: u32, launch: u32) -> u32 {

@@ -136,6 +136,11 @@ impl Program {
         ended.signal().is_none_or(|signal| signal == told) || told == Signal::SIGKILL
     }
 
+    /// Whether the last effect of a step is still to come.
+    pub(crate) fn awaits_restart_after_step(&self) -> bool {
+        self.restart_at.is_some() && self.was_ended_by_step()
+    }
+
     /// `node 2: daemon`
     pub(crate) fn title(&self) -> String {
         format!("node {}: {}", self.spec.node, self.spec.name)

@@ -213,7 +213,12 @@ impl<'a> Runner<'a> {
             timeout = soon(timeout);
             if driver.is_paused(&running) && !self.programs.wake_next(driver)? {
                 self.properties.act(&mut self.programs.machines, driver)?;
+                driver.stop_when_settled();
                 let is_awaited = self.properties.process().is_some() && driver.pace() == Pace::Idle;
+                let is_retried = self.properties.is_unmet() && !self.properties.is_busy();
+                if self.phase == Phase::Settled && is_retried {
+                    self.revive()?;
+                }
                 timeout = Some(if is_awaited {
                     COMMAND_TIME
                 } else {
@@ -282,6 +287,9 @@ impl<'a> Runner<'a> {
                 return Ok(timeout);
             }
             Phase::Settled if self.properties.is_unmet() => return Ok(timeout),
+            Phase::Steps if self.programs.iter().any(Program::awaits_restart_after_step) => {
+                return Ok(timeout);
+            }
             _ if !self.is_idle() => return Ok(soon(timeout)),
             Phase::Steps if self.properties.is_unmet() => {
                 let cluster = self.server.driver.nodes();
@@ -290,8 +298,7 @@ impl<'a> Runner<'a> {
                 self.phase = Phase::Repaired;
             }
             Phase::Repaired => {
-                // A program that was stopped, or waited for corosync, has only now followed a step's SIGTERM.
-                self.repair(self.programs.revivals().collect())?;
+                self.revive()?;
                 self.properties.attempt(now);
                 self.phase = Phase::Settled;
             }
@@ -305,7 +312,13 @@ impl<'a> Runner<'a> {
                 self.terminate_next();
             }
         }
+        self.server.driver.stop_when_settled();
         Ok(Some(Duration::ZERO))
+    }
+
+    /// A program that was stopped, waited for corosync or is slow may have followed a step's SIGTERM only now.
+    fn revive(&mut self) -> Result<(), Failure> {
+        self.repair(self.programs.revivals().collect())
     }
 
     fn repair(&mut self, repairs: Vec<Operation>) -> Result<(), Failure> {
