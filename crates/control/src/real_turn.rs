@@ -7,7 +7,7 @@ use std::time::Duration;
 use quorate_engine::NodeId;
 use quorate_proto::CsError;
 use quorate_scenario::message::Refusal;
-use quorate_scenario::{DaemonState, Nodes, Operation, RealNodes, Scenario};
+use quorate_scenario::{DaemonState, KNET_BACKOFF, Nodes, Operation, RealNodes, Scenario};
 use quorate_sim::scenario::Due;
 
 use crate::driver::{Driver, DriverError};
@@ -68,6 +68,18 @@ impl Driver<'_> {
                 return Err(std::io::Error::other(text).into());
             }
         }
+        // The simulation is a cluster that has run for a while.
+        let is_link_down = |operation: &Operation| matches!(operation, Operation::LinkDown(_));
+        if scenario.operations().any(is_link_down) {
+            let end = self.cluster().now() + KNET_BACKOFF;
+            while self.cluster().now() < end {
+                std::thread::sleep(REAL_POLL);
+                self.poll_real()?;
+            }
+        }
+        self.player.count_from(self.cluster().now());
+        // Programs start now.
+        self.settling.changed(self.cluster().now());
         Ok(())
     }
 
@@ -144,7 +156,8 @@ impl Driver<'_> {
     pub(crate) fn has_settled_real(&self) -> bool {
         let has_programs = self.programs.processes().next().is_some();
         let has_settled = |real: &dyn RealNodes| {
-            !has_programs || real.now() >= real.changed_at() + self.settling.time()
+            let changed_at = real.changed_at().max(self.settling.changed_at());
+            !has_programs || real.now() >= changed_at + self.settling.time()
         };
         self.real
             .as_ref()

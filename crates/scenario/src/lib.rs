@@ -53,7 +53,7 @@ pub use event_expectation::{EventExpectation, ExpectedEvent};
 pub use expectation::Expectation;
 pub use incident::{Cut, Heuristics, OwnConfig, PacketLoss};
 pub use node_names::NodeNames;
-pub use nodes::{Nodes, RealNodes};
+pub use nodes::{KNET_BACKOFF, Nodes, RealNodes};
 pub use operation::*;
 pub use program::*;
 pub use quorate_engine::NodeId;

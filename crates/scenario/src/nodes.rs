@@ -88,6 +88,10 @@ pub trait RealNodes: Nodes + std::fmt::Debug {
     fn connections(&self) -> Vec<Connection>;
 }
 
+/// The time for which knet is slow to leave a link that has come up: it multiplies the link's timeout by
+/// `KNET_LINK_PONG_TIMEOUT_BACKOFF`, 10, and lowers that factor by one each second.
+pub const KNET_BACKOFF: Duration = Duration::from_secs(10);
+
 impl Operation {
     /// Whether only the simulation can do it.
     #[must_use]

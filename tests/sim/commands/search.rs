@@ -167,6 +167,13 @@ fn program_failing_without_steps_is_reported() {
     let why = "the program fails without any steps: the program ends with 0: it ended with 3";
     assert!(shown.contains(why), "{shown}");
     assert!(shown.starts_with("said\n"), "{shown}");
+    // Without `[[program]]`, the calendar and random numbers stay the machine's.
+    let found = String::from_utf8_lossy(&output.stdout);
+    assert!(found.contains("[cluster]"), "{found}");
+    assert!(
+        !found.contains("date =") && !found.contains("random ="),
+        "{found}"
+    );
 }
 
 /// Files are relative to the scenario.

@@ -1,22 +1,20 @@
 //! Carries out an [`Operation`] on real daemons.
 
 use std::io;
-use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use quorate_conf::ClusterConfig;
 use quorate_proto::CsError;
 use quorate_scenario::log::LogEvent;
-use quorate_scenario::{DaemonState, NodeId, Nodes as _, Operation, ProgramAction, Target};
+use quorate_scenario::{
+    DaemonState, KNET_BACKOFF, NodeId, Nodes as _, Operation, ProgramAction, Target,
+};
 
 use super::RealCluster;
 use crate::files;
 use crate::network::{Rules, SERVER};
 use crate::node::end;
 use crate::programs::find_program;
-
-/// knet multiplies the timeout of a new link by `KNET_LINK_PONG_TIMEOUT_BACKOFF`, 10, and lowers that factor by one each second.
-const KNET_BACKOFF: Duration = Duration::from_secs(10);
 
 /// Whether the effect of an operation may show only after a timeout.
 pub(super) fn has_timeouts(operation: &Operation) -> bool {

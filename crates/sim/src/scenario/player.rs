@@ -50,6 +50,8 @@ pub struct Player<'a> {
     previous: Duration,
     /// No step is due earlier.
     begin: Duration,
+    /// What `at` counts from.
+    origin: Duration,
     counter: Counter,
     triggers: Counts,
     /// The last step, if its expectations are examined once the cluster is idle.
@@ -78,6 +80,7 @@ impl<'a> Player<'a> {
             next: 0,
             previous: Duration::ZERO,
             begin: Duration::ZERO,
+            origin: Duration::ZERO,
             counter: Counter::default(),
             triggers: Counts::default(),
             unverified: None,
@@ -96,6 +99,11 @@ impl<'a> Player<'a> {
     pub fn begin(&mut self, now: Duration) {
         self.begin = now;
         self.counter = Counter::default();
+    }
+
+    /// Counts the times of steps from now. Real daemons take seconds to start, in which all early steps would fall due at once.
+    pub fn count_from(&mut self, now: Duration) {
+        (self.origin, self.previous) = (now, now);
     }
 
     /// The checks until now.
@@ -136,7 +144,7 @@ impl<'a> Player<'a> {
         }
         match self.scenario.steps.get(self.next).map(|step| &step.when) {
             None => Due::Finished,
-            Some(When::At(at)) => Due::At(self.begin.max(*at)),
+            Some(When::At(at)) => Due::At(self.begin.max(self.origin + *at)),
             Some(When::After(wait)) => Due::At(self.begin.max(self.previous + *wait)),
             Some(When::Idle) => Due::Idle,
             Some(When::Call(trigger)) => {

@@ -28,8 +28,8 @@ pub struct HistoryCheck {
 }
 
 impl BaseScenario {
-    /// Reads a scenario as [`Scenario::parse`] does. The date is fixed, random numbers come from the seed, and the
-    /// expected exit code defaults to 0.
+    /// Reads a scenario as [`Scenario::parse`] does. The expected exit code defaults to 0. With a seeded schedule the date
+    /// is fixed, and random numbers come from the seed.
     ///
     /// # Errors
     ///
@@ -42,8 +42,11 @@ impl BaseScenario {
         let scenario = Scenario::parse(file, text, read)?;
         // A valid scenario is a table.
         let mut table: toml::Table = toml::from_str(text).unwrap_or_default();
-        table.entry("date").or_insert(DATE.into());
-        table.entry("random").or_insert("seeded".into());
+        // Other programs may rely on the present date, and on names that differ from run to run.
+        if scenario.seeded {
+            table.entry("date").or_insert(DATE.into());
+            table.entry("random").or_insert("seeded".into());
+        }
         let mut base = BaseScenario {
             table,
             scenario,
