@@ -9,7 +9,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use quorate_conf::{ClusterConfig, Keys};
 use quorate_scenario::NodeId;
@@ -46,7 +46,8 @@ const SETTINGS: [(&str, &str); 8] = [
     ("resources.watchdog_device", "off"),
 ];
 
-/// The address of a server that the file only names.
+/// The address of a server that the file only names, by the family of the nodes'.
+const SERVER_ADDRESS_V6: IpAddr = IpAddr::V6(Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, 0xfe));
 const SERVER_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(198, 51, 100, 254));
 
 #[derive(Default)]
@@ -113,7 +114,7 @@ pub(crate) fn config(keys: &Keys) -> String {
             .and_then(|rest| rest.split_once('.'))
         {
             file.insert(&format!("uidgid.{kind}"), id.to_owned());
-        } else if !LEFT_OUT.iter().any(|start| key.starts_with(start))
+        } else if (key == "logging.debug" || !LEFT_OUT.iter().any(|start| key.starts_with(start)))
             && own.iter().all(|(own, _)| own != key)
         {
             file.insert(key, value.to_string());
@@ -153,6 +154,35 @@ pub(crate) fn hosts(config: &ClusterConfig) -> String {
     text
 }
 
+/// The key of a node: the cluster's, and another one for each other `keyfile`.
+pub(crate) fn key(cluster: &[u8], keys: &Keys) -> Vec<u8> {
+    let mut key = cluster.to_vec();
+    let name = keys.str("totem.keyfile").filter(|name| *name != KEY);
+    for (byte, of_name) in key.iter_mut().zip(name.unwrap_or_default().bytes().rev()) {
+        *byte ^= of_name;
+    }
+    key
+}
+
+fn addresses(config: &ClusterConfig) -> impl Iterator<Item = IpAddr> {
+    let links = config.nodes().iter().flat_map(|node| node.links());
+    links.map(|(_, address)| address)
+}
+
+/// The length of the IPv4 networks' prefix, which the file does not say. No machine's address may be a broadcast address.
+pub(crate) fn prefix(config: &ClusterConfig) -> u8 {
+    let all = addresses(config).chain(server(config).map(|server| server.address));
+    let last_ones = all.map(|address| match address {
+        IpAddr::V4(address) => address.to_bits().trailing_ones(),
+        IpAddr::V6(_) => 0,
+    });
+    match last_ones.max().unwrap_or(0) {
+        0..8 => 24,
+        8..16 => 16,
+        _ => 8,
+    }
+}
+
 /// The server of a quorum device of model net.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Server<'a> {
@@ -160,6 +190,12 @@ pub(crate) struct Server<'a> {
     pub(crate) address: IpAddr,
     /// The node that has this address, if it is not a machine of its own.
     pub(crate) node: Option<NodeId>,
+}
+
+/// Where the server listens: its address, and its port unless that is the default.
+pub(crate) fn server_socket(config: &ClusterConfig) -> Option<(IpAddr, Option<String>)> {
+    let port = config.keys().get("quorum.device.net.port");
+    Some((server(config)?.address, port.map(ToString::to_string)))
 }
 
 pub(crate) fn server(config: &ClusterConfig) -> Option<Server<'_>> {
@@ -180,7 +216,10 @@ pub(crate) fn server(config: &ClusterConfig) -> Option<Server<'_>> {
     });
     let address = named
         .or_else(|| config.machine().listed_address(name))
-        .unwrap_or(SERVER_ADDRESS);
+        .unwrap_or(match addresses(config).all(|address| address.is_ipv6()) {
+            true => SERVER_ADDRESS_V6,
+            false => SERVER_ADDRESS,
+        });
     let node = config
         .nodes()
         .iter()

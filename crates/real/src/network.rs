@@ -47,7 +47,7 @@ const BATCH: usize = 64;
 pub(crate) const SERVER: NodeId = NodeId::QDEVICE;
 
 /// Which packets arrive.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Rules {
     /// The groups of a partition. The nodes that are in none form another one; the server then reaches all.
     pub(crate) groups: Vec<Vec<NodeId>>,
@@ -116,6 +116,7 @@ impl Network {
         node: NodeId,
         namespaces: &Namespaces,
         addresses: Vec<(usize, IpAddr)>,
+        prefix: u8,
     ) -> io::Result<()> {
         let known = self
             .switch
@@ -136,7 +137,7 @@ impl Network {
         {
             // Writing to a string does not fail.
             let _ = match address {
-                IpAddr::V4(_) => writeln!(script, "address replace {address}/24 dev eth0"),
+                IpAddr::V4(_) => writeln!(script, "address replace {address}/{prefix} dev eth0"),
                 IpAddr::V6(_) => writeln!(
                     script,
                     "address replace {address}/64 dev eth0 nodad\nroute replace ::/0 dev eth0"

@@ -29,6 +29,8 @@ const LAST_LINES: usize = 3;
 #[derive(Debug)]
 pub(crate) struct Node {
     pub(crate) machine: Rc<RefCell<Machine>>,
+    /// The cluster's.
+    key: Vec<u8>,
     /// Whether it has power, and so a network.
     pub(crate) is_on: bool,
     pub(crate) state: DaemonState,
@@ -52,12 +54,14 @@ impl Node {
             .borrow_mut()
             .disk
             .add_file(files::HOSTS.as_ref(), b"", 0o644)?;
-        machine
-            .borrow_mut()
-            .disk
-            .write(files::KEY.as_ref(), key, 0o600)?;
+        // The machine's name servers would be silent. Without any, a lookup fails at once.
+        let resolver = Path::new("/etc/resolv.conf");
+        if resolver.symlink_metadata().is_ok_and(|file| file.is_file()) {
+            machine.borrow_mut().disk.add_file(resolver, b"", 0o644)?;
+        }
         let mut node = Self {
             machine,
+            key: key.to_vec(),
             is_on: false,
             state: DaemonState::Down,
             config: config.clone(),
@@ -75,6 +79,8 @@ impl Node {
     pub(crate) fn install(&mut self, config: &ClusterConfig) -> io::Result<()> {
         self.config = config.clone();
         let disk = &self.machine.borrow().disk;
+        let key = files::key(&self.key, config.keys());
+        disk.write(files::KEY.as_ref(), &key, 0o600)?;
         disk.write(
             files::CONFIG.as_ref(),
             files::config(config.keys()).as_bytes(),
@@ -100,20 +106,27 @@ impl Node {
         self.state = DaemonState::Up;
         let (observations, writer) = Observations::new()?;
         let mut command = agent_command(agent);
-        command.stdout(OwnedFd::from(writer));
+        // `serve --detach` waits until no process has the command's standard error.
+        command
+            .stdout(OwnedFd::from(writer))
+            .stderr(self.open_log("corosync")?);
         self.agent = Some((self.machine.borrow_mut().spawn(command)?, observations));
         Ok(())
     }
 
     /// A daemon that logs to `NAME.log` in the node's directory.
     pub(crate) fn daemon(&self, file: &Path, name: &str) -> io::Result<Command> {
-        let log = File::options()
-            .create(true)
-            .append(true)
-            .open(self.log_file(name))?;
+        let log = self.open_log(name)?;
         let mut command = inside(file.as_os_str());
         command.stdout(log.try_clone()?).stderr(log);
         Ok(command)
+    }
+
+    fn open_log(&self, name: &str) -> io::Result<File> {
+        File::options()
+            .create(true)
+            .append(true)
+            .open(self.log_file(name))
     }
 
     pub(crate) fn log_file(&self, name: &str) -> PathBuf {

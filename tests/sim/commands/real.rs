@@ -20,7 +20,9 @@ pub(crate) fn run_all(suite: &mut Suite) {
             programs_live_on_their_nodes,
             failure_keeps_logs_of_daemons,
             served_cluster_leaves_nothing_after_sigkill,
-            node_without_power_runs_nothing
+            node_without_power_runs_nothing,
+            detached_server_returns,
+            addresses_and_keys_decide_the_ring
         ]
     );
     if quorate_testkit::random::is_long() {
@@ -110,6 +112,35 @@ fn failure_keeps_logs_of_daemons() {
         .expect("it says where");
     let log = fs::read_to_string(Path::new(directory.trim_end()).join("node2-corosync.log"));
     assert!(log.expect("it is there").contains("Members[2]: 1 2"));
+}
+
+fn detached_server_returns() {
+    let (test, own) = (Test::new(""), std::process::id());
+    let serve =
+        format!("serve --real --detach --name detached-{own} --owner {own} --scenario test.toml");
+    printed(&test.run(&serve));
+    printed(&test.run(&format!("ctl --name detached-{own} stop")));
+}
+
+/// Node 2 has an address that ends in 255, and later another key.
+fn addresses_and_keys_decide_the_ring() {
+    let test = Test::new(
+        "other_machine = true\n[[step]]\nexpect = { members = [1, 2] }\n[[step]]\nown_config = { node = 2, file = 'other.conf' }\n\
+         [[step]]\nrestart = 2\nexpect = { node = 1, members = [1] }",
+    );
+    let file = |name| test.0.path().join(name);
+    let text = fs::read_to_string(file("corosync.conf")).expect("it was written");
+    let text = text.replace("10.77.0.2", "10.77.0.255");
+    let text = text.replace("hash: none", "hash: sha256");
+    let other = text.replace("hash: sha256", "hash: sha256\nkeyfile: /etc/other");
+    fs::write(file("corosync.conf"), text).expect("it can be written");
+    fs::write(file("other.conf"), other).expect("it can be written");
+    let output = test.run(RUN);
+    printed(&output);
+    assert!(
+        errors(&output).contains("form no common ring"),
+        "{output:?}"
+    );
 }
 
 fn served_cluster_leaves_nothing_after_sigkill() {

@@ -21,7 +21,7 @@ use quorate_scenario::{
 use crate::agent::Observation;
 use crate::files;
 use crate::machine::Machine;
-use crate::network::{Network, SERVER};
+use crate::network::{Network, Rules, SERVER};
 use crate::node::Node;
 use crate::programs::{Corosync, find_program};
 use crate::stability::{Shape, Stability};
@@ -101,7 +101,7 @@ impl RealCluster {
     fn node(&mut self, id: NodeId) -> io::Result<&mut Node> {
         let unknown = || {
             io::Error::other(format!(
-                "node {id} is not in the scenario, which names all real nodes"
+                "node {id} has no machine: with --real, a node that joins later must be in a reload step of the scenario"
             ))
         };
         match id {
@@ -167,6 +167,16 @@ impl RealCluster {
             self.violations.push(text.clone());
             self.record(None, LogEvent::Violation { text });
         }
+        let is_whole = self.network.rules() == Rules::default() && self.is_server_up;
+        if is_whole
+            && self.shape() == Shape::Unexpected
+            && !std::mem::replace(&mut self.has_warned, true)
+        {
+            let text = "the network is whole, but the nodes form no common ring or lack their device's vote; \
+                --keep saves the daemons' logs";
+            let (level, text) = ("warning".into(), text.to_owned());
+            self.record(None, LogEvent::Log { level, text });
+        }
         if self
             .stability
             .is_restless(self.now, self.shape(), &self.config)
@@ -228,7 +238,7 @@ impl RealCluster {
         shape
     }
 
-    fn reach_each_other(&self, rules: &crate::network::Rules, one: NodeId, other: NodeId) -> bool {
+    fn reach_each_other(&self, rules: &Rules, one: NodeId, other: NodeId) -> bool {
         let mut links = self
             .config
             .node(one)

@@ -154,6 +154,11 @@ impl RealCluster {
                     .nodes()
                     .iter()
                     .try_for_each(|listed| self.node(listed.id).map(drop))?;
+                let has_moved = files::server_socket(config) != files::server_socket(&self.config);
+                if let Some(host) = self.server_host().filter(|_| has_moved) {
+                    self.node(host)?.qnetd.take().into_iter().for_each(end);
+                    self.node(SERVER)?.is_on = false;
+                }
                 self.config = (**config).clone();
                 for id in Vec::from_iter(self.nodes.keys().copied()) {
                     self.install(id, config)?;
@@ -235,6 +240,7 @@ impl RealCluster {
 
     fn attach(&mut self, id: NodeId) -> io::Result<()> {
         let server = files::server(&self.config).map(|server| (0, server.address));
+        let prefix = files::prefix(&self.config);
         let node = self.node(id)?;
         let own = node
             .config
@@ -244,7 +250,7 @@ impl RealCluster {
         let addresses = own.chain(server.filter(|_| id == SERVER)).collect();
         let machine = std::rc::Rc::clone(&node.machine);
         self.network
-            .attach(id, machine.borrow_mut().booted()?, addresses)
+            .attach(id, machine.borrow_mut().booted()?, addresses, prefix)
     }
 
     fn install(&mut self, id: NodeId, config: &ClusterConfig) -> io::Result<()> {
@@ -268,11 +274,7 @@ impl RealCluster {
         if host == SERVER {
             self.boot(host)?;
         }
-        let port = self
-            .config
-            .keys()
-            .get("quorum.device.net.port")
-            .map(ToString::to_string);
+        let port = files::server_socket(&self.config).and_then(|(_, port)| port);
         let node = self.node(host)?;
         if node.is_on && node.qnetd.is_none() {
             let mut daemon = node.daemon(
