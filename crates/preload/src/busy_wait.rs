@@ -4,7 +4,7 @@
 //! some microseconds until another process replies, during which time must not advance.
 //!
 //! **Decision.** Clock readings and polls with timeout 0 are counted. After too many without a change of virtual time,
-//! the thread pauses in real time. After some pauses, it sleeps for a virtual millisecond, which takes about as long in
+//! the thread yields its processor. After some such pauses, it sleeps for a virtual millisecond, which takes about as long in
 //! real time.
 //!
 //! **Consequence.** A loop that calls neither is detected by the simulation, which then advances with real time.
@@ -23,9 +23,8 @@ const CALLS: u32 = 2000;
 /// The same for a program that has waited in this way before.
 const CALLS_WHILE_WAITING: u32 = 100;
 
-/// Pauses in real time before virtual time advances, and their length in nanoseconds.
+/// Pauses before virtual time advances.
 const PAUSES: u32 = 20;
-const PAUSE_NS: u64 = 50_000;
 
 /// The virtual time by which it then advances.
 const STEP_NS: u64 = 1_000_000;
@@ -55,8 +54,8 @@ pub(crate) fn count(clock: Clock) {
         CALLED.store(0, Ordering::Relaxed);
         let reason = errno();
         if PAUSED.fetch_add(1, Ordering::Relaxed) < PAUSES {
-            let pause = Some(timespec_of(PAUSE_NS));
-            poll_real(std::ptr::null_mut(), 0, pause, std::ptr::null());
+            // A sleep would look like a wait in real time.
+            std::thread::yield_now();
         } else {
             step(clock, now + STEP_NS);
         }

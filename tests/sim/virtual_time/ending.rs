@@ -3,7 +3,7 @@
 use std::io::{BufRead as _, BufReader};
 
 use quorate_testkit::command::{errors, printed, spawn};
-use quorate_testkit::{Process, Suite, add_tests};
+use quorate_testkit::{CProgram, Process, Suite, add_tests};
 
 use super::member::{self, Run, program};
 
@@ -40,6 +40,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
             wrapper_that_restarts_its_daemon_is_terminated,
             timeout_names_waiting_step,
             time_waits_for_reader_of_output,
+            polling_of_corosync_is_no_wait_in_real_time,
             endless_run_is_reported
         ]
     );
@@ -151,6 +152,19 @@ fn time_waits_for_reader_of_output() {
     let process = Process::new(spawn(&mut run.command(&[], 1, &["sh", "-c", script])));
     std::thread::sleep(std::time::Duration::from_secs(1));
     assert_eq!(errors(&process.output()), "0\n");
+}
+
+/// The program repeats `votequorum_getinfo` without a pause until a change has arrived.
+fn polling_of_corosync_is_no_wait_in_real_time() {
+    let program = CProgram::new("votequorum-calls").source("tests/votequorum/calls.c");
+    let program = program.link("votequorum").build();
+    let words = [program.to_str().expect("text"), "votes"];
+    let output = Run::new("[cluster]\nnodes = 3\n").output(&[], 1, &words);
+    assert!(printed(&output).contains("setvotes(2, 1) = CS_OK"));
+    assert!(
+        !errors(&output).contains("waits in real time"),
+        "{output:?}"
+    );
 }
 
 fn endless_run_is_reported() {
