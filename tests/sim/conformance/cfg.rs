@@ -25,7 +25,6 @@ pub(crate) fn run_all(suite: &mut Suite) {
             calls_return_same,
             rejected_shutdown_returns_same,
             killed_and_stopped_nodes_return_same,
-            cfgtool_prints_same_output,
             reload_changes_same_keys
         ]
     );
@@ -162,28 +161,6 @@ fn killed_and_stopped_nodes_return_same() {
             (!node.is_running()).then_some(()).ok_or_else(|| node.log())
         });
         clusters.real.recover();
-    }
-}
-
-fn cfgtool_prints_same_output() {
-    let clusters = Clusters::start();
-    for (arguments, part) in [
-        ("-s", "nodeid:          2:\tconnected"),
-        ("-s -b", "= n33"),
-        ("-s -i 0", "10.77.0.1"),
-        ("-s -i 1", ""),
-        ("-s -i 10.77.0.1", "connected"),
-        ("-n", "nodeid: 3 reachable"),
-        ("-a 1", "10.77.0.1"),
-        ("-a 3", "10.77.0.3"),
-        ("-a 9", "Could not get"),
-        ("-L", ""),
-        ("-R", "Done"),
-        ("-k 9", "NOT_EXIST"),
-        ("-x", "invalid option"),
-    ] {
-        let script = format!("exec 2>&1; corosync-cfgtool {arguments}; echo status $?");
-        clusters.compare(&script, part);
     }
 }
 

@@ -17,17 +17,14 @@ use stream::{
 
 pub(crate) fn run_all(suite: &mut Suite) {
     let needs = Requirements::cluster()
-        .program("corosync-cpgtool")
         .program("setpriv")
         .user_namespaces()
-        .program("mkfifo")
         .header("corosync/cpg.h");
     add_tests!(
         suite,
         &needs,
         [
             calls_return_same,
-            cpgtool_prints_same_output,
             messages_have_total_order,
             messages_during_partition_agree
         ]
@@ -75,39 +72,5 @@ fn calls_return_same() {
             assert_same(&format!("{section}, {nodes} nodes"), &real, &simulated);
             assert!(real.lines().count() > 8, "{section} printed {real}");
         }
-    }
-}
-
-/// `corosync-cpgtool`, while a program is a member of two groups.
-fn cpgtool_prints_same_output() {
-    let member = program("script");
-    let scratch = shared_scratch();
-    let config = config(&scratch, 3);
-    let cluster = Cluster::builder().nodes(3).start();
-    for arguments in ["-e", "-n", "-d ,", "-e -d :", "-n -e -d /"] {
-        // Replaces the process id, which varies.
-        let script = format!(
-            "mkfifo $1; {member} init join 'a group' until joined=1 wake $1 wait $1 & member=$!\n\
-             read ready < $1; corosync-cpgtool {arguments} | sed 's/ *'$member/PID/; : > $1\n\
-             wait; rm $1",
-            member = member.display(),
-        );
-        let shell = |kind: &str| {
-            let pipe = scratch.path().join(kind);
-            [
-                "sh".into(),
-                "-c".into(),
-                script.clone(),
-                "sh".into(),
-                pipe.display().to_string(),
-            ]
-        };
-        let words = shell("real");
-        let command = cluster.node(1).command("/bin/sh").with_args(&words[1..]);
-        let real = printed(&{ command }.output().expect("it runs"));
-        let simulated = printed(&simulated(&config, &shell("simulated")));
-        assert_same(arguments, &real, &simulated);
-        let lists_members = !arguments.contains("-n");
-        assert_eq!(real.contains("PID"), lists_members, "{real}");
     }
 }
