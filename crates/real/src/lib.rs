@@ -21,7 +21,10 @@ mod network;
 mod node;
 mod programs;
 mod stability;
-#[allow(unsafe_code)]
+#[allow(
+    unsafe_code,
+    reason = "namespaces require system calls that nix does not wrap safely"
+)]
 mod sys;
 
 pub use agent::Observation;

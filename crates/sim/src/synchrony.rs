@@ -1,6 +1,6 @@
 //! A checker of extended virtual synchrony, as corosync provides it with agreed order.
 //!
-//! It is told only what each node receives: rings, and messages that their senders have numbered
+//! Its only input is what each node receives: rings, and messages that their senders have numbered
 //! one by one. It therefore judges real daemons as well as simulated ones. The reports of different
 //! nodes may be interleaved in any way. Each [`enum@Error`] is one rule.
 //!

@@ -63,7 +63,7 @@ impl<const N: usize> Excerpt<N> {
         self.shorten(N);
     }
 
-    /// Keeps so many of the first and of the last items.
+    /// Keeps this number of the first and of the last items.
     fn shorten(&mut self, kept: usize) {
         // The notice takes a row too.
         if self.items.len() + usize::from(self.omitted.is_some()) > 2 * kept + 1 {

@@ -131,7 +131,7 @@ impl Server {
             Output::Reply(_) => HeldKind::Reply,
             Output::Event(_) => HeldKind::Event,
             Output::Close => HeldKind::Close,
-            // It wakes nobody.
+            // It wakes no process.
             _ if held.is_empty() && connection.queued_bytes() == 0 => {
                 return self.carry_out(conn, output);
             }
