@@ -10,8 +10,13 @@ package main
 static int connect_call_close(void)
 {
 	service_t service;
+	int result;
 
-	return service_open(&service) == SERVICE_OK && service_call(service) == SERVICE_OK &&
+	// With either library, while more than 128 connections wait for corosync.
+	while ((result = service_open(&service)) == CS_ERR_TRY_AGAIN) {
+		usleep(10000);
+	}
+	return result == SERVICE_OK && service_call(service) == SERVICE_OK &&
 	       service_track(service) == SERVICE_OK && service_dispatch(service) == SERVICE_OK &&
 	       service_close(service) == SERVICE_OK;
 }
