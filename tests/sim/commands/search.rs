@@ -149,13 +149,13 @@ fn parallel_runs_find_same_failure() {
 
 /// A program that ignores SIGTERM.
 fn hanging_program_fails() {
-    let script = "trap '' TERM; while :; do sleep 0.01; done";
-    let options = ["--seed", "1", "--timeout", "1", "--runs", "1"];
+    let script = "trap '' TERM; while :; do sleep 1000; done";
+    let options = ["--seed", "1", "--timeout", "2", "--runs", "1"];
     let words = ["sh", "-c", script].map(str::to_owned);
     let output = search(&with(&options, &words));
     let shown = errors(&output);
     assert_eq!(output.status.code(), Some(123), "{shown}");
-    let why = "the program ends within 1s of real time: the scenario is over";
+    let why = "the program ends within 2s of real time: the scenario is over";
     assert!(shown.contains(why), "{shown}");
 }
 

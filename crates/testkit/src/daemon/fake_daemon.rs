@@ -101,7 +101,9 @@ impl FakeDaemon {
                 IpcType::SystemRings => abstract_name(service.name().as_bytes()),
                 _ => SocketAddr::from_pathname(run_dir.join(service.name())).expect("it fits"),
             };
-            let listener = UnixListener::bind_addr(&address).expect("a new socket");
+            // A child of another test may have a copy of the last daemon's socket until it calls exec.
+            let bind = || UnixListener::bind_addr(&address).map_err(|error| error.to_string());
+            let listener = crate::wait_until("a new socket", bind);
             let (stop, script) = (Arc::clone(&stop), Arc::clone(&script));
             let (home, service) = (home.clone(), *service);
             let serve = move || {
