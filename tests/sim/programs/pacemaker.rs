@@ -106,12 +106,13 @@ fn fenced_node_reboots_and_takes_resource_back() {
     let example = Example::new(FENCING);
     let runs_on = |node| {
         let check = format!("crm_resource --resource service --locate | grep node{node}");
-        format!("[[step]]\ncheck = '{check}'\nwithin = '2m'\n")
+        format!("[[step]]\nafter = '0s'\ncheck = '{check}'\nwithin = '2m'\n")
     };
     let steps = [
         "[[step]]\npartition = [[1, 2], [3]]\n",
         &runs_on(2),
-        "[[step]]\nheal = true\n",
+        // Before node 3 has elected itself: when two coordinators meet, Pacemaker's processes race.
+        "[[step]]\nafter = '0s'\nheal = true\n",
         &runs_on(3),
     ];
     let scenario = format!("{}{}", example.scenario, steps.concat());
