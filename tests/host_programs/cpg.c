@@ -216,21 +216,33 @@ TEST(cpg_functions_work_on_64_kib_stack,
 	printf("%s\n", cs_error_name((int)(intptr_t)result));
 }
 
+/* Whether a list has the group once. It may also have groups that other programs have left in the daemon. */
+static int is_listed_once(cpg_handle_t own, const struct cpg_name *name)
+{
+	struct cpg_iteration_description_t entry;
+	cpg_iteration_handle_t list;
+	cs_error_t result;
+	int found = 0;
+
+	if (cpg_iteration_initialize(own, CPG_ITERATION_NAME_ONLY, NULL, &list) != CS_OK) {
+		return 0;
+	}
+	while ((result = cpg_iteration_next(list, &entry)) == CS_OK) {
+		found += entry.group.length == name->length && memcmp(entry.group.value, name->value, name->length) == 0;
+	}
+	return cpg_iteration_finalize(list) == CS_OK && result == CS_ERR_NO_SECTIONS && found == 1;
+}
+
 /* Lists all groups again and again. Returns whether each list was complete. */
 static void *list_groups(void *unused)
 {
-	struct cpg_iteration_description_t group;
+	struct cpg_name name = named("listed");
 	cpg_handle_t own;
 	int complete = cpg_initialize(&own, NULL) == CS_OK;
 
 	(void)unused;
 	for (int i = 0; complete && i < 1000; i++) {
-		cpg_iteration_handle_t list;
-
-		complete = cpg_iteration_initialize(own, CPG_ITERATION_NAME_ONLY, NULL, &list) == CS_OK &&
-			   cpg_iteration_next(list, &group) == CS_OK &&
-			   cpg_iteration_next(list, &group) == CS_ERR_NO_SECTIONS &&
-			   cpg_iteration_finalize(list) == CS_OK;
+		complete = is_listed_once(own, &name);
 	}
 	cpg_finalize(own);
 	return (void *)(intptr_t)complete;
