@@ -12,7 +12,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
     add_tests!(
         suite,
         &needs.header("corosync/cpg.h"),
-        [only_guard_and_peek_exceed_original]
+        [only_guard_exceeds_original]
     );
 }
 
@@ -41,10 +41,10 @@ fn trace(node: &Node, library: Library) -> BTreeMap<String, Vec<Vec<String>>> {
 }
 
 /// Compares the cheapest time of each use, because the scheduler decides how often a call waits.
-fn only_guard_and_peek_exceed_original() {
+fn only_guard_exceeds_original() {
     let cluster = Cluster::builder().start();
     let [original, ours] = Library::BOTH.map(|library| trace(cluster.node(1), library));
-    // Each use, and how often it enters the guard, not counting once more after each wait for a reply.
+    // Each use, and how often it enters the guard.
     for (name, guards) in [
         ("call", 1),
         ("message", 1),
@@ -62,14 +62,10 @@ fn only_guard_and_peek_exceed_original() {
         let count = |calls: &[String], name| calls.iter().filter(|call| *call == name).count();
         let (masks, waits) = (count(&ours, "rt_sigprocmask"), count(&ours, "futex"));
         let others = ours.len() - masks - waits;
-        // It polls first, as the original does, and then also peeks at the notification bytes.
-        let peeks = usize::from(name == "event after none");
         let both = format!("{name}: original {original:?}, ours {ours:?}");
-        assert!(masks <= 2 * (guards + waits), "{both}");
-        assert!(
-            others - peeks <= original.len() - count(&original, "futex"),
-            "{both}"
-        );
+        assert!(masks <= 2 * guards, "{both}");
+        let of_original = original.len() - count(&original, "futex");
+        assert!(others <= of_original, "{both}");
         assert!(name == "call" || waits == 0, "{both}");
         println!(
             "    {name}: original {}, ours {} and {masks} of the guard",

@@ -56,13 +56,14 @@ static void jump(int signal)
 	}
 }
 
-TEST(longjmp_at_random_moments)
+static void jump_at_random_moments(int flags)
 {
+	struct sigaction action = {.sa_handler = jump, .sa_flags = SA_RESTART | flags};
 	service_t service = opened();
 	int failed = 0;
 
 	limit_time();
-	signal(SIGALRM, jump);
+	sigaction(SIGALRM, &action, NULL);
 	for (volatile int i = 0; i < rounds(ROUNDS); i++) {
 		struct itimerval soon = {{0, 0}, {0, 1 + below(60)}};
 
@@ -78,6 +79,23 @@ TEST(longjmp_at_random_moments)
 	}
 	check(failed == 0, "calls after each jump");
 	check_result(service_close(service), "disconnect");
+}
+
+TEST(longjmp_at_random_moments)
+{
+	jump_at_random_moments(0);
+}
+
+/* From such a stack glibc runs no cleanup handler. */
+TEST(longjmp_from_alternate_stack_within_own)
+{
+	static const stack_t none = {.ss_flags = SS_DISABLE};
+	char bytes[64 * 1024];
+	stack_t alternate = {.ss_sp = bytes, .ss_size = sizeof(bytes)};
+
+	check(sigaltstack(&alternate, NULL) == 0, "sigaltstack");
+	jump_at_random_moments(SA_ONSTACK);
+	sigaltstack(&none, NULL);
 }
 
 static void exit_thread(int signal)

@@ -10,10 +10,13 @@
 //!
 //! Blocking signals costs two system calls. A handler of `_pthread_cleanup_push` costs none, but cannot replace them:
 //!
-//! * It does not run when a signal handler throws a C++ exception. The connection's lock would stay with the thread,
-//!   whose next call could not tell that step from one that a signal handler has only interrupted, and which continues.
+//! * glibc does not run it when a signal handler throws a C++ exception. Its record then stays on a dead part of the stack,
+//!   and the thread's next `longjmp` crashes.
+//! * Nor when a signal handler jumps from a `sigaltstack` that lies within the thread's stack. The connection's lock would
+//!   stay with the thread, and nothing could tell that step from one that is only interrupted, and continues.
+//! * A robust mutex that is left in the middle of locking crashes when it is unlocked. A thread must not leave `malloc`
+//!   either, which the steps of libcpg and libcmap call.
 //! * A signal handler that calls a function during a step could not have the lock, so its call would fail.
-//! * The steps of libcpg and libcmap allocate, and a thread must not leave `malloc`.
 //!
 //! What follows for the callers:
 //!

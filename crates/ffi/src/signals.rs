@@ -55,7 +55,8 @@ pub(crate) struct Before {
 /// Blocks signals and disables cancellation for this thread.
 #[inline(always)]
 pub(crate) fn hold_back() -> Before {
-    let mask = set_mask(!LET_THROUGH);
+    let mut before = 0;
+    let mask = set_mask(!LET_THROUGH, Some(&mut before)).then_some(before);
     let cancellation = disable_cancellation();
     Before { mask, cancellation }
 }
@@ -65,25 +66,24 @@ pub(crate) fn hold_back() -> Before {
 pub(crate) fn let_through(before: Before) {
     restore_cancellation(before.cancellation);
     if let Some(mask) = before.mask {
-        set_mask(mask);
+        set_mask(mask, None);
     }
 }
 
 /// The system call itself: glibc's functions never block the signal that cancels a thread.
 #[inline(always)]
-fn set_mask(mask: Mask) -> Option<Mask> {
-    let mut before: Mask = 0;
+fn set_mask(mask: Mask, before: Option<&mut Mask>) -> bool {
     // SAFETY: both masks are of the size that is passed, and live.
     let done = unsafe {
         syscall(
             libc::SYS_rt_sigprocmask,
             libc::SIG_SETMASK,
             ptr::from_ref(&mask),
-            ptr::from_mut(&mut before),
+            before.map_or(ptr::null_mut(), ptr::from_mut),
             size_of::<Mask>(),
         )
     };
-    (done == 0).then_some(before)
+    done == 0
 }
 
 #[inline(always)]

@@ -48,6 +48,12 @@ impl Pause {
         Self { until, limit }
     }
 
+    /// The first part of this wait, if the daemon or another thread can end it.
+    pub fn first(self, longest: Duration) -> Option<Self> {
+        let limit = self.limit.min(longest);
+        (self.until != Until::Elapsed).then_some(Self { limit, ..self })
+    }
+
     /// Waits at most for `limit`. Can return early. A thread can leave this by exit, cancellation or a jump.
     pub fn wait(self) {
         let limit = Some(self.limit);
