@@ -66,8 +66,6 @@ enum Command {
     Timeline(timeline::Arguments),
     Completions(completions::Arguments),
     #[command(hide = true)]
-    Launch(launch::Launch),
-    #[command(hide = true)]
     Sweep(private::Sweep),
     #[command(hide = true)]
     Agent(agent::Arguments),
@@ -105,10 +103,15 @@ fn run_with_large_stack() -> Result<Exit, CommandError> {
 }
 
 fn run_command() -> Result<Exit, CommandError> {
+    let words = || std::env::args_os().skip(1);
+    // Every program of a run starts in this way, and describing all other subcommands to clap takes time.
+    if words().next().is_some_and(|verb| verb == launch::LAUNCH) {
+        return launch::launch(&launch::Launch::parse_from(words()));
+    }
     let arguments = match Arguments::try_parse() {
         Ok(arguments) => arguments,
         Err(error) => {
-            // Only now, because every program of a run starts through this command.
+            // Only now, because it takes time.
             let again = help::fitted(Arguments::command()).try_get_matches();
             let error = again.err().unwrap_or(error);
             if !error.use_stderr() {
@@ -130,7 +133,6 @@ fn run_command() -> Result<Exit, CommandError> {
     match arguments.command {
         Command::Run(arguments) => run::run(&arguments),
         Command::Search(arguments) => search::run(&arguments),
-        Command::Launch(arguments) => launch::launch(&arguments),
         Command::Sweep(arguments) => private::sweep(&arguments)
             .map(|()| Exit::Success)
             .map_err(CommandError::internal),

@@ -33,7 +33,7 @@ impl NotPreloaded {
 
     /// Records a program if it has an obstacle.
     pub(crate) fn examine(&self, program: &Path) -> io::Result<()> {
-        let (meta, mut head) = (program.metadata()?, Vec::new());
+        let (meta, mut head) = (program.metadata()?, Vec::with_capacity(HEAD_LEN));
         // A set-user-ID program need not be readable.
         let _ =
             File::open(program).and_then(|file| file.take(HEAD_LEN as u64).read_to_end(&mut head));

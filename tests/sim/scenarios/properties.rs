@@ -1,6 +1,6 @@
 //! `invariant` and `eventually`.
 
-use quorate_testkit::command::printed;
+use quorate_testkit::command::{errors, printed};
 use quorate_testkit::{Suite, add_tests};
 
 use super::service::{Directory, SERVICE, THREE, assert_fails, requirements, script, steps};
@@ -13,6 +13,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
             invariant_runs_after_each_step_and_between,
             invariant_is_not_retried_and_ends_run,
             invariant_that_hangs_fails,
+            simple_command_runs_as_with_shell,
             invariant_applies_to_main_program_and_to_none,
             eventually_follows_repair_of_everything,
             eventually_fails_after_within,
@@ -71,6 +72,26 @@ fn invariant_that_hangs_fails() {
         123,
         "it was still running after 10s",
     );
+}
+
+/// With a semicolon, a command needs the shell.
+fn simple_command_runs_as_with_shell() {
+    let directory = Directory::new(&[SERVICE]);
+    let output_of = |command: &str| {
+        let output = directory.run(&["--invariant", command]);
+        assert_eq!(output.status.code(), Some(123), "{output:?}");
+        let errors = errors(&output);
+        let (_, printed) = errors.split_once("it ended with").expect("it has failed");
+        printed.to_owned()
+    };
+    for command in [
+        "printenv PWD QUORATE_NODE_DIR missing",
+        r#"ls -d "$QUORATE_SHARED_DIR/."'/' "no $QUORATE_NODE""#,
+        "missing argument",
+        "./s.toml",
+    ] {
+        assert_eq!(output_of(command), output_of(&format!("{command};")));
+    }
 }
 
 fn invariant_applies_to_main_program_and_to_none() {

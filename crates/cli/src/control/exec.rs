@@ -110,7 +110,7 @@ pub(crate) fn exec(arguments: &Exec) -> Result<Exit, CommandError> {
         }
         None => {
             let line = launch::command_line(options, &variables, &arguments.words);
-            launch::supervise(&line, &[], None, false)
+            launch::supervise(&line, &[], None, launch::Options::default())
         }
     };
     not_preloaded.iter().for_each(NotPreloaded::report);

@@ -1,0 +1,166 @@
+//! Recognizes shell commands that only start a program, so that they need no shell.
+//!
+//! A search examines each invariant thousands of times, and starting `sh` costs about as much as a small program. make does
+//! the same, and some shells replace themselves with such a program.
+
+use std::ffi::{OsStr, OsString};
+
+/// The variables that are expanded. The shell sets some others itself.
+const OWN_VARIABLES: &str = "QUORATE_";
+
+/// Commands of shells that may also exist as programs, which need not do the same.
+const BUILT_IN: &str = "alias bg cd command echo false fc fg getopts hash jobs kill printf pwd read test time true type \
+                        ulimit umask unalias wait";
+
+/// The program and its arguments, or `None` if the command may be more than that.
+pub(super) fn words<'a>(
+    command: &str,
+    variable: impl Fn(&str) -> Option<&'a OsStr>,
+) -> Option<Vec<OsString>> {
+    let mut words = Vec::new();
+    let mut rest = command.trim_start_matches(' ');
+    rest = rest.strip_prefix("exec ").unwrap_or(rest);
+    while let Some(start) = rest.find(|c| c != ' ') {
+        let (word, after) = word(&rest[start..], &variable)?;
+        words.push(word);
+        rest = after;
+    }
+    let program = words.first()?.to_str()?;
+    let is_special = program.contains('=') || program.starts_with(['-', '%']);
+    (!is_special && BUILT_IN.split(' ').all(|name| name != program)).then_some(words)
+}
+
+/// The first word, and the text after it.
+fn word<'t, 'a>(
+    mut text: &'t str,
+    variable: &impl Fn(&str) -> Option<&'a OsStr>,
+) -> Option<(OsString, &'t str)> {
+    let mut word = OsString::new();
+    loop {
+        let plain = text.find(|c: char| !c.is_ascii_alphanumeric() && !"_-./,:+=@%".contains(c));
+        let (plain, rest) = text.split_at(plain.unwrap_or(text.len()));
+        word.push(plain);
+        let quote = match rest.chars().next() {
+            None | Some(' ') => return Some((word, rest)),
+            Some(quote @ ('\'' | '"')) => quote,
+            Some(_) => return None,
+        };
+        let quoted;
+        (quoted, text) = rest[1..].split_once(quote)?;
+        match quote {
+            '"' => word.push(expanded(quoted, variable)?),
+            _ => word.push(quoted),
+        }
+    }
+}
+
+/// The value of a text in double quotes.
+fn expanded<'a>(text: &str, variable: &impl Fn(&str) -> Option<&'a OsStr>) -> Option<OsString> {
+    if text.contains(['\\', '`']) {
+        return None;
+    }
+    let mut parts = text.split('$');
+    let mut value = OsString::from(parts.next()?);
+    for part in parts {
+        let end = part.find(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+        let (name, rest) = part.split_at(end.unwrap_or(part.len()));
+        value.push(variable(name).filter(|_| name.starts_with(OWN_VARIABLES))?);
+        value.push(rest);
+    }
+    Some(value)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use quorate_random::Rng;
+    use std::process::Command;
+
+    const VARIABLES: [(&str, &str); 3] =
+        [("QUORATE_A", "a *  'b\""), ("QUORATE_E", ""), ("B", "b")];
+
+    fn words_of(command: &str) -> Option<Vec<OsString>> {
+        let value = |name: &str| VARIABLES.iter().find(|(known, _)| *known == name);
+        words(command, |name| Some(OsStr::new(value(name)?.1)))
+    }
+
+    #[test]
+    fn random_commands_have_the_shells_words() {
+        let parts = [
+            " ",
+            " ",
+            "x",
+            "-y=1",
+            "'",
+            "'",
+            "\"",
+            "\"",
+            "\"",
+            "$QUORATE_A",
+            "$QUORATE_E",
+            "$QUORATE_UNSET",
+            "$B",
+            "$",
+            "/",
+            "\\",
+            "*",
+            "#",
+            "~",
+            ";",
+            "\n",
+            "é",
+            "{",
+            "!",
+        ];
+        let (mut rng, mut script, mut expected) = (Rng::new(1), String::new(), String::new());
+        let mut expansions = 0;
+        for _ in 0..20_000 {
+            let length = 1 + rng.below(6_usize);
+            let arguments: String = (0..length).map(|_| rng.pick(&parts)).collect();
+            if let Some(words) = words_of(&format!("program {arguments}")) {
+                script += &format!("printf '<%s>' program {arguments}\n");
+                expected.extend(
+                    words
+                        .iter()
+                        .map(|word| format!("<{}>", word.to_string_lossy())),
+                );
+                expansions += usize::from(words.iter().any(|word| word == VARIABLES[0].1));
+            }
+        }
+        let mut shell = Command::new("sh");
+        let output = shell
+            .args(["-c", &script])
+            .envs(VARIABLES)
+            .output()
+            .unwrap();
+        assert_eq!(String::from_utf8_lossy(&output.stdout), expected);
+        assert!(expansions > 0);
+    }
+
+    #[test]
+    fn exec_is_no_word() {
+        assert_eq!(words_of(" exec  ./a \"$QUORATE_E\"").unwrap(), ["./a", ""]);
+    }
+
+    #[test]
+    fn other_commands_need_the_shell() {
+        for command in [
+            "",
+            "exec ",
+            "exec -a b c",
+            "A=1 b",
+            "test -e a",
+            "'echo' a",
+            "a | b",
+            "a > b",
+            "a &",
+            "a\nb",
+            "a $QUORATE_A",
+            "a \"$B\"",
+            "a \"$(b)\"",
+            "a 'b",
+        ] {
+            assert_eq!(words_of(command), None, "{command}");
+        }
+    }
+}
