@@ -44,6 +44,8 @@ pub(crate) struct IdleDetector {
     complete_at: Option<String>,
     /// The processes that were asked for then.
     roots: Vec<u32>,
+    /// See [`Self::set_supervisors`].
+    supervisors: Vec<u32>,
     /// The thread that was running at the last examination or was woken since, which is examined first.
     running: Option<ThreadId>,
     /// When the last examination began.
@@ -91,6 +93,7 @@ impl IdleDetector {
             last_pid: File::open("/proc/sys/kernel/ns_last_pid").ok(),
             complete_at: None,
             roots: Vec::new(),
+            supervisors: Vec::new(),
             running: None,
             examined_at: Instant::now(),
             computing: BTreeMap::new(),
@@ -113,6 +116,11 @@ impl IdleDetector {
             }
         }
         blocked
+    }
+
+    /// Names the processes that only wait for their descendants. They are examined when a process has begun or ended.
+    pub(crate) fn set_supervisors(&mut self, processes: Vec<u32>) {
+        self.supervisors = processes;
     }
 
     /// Names the process that has just been woken.
@@ -184,7 +192,8 @@ impl IdleDetector {
 
     /// Examines the threads of the last examination in a circle, until all in a row have not run.
     fn known_are_blocked(&mut self, refused: &[u32]) -> bool {
-        let known = self.known();
+        let mut known = self.known();
+        known.retain(|(process, _)| !self.supervisors.contains(process));
         let first = known.iter().position(|id| Some(*id) == self.running);
         let circle = known.iter().cycle().skip(first.unwrap_or(0));
         let mut in_a_row = 0;

@@ -16,7 +16,7 @@ pub struct NodeProgram {
     pub node: NodeId,
     /// The program's name in steps.
     pub name: String,
-    /// While it runs: the process that has all of its processes as descendants.
+    /// While it runs: the process that has all of its processes as descendants, and only waits for them.
     pub process: Option<u32>,
 }
 
@@ -72,6 +72,8 @@ impl Driver<'_> {
     /// Names the programs that operations act on. Virtual time waits for those that run.
     pub fn set_programs(&mut self, programs: Vec<NodeProgram>) {
         self.programs.all = programs;
+        let supervisors = self.programs.processes();
+        self.idle.set_supervisors(supervisors.collect());
     }
 
     /// What operations have done to programs since the last call, which the caller has to carry out.
