@@ -31,6 +31,11 @@ impl Stall {
         now >= self.began_at + VIRTUAL_LIMIT
     }
 
+    /// Leaves out the report for this step.
+    pub(crate) fn excuse(&mut self) {
+        self.is_reported = true;
+    }
+
     /// The real time until the report is due, which is zero once for each step.
     pub(crate) fn until_report(&mut self, is_unbounded: bool) -> Option<Duration> {
         if is_unbounded {

@@ -52,6 +52,11 @@ impl Driver<'_> {
         }
     }
 
+    /// Says that the caller is ending the programs after the last step, so that the run is certain to end.
+    pub fn expect_end(&mut self) {
+        self.stall.excuse();
+    }
+
     /// Adds a [notice](Self::take_notices), once for each step, if the run may never end. Returns when to call this again.
     pub(crate) fn report_stall(&mut self) -> Option<Duration> {
         let step = self.player.position();

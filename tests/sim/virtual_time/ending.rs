@@ -41,7 +41,8 @@ pub(crate) fn run_all(suite: &mut Suite) {
             timeout_names_waiting_step,
             time_waits_for_reader_of_output,
             polling_of_corosync_is_no_wait_in_real_time,
-            endless_run_is_reported
+            endless_run_is_reported,
+            program_that_ignores_sigterm_is_no_endless_run
         ]
     );
 }
@@ -186,4 +187,11 @@ fn endless_run_is_reported() {
             "{line}"
         );
     }
+}
+
+fn program_that_ignores_sigterm_is_no_endless_run() {
+    let words = ["sh", "-c", "trap '' TERM; exec sleep infinity"];
+    let output = Run::new(STEPS).output(&TO_THE_END, 1, &words);
+    assert!(!output.status.success(), "{output:?}");
+    assert!(!errors(&output).contains("may never end"), "{output:?}");
 }

@@ -308,6 +308,7 @@ impl<'a> Runner<'a> {
             Phase::Steps | Phase::Settled | Phase::Concluding => {
                 self.judge_usage(true);
                 self.phase = Phase::Stopping;
+                self.server.driver.expect_end();
                 self.programs.begin_end(Signal::SIGTERM);
                 self.terminate_next();
             }
