@@ -5,11 +5,6 @@ use crate::error::Failure;
 use quorate_client::raw::Pause;
 use quorate_client::{Error, IpcError};
 use quorate_ffi::{Panicked, Step, complete};
-use std::time::Duration;
-
-/// How long a function first waits within the guard, which saves leaving and entering it: most replies take microseconds.
-/// Longer than a tick of the kernel, which would otherwise have to program the processor's timer.
-const GUARDED_WAIT: Duration = Duration::from_millis(5);
 
 /// Repeats `step` until it no longer has to wait. A thread can leave the function only during the waits: see
 /// [`quorate_ffi`].
@@ -21,11 +16,11 @@ pub(crate) fn guarded<T>(mut step: impl FnMut() -> Result<T, Failure>) -> Result
             Err(Failure::Session(Error::Ipc(IpcError::Pending(pause)))) => pause,
             done => return Step::Done(done.map_err(CsError::from)),
         };
-        match pause.first(GUARDED_WAIT).filter(|_| !has_waited) {
-            Some(first) => first.wait(),
-            None => return Step::Wait(pause),
+        // Leaving the guard and entering it again would take two system calls.
+        if !pause.is_brief() || std::mem::replace(&mut has_waited, true) {
+            return Step::Wait(pause);
         }
-        has_waited = true;
+        pause.wait();
     };
     match complete(step, Pause::wait) {
         Ok(done) => done,

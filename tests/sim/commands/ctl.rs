@@ -4,7 +4,7 @@ use std::fs;
 use std::process::Command;
 
 use quorate_testkit::command::{errors, executable, printed, spawn};
-use quorate_testkit::{Process, Requirements, Scratch, Signal, Suite, add_tests};
+use quorate_testkit::{Library, Load, Process, Requirements, Scratch, Signal, Suite, add_tests};
 
 use crate::commands::serve::{ServedCluster, quorate};
 
@@ -15,6 +15,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
     add_tests!(suite, &none, [invalid_commands_change_nothing]);
     let tool = none.clone().program("sh").program("corosync-quorumtool");
     add_tests!(suite, &tool, [wait_connected_waits_for_program]);
+    add_tests!(suite, &tool.ours(), [signal_ends_call_while_time_stands]);
     let bash = none.clone().program("bash");
     add_tests!(suite, &bash, [closed_output_does_not_panic]);
 }
@@ -159,6 +160,19 @@ fn wait_connected_waits_for_program() {
     assert_eq!(connected[0]["program"], "corosync-quorum", "{connected}");
     program.signal(Signal::SIGTERM);
     let _ = program.output();
+}
+
+/// Our libraries must not wait for a timeout in virtual time while they block signals.
+fn signal_ends_call_while_time_stands() {
+    let cluster = ServedCluster::start("signal", &["--pace", "manual"]);
+    cluster.run_ctl("pause 1");
+    let mut command = Command::new(executable());
+    Library::Ours.apply(&mut command, Load::Path);
+    command.args(["exec", "--name", &cluster.name, "--node", "1", "--"]);
+    let program = Process::new(spawn(command.args(["corosync-quorumtool", "-s"])));
+    std::thread::sleep(std::time::Duration::from_millis(500));
+    program.signal(Signal::SIGTERM);
+    assert!(!program.output().status.success());
 }
 
 /// Output that is closed or full causes an error, not a panic.

@@ -282,7 +282,12 @@ impl<T: Transport> Exchange<'_, T> {
             }
             Some(until) => {
                 self.call.waits.set(true);
-                Ok(Some(self.call.pause_longer(until)))
+                Ok(Some(match self.call.pause_longer(until) {
+                    Error::Pending(pause) if is_first && T::IS_REAL => {
+                        Error::Pending(pause.brief())
+                    }
+                    other => other,
+                }))
             }
         }
     }

@@ -74,6 +74,7 @@ impl Datagrams {
 
 impl Transport for Datagrams {
     const SPINS: bool = false;
+    const IS_REAL: bool = false;
 
     fn event_fd<'a>(&'a self, _: BorrowedFd<'a>) -> BorrowedFd<'a> {
         self.events.as_fd()

@@ -217,6 +217,7 @@ fn remove_notifications(state: &State, socket: BorrowedFd<'_>) -> Result<(), Err
 
 impl<R: Ring> Transport for Rings<R> {
     const SPINS: bool = true;
+    const IS_REAL: bool = R::IS_MAPPED;
 
     fn event_fd<'a>(&'a self, setup: BorrowedFd<'a>) -> BorrowedFd<'a> {
         setup

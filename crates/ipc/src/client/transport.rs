@@ -55,6 +55,9 @@ pub(super) trait Transport {
     /// Whether to spin before blocking in a wait for a reply.
     const SPINS: bool;
 
+    /// Whether the daemon is certain to be corosync. Beside a simulated one, a timeout may never expire.
+    const IS_REAL: bool;
+
     /// The descriptor that reports events.
     fn event_fd<'a>(&'a self, setup: BorrowedFd<'a>) -> BorrowedFd<'a>;
 

@@ -15,6 +15,9 @@ unsafe extern "C-unwind" {
     fn clock_gettime(clock: libc::clockid_t, time: *mut libc::timespec) -> libc::c_int;
 }
 
+/// The longest brief wait. Longer than a tick of the kernel, which would otherwise have to program the processor's timer.
+const BRIEF: Duration = Duration::from_millis(5);
+
 /// A wait between two steps of a call.
 ///
 /// Plain data without references. If another thread closes the connection, the wait ends within `limit`.
@@ -22,6 +25,7 @@ unsafe extern "C-unwind" {
 pub struct Pause {
     until: Until,
     limit: Duration,
+    is_brief: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,13 +49,25 @@ impl Until {
 
 impl Pause {
     pub(crate) fn new(until: Until, limit: Duration) -> Self {
-        Self { until, limit }
+        Self {
+            until,
+            limit,
+            is_brief: false,
+        }
     }
 
-    /// The first part of this wait, if the daemon or another thread can end it.
-    pub fn first(self, longest: Duration) -> Option<Self> {
-        let limit = self.limit.min(longest);
-        (self.until != Until::Elapsed).then_some(Self { limit, ..self })
+    /// This wait as one that [is brief](Self::is_brief).
+    pub(crate) fn brief(self) -> Self {
+        Self {
+            limit: self.limit.min(BRIEF),
+            is_brief: true,
+            ..self
+        }
+    }
+
+    /// Whether it mostly takes microseconds, and ends after some milliseconds of real time.
+    pub fn is_brief(self) -> bool {
+        self.is_brief
     }
 
     /// Waits at most for `limit`. Can return early. A thread can leave this by exit, cancellation or a jump.
