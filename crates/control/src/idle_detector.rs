@@ -165,9 +165,11 @@ impl IdleDetector {
         let Some(watched) = found.and_then(|process| process.threads.get_mut(&thread)) else {
             return State::Blocked;
         };
+        let had_exited = watched.thread.has_exited();
         let state = watched.thread.examine();
-        if watched.thread.has_exited() && state == State::HasRun {
-            // Its children have another parent.
+        // Its history may not show its last moments yet.
+        if watched.thread.has_exited() && (state == State::HasRun || !had_exited) {
+            // Its parent may be running, and its children have another one.
             self.complete_at = None;
         }
         if state != State::Running {
