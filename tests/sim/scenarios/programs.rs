@@ -227,6 +227,7 @@ fn failure_is_not_hidden_by_step_or_starter() {
     for (program, rest, status) in [
         (&*format!("{helper} kill -SEGV $$"), power_off.clone(), 139),
         (&*format!("{helper} exit 3"), power_off, 3),
+        ("sh -c 'kill -40 $$'", later.clone(), 168),
         ("trap '' TERM; sleep 30; exit 3", signal("TERM") + &later, 3),
         (
             "( (sleep 1; exec sh -c 'kill -SEGV $$') & ); sleep 2; sleep 1000 &",

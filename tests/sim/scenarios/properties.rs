@@ -92,6 +92,7 @@ fn simple_command_runs_as_with_shell() {
     ] {
         assert_eq!(output_of(command), output_of(&format!("{command};")));
     }
+    assert!(output_of("sh -c 'kill -SEGV $$'").starts_with(" 139 (SIGSEGV)"));
 }
 
 fn invariant_applies_to_main_program_and_to_none() {

@@ -17,14 +17,14 @@ use std::os::unix::net::UnixStream;
 use std::process::Command;
 use std::time::Duration;
 
-use nix::errno::Errno;
 use nix::sys::prctl::{set_child_subreaper, set_pdeathsig};
 use nix::sys::signal::{SigSet, Signal, kill};
 use nix::sys::signalfd::SignalFd;
-use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{Pid, alarm, dup2_stdin, getppid};
 use quorate_control::process::{children, with_descendants};
 use quorate_real::Child;
+use rustix::io::Errno;
+use rustix::process::{WaitOptions, wait};
 
 use crate::confinement::Confinement;
 use crate::environment::Variable;
@@ -186,26 +186,26 @@ pub(crate) fn supervise(
     let (mut code, mut remaining) = (None, Remaining::default());
     loop {
         loop {
-            let decides = |pid| {
-                code.is_none_or(|code| code == 0) && (pid == program || (follow && code == Some(0)))
-            };
-            match waitpid(None, Some(WaitPidFlag::WNOHANG)) {
-                Ok(WaitStatus::Exited(pid, status)) if decides(pid) => {
-                    code = Some(status as u8);
-                }
-                Ok(WaitStatus::Signaled(pid, signal, _)) if decides(pid) => {
-                    code = Some(128 + signal as u8);
-                }
-                // A daemon that has forked into the background, while the program that started it still runs.
-                Ok(WaitStatus::Signaled(_, signal, _))
-                    if follow && code.is_none() && signals::is_crash(signal) =>
-                {
-                    code = Some(128 + signal as u8);
-                }
-                Ok(WaitStatus::StillAlive) => break,
-                Ok(_) | Err(Errno::EINTR) => {}
+            // nix loses the status of a process that a real-time signal has killed.
+            let (pid, status) = match wait(WaitOptions::NOHANG) {
+                Ok(Some(ended)) => ended,
+                Ok(None) => break,
+                Err(Errno::INTR) => continue,
                 // There are no children left.
                 Err(_) => return Ok(code.map_or(Exit::NotRunnable, Exit::Program)),
+            };
+            let signal = status.terminating_signal();
+            let is_crash = |signal| Signal::try_from(signal).is_ok_and(signals::is_crash);
+            let decides = match code {
+                // Also a daemon that has forked into the background, while the program that started it still runs.
+                None => {
+                    pid.as_raw_pid() == program.as_raw() || (follow && signal.is_some_and(is_crash))
+                }
+                Some(code) => follow && code == 0,
+            };
+            if decides {
+                let shown = status.exit_status().or(signal.map(|signal| 128 + signal));
+                code = shown.map(|shown| shown as u8);
             }
         }
         let ending = code.is_some_and(|code| code != 0 || !follow) || orphaned();

@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::time::Duration;
 
+use nix::sys::signal::Signal;
 use quorate_control::Driver;
 use quorate_engine::NodeId;
 use quorate_random::Rng;
@@ -19,6 +20,7 @@ use quorate_scenario::{Check, CommandResult, Property, Scenario};
 
 use super::command::RunningCommand;
 use crate::programs::Machines;
+use crate::signals::is_crash;
 
 /// The longest time from one moment to the next, until as much has passed since the last step.
 const LONGEST_INTERVAL: Duration = Duration::from_secs(10);
@@ -268,7 +270,10 @@ impl<'a> Properties<'a> {
         let (now, within) = (driver.cluster().now(), self.scenario.properties.within);
         let mut failure = match &result {
             Some(result) if result.status == 0 => None,
-            Some(result) => Some(format!("it ended with {}", result.status)),
+            Some(CommandResult { status, .. }) => Some(match Signal::try_from(status - 128) {
+                Ok(signal) if is_crash(signal) => format!("it ended with {status} ({signal})"),
+                _ => format!("it ended with {status}"),
+            }),
             None => Some(format!("it was still running after {COMMAND_TIMEOUT:?}")),
         };
         match (&mut self.attempts, &mut failure) {
