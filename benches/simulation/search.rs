@@ -69,12 +69,33 @@ pub(crate) fn measure() -> String {
         );
     }
     sched_setaffinity(Pid::this(), &all).expect("a process may use its CPUs again");
-    text
+    text + &own_processes(scratch.path())
+}
+
+/// What the example's processes cost without Quorate, if they have nothing to do.
+fn own_processes(directory: &Path) -> String {
+    const STARTS: u32 = 200;
+    let cpu_time = |words: &[&str]| {
+        let mut command = Command::new(words[0]);
+        command.args(&words[1..]).current_dir(directory);
+        command.env_remove("LD_LIBRARY_PATH");
+        let before = children_time();
+        for _ in 0..STARTS {
+            command.output().expect("the program starts");
+        }
+        (children_time() - before) / f64::from(STARTS)
+    };
+    let awk = cpu_time(&["awk", "-f", "safety.awk", "/dev/null"]);
+    let service = cpu_time(&[&directory.join("replicated").to_string_lossy()]);
+    format!(
+        "\nWithout Quorate, one start of the invariant's `awk` takes {awk:.1} ms of CPU time, and one of the service {service:.1} ms.\n"
+    )
 }
 
 fn search(directory: &Path, scenario: &str) -> Command {
     let mut command = quorate();
-    command.current_dir(directory);
+    // Cargo's directories would be searched for every library of every process.
+    command.current_dir(directory).env_remove("LD_LIBRARY_PATH");
     command.args(["search", "--timeout", "300", "--scenario", scenario]);
     command
 }
