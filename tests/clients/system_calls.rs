@@ -12,7 +12,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
     add_tests!(
         suite,
         &needs.header("corosync/cpg.h"),
-        [only_guard_exceeds_original]
+        [only_guard_and_peek_exceed_original]
     );
 }
 
@@ -41,7 +41,7 @@ fn trace(node: &Node, library: Library) -> BTreeMap<String, Vec<Vec<String>>> {
 }
 
 /// Compares the cheapest time of each use, because the scheduler decides how often a call waits.
-fn only_guard_exceeds_original() {
+fn only_guard_and_peek_exceed_original() {
     let cluster = Cluster::builder().start();
     let [original, ours] = Library::BOTH.map(|library| trace(cluster.node(1), library));
     // Each use, and how often it enters the guard.
@@ -62,10 +62,14 @@ fn only_guard_exceeds_original() {
         let count = |calls: &[String], name| calls.iter().filter(|call| *call == name).count();
         let (masks, waits) = (count(&ours, "rt_sigprocmask"), count(&ours, "futex"));
         let others = ours.len() - masks - waits;
+        // It polls first, as the original does, and then also peeks at the notification bytes.
+        let peeks = usize::from(name == "event after none");
         let both = format!("{name}: original {original:?}, ours {ours:?}");
         assert!(masks <= 2 * guards, "{both}");
-        let of_original = original.len() - count(&original, "futex");
-        assert!(others <= of_original, "{both}");
+        assert!(
+            others - peeks <= original.len() - count(&original, "futex"),
+            "{both}"
+        );
         assert!(name == "call" || waits == 0, "{both}");
         println!(
             "    {name}: original {}, ours {} and {masks} of the guard",

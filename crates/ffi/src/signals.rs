@@ -55,8 +55,7 @@ pub(crate) struct Before {
 /// Blocks signals and disables cancellation for this thread.
 #[inline(always)]
 pub(crate) fn hold_back() -> Before {
-    let mut before = 0;
-    let mask = set_mask(!LET_THROUGH, Some(&mut before)).then_some(before);
+    let mask = set_mask(!LET_THROUGH);
     let cancellation = disable_cancellation();
     Before { mask, cancellation }
 }
@@ -66,24 +65,25 @@ pub(crate) fn hold_back() -> Before {
 pub(crate) fn let_through(before: Before) {
     restore_cancellation(before.cancellation);
     if let Some(mask) = before.mask {
-        set_mask(mask, None);
+        set_mask(mask);
     }
 }
 
 /// The system call itself: glibc's functions never block the signal that cancels a thread.
 #[inline(always)]
-fn set_mask(mask: Mask, before: Option<&mut Mask>) -> bool {
+fn set_mask(mask: Mask) -> Option<Mask> {
+    let mut before: Mask = 0;
     // SAFETY: both masks are of the size that is passed, and live.
     let done = unsafe {
         syscall(
             libc::SYS_rt_sigprocmask,
             libc::SIG_SETMASK,
             ptr::from_ref(&mask),
-            before.map_or(ptr::null_mut(), ptr::from_mut),
+            ptr::from_mut(&mut before),
             size_of::<Mask>(),
         )
     };
-    done == 0
+    (done == 0).then_some(before)
 }
 
 #[inline(always)]

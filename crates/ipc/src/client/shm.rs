@@ -2,8 +2,9 @@
 //!
 //! The daemon writes an event to its ring and then sends a notification byte on the socket that programs poll. If the
 //! event were taken before its byte arrived, that byte would wake an event loop whose blocking dispatch then finds
-//! nothing. So an event is taken only after its byte was seen. To save system calls, the bytes of several events are peeked
-//! at, and removed when the last of them is taken: the socket is readable exactly while an announced event is queued.
+//! nothing. So an event is taken only after its byte was seen. To save system calls, bytes are peeked at in batches, and a
+//! batch is removed when its last event is taken: the socket is readable exactly while an announced event is queued.
+//! A single byte is peeked at too: receiving it at once would leave stray bytes behind, or take those of later events.
 
 use super::check_size;
 use super::files;
@@ -122,27 +123,6 @@ impl<R: Ring> Rings<R> {
             forks: Forks::now(),
             directory,
         })
-    }
-
-    /// Removes the notification byte of the only event, which is to be taken next; false if the byte has not arrived.
-    fn take_notification(
-        &self,
-        state: &State,
-        socket: BorrowedFd<'_>,
-        longest: usize,
-    ) -> Result<bool, Error> {
-        let (at, nowhere) = (get(&state.event_read) as usize, &mut RecvBuf::none());
-        let chunk = self.event.read(at, self.max_msg_size, nowhere)?;
-        check_size(chunk.len, longest)?;
-        // Already now, because the process may be killed: an event must not stay without its byte.
-        state.begin(Step::Event, chunk.next);
-        match sys::recv(socket, &mut [0]) {
-            Ok(Transfer::Done(_)) | Err(Error::Disconnected) => Ok(true),
-            other => {
-                state.undo();
-                other.map(|_| false)
-            }
-        }
     }
 
     /// Takes a counted event out of the ring.
@@ -323,14 +303,7 @@ impl<R: Ring> Transport for Rings<R> {
         event: &mut RecvBuf<'_>,
     ) -> Result<Option<usize>, Error> {
         // A daemon that has ended sends no more bytes: its events are delivered without.
-        let queued = self.event.count()?;
-        if queued == 1 && get(&state.peeked_bytes) == 0 {
-            return match self.take_notification(state, socket, event.longest())? {
-                true => self.take(state, event),
-                false => Ok(None),
-            };
-        }
-        if queued == 0 || peek_notifications(state, socket)? == Some(false) {
+        if !self.event.counted()? || peek_notifications(state, socket)? == Some(false) {
             return Ok(None);
         }
         let taken = self.take(state, event)?;
@@ -355,10 +328,7 @@ impl<R: Ring> Transport for Rings<R> {
         if !ready.readable && !ready.hung_up {
             return Ok(false);
         }
-        if self.event.counted()? {
-            return Ok(true);
-        }
-        // Before the ring is checked again: an event precedes its byte.
+        // Before the ring is checked: an event precedes its byte.
         let announced = peek_notifications(state, socket)?;
         if self.event.counted()? {
             return Ok(announced != Some(false));
