@@ -61,11 +61,12 @@ pub(crate) fn measure() -> String {
         200,
     );
     if Requirements::none().program("pacemakerd").check().is_ok() {
+        // In the fifth history Pacemaker sometimes starts its resource twice, and shrinking that takes half an hour.
         let directory = source_root().join("examples/pacemaker");
         row(
             "examples/pacemaker",
             search(&directory, "pacemaker.toml"),
-            6,
+            4,
         );
     }
     sched_setaffinity(Pid::this(), &all).expect("a process may use its CPUs again");
