@@ -20,7 +20,7 @@ use quorate_testkit::random::is_long;
 use quorate_testkit::{CProgram, Library, Requirements, Scratch, Suite, add_tests, source_root};
 
 use super::votequorum::without_rings;
-use witness::missed_message_is_detected;
+use witness::{missed_message_is_detected, passing_states_are_left_out};
 
 /// The programs of the scenarios: name, source below `tests`, libraries.
 const PROGRAMS: [(&str, &str, &[&str]); 4] = [
@@ -35,7 +35,7 @@ const PROGRAMS: [(&str, &str, &[&str]); 4] = [
 ];
 
 pub(crate) fn run_all(suite: &mut Suite) {
-    add_tests!(suite, [missed_message_is_detected]);
+    add_tests!(suite, [missed_message_is_detected, passing_states_are_left_out]);
     let needs = Requirements::none()
         .user_namespaces()
         .programs(&["corosync", "corosync-qdevice", "corosync-qnetd", "ip", "cc"])

@@ -25,7 +25,6 @@ pub(super) fn summary(log: &[Record]) -> Result<String, Error> {
     let (mut checker, mut text, mut step) = (Checker::default(), String::new(), 0);
     let mut groups = BTreeMap::<u32, Group>::new();
     let mut changes = BTreeMap::<u32, Changes>::new();
-    let mut quorate = BTreeMap::new();
     let is_mark = |record: &Record| matches!(&record.event, LogEvent::Check { check, .. } if check.contains(MARK));
     // Afterwards the witnesses are ended.
     let end = log.iter().rposition(is_mark).expect("it has a mark");
@@ -36,10 +35,8 @@ pub(super) fn summary(log: &[Record]) -> Result<String, Error> {
             let group = groups.entry(node).or_default();
             group.report(&mut checker, node, &words)?;
         } else if is_mark(record) {
-            for (node, changes) in std::mem::take(&mut changes) {
-                let was_quorate = quorate.get(&node).copied();
-                quorate.extend(changes.quorate.map(|now| (node, now)));
-                if let Some(changes) = changes.describe(was_quorate) {
+            for (node, changes) in &mut changes {
+                if let Some(changes) = changes.end_step() {
                     writeln!(text, "step {step}, node {node}: {changes}").expect("a string grows");
                 }
             }
@@ -116,9 +113,11 @@ impl Group {
 /// What a witness has received during one step.
 #[derive(Default)]
 struct Changes {
-    /// Its last connection or disconnection.
-    connection: Option<bool>,
+    /// Each connection (true) and disconnection.
+    connections: Vec<bool>,
     quorate: Option<bool>,
+    /// Its last state before the step.
+    was_quorate: Option<bool>,
     /// The last members, and all that joined and left, by event.
     lists: BTreeMap<String, [BTreeSet<u32>; 3]>,
 }
@@ -126,13 +125,17 @@ struct Changes {
 impl Changes {
     fn add(&mut self, words: &[&str]) {
         match *words {
-            [word @ ("connected" | "disconnected")] => self.connection = Some(word == "connected"),
+            [word @ ("connected" | "disconnected")] => {
+                self.connections.push(word == "connected");
+                self.lists.clear();
+            }
             ["quorate", value] => self.quorate = Some(value == "1"),
             [event @ ("group" | "nodelist"), members, joined, left, ..] => {
                 let lists = self.lists.entry(event.to_owned()).or_default();
-                lists[0] = nodes(members);
-                for node in nodes(left) {
-                    // A node that stops while it joins is reported by the services that have synchronized by then.
+                let before = std::mem::replace(&mut lists[0], nodes(members));
+                // A node that stops while it joins is reported by the services that have synchronized by then, and cpg
+                // may report that its process has left before it reports the join.
+                for &node in nodes(left).intersection(&before) {
                     if !lists[1].remove(&node) {
                         lists[2].insert(node);
                     }
@@ -143,12 +146,27 @@ impl Changes {
         }
     }
 
-    fn describe(&self, was_quorate: Option<bool>) -> Option<String> {
-        if self.connection == Some(false) {
-            return Some("disconnected".to_owned());
+    /// Describes the step, and keeps what the next one starts from.
+    fn end_step(&mut self) -> Option<String> {
+        let text = self.describe();
+        self.connections.clear();
+        self.was_quorate = self.quorate.take().or(self.was_quorate);
+        for [_, joined, left] in self.lists.values_mut() {
+            joined.clear();
+            left.clear();
+        }
+        text
+    }
+
+    fn describe(&self) -> Option<String> {
+        match self.connections[..] {
+            // Whether it reaches a corosync that starts and stops within the step is a race.
+            [true, .., false] => return None,
+            [.., false] => return Some("disconnected".to_owned()),
+            _ => {}
         }
         let list = |(event, [members, joined, left]): (&String, &[BTreeSet<u32>; 3])| {
-            match self.connection {
+            match self.connections.last() {
                 // Whether it connects before or after its node has joined the others is a race.
                 Some(_) => Some(format!("{event} {members:?} after connecting")),
                 None if joined.is_empty() && left.is_empty() => None,
@@ -158,7 +176,7 @@ impl Changes {
             }
         };
         let mut parts = Vec::from_iter(self.lists.iter().filter_map(list));
-        let has_changed = |_: &bool| !parts.is_empty() || self.quorate != was_quorate;
+        let has_changed = |_: &bool| !parts.is_empty() || self.quorate != self.was_quorate;
         let quorate = self.quorate.filter(has_changed);
         parts.extend(quorate.map(|quorate| format!("quorate {quorate}")));
         (!parts.is_empty()).then(|| parts.join("; "))
@@ -199,4 +217,24 @@ pub(super) fn missed_message_is_detected() {
     };
     assert!(judge("message 1 1;").is_ok());
     assert!(matches!(judge(""), Err(Error::Atomicity { .. })));
+}
+
+/// The lines of `passing` are those of a real node 1, while a node 3 with an older file joins and stops.
+pub(super) fn passing_states_are_left_out() {
+    let mut changes = Changes::default();
+    let mut step = |lines: &str| {
+        for line in lines.split(';') {
+            changes.add(&Vec::from_iter(line.split(' ')));
+        }
+        changes.end_step()
+    };
+    step("connected;group 1,2, 1,  process");
+    let passing = "group 1,2,  3, process;group 1,2,3, 3,  node;group 1,2,  3, node";
+    assert_eq!(step(passing), None);
+    assert_eq!(
+        step("group 1,  2, node").as_deref(),
+        Some("group {1}, joined {}, left {2}")
+    );
+    assert_eq!(step("disconnected").as_deref(), Some("disconnected"));
+    assert_eq!(step("connected;group 1, 1,  process;disconnected"), None);
 }
