@@ -94,7 +94,7 @@ impl ClockPage {
 pub enum RequestKind {
     /// Send a byte at the deadline, which wakes the thread.
     Wait = 1,
-    /// Send a byte at the deadline, which the thread polls for every [`SLICE_NS`]. Time stops until it has noticed it.
+    /// Send a byte at the deadline, which the thread polls for after each [slice](slice_ns). Time stops until it has noticed it.
     SlicedWait = 2,
     /// As [`Self::SlicedWait`], for a thread that would read the clock or poll in a loop instead of waiting.
     BusyWait = 3,
@@ -103,8 +103,22 @@ pub enum RequestKind {
 /// The deadline of a timer that is not running.
 pub const NEVER: u64 = u64::MAX;
 
-/// The interval in real nanoseconds at which a thread that cannot wait for the socket checks the time.
+/// The interval in real nanoseconds at which a thread that cannot wait for the socket checks the time at first.
 pub const SLICE_NS: u64 = 1_000_000;
+
+/// The longest such interval.
+pub const LONGEST_SLICE_NS: u64 = 64 * SLICE_NS;
+
+/// The length of the next slice of a wait that began at the real time `start`, by `CLOCK_MONOTONIC`.
+///
+/// Time advances only if no thread runs while the simulation examines all of them, which many threads that poll would
+/// prevent. So slices double whenever a wait has lasted four times as long, and those of all threads end together.
+#[must_use]
+pub fn slice_ns(start: u64, now: u64) -> u64 {
+    let waited = now.saturating_sub(start) / (4 * SLICE_NS);
+    let period = (SLICE_NS << (waited.max(1).ilog2() / 2)).min(LONGEST_SLICE_NS);
+    period - now % period
+}
 
 /// A program's message. Times are virtual nanoseconds.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -168,6 +182,17 @@ mod tests {
         assert_eq!(Request::from_bytes(&request.to_bytes()), Some(request));
         assert_eq!(Request::from_bytes(&[0; Request::LEN]), None);
         assert_eq!(Request::from_bytes(&request.to_bytes()[1..]), None);
+    }
+
+    #[test]
+    fn slices_grow_and_end_together() {
+        let end = |start, now| (now + slice_ns(start * SLICE_NS, now)) / SLICE_NS;
+        let now = 128_000 * SLICE_NS + 7;
+        assert_eq!(end(128_000, now), 128_001);
+        assert_eq!(end(127_984, now), 128_002);
+        assert_eq!(end(126_000, now), 128_016);
+        assert_eq!(end(126_000, now + 15 * SLICE_NS), 128_016);
+        assert_eq!(end(0, now), 128_064);
     }
 
     #[test]

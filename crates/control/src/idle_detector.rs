@@ -13,6 +13,8 @@ use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::time::{Duration, Instant};
 
+use quorate_clock::LONGEST_SLICE_NS;
+
 use crate::process::threads;
 use crate::thread_state::{Call, State, Thread, read_from};
 
@@ -28,11 +30,23 @@ const SPINNING_AGAIN: Duration = Duration::from_millis(5);
 const REAL_WAIT_GRACE: Duration = Duration::from_millis(50);
 const FIRST_SLICE_LIMIT: Duration = Duration::from_millis(10);
 
+/// How long a thread that waits in slices may take to notice the end of its wait.
+const SLICE_LIMIT: Duration = Duration::from_nanos(2 * LONGEST_SLICE_NS);
+
 /// The ids of a process and of its thread.
 type ThreadId = (u32, u32);
 
-/// The processes that have registered waits or timers, each with its threads that wait in slices.
-pub(crate) type Registered = BTreeMap<u32, Vec<u32>>;
+/// The processes that have registered waits or timers, each with its waits in slices.
+pub(crate) type Registered = BTreeMap<u32, Vec<SlicedWait>>;
+
+/// A registered wait whose system calls have a timeout nevertheless.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SlicedWait {
+    /// The id of the thread, in its own PID namespace.
+    pub(crate) thread: u32,
+    /// Whether its deadline has been reached.
+    pub(crate) is_over: bool,
+}
 
 /// Examines the threads of processes.
 #[derive(Debug)]
@@ -315,14 +329,24 @@ impl IdleDetector {
             for watched in found.threads.values_mut() {
                 let (thread, waits) = (&mut watched.thread, registered.get(&process));
                 let was_real = std::mem::take(&mut watched.waits_in_real_time);
+                let has_wait = |thread: &mut Thread, is_over| {
+                    let mut sliced = waits.into_iter().flatten();
+                    sliced.any(|wait| wait.is_over == is_over && wait.thread == thread.own_id())
+                };
                 let call = match thread.call() {
                     Call::Untimed => continue,
+                    _ if has_wait(thread, false) => continue,
+                    _ if has_wait(thread, true)
+                        && self.examined_at < thread.blocked_since() + SLICE_LIMIT =>
+                    {
+                        is_awaited = true;
+                        continue;
+                    }
                     // It may wait without a timeout. One that has a child most likely waits for that.
                     Call::Untraceable if waits.is_some() || !thread.children().is_empty() => {
                         continue;
                     }
                     Call::Untraceable => None,
-                    _ if waits.is_some_and(|sliced| sliced.contains(&thread.own_id())) => continue,
                     Call::HiddenFutex => {
                         is_awaited |= self.examined_at < thread.blocked_since() + FIRST_SLICE_LIMIT;
                         continue;

@@ -21,7 +21,7 @@ use rustix::net::{
 };
 use rustix::time::{ClockId, clock_gettime};
 
-use crate::idle_detector::Registered;
+use crate::idle_detector::{Registered, SlicedWait};
 use crate::timers::Timers;
 use crate::{broker, process};
 
@@ -87,9 +87,17 @@ struct Wait {
     process: u32,
     /// Present when the program has sent it.
     request: Option<Request>,
+    /// Whether it has been ended, which a thread that waits in slices has yet to notice.
+    is_over: bool,
 }
 
 impl Wait {
+    fn in_slices(&self) -> Option<SlicedWait> {
+        let Request { kind, thread, .. } = self.request?;
+        let is_over = self.is_over;
+        (kind != RequestKind::Wait).then_some(SlicedWait { thread, is_over })
+    }
+
     fn position(&self, id: WaitId) -> Option<Position> {
         let request = self.request.filter(|request| request.deadline != NEVER)?;
         let age = process::start_order(self.process);
@@ -260,6 +268,7 @@ impl VirtualClock {
             fd: connection,
             process: u32::try_from(process).unwrap_or(0),
             request: None,
+            is_over: false,
         };
         self.waits.insert(id, wait);
         self.receive(id)
@@ -351,13 +360,18 @@ impl VirtualClock {
         let rng = self.rng.as_mut();
         let chosen = rng.map_or(0, |rng| rng.below(equal.clone().count()));
         let (.., id) = *equal.nth(chosen)?;
-        let wait = self.remove(id)?;
-        // What fails here has ended meanwhile. Until a thread that waits in slices has noticed this, its deadline is unknown.
+        let mut wait = self.remove(id)?;
+        // What fails here has ended meanwhile.
         let _ = send(&wait.fd, &[1], SendFlags::NOSIGNAL);
-        Some(wait.process)
+        let process = wait.process;
+        if wait.in_slices().is_some() {
+            wait.is_over = true;
+            self.waits.insert(id, wait);
+        }
+        Some(process)
     }
 
-    /// The processes with a wait or a timer, and their threads whose system calls have a timeout nevertheless.
+    /// The processes with a wait or a timer, and their waits in slices.
     pub(crate) fn processes(&self) -> Registered {
         let mut processes: Registered = self
             .timers
@@ -365,14 +379,8 @@ impl VirtualClock {
             .map(|process| (process, Vec::new()))
             .collect();
         for wait in self.waits.values() {
-            let in_slices = |request: &Request| {
-                matches!(
-                    request.kind,
-                    RequestKind::SlicedWait | RequestKind::BusyWait
-                )
-            };
-            let thread = wait.request.filter(in_slices).map(|request| request.thread);
-            processes.entry(wait.process).or_default().extend(thread);
+            let in_slices = processes.entry(wait.process).or_default();
+            in_slices.extend(wait.in_slices());
         }
         processes
     }

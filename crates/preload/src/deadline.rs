@@ -4,7 +4,7 @@ use std::ffi::c_void;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use libc::{c_int, pollfd, sigset_t};
-use quorate_clock::{NEVER, Request, RequestKind, SLICE_NS, SOCKET};
+use quorate_clock::{NEVER, Request, RequestKind, SLICE_NS, SOCKET, slice_ns};
 
 use crate::cleanup::{with_cleanup, without_cancellation};
 use crate::clock::{Clock, Epoch, nanoseconds, nanoseconds_at, real_now, timespec_of};
@@ -257,11 +257,13 @@ pub(crate) fn wait_in_slices(
         return result;
     }
     SHORT_WAITS.store(0, Ordering::Relaxed);
+    let start = real_now(libc::CLOCK_MONOTONIC);
     let wait = |registration: Registration| {
         loop {
+            let length = slice_ns(start, real_now(libc::CLOCK_MONOTONIC));
             // At the deadline itself, the simulation decides which wait ends first.
             let over = clock.now() > deadline || registration.is_over(clock);
-            let result = slice(if over { 0 } else { SLICE_NS });
+            let result = slice(if over { 0 } else { length });
             if over || result != libc::ETIMEDOUT {
                 return result;
             }

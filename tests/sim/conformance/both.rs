@@ -35,7 +35,10 @@ const PROGRAMS: [(&str, &str, &[&str]); 4] = [
 ];
 
 pub(crate) fn run_all(suite: &mut Suite) {
-    add_tests!(suite, [missed_message_is_detected, passing_states_are_left_out]);
+    add_tests!(
+        suite,
+        [missed_message_is_detected, passing_states_are_left_out]
+    );
     let needs = Requirements::none()
         .user_namespaces()
         .programs(&["corosync", "corosync-qdevice", "corosync-qnetd", "ip", "cc"])

@@ -19,6 +19,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
             timers_report_as_the_kernels_do,
             socket_timeouts_are_virtual,
             rare_clocks_and_waits_are_virtual,
+            waits_of_thread_pools_are_virtual,
             unseen_socket_timeouts_are_reported,
             raw_timers_are_reported,
             terminal_timeout_is_reported,
@@ -115,6 +116,10 @@ fn socket_timeouts_are_virtual() {
 
 fn rare_clocks_and_waits_are_virtual() {
     assert_virtual("rare_waits");
+}
+
+fn waits_of_thread_pools_are_virtual() {
+    assert_virtual("pools");
 }
 
 fn waits_after_setuid_and_chroot_are_virtual() {
