@@ -132,6 +132,11 @@ pub(crate) enum ParsedNotification {
     ExtraInfo,
 }
 
+/// The sequence number in the text of a ring's id.
+pub(crate) fn ring_number(ring: &str) -> Option<u64> {
+    u64::from_str_radix(ring.split_once('.')?.1, 16).ok()
+}
+
 /// Parses the text that [`notification`] writes.
 pub(crate) fn parse_notification(text: &str) -> Option<ParsedNotification> {
     if let Some(votes) = text.strip_prefix("expected ") {
@@ -143,8 +148,7 @@ pub(crate) fn parse_notification(text: &str) -> Option<ParsedNotification> {
     let (head, list) = text.split_once(':')?;
     let mut words = list.split_whitespace();
     if let Some(ring) = head.strip_prefix("nodelist ") {
-        let (_, seq) = ring.split_once('.')?;
-        let seq = u64::from_str_radix(seq, 16).ok()?;
+        let seq = ring_number(ring)?;
         let members = words.map(|node| node.parse().ok()).collect::<Option<_>>()?;
         return Some(ParsedNotification::NodeList { seq, members });
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use quorate_engine::NodeId;
 
 use super::config;
-use crate::log::format::{ParsedNotification as Parsed, parse_notification};
+use crate::log::format::{ParsedNotification as Parsed, parse_notification, ring_number};
 use crate::log::{LogError, LogEvent, LogLine, View};
 use crate::scenario::{Key, Operation, Reload};
 
@@ -88,6 +88,8 @@ struct Parser<'a> {
     number: Option<u64>,
     /// A node list was received, but no quorum notification after it.
     open: bool,
+    /// The sequence number of the connection's last node list.
+    announced: Option<u64>,
     /// The connection is new.
     new_connection: bool,
     keys: BTreeMap<String, String>,
@@ -103,7 +105,7 @@ impl Parser<'_> {
                     let reason = "this is not the node that was recorded first";
                     return Err(LogError::new(self.file, number, reason));
                 }
-                self.new_connection = true;
+                (self.new_connection, self.announced) = (true, None);
             }
             LogEvent::Disconnected { .. } => {
                 self.flush(None);
@@ -119,7 +121,7 @@ impl Parser<'_> {
             LogEvent::Notification { notification, .. } => {
                 self.notification(number, at, notification)?
             }
-            LogEvent::View(view) if !self.open => {
+            LogEvent::View(view) if !self.is_synchronizing(view) => {
                 self.began.get_or_insert((number, at));
                 self.members.clone_from(&view.members);
                 self.flush(Some((number, view.clone())));
@@ -127,6 +129,12 @@ impl Parser<'_> {
             _ => {}
         }
         Ok(())
+    }
+
+    /// Whether a view has the members of a new ring with the votes of the old one. Votequorum knows the members when the
+    /// synchronization begins, and sends its node list only after the other services have had their turn.
+    fn is_synchronizing(&self, view: &View) -> bool {
+        self.open || (self.announced.is_some() && ring_number(&view.ring) > self.announced)
     }
 
     fn operation(&mut self, line: usize, at: Duration, operation: Operation) {
@@ -158,6 +166,7 @@ impl Parser<'_> {
                 }
                 (self.members, self.number, self.open) = (members, Some(seq), true);
                 self.members.sort_unstable();
+                self.announced = Some(seq);
             }
             Some(Parsed::Quorum { .. }) => self.open = false,
             Some(Parsed::ExpectedVotes(_) | Parsed::ExtraInfo) => {}

@@ -172,6 +172,29 @@ fn replay_of_history_has_no_deviation() {
     ));
 }
 
+/// A busy corosync shows the members of its next ring before it sends their list.
+#[test]
+fn view_during_synchronization_is_no_deviation() {
+    let config = ClusterConfig::with_nodes(1..=3);
+    let partition = Operation::Partition(vec![ids(&[1]), ids(&[2, 3])]);
+    let mut lines = record(&config, &[partition, Operation::Heal]);
+    let views = lines.iter().enumerate();
+    let mut views = views.filter_map(|(index, line)| match &line.record.event {
+        LogEvent::View(view) => Some((index, view.clone())),
+        _ => None,
+    });
+    let (_, healed) = views.next_back().unwrap();
+    let (index, alone) = views.next_back().unwrap();
+    let mut early = lines[index + 1].clone();
+    early.record.event = LogEvent::View(View {
+        ring: healed.ring,
+        members: healed.members,
+        ..alone
+    });
+    lines.insert(index + 1, early);
+    check(&replay("recording", &lines, Compat::default()).unwrap());
+}
+
 /// A restarted node has its configured votes, a separated node keeps the changed ones.
 #[test]
 fn replay_tells_restart_from_partition() {
