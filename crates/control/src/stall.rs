@@ -16,6 +16,8 @@ pub(crate) struct Stall {
     /// Since when nothing has bounded the wait.
     unbounded_since: Option<Instant>,
     is_reported: bool,
+    /// Whether the caller bounds the wait.
+    pub(crate) is_excused: bool,
 }
 
 impl Stall {
@@ -25,20 +27,18 @@ impl Stall {
             *self = Self {
                 step,
                 began_at: now,
+                is_excused: self.is_excused,
                 ..Self::default()
             };
         }
         now >= self.began_at + VIRTUAL_LIMIT
     }
 
-    /// Leaves out the report for this step.
-    pub(crate) fn excuse(&mut self) {
-        self.is_reported = true;
-    }
-
     /// The real time until the report is due, which is zero once for each step.
     pub(crate) fn until_report(&mut self, is_unbounded: bool) -> Option<Duration> {
-        if is_unbounded {
+        if self.is_excused {
+            self.unbounded_since = None;
+        } else if is_unbounded {
             self.unbounded_since.get_or_insert_with(Instant::now);
         }
         let since = self.unbounded_since.filter(|_| !self.is_reported)?;

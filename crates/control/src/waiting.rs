@@ -52,9 +52,9 @@ impl Driver<'_> {
         }
     }
 
-    /// Says that the caller is ending the programs after the last step, so that the run is certain to end.
-    pub fn expect_end(&mut self) {
-        self.stall.excuse();
+    /// Says whether the caller bounds what follows the last step: it awaits a property for a time, or ends the programs.
+    pub fn expect_end(&mut self, is_expected: bool) {
+        self.stall.is_excused = is_expected;
     }
 
     /// Adds a [notice](Self::take_notices), once for each step, if the run may never end. Returns when to call this again.

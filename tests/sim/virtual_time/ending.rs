@@ -42,6 +42,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
             time_waits_for_reader_of_output,
             polling_of_corosync_is_no_wait_in_real_time,
             endless_run_is_reported,
+            awaited_property_is_no_endless_run,
             program_that_ignores_sigterm_is_no_endless_run
         ]
     );
@@ -187,6 +188,14 @@ fn endless_run_is_reported() {
             "{line}"
         );
     }
+}
+
+/// The attempts take longer than the 5 s of real time after which a run is reported.
+fn awaited_property_is_no_endless_run() {
+    let options = ["--pace=real", "--eventually=false", "--within=7s"];
+    let output = Run::new(STEPS).output(&options, 1, &[program(), "silent"]);
+    assert!(errors(&output).contains("eventually false"), "{output:?}");
+    assert!(!errors(&output).contains("may never end"), "{output:?}");
 }
 
 fn program_that_ignores_sigterm_is_no_endless_run() {

@@ -202,6 +202,12 @@ impl<'a> Runner<'a> {
     fn turn(&mut self) -> Result<(), Failure> {
         self.run_command()?;
         self.set_pause();
+        let is_bounded = match self.phase {
+            Phase::Steps => false,
+            Phase::Settled => self.properties.is_unmet(),
+            Phase::Repaired | Phase::Concluding | Phase::Stopping => true,
+        };
+        self.server.driver.expect_end(is_bounded);
         let running = self.running();
         let mut timeout = self.server.turn(&running)?;
         self.follow()?;
@@ -308,7 +314,6 @@ impl<'a> Runner<'a> {
             Phase::Steps | Phase::Settled | Phase::Concluding => {
                 self.judge_usage(true);
                 self.phase = Phase::Stopping;
-                self.server.driver.expect_end();
                 self.programs.begin_end(Signal::SIGTERM);
                 self.terminate_next();
             }
