@@ -37,12 +37,12 @@ impl Tally {
         self.counted_skips += other.counted_skips;
     }
 
-    pub(crate) fn assert_something_happened(&self) {
-        for count in [self.registrations, self.callbacks, self.losses, self.grants] {
-            assert!(count > self.histories / 2, "{self:?}");
-        }
-        assert!(self.withdrawals > self.histories / 20, "{self:?}");
-        assert!(self.counted_skips > self.histories / 50, "{self:?}");
+    /// Whether as much has happened as this number of histories usually has.
+    pub(crate) fn is_enough_for(&self, histories: u64) -> bool {
+        let common = [self.registrations, self.callbacks, self.losses, self.grants];
+        common.iter().all(|count| *count > histories / 2)
+            && self.withdrawals > histories / 20
+            && self.counted_skips > histories / 50
     }
 }
 

@@ -10,6 +10,8 @@ mod program;
 mod rings;
 mod world;
 
+use std::cell::RefCell;
+
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestError, TestRunner};
 use world::{Op, World};
@@ -44,8 +46,19 @@ fn op() -> impl Strategy<Value = Op> {
     ]
 }
 
+/// Rare events come in bursts, so a batch may lack them by chance.
 #[test]
 fn random_histories_keep_invariants() {
+    let tally = RefCell::default();
+    let is_enough = (0..10).any(|_| {
+        run_batch(&tally);
+        tally.borrow().is_enough_for(histories().into())
+    });
+    println!("{:?}", tally.borrow());
+    assert!(is_enough, "too little has happened");
+}
+
+fn run_batch(tally: &RefCell<checks::Tally>) {
     let config = Config {
         cases: histories(),
         failure_persistence: None,
@@ -53,7 +66,6 @@ fn random_histories_keep_invariants() {
     };
     let nodes_and_ops = (2..6_u32, any::<u64>(), prop::collection::vec(op(), 20..120));
     let mut runner = TestRunner::new(config);
-    let tally = std::cell::RefCell::new(checks::Tally::default());
     let result = runner.run(&nodes_and_ops, |(nodes, seed, ops)| {
         let mut world = World::new(nodes, seed);
         for op in ops {
@@ -68,7 +80,4 @@ fn random_histories_keep_invariants() {
         Err(TestError::Fail(reason, history)) => panic!("{reason} in the history {history:?}"),
         Err(TestError::Abort(reason)) => panic!("{reason}"),
     }
-    let tally = tally.into_inner();
-    println!("{tally:?}");
-    tally.assert_something_happened();
 }
