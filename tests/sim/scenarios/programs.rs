@@ -26,6 +26,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
             main_program_returns_with_its_node,
             call_that_cannot_come_fails_step,
             call_that_meets_pause_is_answered_after_it,
+            limit_of_queued_events_is_named,
             seed_repeats_log_output_and_random_numbers,
             errors_name_line_and_cause,
             ctl_acts_on_served_programs
@@ -280,6 +281,17 @@ fn call_that_cannot_come_fails_step() {
     assert_fails(&directory.run(&[]), 123, "it was called 0 times");
     let unconnected = Directory::new(&[THREE, "[[program]]\ncommand = 'true'\n"]);
     assert_fails(&unconnected.run(&[]), 123, "connects to corosync");
+}
+
+fn limit_of_queued_events_is_named() {
+    let program = "[[program]]\ncommand = ['./service', 'flood']\n";
+    let history = [
+        "at = '5s'\nsignal = { node = 2, signal = 'STOP' }",
+        "after = '20s'\nsignal = { node = 2, signal = 'CONT' }",
+    ];
+    let directory = Directory::new(&[THREE, program, &steps(&history)]);
+    let limit = "node 2 closed a connection to cpg at 1";
+    assert_fails(&directory.run(&[]), 1, limit);
 }
 
 fn seed_repeats_log_output_and_random_numbers() {

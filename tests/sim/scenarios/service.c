@@ -3,6 +3,7 @@
  * prints it. It exits with 1 when it has no corosync.
  *
  *   crash   aborts instead
+ *   flood   on node 1, multicasts 70 MB after 10 s
  *   fork    continues in the background
  *   quit    exits with 3 when it is alone in the group after it was not
  */
@@ -39,6 +40,18 @@ static void on_group(cpg_handle_t cpg, const struct cpg_name *name, const struct
 	}
 }
 
+static void flood(cpg_handle_t cpg)
+{
+	static char bytes[1000000];
+	struct iovec message = {bytes, sizeof bytes};
+
+	sleep(10);
+	for (int sent = 0; sent < 70; usleep(10000)) {
+		sent += cpg_mcast_joined(cpg, CPG_TYPE_AGREED, &message, 1) == CS_OK;
+		cpg_dispatch(cpg, CS_DISPATCH_ALL);
+	}
+}
+
 static void serve(void)
 {
 	cpg_callbacks_t callbacks = {.cpg_confchg_fn = on_group};
@@ -55,6 +68,9 @@ static void serve(void)
 	}
 	while ((error = cpg_join(cpg, &group)) == CS_ERR_TRY_AGAIN) {
 		usleep(100000);
+	}
+	if (strcmp(mode, "flood") == 0 && strcmp(getenv("QUORATE_NODE"), "1") == 0) {
+		flood(cpg);
 	}
 	cpg_fd_get(cpg, &events.fd);
 	while (error == CS_OK) {

@@ -177,9 +177,11 @@ fn run_once(
     let mut runner = Runner::new(server, programs, signals, arguments, plan);
     let result = runner.run();
     not_preloaded.report();
-    let (mut report, exits) = result?;
+    let (mut report, mut exits) = result?;
     report.output = output.borrow().last();
     let driver = &mut runner.server.driver;
+    let overflow = driver.daemons().overflow();
+    exits.messages.extend(overflow.map(|it| it.to_string()));
     Ok(Outcome {
         report,
         exits,

@@ -50,8 +50,9 @@ pub(super) fn shrink_failure(trial: &Trial, found: &mut Found) -> Result<(), Sto
     // Another expectation may fail first now.
     found.failed.why.sort_by_key(|other| *other != why);
     let (before, after) = (original.len(), found.history.len());
+    let steps = if before == 1 { "step" } else { "steps" };
     report(format_args!(
-        "{before} steps, shrunk to {after} in {runs} runs"
+        "{before} {steps}, shrunk to {after} in {runs} runs"
     ));
     stop.map_or(Ok(()), Err)
 }

@@ -19,8 +19,8 @@ const READS: usize = 16;
 /// Bytes of requests taken in a row.
 const BATCH_BYTES: usize = 1 << 20;
 
-/// Disconnects a client whose queue exceeds its limit.
-pub(super) const QUEUE_FULL: Error = Error::Protocol("the client does not receive its messages");
+/// The [`Error::Protocol`] of a client whose queue exceeds its limit.
+pub const QUEUE_FULL: &str = "the client does not receive its messages";
 
 #[derive(Debug)]
 pub(super) struct Connection {
@@ -166,7 +166,7 @@ impl Connection {
         queue: impl FnOnce(&mut Self) -> &mut VecDeque<Vec<u8>>,
     ) -> Result<(), Error> {
         if self.queued_bytes + bytes.len() > self.queue_limit {
-            return Err(QUEUE_FULL);
+            return Err(Error::Protocol(QUEUE_FULL));
         }
         self.queued_bytes += bytes.len();
         queue(self).push_back(bytes);

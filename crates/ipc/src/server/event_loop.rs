@@ -145,7 +145,7 @@ impl Server {
             connection.map_or(0, Connection::queued_bytes)
         });
         if let Some(id) = longest.copied() {
-            self.disconnect(id, QUEUE_FULL);
+            self.disconnect(id, Error::Protocol(QUEUE_FULL));
         }
     }
 

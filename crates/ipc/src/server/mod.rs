@@ -47,7 +47,7 @@ use crate::busy_poll::BusyPoll;
 use crate::endpoint::Service;
 use crate::error::Error;
 use connection::Connection;
-pub use connection::Sent;
+pub use connection::{QUEUE_FULL, Sent};
 pub use event::{ClientInfo, ConnId, ListenerId, ServerEvent};
 pub use limits::Limits;
 use listener::Listener;

@@ -3,7 +3,8 @@
 use std::os::fd::BorrowedFd;
 use std::time::Duration;
 
-use quorate_ipc::server::{ClientInfo, ConnId, ServerEvent};
+use quorate_ipc::Error;
+use quorate_ipc::server::{ClientInfo, ConnId, QUEUE_FULL, ServerEvent};
 
 use super::{DaemonError, SimDaemons, access, fault_injection};
 use crate::Cluster;
@@ -90,7 +91,12 @@ impl SimDaemons {
                     self.before_call(conn, function, &mut on_call)?;
                     self.receive_request(conn, &bytes)?;
                 }
-                ServerEvent::Disconnected { conn, unread, .. } => self.closed.push((conn, unread)),
+                ServerEvent::Disconnected { conn, unread, why } => {
+                    if matches!(why, Error::Protocol(QUEUE_FULL)) {
+                        self.note_overflow(conn);
+                    }
+                    self.closed.push((conn, unread));
+                }
             }
             self.dispatch_all()?;
         }

@@ -51,6 +51,7 @@ mod event_loop;
 mod fault_injection;
 mod flow_control;
 mod node_services;
+mod overflow;
 mod retries;
 mod schedule;
 mod statistics;
@@ -65,7 +66,7 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use quorate_engine::{ClientId, NodeId};
-use quorate_ipc::server::{ConnId, Limits, Server};
+use quorate_ipc::server::{ConnId, Server};
 use quorate_ipc::{Error, Service};
 use thiserror::Error;
 
@@ -75,14 +76,12 @@ use client_process::ClientProcesses;
 use fault_injection::HeldMessages;
 use flow_control::FlowControl;
 use node_services::NodeServices;
+pub use overflow::Overflow;
+use overflow::limits;
 use retries::Retries;
 pub use schedule::Release;
 use schedule::Schedule;
 use trace::Trace;
-
-/// Maximum size of a connection's send queue in bytes: a few rounds of messages of a large group.
-/// corosync has no limit.
-const SEND_QUEUE: usize = 64 << 20;
 
 /// The operating system refused a directory, a socket or memory. Clients can't cause this.
 #[derive(Debug, Error)]
@@ -138,6 +137,7 @@ pub struct SimDaemons {
     connections: BTreeMap<ConnId, Connection>,
     /// Closed connections that have not been reaped, with the number of unread events.
     closed: Vec<(ConnId, usize)>,
+    overflow: Option<Overflow>,
     client_conns: BTreeMap<ClientId, ConnId>,
     flow_control: FlowControl,
     retries: Retries,
@@ -186,6 +186,7 @@ impl SimDaemons {
             nodes: BTreeMap::new(),
             connections: BTreeMap::new(),
             closed: Vec::new(),
+            overflow: None,
             client_conns: BTreeMap::new(),
             flow_control: FlowControl::default(),
             retries: Retries::default(),
@@ -275,13 +276,6 @@ impl SimDaemons {
         let result = act(&mut self.cluster);
         self.dispatch_all()?;
         Ok(result)
-    }
-}
-
-fn limits() -> Limits {
-    Limits {
-        queued_bytes: SEND_QUEUE,
-        ..Limits::default()
     }
 }
 
