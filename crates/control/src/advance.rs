@@ -202,7 +202,8 @@ impl Driver<'_> {
 
     /// Whether time must not skip past a program that computes or waits in real time.
     fn waits_for_real_time(&self) -> bool {
-        self.pace() == Pace::Idle || !self.attached.is_empty()
+        let has_programs = self.programs.processes().next().is_some();
+        self.pace() == Pace::Idle || has_programs || !self.attached.is_empty()
     }
 
     /// The time until programs are examined again, which grows while they run.

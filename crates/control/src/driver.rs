@@ -111,6 +111,8 @@ pub struct Driver<'a> {
     pub(crate) served: BTreeSet<u32>,
     /// Processes that make virtual time advance with real time, the reasons, and messages about them.
     pub(crate) real_time_programs: BTreeSet<u32>,
+    /// Whether a notice has named a full queue.
+    has_overflowed: bool,
     pub(crate) real_time_notices: BTreeSet<RealTimeNotice>,
     pub(crate) notices: Vec<String>,
     /// Whether virtual time currently advances with real time because of them.
@@ -189,6 +191,7 @@ impl<'a> Driver<'a> {
             reported_settled: false,
             served: BTreeSet::new(),
             real_time_programs: BTreeSet::new(),
+            has_overflowed: false,
             real_time_notices: BTreeSet::new(),
             notices: Vec::new(),
             in_real_time: false,
@@ -240,8 +243,12 @@ impl<'a> Driver<'a> {
         self.log_error.as_deref()
     }
 
-    /// New messages to the user about programs that do not run in virtual time, one for each.
+    /// New messages to the user: about programs that do not run in virtual time, one for each, and about a full queue.
     pub fn take_notices(&mut self) -> Vec<String> {
+        if let Some(overflow) = self.daemons.overflow().filter(|_| !self.has_overflowed) {
+            self.notices.push(overflow.to_string());
+            self.has_overflowed = true;
+        }
         std::mem::take(&mut self.notices)
     }
 

@@ -1,6 +1,6 @@
 //! A served cluster in a thread, for tests written in Rust.
 
-use std::io;
+use std::io::{self, Write as _};
 use std::sync::mpsc;
 use std::thread::{Builder, JoinHandle};
 
@@ -62,6 +62,10 @@ impl TestCluster {
                     drop(started);
                     while let Ok(timeout) = server.turn(&[]) {
                         server.driver.take_program_actions();
+                        for notice in server.driver.take_notices() {
+                            // The test may have closed it.
+                            let _ = writeln!(io::stderr(), "quorate: {notice}");
+                        }
                         if server.is_stopping() || server.driver.wait(timeout).is_err() {
                             break;
                         }

@@ -9,7 +9,9 @@ use std::time::Duration;
 use quorate_testkit::command::{
     errors, executable, finish, printed, quorate, quorate_command, spawn, unprivileged,
 };
-use quorate_testkit::{CProgram, Process, Requirements, Scratch, Suite, add_tests};
+use quorate_testkit::{CProgram, Process, Requirements, Scratch, Suite, add_tests, wait_until};
+
+use crate::commands::serve::ServedCluster;
 
 /// Runs of which each must be equal to the first.
 const RUNS: usize = 5;
@@ -32,6 +34,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
         &compiler,
         [
             static_program_slows_time_down,
+            served_static_program_is_reported,
             determinism_check_names_program_in_real_time,
             busy_program_slows_time_down,
             polling_program_slows_time_down,
@@ -177,6 +180,34 @@ fn static_program_slows_time_down() {
     // Reported once, although there are two processes.
     let command = format!("{0} sleep; {0} sleep", program.display());
     assert_slows_time_down(&command, reason);
+}
+
+fn served_static_program_is_reported() {
+    let program = waits("served", &["-static"]);
+    let scratch = Scratch::new("served");
+    let programs = format!(
+        "[[program]]\nnodes = 1\ncommand = 'while {} sleep; do :; done'\n",
+        program.display()
+    );
+    let file = scenario(&scratch, &programs);
+    let name = format!("static-{}", std::process::id());
+    let mut serve = Command::new(executable());
+    serve.args(["serve", "-q", "--pace", "manual", "--name", &name]);
+    serve.args(["--owner", &std::process::id().to_string(), "--scenario"]);
+    let server = spawn(serve.arg(file));
+    let cluster = ServedCluster { name };
+    wait_until("the server", || {
+        let status = cluster.ctl(&["status"]);
+        status.status.success().then_some(()).ok_or(errors(&status))
+    });
+    cluster.run_ctl("advance 1s");
+    cluster.run_ctl("stop");
+    let errors = errors(&finish(server));
+    assert_eq!(
+        errors.matches("it is statically linked").count(),
+        1,
+        "{errors}"
+    );
 }
 
 fn determinism_check_names_program_in_real_time() {

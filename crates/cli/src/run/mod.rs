@@ -180,8 +180,11 @@ fn run_once(
     let (mut report, mut exits) = result?;
     report.output = output.borrow().last();
     let driver = &mut runner.server.driver;
-    let overflow = driver.daemons().overflow();
-    exits.messages.extend(overflow.map(|it| it.to_string()));
+    if !(report.is_success() && exits.messages.is_empty()) {
+        // Again beside the failure, which it may explain.
+        let overflow = driver.daemons().overflow();
+        exits.messages.extend(overflow.map(|it| it.to_string()));
+    }
     Ok(Outcome {
         report,
         exits,

@@ -172,7 +172,6 @@ fn serve(
     let output = Rc::new(RefCell::new(ProgramOutput::new(Mode::Labelled)));
     let mut programs = Programs::start(scenario, specs, machines, output, &mut server.driver)?;
     let (mut readable, mut failed) = (true, BTreeSet::new());
-    let mut overflow = None;
     loop {
         let driver = &mut server.driver;
         if readable {
@@ -187,9 +186,7 @@ fn serve(
         driver.pause_at(programs.due(driver.cluster().now()));
         let mut timeout = server.turn(&[])?;
         let driver = &mut server.driver;
-        if overflow.is_none() {
-            overflow = driver.daemons().overflow().inspect(|it| output::report(it));
-        }
+        driver.take_notices().iter().for_each(output::report);
         // The programs of `exec` and `env` belong to their users, also on a node that was powered off.
         programs.follow(driver)?;
         let due = programs.due(driver.cluster().now());
