@@ -157,6 +157,8 @@ static int execute(const char *line)
 		measure_window(number[0], number[1]);
 	} else if (strcmp(word, "memory") == 0) {
 		measure_memory(number[0]);
+	} else if (strcmp(word, "release") == 0) {
+		await_release();
 	} else if (strcmp(word, "stack") == 0) {
 		measure_stack();
 	} else if (strcmp(word, "scale") == 0) {

@@ -32,6 +32,9 @@ void measure_guard(long rounds);
 double tmpfs(void);
 double own_memory(void);
 
+/* Waits until corosync has freed the rings of closed connections, which would count against the next ones. */
+void await_release(void);
+
 void measure_memory(long connections);
 void measure_stack(void);
 

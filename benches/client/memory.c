@@ -50,6 +50,16 @@ double tmpfs(void)
 	return (double)(about.f_blocks - about.f_bfree) * (double)about.f_frsize / 1024;
 }
 
+void await_release(void)
+{
+	double before;
+
+	do {
+		before = tmpfs();
+		usleep(100000);
+	} while (tmpfs() != before);
+}
+
 /* In KiB per used connection. */
 void measure_memory(long connections)
 {

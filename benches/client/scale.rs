@@ -47,8 +47,8 @@ impl Many {
     /// One process uses its connections round-robin.
     fn in_one_process(pair: &mut Pair, count: usize) -> Self {
         let mut columns: [Both; COLUMNS.len()] = Default::default();
-        let rounds = if count < 1000 { 6 } else { 2 };
-        for library in by_turns(rounds) {
+        for library in by_turns(6) {
+            pair.driver(library).ask("release");
             let samples = pair.driver(library).ask(&format!("scale {count} 4000"));
             let one = |kind| of_kind(&samples, kind)[0];
             let calls = of_kind(&samples, "scale-getinfo");

@@ -58,6 +58,7 @@ int measure_connections(const char *service, long rounds)
 		must(service, services[at].close(handles[0]));
 		sample("connect", (double)(now() - start));
 	}
+	await_release();
 	before = tmpfs();
 	for (int i = 0; i < HELD; i++) {
 		must(service, services[at].open(&handles[i]));
