@@ -84,6 +84,8 @@ links = $(call soname,$(1)) $(basename $(call soname,$(1)))
 make_links = $(foreach link,$(call links,$@),ln -sf $(@F) $(@D)/$(link);)
 
 # They load libcorosync_common.so.4, as the originals do: programs call cs_strerror() without linking it.
+# The run path finds it beside a library that is preloaded. It must name no other directory: set-user-ID programs
+# follow it too, and have already loaded code from this one.
 $(VOTEQUORUM): abi/libvotequorum.map
 $(QUORUM): abi/libquorum.map
 $(CMAP): abi/libcmap.map
@@ -91,7 +93,7 @@ $(CFG): abi/libcfg.map
 $(CPG): abi/libcpg.map
 $(CLIENTS): $(STATICLIB) $(COMMON)
 	$(CC) $(LINK) -Wl,-soname,$(call soname,$@) -Wl,--version-script=$(filter %.map,$^) \
-		-o $@ $(WHOLE) -Wl,--no-as-needed $(COMMON) $(SYSTEM)
+		-Wl,--enable-new-dtags,-rpath,'$$ORIGIN' -o $@ $(WHOLE) -Wl,--no-as-needed $(COMMON) $(SYSTEM)
 	$(make_links)
 
 $(COMMON): $(STATICLIB) abi/libcorosync_common.map
@@ -140,6 +142,10 @@ pkgconfig = sed -e 's|@PREFIX@|$(PREFIX)|' -e 's|@LIBDIR@|$(LIBDIR)|' \
 	-e 's|@COROSYNC_VERSION@|$(COROSYNC_VERSION)|' -e 's|@COROSYNC_CONFDIR@|$(COROSYNC_CONFDIR)|' \
 	-e 's|@COROSYNC_LOGDIR@|$(COROSYNC_LOGDIR)|' $(1) > $(2)
 
+# These describe the build tree. `make install` writes its own.
+$(BUILD)/pkgconfig/%.pc: override PREFIX = $(CURDIR)
+$(BUILD)/pkgconfig/%.pc: override LIBDIR = $(abspath $(BUILD))/lib
+$(BUILD)/pkgconfig/%.pc: override INCLUDEDIR = $(CURDIR)/include
 $(BUILD)/pkgconfig/%.pc: pkgconfig/%.pc.in FORCE
 	@mkdir -p $(@D)
 	@$(call pkgconfig,$<,$@)

@@ -23,6 +23,7 @@ pub(crate) fn run(suite: &mut Suite) {
         suite,
         &needs,
         [
+            pkg_config_names_build_tree,
             build_run_and_remove,
             destdir,
             tarball_works_where_it_is_unpacked
@@ -201,6 +202,34 @@ fn programs_compile_and_run(prefix: &Path) {
     let preloaded = fs::canonicalize(shown.trim()).expect("it exists");
     let installed = fs::canonicalize(prefix.join("lib/quorate/libquorate_preload.so"));
     assert_eq!(preloaded, installed.expect("it was installed"));
+}
+
+/// With no other directory of `.pc` files, as on a machine without corosync's packages.
+fn pkg_config_names_build_tree() {
+    let root = source_root().canonicalize().expect("the tree exists");
+    let flags = output_of(
+        Command::new("pkg-config")
+            .current_dir(&root)
+            .env_remove("PKG_CONFIG_PATH")
+            .env("PKG_CONFIG_LIBDIR", "build/pkgconfig")
+            .args(["--cflags", "--libs", "libvotequorum", "ncssdk", "quorate"]),
+    );
+    let tree = root.display();
+    assert_eq!(
+        flags.trim(),
+        format!("-I{tree}/include -L{tree}/build/lib -lvotequorum -lncssdk -lquorate")
+    );
+    let scratch = Scratch::new("build-tree");
+    let program = scratch.path().join("program");
+    output_of(
+        Command::new("cc")
+            .arg(root.join("tests/packaging/ncs_program.c"))
+            .args(flags.split_whitespace())
+            .arg("-o")
+            .arg(&program),
+    );
+    let printed = output_of(Command::new(program).env("LD_LIBRARY_PATH", root.join("build/lib")));
+    assert_eq!(printed, "2 9 9 9 9 9 9 9 9 9\n");
 }
 
 fn build_run_and_remove() {

@@ -1,13 +1,17 @@
 //! Programs linked with any version of corosync's libraries start with ours, without warnings.
 
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use quorate_testkit::library::LoaderTrace;
 use quorate_testkit::{
     CProgram, Library, Load, Requirements, Scratch, Suite, add_tests, source_root,
 };
 
 use crate::{REPLACEMENTS, Replacement, output_of};
+
+const COMMON: &str = "libcorosync_common.so.4";
 
 pub(crate) fn run(suite: &mut Suite) {
     let needs = Requirements::none()
@@ -22,6 +26,8 @@ pub(crate) fn run(suite: &mut Suite) {
             program_linked_with_ours_starts,
             program_linked_without_symbol_versions_starts,
             preload_replaces_original,
+            preloaded_library_finds_common_beside_it,
+            preloaded_library_alone_finds_installed_common,
             linked_statically
         ]
     );
@@ -96,6 +102,41 @@ fn preload_replaces_original() {
         started,
         [Library::Ours.file().to_str().expect("text")],
         "{log}"
+    );
+}
+
+/// The libcorosync_common that a program loads if only this file is preloaded.
+fn common_with_preloaded(library: Replacement, file: &Path) -> PathBuf {
+    let directory = Library::Original.find().expect("checked before");
+    let mut command = Command::new(program(library, "original", &directory));
+    let scratch = Scratch::new("preload");
+    let trace = LoaderTrace::new(&scratch.path().join("trace"));
+    trace.apply(command.env_remove("LD_LIBRARY_PATH"));
+    assert_eq!(output_of(command.env("LD_PRELOAD", file)), library.printed);
+    let mut loaded = trace.loaded(COMMON);
+    assert_eq!(loaded.len(), 1, "{loaded:?}");
+    loaded.remove(0)
+}
+
+/// A machine without corosync's packages has no other.
+fn preloaded_library_finds_common_beside_it() {
+    let ours = crate::library(COMMON).canonicalize().expect("it is built");
+    for library in REPLACEMENTS {
+        let file = crate::library(library.soname);
+        assert_eq!(common_with_preloaded(library, &file), ours);
+    }
+}
+
+/// The Debian packages have each library in a directory of its own.
+fn preloaded_library_alone_finds_installed_common() {
+    let (library, scratch) = (REPLACEMENTS[0], Scratch::new("alone"));
+    let copy = scratch.path().join(library.soname);
+    fs::copy(crate::library(library.soname), &copy).expect("it is built");
+    let installed = Library::Original.find().expect("checked before");
+    let installed = installed.join(COMMON).canonicalize();
+    assert_eq!(
+        common_with_preloaded(library, &copy),
+        installed.expect("the original requires it")
     );
 }
 

@@ -273,9 +273,10 @@ fn sonames_and_dependencies_match_original() {
                 || siblings.contains(&name.as_str())
         };
         assert!(needed.iter().all(is_known), "{soname} needs {needed:?}");
-        for tag in ["RUNPATH", "RPATH"] {
-            assert!(dynamic_values(&file, tag).is_empty(), "{soname}: {tag}");
-        }
+        // Set-user-ID programs follow a run path too, and RPATH would overrule LD_LIBRARY_PATH.
+        let own_directory = Vec::from_iter(siblings.first().map(|_| "$ORIGIN"));
+        assert_eq!(dynamic_values(&file, "RUNPATH"), own_directory, "{soname}");
+        assert_eq!(dynamic_values(&file, "RPATH"), [""; 0], "{soname}");
     }
 }
 
