@@ -28,6 +28,7 @@ BUILD ?= build
 RPM ?= $(BUILD)/rpm
 DIST ?= $(BUILD)/dist
 VENV := $(BUILD)/venv
+OLDEST_PYTEST := $(BUILD)/pytest-6.2.5
 PROFILE ?= release
 # For another processor, cargo takes CARGO_BUILD_TARGET from the environment, as .ci/arch sets it.
 CPU := $(subst powerpc,ppc,$(or $(firstword $(subst -, ,$(CARGO_BUILD_TARGET))),$(shell uname -m)))
@@ -270,12 +271,16 @@ check-deb: deb ## test the packages in a chroot; requires root and debootstrap
 
 deps: ## install the Debian packages that the tests require; without root, print the command
 	@tests/deps.sh
-	@$(MAKE) --silent $(VENV) || echo "deps: the tests of the Python package will be skipped" >&2
+	@$(MAKE) --silent $(VENV) $(OLDEST_PYTEST) || echo "deps: the tests of the Python package will be skipped" >&2
 
 $(VENV): python/requirements.txt
 	rm -rf $@
 	python3 -m venv $@ && $@/bin/pip install --quiet --disable-pip-version-check -r $< || { rm -rf $@; exit 1; }
 	touch $@
+
+# RHEL 9 and Ubuntu 22.04 have pytest 6.2.
+$(OLDEST_PYTEST): | $(VENV)
+	$(VENV)/bin/pip install --quiet --disable-pip-version-check --target $@ $(subst -,==,$(@F))
 
 # Every shell script, except those with findings from before this check.
 UNCHECKED_SCRIPTS := .ci/arch .ci/glibc .ci/msrv fuzz/run.sh tests/deps.sh

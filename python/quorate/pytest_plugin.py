@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import weakref
 from collections.abc import Callable, Generator, Iterator
 from typing import Any
 
@@ -10,7 +11,8 @@ import pytest
 
 from ._cluster import Cluster
 
-_CLUSTERS = pytest.StashKey[list[Cluster]]()
+# Not an item's stash, which pytest 6 lacks: every pytest of the environment loads this module.
+_CLUSTERS: weakref.WeakKeyDictionary[pytest.Item, list[Cluster]] = weakref.WeakKeyDictionary()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -34,7 +36,7 @@ def make_cluster(request: pytest.FixtureRequest) -> Iterator[Callable[..., Clust
                 options["seed"] = seed
             options.setdefault("real", request.config.getoption("quorate_real"))
             cluster = running.enter_context(Cluster(*arguments, **options))
-            request.node.stash.setdefault(_CLUSTERS, []).append(cluster)
+            _CLUSTERS.setdefault(request.node, []).append(cluster)
             return cluster
 
         yield make
@@ -53,5 +55,5 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
     if report.failed:
         # Those of the user's own fixtures too, which may have a wider scope.
         others = [value for value in getattr(item, "funcargs", {}).values() if isinstance(value, Cluster)]
-        for cluster in dict.fromkeys([*item.stash.get(_CLUSTERS, []), *others]):
+        for cluster in dict.fromkeys([*_CLUSTERS.get(item, []), *others]):
             report.sections.append((f"quorate (repeat with --quorate-seed={cluster.seed})", cluster.report()))

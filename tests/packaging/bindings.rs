@@ -11,6 +11,14 @@ use quorate_testkit::{Requirements, Scratch, Suite, add_tests, source_root};
 use crate::output_of;
 
 const GUIDE: &str = "docs/guide/tests-in-code.md";
+/// `make deps` installs it.
+const OLDEST_PYTEST: &str = "build/pytest-6.2.5";
+
+/// Creates an empty virtual environment, and defines `pip` for it.
+const NEW_VENV: &str = r#"tools=$SOURCE/build/venv
+    "$tools/bin/python" -m venv --without-pip venv
+    pip() { "$tools/bin/pip" --python venv/bin/python --quiet --disable-pip-version-check "$@"; }"#;
+const INSTALL_BUILT: &str = r#"venv/bin/python "$SOURCE/tests/packaging/wheel.py" "$BUILT" .; pip install --no-index ./*.whl"#;
 
 pub(crate) fn run(suite: &mut Suite) {
     add_tests!(
@@ -22,6 +30,8 @@ pub(crate) fn run(suite: &mut Suite) {
         .header("corosync/votequorum.h")
         .file(source_root().join("build/venv/bin/pytest"));
     add_tests!(suite, &needs, [wheel_of_built_command_passes_pytest]);
+    let oldest = needs.clone().file(source_root().join(OLDEST_PYTEST));
+    add_tests!(suite, &oldest, [plugin_works_with_pytest_6]);
     // Each compiles the simulation.
     if env::var_os("QUORATE_LONG").is_some() {
         let needs = needs.program("git");
@@ -113,9 +123,7 @@ fn passes_pytest(install: &str) {
     }
     // pytest is that of `make deps`, so that the test needs no network.
     let script = format!(
-        r#"tools=$SOURCE/build/venv
-        "$tools/bin/python" -m venv --without-pip venv
-        pip() {{ "$tools/bin/pip" --python venv/bin/python --quiet --disable-pip-version-check "$@"; }}
+        r#"{NEW_VENV}
         {install}
         echo "$tools"/lib/*/site-packages > "$(echo venv/lib/*/site-packages)/tools.pth"
         cp "$SOURCE"/python/tests/*.py .
@@ -131,9 +139,31 @@ fn passes_pytest(install: &str) {
 }
 
 fn wheel_of_built_command_passes_pytest() {
-    passes_pytest(
-        r#"venv/bin/python "$SOURCE/tests/packaging/wheel.py" "$BUILT" .; pip install --no-index ./*.whl"#,
+    passes_pytest(INSTALL_BUILT);
+}
+
+/// pytest loads the plugin in every run, also for tests that know nothing of it.
+fn plugin_works_with_pytest_6() {
+    const TESTS: &str = "def test_unrelated(): pass
+def test_quorate(cluster): assert cluster.node(1).is_quorate()
+def test_failing(make_cluster): assert not make_cluster(2).node(1).is_quorate()
+";
+    let scratch = Scratch::new("pytest");
+    fs::write(scratch.path().join("test_old.py"), TESTS).expect("a file can be written");
+    // Its rewriting of assertions does not work with every later Python.
+    let script = format!(
+        r#"{NEW_VENV}
+        {INSTALL_BUILT}
+        PYTHONPATH=$SOURCE/{OLDEST_PYTEST} timeout 600 venv/bin/python -m pytest --assert=plain --quorate-seed=7 || true"#
     );
+    let output = shell(&script, scratch.path());
+    for expected in [
+        "pytest-6.",
+        "1 failed, 2 passed",
+        "quorate (repeat with --quorate-seed=7)",
+    ] {
+        assert!(output.contains(expected), "no {expected:?} in {output}");
+    }
 }
 
 fn wheel_of_maturin_passes_pytest() {
