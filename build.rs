@@ -1,5 +1,8 @@
 //! Generates the C headers into `OUT_DIR`. `make headers` copies them to
-//! `include/`, and `tests/headers.rs` compares the two.
+//! `include/`, and `tests/packaging/generated_headers.rs` compares the two.
+//!
+//! The crate's package cannot contain files of `crates/proto`. `src/headers/proto_*.rs` are symbolic links to them,
+//! which `cargo package` replaces by copies.
 
 use cbindgen::Style;
 use std::path::{Path, PathBuf};
@@ -22,7 +25,7 @@ const HEADERS: [Header; 7] = [
         guard: "COROTYPES_H_DEFINED",
         includes: &["stdint.h", "errno.h", "time.h", "sys/time.h"],
         fragment: "src/headers/corotypes.h",
-        sources: &["crates/proto/src/corotypes.rs", "src/corotypes.rs"],
+        sources: &["src/headers/proto_corotypes.rs", "src/corotypes.rs"],
     },
     Header {
         name: "votequorum.h",
@@ -31,7 +34,7 @@ const HEADERS: [Header; 7] = [
         includes: &["corosync/corotypes.h"],
         fragment: "src/headers/votequorum.h",
         sources: &[
-            "crates/proto/src/votequorum/info_flags.rs",
+            "src/headers/proto_info_flags.rs",
             "src/votequorum/types.rs",
             "src/votequorum/calls.rs",
             "src/votequorum/qdevice.rs",
@@ -102,7 +105,7 @@ const HEADERS: [Header; 7] = [
 fn main() {
     let root = PathBuf::from(env::var_os("CARGO_MANIFEST_DIR").expect("cargo sets it"));
     let out = PathBuf::from(env::var_os("OUT_DIR").expect("cargo sets it"));
-    for input in ["build.rs", "cbindgen.toml", "src", "crates/proto/src"] {
+    for input in ["build.rs", "cbindgen.toml", "src"] {
         println!("cargo::rerun-if-changed={input}");
     }
     println!("cargo::rustc-env=QUORATE_HEADERS={}", out.display());

@@ -152,10 +152,10 @@ fn works_from_cargo_install_path() {
     installed_by_cargo(r#"cargo install --locked --root "$ROOT" --path crates/cli"#);
 }
 
-/// The unpacked crates stand in for those of the registry.
+/// `cargo package` builds each crate from its package. The unpacked crates stand in for those of the registry.
 fn works_from_packaged_crates() {
     installed_by_cargo(
-        r#"cargo package --workspace --exclude quorate-testkit --no-verify --allow-dirty
+        r#"cargo package --workspace --exclude quorate-testkit --allow-dirty
         mkdir "$ROOT/crates"; cd "$ROOT/crates"
         for crate in "$CARGO_TARGET_DIR"/package/quorate-[a-z]*.crate; do tar -xf "$crate"; done
         for crate in quorate-*; do

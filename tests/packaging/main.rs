@@ -1,14 +1,15 @@
 //! ABI compatibility of the shared libraries with the originals: symbols, versions, sonames, dependencies
 //! and types; headers, manual pages and installation.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
+use std::{env, fs};
 
 use quorate_testkit::{Library, Requirements, Suite, add_tests, source_root};
 
 mod bindings;
 mod command;
+mod crates;
 mod dependencies;
 mod headers;
 mod install;
@@ -38,6 +39,7 @@ fn main() -> ExitCode {
         &ours.clone().header("corosync/votequorum.h"),
         [needed_libraries_include_the_originals]
     );
+    crates::run(&mut suite);
     dependencies::run(&mut suite);
     headers::run(&mut suite);
     types::run(&mut suite);
@@ -138,6 +140,19 @@ fn output_of(command: &mut Command) -> String {
         output.status
     );
     text
+}
+
+/// Runs cargo in the source tree, without the network, and returns its standard output.
+#[track_caller]
+fn cargo(arguments: &str) -> String {
+    let output = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
+        .args(arguments.split_whitespace())
+        .args(["--offline", "--locked"])
+        .current_dir(source_root())
+        .output()
+        .expect("cargo starts");
+    assert!(output.status.success(), "cargo {arguments}: {output:?}");
+    String::from_utf8(output.stdout).expect("cargo prints UTF-8")
 }
 
 /// The names of files and links below a directory, sorted.

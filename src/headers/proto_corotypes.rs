@@ -1,0 +1,1 @@
+../../crates/proto/src/corotypes.rs

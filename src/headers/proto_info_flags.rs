@@ -1,0 +1,1 @@
+../../crates/proto/src/votequorum/info_flags.rs

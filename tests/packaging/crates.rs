@@ -1,0 +1,28 @@
+//! The package of the crate `quorate` is complete. `command/works_from_packaged_crates` builds all packages, in the
+//! long form.
+
+use std::path::Path;
+
+use quorate_testkit::{Suite, add_tests};
+
+use crate::cargo;
+
+pub(crate) fn run(suite: &mut Suite) {
+    add_tests!(suite, [package_has_inputs_of_build_script]);
+}
+
+fn package_has_inputs_of_build_script() {
+    let packaged = cargo("package --list --allow-dirty --package quorate");
+    let strings = include_str!("../../build.rs").split('"').skip(1).step_by(2);
+    let root = quorate_testkit::source_root();
+    let inputs =
+        Vec::from_iter(strings.filter(|name| !name.is_empty() && root.join(name).exists()));
+    assert!(inputs.contains(&"cbindgen.toml"), "{inputs:?}");
+    for input in inputs.into_iter().chain(["LICENSE-APACHE", "LICENSE-MIT"]) {
+        let mut files = packaged.lines().map(Path::new);
+        assert!(
+            files.any(|file| file.starts_with(input)),
+            "the package lacks {input}"
+        );
+    }
+}
