@@ -1,4 +1,4 @@
-# Each job runs one target of the Makefile, which runs on any machine as well.
+# Each job runs one command of the tree, which runs on any machine as well. long.yml has the scheduled checks.
 name: checks
 
 on:
@@ -16,22 +16,18 @@ concurrency:
   cancel-in-progress: true
 
 jobs:
-  lint:
-    runs-on: ubuntu-latest
-    steps:
-      - uses: actions/checkout@v5
-      - run: make lint
-
-  msrv:
-    name: Rust 1.85
+  gate:
+    name: lints and tests, with nothing skipped
     runs-on: ubuntu-latest
     container: &debian
       image: rust:1-trixie
       options: --privileged # the tests create namespaces and mounts
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
-      - run: apt-get update && apt-get install --yes debootstrap
-      - run: make msrv
+      - run: git config --system --add safe.directory '*' # the checkout is another user's
+      - run: rustup component add clippy rustfmt
+      - run: .ci/run
 
   glibc:
     name: glibc 2.31
@@ -40,6 +36,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: apt-get update && apt-get install --yes debootstrap
+      - run: git config --system --add safe.directory '*'
       - run: make check-glibc
 
   architectures:
@@ -54,27 +51,8 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: apt-get update && apt-get install --yes debootstrap
+      - run: git config --system --add safe.directory '*'
       - run: make check-arch ARCH=${{ matrix.arch }}
-
-  test:
-    name: all tests, as root
-    runs-on: ubuntu-latest
-    container: *debian
-    timeout-minutes: 90
-    env:
-      QUORATE_REQUIRE_ALL: 1
-    steps:
-      - uses: actions/checkout@v5
-      - run: make check
-
-  test-instrumented:
-    name: fuzz targets, loom models, sanitizers
-    runs-on: ubuntu-latest
-    container: *debian
-    timeout-minutes: 60
-    steps:
-      - uses: actions/checkout@v5
-      - run: make deps check-instrumented
 
   test-unprivileged:
     name: tests without root and packages

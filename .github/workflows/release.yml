@@ -62,6 +62,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: apt-get update && apt-get install --yes debootstrap
+      - run: git config --system --add safe.directory '*'
       - run: make packages ARCH=${{ matrix.arch }}
       - uses: actions/upload-artifact@v4
         with:

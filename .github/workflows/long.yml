@@ -1,0 +1,28 @@
+# The checks that take too long for every push.
+name: long checks
+
+on:
+  schedule:
+    - cron: "43 1 * * 1"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  long:
+    runs-on: ubuntu-latest
+    container:
+      image: rust:1-trixie
+      options: --privileged # the tests create namespaces and mounts
+    timeout-minutes: 360
+    env:
+      QUORATE_REQUIRE_ALL: 1
+      QUORATE_REQUIRE_TOOLCHAINS: 1
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # cargo and pip install from this repository
+      - run: git config --system --add safe.directory '*' # the checkout is another user's
+      - run: rustup toolchain install nightly --profile minimal --component miri,rust-src
+      - run: make check-long
