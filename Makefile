@@ -141,11 +141,12 @@ command: FORCE
 pkgconfig = sed -e 's|@PREFIX@|$(PREFIX)|' -e 's|@LIBDIR@|$(LIBDIR)|' \
 	-e 's|@INCLUDEDIR@|$(INCLUDEDIR)|' -e 's|@QUORATE_VERSION@|$(QUORATE_VERSION)|' \
 	-e 's|@COROSYNC_VERSION@|$(COROSYNC_VERSION)|' -e 's|@COROSYNC_CONFDIR@|$(COROSYNC_CONFDIR)|' \
-	-e 's|@COROSYNC_LOGDIR@|$(COROSYNC_LOGDIR)|' $(1) > $(2)
+	-e 's|@COROSYNC_LOGDIR@|$(COROSYNC_LOGDIR)|' -e 's|@PRIVATELIBDIR@|$(PRIVATELIBDIR)|' $(1) > $(2)
 
 # These describe the build tree. `make install` writes its own.
 $(BUILD)/pkgconfig/%.pc: override PREFIX = $(CURDIR)
 $(BUILD)/pkgconfig/%.pc: override LIBDIR = $(abspath $(BUILD))/lib
+$(BUILD)/pkgconfig/%.pc: override PRIVATELIBDIR = $(abspath $(BUILD))/lib
 $(BUILD)/pkgconfig/%.pc: override INCLUDEDIR = $(CURDIR)/include
 $(BUILD)/pkgconfig/%.pc: pkgconfig/%.pc.in FORCE
 	@mkdir -p $(@D)
@@ -255,7 +256,7 @@ rpm: ## build RPM packages in build/rpm from the results of make; requires rpmbu
 dist: ## pack the results of make for use in any directory: build/dist/*.tar.gz
 	rm -rf $(DIST)/$(RELEASE)
 	$(MAKE) install DESTDIR=$(DIST)/$(RELEASE) PREFIX=
-	sed -i 's|^prefix=.*|prefix=$${pcfiledir}/../..|; s,^\(libdir\|includedir\)=/,\1=$${prefix}/,' \
+	sed -i 's|^prefix=.*|prefix=$${pcfiledir}/../..|; s,^\(libdir\|includedir\|preload\)=/,\1=$${prefix}/,' \
 		$(DIST)/$(RELEASE)/lib/pkgconfig/*.pc
 	tar -c --exclude=target LICENSE-APACHE LICENSE-MIT README.md docs examples | tar -x -C $(DIST)/$(RELEASE)
 	cd $(DIST) && tar --owner=0 --group=0 --sort=name -czf $(RELEASE).tar.gz $(RELEASE)

@@ -3,8 +3,6 @@
  *
  *   cc cmocka_test.c $(pkg-config --cflags --libs quorate libvotequorum cmocka) -o cmocka_test
  *   ./cmocka_test
- *
- * With corosync's own libvotequorum: LD_PRELOAD=.../libquorate_preload.so ./cmocka_test
  */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -4,8 +4,6 @@
  *
  *   cc executable_test.c $(pkg-config --cflags --libs quorate) -o executable_test
  *   ./executable_test ./guard
- *
- * With corosync's own libvotequorum: LD_PRELOAD=.../libquorate_preload.so ./executable_test ./guard
  */
 #ifndef _GNU_SOURCE
 #define _GNU_SOURCE /* kill */

@@ -8,7 +8,7 @@ use std::process::{Command, ExitCode, Output, Stdio};
 
 use quorate_testkit::compare::assert_same;
 use quorate_testkit::{CProgram, Library, Load, Process, Requirements, Scratch, Suite, add_tests};
-use quorate_testkit::{source_root, wait_until};
+use quorate_testkit::{command, source_root, wait_until};
 
 const NAMES: [&str; 2] = ["original", "ours"];
 
@@ -30,6 +30,8 @@ fn main() -> ExitCode {
             documented_example_succeeds
         ]
     );
+    let real = ours.clone().programs(&["corosync", "ip"]).user_namespaces();
+    add_tests!(suite, &real, [use_node_keeps_test_from_machines_corosync]);
     suite.test_with("examples_of_the_manual", &ours, manual::examples);
     suite.test_with("ncs_examples_of_the_manual", &ours, manual::ncs_examples);
     let cmocka = ours.clone().program("pkg-config").header("cmocka.h");
@@ -62,6 +64,25 @@ fn documented_example_succeeds() {
     }
 }
 
+/// A private daemon with one vote stands for the machine's. Nothing is preloaded.
+fn use_node_keeps_test_from_machines_corosync() {
+    let program = CProgram::new("use_node").source("tests/libquorate/use_node.c");
+    let program = program.ours().link("quorate").build();
+    let ours = build().join("lib");
+    for library in Library::BOTH {
+        let directory = library.find().expect("checked before");
+        let path = format!("LD_LIBRARY_PATH={}:{}", directory.display(), ours.display());
+        let command = format!("QUORATE_COMMAND={}", command::executable());
+        let options = ["-q", "--real", "--nodes=1", "--", "env", "-u", "LD_PRELOAD"];
+        let words = [&*path, &command, program.to_str().expect("a path is text")];
+        let run = |mode| command::quorate(&[&options[..], &words, &[mode]].concat());
+        let simulated = "test: 3 votes\nchild: 3 votes, real time\n";
+        assert_eq!(command::printed(&run("late")), simulated, "{library:?}");
+        let expected = format!("before: 1 votes\n{simulated}");
+        assert_eq!(command::printed(&run("early")), expected, "{library:?}");
+    }
+}
+
 fn build() -> PathBuf {
     source_root().join("build")
 }
@@ -80,7 +101,7 @@ fn program(library: Library, arguments: &[&str]) -> Command {
     command
 }
 
-/// Sets the library path. The original also requires libquorate_preload to reach the simulated node.
+/// Sets the library path. The original also gets libquorate_preload, as tests of earlier releases give it.
 fn run_with(command: &mut Command, library: Library) {
     library.apply(command, Load::Path);
     if library == Library::Original {

@@ -1,7 +1,11 @@
 //! What the command and the preload library agree on about programs.
 
-/// The file name of the library.
+/// The file name of the library. The directory of a served cluster has a link of this name to it.
 pub const LIBRARY: &str = "libquorate_preload.so";
+
+/// The end of a path under which the library only redirects connections, and leaves the program in real time. Unlike a
+/// variable, this ends when `LD_PRELOAD` is set anew.
+pub const ONLY_CONNECTING: &str = "/./libquorate_preload.so";
 
 /// The file in the cluster's directory to which the library appends the programs that it cannot be loaded into: the
 /// byte of an [`Obstacle`], the path, and a NUL.

@@ -38,11 +38,15 @@ fn ask(function: &str, cluster: *mut quorate_t, request: impl Fn() -> Request) -
 }
 
 /// Reads a string argument.
-pub(crate) fn text<'a>(name: &str, string: *const c_char) -> Result<&'a str, Error> {
+///
+/// # Safety
+///
+/// `string` is null, or a string that does not change during `'a`.
+unsafe fn text<'a>(name: &str, string: *const c_char) -> Result<&'a str, Error> {
     if string.is_null() {
         return Err(Error::invalid(format!("{name} is NULL")));
     }
-    // SAFETY: all functions with string arguments require NULL or a string.
+    // SAFETY: by the contract.
     let bytes = unsafe { CStr::from_ptr(string) };
     bytes
         .to_str()
@@ -136,7 +140,8 @@ pub unsafe extern "C-unwind" fn quorate_signal(
                 )));
             }
         };
-        let Target { node, program } = target(node, program)?;
+        // SAFETY: by the contract.
+        let Target { node, program } = unsafe { target(node, program) }?;
         let operation = Operation::Signal(Signalling {
             node,
             signal,
@@ -161,13 +166,19 @@ pub unsafe extern "C-unwind" fn quorate_start_program(
 ) -> quorate_error_t {
     status("quorate_start_program", || {
         let cluster = registry::find(cluster)?;
-        let operation = Operation::StartProgram(target(node, program)?);
+        // SAFETY: by the contract.
+        let operation = Operation::StartProgram(unsafe { target(node, program) }?);
         cluster.ask(&Request::from(&operation)).map(drop)
     })
 }
 
-fn target(node: u32, program: *const c_char) -> Result<Target, Error> {
-    let program = (!program.is_null()).then(|| text("program", program).map(str::to_owned));
+/// # Safety
+///
+/// `program` is null or a string.
+unsafe fn target(node: u32, program: *const c_char) -> Result<Target, Error> {
+    // SAFETY: by the contract.
+    let read = || unsafe { text("program", program) }.map(str::to_owned);
+    let program = (!program.is_null()).then(read);
     Ok(Target {
         node: NodeId(node),
         program: program.transpose()?,
@@ -230,10 +241,9 @@ pub unsafe extern "C-unwind" fn quorate_partition(
     status("quorate_partition", || {
         let cluster = registry::find(cluster)?;
         let group = |word| NodeNames::default().group(word);
-        let groups: Result<_, String> = text("groups", groups)?
-            .split_whitespace()
-            .map(group)
-            .collect();
+        // SAFETY: by the contract.
+        let groups = unsafe { text("groups", groups) }?;
+        let groups: Result<_, String> = groups.split_whitespace().map(group).collect();
         let operation = Operation::Partition(groups.map_err(Error::invalid)?);
         cluster.ask(&Request::from(&operation)).map(drop)
     })
@@ -341,7 +351,8 @@ pub unsafe extern "C-unwind" fn quorate_reload(
 ) -> quorate_error_t {
     status("quorate_reload", || {
         let cluster = registry::find(cluster)?;
-        let file = text("file", file)?;
+        // SAFETY: by the contract.
+        let file = unsafe { text("file", file) }?;
         let content = std::fs::read(file);
         let content = content.map_err(|error| Error::invalid(format!("{file}: {error}")))?;
         cluster.ask(&Request::reload(file, content)).map(drop)
@@ -367,11 +378,11 @@ pub unsafe extern "C-unwind" fn quorate_set_key(
 ) -> quorate_error_t {
     status("quorate_set_key", || {
         let cluster = registry::find(cluster)?;
-        let key = text("key", key)?;
-        let value = match value.is_null() {
-            true => None,
-            false => Some(text("value", value)?),
-        };
+        // SAFETY: by the contract.
+        let key = unsafe { text("key", key) }?;
+        // SAFETY: by the contract.
+        let value = (!value.is_null()).then(|| unsafe { text("value", value) });
+        let value = value.transpose()?;
         let operation = Operation::SetKey(Key::new(NodeId(node), key, value));
         cluster.ask(&Request::from(&operation)).map(drop)
     })
@@ -393,7 +404,8 @@ pub unsafe extern "C-unwind" fn quorate_do(
 ) -> quorate_error_t {
     status("quorate_do", || {
         let cluster = registry::find(cluster)?;
-        cluster.change(text("step", step)?)
+        // SAFETY: by the contract.
+        cluster.change(unsafe { text("step", step) }?)
     })
 }
 

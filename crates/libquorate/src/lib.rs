@@ -12,6 +12,7 @@ pub mod calls;
 mod command;
 mod error;
 pub mod query;
+mod redirect;
 mod registry;
 pub mod start;
 pub mod types;

@@ -1,6 +1,5 @@
 //! The state of nodes, and their directories for programs.
 
-use std::ffi::CString;
 use std::os::unix::ffi::OsStrExt;
 use std::path::PathBuf;
 
@@ -9,10 +8,10 @@ use quorate_control::{NodeStatus, Reply, Request, Status};
 use quorate_scenario::DaemonState;
 
 use crate::error::{Error, attempt, status};
-use crate::registry;
 use crate::types::{
     quorate_error_t, quorate_node, quorate_node_t, quorate_ring_id, quorate_running, quorate_t,
 };
+use crate::{redirect, registry};
 
 pub(crate) fn all(cluster: *const quorate_t) -> Result<Status, Error> {
     let events_after = u64::MAX;
@@ -189,25 +188,23 @@ pub unsafe extern "C-unwind" fn quorate_run_dir(
     })
 }
 
-/// Selects the node of this process and its future children: sets QUORATE_RUN_DIR in the environment.
-/// Like setenv(), it is not safe while other threads use the environment. Existing connections are not
-/// affected.
+/// Selects the node of this process and its future children, with Quorate's client libraries and with
+/// corosync's: sets QUORATE_RUN_DIR and LD_PRELOAD in the environment. Like setenv(), it is not safe while
+/// other threads use the environment. Existing connections are not affected. It can be called again for
+/// other nodes and clusters.
 ///
-/// Must be called before the process first initializes votequorum: without the variable libvotequorum
-/// uses the system's corosync from then on. Afterwards it can be called again for other nodes and
-/// clusters.
-///
-/// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node
+/// @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_SYSTEM: corosync's libraries cannot be
+/// redirected, and would reach the machine's corosync
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn quorate_use_node(cluster: *const quorate_t, node: u32) -> quorate_error_t {
     status("quorate_use_node", || {
-        let path = directory(cluster, node)?.into_os_string();
-        let path = CString::new(path.as_bytes()).map_err(|_| no_such(node))?;
-        // SAFETY: both are strings; the caller ensures that no other thread uses the environment.
-        let done = unsafe { libc::setenv(c"QUORATE_RUN_DIR".as_ptr(), path.as_ptr(), 1) };
-        if done != 0 {
-            return Err(Error::system(std::io::Error::last_os_error().to_string()));
-        }
-        Ok(())
+        let run_dir = directory(cluster, node)?;
+        // SAFETY: the caller ensures that no other thread uses the environment.
+        unsafe { redirect::use_node(&run_dir) }.map_err(|error| {
+            Error::system(format!(
+                "corosync's libraries cannot be led to node {node}: {error}; start the test with \
+                 LD_PRELOAD=$(pkg-config --variable=preload quorate)"
+            ))
+        })
     })
 }

@@ -8,7 +8,7 @@ use quorate_clock::{ClockPage, NEVER, PAGE};
 
 use crate::cleanup::without_cancellation;
 use crate::errno::{errno, set_errno};
-use crate::{node_socket, original};
+use crate::{environment, node_socket, original};
 
 const SECOND: u64 = 1_000_000_000;
 
@@ -158,7 +158,10 @@ impl Clock {
 
 /// Maps the page. Of several threads that do so at once, the first one's mapping remains.
 fn look_up() -> *const ClockPage {
-    let found = crate::environment::run_dir().map_or(std::ptr::null_mut(), map);
+    let found = match environment::run_dir() {
+        Some(dir) if !environment::is_only_connecting() => map(dir),
+        _ => std::ptr::null_mut(),
+    };
     let new = match found.is_null() {
         true => (&raw const NO_PAGE).cast_mut(),
         false => found,

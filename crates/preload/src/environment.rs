@@ -6,7 +6,7 @@
 use std::ffi::{CStr, c_char};
 use std::sync::atomic::{AtomicPtr, Ordering};
 
-use quorate_clock::programs::LIBRARY;
+use quorate_clock::programs::{LIBRARY, ONLY_CONNECTING};
 
 use crate::scratch::with_words;
 
@@ -84,6 +84,17 @@ pub(crate) fn variable(name: &CStr) -> Option<&'static CStr> {
 /// The node's directory; `None` without one, and in a set-user-ID program.
 pub(crate) fn run_dir() -> Option<&'static CStr> {
     RUN_DIR.get()
+}
+
+/// Whether this library was loaded under a path that ends with [`ONLY_CONNECTING`]. Constructors of other libraries can
+/// ask before [`save`] has run.
+pub(crate) fn is_only_connecting() -> bool {
+    let list = variable(PRELOAD).map_or(&[][..], CStr::to_bytes);
+    let mut paths = saved(&OWN_PATH)
+        .map_or(list, CStr::to_bytes)
+        .split(|byte| b" :".contains(byte));
+    let own = paths.find(|path| path.ends_with(LIBRARY.as_bytes()));
+    own.is_some_and(|path| path.ends_with(ONLY_CONNECTING.as_bytes()))
 }
 
 /// The environment of this process.
@@ -228,3 +239,7 @@ pub(crate) fn restore(extra: Extra<'_>) {
 extern "C" fn __asan_default_options() -> *const c_char {
     c"verify_asan_link_order=0".as_ptr()
 }
+
+/// Tells libquorate that this library is in the global scope of the process.
+#[unsafe(no_mangle)]
+extern "C" fn quorate_is_preloaded() {}

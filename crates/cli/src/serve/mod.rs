@@ -13,6 +13,7 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 use nix::unistd::getppid;
 use quorate_client::wait;
+use quorate_clock::programs::LIBRARY;
 use quorate_control::process::exit_descriptor;
 use quorate_control::{ClusterName, ClusterServer, IDLE_POLL, start_connector};
 use quorate_real::Corosync;
@@ -22,11 +23,11 @@ use quorate_sim::scenario::Scenario;
 
 use crate::cluster_arguments::ClusterArguments;
 use crate::exit::{CommandError, Exit};
-use crate::output;
 use crate::programs::{self, Machines, Mode, ProgramOutput, Programs, Spec};
 use crate::real::{self, RealArguments};
 use crate::run::{EventLog, Failure, report_failures};
 use crate::signals;
+use crate::{output, preload};
 
 /// Serve a simulated cluster to programs in other terminals.
 ///
@@ -154,7 +155,12 @@ fn serve(
     let (mut machines, daemons) = Machines::new(scenario, daemons, corosync, None)?;
     let files = machines.files().to_owned();
     let mut server = ClusterServer::start(daemons, Some(name.clone()), scenario, pace, write)?;
-    start_connector(server.driver.daemons().server().runtime_dir())?;
+    let directory = server.driver.daemons().server().runtime_dir();
+    start_connector(directory)?;
+    if let Ok(library) = preload::lasting_library() {
+        // For `quorate_use_node`, which reports if it is missing.
+        std::os::unix::fs::symlink(library, directory.join(LIBRARY))?;
+    }
     // Standard output may be closed.
     let _ = output::print(introduction(name, scenario));
     if arguments.detached {
