@@ -6,7 +6,9 @@ use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use quorate_engine::Compat;
 use quorate_sim::daemon::{DaemonError, SimDaemons};
 use quorate_sim::input;
-use quorate_sim::scenario::{Allowed, Scenario, ScenarioError, ScenarioErrorKind, add_compat};
+use quorate_sim::scenario::{
+    Allowed, Libraries, Scenario, ScenarioError, ScenarioErrorKind, add_compat,
+};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct ClusterArguments {
@@ -37,6 +39,9 @@ pub(crate) struct ClusterArguments {
     /// Admit the users of the uidgid section, like corosync; requires root
     #[arg(long)]
     allow_users: bool,
+    /// The client libraries of programs: installed, and Quorate's where those are missing; or quorate
+    #[arg(long, value_name = "WHICH")]
+    libraries: Option<Libraries>,
 }
 
 impl ClusterArguments {
@@ -77,6 +82,16 @@ impl ClusterArguments {
                 .ok_or_else(|| format!("--compat {word}: {}", ScenarioErrorKind::Compat))?;
         }
         Ok(())
+    }
+
+    /// The libraries of `--libraries`, or else of the scenario. Fails if programs cannot get them.
+    pub(crate) fn libraries(&self, scenario: &Scenario) -> Result<Libraries, String> {
+        let (libraries, origin) = match self.libraries {
+            Some(libraries) => (libraries, "--libraries".to_owned()),
+            None => (scenario.libraries, format!("{}: libraries", scenario.file)),
+        };
+        crate::libraries::validate(libraries).map_err(|reason| format!("{origin}: {reason}"))?;
+        Ok(libraries)
     }
 
     /// The seed, if one was given.
@@ -120,6 +135,7 @@ impl ClusterArguments {
             // Only a scenario says how a program has to use corosync.
             scenario.allow = Allowed::ALL.to_vec();
         }
+        scenario.libraries = self.libraries(&scenario)?;
         scenario.warnings.iter().for_each(crate::output::warn);
         Ok((scenario, text))
     }

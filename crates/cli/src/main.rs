@@ -37,7 +37,7 @@ use clap::error::ErrorKind;
 use clap::{CommandFactory as _, Parser, Subcommand};
 use nix::sys::resource::{Resource, getrlimit};
 use nix::sys::signal::{SigSet, SigmaskHow};
-use quorate_spawn::{environment, preload};
+use quorate_spawn::{environment, libraries, preload};
 use std::process::ExitCode;
 
 use exit::{CommandError, Exit};

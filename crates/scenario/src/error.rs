@@ -261,6 +261,9 @@ pub enum ScenarioErrorKind {
     /// An invalid `schedule` or `random`.
     #[error("expected \"seeded\"")]
     Seeded,
+    /// An invalid `libraries`.
+    #[error("expected \"installed\" or \"quorate\"")]
+    Libraries,
     /// An invalid `date`.
     #[error("expected a date from 1970 to 2200 in UTC, such as \"2030-01-31T12:00:00Z\"")]
     Date,

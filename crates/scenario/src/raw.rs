@@ -25,6 +25,7 @@ pub(super) struct RawScenario {
     pub(super) settle: Option<Spanned<Word>>,
     pub(super) schedule: Option<Spanned<Word>>,
     pub(super) random: Option<Spanned<Word>>,
+    pub(super) libraries: Option<Spanned<Word>>,
     pub(super) date: Option<Spanned<Value>>,
     pub(super) invariant: Option<Spanned<Value>>,
     pub(super) eventually: Option<Spanned<Value>>,

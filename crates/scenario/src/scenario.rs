@@ -12,6 +12,7 @@ use crate::condition::{Condition, ConditionKind};
 use crate::event_expectation::EventExpectation;
 use crate::expectation::Expectation;
 use crate::fault::Fault;
+use crate::libraries::Libraries;
 use crate::operation::{Operation, Reload};
 use crate::program::{Program, Properties};
 use crate::report::Place;
@@ -42,6 +43,8 @@ pub struct Scenario {
     pub faults: Vec<Fault>,
     /// The programs that it runs.
     pub programs: Vec<Program>,
+    /// Their client libraries.
+    pub libraries: Libraries,
     /// What they must achieve.
     pub properties: Properties,
     /// Whether the seed decides the schedule of programs and the details of membership changes. Programs then have their

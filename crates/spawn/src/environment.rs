@@ -1,23 +1,24 @@
 //! Environment variables that connect a program to its simulated node.
 
 use std::ffi::{OsStr, OsString};
+use std::io;
 use std::os::unix::ffi::OsStrExt as _;
-use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
+use nix::errno::Errno;
+use nix::unistd::{AccessFlags, access};
 use quorate_clock::programs::LIBRARY;
 use quorate_control::process::{ancestors, run_dir_of};
+use quorate_scenario::Libraries;
 
-use crate::preload::{self, is_plain, own_directory};
+use crate::libraries::{self, SEARCH_PATH};
+use crate::preload::{self, own_directory};
 
 /// The directory of the node's sockets.
 pub const RUN_DIR: &str = "QUORATE_RUN_DIR";
 
 /// A variable and its value.
 pub type Variable = (&'static str, OsString);
-
-/// Our libraries that no distribution has. Those of corosync stay the ones that a program finds by itself.
-const OWN_LIBRARIES: [&str; 2] = ["libncssdk.so.1", "libquorate.so.0"];
 
 /// The directories of corosync's tools, which the PATH of ordinary users lacks.
 const SYSTEM_PROGRAMS: [&str; 2] = ["/usr/sbin", "/sbin"];
@@ -33,8 +34,8 @@ pub fn of_node(run_dir: &Path, library: &Path) -> [Variable; 2] {
     [("LD_PRELOAD", libraries), (RUN_DIR, run_dir.into())]
 }
 
-/// The variables of a program that this command starts on a node.
-pub fn of_program(run_dir: &Path) -> Result<Vec<Variable>, String> {
+/// The variables of a program that this command starts on a node. Without `libraries` it gets the cluster's.
+pub fn of_program(run_dir: &Path, libraries: Option<Libraries>) -> Result<Vec<Variable>, String> {
     let mut variables = of_node(run_dir, preload::library()?).to_vec();
     let programs = SYSTEM_PROGRAMS.map(PathBuf::from).into_iter();
     variables.push(extended(
@@ -42,8 +43,11 @@ pub fn of_program(run_dir: &Path) -> Result<Vec<Variable>, String> {
         "/usr/bin:/bin",
         programs.chain(own_directory()),
     ));
-    if let Some(directory) = run_dir.parent().and_then(link_own_libraries) {
-        variables.push(extended("LD_LIBRARY_PATH", "", [directory]));
+    let inherited = std::env::var_os(SEARCH_PATH).unwrap_or_default();
+    let cluster = run_dir.parent().unwrap_or(run_dir);
+    let search_path = libraries::search_path(cluster, libraries, &inherited)?;
+    if search_path != inherited {
+        variables.push((SEARCH_PATH, search_path));
     }
     // For a program that replaces the default options of the preload library.
     variables.push(extended(
@@ -71,26 +75,6 @@ fn extended(
     (name, list)
 }
 
-/// A directory in the cluster's with links to [`OWN_LIBRARIES`], if they are installed or built beside this command.
-fn link_own_libraries(cluster: &Path) -> Option<PathBuf> {
-    let (here, links) = (own_directory()?, cluster.join("lib"));
-    let multiarch = format!(
-        "../lib/{}-linux-gnu",
-        std::env::consts::ARCH.replace("powerpc64", "powerpc64le")
-    );
-    let places =
-        ["../lib", "../lib64", &multiarch, "../../build/lib"].map(|place| here.join(place));
-    for name in OWN_LIBRARIES {
-        let mut files = places.iter().map(|place| place.join(name));
-        if let Some(file) = files.find(|file| file.is_file()) {
-            // They exist if this is not the first program.
-            let _ = std::fs::create_dir(&links);
-            let _ = symlink(file, links.join(name));
-        }
-    }
-    (links.is_dir() && is_plain(&links)).then_some(links)
-}
-
 /// The directory of the node on which this command runs. A set-user-ID or static program between the cluster and this
 /// command may have removed the variable.
 pub fn own_run_dir() -> Option<PathBuf> {
@@ -101,4 +85,17 @@ pub fn own_run_dir() -> Option<PathBuf> {
             .filter_map(run_dir_of);
         inherited.find(|dir| dir.is_dir())
     })
+}
+
+/// The file of a program by the program's own PATH, as execvp finds it.
+pub fn find_program(name: &OsStr, path: &OsStr) -> io::Result<PathBuf> {
+    if name.as_bytes().contains(&b'/') {
+        return Ok(name.into());
+    }
+    let files =
+        std::env::split_paths(path).map(|directory| Path::new(".").join(directory).join(name));
+    let mut files = files.filter(|file| file.is_file()).peekable();
+    let first = files.peek().cloned();
+    let executable = files.find(|file| access(file, AccessFlags::X_OK).is_ok());
+    executable.or(first).ok_or(Errno::ENOENT.into())
 }

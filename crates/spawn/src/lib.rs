@@ -6,4 +6,5 @@
 
 pub mod confinement;
 pub mod environment;
+pub mod libraries;
 pub mod preload;

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use quorate_conf::input;
 use quorate_control::{ClusterName, Pace, TestCluster, start_connector};
 use quorate_scenario::{Allowed, Scenario};
-use quorate_spawn::confinement;
+use quorate_spawn::{confinement, libraries};
 
 use crate::error::{Error, Result};
 
@@ -76,7 +76,11 @@ impl Builder {
         let number = NUMBER.fetch_add(1, Ordering::Relaxed);
         let name = format!("rust-{}-{number}", std::process::id());
         let name: ClusterName = name.parse().map_err(setup)?;
+        let chosen = scenario.libraries;
+        libraries::validate(chosen)
+            .map_err(|reason| setup(format_args!("{}: libraries: {reason}", scenario.file)))?;
         let server = TestCluster::start(&name, scenario, Pace::Manual).map_err(setup)?;
+        libraries::choose(&name.directory(), chosen)?;
         // Only confined programs require it, and its thread lasts as long as the process.
         if confinement::corosync().is_some() {
             start_connector(&name.directory())?;

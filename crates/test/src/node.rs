@@ -9,7 +9,7 @@ use std::thread;
 use quorate_client::{Endpoint, Options};
 use quorate_control::NodeStatus;
 use quorate_spawn::confinement::{self, Sockets};
-use quorate_spawn::environment;
+use quorate_spawn::{environment, libraries};
 use rustix::fs::{MemfdFlags, memfd_create};
 
 use crate::connection::Connection;
@@ -61,16 +61,23 @@ impl<'a> Node<'a> {
 
     /// Starts a program on this node, as [`Command::spawn`], and returns when it has blocked for the first time.
     pub fn spawn(&self, command: &mut Command) -> Result<Program<'a>> {
-        for (name, value) in environment::of_program(&self.run_dir()?).map_err(Error::Setup)? {
+        let run_dir = self.run_dir()?;
+        let cluster = run_dir.parent().unwrap_or(&run_dir);
+        for (name, value) in environment::of_program(&run_dir, None).map_err(Error::Setup)? {
             let own = command.get_envs().find(|(own, _)| *own == name);
             match (name, own.and_then(|(_, own)| own.map(ToOwned::to_owned))) {
                 ("LD_PRELOAD", Some(own)) if own != value => {
                     command.env(name, [value, own].join(" ".as_ref()))
                 }
+                (libraries::SEARCH_PATH, Some(own)) if own != value => {
+                    let value = libraries::search_path(cluster, None, &own);
+                    command.env(name, value.map_err(Error::Setup)?)
+                }
                 (environment::RUN_DIR, _) | (_, None) => command.env(name, value),
                 (_, Some(_)) => command,
             };
         }
+        libraries::yield_in(command);
         let child = spawn_confined(command).map_err(|error| {
             let program = command.get_program().to_string_lossy();
             io::Error::new(error.kind(), format!("{program}: {error}"))

@@ -36,6 +36,7 @@ pub mod random;
 pub mod requirements;
 pub mod scratch;
 pub mod setting;
+mod shell;
 pub mod suite;
 #[expect(missing_docs)]
 pub mod vqsim;
@@ -55,6 +56,7 @@ pub use process::Process;
 pub use random::Random;
 pub use requirements::Requirements;
 pub use scratch::Scratch;
+pub use shell::Shell;
 pub use suite::{Outcome, Suite};
 pub use wait::{eventually, monotonic_nanoseconds, wait_until};
 pub use watcher::Watcher;

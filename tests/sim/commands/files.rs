@@ -1,10 +1,7 @@
 //! Files as people save them, nodes and times as they type them, and the limits of both.
 
-use std::fs;
-use std::process::{Command, Output};
-
-use quorate_testkit::command::{config, errors, executable, finish, printed, spawn};
-use quorate_testkit::{Requirements, Scratch, Suite, add_tests};
+use quorate_testkit::command::{config, errors, printed};
+use quorate_testkit::{Requirements, Shell, Suite, add_tests};
 
 const SCENARIO: &str = "# ü\n[cluster]\nnodes = 3\n[[step]]\nat = \"1m30s\"\nkill = 3\n[[step]]\nexpect = { node = 1, votes = 2 }\n";
 
@@ -31,42 +28,23 @@ pub(crate) fn run_all(suite: &mut Suite) {
 }
 
 /// A directory with `s.toml` and `corosync.conf`.
-struct Directory(Scratch);
+fn directory() -> Shell {
+    let directory = Shell::new("files");
+    directory.write("s.toml", SCENARIO);
+    config(&directory.0, 4);
+    directory
+}
 
-impl Directory {
-    fn new() -> Self {
-        let directory = Self(Scratch::new("files"));
-        directory.write("s.toml", SCENARIO);
-        config(&directory.0, 4);
-        directory
-    }
-
-    fn write(&self, name: &str, content: impl AsRef<[u8]>) {
-        fs::write(self.0.path().join(name), content).expect("a file");
-    }
-
-    fn read(&self, name: &str) -> String {
-        fs::read_to_string(self.0.path().join(name)).expect("it was written")
-    }
-
-    fn run(&self, script: &str) -> Output {
-        let script = format!("quorate() {{ \"$0\" \"$@\"; }}\n{script}");
-        let mut command = Command::new("bash");
-        command.args(["-ec", &script, executable()]);
-        finish(spawn(command.current_dir(self.0.path())))
-    }
-
-    #[track_caller]
-    fn assert_refused(&self, script: &str, part: &str) {
-        let output = self.run(script);
-        let text = String::from_utf8_lossy(&output.stdout).into_owned() + &errors(&output);
-        assert!(
-            matches!(output.status.code(), Some(1 | 2 | 64)),
-            "{script}: {text}"
-        );
-        assert!(text.contains(part), "{script}: {text}");
-        assert!(text.len() < 50_000, "{script}: {} bytes", text.len());
-    }
+#[track_caller]
+fn assert_refused(directory: &Shell, script: &str, part: &str) {
+    let output = directory.run(script);
+    let text = String::from_utf8_lossy(&output.stdout).into_owned() + &errors(&output);
+    assert!(
+        matches!(output.status.code(), Some(1 | 2 | 64)),
+        "{script}: {text}"
+    );
+    assert!(text.contains(part), "{script}: {text}");
+    assert!(text.len() < 50_000, "{script}: {} bytes", text.len());
 }
 
 fn variants(text: &str) -> [Vec<u8>; 5] {
@@ -81,7 +59,7 @@ fn variants(text: &str) -> [Vec<u8>; 5] {
 }
 
 fn encodings_give_same_result() {
-    let directory = Directory::new();
+    let directory = directory();
     let (run, draw) = (
         "quorate run -q --scenario s.toml --log -",
         "quorate timeline log",
@@ -98,12 +76,12 @@ fn encodings_give_same_result() {
     }
     for words in ["run --scenario", "run --replay", "timeline", "check"] {
         let script = format!("gzip < s.toml > packed; quorate {words} packed");
-        directory.assert_refused(&script, "packed: is compressed with gzip");
+        assert_refused(&directory, &script, "packed: is compressed with gzip");
     }
 }
 
 fn cut_log_is_read_with_warning() {
-    let directory = Directory::new();
+    let directory = directory();
     let log = printed(&directory.run("quorate run -q --scenario s.toml --log - | tee log"));
     let whole = printed(&directory.run("quorate timeline log"));
     let warning = format!("log:{}: the log is cut off", log.lines().count() + 1);
@@ -114,11 +92,15 @@ fn cut_log_is_read_with_warning() {
         assert!(errors(&output).contains(&warning), "{}", errors(&output));
     }
     directory.write("log", log.repeat(2));
-    directory.assert_refused("quorate timeline log", "a second recording or log begins");
+    assert_refused(
+        &directory,
+        "quorate timeline log",
+        "a second recording or log begins",
+    );
 }
 
 fn hosts_are_read_or_reported() {
-    let directory = Directory::new();
+    let directory = directory();
     let named = directory
         .read("corosync.conf")
         .replace("10.77.0.1", "first.invalid");
@@ -138,7 +120,7 @@ fn hosts_are_read_or_reported() {
 }
 
 fn invisible_cause_is_named() {
-    let directory = Directory::new();
+    let directory = directory();
     let clean = directory.read("corosync.conf");
     let [marked, _, utf16, ..] = variants(&clean);
     let spaced = clean.replace("version: 2", "version:\u{a0}2").into();
@@ -148,7 +130,7 @@ fn invisible_cause_is_named() {
         (spaced, "a no-break space"),
     ] {
         directory.write("bad.conf", text);
-        directory.assert_refused("quorate check bad.conf", cause);
+        assert_refused(&directory, "quorate check bad.conf", cause);
     }
     directory.write("nul.conf", [clean.as_bytes(), &[0; 3000]].concat());
     printed(&directory.run("quorate check nul.conf"));
@@ -157,12 +139,12 @@ fn invisible_cause_is_named() {
         ("at = “10s”", "typographic quotes"),
     ] {
         directory.write("s.toml", format!("cluster.nodes = 4\n[[step]]\n{step}\n"));
-        directory.assert_refused("quorate run --scenario s.toml", cause);
+        assert_refused(&directory, "quorate run --scenario s.toml", cause);
     }
 }
 
 fn pipes_work_as_files() {
-    let directory = Directory::new();
+    let directory = directory();
     let script = "quorate run -q --scenario - --log - < s.toml | quorate timeline - --svg -";
     assert!(printed(&directory.run(script)).contains("<svg"));
     printed(&directory.run("quorate check <(cat corosync.conf)"));
@@ -193,7 +175,7 @@ fn search_includes_files_that_cannot_be_named() {
         r"--config $'c\xff' --hosts $'h\xfe'",
         r"--scenario $'d\xff'/s.toml",
     ] {
-        let directory = Directory::new();
+        let directory = directory();
         let conf = directory
             .read("corosync.conf")
             .replace("10.77.0.4", "fourth.invalid");
@@ -211,7 +193,7 @@ fn search_includes_files_that_cannot_be_named() {
 }
 
 fn nodes_have_lists_ranges_and_names() {
-    let directory = Directory::new();
+    let directory = directory();
     let script = r#"quorate run -q --config corosync.conf --node node2 --timeout 2min -- sh -ec '
         echo ${QUORATE_RUN_DIR##*/}
         quorate ctl kill 3-4; quorate ctl up node3,4; quorate ctl partition node1,2 3-4
@@ -221,15 +203,20 @@ fn nodes_have_lists_ranges_and_names() {
         printed(&directory.run(script)),
         "node2\nnode4\n\"groups\":[[1,2],[3,4]]\n"
     );
-    directory.assert_refused("quorate run -q -- quorate ctl kill 3-1", "as in 1,2 or 2-4");
-    directory.assert_refused(
+    assert_refused(
+        &directory,
+        "quorate run -q -- quorate ctl kill 3-1",
+        "as in 1,2 or 2-4",
+    );
+    assert_refused(
+        &directory,
         "quorate run --node gamma -- true",
         "'gamma': expected ids or names of nodes",
     );
 }
 
 fn found_scenario_keeps_any_argument() {
-    let directory = Directory::new();
+    let directory = directory();
     let script = r#"words=(sh -c 'printf "%s|" "$@" > seen; false' sh 'a b' "it's" $'x\n[y\x01' $'\xff' '')
         quorate search --runs 1 --timeout 1m -o FILE -- "${words[@]}" || mv seen first
         eval "$(sed -n 's/^#   //p' FILE)" || cmp first seen"#;
@@ -237,7 +224,7 @@ fn found_scenario_keeps_any_argument() {
 }
 
 fn found_program_keeps_any_argument() {
-    let directory = Directory::new();
+    let directory = directory();
     for word in ["ä", r"$'a\xff\'b'"] {
         let script = format!(
             r#"words=(sh -c 'printf "%s|" "$@" > seen; false' sh 'a b' "it's" $'x\n[y\x01\n' {word} '')
@@ -250,7 +237,7 @@ fn found_program_keeps_any_argument() {
 }
 
 fn excess_is_refused_briefly() {
-    let directory = Directory::new();
+    let directory = directory();
     for words in [
         "run --scenario",
         "run --replay",
@@ -258,21 +245,28 @@ fn excess_is_refused_briefly() {
         "timeline",
         "check",
     ] {
-        directory.assert_refused(&format!("quorate {words} /dev/zero"), "the limit of 16 MiB");
+        assert_refused(
+            &directory,
+            &format!("quorate {words} /dev/zero"),
+            "the limit of 16 MiB",
+        );
     }
-    directory.assert_refused(
+    assert_refused(
+        &directory,
         "ulimit -n 1024; quorate run --nodes 2000 -- true",
         "20010 open files",
     );
     printed(&directory.run("ulimit -Sn 100; quorate run -q --nodes 20 -- true"));
     directory.write("deep.conf", "a {\n".repeat(100_000));
-    directory.assert_refused(
+    assert_refused(
+        &directory,
         "quorate check deep.conf",
         "128:1: the names of the open sections",
     );
     directory.write("s.toml", format!("cluster.nodes = {}", "[".repeat(100_000)));
-    directory.assert_refused("quorate run --scenario s.toml", "s.toml:1:");
-    directory.assert_refused(
+    assert_refused(&directory, "quorate run --scenario s.toml", "s.toml:1:");
+    assert_refused(
+        &directory,
         "quorate run --timeout 18446744073709551615 -- true",
         "at most",
     );
@@ -280,7 +274,7 @@ fn excess_is_refused_briefly() {
 
 /// The log is larger than the memory that the command gets.
 fn large_log_is_drawn_or_refused_in_bounded_memory() {
-    let directory = Directory::new();
+    let directory = directory();
     let text = "x".repeat(100_000);
     directory.write(
         "line",
@@ -291,12 +285,16 @@ fn large_log_is_drawn_or_refused_in_bounded_memory() {
     let drawn = printed(&directory.run(&format!("{log} | (ulimit -d 65536; quorate timeline -)")));
     assert!(drawn.contains("node 1 paused"), "{drawn}");
     let replay = format!("{log} | (ulimit -d 65536; quorate run --replay -)");
-    directory.assert_refused(&replay, "-:336: the recording exceeds the limit");
+    assert_refused(
+        &directory,
+        &replay,
+        "-:336: the recording exceeds the limit",
+    );
 }
 
 /// Characters of two units are at every position of the parts in which the file is converted.
 fn long_utf16_log_gives_same_result() {
-    let directory = Directory::new();
+    let directory = directory();
     let line = |second| {
         format!(
             "{{\"time_us\":{second}000000,\"event\":\"violation\",\"text\":\"{}\"}}\n",
@@ -316,5 +314,5 @@ fn long_utf16_log_gives_same_result() {
 
 fn prove_accepts_report() {
     let script = "quorate run -q --scenario s.toml --tap s.tap; prove --exec cat s.tap";
-    assert!(printed(&Directory::new().run(script)).contains("Result: PASS"));
+    assert!(printed(&directory().run(script)).contains("Result: PASS"));
 }

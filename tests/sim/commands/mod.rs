@@ -11,6 +11,7 @@ mod environment;
 mod escapes;
 mod fence;
 mod files;
+mod libraries;
 mod manual;
 mod older_daemons;
 mod processes;
@@ -34,6 +35,7 @@ pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     escapes::run_all(suite);
     fence::run_all(suite);
     files::run_all(suite);
+    libraries::run_all(suite);
     manual::run_all(suite);
     older_daemons::run_all(suite);
     processes::run_all(suite);

@@ -45,11 +45,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
     let corosync = Requirements::none()
         .program("cc")
         .file("/usr/include/corosync/votequorum.h");
-    add_tests!(
-        suite,
-        &corosync,
-        [readme_commands_succeed, quorumd_makefile_tests_and_searches]
-    );
+    add_tests!(suite, &corosync, [quorumd_makefile_tests_and_searches]);
     let needs = quorate_testkit::Requirements::none().program("cc").ours();
     add_tests!(suite, &needs, [novell_guide_fails_over_only_with_two_node]);
 }
@@ -395,46 +391,6 @@ fn ncs_worker_fails_over() {
     worker(second).wait_printed("that it stops", |text| text == "has the job\nstops\n");
     cluster.heal();
     wait_holder(&others);
-}
-
-/// Runs the commands of README.md in a directory with the layout of the source tree.
-fn readme_commands_succeed() {
-    let text = fs::read_to_string(source_root().join("README.md")).expect("text");
-    let after = |text: &str, start: &str| {
-        let (_, rest) = text
-            .split_once(start)
-            .unwrap_or_else(|| panic!("no {start}"));
-        rest.to_owned()
-    };
-    let scenario = after(&text, "```toml\n");
-    let (scenario, rest) = scenario.split_once("```").expect("it ends");
-    let commands = after(rest, "\n    make\n");
-    let (commands, _) = commands.split_once("\n\n").expect("they end");
-
-    let scratch = Scratch::new("readme");
-    let path = |name: &str| scratch.path().join(name);
-    symlink(examples(), path("examples")).expect("a link");
-    fs::create_dir_all(path("target/release")).expect("a directory");
-    symlink(executable(), path("target/release/quorate")).expect("a link");
-    let run = |scenario: &str| {
-        fs::write(path("restart.toml"), scenario).expect("it can be written");
-        let mut shell = Command::new("sh");
-        shell.args(["-ec", commands]).current_dir(scratch.path());
-        shell.output().expect("it runs")
-    };
-    let (_, told) = rest
-        .split_once("exits with 0 if every check held:\n\n")
-        .expect("the output");
-    let (told, _) = told.split_once("\n\n").expect("it ends");
-    let told: String = told
-        .lines()
-        .map(|line| line.trim().to_owned() + "\n")
-        .collect();
-    assert_eq!(printed(&run(scenario)), told);
-    let wrong = scenario.replace("grep stopped", "grep started");
-    assert_ne!(wrong, scenario);
-    let output = run(&wrong);
-    assert!(!output.status.success(), "{output:?}");
 }
 
 fn novell_guide_fails_over_only_with_two_node() {

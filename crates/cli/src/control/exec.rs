@@ -6,13 +6,15 @@ use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::Command;
 
+use quorate_scenario::Libraries;
+
 use super::{ClusterSelection, is_run};
 use crate::confinement::{Confinement, warn_about_shell};
 use crate::exit::{CommandError, Exit};
 use crate::not_preloaded::NotPreloaded;
 use crate::output;
 use crate::values::NodeNames;
-use crate::{environment, launch, preload, private, programs};
+use crate::{environment, launch, libraries, preload, private, programs};
 
 /// Run a program on a node of a served cluster.
 ///
@@ -27,6 +29,9 @@ pub(crate) struct Exec {
     node: Option<String>,
     #[command(flatten)]
     confinement: Confinement,
+    /// The client libraries of the program: installed or quorate [default: those of the cluster]
+    #[arg(long, value_name = "WHICH")]
+    libraries: Option<Libraries>,
     /// Replace this process by the program, under this name; the caller ends what it leaves behind
     #[arg(long, hide = true, value_name = "ARGV0")]
     in_place: Option<OsString>,
@@ -78,9 +83,11 @@ fn run_dir(cluster: &ClusterSelection, node: Option<&String>) -> Result<PathBuf,
 }
 
 pub(crate) fn exec(arguments: &Exec) -> Result<Exit, CommandError> {
+    libraries::validate(arguments.libraries.unwrap_or_default())
+        .map_err(|reason| CommandError::usage(format_args!("--libraries: {reason}")))?;
     let run_dir = run_dir(&arguments.cluster, arguments.node.as_ref())?;
     let cluster = run_dir.parent().unwrap_or(&run_dir);
-    let mut variables = environment::of_program(&run_dir)?;
+    let mut variables = environment::of_program(&run_dir, arguments.libraries)?;
     crate::real::adapt(&mut variables, &run_dir);
     let entrance = private::entrance(&run_dir).map_err(|reason| {
         let node = run_dir.file_name().unwrap_or_default().to_string_lossy();
@@ -124,7 +131,9 @@ fn replace_process(
     variables: Vec<environment::Variable>,
 ) -> CommandError {
     let mut command = Command::new(&words[0]);
-    let error = command.arg0(name).args(&words[1..]).envs(variables).exec();
+    command.arg0(name).args(&words[1..]).envs(variables);
+    libraries::yield_in(&mut command);
+    let error = command.exec();
     let exit = match error.kind() {
         ErrorKind::NotFound => Exit::NotFound,
         _ => Exit::NotRunnable,

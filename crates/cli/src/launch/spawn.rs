@@ -3,15 +3,16 @@
 use std::ffi::{CString, OsStr, OsString};
 use std::io;
 use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use nix::errno::Errno;
 use nix::spawn::{PosixSpawnAttr, PosixSpawnFileActions, PosixSpawnFlags, posix_spawn};
 use nix::sys::signal::{SigSet, Signal};
-use nix::unistd::{AccessFlags, Pid, access};
+use nix::unistd::Pid;
 
 use super::simple_command;
-use crate::environment::RUN_DIR;
+use crate::environment::{RUN_DIR, find_program};
+use crate::libraries::{SEARCH_PATH, yield_to_run_path};
 use crate::not_preloaded::NotPreloaded;
 
 /// A program's variables, each as NAME=VALUE.
@@ -47,7 +48,7 @@ pub(super) fn program(
     variables: &[OsString],
     mask: &SigSet,
 ) -> io::Result<Pid> {
-    spawn(words, &Environment::inherited().with(variables), mask)
+    spawn(words, Environment::inherited().with(variables), mask)
 }
 
 /// As [`program`], but leaves out the shell of `sh -c COMMAND` if it can. The shell says why a program does not start.
@@ -71,14 +72,18 @@ pub(super) fn command(
             environment =
                 environment.with(&[[OsStr::new("PWD"), here.as_ref()].join("=".as_ref())]);
         }
-        spawn(&words, &environment, mask).ok()
+        spawn(&words, environment, mask).ok()
     };
     without_shell().map_or_else(|| program(words, variables, mask), Ok)
 }
 
-fn spawn(words: &[OsString], environment: &Environment, mask: &SigSet) -> io::Result<Pid> {
+fn spawn(words: &[OsString], mut environment: Environment, mask: &SigSet) -> io::Result<Pid> {
     let path = environment.get("PATH");
     let program = find_program(&words[0], path.unwrap_or(OsStr::new("/usr/bin:/bin")))?;
+    let search_path = environment.get(SEARCH_PATH).unwrap_or_default();
+    if let Some(own) = yield_to_run_path(&program, search_path) {
+        environment = environment.with(&[[SEARCH_PATH.into(), own].join("=".as_ref())]);
+    }
     let run_dir = environment.get(RUN_DIR);
     if let Some(cluster) = run_dir.and_then(|dir| Path::new(dir).parent()) {
         // Starting it reports what is wrong with the program.
@@ -112,17 +117,4 @@ fn spawn(words: &[OsString], environment: &Environment, mask: &SigSet) -> io::Re
         }
         result => Ok(result?),
     }
-}
-
-/// The file of a program by the program's own PATH, as execvp finds it.
-fn find_program(name: &OsStr, path: &OsStr) -> io::Result<PathBuf> {
-    if name.as_bytes().contains(&b'/') {
-        return Ok(name.into());
-    }
-    let files =
-        std::env::split_paths(path).map(|directory| Path::new(".").join(directory).join(name));
-    let mut files = files.filter(|file| file.is_file()).peekable();
-    let first = files.peek().cloned();
-    let executable = files.find(|file| access(file, AccessFlags::X_OK).is_ok());
-    executable.or(first).ok_or(Errno::ENOENT.into())
 }

@@ -81,6 +81,7 @@ impl Machines {
         let failed = |error: io::Error| format!("{}: {error}", keep.unwrap_or(&own).display());
         let files = std::path::absolute(keep.unwrap_or(&own)).map_err(failed)?;
         std::fs::create_dir_all(files.join(SHARED)).map_err(failed)?;
+        crate::libraries::choose(cluster, scenario.libraries).map_err(failed)?;
         let mut machines = Self {
             files,
             has_host_names: scenario.seeded,
@@ -210,8 +211,8 @@ impl Machines {
             Entry::Vacant(new) => new,
         };
         std::fs::create_dir_all(&directory)?;
-        let mut variables =
-            environment::of_program(&driver.daemons().run_dir(node)).map_err(io::Error::other)?;
+        let mut variables = environment::of_program(&driver.daemons().run_dir(node), None)
+            .map_err(io::Error::other)?;
         real::adapt(&mut variables, &driver.daemons().run_dir(node));
         variables.extend([
             ("QUORATE_NODE", node.to_string().into()),

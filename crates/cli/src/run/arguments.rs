@@ -244,6 +244,7 @@ impl Arguments {
             _ => None,
         });
         replay.scenario.date = began;
+        replay.scenario.libraries = self.cluster.libraries(&replay.scenario)?;
         Ok(replay)
     }
 }

@@ -6,7 +6,7 @@ use std::ffi::OsString;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
-use quorate_scenario::{Program, Properties, Scenario};
+use quorate_scenario::{Libraries, Program, Properties, Scenario};
 use quorate_sim::input;
 use toml::{Table, Value};
 
@@ -42,6 +42,10 @@ pub(super) fn read(cluster: &ClusterArguments) -> Result<(Scenario, Table), Stri
     }
     if let Some(Value::Table(section)) = table.get_mut("cluster") {
         append(section, "compat", cluster.compat());
+    }
+    table.remove("libraries");
+    if scenario.libraries != Libraries::default() {
+        table.insert("libraries".to_owned(), scenario.libraries.name().into());
     }
     Ok((scenario, table))
 }

@@ -223,7 +223,9 @@ impl Activity {
             // What a program reads by iteration, and the end of it.
             LogEvent::Request { request, .. } if request.starts_with("cmap_iter") => return None,
             LogEvent::Reply { reply, .. } if reply == "CS_ERR_NO_SECTIONS" => return None,
-            LogEvent::ClientConnected { client, service } => {
+            LogEvent::ClientConnected {
+                client, service, ..
+            } => {
                 if clients.len() >= CLIENTS {
                     clients.pop_first();
                 }

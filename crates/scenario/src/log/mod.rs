@@ -12,6 +12,7 @@ use quorate_engine::NodeId;
 use quorate_proto::CsError;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use crate::libraries::Vendor;
 use quorate_conf::escape;
 pub use read::{LogError, LogLine, LogReader, read_log};
 pub use view::{NodeView, OWN_FLAGS, View};
@@ -174,6 +175,9 @@ pub enum LogEvent {
         client: u64,
         /// The service.
         service: Cow<'static, str>,
+        /// Whose library it has used, if that is known.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        library: Option<Vendor>,
     },
     /// A client disconnected.
     #[serde(alias = "client_gone")]
@@ -413,8 +417,13 @@ impl fmt::Display for LogEvent {
                 client,
                 notification,
             } => write!(f, "client {client} receives {notification}"),
-            LogEvent::ClientConnected { client, service } => {
-                write!(f, "client {client} connected to {service}")
+            LogEvent::ClientConnected {
+                client,
+                service,
+                library,
+            } => {
+                write!(f, "client {client} connected to {service}")?;
+                library.map_or(Ok(()), |vendor| write!(f, " with {vendor}'s library"))
             }
             LogEvent::ClientDisconnected { client } => write!(f, "client {client} disconnected"),
             LogEvent::Fault {

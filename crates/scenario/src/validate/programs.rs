@@ -32,6 +32,10 @@ pub(super) fn add(
     };
     scenario.seeded = is_seeded(&raw.schedule)?;
     scenario.seeded_random = is_seeded(&raw.random)?;
+    if let Some(word) = &raw.libraries {
+        let libraries = word.get_ref().parse();
+        scenario.libraries = libraries.map_err(|kind| source.error(word.span(), kind))?;
+    }
     if let Some(raw) = &raw.date {
         let date = date(raw.get_ref());
         scenario.date =

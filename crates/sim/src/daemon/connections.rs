@@ -1,13 +1,14 @@
 //! Opens and closes client connections.
 
 use quorate_ipc::Service;
-use quorate_ipc::server::{ConnId, ListenerId};
+use quorate_ipc::server::{ClientInfo, ConnId};
 
 use super::{Client, Connection, DaemonError, SimDaemons};
 use crate::log::LogEvent;
 
 impl SimDaemons {
-    pub(super) fn connected(&mut self, conn: ConnId, listener: ListenerId, service: Service) {
+    pub(super) fn connected(&mut self, conn: ConnId, info: &ClientInfo) {
+        let (listener, service) = (info.listener, info.service);
         let mut nodes = self.nodes.iter();
         let Some((node, _)) = nodes.find(|(_, services)| services.owns(listener)) else {
             self.server.close(conn);
@@ -42,9 +43,12 @@ impl SimDaemons {
         self.processes
             .connected(connection.process, service, self.cluster.now());
         self.hold_events_of(conn);
-        let (client, service) = (number, service.name().into());
-        self.cluster
-            .record_on(node, LogEvent::ClientConnected { client, service });
+        let event = LogEvent::ClientConnected {
+            client: number,
+            service: service.name().into(),
+            library: self.libraries.of(info),
+        };
+        self.cluster.record_on(node, event);
     }
 
     fn process_of(&self, conn: ConnId) -> u32 {

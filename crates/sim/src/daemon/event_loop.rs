@@ -77,7 +77,7 @@ impl SimDaemons {
             }
             match event {
                 ServerEvent::Connected { conn, client } => {
-                    self.connected(conn, client.listener, client.service);
+                    self.connected(conn, &client);
                     self.before_call(
                         conn,
                         Some(Function::connecting(client.service)),
@@ -142,12 +142,14 @@ impl SimDaemons {
     fn poll(&mut self, limit: Option<Duration>) -> Result<Vec<ServerEvent>, DaemonError> {
         let nodes = &self.nodes;
         let owner = self.owner;
-        let cluster = &mut self.cluster;
+        let (cluster, libraries) = (&mut self.cluster, &mut self.libraries);
+        libraries.clear();
         let admit = |client: &ClientInfo| {
             let mut nodes = nodes.iter();
             match nodes.find(|(_, services)| services.owns(client.listener)) {
                 Some((node, services)) if services.ready => {
                     access::check_access(&services.cmap.map, &client.credentials, owner)?;
+                    libraries.examine(client);
                     fault_injection::connecting(cluster, *node, client.service).map_or(Ok(()), Err)
                 }
                 _ => Err(libc::EAGAIN),

@@ -43,6 +43,7 @@
 //! virtual time. There are no log files to reopen.
 
 mod access;
+mod client_library;
 mod client_process;
 mod connections;
 mod coverage;
@@ -71,6 +72,7 @@ use quorate_ipc::{Error, Service};
 use thiserror::Error;
 
 use crate::Cluster;
+use client_library::ClientLibraries;
 pub use client_process::ClientProcess;
 use client_process::ClientProcesses;
 use fault_injection::HeldMessages;
@@ -147,6 +149,7 @@ pub struct SimDaemons {
     held: HeldMessages,
     trace: Trace,
     processes: ClientProcesses,
+    libraries: ClientLibraries,
     /// User id of the simulation.
     owner: u32,
     /// Whether other users can enter the nodes' directories.
@@ -195,6 +198,7 @@ impl SimDaemons {
             held: HeldMessages::default(),
             trace: Trace::default(),
             processes: ClientProcesses::default(),
+            libraries: ClientLibraries::default(),
             owner,
             admits_others: false,
             config_file: None,

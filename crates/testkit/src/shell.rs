@@ -1,0 +1,50 @@
+//! Shell scripts that use the command `quorate`, in a directory of their own.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output};
+
+use crate::Scratch;
+use crate::command::{executable, finish, spawn};
+
+/// A temporary working directory for bash, with the command under test first in PATH.
+#[derive(Debug)]
+pub struct Shell(pub Scratch);
+
+impl Shell {
+    /// An empty directory.
+    #[must_use]
+    pub fn new(purpose: &str) -> Self {
+        Self(Scratch::new(purpose))
+    }
+
+    /// The path of a file in it.
+    #[must_use]
+    pub fn path(&self, name: &str) -> PathBuf {
+        self.0.path().join(name)
+    }
+
+    /// Writes a file.
+    pub fn write(&self, name: &str, content: impl AsRef<[u8]>) {
+        fs::write(self.path(name), content).unwrap_or_else(|why| panic!("{name}: {why}"));
+    }
+
+    /// Reads a file.
+    #[must_use]
+    pub fn read(&self, name: &str) -> String {
+        fs::read_to_string(self.path(name)).unwrap_or_else(|why| panic!("{name}: {why}"))
+    }
+
+    /// Runs a script with `bash -e`.
+    #[must_use]
+    pub fn run(&self, script: &str) -> Output {
+        let here = Path::new(executable()).parent().unwrap_or(Path::new("."));
+        let path = std::env::var("PATH").unwrap_or_default();
+        let mut command = Command::new("bash");
+        command.args(["-ec", script, executable()]);
+        command.env("PATH", format!("{}:{path}", here.display()));
+        // cargo's value would hide which libraries a program finds by itself.
+        command.env_remove("LD_LIBRARY_PATH");
+        finish(spawn(command.current_dir(self.0.path())))
+    }
+}
