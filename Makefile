@@ -172,11 +172,11 @@ manual:
 	@$(call pages,$(BUILD)/man,$(wildcard man/*.?))
 
 # One call of cargo builds the command and the libraries' code, so that they share their dependencies.
-demo: ## run a daemon through a partition, and find a bug in a replicated log
+demo: ## run two programs through a partition, and find a bug in a replicated log
 	@echo "Building Quorate; the first time takes a minute or two."
 	@$(CARGO) build --quiet --locked --profile demo --package quorate-cli --package quorate
 	@$(MAKE) --silent PROFILE=demo BUILD=$(BUILD)/demo CARGO=true \
-		$(patsubst $(BUILD)/%,$(BUILD)/demo/%,$(VOTEQUORUM) $(QUORUM) $(CPG))
+		$(patsubst $(BUILD)/%,$(BUILD)/demo/%,$(VOTEQUORUM) $(QUORUM) $(CPG) $(NCSSDK))
 	@QUORATE=$(TARGET_DIR)/demo/quorate BUILD=$(BUILD)/demo CC="$(CC)" examples/demo.sh
 
 demo-real: libraries ## the same with real daemons; requires root and corosync

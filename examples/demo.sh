@@ -1,5 +1,5 @@
 #!/bin/bash
-# `make demo`: runs examples/quorumd through a partition, and searches for a bug in examples/replicated.
+# `make demo`: runs examples/dropin.c and examples/quorumd through a partition, and searches for a bug in examples/replicated.
 # The Makefile sets the variables.
 set -eu -o pipefail
 cd "$(dirname "$0")/.."
@@ -18,14 +18,20 @@ quietly() {
     [ "$status" = "$1" ] || { cat "$work/output" >&2; exit 1; }
 }
 
-echo "1. A daemon on node 1 must stop its service when the node has no quorum:"
+echo "1. A C program on the drop-in libraries, while its node is cut off and returns:"
+compile "$work/dropin" examples/dropin.c -lvotequorum -lncssdk
+quietly 0 run -q --scenario examples/partition.toml --stop-at-end -- "$work/dropin"
+sed "s|$PWD/||; s/^/     /" "$work/output"
+
+echo
+echo "2. A daemon on node 1 must stop its service when the node has no quorum:"
 compile "$work/quorumd" examples/quorumd/quorumd.c -lvotequorum
 (cd "$work" && quietly 0 run --scenario "$OLDPWD/examples/quorumd/restart.toml" --stop-at-end --log run.jsonl -- ./quorumd state)
 # Without the title, and the daemon's calls, which are indented.
 "$command" timeline --width 80 "$work/run.jsonl" | sed -E '1,2d; /^.{44}  /d'
 
 echo
-echo "2. A replicated log on three nodes promises one leader. We plant a bug in it:"
+echo "3. A replicated log on three nodes promises one leader. We plant a bug in it:"
 bug=$PWD/tests/sim/programs/replicated/frozen-corosync.patch
 sed -n 's/^\([-+]\)  */     \1 /p' "$bug"
 mkdir -p "$work/replicated"
