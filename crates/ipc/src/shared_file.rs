@@ -127,7 +127,7 @@ fn read(file: &File, buffer: &mut [u8], offset: usize) -> Result<(), Error> {
 fn write(file: &File, bytes: &[u8], offset: usize) -> Result<(), Error> {
     file.write_all_at(bytes, offset as u64)
         .map_err(|error| match error.kind() {
-            // The file was allocated when it was created.
+            // A hole, in a file that was truncated or in a simulated node's sparse ring.
             io::ErrorKind::StorageFull => CUT_SHORT,
             _ => Error::system("pwrite", error),
         })

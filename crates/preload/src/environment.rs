@@ -234,12 +234,6 @@ pub(crate) fn restore(extra: Extra<'_>) {
     }
 }
 
-/// AddressSanitizer refuses to start unless it is the first library. It calls this function for its default options.
-#[unsafe(no_mangle)]
-extern "C" fn __asan_default_options() -> *const c_char {
-    c"verify_asan_link_order=0".as_ptr()
-}
-
 /// Tells libquorate that this library is in the global scope of the process.
 #[unsafe(no_mangle)]
 extern "C" fn quorate_is_preloaded() {}

@@ -11,6 +11,7 @@
 //! * `broker` interposes the functions after which a program cannot reach the cluster's directory.
 //! * `hostname` and `random` interpose the host name and random numbers, if their variables are set.
 //! * `tcp` interposes `socket`, so that no message is on its way while all programs are blocked.
+//! * `rings` interposes `posix_fallocate`, and `sanitizers` defines their hooks.
 //!
 //! All functions are the C library's without the variable and in set-user-ID programs. Those for time also are if
 //! the cluster runs in real time.
@@ -50,6 +51,8 @@ mod poll;
 mod random;
 mod random_stream;
 mod read;
+mod rings;
+mod sanitizers;
 mod scratch;
 mod select;
 mod sigtimedwait;

@@ -119,6 +119,8 @@ macro_rules! originals {
 originals! {
     socket(c_int, c_int, c_int) -> c_int;
     connect(c_int, *const sockaddr, socklen_t) -> c_int;
+    posix_fallocate(c_int, libc::off_t, libc::off_t) -> c_int;
+    posix_fallocate64(c_int, libc::off_t, libc::off_t) -> c_int;
     clock_gettime(clockid_t, *mut timespec) -> c_int;
     gettimeofday(*mut timeval, *mut c_void) -> c_int;
     time(*mut time_t) -> time_t;

@@ -1,7 +1,6 @@
 //! Accepts clients: reads their handshake, authorizes them, evicts pending connections.
 
 use super::connection::Connection;
-use super::listener::Listener;
 use super::pending::{ConnectRequest, PendingConnection};
 use super::runtime_dir::Rings;
 use super::{ClientInfo, ConnId, ListenerId, MAX_ACCEPTS, Server, ServerEvent};
@@ -25,8 +24,7 @@ impl Server {
                 if accepted == MAX_ACCEPTS {
                     return;
                 }
-                let listener = self.listeners.get_mut(&id);
-                if let Some(stream) = listener.and_then(Listener::accept) {
+                if let Some(stream) = self.accept(id) {
                     self.accept_cursor = id;
                     accepted += 1;
                     ready.insert(id);
@@ -34,6 +32,12 @@ impl Server {
                 }
             }
         }
+    }
+
+    /// Accepts the next client of a listening socket.
+    pub(super) fn accept(&mut self, listener: u64) -> Option<UnixStream> {
+        let accepted = self.listeners.get_mut(&listener)?.accept();
+        accepted.map_err(|errno| self.note_errno(errno)).ok()
     }
 
     pub(super) fn add_pending(
@@ -99,7 +103,7 @@ impl Server {
     /// Returns the client, its rings and their message size, or the errno to refuse it with. Files
     /// are created only after the client is authorized.
     fn authorize(
-        &self,
+        &mut self,
         id: u64,
         pending: &PendingConnection,
         request: ConnectRequest,
@@ -120,7 +124,8 @@ impl Server {
         let rings = self
             .runtime_dir
             .create_rings(id, client.service, &client.credentials, granted)
-            .map_err(|error| error.errno().unwrap_or(libc::EIO))?;
+            .map_err(|error| error.errno().unwrap_or(libc::EIO))
+            .inspect_err(|errno| self.note_errno(*errno))?;
         Ok((client, rings, granted))
     }
 

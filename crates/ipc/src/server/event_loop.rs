@@ -170,6 +170,7 @@ impl Server {
         }
         self.forget_held(id);
         let connection = self.connections.remove(&id)?;
+        self.note_full_file_system();
         self.queued -= connection.queued_bytes();
         Some(connection)
     }

@@ -58,18 +58,18 @@ impl Listener {
         Ok(listener)
     }
 
-    /// Accepts the next client. Its socket is blocking; every call on it passes `MSG_DONTWAIT`.
-    pub(super) fn accept(&mut self) -> Option<UnixStream> {
+    /// Accepts the next client, or returns an errno. Its socket is blocking; every call on it passes `MSG_DONTWAIT`.
+    pub(super) fn accept(&mut self) -> Result<UnixStream, i32> {
         loop {
             match self.socket.accept() {
-                Ok((stream, _)) => return Some(stream),
-                Err(error) => match error.raw_os_error() {
-                    Some(libc::EINTR | libc::ECONNABORTED) => {}
-                    Some(libc::EMFILE | libc::ENFILE) => {
+                Ok((stream, _)) => return Ok(stream),
+                Err(error) => match error.raw_os_error().unwrap_or(libc::EIO) {
+                    libc::EINTR | libc::ECONNABORTED => {}
+                    errno @ (libc::EMFILE | libc::ENFILE) => {
                         self.refuse_one();
-                        return None;
+                        return Err(errno);
                     }
-                    _ => return None,
+                    errno => return Err(errno),
                 },
             }
         }

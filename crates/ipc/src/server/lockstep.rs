@@ -9,7 +9,6 @@ use std::os::unix::net::UnixStream;
 use std::time::Duration;
 
 use super::connection::Connection;
-use super::listener::Listener;
 use super::{ClientInfo, ConnId, Server, ServerEvent, UNREPORTED, WATCHED};
 use crate::error::Error;
 
@@ -190,9 +189,9 @@ impl Server {
         let reported = std::mem::take(&mut self.ready);
         let (mut arrived, mut requests) = (Vec::new(), Vec::new());
         for ready in &reported {
-            if let Some(listener) = self.listeners.get_mut(&ready.token) {
-                let accepted = std::iter::repeat_with(|| Listener::accept(listener));
-                arrived.extend(accepted.map_while(|stream| stream).filter_map(|stream| {
+            if self.listeners.contains_key(&ready.token) {
+                let accepted = std::iter::from_fn(|| self.accept(ready.token));
+                arrived.extend(accepted.filter_map(|stream| {
                     let process = crate::sys::peer(stream.as_fd()).ok()?.pid as u32;
                     Some((process, ready.token, stream))
                 }));

@@ -40,6 +40,7 @@ mod ring;
 #[cfg(test)]
 mod ring_tests;
 mod runtime_dir;
+mod shortage;
 #[allow(unsafe_code, reason = "system calls")]
 mod sys;
 
@@ -55,6 +56,8 @@ pub use lockstep::{Held, HeldKind};
 use lockstep::{Lockstep, Output};
 use pending::PendingConnections;
 use runtime_dir::RuntimeDir;
+pub use runtime_dir::{remove_abandoned, remove_tree};
+pub use shortage::Shortage;
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::path::Path;
@@ -113,6 +116,7 @@ pub struct Server {
     /// Copies of sent messages, if they are recorded.
     sent: Option<Vec<Sent>>,
     lockstep: Option<Lockstep>,
+    shortage: Option<Shortage>,
     runtime_dir: RuntimeDir,
 }
 
@@ -157,8 +161,29 @@ impl Server {
             ended: Vec::new(),
             sent: None,
             lockstep: None,
+            shortage: None,
             runtime_dir,
         })
+    }
+
+    /// The first resource whose lack has made a connection fail.
+    #[must_use]
+    pub fn shortage(&self) -> Option<&Shortage> {
+        self.shortage.as_ref()
+    }
+
+    fn note_errno(&mut self, errno: i32) {
+        if self.shortage.is_none() {
+            self.shortage = Shortage::of_errno(errno, self.runtime_dir.path());
+        }
+    }
+
+    /// The rings are sparse files, so a full file system can end a connection at any time: by an error of the server, or
+    /// by SIGBUS in the client. Must be called before the connection's files are removed.
+    fn note_full_file_system(&mut self) {
+        if self.shortage.is_none() {
+            self.shortage = Shortage::of_space(self.runtime_dir.path());
+        }
     }
 
     /// The user that the server runs as.

@@ -9,7 +9,6 @@ use crate::ring::{
     CHUNK_HEADER, CHUNK_MARGIN, COMMITTED, COUNT, FLOW_CONTROL, HEADER_LEN, READ_INDEX, REFERENCES,
     SEMAPHORE, WORD_SIZE, advance, chunk_words, data_len,
 };
-use crate::server::sys;
 use crate::shared_file::{Data, Header};
 use std::collections::VecDeque;
 use std::fs::{File, OpenOptions};
@@ -63,8 +62,9 @@ impl Files {
         set(WORD_SIZE, &((data_len / 4) as u32).to_ne_bytes());
         set(REFERENCES, &1u32.to_ne_bytes());
         set(SHARED_MARK.0, &SHARED_MARK.1.to_ne_bytes());
-        sys::allocate(&header, HEADER_FILE_LEN)?;
-        sys::allocate(&data, data_len)?;
+        // Sparse, because most connections use a few pages of their 3 MiB.
+        data.set_len(data_len as u64)
+            .map_err(|e| Error::system("ftruncate", e))?;
         header
             .write_all_at(&image, 0)
             .map_err(|e| Error::system("pwrite", e))?;

@@ -40,7 +40,7 @@ impl RuntimeDir {
 
     /// Creates a new directory in `base` and removes abandoned ones.
     pub(super) fn create(base: &Path) -> Result<Self, Error> {
-        sweep(base);
+        remove_abandoned(base);
         for n in 0..u32::MAX {
             let path = base.join(format!("{PREFIX}{}-{n}", std::process::id()));
             match DirBuilder::new().mode(0o700).create(&path) {
@@ -60,7 +60,7 @@ impl RuntimeDir {
     pub(super) fn named(base: &Path, name: &str) -> Result<Self, Error> {
         let path = base.join(format!("{PREFIX}{name}"));
         loop {
-            sweep(base);
+            remove_abandoned(base);
             DirBuilder::new()
                 .mode(0o700)
                 .create(&path)
@@ -126,7 +126,7 @@ pub(super) fn passable(path: &Path) -> Result<(), Error> {
 
 impl Drop for RuntimeDir {
     fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.path);
+        let _ = remove_tree(&self.path);
     }
 }
 
@@ -185,7 +185,8 @@ impl Rings {
     }
 }
 
-fn sweep(base: &Path) {
+/// Removes the directories of servers that were killed.
+pub fn remove_abandoned(base: &Path) {
     let Ok(entries) = fs::read_dir(base) else {
         return;
     };
@@ -208,9 +209,36 @@ fn sweep(base: &Path) {
         }
         // Keeps the lock until the directory is removed.
         if let Some(_lock) = lock_if_abandoned(&entry.path()) {
-            let _ = fs::remove_dir_all(entry.path());
+            let _ = remove_tree(&entry.path());
         }
     }
+}
+
+/// Removes a directory if it exists, also if programs have made directories in it read-only.
+///
+/// # Errors
+///
+/// If something remains.
+pub fn remove_tree(directory: &Path) -> io::Result<()> {
+    match fs::remove_dir_all(directory) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
+            make_writable(directory)?;
+            fs::remove_dir_all(directory)
+        }
+        result => result,
+    }
+}
+
+fn make_writable(directory: &Path) -> io::Result<()> {
+    fs::set_permissions(directory, fs::Permissions::from_mode(0o700))?;
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        if entry.file_type()?.is_dir() {
+            make_writable(&entry.path())?;
+        }
+    }
+    Ok(())
 }
 
 /// Locks a directory of this user unless another server has locked it.

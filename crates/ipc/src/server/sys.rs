@@ -3,9 +3,7 @@
 use crate::error::Error;
 use rustix::event::Timespec;
 use rustix::event::epoll::{self, CreateFlags, Event, EventData, EventFlags};
-use rustix::fs::{FallocateFlags, fallocate};
 use rustix::io::Errno;
-use std::fs::File;
 use std::io;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::ptr;
@@ -129,14 +127,4 @@ pub(super) fn has_unread(fd: BorrowedFd<'_>) -> bool {
     // SAFETY: the request writes one int.
     let done = unsafe { libc::ioctl(fd.as_raw_fd(), libc::TIOCOUTQ, &mut bytes) };
     done == 0 && bytes != 0
-}
-
-/// Allocates the file's first `len` bytes, so that a mapping never meets a full file system.
-pub(super) fn allocate(file: &File, len: usize) -> Result<(), Error> {
-    match fallocate(file, FallocateFlags::empty(), 0, len as u64) {
-        Err(Errno::OPNOTSUPP) => file
-            .set_len(len as u64)
-            .map_err(|error| Error::system("ftruncate", error)),
-        done => done.map_err(failed("fallocate")),
-    }
 }
