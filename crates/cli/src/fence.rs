@@ -11,7 +11,6 @@ use quorate_scenario::Operation;
 use crate::control::ClusterSelection;
 use crate::exit::{CommandError, Exit};
 use crate::output;
-use crate::values::NodeNames;
 
 /// Power simulated nodes off and on, as a fence agent.
 ///
@@ -52,6 +51,8 @@ enum Action {
     Monitor,
     /// Prints the description of the agent in XML
     Metadata,
+    /// Succeeds if the parameters are valid, without a cluster
+    ValidateAll,
 }
 
 /// The bytes of standard input that are read.
@@ -60,13 +61,14 @@ const LONGEST_INPUT: u64 = 1 << 20;
 const METADATA: &str = r#"<?xml version="1.0"?>
 <resource-agent name="fence_quorate" shortdesc="Fence agent for nodes that Quorate simulates">
   <longdesc>Powers a node of the simulated cluster in which it runs off and on.</longdesc>
+  <vendor-url>https://github.com/quorate/quorate</vendor-url>
   <parameters>
-    <parameter name="action">
+    <parameter name="action" unique="0" required="0">
       <getopt mixed="-o, --action=[action]"/>
       <content type="string" default="reboot"/>
       <shortdesc lang="en">What to do</shortdesc>
     </parameter>
-    <parameter name="plug">
+    <parameter name="plug" unique="0" required="0">
       <getopt mixed="-n, --plug=[node]"/>
       <content type="string"/>
       <shortdesc lang="en">The name or id of the node</shortdesc>
@@ -80,6 +82,7 @@ const METADATA: &str = r#"<?xml version="1.0"?>
     <action name="list"/>
     <action name="monitor"/>
     <action name="metadata"/>
+    <action name="validate-all"/>
   </actions>
 </resource-agent>
 "#;
@@ -97,18 +100,19 @@ fn act(arguments: &Arguments) -> Result<Exit, CommandError> {
             parse(&input.map_err(|error| format!("standard input: {error}"))?)?
         }
     };
-    if action == Action::Metadata {
-        output::print(METADATA)?;
-        return Ok(Exit::Success);
+    match action {
+        Action::Metadata => return Ok(output::print(METADATA).map(|()| Exit::Success)?),
+        Action::ValidateAll => return Ok(Exit::Success),
+        _ => {}
     }
     let mut client = arguments.cluster.connect()?;
-    let status = client.status(u64::MAX)?;
-    let nodes = status.nodes.clone();
+    let nodes = client.status(u64::MAX)?.nodes;
     let node = || {
         let plug = arguments.plug.clone().or(plug);
         let plug = plug.ok_or("the action requires a node: --plug, or plug= on standard input")?;
-        let id = NodeNames::of_status(status).node(&plug)?;
-        let node = nodes.iter().find(|node| node.id == id);
+        // A fencer passes the node's name, which may be a number.
+        let named = nodes.iter().find(|node| node.name == plug);
+        let node = named.or_else(|| nodes.iter().find(|node| plug.parse() == Ok(node.id)));
         node.ok_or(format!("node {plug} is not in the cluster"))
     };
     let mut ask = |operation: fn(Vec<NodeId>) -> Operation, node: u32| {
@@ -139,22 +143,40 @@ fn act(arguments: &Arguments) -> Result<Exit, CommandError> {
             let lines = nodes.iter().map(|node| format!("{}\n", node.name));
             output::print(lines.collect::<String>())?;
         }
-        Action::Monitor | Action::Metadata => {}
+        Action::Monitor | Action::Metadata | Action::ValidateAll => {}
     }
     Ok(Exit::Success)
 }
 
-/// The action and the node in the lines of a fencer, which also sends parameters of its own.
+/// The action and the node in the lines of a fencer, as FenceAgentAPI of fence-agents describes them. A line that is
+/// not understood is an error, because the default action is to reboot.
 fn parse(input: &str) -> Result<(Action, Option<String>), String> {
-    let lines = input.lines().filter_map(|line| line.trim().split_once('='));
-    let values: BTreeMap<_, _> = lines.collect();
+    let mut values = BTreeMap::new();
+    for (number, line) in (1..).zip(input.trim_start_matches('\u{feff}').lines().map(str::trim)) {
+        if line.is_empty() || line.starts_with('#') {
+            continue;
+        }
+        let (name, value) = line.split_once('=').ok_or_else(|| {
+            format!("standard input:{number}: {line:?}: expected NAME=VALUE, as in action=status")
+        })?;
+        let name = name.trim().trim_start_matches('-').to_ascii_lowercase();
+        // `option` is the deprecated name of `action`.
+        let name = if name == "option" {
+            "action".to_owned()
+        } else {
+            name
+        };
+        values.insert(name, value.trim().trim_matches('"'));
+    }
     let action = values.get("action").unwrap_or(&"reboot");
     let action = Action::from_str(action, true).map_err(|_| {
         format!(
-            "unknown action {action:?}; expected off, on, reboot, status, list, monitor or metadata"
+            "unknown action {action:?}; expected off, on, reboot, status, list, monitor, metadata or validate-all"
         )
     })?;
-    let names = ["plug", "port", "nodename"];
-    let plug = names.iter().find_map(|name| values.get(name));
+    let mut plugs = ["plug", "port", "nodename"]
+        .into_iter()
+        .filter_map(|name| values.get(name));
+    let plug = plugs.find(|plug| !plug.is_empty());
     Ok((action, plug.map(ToString::to_string)))
 }

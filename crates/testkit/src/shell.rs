@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use crate::Scratch;
-use crate::command::{executable, finish, spawn};
+use crate::command::{errors, executable, finish, spawn};
 
 /// A temporary working directory for bash, with the command under test first in PATH.
 #[derive(Debug)]
@@ -46,5 +46,17 @@ impl Shell {
         // cargo's value would hide which libraries a program finds by itself.
         command.env_remove("LD_LIBRARY_PATH");
         finish(spawn(command.current_dir(self.0.path())))
+    }
+
+    /// Runs a script that must exit with this status and print all these parts. Returns both its streams.
+    #[track_caller]
+    pub fn expect(&self, script: &str, status: i32, parts: &[&str]) -> String {
+        let output = self.run(script);
+        let text = String::from_utf8_lossy(&output.stdout).into_owned() + &errors(&output);
+        assert_eq!(output.status.code(), Some(status), "{script}\n{text}");
+        for part in parts {
+            assert!(text.contains(part), "no {part:?} from {script}\n{text}");
+        }
+        text
     }
 }

@@ -1,14 +1,19 @@
 //! `quorate fence`, as Pacemaker and as an administrator call it.
 
-use quorate_testkit::command::{errors, printed, unprivileged};
-use quorate_testkit::{Requirements, Suite, add_tests};
+use quorate_testkit::command::{config, errors, printed, unprivileged};
+use quorate_testkit::{Requirements, Shell, Suite, add_tests};
 
 pub(crate) fn run_all(suite: &mut Suite) {
     let needs = Requirements::none().program("setpriv");
     add_tests!(
         suite,
         &needs,
-        [actions_switch_power, invalid_requests_fail_with_1]
+        [
+            actions_switch_power,
+            status_in_any_spelling_leaves_power,
+            name_precedes_id,
+            invalid_requests_fail_with_1
+        ]
     );
 }
 
@@ -29,10 +34,38 @@ fn actions_switch_power() {
     assert_eq!(printed(&run(script)).replace('\n', " "), expected);
 }
 
+fn status_in_any_spelling_leaves_power() {
+    for line in [
+        "action = status",
+        "option=status",
+        " ACTION=Status\\r",
+        "action=\"status\"",
+        "action=off\\noption=status",
+    ] {
+        let script = format!("printf '{line}\\nplug=\\nport=node2\\n' | quorate fence");
+        assert_eq!(printed(&run(&script)), "Status: ON\n", "{line}");
+    }
+    let validate = "echo action=validate-all | quorate fence --name no-such-cluster; echo $?";
+    assert_eq!(printed(&run(validate)), "0\n");
+}
+
+fn name_precedes_id() {
+    let shell = Shell::new("fence");
+    config(&shell.0, 3);
+    let script = "sed -i 's/name: node1/name: 3/' corosync.conf
+        quorate run --config corosync.conf --node 2 -- quorate fence -o off -n 3";
+    let text = shell.expect(script, 0, &["node 1: powered off"]);
+    assert!(!text.contains("node 3: powered off"), "{text}");
+}
+
 fn invalid_requests_fail_with_1() {
     for (command, message) in [
         ("quorate fence -o off", "requires a node"),
         ("quorate fence -o off -n 9", "node 9 is not in the cluster"),
+        (
+            "echo action: status | quorate fence -n 2",
+            "standard input:1: \"action: status\": expected NAME=VALUE",
+        ),
         ("quorate fence -o off -n other", "other"),
         (
             "echo action=melt | quorate fence",
