@@ -1,10 +1,12 @@
 //! The arguments that select the simulated cluster.
 
+use std::cell::RefCell;
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use quorate_engine::Compat;
-use quorate_sim::daemon::{DaemonError, SimDaemons};
+use quorate_sim::daemon::SimDaemons;
 use quorate_sim::input;
 use quorate_sim::scenario::{
     Allowed, Libraries, Scenario, ScenarioError, ScenarioErrorKind, add_compat,
@@ -44,6 +46,14 @@ pub(crate) struct ClusterArguments {
     libraries: Option<Libraries>,
 }
 
+/// The scenario of the arguments.
+pub(crate) struct Loaded {
+    pub(crate) scenario: Scenario,
+    pub(crate) text: String,
+    /// The files that were read for it.
+    pub(crate) inputs: Vec<PathBuf>,
+}
+
 impl ClusterArguments {
     /// Whether there is a scenario.
     pub(crate) fn has_scenario(&self) -> bool {
@@ -51,28 +61,48 @@ impl ClusterArguments {
     }
 
     /// Configures the daemons before the nodes start.
-    pub(crate) fn prepare(&self, daemons: &mut SimDaemons) -> Result<(), DaemonError> {
+    pub(crate) fn prepare(&self, daemons: &mut SimDaemons) -> Result<(), String> {
+        allow_open_files(daemons.cluster().config().nodes().len())?;
         if let Some(file) = &self.config {
             daemons.set_config_file(file);
         }
         if self.allow_users {
-            daemons.allow_other_users()?;
+            daemons
+                .allow_other_users()
+                .map_err(|error| error.to_string())?;
         }
         Ok(())
     }
 
     /// Reads the files. Without `--scenario`, returns one without steps.
-    pub(crate) fn scenario(&self) -> Result<Scenario, String> {
-        if self.allow_users && !nix::unistd::geteuid().is_root() {
-            return Err("--allow-users: requires root".to_owned());
-        }
-        let (mut scenario, _) = self.read(|_, path| input::bytes(path))?;
+    pub(crate) fn scenario(&self) -> Result<Loaded, String> {
+        let mut loaded = self.read(|_, path| input::bytes(path))?;
         if let Some(seed) = self.seed {
-            scenario.seed = seed;
+            loaded.scenario.seed = seed;
         }
-        self.add_compat(&mut scenario.compat)?;
-        allow_open_files(scenario.config.nodes().len())?;
-        Ok(scenario)
+        self.add_compat(&mut loaded.scenario.compat)?;
+        Ok(loaded)
+    }
+
+    /// The scenario's `directory`, if that and not the working directory has the first file that its programs name. So
+    /// a find replays from anywhere, and also after it was copied to another build of its programs.
+    pub(crate) fn directory(&self, scenario: &Scenario) -> Option<PathBuf> {
+        let beside = input::directory_of(self.scenario.as_ref()?);
+        let directory = beside.join(scenario.directory.as_ref()?);
+        let main = scenario.main.iter().map(|main| &main.words);
+        let commands = main.chain(scenario.programs.iter().map(|program| &program.words));
+        let words = commands.flatten().filter_map(|word| word.to_str());
+        // A word may be a line for the shell.
+        let parts = words
+            .flat_map(|word| std::iter::once(word).chain(word.split([' ', '\n', ';', '\'', '"'])));
+        let mut files = parts.map(Path::new).filter(|file| file.is_relative());
+        let first = files.find(|file| file.is_file() || directory.join(file).is_file())?;
+        (!first.is_file()).then_some(directory)
+    }
+
+    /// The options that a run of a search requires besides its scenario.
+    pub(crate) fn run_options(&self) -> Vec<OsString> {
+        Vec::from_iter(self.allow_users.then(|| "--allow-users".into()))
     }
 
     /// Applies `--compat`.
@@ -104,11 +134,14 @@ impl ClusterArguments {
         &self.compat
     }
 
-    /// The scenario and its text. `read` gets the name and the path of each file that it names, and returns the content.
+    /// Reads the scenario. `read` gets the name and the path of each file that it names, and returns the content.
     pub(crate) fn read(
         &self,
         read: impl Fn(&str, &Path) -> Result<Vec<u8>, String>,
-    ) -> Result<(Scenario, String), String> {
+    ) -> Result<Loaded, String> {
+        if self.allow_users && !nix::unistd::geteuid().is_root() {
+            return Err("--allow-users: requires root".to_owned());
+        }
         let (file, text) = match &self.scenario {
             Some(path) => {
                 let file = path.display().to_string();
@@ -129,7 +162,11 @@ impl ClusterArguments {
                 option.cloned().unwrap_or(name.into())
             }
         };
-        let scenario = Scenario::parse(&file, &text, &|name| read(name, &path(name)));
+        let inputs = RefCell::new(Vec::from_iter(self.scenario.clone()));
+        let scenario = Scenario::parse(&file, &text, &|name| {
+            inputs.borrow_mut().push(path(name));
+            read(name, &path(name))
+        });
         let mut scenario = scenario.map_err(|error| error.render())?;
         if self.scenario.is_none() {
             // Only a scenario says how a program has to use corosync.
@@ -137,7 +174,12 @@ impl ClusterArguments {
         }
         scenario.libraries = self.libraries(&scenario)?;
         scenario.warnings.iter().for_each(crate::output::warn);
-        Ok((scenario, text))
+        let inputs = inputs.into_inner();
+        Ok(Loaded {
+            scenario,
+            text,
+            inputs,
+        })
     }
 
     /// A scenario without steps.

@@ -1,10 +1,12 @@
-//! The files of options, where `-` is standard input or output.
+//! The files of options, where `-` is standard input or output. No output may replace an input.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write as _};
 use std::os::fd::AsFd as _;
-use std::path::Path;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
 
+use nix::unistd::{AccessFlags, access};
 use quorate_sim::{LogLine, LogReader, input};
 
 use crate::output;
@@ -62,4 +64,99 @@ pub(crate) fn create(path: &Path, replace: bool) -> io::Result<File> {
 pub(crate) fn write(path: &Path, text: &str) -> Result<(), String> {
     let written = create(path, true).and_then(|mut file| file.write_all(text.as_bytes()));
     written.map_err(|error| format!("{}: {error}", path.display()))
+}
+
+/// An option that names an output, and its value.
+pub(crate) type Output<'a> = (&'static str, &'a Option<PathBuf>);
+
+/// What two names of one regular file have in common.
+#[derive(PartialEq, Eq)]
+enum Identity {
+    Inode(u64, u64),
+    /// The file does not exist yet.
+    Path(PathBuf),
+}
+
+impl Identity {
+    fn of(path: &Path) -> Option<Self> {
+        match path.metadata() {
+            Ok(meta) => meta.is_file().then(|| Self::Inode(meta.dev(), meta.ino())),
+            Err(_) => resolve(path).ok().map(Self::Path),
+        }
+    }
+}
+
+/// The absolute path of a file that need not exist, without links in its directory.
+pub(crate) fn resolve(path: &Path) -> io::Result<PathBuf> {
+    let path = std::path::absolute(path)?;
+    match (path.parent(), path.file_name()) {
+        (Some(directory), Some(name)) => Ok(directory.canonicalize()?.join(name)),
+        _ => path.canonicalize(),
+    }
+}
+
+/// Refuses an output that is one of the inputs or another output, under any name.
+pub(crate) fn validate_outputs(outputs: &[Output<'_>], inputs: &[PathBuf]) -> Result<(), String> {
+    let input = |path: &PathBuf| {
+        let file = if input::is_standard(path) {
+            Path::new("/dev/stdin")
+        } else {
+            path
+        };
+        Some((Identity::of(file)?, format!("the input {}", path.display())))
+    };
+    let mut taken: Vec<_> = inputs.iter().filter_map(input).collect();
+    for (option, path) in outputs {
+        let Some(path) = path.as_ref().filter(|path| !input::is_standard(path)) else {
+            continue;
+        };
+        let Some(own) = Identity::of(path) else {
+            continue;
+        };
+        let name = format!("{option} {}", path.display());
+        if let Some((_, other)) = taken.iter().find(|(other, _)| *other == own) {
+            return Err(format!(
+                "{name}: would replace {other}; choose another file"
+            ));
+        }
+        taken.push((own, format!("the output of {name}")));
+    }
+    Ok(())
+}
+
+/// Fails if [`write`] cannot create the file. Leaves it as it is.
+pub(crate) fn examine_output(path: &Path) -> io::Result<()> {
+    match path.metadata() {
+        _ if input::is_standard(path) => Ok(()),
+        Ok(meta) if meta.is_file() || meta.is_dir() => {
+            OpenOptions::new().write(true).open(path).map(drop)
+        }
+        // Opening a FIFO would end its reader.
+        Ok(_) => Ok(access(path, AccessFlags::W_OK)?),
+        Err(_) => match path.read_link() {
+            Ok(target) if !path.ends_with(&target) => examine_new(&path.with_file_name(target)),
+            _ => examine_new(path),
+        },
+    }
+}
+
+fn examine_new(path: &Path) -> io::Result<()> {
+    File::create_new(path).and_then(|_| std::fs::remove_file(path))
+}
+
+/// Changes the working directory. The files of these options stay the same.
+pub(crate) fn enter<const N: usize>(
+    directory: &Path,
+    options: [&mut Option<PathBuf>; N],
+) -> Result<(), String> {
+    let failed = |error| format!("{}: {error}", directory.display());
+    for path in options
+        .into_iter()
+        .flatten()
+        .filter(|path| !input::is_standard(path))
+    {
+        *path = std::path::absolute(&*path).map_err(failed)?;
+    }
+    output::report(format_args!("the programs run in {}", directory.display()));
+    std::env::set_current_dir(directory).map_err(failed)
 }

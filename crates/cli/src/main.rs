@@ -29,6 +29,8 @@ mod search;
 mod serve;
 mod signals;
 mod status;
+mod sweep;
+mod tail;
 mod timeline;
 mod values;
 mod watch;
@@ -66,7 +68,7 @@ enum Command {
     Timeline(timeline::Arguments),
     Completions(completions::Arguments),
     #[command(hide = true)]
-    Sweep(private::Sweep),
+    Sweep,
     #[command(hide = true)]
     Agent(agent::Arguments),
 }
@@ -131,9 +133,9 @@ fn run_command() -> Result<Exit, CommandError> {
         }
     };
     match arguments.command {
-        Command::Run(arguments) => run::run(&arguments),
-        Command::Search(arguments) => search::run(&arguments),
-        Command::Sweep(arguments) => private::sweep(&arguments)
+        Command::Run(arguments) => run::run(arguments),
+        Command::Search(arguments) => search::run(arguments),
+        Command::Sweep => sweep::sweep()
             .map(|()| Exit::Success)
             .map_err(CommandError::internal),
         Command::Agent(arguments) => agent::run(&arguments),
@@ -149,6 +151,6 @@ fn run_command() -> Result<Exit, CommandError> {
         Command::Completions(arguments) => {
             completions::run(&arguments, &Arguments::command()).map_err(Into::into)
         }
-        Command::Timeline(arguments) => timeline::run(&arguments).map_err(Into::into),
+        Command::Timeline(arguments) => timeline::run(&arguments),
     }
 }

@@ -9,10 +9,10 @@ use crate::values;
 #[derive(Debug, clap::Args)]
 pub(crate) struct PropertyArguments {
     /// A shell command that must exit with 0 after every step, and at moments that the seed chooses
-    #[arg(long, value_name = "COMMAND", value_parser = command)]
+    #[arg(long, value_name = "COMMAND", value_parser = values::command)]
     invariant: Vec<String>,
     /// A shell command that must come to exit with 0 after the last step, with all nodes up and the network healed
-    #[arg(long, value_name = "COMMAND", value_parser = command)]
+    #[arg(long, value_name = "COMMAND", value_parser = values::command)]
     eventually: Vec<String>,
     /// The virtual time that --eventually may take [default: 60s]
     #[arg(long, value_name = "TIME", value_parser = values::timeout)]
@@ -39,13 +39,5 @@ impl PropertyArguments {
         }
         properties.within = self.within.unwrap_or(properties.within);
         Ok(())
-    }
-}
-
-/// An empty command would always hold.
-fn command(text: &str) -> Result<String, &'static str> {
-    match text.trim() {
-        "" => Err("expected a shell command"),
-        _ => Ok(text.to_owned()),
     }
 }

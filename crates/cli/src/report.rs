@@ -33,8 +33,16 @@ pub(crate) fn tap(report: &Report) -> String {
             .replace('\\', "\\\\")
             .replace('#', "\\#");
         let not = if check.failure.is_some() { "not " } else { "" };
+        let skip = check
+            .skipped
+            .as_ref()
+            .map(|reason| format!(" # SKIP {}", one_line(reason)));
         // Writing to a String cannot fail.
-        let _ = writeln!(tap, "{not}ok {number} - {title}");
+        let _ = writeln!(
+            tap,
+            "{not}ok {number} - {title}{}",
+            skip.unwrap_or_default()
+        );
         if check.failure.is_none() && check.command.is_none() {
             continue;
         }
@@ -66,6 +74,9 @@ pub(crate) fn junit(report: &Report) -> String {
         if let Some(failure) = &check.failure {
             status = TestCaseStatus::non_success(NonSuccessKind::Failure);
             status.set_message(xml_text(failure));
+        } else if let Some(reason) = &check.skipped {
+            status = TestCaseStatus::skipped();
+            status.set_message(xml_text(reason));
         }
         let mut case = TestCase::new(xml_text(&check.title()), status);
         case.set_classname(&name)
@@ -78,15 +89,15 @@ pub(crate) fn junit(report: &Report) -> String {
         }
         suite.add_test_case(case);
     }
-    let (tests, failures) = (suite.tests, suite.failures);
+    let (tests, failures, skipped) = (suite.tests, suite.failures, report.skipped().count());
     let mut document = quick_junit::Report::unnamed();
     document.add_test_suite(suite);
     // Writing to a String cannot fail.
     let xml = document.to_string().unwrap_or_default();
     // Scripts grep for the counts in the order of the first releases.
     let xml = xml.replace(
-        &format!(r#" tests="{tests}" skipped="0" errors="0" failures="{failures}""#),
-        &format!(r#" tests="{tests}" failures="{failures}" errors="0" skipped="0""#),
+        &format!(r#" tests="{tests}" skipped="{skipped}" errors="0" failures="{failures}""#),
+        &format!(r#" tests="{tests}" failures="{failures}" errors="0" skipped="{skipped}""#),
     );
     WHITE_SPACE.iter().fold(xml, |xml, (_, mark, reference)| {
         xml.replace(mark, reference)
@@ -117,6 +128,7 @@ mod tests {
             }),
             at: Duration::from_millis(1500),
             failure: failure.map(str::to_owned),
+            skipped: None,
             command: None,
             summary: None,
         };

@@ -44,6 +44,11 @@ pub(crate) fn set_terminating() {
     TERMINATING.store(true, Ordering::Relaxed);
 }
 
+/// Whether [`set_terminating`] was called.
+pub(crate) fn is_terminating() -> bool {
+    TERMINATING.load(Ordering::Relaxed)
+}
+
 /// Waits until the reader of a full pipe has read. Fails after a signal to terminate.
 pub(crate) fn wait_writable(file: BorrowedFd<'_>) -> io::Result<()> {
     let file = PollFd::new(file, PollFlags::POLLOUT);
@@ -51,7 +56,7 @@ pub(crate) fn wait_writable(file: BorrowedFd<'_>) -> io::Result<()> {
         return Ok(());
     }
     let unread = || io::Error::other("its reader does not read");
-    if TERMINATING.load(Ordering::Relaxed) {
+    if is_terminating() {
         return Err(unread());
     }
     let termination = descriptor(&termination())?;

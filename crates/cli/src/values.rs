@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 pub(crate) use quorate_scenario::NodeNames;
+use quorate_scenario::condition::is_empty_command;
 use quorate_scenario::parse_time;
 
 /// The longest timeout.
@@ -46,4 +47,12 @@ pub(crate) fn timeout_text(time: Duration) -> String {
         0 => time.as_secs().to_string(),
         _ => format!("{}us", time.as_micros()),
     }
+}
+
+/// A shell command that examines something. An empty one would always hold.
+pub(crate) fn command(text: &str) -> Result<String, &'static str> {
+    if is_empty_command(text) {
+        return Err("expected a shell command");
+    }
+    Ok(text.to_owned())
 }

@@ -15,6 +15,9 @@ pub const NOT_PRELOADED: &str = "not-preloaded";
 /// another one. A request is the abstract name, with the program's socket as `SCM_RIGHTS`; the reply is an errno.
 pub const CONNECTOR: &str = "connector";
 
+/// The variable with a file to which the library appends a line for each report of a sanitizer.
+pub const SANITIZER_LOG: &core::ffi::CStr = c"QUORATE_SANITIZER_LOG";
+
 /// The names of corosync's sockets.
 pub const SERVICES: [&str; 5] = ["cmap", "cfg", "cpg", "quorum", "votequorum"];
 

@@ -67,17 +67,19 @@ pub fn bytes(path: &Path) -> Result<Vec<u8>, String> {
     }
 }
 
-/// The text of a file.
+/// The text of a file, with LF in place of CRLF.
 ///
 /// # Errors
 ///
 /// As [`bytes`], and if it is not Unicode.
 pub fn text(path: &Path) -> Result<String, String> {
-    String::from_utf8(as_utf8(&bytes(path)?)).map_err(|error| {
-        let valid = &error.as_bytes()[..error.utf8_error().valid_up_to()];
-        let line = valid.split(|byte| *byte == b'\n').count();
-        format!("line {line} is not text; expected UTF-8 or UTF-16")
-    })
+    let text = String::from_utf8(as_utf8(&bytes(path)?));
+    text.map(|text| text.replace("\r\n", "\n"))
+        .map_err(|error| {
+            let valid = &error.as_bytes()[..error.utf8_error().valid_up_to()];
+            let line = valid.split(|byte| *byte == b'\n').count();
+            format!("line {line} is not text; expected UTF-8 or UTF-16")
+        })
 }
 
 /// A file of any size, as [`as_utf8`] converts it.

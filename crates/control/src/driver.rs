@@ -8,6 +8,7 @@ use std::fmt;
 use std::os::fd::BorrowedFd;
 use std::time::{Duration, Instant};
 
+use quorate_ipc::server::Shortage;
 use quorate_proto::CsError;
 use quorate_scenario::message::{Connection, Refusal};
 use quorate_scenario::{Coverage, Nodes, Operation, RealNodes};
@@ -241,6 +242,15 @@ impl<'a> Driver<'a> {
     #[must_use]
     pub fn log_error(&self) -> Option<&str> {
         self.log_error.as_deref()
+    }
+
+    /// What the machine lacks, if programs have failed to connect or cannot be examined because of it.
+    #[must_use]
+    pub fn shortage(&self) -> Option<&Shortage> {
+        self.daemons
+            .server()
+            .shortage()
+            .or(self.idle.shortage.as_ref())
     }
 
     /// New messages to the user: about programs that do not run in virtual time, one for each, and about a full queue.

@@ -15,6 +15,8 @@ use std::time::{Duration, Instant};
 
 use quorate_clock::LONGEST_SLICE_NS;
 
+use quorate_ipc::server::Shortage;
+
 use crate::process::threads;
 use crate::thread_state::{Call, State, Thread, read_from};
 
@@ -70,6 +72,8 @@ pub(crate) struct IdleDetector {
     has_spinning: bool,
     /// Since when all threads have been blocked, one with an unknown deadline.
     unknown_since: Option<Instant>,
+    /// Why a thread could not be examined. It counts as running then.
+    pub(crate) shortage: Option<Shortage>,
 }
 
 /// A program that virtual time has to wait for.
@@ -113,6 +117,7 @@ impl IdleDetector {
             computing: BTreeMap::new(),
             has_spinning: false,
             unknown_since: None,
+            shortage: None,
         }
     }
 
@@ -255,6 +260,13 @@ impl IdleDetector {
         false
     }
 
+    /// Ends an examination that has failed.
+    fn give_up(&mut self, error: &io::Error) -> Option<bool> {
+        let shortage = Shortage::of_errno(error.raw_os_error()?, "/proc".as_ref());
+        self.shortage = self.shortage.take().or(shortage);
+        None
+    }
+
     /// Returns whether the threads are those of the last examination and have not run since, or `None` if one is running.
     fn examine_family(&mut self, processes: &[u32], refused: &[u32]) -> Option<bool> {
         let mut unchanged = true;
@@ -269,7 +281,7 @@ impl IdleDetector {
                 match Process::open(id) {
                     Ok(process) => _ = new.insert(process),
                     Err(error) if has_exited(&error) => continue,
-                    Err(_) => return None,
+                    Err(error) => return self.give_up(&error),
                 }
             }
             found.push(id);
@@ -283,7 +295,11 @@ impl IdleDetector {
             }
             // After the examination: a blocked thread has finished creating others.
             let process = self.processes.get_mut(&id)?;
-            for thread in process.update_threads(id).ok()? {
+            let new = match process.update_threads(id) {
+                Ok(new) => new,
+                Err(error) => return self.give_up(&error),
+            };
+            for thread in new {
                 unchanged = false;
                 if self.examine((id, thread), refused) == State::Running {
                     return None;

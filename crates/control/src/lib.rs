@@ -66,6 +66,7 @@ pub use message::{
 };
 pub use programs::NodeProgram;
 pub use protocol::with_old_keys;
+pub use quorate_ipc::server::{Shortage, remove_abandoned, remove_tree};
 use quorate_scenario::message;
 pub use quorate_sim::scenario::new_cluster;
 pub use real_time::RealTimeNotice;

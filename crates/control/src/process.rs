@@ -100,6 +100,12 @@ pub fn is_running(process: u32) -> bool {
     read(process, process, "wchan").is_some() && run_dir_of(process).is_some()
 }
 
+/// Whether all threads of a process have exited, and its parent has not waited for it.
+pub fn is_zombie(process: u32) -> bool {
+    let field = |name| status(process, process, name).unwrap_or_default();
+    field("State").starts_with('Z') && field("Threads") == "1"
+}
+
 /// `QUORATE_RUN_DIR` in the environment with which a process was started.
 pub fn run_dir_of(process: u32) -> Option<PathBuf> {
     let environment = fs::read(format!("/proc/{process}/environ")).ok()?;

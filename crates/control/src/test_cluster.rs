@@ -42,7 +42,7 @@ use crate::server::ClusterServer;
 #[derive(Debug)]
 pub struct TestCluster {
     name: ClusterName,
-    thread: Option<JoinHandle<()>>,
+    thread: Option<JoinHandle<Vec<String>>>,
 }
 
 impl TestCluster {
@@ -62,16 +62,17 @@ impl TestCluster {
                     drop(started);
                     while let Ok(timeout) = server.turn(&[]) {
                         server.driver.take_program_actions();
-                        for notice in server.driver.take_notices() {
-                            // The test may have closed it.
-                            let _ = writeln!(io::stderr(), "quorate: {notice}");
-                        }
+                        server.driver.take_notices().into_iter().for_each(print);
                         if server.is_stopping() || server.driver.wait(timeout).is_err() {
                             break;
                         }
                     }
+                    conclude(&mut server)
                 }
-                Err(error) => drop(started.send(Err(error))),
+                Err(error) => {
+                    drop(started.send(Err(error)));
+                    Vec::new()
+                }
             }
         })?;
         let ended = |_| Err(io::Error::other("the thread of the cluster ended").into());
@@ -96,6 +97,35 @@ impl TestCluster {
     pub fn client(&self) -> Result<Client, ClientError> {
         Client::find(&self.name, None)
     }
+
+    /// Stops the cluster. Returns the expectations that did not hold, and what the machine has lacked.
+    pub fn stop(&mut self) -> Vec<String> {
+        let Some(thread) = self.thread.take() else {
+            return Vec::new();
+        };
+        // If another client has stopped it, the thread is ending.
+        let _ = self.client().and_then(Client::stop);
+        thread.join().unwrap_or_default()
+    }
+}
+
+/// Warns of what was not examined, and returns the failures.
+fn conclude(server: &mut ClusterServer<'_>) -> Vec<String> {
+    let report = server.driver.report(None);
+    for warning in report.warnings() {
+        print(format!("warning: {warning}"));
+    }
+    let shortage = server.driver.shortage().map(ToString::to_string);
+    shortage
+        .into_iter()
+        .chain(report.failures().map(ToString::to_string))
+        .collect()
+}
+
+/// Unlike `eprintln`, this is not captured by `cargo test`, and so is seen if the test passes.
+fn print(message: String) {
+    // The test may have closed it.
+    let _ = writeln!(io::stderr(), "quorate: {message}");
 }
 
 fn serve(
@@ -113,10 +143,6 @@ fn serve(
 
 impl Drop for TestCluster {
     fn drop(&mut self) {
-        // If another client has stopped it, the thread is ending.
-        let _ = self.client().and_then(Client::stop);
-        if let Some(thread) = self.thread.take() {
-            let _ = thread.join();
-        }
+        self.stop();
     }
 }

@@ -30,7 +30,7 @@ mod sys;
 pub use agent::Observation;
 pub use child::Child;
 pub use cluster::RealCluster;
-pub use disk::{Disk, remove_tree};
+pub use disk::Disk;
 pub use entrance::{Entrance, Kind};
 pub use error::Error;
 pub use machine::Machine;

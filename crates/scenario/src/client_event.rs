@@ -102,8 +102,8 @@ impl ClientEvent {
     #[must_use]
     pub fn log_text(mut self) -> String {
         for argument in &mut self.arguments {
-            if let ("message", Argument::Text(text)) = argument {
-                *argument = ("bytes", Argument::Number(text.len() as u64));
+            if let (_, Argument::Message(_, size)) = *argument {
+                *argument = ("bytes", Argument::Number(size as u64));
             }
         }
         self.to_string()

@@ -43,6 +43,13 @@ pub struct CheckCommand {
     pub command: String,
 }
 
+/// Whether a shell command has only blanks and comments, and so always succeeds.
+#[must_use]
+pub fn is_empty_command(command: &str) -> bool {
+    let mut lines = command.lines().map(str::trim);
+    lines.all(|line| line.is_empty() || line.starts_with('#'))
+}
+
 /// The result of a [`CheckCommand`].
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct CommandResult {

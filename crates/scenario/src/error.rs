@@ -265,11 +265,14 @@ pub enum ScenarioErrorKind {
     #[error("expected \"installed\" or \"quorate\"")]
     Libraries,
     /// An invalid `date`.
-    #[error("expected a date from 1970 to 2200 in UTC, such as \"2030-01-31T12:00:00Z\"")]
+    #[error("expected a date from 1970 to 2200, such as \"2030-01-31T12:00:00Z\"")]
     Date,
     /// An invalid `command`.
     #[error("expected a shell command in quotes, or a list of a program and its arguments")]
     Command,
+    /// A `check` that would always hold.
+    #[error("is empty, and would always hold; expected a shell command")]
+    EmptyCheck,
     /// An invalid property.
     #[error("expected a shell command in quotes, or a list of them")]
     Property,
@@ -279,9 +282,9 @@ pub enum ScenarioErrorKind {
     /// Two programs that steps cannot tell apart.
     #[error("node {0} has another program '{1}'; give each a name of its own")]
     SameName(NodeId, String),
-    /// A `restart_after` that would let no time pass.
+    /// A `restart_after` or `timeout` that would let no time pass.
     #[error("expected a time of at least 1ms")]
-    RestartAfter,
+    ShortTime,
     /// An invalid `private`.
     #[error(
         "expected a list of absolute paths like [\"/run\"], without \"/\", \"/proc\", \"/dev\" or \"..\""

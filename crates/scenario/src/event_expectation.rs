@@ -41,7 +41,10 @@ pub struct ExpectedEvent {
 impl ExpectedEvent {
     fn fits(&self, node: NodeId, event: &ClientEvent) -> bool {
         let same = |(name, value): &(String, Argument)| {
-            event.arguments.iter().any(|(n, v)| n == name && v == value)
+            event
+                .arguments
+                .iter()
+                .any(|(n, v)| n == name && v.is(value))
         };
         self.event == event.name
             && self.node.is_none_or(|expected| expected == node)

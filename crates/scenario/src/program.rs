@@ -31,6 +31,15 @@ pub struct Program {
     pub private: Option<Private>,
 }
 
+/// The table `[main]`: the program that `quorate run` otherwise takes from its command line.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Main {
+    /// The program and its arguments.
+    pub words: Vec<OsString>,
+    /// Its node; `None` for the first.
+    pub node: Option<NodeId>,
+}
+
 /// What a node has of its own. It applies to all programs and checks of the node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Private {

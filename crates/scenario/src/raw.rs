@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::ops::Range;
 
 use serde::de::value::{MapAccessDeserializer, SeqAccessDeserializer};
 use serde::de::{MapAccess, SeqAccess, Visitor};
@@ -30,7 +31,10 @@ pub(super) struct RawScenario {
     pub(super) invariant: Option<Spanned<Value>>,
     pub(super) eventually: Option<Spanned<Value>>,
     pub(super) within: Option<Spanned<Word>>,
+    pub(super) timeout: Option<Spanned<Word>>,
+    pub(super) directory: Option<String>,
     pub(super) cluster: Spanned<RawCluster>,
+    pub(super) main: Option<RawMain>,
     #[serde(default)]
     pub(super) program: Vec<Spanned<RawProgram>>,
     #[serde(default)]
@@ -64,6 +68,13 @@ pub(super) struct RawProgram {
     pub(super) restart_after: Option<Spanned<Word>>,
     pub(super) private: Option<Spanned<Value>>,
     pub(super) users: Option<Spanned<Value>>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields, expecting = "a table: [main]")]
+pub(super) struct RawMain {
+    pub(super) command: Spanned<Value>,
+    pub(super) node: Option<Spanned<Id>>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -186,6 +197,41 @@ pub(super) fn gather_operations(step: &mut DeTable<'_>) {
     let operations = Spanned::new(0..0, DeValue::Array(operations.collect()));
     step.extend(own);
     step.insert(Spanned::new(0..0, "".into()), operations);
+}
+
+/// Keys of the file that no table has. `[cluster.quorum]` and `[files]` would accept them without an effect.
+const KEYS_OF_FILE: [&str; 7] = [
+    "invariant",
+    "eventually",
+    "settle",
+    "schedule",
+    "random",
+    "libraries",
+    "date",
+];
+
+/// The place and name of a key of the file that stands below a table.
+pub(super) fn misplaced_key(text: &str) -> Option<(Range<usize>, &'static str)> {
+    fn below(value: &DeValue<'_>) -> Option<(Range<usize>, &'static str)> {
+        match value {
+            DeValue::Array(values) => values.iter().find_map(|value| below(value.get_ref())),
+            DeValue::Table(table) => table.iter().find_map(|(key, value)| {
+                let known = KEYS_OF_FILE
+                    .into_iter()
+                    .find(|known| known == key.get_ref());
+                known
+                    .map(|known| (key.span(), known))
+                    .or_else(|| below(value.get_ref()))
+            }),
+            _ => None,
+        }
+    }
+    // Parsing takes much longer than this search.
+    KEYS_OF_FILE.iter().find(|key| text.contains(**key))?;
+    let file = DeTable::parse(text).ok()?;
+    file.get_ref()
+        .values()
+        .find_map(|value| below(value.get_ref()))
 }
 
 /// Applies [`gather_operations`] to the steps of a scenario.

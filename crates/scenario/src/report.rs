@@ -16,6 +16,8 @@ pub struct Check {
     pub at: Duration,
     /// The difference, or `None` if the expectation held.
     pub failure: Option<String>,
+    /// Why nothing was examined, if that is so. The check has then neither held nor failed.
+    pub skipped: Option<String>,
     /// The result of the command, if the check is one.
     pub command: Option<CommandResult>,
     /// What [`Self::summary()`] says, if the failure has details that depend on the history.
@@ -59,15 +61,26 @@ impl Check {
             place: None,
             at,
             failure,
+            skipped: None,
             command: None,
             summary: None,
+        }
+    }
+
+    /// A check that has examined nothing, for this reason.
+    #[must_use]
+    pub fn skipped(name: impl Into<String>, at: Duration, reason: impl Into<String>) -> Self {
+        Self {
+            skipped: Some(reason.into()),
+            ..Self::new(name, at, None)
         }
     }
 
     /// The failure without time, place and output: the same for the same failure in another history.
     #[must_use]
     pub fn summary(&self) -> String {
-        let failure = self.failure.as_deref().unwrap_or_default();
+        let failure = self.failure.as_ref().or(self.skipped.as_ref());
+        let failure = failure.map_or("", String::as_str);
         self.summary
             .clone()
             .unwrap_or_else(|| format!("{}: {failure}", self.name))
@@ -87,7 +100,7 @@ impl Check {
 impl fmt::Display for Check {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.title())?;
-        if let Some(found) = &self.failure {
+        if let Some(found) = self.failure.as_ref().or(self.skipped.as_ref()) {
             write!(f, ": {found}")?;
         }
         let output = self
@@ -106,6 +119,16 @@ impl Report {
     #[must_use]
     pub fn is_success(&self) -> bool {
         self.failures().next().is_none()
+    }
+
+    /// The checks that have examined nothing.
+    pub fn skipped(&self) -> impl Iterator<Item = &Check> {
+        self.checks.iter().filter(|check| check.skipped.is_some())
+    }
+
+    /// The [skipped](Self::skipped) checks, as text for people.
+    pub fn warnings(&self) -> impl Iterator<Item = String> {
+        self.skipped().map(|check| format!("not examined: {check}"))
     }
 
     /// The checks that failed.

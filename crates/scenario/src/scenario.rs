@@ -14,7 +14,7 @@ use crate::expectation::Expectation;
 use crate::fault::Fault;
 use crate::libraries::Libraries;
 use crate::operation::{Operation, Reload};
-use crate::program::{Program, Properties};
+use crate::program::{Main, Program, Properties};
 use crate::report::Place;
 use crate::time;
 use crate::trigger::{EventTrigger, Trigger};
@@ -43,9 +43,15 @@ pub struct Scenario {
     pub faults: Vec<Fault>,
     /// The programs that it runs.
     pub programs: Vec<Program>,
-    /// Their client libraries.
+    /// The main program, unless the command line has one.
+    pub main: Option<Main>,
+    /// Where its programs are if the working directory does not have them, relative to the scenario.
+    pub directory: Option<String>,
+    /// The real time that a run may take.
+    pub timeout: Option<Duration>,
+    /// The programs' client libraries.
     pub libraries: Libraries,
-    /// What they must achieve.
+    /// What the programs must achieve.
     pub properties: Properties,
     /// Whether the seed decides the schedule of programs and the details of membership changes. Programs then have their
     /// node's host name, and their output is labelled.

@@ -11,6 +11,11 @@ use crate::values::Word;
 /// Parses a time such as `1.5s`, `1m30s` or `2min`, to a microsecond.
 #[must_use]
 pub fn parse(text: &str) -> Option<Duration> {
+    // humantime reads "5M" as five months, and people mean minutes.
+    let mut units = text.split(|c: char| !c.is_alphabetic());
+    if units.any(|unit| unit == "M") {
+        return None;
+    }
     with_fraction(text).or_else(|| {
         let micros = humantime::parse_duration(text).ok()?.as_micros();
         micros.try_into().ok().map(Duration::from_micros)
@@ -72,6 +77,8 @@ mod tests {
             "1.s",
             "-1s",
             "1 fortnight",
+            "5M",
+            "1h 5M30s",
             "1.2.3s",
             "99999999999999999h",
         ] {

@@ -1,5 +1,6 @@
 //! Files as people save them, nodes and times as they type them, and the limits of both.
 
+use quorate_sim::scenario::Scenario;
 use quorate_testkit::command::{config, errors, printed};
 use quorate_testkit::{Requirements, Shell, Suite, add_tests};
 
@@ -22,7 +23,9 @@ pub(crate) fn run_all(suite: &mut Suite) {
             excess_is_refused_briefly,
             large_log_is_drawn_or_refused_in_bounded_memory,
             long_utf16_log_gives_same_result,
-            prove_accepts_report
+            prove_accepts_report,
+            crlf_in_command_means_lf,
+            doubtful_values_are_read_as_meant_or_refused
         ]
     );
 }
@@ -157,9 +160,9 @@ fn pipes_work_as_files() {
             "quorate search --runs 1 --scenario {scenario} -- false"
         ));
         let found = String::from_utf8_lossy(&output.stdout);
-        assert_eq!(
-            found.matches("/corosync.conf").count(),
-            2,
+        let parts = ["reload = \"corosync.conf\"", "cluster_name: quorate"];
+        assert!(
+            parts.iter().all(|part| found.contains(part)),
             "{found}{}",
             errors(&output)
         );
@@ -251,10 +254,10 @@ fn excess_is_refused_briefly() {
             "the limit of 16 MiB",
         );
     }
-    assert_refused(
-        &directory,
+    directory.expect(
         "ulimit -n 1024; quorate run --nodes 2000 -- true",
-        "20010 open files",
+        125,
+        &["20010 open files"],
     );
     printed(&directory.run("ulimit -Sn 100; quorate run -q --nodes 20 -- true"));
     directory.write("deep.conf", "a {\n".repeat(100_000));
@@ -315,4 +318,55 @@ fn long_utf16_log_gives_same_result() {
 fn prove_accepts_report() {
     let script = "quorate run -q --scenario s.toml --tap s.tap; prove --exec cat s.tap";
     assert!(printed(&directory().run(script)).contains("Result: PASS"));
+}
+
+fn crlf_in_command_means_lf() {
+    let directory = directory();
+    let scenario =
+        "invariant = \"\"\"\n! test -e s.toml\n\"\"\"\ncluster.nodes = 3\n".replace('\n', "\r\n");
+    let parsed =
+        Scenario::parse("s.toml", &scenario, &|name| Err(name.to_owned())).expect("it is valid");
+    assert_eq!(
+        parsed.properties.invariants[0].command,
+        "! test -e s.toml\n"
+    );
+    directory.write("s.toml", scenario);
+    for command in [
+        "run --scenario s.toml",
+        "search --scenario s.toml -- quorate status",
+    ] {
+        directory.expect(
+            &format!("quorate {command}"),
+            123,
+            &["invariant ! test -e s.toml"],
+        );
+    }
+}
+
+fn doubtful_values_are_read_as_meant_or_refused() {
+    let directory = directory();
+    let run = "quorate run -q --scenario s.toml -- sh -c 'quorate status; date -u +%FT%R'";
+    let hint = "invariant: belongs to the table above it here; move it before the first table";
+    for (line, status, part) in [
+        (
+            "date = '2030-01-31T12:00:00.5+02:00'",
+            0,
+            "2030-01-31T10:00",
+        ),
+        ("date = 2030-01-31T23:00:00-01:30", 0, "2030-02-01T00:30"),
+        ("date = '2030-01-31 12:00:00'", 0, "2030-01-31T12:00"),
+        ("date = 2030-01-31", 0, "2030-01-31T00:00"),
+        (
+            "date = '2030-01-31T12:00:00.5 CET'",
+            64,
+            "date: expected a date",
+        ),
+        ("settle = '5M'", 64, "settle: expected a time"),
+        ("[[step]]\nkill = 3\ninvariant = 'false'", 64, hint),
+        ("[cluster.quorum]\ninvariant = 'false'", 64, hint),
+        ("[files]\ninvariant = 'false'", 64, hint),
+    ] {
+        directory.write("s.toml", format!("cluster.nodes = 3\n{line}\n"));
+        directory.expect(run, status, &[part]);
+    }
 }

@@ -61,7 +61,7 @@ fn without_corosync(shell: &Shell, script: &str) -> String {
 fn option_and_key_replace_installed_libraries() {
     let shell = shell();
     shell.write("ours.toml", "libraries = 'quorate'\ncluster.nodes = 3\n");
-    let served = "quorate serve --detach --owner $$ --name libraries-$$ --log log";
+    let served = "quorate serve --detach --owner $$ --name libraries-$$ --log log >&2";
     let exec = "quorate exec --name libraries-$$";
     for (command, expected) in [
         ("quorate run --log log", Library::Original),

@@ -88,9 +88,10 @@ fn lists_every_command_and_option() {
 }
 
 /// Each table of a scenario, with `?` in place of a key, and the section that describes its keys.
-const TABLES: [(&str, &str); 7] = [
+const TABLES: [(&str, &str); 8] = [
     ("?", "FILE"),
     ("[cluster]\n?", "CLUSTER"),
+    ("[main]\n?", "MAIN PROGRAM"),
     ("[[program]]\n?", "PROGRAMS"),
     ("[[fault]]\n?", "FAULTS"),
     ("[[step]]\n?", "STEPS"),

@@ -11,9 +11,13 @@ mod environment;
 mod escapes;
 mod fence;
 mod files;
+mod finds;
+mod leftovers;
 mod libraries;
 mod manual;
+mod not_at_fault;
 mod older_daemons;
+mod outputs;
 mod processes;
 mod real;
 mod record;
@@ -22,6 +26,7 @@ mod run;
 mod search;
 pub(crate) mod serve;
 mod timeline;
+mod unexamined;
 mod watch;
 
 pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
@@ -35,9 +40,13 @@ pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     escapes::run_all(suite);
     fence::run_all(suite);
     files::run_all(suite);
+    finds::run_all(suite);
+    leftovers::run_all(suite);
     libraries::run_all(suite);
     manual::run_all(suite);
+    not_at_fault::run_all(suite);
     older_daemons::run_all(suite);
+    outputs::run_all(suite);
     processes::run_all(suite);
     real::run_all(suite);
     record::run_all(suite);
@@ -46,5 +55,6 @@ pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     search::run_all(suite);
     serve::run_all(suite);
     timeline::run_all(suite);
+    unexamined::run_all(suite);
     watch::run_all(suite);
 }

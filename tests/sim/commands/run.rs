@@ -224,7 +224,7 @@ fn failed_other_program_sets_exit_status() {
         "{shown}"
     );
     assert_eq!(shown.lines().count(), 1, "{shown}");
-    assert!(report.contains("tests=\"3\" failures=\"1\""), "{report}");
+    assert!(report.contains("tests=\"4\" failures=\"1\""), "{report}");
     assert!(
         report.contains("name=\"node 2: sh: exits successfully\""),
         "{report}"
@@ -377,8 +377,8 @@ fn killed_run_is_cleaned_up() {
     wait_until("the start of the programs", || {
         programs = with_descendants([child.id()]).split_off(1);
         match programs.len() {
-            // Each program has a parent of its own.
-            4 => Ok(()),
+            // Each program has a parent of its own, and one process sweeps.
+            5 => Ok(()),
             _ => Err(format!("{programs:?}")),
         }
     });
@@ -392,7 +392,6 @@ fn killed_run_is_cleaned_up() {
         }
     });
     let _ = finish(child);
-    printed(&quorate(&["--quiet", "--", "true"]));
     assert!(!home(&run_dir).exists(), "{run_dir}");
 }
 

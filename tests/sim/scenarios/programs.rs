@@ -58,7 +58,7 @@ fn each_node_has_variables_host_name_and_labels() {
     assert_fails(
         &directory.quorate(&run),
         64,
-        "--keep kept: has the files of another run",
+        "--keep kept: has shared already",
     );
     let some = [
         "run",

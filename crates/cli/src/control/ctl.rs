@@ -83,7 +83,15 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
             };
             return printed.map_err(Into::into);
         }
-        Command::Stop => return Ok(client.stop()?),
+        Command::Stop => {
+            // A server in the background cannot say so itself.
+            if let steps @ 1.. = client.status(u64::MAX)?.steps_left {
+                crate::output::warn(format_args!(
+                    "not examined: steps of the scenario that were not reached: {steps}"
+                ));
+            }
+            return Ok(client.stop()?);
+        }
         Command::Step => Request::Step,
         Command::Advance { time } => Request::Advance { us: *time },
         Command::Wait {

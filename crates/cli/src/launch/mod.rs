@@ -20,7 +20,7 @@ use std::time::Duration;
 use nix::sys::prctl::{set_child_subreaper, set_pdeathsig};
 use nix::sys::signal::{SigSet, Signal, kill};
 use nix::sys::signalfd::SignalFd;
-use nix::unistd::{Pid, alarm, dup2_stdin, getppid};
+use nix::unistd::{Pid, alarm, dup2_stdin, getppid, setsid};
 use quorate_control::process::{children, with_descendants};
 use quorate_real::Child;
 use rustix::io::Errno;
@@ -182,6 +182,11 @@ pub(crate) fn supervise(
         true => spawn::command(words, variables, &mask)?,
         false => spawn::program(words, variables, &mask)?,
     };
+    if parent.is_some() {
+        // The program stays in the process group, and this process survives a SIGKILL to it. Unlike a group of its own, a
+        // session does not change whether that group is orphaned, which could bring it a SIGHUP. Fails at a repetition.
+        let _ = setsid();
+    }
     let signals = SignalFd::new(&signals)?;
     let (mut code, mut remaining) = (None, Remaining::default());
     loop {

@@ -2,11 +2,9 @@
 
 mod exec;
 mod machine;
-mod sweep;
 
 pub(crate) use exec::{entrance, is_private, run_inside};
 pub(crate) use machine::machine;
-pub(crate) use sweep::{Sweep, Sweeper, sweep};
 
 /// The file beside a private node's sockets that has the address of its namespaces. It is empty while there are none.
 pub(crate) const ADDRESS: &str = "namespaces";

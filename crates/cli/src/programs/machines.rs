@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::rc::Rc;
 
-use quorate_control::{Daemons, Driver};
+use quorate_control::{Daemons, Driver, Shortage};
 use quorate_engine::NodeId;
 use quorate_random::Rng;
 use quorate_real::{Child, Corosync, Machine, RealCluster};
@@ -19,8 +19,7 @@ use quorate_sim::daemon::SimDaemons;
 
 use crate::environment::{self, Variable};
 use crate::launch::{self, Options};
-use crate::private::{self, Sweeper};
-use crate::real;
+use crate::{private, real};
 
 const SHARED: &str = "shared";
 
@@ -38,8 +37,6 @@ pub(crate) struct Machines {
     /// Shared with the real daemons, if the cluster has those.
     private: BTreeMap<NodeId, Rc<RefCell<Machine>>>,
     is_real: bool,
-    /// Dropped after the private nodes.
-    sweeper: Option<Sweeper>,
 }
 
 /// A process to start.
@@ -90,7 +87,6 @@ impl Machines {
             variables: BTreeMap::new(),
             private: BTreeMap::new(),
             is_real: corosync.is_some(),
-            sweeper: None,
         };
         let server = corosync.map(|_| NodeId::QDEVICE);
         for node in scenario.nodes().into_iter().chain(server) {
@@ -110,9 +106,6 @@ impl Machines {
                 let new = new.map_err(|error| on(node)(error).to_string())?;
                 machines.private.insert(node, Rc::new(RefCell::new(new)));
             }
-        }
-        if !machines.private.is_empty() {
-            machines.sweeper = Some(Sweeper::start(cluster, own.clone()).map_err(failed)?);
         }
         let real = |corosync: &Corosync| {
             std::fs::write(cluster.join(real::MARK), "")?;
@@ -136,21 +129,53 @@ impl Machines {
         &self.files
     }
 
-    /// Refuses a directory for `--keep` that has the files of another run, which would change this one.
-    pub(crate) fn validate_keep(directory: &Path) -> Result<(), String> {
-        let reason = match directory.read_dir() {
-            Ok(_) if directory.join(SHARED).exists() => {
-                "has the files of another run; remove it, or choose another".to_owned()
+    /// Refuses a directory for `--keep` in which a run would change files. Quorate writes and removes files in the
+    /// directory of a private node, and only programs do in that of another.
+    pub(crate) fn validate_keep(
+        directory: &Path,
+        scenario: &Scenario,
+        is_real: bool,
+    ) -> Result<(), String> {
+        let is_private =
+            |node: &NodeId| is_real || Private::of_node(&scenario.programs, *node).is_some();
+        let nodes = scenario.nodes().into_iter().chain([NodeId::QDEVICE]);
+        let is_used = |name: &String| {
+            directory
+                .join(name)
+                .read_dir()
+                .is_ok_and(|mut files| files.next().is_some())
+        };
+        let used = nodes.filter(is_private).map(node_dir).find(is_used);
+        let shared = directory
+            .join(SHARED)
+            .symlink_metadata()
+            .ok()
+            .map(|_| SHARED.to_owned());
+        let reason = match (directory.read_dir(), shared.or(used)) {
+            (Err(error), _) if error.kind() != io::ErrorKind::NotFound => error.to_string(),
+            (_, Some(name)) => {
+                format!("has {name} already, which the run would change; choose a new directory")
             }
-            Err(error) if error.kind() != io::ErrorKind::NotFound => error.to_string(),
-            _ => return Ok(()),
+            (_, None) => return Ok(()),
         };
         Err(format!("--keep {}: {reason}", directory.display()))
     }
 
     /// The directory that lasts through a node's power cuts.
     fn node_dir(&self, node: NodeId) -> PathBuf {
-        self.files.join(format!("node{node}"))
+        self.files.join(node_dir(node))
+    }
+
+    /// Says which of the directories that programs commonly write to is on a full file system, if one is.
+    pub(crate) fn shortage(&self) -> Option<Shortage> {
+        let directories = [
+            self.files.clone(),
+            std::env::current_dir().unwrap_or_default(),
+            std::env::temp_dir(),
+        ];
+        directories
+            .iter()
+            .find_map(|directory| Shortage::of_space(directory))
     }
 
     /// Starts a process on a node, with a `quorate launch` as its parent.
@@ -231,6 +256,10 @@ impl Machines {
         }
         Ok(new.insert(variables))
     }
+}
+
+fn node_dir(node: NodeId) -> String {
+    format!("node{node}")
 }
 
 fn host_name(config: &quorate_sim::config::ClusterConfig, node: NodeId) -> String {

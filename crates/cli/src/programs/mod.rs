@@ -8,6 +8,7 @@ mod output;
 mod processes;
 mod program;
 mod usage;
+mod verdict;
 
 use std::cell::RefCell;
 use std::collections::{BTreeSet, VecDeque};
@@ -19,7 +20,7 @@ pub(crate) use machines::{Machines, Role, Start};
 use nix::sys::signal::Signal;
 pub(crate) use output::{MAX_REPORTED, Mode, ProgramOutput};
 use processes::{send, send_to_descendants};
-pub(crate) use program::{Ended, Program, Spec, code};
+pub(crate) use program::{Ended, Program, Spec, code, program_file};
 use quorate_control::process::ancestors;
 use quorate_control::{Driver, NodeProgram};
 use quorate_engine::NodeId;
@@ -32,6 +33,7 @@ use quorate_scenario::{
 
 use crate::{launch, signals};
 use program::Life;
+use verdict::{Circumstances, NOT_EXECUTED, Verdict};
 
 /// What makes a program run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -326,7 +328,8 @@ impl<'a> Programs<'a> {
         let code = code(child.wait()?);
         let is_exact = self.scenario.seeded && !driver.is_real();
         let has_crashed = Signal::try_from(code - 128).is_ok_and(signals::is_crash);
-        if has_crashed || (is_exact && (1..=125).contains(&code)) {
+        let has_exited = (1..=125).contains(&code) || NOT_EXECUTED.contains(&code);
+        if has_crashed || (is_exact && has_exited) {
             self.ended(driver, at, code);
         } else {
             program.life.told = Some(Signal::SIGKILL);
@@ -343,24 +346,26 @@ impl<'a> Programs<'a> {
         let ended = Ended {
             code,
             at: driver.cluster().now(),
+            steps: driver.player().position(),
         };
         (program.child, program.life.ended) = (None, Some(ended));
-        let is_clean = code == 0
-            || ended
-                .signal()
-                .is_some_and(|signal| self.ending.contains(&signal));
-        let is_terminated = ended.signal() == Some(Signal::SIGTERM)
-            || (program.life.told == Some(Signal::SIGTERM) && program.was_ended_by_step());
-        let is_stopped = is_clean || !self.ending.is_empty() || is_terminated;
-        let restart = program.spec.restart_after.filter(|_| !is_stopped);
-        program.restart_at = restart.map(|after| ended.at + after);
-        // A service may leave it to systemd to bring it back with corosync, but must not crash.
-        let relies_on_restart = program.spec.restart_after.is_some()
-            && ended.signal().is_none()
-            && (self.scenario.allow.contains(&Allowed::Restart)
-                || usage::lacks_corosync(driver, program));
-        let failed = !(is_clean || program.was_ended_by_step() || relies_on_restart);
+        let circumstances = Circumstances {
+            told: program.life.told,
+            ending: &self.ending,
+            may_exit: program.spec.restart_after.is_some()
+                && (self.scenario.allow.contains(&Allowed::Restart)
+                    || usage::lacks_corosync(driver, program)),
+        };
+        let verdict = Verdict::of(ended, circumstances);
+        let failed = verdict.is_failure();
         program.failure = program.failure.or(failed.then_some(ended));
+        program.restart_at = None;
+        if self.ending.is_empty() {
+            program.first_end.get_or_insert(ended);
+            if verdict.permits_restart() {
+                program.restart_at = program.spec.restart_after.map(|after| ended.at + after);
+            }
+        }
         if self.scenario.seeded {
             let text = match ended.signal() {
                 Some(signal) => format!("was killed by {signal}"),
@@ -400,6 +405,40 @@ impl<'a> Programs<'a> {
     /// The programs that have misused corosync; see [`usage::failures`].
     pub(crate) fn misuse(&self, driver: &mut Driver<'_>, have_settled: bool) -> Vec<Check> {
         usage::failures(driver, &self.all, self.scenario, have_settled)
+    }
+
+    /// The `[[program]]`s that no step has tested, as skipped checks.
+    pub(crate) fn untested(&self, now: Duration) -> impl Iterator<Item = Check> {
+        let services = self
+            .all
+            .iter()
+            .filter(|program| program.spec.role == Role::Service);
+        services.filter_map(move |program| {
+            let (at, reason) = match program.first_end {
+                _ if program.starts == 0 => (now, "it was never started"),
+                Some(Ended { code: 0, steps: 0, at }) if !self.scenario.steps.is_empty() => (
+                    at,
+                    "it ended with 0 before the first step, as a daemon does whose pid file another node has taken",
+                ),
+                _ => return None,
+            };
+            Some(Check::skipped(format!("{}: runs during the steps", program.title()), at, reason))
+        })
+    }
+
+    /// Whether programs on several nodes have run, and none of them has connected to corosync.
+    pub(crate) fn have_ignored_corosync(&self) -> bool {
+        let nodes = BTreeSet::from_iter(self.all.iter().map(|program| program.spec.node));
+        nodes.len() > 1 && !self.all.iter().any(|program| program.has_ever_connected)
+    }
+
+    /// The number of steps that had run when the last program ended; `None` while one runs.
+    pub(crate) fn steps_seen(&self) -> Option<usize> {
+        let started = self.all.iter().filter(|program| program.starts > 0);
+        let seen: Option<Vec<_>> = started
+            .map(|program| Some(program.ended()?.steps))
+            .collect();
+        seen?.into_iter().max()
     }
 
     /// Lets programs end by this signal, and starts no more.

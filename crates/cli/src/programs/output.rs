@@ -14,6 +14,7 @@ use quorate_scenario::log::{LogEvent, Record};
 
 use super::program::Spec;
 use crate::output::{self, Text};
+use crate::tail::Tail;
 
 /// The maximum length of the output of a program or a check in reports, in bytes.
 pub(crate) const MAX_REPORTED: usize = 10_000;
@@ -53,7 +54,7 @@ struct Pipe {
 struct Printed {
     node: NodeId,
     name: String,
-    last: Vec<u8>,
+    last: Tail,
     /// What has not been labelled yet.
     unlabelled: Vec<u8>,
 }
@@ -93,7 +94,7 @@ impl ProgramOutput {
         self.programs.entry(program).or_insert_with(|| Printed {
             node: spec.node,
             name: spec.name.clone(),
-            last: Vec::new(),
+            last: Tail::new(MAX_REPORTED, 0),
             unlabelled: Vec::new(),
         });
         Ok(Some(streams))
@@ -163,7 +164,7 @@ impl ProgramOutput {
             .values()
             .filter(|printed| !printed.last.is_empty());
         let describe = |printed: &Printed| {
-            let text = String::from_utf8_lossy(&printed.last);
+            let text = printed.last.to_string();
             format!(
                 "node {}: {}:\n{}\n",
                 printed.node,
@@ -187,10 +188,7 @@ impl Pipe {
                 Err(error) if error.kind() == ErrorKind::Interrupted => continue,
                 Err(error) => return Err(error),
             };
-            printed.last.extend(bytes);
-            printed
-                .last
-                .drain(..printed.last.len().saturating_sub(MAX_REPORTED));
+            printed.last.push(bytes);
             match (mode, self.is_error) {
                 (Mode::Labelled, _) => printed.unlabelled.extend(bytes),
                 (_, true) => output::write_all(io::stderr(), bytes)?,

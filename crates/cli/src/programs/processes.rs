@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use quorate_control::process::{ancestors, children, with_descendants};
+use quorate_control::process::{ancestors, children, is_zombie, with_descendants};
 
 use crate::launch::{LAUNCH, SELF};
 
@@ -28,9 +28,10 @@ pub(super) fn to_terminate(launch: u32, connected: &BTreeSet<u32>) -> Vec<u32> {
     let started = children(launch);
     let (mut found, mut next) = (Vec::new(), started.clone());
     while let Some(process) = next.pop() {
-        match connected.contains(&process) {
-            true => found.push(first_of_program(process, launch)),
-            false => next.extend(children(process)),
+        if connected.contains(&process) && !is_zombie(process) {
+            found.push(first_of_program(process, launch));
+        } else {
+            next.extend(children(process));
         }
     }
     let mut found = if found.is_empty() { started } else { found };

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::os::unix::process::ExitStatusExt as _;
+use std::path::PathBuf;
 use std::process::ExitStatus;
 use std::time::Duration;
 
@@ -38,6 +39,15 @@ impl Spec {
     }
 }
 
+/// The file that a command executes, if it is named by its path.
+pub(crate) fn program_file(words: &[OsString]) -> Option<PathBuf> {
+    let first = words.first()?;
+    first
+        .as_encoded_bytes()
+        .contains(&b'/')
+        .then(|| first.into())
+}
+
 #[derive(Debug)]
 pub(crate) struct Program {
     pub(crate) spec: Spec,
@@ -50,6 +60,8 @@ pub(crate) struct Program {
     pub(super) restart_at: Option<Duration>,
     /// The first of its ends that fails the run.
     pub(crate) failure: Option<Ended>,
+    /// Its first end, unless that came with the end of the run.
+    pub(super) first_end: Option<Ended>,
 }
 
 /// A program from one start to its end.
@@ -68,12 +80,14 @@ pub(super) struct Life {
 }
 
 /// The end of a program.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Ended {
     /// The exit status, as a shell shows it.
     pub(crate) code: i32,
     /// The virtual time.
     pub(crate) at: Duration,
+    /// The number of steps that had run.
+    pub(crate) steps: usize,
 }
 
 impl Ended {
@@ -105,6 +119,7 @@ impl Program {
             has_ever_connected: false,
             restart_at: None,
             failure: None,
+            first_end: None,
         }
     }
 

@@ -8,11 +8,12 @@ use std::time::{Duration, SystemTime};
 use quorate_engine::{Compat, NodeId};
 use quorate_sim::LogEvent;
 use quorate_sim::replay::{Deviation, Replay, replay};
-use quorate_sim::scenario::{Program, Scenario};
+use quorate_sim::scenario::{Allowed, Program, Scenario};
 
 use crate::cluster_arguments::ClusterArguments;
 use crate::confinement::Confinement;
-use crate::programs::{self, Machines, Spec};
+use crate::files::validate_outputs;
+use crate::programs::{self, Machines, Spec, program_file};
 use crate::property_arguments::PropertyArguments;
 use crate::real::RealArguments;
 use crate::values::{self, NodeNames};
@@ -28,7 +29,7 @@ pub(crate) struct Arguments {
     #[command(flatten)]
     pub(super) cluster: ClusterArguments,
     #[command(flatten)]
-    real: RealArguments,
+    pub(super) real: RealArguments,
     /// Replay a recording made by `quorate record`
     #[arg(long, value_name = "FILE", conflicts_with_all = ["nodes", "config", "scenario", "seed", "real"])]
     replay: Option<PathBuf>,
@@ -48,16 +49,16 @@ pub(crate) struct Arguments {
     pub(super) keep: Option<PathBuf>,
     /// Send SIGTERM to the programs when the scenario is over and they are idle
     #[arg(long)]
-    pub(super) stop_at_end: bool,
+    stop_at_end: bool,
     /// Terminate the programs after this much real time, as a failed expectation; a number is seconds
     #[arg(long, value_name = "TIME", value_parser = values::timeout)]
-    pub(super) timeout: Option<Duration>,
+    timeout: Option<Duration>,
     /// Write all events to a file, as JSON lines
     #[arg(long, value_name = "FILE")]
     pub(super) log: Option<PathBuf>,
     /// Run twice with --pace idle and compare the events
     #[arg(long, conflicts_with = "real")]
-    pub(super) check_determinism: bool,
+    check_determinism: bool,
     /// Write the results as TAP 13
     #[arg(long, value_name = "FILE")]
     pub(super) tap: Option<PathBuf>,
@@ -72,7 +73,7 @@ pub(crate) struct Arguments {
     /// The caller has confined this process or warned, and reads the result from standard output
     #[arg(long, hide = true)]
     pub(super) in_search: bool,
-    /// The program and its arguments
+    /// The program and its arguments, in place of the scenario's [main]
     #[arg(last = true, value_name = "PROGRAM")]
     words: Vec<OsString>,
 }
@@ -95,9 +96,11 @@ Exit status:
    64  invalid arguments
   123  an expectation or a property did not hold, a quorum invariant was violated, two runs
        differed, or the simulation cannot reproduce the recording
-  125  quorate itself failed, or the event log is incomplete
+  125  quorate itself failed, the machine lacks memory, descriptors or disk, or the event log is incomplete
   126  a program cannot be executed
   127  a program was not found
+  A signal that ends the run before its expectations were examined gives 128 + N. What a run has not
+  examined otherwise gets a warning, and is skipped in its reports.
   No process of a program outlives quorate, daemons that fork away included; see quorate(1).
 
 Replay:
@@ -154,22 +157,34 @@ pub(super) struct Plan {
     pub(super) corosync: Option<quorate_real::Corosync>,
     /// The node of the main program, and of commands that name none.
     pub(super) node: NodeId,
+    pub(super) stop_at_end: bool,
+    pub(super) checks_determinism: bool,
+    /// Whether the user has said that programs need not connect to corosync.
+    pub(super) allows_no_connection: bool,
+    /// The working directory, if it has to change.
+    pub(super) directory: Option<PathBuf>,
 }
 
 impl Arguments {
     /// Reads the files and validates the arguments.
     pub(super) fn plan(&self) -> Result<Plan, String> {
-        let (mut scenario, deviations, recorded) = match &self.replay {
-            None => (self.cluster.scenario()?, Vec::new(), None),
+        let (mut scenario, mut inputs, deviations, recorded) = match &self.replay {
+            None => {
+                let loaded = self.cluster.scenario()?;
+                (loaded.scenario, loaded.inputs, Vec::new(), None)
+            }
             Some(file) => {
                 let replay = self.read_recording(file)?;
-                (replay.scenario, replay.deviations, Some(replay.node))
+                (
+                    replay.scenario,
+                    vec![file.clone()],
+                    replay.deviations,
+                    Some(replay.node),
+                )
             }
         };
         self.properties.add_to(&mut scenario.properties)?;
-        self.keep
-            .as_deref()
-            .map_or(Ok(()), Machines::validate_keep)?;
+        scenario.timeout = self.timeout.or(scenario.timeout);
         let (known, names) = (scenario.nodes(), NodeNames::of_config(&scenario.config));
         let named = self
             .node
@@ -180,9 +195,19 @@ impl Arguments {
             .map_err(|error| format!("--node {error}"))?
             .unwrap_or_default();
         // A configuration without nodes is refused when it is read.
-        let main = named.first().or(recorded.as_ref()).or(known.first());
-        let main = main.copied().unwrap_or(NodeId(1));
-        let (own, others) = commands(&self.words, self.on.as_deref(), &names)?;
+        let stored = scenario.main.clone();
+        let main = named
+            .first()
+            .copied()
+            .or(recorded)
+            .or(stored.as_ref().and_then(|main| main.node));
+        let main = main.or(known.first().copied()).unwrap_or(NodeId(1));
+        let (mut own, others) = commands(&self.words, self.on.as_deref(), &names)?;
+        let mut directory = None;
+        if own.is_empty() {
+            own = stored.as_ref().map_or(&[], |main| &main.words);
+            directory = self.cluster.directory(&scenario);
+        }
         let nodes = named.iter().map(|node| ("--node", node));
         let mut nodes = nodes.chain(others.iter().map(|command| ("--on", &command.node)));
         if let Some((option, node)) = nodes.find(|(_, node)| !known.contains(node)) {
@@ -216,6 +241,16 @@ impl Arguments {
         if programs.is_empty() && !has_steps {
             return Err("expected a program or a scenario; see --help".to_owned());
         }
+        inputs.extend(programs.iter().filter_map(|spec| program_file(&spec.words)));
+        let outputs = [
+            ("--log", &self.log),
+            ("--tap", &self.tap),
+            ("--junit", &self.junit),
+        ];
+        validate_outputs(&outputs, &inputs)?;
+        if let Some(keep) = &self.keep {
+            Machines::validate_keep(keep, &scenario, self.real.real)?;
+        }
         let pace = if (has_steps || scenario.seeded) && !self.real.real {
             Pace::Idle
         } else {
@@ -225,6 +260,11 @@ impl Arguments {
         scenario.date.get_or_insert_with(SystemTime::now);
         Ok(Plan {
             corosync: self.real.corosync(&scenario)?,
+            stop_at_end: self.stop_at_end || stored.is_some(),
+            allows_no_connection: self.cluster.has_scenario()
+                && scenario.allow.contains(&Allowed::NoConnection),
+            checks_determinism: self.check_determinism,
+            directory,
             scenario,
             deviations,
             programs,

@@ -1,11 +1,12 @@
 //! Runs a shell command that examines what programs have done: a `check` or a property.
 
 use std::fs::File;
-use std::io::{self, ErrorKind, Read as _, Seek as _, Write as _};
+use std::io::{self, ErrorKind, Read as _, Seek as _, SeekFrom, Write as _};
 use std::os::fd::{AsFd as _, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::ExitStatusExt as _;
 
+use nix::fcntl::{FallocateFlags, fallocate};
 use nix::sys::memfd::{MFdFlags, memfd_create};
 use quorate_control::Driver;
 use quorate_engine::NodeId;
@@ -14,6 +15,7 @@ use quorate_scenario::CommandResult;
 
 use crate::launch;
 use crate::programs::{MAX_REPORTED, Machines, Role, Start, code};
+use crate::tail::Tail;
 
 /// How often a command is started again after its private node has lost power. It may be the cause of that.
 const REPETITIONS: u32 = 3;
@@ -137,16 +139,27 @@ impl RunningCommand {
         self.result_with(code(status))
     }
 
+    /// Frees the output before the end that is reported. A pipe would block the command, and so let virtual time pass.
+    pub(super) fn trim_output(&self) -> io::Result<u64> {
+        let cut = self
+            .output
+            .metadata()?
+            .len()
+            .saturating_sub(MAX_REPORTED as u64);
+        if cut > 0 {
+            let flags = FallocateFlags::FALLOC_FL_PUNCH_HOLE | FallocateFlags::FALLOC_FL_KEEP_SIZE;
+            fallocate(&self.output, flags, 0, cut as i64)?;
+        }
+        Ok(cut)
+    }
+
     fn result_with(&mut self, status: i32) -> io::Result<Option<CommandResult>> {
-        let mut output = Vec::new();
-        self.output.rewind()?;
-        (&self.output)
-            .take(MAX_REPORTED as u64)
-            .read_to_end(&mut output)?;
-        Ok(Some(CommandResult {
-            status,
-            output: String::from_utf8_lossy(&output).into_owned(),
-        }))
+        let cut = self.trim_output()?;
+        let mut output = Tail::new(MAX_REPORTED, cut);
+        self.output.seek(SeekFrom::Start(cut))?;
+        io::copy(&mut (&self.output).take(MAX_REPORTED as u64), &mut output)?;
+        let output = output.to_string();
+        Ok(Some(CommandResult { status, output }))
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use nix::sys::signal::Signal;
 use quorate_scenario::{Check, Scenario};
 
 use crate::exit::Exit;
@@ -21,10 +22,13 @@ pub(super) struct Exits {
     pub(super) checks: Vec<Check>,
     /// The failure of a main program that succeeded before the scenario was over: the rest has tested nothing.
     pub(super) early_exit: Option<Check>,
+    pub(super) has_timed_out: bool,
+    /// See [`Programs::steps_seen`].
+    pub(super) steps_seen: Option<usize>,
 }
 
 /// How the run has ended.
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 pub(super) struct End {
     /// The virtual time.
     pub(super) at: Duration,
@@ -32,14 +36,16 @@ pub(super) struct End {
     pub(super) stopped: bool,
     /// Whether the main program had not ended by itself, at a timeout or a property that did not hold.
     pub(super) cut_short: bool,
-    /// 128 + N if signal N has ended quorate.
-    pub(super) interrupted: Option<i32>,
+    /// The signal that has ended quorate.
+    pub(super) interrupted: Option<Signal>,
+    /// What the run had still to examine.
+    pub(super) unexamined: Option<String>,
     /// The number of steps after the main program, which should have run until the last, had exited.
     pub(super) steps_missed: usize,
 }
 
 impl Exits {
-    pub(super) fn of(programs: &Programs<'_>, scenario: &Scenario, end: End) -> Self {
+    pub(super) fn of(programs: &Programs<'_>, scenario: &Scenario, end: &End) -> Self {
         let mut exits = Self::default();
         let main = programs.main();
         let missed = match end.steps_missed {
@@ -95,10 +101,29 @@ impl Exits {
                 exits.fail(program.title(), ended, "");
             }
         }
-        if main.is_none_or(|_| exits.code.is_none()) && end.interrupted.is_some() {
-            (exits.code, exits.failure) = (None, end.interrupted);
+        if let Some(signal) = end.interrupted {
+            exits.interrupt(signal, main.is_some(), end);
         }
         exits
+    }
+
+    /// A main program that has ended by itself decides the status, unless it would make an incomplete run look successful.
+    fn interrupt(&mut self, signal: Signal, has_main: bool, end: &End) {
+        let code = 128 + signal as i32;
+        let rest = match &end.unexamined {
+            _ if has_main && self.code.is_some() && end.unexamined.is_none() => return,
+            Some(rest) => rest,
+            None => "the programs had not ended",
+        };
+        if !has_main || self.code.is_none() {
+            (self.code, self.failure) = (None, None);
+        }
+        self.failure.get_or_insert(code);
+        let failure = format!("{signal} has ended it: {rest}");
+        self.messages
+            .push(format!("the run is incomplete: {failure}"));
+        self.checks
+            .push(Check::new("the run is complete", end.at, Some(failure)));
     }
 
     fn fail(&mut self, program: String, ended: Ended, more: &str) {

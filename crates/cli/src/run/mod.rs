@@ -13,6 +13,7 @@ mod runner;
 use std::cell::RefCell;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
+use std::time::Duration;
 
 use arguments::Plan;
 pub(crate) use arguments::{Arguments, commands};
@@ -24,14 +25,15 @@ use nix::sys::signalfd::SignalFd;
 use quorate_control::{ClusterServer, Pace, base, new_cluster};
 use quorate_sim::Record;
 use quorate_sim::daemon::SimDaemons;
-use quorate_sim::scenario::Report;
+use quorate_sim::scenario::{Check, Report};
 pub(crate) use result::RunResult;
 use runner::Runner;
 
 use crate::exit::{CommandError, Exit};
 use crate::not_preloaded::NotPreloaded;
 use crate::programs::{Machines, Mode, ProgramOutput, Programs};
-use crate::{output, signals};
+use crate::sweep::Sweeper;
+use crate::{files, output, signals};
 
 /// An error of the operating system or of quorate itself.
 #[derive(Debug)]
@@ -55,9 +57,19 @@ struct Outcome {
     trace: Trace,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
+pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
     let plan = arguments.plan().map_err(CommandError::usage)?;
-    run_plan(arguments, &plan).map_err(|Failure(message)| CommandError::internal(message))
+    if let Some(directory) = &plan.directory {
+        let Arguments {
+            log,
+            tap,
+            junit,
+            keep,
+            ..
+        } = &mut arguments;
+        files::enter(directory, [log, tap, junit, keep]).map_err(CommandError::usage)?;
+    }
+    run_plan(&arguments, &plan).map_err(|Failure(message)| CommandError::internal(message))
 }
 
 fn run_plan(arguments: &Arguments, plan: &Plan) -> Result<Exit, Failure> {
@@ -76,38 +88,61 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> Result<Exit, Failure> {
     // Adopts the programs of a launch process that was killed.
     set_child_subreaper(true)?;
     let signals = signals::block(&signals::termination_and_children())?;
-    let mut outcome = run_once(arguments, plan, &signals, log, arguments.keep.as_deref())?;
+    let outcome = run_once(arguments, plan, &signals, log, arguments.keep.as_deref());
+    let mut outcome = outcome.inspect_err(|Failure(message)| {
+        // The report of an earlier run must not stand for this one. The first error is the one to show.
+        let _ = write_reports(
+            arguments,
+            &Report {
+                name: plan.scenario.name.clone(),
+                seed: plan.scenario.seed,
+                checks: vec![Check::new(
+                    "the run is complete",
+                    Duration::ZERO,
+                    Some(message.clone()),
+                )],
+                output: String::new(),
+            },
+        );
+    })?;
     let file = &plan.scenario.file;
     let deviations = plan.deviations.iter();
     let deviations = deviations.map(|deviation| deviation.check(file));
     outcome.report.checks.extend(deviations);
-    let mut success = match search {
-        Some(_) => outcome.report.is_success(),
-        None => report_failures(&outcome.report),
-    };
+    let mut success = outcome.report.is_success();
+    let has_program_failed = outcome
+        .exits
+        .checks
+        .iter()
+        .any(|check| check.failure.is_some());
+    if search.is_none() && !(success && has_program_failed) {
+        report_checks(&outcome.report);
+    }
     outcome.exits.messages.iter().for_each(output::report);
     outcome.report.checks.append(&mut outcome.exits.checks);
     if let Some(search) = search {
         serde_json::to_writer(
             std::io::BufWriter::new(search),
-            &RunResult::of(&outcome.report, outcome.coverage),
+            &RunResult::of(&outcome.report, &outcome.exits, outcome.coverage),
         )?;
     }
-    let write = |file: &Option<PathBuf>, text: String| match file {
-        Some(file) => signals::unblocked(|| crate::files::write(file, &text))?,
-        None => Ok(()),
-    };
-    write(&arguments.tap, crate::report::tap(&outcome.report))?;
-    write(&arguments.junit, crate::report::junit(&outcome.report))?;
-    if arguments.check_determinism {
+    if plan.checks_determinism && !signals::is_terminating() {
         let log = EventLog::open(arguments.quiet, None)?;
         let second = run_once(arguments, plan, &signals, log, None)?;
-        if let Some((difference, cause)) = determinism::difference([outcome.trace, second.trace]) {
+        let difference = determinism::difference([outcome.trace, second.trace]);
+        if let Some((difference, cause)) = difference {
             output::report(format_args!("the second run differs: {difference}"));
             output::report(format_args!("the cause: {cause}"));
+            let check = Check::new(
+                "the second run is the same",
+                Duration::ZERO,
+                Some(difference),
+            );
+            outcome.report.checks.push(check);
             success = false;
         }
     }
+    write_reports(arguments, &outcome.report)?;
     let exit = outcome.exits.status(success, outcome.log_is_complete);
     if !matches!(exit, Exit::Success | Exit::Program(0)) {
         crate::real::keep_logs(&outcome.daemon_logs);
@@ -115,19 +150,28 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> Result<Exit, Failure> {
     Ok(exit)
 }
 
-/// Reports the expectations that did not hold; returns whether all did.
-pub(crate) fn report_failures(report: &Report) -> bool {
+fn write_reports(arguments: &Arguments, report: &Report) -> Result<(), String> {
+    let write = |file: &Option<PathBuf>, text: String| match file {
+        Some(file) => signals::unblocked(|| files::write(file, &text))?,
+        None => Ok(()),
+    };
+    write(&arguments.tap, crate::report::tap(report))?;
+    write(&arguments.junit, crate::report::junit(report))
+}
+
+/// Reports the expectations that did not hold; if all did, warns of what was not examined.
+pub(crate) fn report_checks(report: &Report) {
     for check in report.failures() {
-        output::eprint(format_args!(
-            "quorate: expectation failed at {:?}: {check}",
+        output::report(format_args!(
+            "expectation failed at {:?}: {check}",
             check.at
         ));
     }
-    let success = report.is_success();
-    if !success {
-        output::eprint(format_args!("quorate: seed {}", report.seed));
+    if report.is_success() {
+        report.warnings().for_each(output::warn);
+    } else {
+        output::report(format_args!("seed {}", report.seed));
     }
-    success
 }
 
 /// Runs the plan. `keep` receives the nodes' files.
@@ -139,10 +183,12 @@ fn run_once(
     keep: Option<&Path>,
 ) -> Result<Outcome, Failure> {
     let scenario = &plan.scenario;
+    // A search has one for all its runs.
+    let _sweeper = (!arguments.in_search).then(Sweeper::start).transpose()?;
     let mut daemons = SimDaemons::new(new_cluster(scenario), &base())?;
     arguments.cluster.prepare(&mut daemons)?;
     daemons.record_client_processes();
-    let check = arguments.check_determinism;
+    let check = plan.checks_determinism;
     let pace = if check { Pace::Idle } else { plan.pace };
     let is_reported = arguments.tap.is_some() || arguments.junit.is_some();
     let output = Rc::new(RefCell::new(ProgramOutput::new(match is_reported {
@@ -174,7 +220,7 @@ fn run_once(
         Rc::clone(&output),
         driver,
     )?;
-    let mut runner = Runner::new(server, programs, signals, arguments, plan);
+    let mut runner = Runner::new(server, programs, signals, plan);
     let result = runner.run();
     not_preloaded.report();
     let (mut report, mut exits) = result?;

@@ -126,8 +126,9 @@ impl<'a> Properties<'a> {
         self.has_failed
     }
 
-    pub(super) fn process(&self) -> Option<u32> {
-        self.running.as_ref()?.command.process()
+    /// The command that runs.
+    pub(super) fn command(&self) -> Option<&RunningCommand> {
+        Some(&self.running.as_ref()?.command)
     }
 
     /// Reads what has made a watched descriptor readable.

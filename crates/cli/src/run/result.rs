@@ -4,14 +4,21 @@ use std::fs::File;
 use std::io;
 use std::os::fd::AsFd as _;
 
-use quorate_scenario::{Coverage, Report};
+use quorate_scenario::{Check, Coverage, Report};
 use serde::{Deserialize, Serialize};
+
+use super::exit_status::Exits;
 
 /// The result of a run, as JSON on its standard output.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct RunResult {
     /// In the order of the report.
     pub(crate) failures: Vec<FailedCheck>,
+    /// The summaries of the checks that have examined nothing.
+    pub(crate) skipped: Vec<String>,
+    pub(crate) has_timed_out: bool,
+    /// The number of steps that had run when the last program ended, if that was before the end.
+    pub(crate) steps_seen: Option<usize>,
     pub(crate) coverage: Coverage,
 }
 
@@ -24,7 +31,7 @@ pub(crate) struct FailedCheck {
 }
 
 impl RunResult {
-    pub(super) fn of(report: &Report, coverage: Coverage) -> Self {
+    pub(super) fn of(report: &Report, exits: &Exits, coverage: Coverage) -> Self {
         let failures = report.failures().map(|check| FailedCheck {
             summary: check.summary(),
             output: match (&check.command, &check.summary) {
@@ -33,8 +40,13 @@ impl RunResult {
                 (None, None) => String::new(),
             },
         });
-        let failures = failures.collect();
-        Self { failures, coverage }
+        Self {
+            failures: failures.collect(),
+            skipped: report.skipped().map(Check::summary).collect(),
+            has_timed_out: exits.has_timed_out,
+            steps_seen: exits.steps_seen,
+            coverage,
+        }
     }
 }
 

@@ -10,7 +10,7 @@ use quorate_scenario::{Check, Operation, Report};
 use quorate_sim::scenario::Due;
 
 use super::Failure;
-use super::arguments::{Arguments, Plan};
+use super::arguments::Plan;
 use super::command::RunningCommand;
 use super::ending::repairs;
 use super::exit_status::{End, Exits};
@@ -23,7 +23,7 @@ use crate::{output, signals};
 const BUSY_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How long a property's command is left alone, unless it calls corosync, sleeps or ends. Examining it costs as much as
-/// running it.
+/// running it. The output of any command is trimmed at this interval.
 const COMMAND_TIME: Duration = Duration::from_millis(20);
 
 /// The progress of a run.
@@ -54,7 +54,6 @@ pub(super) struct Runner<'a> {
     command: Option<RunningCommand>,
     /// The programs that misused corosync until the scenario ended.
     misuse: Option<Vec<Check>>,
-    stop_at_end: bool,
     phase: Phase,
     /// The time limit of the programs, and when it expires.
     timeout: Option<(Duration, Instant)>,
@@ -70,7 +69,6 @@ impl<'a> Runner<'a> {
         server: ClusterServer<'a>,
         programs: Programs<'a>,
         signals: &'a SignalFd,
-        arguments: &Arguments,
         plan: &'a Plan,
     ) -> Self {
         Self {
@@ -82,9 +80,9 @@ impl<'a> Runner<'a> {
             is_readable: true,
             command: None,
             misuse: None,
-            stop_at_end: arguments.stop_at_end,
             phase: Phase::Steps,
-            timeout: arguments
+            timeout: plan
+                .scenario
                 .timeout
                 .map(|limit| (limit, Instant::now() + limit)),
             timed_out: None,
@@ -104,13 +102,14 @@ impl<'a> Runner<'a> {
         while has_exited && self.server.driver.serve()? {}
         let stopped = self.phase == Phase::Stopping;
         self.judge_usage(stopped);
-        let is_early = self.stop_at_end && has_exited && self.interrupted.is_none();
+        let is_early = self.plan.stop_at_end && has_exited && self.interrupted.is_none();
         let steps_missed = if is_early {
             self.server.driver.player().steps_left()
         } else {
             0
         };
         self.finish_scenario()?;
+        let unexamined = self.unexamined();
         if self.properties.has_failed() {
             // Their files stay as the property saw them.
             self.programs.abort(&mut self.server.driver)?;
@@ -121,10 +120,15 @@ impl<'a> Runner<'a> {
             at,
             stopped,
             cut_short: !has_exited,
-            interrupted: self.interrupted.map(|signal| 128 + signal as i32),
+            interrupted: self.interrupted,
+            unexamined,
             steps_missed,
         };
-        let mut exits = Exits::of(&self.programs, &self.plan.scenario, end);
+        let mut exits = Exits::of(&self.programs, &self.plan.scenario, &end);
+        exits.has_timed_out = self.timed_out.is_some();
+        exits.steps_seen = self.programs.steps_seen();
+        // Before the programs end, and free their files.
+        let full = self.programs.machines.shortage();
         self.end_programs()?;
         let mut report = self.server.driver.report(exits.code);
         report.checks.extend(self.properties.checks(at));
@@ -137,7 +141,44 @@ impl<'a> Runner<'a> {
         }
         report.checks.extend(self.misuse.take().unwrap_or_default());
         report.checks.extend(exits.early_exit.take());
-        Ok((report, exits))
+        report.checks.extend(self.programs.untested(at));
+        // Connections to real daemons are not seen.
+        let is_excused = self.plan.allows_no_connection || self.server.driver.is_real();
+        if !is_excused && self.programs.have_ignored_corosync() {
+            let check = Check::skipped(
+                "the programs use corosync",
+                at,
+                "none of them has connected",
+            );
+            report.checks.push(check);
+        }
+        let failed = report
+            .failures()
+            .chain(&exits.checks)
+            .find(|check| check.failure.is_some());
+        match (self.server.driver.shortage(), full, failed) {
+            (Some(shortage), ..) => Err(shortage.into()),
+            (None, Some(full), Some(failed)) => {
+                Err(format!("{full}, so this may be no fault of the program: {failed}").into())
+            }
+            _ => Ok((report, exits)),
+        }
+    }
+
+    /// What the run has not examined if it ends now.
+    fn unexamined(&self) -> Option<String> {
+        let steps = self.server.driver.player().unfinished();
+        let ends_by_itself = self.plan.stop_at_end || self.programs.main().is_none();
+        let rest = if self.properties.is_unmet() {
+            "eventually had not held"
+        } else if self.plan.checks_determinism {
+            "the second run had not ended"
+        } else if self.properties.is_busy() || (ends_by_itself && self.phase != Phase::Stopping) {
+            "the end of the scenario was not examined"
+        } else {
+            return steps;
+        };
+        steps.or(Some(rest.to_owned()))
     }
 
     fn is_cut_short(&mut self) -> bool {
@@ -200,6 +241,9 @@ impl<'a> Runner<'a> {
 
     /// Lets the cluster and the programs make progress, and waits until they may make more.
     fn turn(&mut self) -> Result<(), Failure> {
+        if let Some(shortage) = self.server.driver.shortage() {
+            return Err(shortage.into());
+        }
         self.run_command()?;
         self.set_pause();
         let is_bounded = match self.phase {
@@ -220,7 +264,8 @@ impl<'a> Runner<'a> {
             if driver.is_paused(&running) && !self.programs.wake_next(driver)? {
                 self.properties.act(&mut self.programs.machines, driver)?;
                 driver.stop_when_settled();
-                let is_awaited = self.properties.process().is_some() && driver.pace() == Pace::Idle;
+                let command = self.properties.command().and_then(RunningCommand::process);
+                let is_awaited = command.is_some() && driver.pace() == Pace::Idle;
                 let is_retried = self.properties.is_unmet() && !self.properties.is_busy();
                 if self.phase == Phase::Settled && is_retried {
                     self.revive()?;
@@ -240,6 +285,10 @@ impl<'a> Runner<'a> {
             // The call will not come.
             self.server.driver.force_step()?;
             timeout = Some(Duration::ZERO);
+        }
+        for command in self.commands() {
+            command.trim_output()?;
+            timeout = timeout.into_iter().chain([COMMAND_TIME]).min();
         }
         let rest = |(_, end): (_, Instant)| end.saturating_duration_since(Instant::now());
         let rest = self.timeout.map(rest).filter(|_| self.timed_out.is_none());
@@ -283,7 +332,7 @@ impl<'a> Runner<'a> {
             .programs
             .main()
             .is_some_and(|main| main.ended().is_none());
-        let stops = self.stop_at_end || !is_main_running;
+        let stops = self.plan.stop_at_end || !is_main_running;
         let now = self.server.driver.cluster().now();
         let phase = self.phase;
         match phase {
@@ -380,9 +429,13 @@ impl<'a> Runner<'a> {
 
     /// The processes that must be idle before virtual time advances.
     fn running(&self) -> Vec<u32> {
-        let command = self.command.iter().filter_map(RunningCommand::process);
-        let commands = command.chain(self.properties.process());
+        let commands = self.commands().filter_map(RunningCommand::process);
         self.programs.running().chain(commands).collect()
+    }
+
+    /// The running commands of a step and of a property.
+    fn commands(&self) -> impl Iterator<Item = &RunningCommand> {
+        self.command.iter().chain(self.properties.command())
     }
 
     /// Ends the programs that outlived the main one.

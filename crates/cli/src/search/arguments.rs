@@ -5,13 +5,14 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use quorate_engine::NodeId;
-use quorate_scenario::{Program, Scenario};
+use quorate_scenario::{Main, Program, Scenario};
 use quorate_sim::search::{BaseScenario, Generator, HistoryCheck, StepKind};
 
 use super::base_scenario;
-use crate::cluster_arguments::ClusterArguments;
+use crate::cluster_arguments::{ClusterArguments, Loaded};
 use crate::confinement::Confinement;
-use crate::programs::Machines;
+use crate::files::{examine_output, validate_outputs};
+use crate::programs::{Machines, program_file};
 use crate::property_arguments::PropertyArguments;
 use crate::real::RealArguments;
 use crate::run;
@@ -55,7 +56,7 @@ pub(crate) struct Arguments {
     #[arg(long, conflicts_with = "real")]
     faults: bool,
     /// A shell command that must exit with 0 at the end of every history, within 10 s of virtual time
-    #[arg(long, value_name = "COMMAND")]
+    #[arg(long, value_name = "COMMAND", value_parser = values::command)]
     check: Option<String>,
     /// Run --check after every step, while corosync runs on the program's node
     #[arg(long, requires = "check")]
@@ -74,7 +75,7 @@ pub(crate) struct Arguments {
     pub(super) junit: Option<PathBuf>,
     #[command(flatten)]
     pub(super) confinement: Confinement,
-    /// The program and its arguments
+    /// The program and its arguments, in place of the scenario's [main]
     #[arg(last = true, value_name = "PROGRAM")]
     words: Vec<OsString>,
 }
@@ -87,7 +88,10 @@ The run succeeds if that ends the program, or if its exit status is 0. Standard 
 
 With [[program]] in the scenario, --on, or several nodes in --node, the seed also decides the schedule
 of the programs, each history has its own few kinds of operations, steps also wait for calls and events,
-and all nodes are up and connected at the end. 'quorate run --scenario FILE' alone replays a find.
+and all nodes are up and connected at the end.
+
+A find has its programs and contains its files: 'quorate run --scenario FILE' alone replays it. A history
+that exceeds --timeout runs again alone, and is a find only if it fails then.
 
 Operations:
   up, kill, leave, restart, pause, partition  of corosync and the network; the default
@@ -108,7 +112,7 @@ Exit status:
     0  no run failed
    64  invalid arguments
   123  a run failed; its scenario was printed
-  125  quorate itself failed
+  125  quorate itself failed, an output cannot be written, or the machine lacks memory, descriptors or disk
   130  Ctrl-C ended the search before a run failed; the summary and the reports were written
 
 Examples:
@@ -117,47 +121,57 @@ Examples:
   quorate search --check 'quorate status || grep -q stopped state' -- ./my_daemon state
   quorate search --node all --invariant ./one-leader.sh --eventually ./same-state.sh -- ./my_daemon
   quorate search --scenario start.toml --faults --output found.toml -- ./my_program
-  quorate run --scenario found.toml --pace idle --stop-at-end -- ./my_program";
+  quorate run --scenario found.toml";
 
 /// What to search, after all files have been read.
 pub(super) struct Plan {
     pub(super) generator: Generator,
     /// The seed of the first run.
     pub(super) seed: u64,
-    /// The arguments of `quorate run` for a single program; empty if the scenario has the programs.
-    pub(super) program: Vec<OsString>,
+    /// The working directory, if it has to change.
+    pub(super) directory: Option<PathBuf>,
 }
 
 impl Arguments {
     /// Reads the files and validates the arguments.
     pub(super) fn plan(&self) -> Result<Plan, String> {
-        let (mut scenario, mut table) = base_scenario::read(&self.cluster)?;
+        let (
+            Loaded {
+                mut scenario,
+                mut inputs,
+                ..
+            },
+            mut table,
+        ) = base_scenario::read(&self.cluster)?;
         self.properties.add_to(&mut scenario.properties)?;
-        self.keep
-            .as_deref()
-            .map_or(Ok(()), Machines::validate_keep)?;
-        let (node, programs) = self.programs(&scenario)?;
-        let mut program = Vec::new();
-        if !scenario.programs.is_empty() || !programs.is_empty() {
-            base_scenario::add_programs(&mut table, &scenario, &programs);
-        } else if self.words.is_empty() {
+        let (node, main, programs) = self.programs(&scenario)?;
+        if main.is_none() && programs.is_empty() && scenario.programs.is_empty() {
             return Err(
-                "expected -- PROGRAM, or a scenario with [[program]]; see --help".to_owned(),
+                "expected -- PROGRAM, or a scenario with [[program]] or [main]; see --help"
+                    .to_owned(),
             );
-        } else {
-            program.extend(
-                self.node
-                    .iter()
-                    .flat_map(|node| ["--node".into(), node.into()]),
-            );
-            program.push("--".into());
-            program.extend(self.words.iter().cloned());
         }
+        base_scenario::set_main(&mut table, main.as_ref());
+        base_scenario::add_programs(&mut table, &scenario, &programs);
         base_scenario::set_properties(&mut table, &scenario.properties);
         let text = toml::to_string(&table).map_err(|error| error.to_string())?;
         let read = |name: &str| quorate_sim::input::bytes(Path::new(name));
         let base =
             BaseScenario::parse(&scenario.file, &text, &read).map_err(|error| error.render())?;
+        let commands = base
+            .scenario()
+            .programs
+            .iter()
+            .map(|program| &program.words);
+        let commands = commands.chain(main.iter().map(|main| &main.words));
+        inputs.extend(commands.filter_map(|words| program_file(words)));
+        validate_outputs(
+            &[("--output", &self.output), ("--junit", &self.junit)],
+            &inputs,
+        )?;
+        if let Some(keep) = &self.keep {
+            Machines::validate_keep(keep, base.scenario(), self.real.real)?;
+        }
         let kinds = self.kinds(base.scenario())?;
         let check = self.check.clone().map(|command| HistoryCheck {
             command,
@@ -176,20 +190,51 @@ impl Arguments {
         Ok(Plan {
             generator,
             seed: self.seed(),
-            program,
+            directory: self
+                .words
+                .is_empty()
+                .then(|| self.cluster.directory(&scenario))
+                .flatten(),
         })
     }
 
-    /// The first node of the program, and the programs that are not just one on one node.
-    fn programs(&self, scenario: &Scenario) -> Result<(NodeId, Vec<Program>), String> {
+    /// Fails if a result could not be written, which would show only after hours.
+    pub(super) fn examine_outputs(&self) -> Result<(), String> {
+        for (option, file) in [("--output", &self.output), ("--junit", &self.junit)] {
+            if let Some(file) = file {
+                examine_output(file)
+                    .map_err(|error| format!("{option} {}: {error}", file.display()))?;
+            }
+        }
+        let Some(keep) = &self.keep else {
+            return Ok(());
+        };
+        let existing = keep
+            .ancestors()
+            .find(|path| path.exists())
+            .unwrap_or(Path::new("."));
+        let probe = existing.join(format!(".quorate-{}", std::process::id()));
+        examine_output(&probe).map_err(|error| format!("--keep {}: {error}", keep.display()))
+    }
+
+    /// The first node of the program, the main program if there is just one on one node, and the others.
+    fn programs(
+        &self,
+        scenario: &Scenario,
+    ) -> Result<(NodeId, Option<Main>, Vec<Program>), String> {
+        let stored = scenario.main.as_ref();
         let (all, names) = (scenario.nodes(), NodeNames::of_config(&scenario.config));
         let nodes = match &self.node {
             Some(word) => names
                 .list_or_all(word, &all)
                 .map_err(|error| format!("--node {error}"))?,
-            None => Vec::from_iter(all.first().copied()),
+            None => Vec::from_iter(stored.and_then(|main| main.node).or(all.first().copied())),
         };
         let (own, others) = run::commands(&self.words, self.on.as_deref(), &names)?;
+        let own = match stored {
+            Some(main) if own.is_empty() => &main.words,
+            _ => own,
+        };
         let named = nodes.iter().map(|node| ("--node", node));
         let mut named = named.chain(others.iter().map(|other| ("--on", &other.node)));
         if let Some((option, node)) = named.find(|(_, node)| !all.contains(node)) {
@@ -204,9 +249,17 @@ impl Arguments {
         if is_list && own.is_empty() {
             return Err("--node: several nodes require a program, after --".to_owned());
         }
-        let mut programs = Vec::new();
-        if !own.is_empty() && (is_list || !others.is_empty() || !scenario.programs.is_empty()) {
-            programs.push(Program::new(own.to_vec(), nodes));
+        let (mut main, mut programs) = (None, Vec::new());
+        let is_alone = others.is_empty() && scenario.programs.is_empty();
+        match own.to_vec() {
+            words if words.is_empty() => {}
+            words if !is_list && (is_alone || stored.is_some()) => {
+                main = Some(Main {
+                    words,
+                    node: Some(first),
+                })
+            }
+            words => programs.push(Program::new(words, nodes)),
         }
         for other in others {
             match programs.last_mut() {
@@ -216,7 +269,7 @@ impl Arguments {
                 _ => programs.push(Program::new(other.words, vec![other.node])),
             }
         }
-        Ok((first, programs))
+        Ok((first, main, programs))
     }
 
     fn kinds(&self, scenario: &Scenario) -> Result<Vec<StepKind>, String> {

@@ -4,60 +4,85 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::fmt::Write as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use quorate_scenario::{Libraries, Program, Properties, Scenario};
+use quorate_scenario::{Libraries, Main, Program, Properties, Scenario};
 use quorate_sim::input;
 use toml::{Table, Value};
 
-use crate::cluster_arguments::ClusterArguments;
+use crate::cluster_arguments::{ClusterArguments, Loaded};
 
-/// The scenario of these arguments, and its table with absolute paths. It has the content of files that cannot be read
-/// again, or whose paths TOML cannot hold.
-pub(super) fn read(cluster: &ClusterArguments) -> Result<(Scenario, Table), String> {
-    let files = RefCell::new(BTreeMap::<String, (PathBuf, Vec<u8>)>::new());
-    let (scenario, text) = cluster.read(|name, path| {
+/// The scenario of these arguments, and its table with the content of all files that it names.
+pub(super) fn read(cluster: &ClusterArguments) -> Result<(Loaded, Table), String> {
+    // A pipe can be read only once.
+    let files = RefCell::new(BTreeMap::<String, Vec<u8>>::new());
+    let loaded = cluster.read(|name, path| {
         let mut files = files.borrow_mut();
         if !files.contains_key(name) {
-            files.insert(name.to_owned(), (path.to_owned(), input::bytes(path)?));
+            files.insert(name.to_owned(), input::bytes(path)?);
         }
-        Ok(files[name].1.clone())
+        Ok(files[name].clone())
     })?;
-    let (files, mut included) = (files.into_inner(), Table::new());
-    let mut table: Table = toml::from_str(&text).map_err(|error| error.to_string())?;
-    for name in file_names(&mut table) {
-        let Some((path, content)) = files.get(name) else {
-            continue;
-        };
-        match (lasting_path(path), std::str::from_utf8(content)) {
-            (Some(path), _) => *name = path,
-            (None, Ok(text)) => drop(included.insert(name.clone(), text.into())),
-            (None, Err(_)) => drop(included.insert(name.clone(), content.clone().into())),
-        }
-    }
-    if !included.is_empty() {
-        if let Value::Table(files) = table.entry("files").or_insert(Table::new().into()) {
-            files.extend(included);
-        }
-    }
+    let mut table: Table = toml::from_str(&loaded.text).map_err(|error| error.to_string())?;
+    include(&mut table, files.into_inner());
     if let Some(Value::Table(section)) = table.get_mut("cluster") {
         append(section, "compat", cluster.compat());
     }
-    table.remove("libraries");
-    if scenario.libraries != Libraries::default() {
-        table.insert("libraries".to_owned(), scenario.libraries.name().into());
+    // The search has its own values for these.
+    for key in ["directory", "timeout", "libraries"] {
+        table.remove(key);
     }
-    Ok((scenario, table))
+    if loaded.scenario.libraries != Libraries::default() {
+        table.insert(
+            "libraries".to_owned(),
+            loaded.scenario.libraries.name().into(),
+        );
+    }
+    Ok((loaded, table))
 }
 
-/// The absolute path, if another process can read the same content there.
-fn lasting_path(path: &Path) -> Option<String> {
-    let absolute = std::path::absolute(path).ok()?;
-    let is_descriptor = ["/dev/stdin", "/dev/fd", "/proc"]
-        .iter()
-        .any(|own| absolute.starts_with(own));
-    let lasts = absolute.is_file() && !is_descriptor && !input::is_standard(path);
-    absolute.to_str().filter(|_| lasts).map(str::to_owned)
+/// Adds files to `[files]`, under names without the directories of this machine.
+fn include(table: &mut Table, files: BTreeMap<String, Vec<u8>>) {
+    let mut included = match table.remove("files") {
+        Some(Value::Table(included)) => included,
+        _ => Table::new(),
+    };
+    let mut renamed = BTreeMap::new();
+    for (name, content) in files {
+        let own = Path::new(&name)
+            .file_name()
+            .unwrap_or_default()
+            .to_string_lossy()
+            .into_owned();
+        let mut names = [own.clone()]
+            .into_iter()
+            .chain((2..).map(|number| format!("{number}-{own}")));
+        let new = names
+            .find(|new| !included.contains_key(new))
+            .unwrap_or_default();
+        let content =
+            String::from_utf8(content).map_or_else(|error| error.into_bytes().into(), Value::from);
+        included.insert(new.clone(), content);
+        renamed.insert(name, new);
+    }
+    for name in file_names(table) {
+        if let Some(new) = renamed.get(name) {
+            name.clone_from(new);
+        }
+    }
+    if !included.is_empty() {
+        table.insert("files".to_owned(), included.into());
+    }
+}
+
+/// Replaces the main program.
+pub(super) fn set_main(table: &mut Table, main: Option<&Main>) {
+    table.remove("main");
+    if let Some(Main { words, node }) = main {
+        let mut keys = Table::from_iter([("command".to_owned(), command(words))]);
+        keys.extend(node.map(|node| ("node".to_owned(), node.0.into())));
+        table.insert("main".to_owned(), keys.into());
+    }
 }
 
 /// Replaces the properties, which options may have changed.

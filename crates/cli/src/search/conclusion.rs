@@ -1,92 +1,97 @@
-//! What a search leaves behind: the scenario that it has found, and its report.
+//! What a search leaves behind: the scenario that it has found, its warnings, and its report.
 
-use std::ffi::OsString;
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use quorate_scenario::{Check, Report, Scenario};
+use quorate_scenario::{Check, Report};
+use quorate_sim::input::is_standard;
+use quorate_sim::search::History;
 
-use super::arguments::{Arguments, Plan};
-use super::explore::Found;
-use crate::files::write;
+use super::arguments::Arguments;
+use super::{Search, find};
+use crate::files::{create, write};
 use crate::output;
-use crate::values::timeout_text;
 
-/// Writes the files. `runs` have ended, and `summary` says what they covered.
-pub(super) fn write_results(
-    (arguments, plan): (&Arguments, &Plan),
-    (runs, summary): (u64, &str),
-    found: Option<&Found>,
-) -> Result<(), String> {
-    let scenario = found.map(|found| scenario(arguments, plan, found));
-    if let Some(file) = &arguments.junit {
-        let failed = found.map(|found| &found.failed);
-        let failure = failed.map(|failed| failed.first().to_owned());
-        let check = Check::new(
-            format!("none of {runs} runs fails"),
-            Duration::ZERO,
-            failure,
-        );
-        let output = failed.map_or(String::new(), |failed| {
-            format!("{}{}", failed.output, failed.check_output)
-        });
-        let report = Report {
-            name: "quorate search".to_owned(),
-            seed: plan.seed,
-            checks: vec![check],
-            output: format!(
-                "{}\n{output}{summary}",
-                scenario.as_deref().unwrap_or_default()
-            ),
-        };
-        write(file, &crate::report::junit(&report))?;
-    }
-    match (scenario, &arguments.output) {
+/// Writes the files, also of a search that is `broken` for this reason. A find is printed if it cannot be written.
+pub(super) fn write_results(search: &Search<'_>, broken: Option<&str>) -> Result<(), String> {
+    let arguments = search.arguments;
+    let file = arguments
+        .output
+        .as_deref()
+        .filter(|file| !is_standard(file));
+    let text = |file| {
+        let found = search.found.as_ref()?;
+        Some(find::text(
+            arguments,
+            &found.history,
+            found.failed.first(),
+            found.failed.hung,
+            file,
+        ))
+    };
+    let scenario = text(file);
+    let written = match (&scenario, file) {
         (None, _) => Ok(()),
-        (Some(scenario), Some(file)) => write(file, &scenario),
         (Some(scenario), None) => output::print(scenario),
+        (Some(scenario), Some(file)) => write(file, scenario).or_else(|error| {
+            output::print(text(None).unwrap_or_default())?;
+            Err(format!("{error}; the scenario was printed instead"))
+        }),
+    };
+    let failed = search.found.as_ref().map(|found| &found.failed);
+    let failure = failed
+        .map(|failed| failed.first())
+        .or(broken)
+        .map(str::to_owned);
+    let name = format!("none of {} runs fails", search.runs);
+    let mut checks = Vec::new();
+    if search.runs > 0 || failure.is_some() || search.skipped.is_empty() {
+        checks.push(Check::new(name, Duration::ZERO, failure));
     }
-}
-
-/// The scenario that reproduces a failure, with the command line for it.
-fn scenario(arguments: &Arguments, plan: &Plan, found: &Found) -> String {
-    let timeout = format!(" --timeout {}", timeout_text(arguments.timeout));
-    let words: Vec<_> = plan.program.iter().map(quoted).collect();
-    let program = format!(" --stop-at-end{timeout} {}", words.join(" "));
-    let (simulated, real) = match words.is_empty() {
-        true if found.failed.hung => (timeout, String::new()),
-        true => (String::new(), String::new()),
-        false => (
-            format!(" --pace idle{program}"),
-            format!(" --stop-at-end {}", words.join(" ")),
+    checks.extend_from_slice(&search.skipped);
+    let output = failed.map(|failed| format!("{}{}", failed.output, failed.check_output));
+    let report = Report {
+        name: "quorate search".to_owned(),
+        seed: search.plan.seed,
+        checks,
+        output: format!(
+            "{}\n{}{}",
+            scenario.unwrap_or_default(),
+            output.unwrap_or_default(),
+            search.summary
         ),
     };
-    let (run, text) = ("#   quorate run --scenario FILE", found.history.to_toml());
-    let read = |name: &str| quorate_sim::input::bytes(name.as_ref());
-    let allows_real =
-        Scenario::parse("", &text, &read).is_ok_and(|scenario| scenario.simulated_only().is_none());
-    let commands = match (arguments.real.real, allows_real) {
-        (true, _) => format!(
-            "{run} {}{real}",
-            Vec::from_iter(arguments.real.run_options().iter().map(quoted)).join(" ")
-        ),
-        (false, true) => {
-            format!("{run}{simulated}\n#\n# To try it on real daemons:\n#\n{run} --real{real}")
-        }
-        (false, false) => format!("{run}{simulated}"),
-    };
-    format!(
-        "# {}.\n#\n{commands}\n\n{text}",
-        quorate_sim::escape(found.failed.first())
-    )
+    report.warnings().for_each(output::warn);
+    let junit = arguments.junit.as_ref();
+    written.and(junit.map_or(Ok(()), |file| write(file, &crate::report::junit(&report))))
 }
 
-/// A word for a shell, in one line of a comment: what that cannot hold is in the notation `$'\xNN'`.
-fn quoted(word: &OsString) -> String {
-    let plain = word
-        .to_str()
-        .filter(|text| !text.contains('\t') && quorate_sim::escape(text) == *text);
-    match plain.and_then(|text| shlex::try_quote(text).ok()) {
-        Some(text) => text.into_owned(),
-        None => format!("$'{}'", word.as_encoded_bytes().escape_ascii()),
+/// Warns of a history that has exceeded the timeout beside others and passed alone, and keeps its scenario: beside
+/// `--output`, or else among the temporary files.
+pub(super) fn keep_slow(arguments: &Arguments, seed: &str, history: &History) {
+    let why = format!(
+        "the history of seed {seed} exceeded --timeout, and passed when it ran again alone"
+    );
+    let is_file = |file: &&Path| !is_standard(file) && (file.is_file() || !file.exists());
+    let beside = arguments
+        .output
+        .as_deref()
+        .filter(is_file)
+        .map(Path::to_owned);
+    let beside = beside.unwrap_or_else(|| std::env::temp_dir().join("quorate"));
+    let stem = beside.file_stem().unwrap_or_default().to_string_lossy();
+    let numbers = [String::new()]
+        .into_iter()
+        .chain((2..).map(|number| format!("-{number}")));
+    let mut files =
+        numbers.map(|number| beside.with_file_name(format!("{stem}-slow-{seed}{number}.toml")));
+    let file: PathBuf = files
+        .find(|file| file.symlink_metadata().is_err())
+        .unwrap_or_default();
+    let text = find::text(arguments, history, &why, false, Some(&file));
+    match create(&file, false).and_then(|mut new| new.write_all(text.as_bytes())) {
+        Ok(()) => output::warn(format_args!("{why}; it is in {}", file.display())),
+        Err(error) => output::warn(format_args!("{why}; {}: {error}\n{text}", file.display())),
     }
 }

@@ -1,5 +1,6 @@
 //! Runs random histories in parallel until one fails.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
@@ -24,16 +25,19 @@ pub(super) struct Explored {
     pub(super) coverage: Coverage,
     /// The failure with the lowest number, so that the result does not depend on timing.
     pub(super) found: Option<(u64, Found)>,
+    /// What runs have not examined, with the number of those runs.
+    pub(super) skipped: BTreeMap<String, u64>,
     pub(super) stop: Option<Stop>,
 }
 
-/// Run N has the history of `seed` + N.
+/// Run N has the history of `seed` + N. `on_slow` gets the seed and history of a run that has passed only alone.
 pub(super) fn explore(
     generator: &Generator,
     trial: &Trial,
     seed: u64,
     runs: u64,
     jobs: usize,
+    on_slow: impl Fn(u64, &History) + Sync,
 ) -> Explored {
     let (next, end) = (AtomicU64::new(0), AtomicU64::new(runs));
     let explored = Mutex::new(Explored::default());
@@ -44,7 +48,7 @@ pub(super) fn explore(
             return;
         }
         let history = generator.history(seed.wrapping_add(run));
-        let outcome = trial.run(&history);
+        let outcome = trial.run(&history, || run >= end.load(Ordering::Relaxed));
         let mut explored = explored.lock();
         let outcome = match outcome {
             Ok(outcome) => outcome,
@@ -55,6 +59,12 @@ pub(super) fn explore(
             }
         };
         explored.runs += 1;
+        if outcome.was_slow {
+            on_slow(seed.wrapping_add(run), &history);
+        }
+        for skipped in BTreeSet::from_iter(outcome.skipped) {
+            *explored.skipped.entry(skipped).or_default() += 1;
+        }
         explored.coverage.merge(outcome.coverage);
         progress.advance(|done, rate| format!("{done} of {runs} runs, {rate:.1} a second"));
         let is_first = explored

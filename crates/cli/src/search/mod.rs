@@ -7,6 +7,7 @@ mod arguments;
 mod base_scenario;
 mod conclusion;
 mod explore;
+mod find;
 mod interrupt;
 mod progress;
 mod reduce;
@@ -14,27 +15,51 @@ mod summary;
 mod test_run;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 pub(crate) use arguments::Arguments;
 use arguments::Plan;
 use explore::{Explored, Found, explore};
 use interrupt::Interrupt;
+use quorate_scenario::Check;
 use test_run::{Failed, Stop, Trial};
 
 use crate::exit::{CommandError, Exit};
+use crate::files;
 use crate::output::{self, report};
+use crate::sweep::Sweeper;
 
 /// The number of lines that are shown of the output of programs on many nodes.
 const LAST_LINES: usize = 20;
 
-pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
+pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
     let plan = arguments.plan().map_err(CommandError::usage)?;
+    arguments
+        .examine_outputs()
+        .map_err(CommandError::internal)?;
+    if let Some(directory) = &plan.directory {
+        let Arguments {
+            output,
+            junit,
+            keep,
+            real,
+            ..
+        } = &mut arguments;
+        files::enter(directory, [output, junit, keep, &mut real.corosync])
+            .map_err(CommandError::usage)?;
+    }
+    let arguments = &arguments;
+    let _sweeper = Sweeper::start().map_err(CommandError::internal)?;
     if !arguments.real.real {
         arguments.confinement.apply();
     }
     let interrupt = Interrupt::catch().map_err(CommandError::internal)?;
     let trial = Trial::new(
-        [arguments.real.run_options(), plan.program.clone()].concat(),
+        [
+            arguments.real.run_options(),
+            arguments.cluster.run_options(),
+        ]
+        .concat(),
         arguments.timeout,
         Arc::clone(&interrupt),
     );
@@ -44,20 +69,22 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
         trial,
         runs: 0,
         summary: String::new(),
+        skipped: Vec::new(),
         found: None,
     };
-    match search.run() {
-        Err(Stop::Broken(message)) => return Err(CommandError::internal(message)),
-        Err(Stop::Interrupted) => report("interrupted"),
-        Ok(()) => {}
-    }
-    let (found, covered) = (
-        search.found.as_ref(),
-        (search.runs, search.summary.as_str()),
-    );
-    conclusion::write_results((arguments, &search.plan), covered, found)
+    let broken = match search.run() {
+        Err(Stop::Broken(message)) => Some(message),
+        Err(Stop::Interrupted) => {
+            report("interrupted");
+            None
+        }
+        Ok(()) => None,
+    };
+    let written = conclusion::write_results(&search, broken.as_deref());
+    broken
+        .map_or(written, Err)
         .map_err(CommandError::internal)?;
-    Ok(match (found, interrupt.take_status()) {
+    Ok(match (&search.found, interrupt.take_status()) {
         (Some(_), _) => Exit::Expectation,
         (None, Some(status)) => Exit::Program(status),
         (None, None) => Exit::Success,
@@ -72,13 +99,18 @@ struct Search<'a> {
     /// The number of random histories that have run, and what they covered.
     runs: u64,
     summary: String,
+    /// What they have not examined.
+    skipped: Vec<Check>,
     found: Option<Found>,
 }
 
 impl Search<'_> {
     fn run(&mut self) -> Result<(), Stop> {
         let history = self.plan.generator.nothing();
-        let outcome = self.trial.run(&history)?;
+        let outcome = self.trial.run(&history, || false)?;
+        if outcome.was_slow {
+            conclusion::keep_slow(self.arguments, "no-steps", &history);
+        }
         if let Some(failed) = outcome.failed {
             self.show_output(&failed);
             report(format_args!(
@@ -115,16 +147,18 @@ impl Search<'_> {
             plan.seed,
             limit,
             self.arguments.jobs(plan.generator.scenario().seeded),
+            |seed, history| conclusion::keep_slow(self.arguments, &seed.to_string(), history),
         );
         let Explored {
             runs,
             rate,
             mut coverage,
             found,
+            skipped,
             stop,
         } = explored;
-        if let Some(Stop::Broken(message)) = stop {
-            return Err(Stop::Broken(message));
+        if let (Some(Stop::Broken(message)), None) = (&stop, &found) {
+            return Err(Stop::Broken(message.clone()));
         }
         for kind in plan.generator.operations() {
             coverage.operations.add(kind, 0);
@@ -140,7 +174,20 @@ impl Search<'_> {
                 plan.seed.wrapping_add(*run),
                 found.failed.first()
             )),
-            None => report(format_args!("none of {runs} runs failed")),
+            None => {
+                report(format_args!("none of {runs} runs failed"));
+                let skip = |name, reason| Check::skipped(name, Duration::ZERO, reason);
+                let checks = skipped
+                    .into_iter()
+                    .map(|(what, times)| skip(what, format!("in {times} of {runs} runs")));
+                self.skipped.extend(checks);
+                if runs == 0 {
+                    self.skipped.push(skip(
+                        "random histories".to_owned(),
+                        "none has run".to_owned(),
+                    ));
+                }
+            }
         }
         self.found = found.map(|(_, found)| found);
         stop.map_or(Ok(()), Err)
@@ -148,9 +195,11 @@ impl Search<'_> {
 
     fn show_output(&self, failed: &Failed) {
         let lines: Vec<_> = failed.output.lines().collect();
-        let hidden = match self.plan.program.is_empty() {
-            true => lines.len().saturating_sub(LAST_LINES),
-            false => 0,
+        let has_one_program = self.plan.generator.scenario().programs.is_empty();
+        let hidden = if has_one_program {
+            0
+        } else {
+            lines.len().saturating_sub(LAST_LINES)
         };
         if hidden > 0 {
             output::eprint(format_args!("({hidden} earlier lines)"));

@@ -1,26 +1,37 @@
 //! Runs one history by `quorate run`, so that the printed scenario reproduces the result.
 
 use std::ffi::OsString;
-use std::io::Write as _;
-use std::process::{Output, Stdio};
+use std::fs::File;
+use std::io::{self, BufReader, Seek as _, Write as _};
+use std::process::{ExitStatus, Stdio};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use nix::sys::memfd::{MFdFlags, memfd_create};
+use parking_lot::RwLock;
 use quorate_scenario::Coverage;
 use quorate_sim::search::History;
 
 use super::interrupt::Interrupt;
 use crate::launch;
 use crate::run::RunResult;
+use crate::tail::Tail;
 use crate::values::timeout_text;
 
 /// The file from which a run reads its history.
 const SCENARIO: &str = "/dev/stdin";
 
+/// The most bytes that are kept of the output of a run.
+const MAX_OUTPUT: usize = 256 << 10;
+
 /// The result of a run.
 #[derive(Debug)]
 pub(super) struct Outcome {
     pub(super) failed: Option<Failed>,
+    /// What it has not examined.
+    pub(super) skipped: Vec<String>,
+    /// Whether it passed only when it ran again alone.
+    pub(super) was_slow: bool,
     pub(super) coverage: Coverage,
 }
 
@@ -52,34 +63,55 @@ pub(super) enum Stop {
 }
 
 /// The command line of the runs.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub(super) struct Trial {
-    /// The daemons; the node and the program, unless the scenario has the programs.
-    program: Vec<OsString>,
+    /// The options for the daemons.
+    options: Vec<OsString>,
     timeout: Duration,
     interrupt: Arc<Interrupt>,
+    /// Shared by parallel runs, and exclusive to one that runs alone.
+    machine: RwLock<()>,
 }
 
 impl Trial {
     pub(super) fn new(
-        program: Vec<OsString>,
+        options: Vec<OsString>,
         timeout: Duration,
         interrupt: Arc<Interrupt>,
     ) -> Self {
         Self {
-            program,
+            options,
             timeout,
             interrupt,
+            machine: RwLock::new(()),
         }
     }
 
-    pub(super) fn run(&self, history: &History) -> Result<Outcome, Stop> {
-        self.run_with(history, &[])
+    /// Runs a history. One that exceeds the timeout runs again alone, because the machine may have been too busy, unless
+    /// its result `is_obsolete` by then.
+    pub(super) fn run(
+        &self,
+        history: &History,
+        is_obsolete: impl Fn() -> bool,
+    ) -> Result<Outcome, Stop> {
+        let shared = self.machine.read();
+        let first = self.run_with(history, &[])?;
+        drop(shared);
+        if !first.failed.as_ref().is_some_and(|failed| failed.hung) {
+            return Ok(first);
+        }
+        let _alone = self.machine.write();
+        if is_obsolete() {
+            return Ok(first);
+        }
+        let second = self.run_with(history, &[])?;
+        let was_slow = second.failed.is_none();
+        Ok(Outcome { was_slow, ..second })
     }
 
     /// The failure of a run, if it has this expectation among those that did not hold.
     pub(super) fn fails(&self, history: &History, why: &str) -> Result<Option<Failed>, Stop> {
-        let failed = self.run(history)?.failed;
+        let failed = self.run_with(history, &[])?.failed;
         Ok(failed.filter(|failed| failed.why.iter().any(|other| other == why)))
     }
 
@@ -89,25 +121,27 @@ impl Trial {
         history: &History,
         options: &[OsString],
     ) -> Result<Outcome, Stop> {
-        let began = Instant::now();
         let output = self.output(&history.to_toml(), options);
         if self.interrupt.has_come() {
             return Err(Stop::Interrupted);
         }
-        let output = output.map_err(|error| Stop::Broken(error.to_string()))?;
-        let printed = String::from_utf8_lossy(&output.stderr).into_owned();
-        let result = serde_json::from_slice::<RunResult>(&output.stdout).ok();
-        let result = result.filter(|result| output.status.success() || !result.failures.is_empty());
+        let (status, printed, result) = output.map_err(|error| Stop::Broken(error.to_string()))?;
+        let result = result.filter(|result| status.success() || !result.failures.is_empty());
         let Some(RunResult {
             failures,
+            mut skipped,
+            has_timed_out,
+            steps_seen,
             mut coverage,
         }) = result
         else {
-            return Err(Stop::Broken(format!(
-                "a run exited with {}: {printed}",
-                output.status
-            )));
+            let last: Vec<_> = printed.lines().rev().take(super::LAST_LINES).collect();
+            let last = Vec::from_iter(last.into_iter().rev()).join("\n");
+            return Err(Stop::Broken(format!("a run ended with {status}:\n{last}")));
         };
+        if !history.is_empty() && steps_seen.is_some_and(|seen| seen <= history.first_step()) {
+            skipped.push("the random steps: the program had ended before the first one".to_owned());
+        }
         history
             .operations()
             .for_each(|name| coverage.operations.add(name, 1));
@@ -121,12 +155,22 @@ impl Trial {
                 .map(|failure| failure.summary)
                 .collect(),
             output: printed,
-            hung: began.elapsed() >= self.timeout,
+            hung: has_timed_out,
         });
-        Ok(Outcome { failed, coverage })
+        Ok(Outcome {
+            failed,
+            skipped,
+            was_slow: false,
+            coverage,
+        })
     }
 
-    fn output(&self, scenario: &str, options: &[OsString]) -> std::io::Result<Output> {
+    /// The exit status of a run, what it has printed, and its result.
+    fn output(
+        &self,
+        scenario: &str,
+        options: &[OsString],
+    ) -> io::Result<(ExitStatus, String, Option<RunResult>)> {
         let timeout = timeout_text(self.timeout);
         let fixed = [
             launch::SELF,
@@ -141,12 +185,13 @@ impl Trial {
         let words = [
             &Vec::from_iter(fixed.map(OsString::from)),
             options,
-            &self.program,
+            &self.options,
         ]
         .concat();
+        let mut result = File::from(memfd_create("result", MFdFlags::MFD_CLOEXEC)?);
         let mut child = launch::command(launch::Options::default(), &[], &words)
             .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
+            .stdout(result.try_clone()?)
             .stderr(Stdio::piped())
             .spawn()?;
         self.interrupt.during(child.id(), || {
@@ -154,7 +199,16 @@ impl Trial {
                 // A run that exits early reports why.
                 let _ = stdin.write_all(scenario.as_bytes());
             }
-            child.wait_with_output()
+            let mut printed = Tail::new(MAX_OUTPUT, 0);
+            let read = child
+                .stderr
+                .take()
+                .map(|mut stderr| io::copy(&mut stderr, &mut printed));
+            let status = child.wait()?;
+            read.transpose()?;
+            result.rewind()?;
+            let result = serde_json::from_reader(BufReader::new(result)).ok();
+            Ok((status, printed.to_string(), result))
         })
     }
 }

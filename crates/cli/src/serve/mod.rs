@@ -15,18 +15,20 @@ use nix::unistd::getppid;
 use quorate_client::wait;
 use quorate_clock::programs::LIBRARY;
 use quorate_control::process::exit_descriptor;
-use quorate_control::{ClusterName, ClusterServer, IDLE_POLL, start_connector};
+use quorate_control::{ClusterName, ClusterServer, IDLE_POLL, remove_tree, start_connector};
 use quorate_real::Corosync;
 use quorate_sim::Record;
 use quorate_sim::daemon::DaemonError;
 use quorate_sim::scenario::Scenario;
 
-use crate::cluster_arguments::ClusterArguments;
+use crate::cluster_arguments::{ClusterArguments, Loaded};
 use crate::exit::{CommandError, Exit};
+use crate::files::validate_outputs;
 use crate::programs::{self, Machines, Mode, ProgramOutput, Programs, Spec};
 use crate::real::{self, RealArguments};
-use crate::run::{EventLog, Failure, report_failures};
+use crate::run::{EventLog, Failure, report_checks};
 use crate::signals;
+use crate::sweep::Sweeper;
 use crate::{output, preload};
 
 /// Serve a simulated cluster to programs in other terminals.
@@ -62,6 +64,9 @@ pub(crate) struct Arguments {
     /// Stop when this process exits, which must be the parent
     #[arg(long, value_name = "PID", value_parser = clap::value_parser!(i32).range(1..))]
     owner: Option<i32>,
+    /// A directory of the owner, which is removed if the owner exits first
+    #[arg(long, hide = true, requires = "owner", conflicts_with = "detach")]
+    owners_files: Option<PathBuf>,
     /// The background process of --detach
     #[arg(long, hide = true, conflicts_with = "detach")]
     detached: bool,
@@ -77,7 +82,7 @@ Exit status:
     0  the cluster was stopped
    64  invalid arguments
   123  an expectation of the scenario did not hold, or a quorum invariant was violated
-  125  quorate itself failed, the name is in use, or the event log is incomplete
+  125  quorate itself failed, the name is in use, the machine lacks memory or descriptors, or the event log is incomplete
 
 Examples:
   quorate serve
@@ -107,8 +112,10 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     let result = if arguments.detach {
         background::start(arguments.owner)
     } else {
-        let scenario = arguments.cluster.scenario();
-        let scenario = scenario.map_err(CommandError::usage)?;
+        let Loaded {
+            scenario, inputs, ..
+        } = arguments.cluster.scenario().map_err(CommandError::usage)?;
+        validate_outputs(&[("--log", &arguments.log)], &inputs).map_err(CommandError::usage)?;
         if scenario.has_commands() {
             let reason = "only 'quorate run' and 'quorate search' run the commands of steps (check) and of properties";
             let message = format!("{}: {reason}", scenario.file);
@@ -121,6 +128,12 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
             .map_err(CommandError::usage)?;
         serve(arguments, &scenario, &programs, corosync.as_ref())
     };
+    if let Some(files) = &arguments.owners_files {
+        if arguments.owner != Some(getppid().as_raw()) {
+            // No process is left to read an error.
+            let _ = remove_tree(files);
+        }
+    }
     result.map_err(|Failure(message)| CommandError::internal(message))
 }
 
@@ -141,6 +154,7 @@ fn serve(
     let owner = owner.map(|owner| watch_owner(owner, arguments.detached));
     let owner = owner.transpose()?;
     let name = &arguments.name;
+    let _sweeper = Sweeper::start()?;
     let mut daemons =
         ClusterServer::daemons(name, scenario).map_err(|error| name_error(name, &error))?;
     arguments.cluster.prepare(&mut daemons)?;
@@ -209,7 +223,15 @@ fn serve(
         readable = server.driver.wait(timeout)?;
     }
     programs.abort(&mut server.driver)?;
-    let success = report_failures(&server.driver.report(None));
+    let mut report = server.driver.report(None);
+    report
+        .checks
+        .extend(programs.untested(server.driver.cluster().now()));
+    report_checks(&report);
+    if let Some(shortage) = server.driver.shortage() {
+        return Err(shortage.into());
+    }
+    let success = report.is_success();
     if !success && corosync.is_some() {
         real::keep_logs(&real::read_logs(&files));
     }

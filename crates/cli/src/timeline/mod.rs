@@ -17,7 +17,7 @@ use build::Builder;
 use model::Timeline;
 use terminal::Style;
 
-use crate::exit::Exit;
+use crate::exit::{CommandError, Exit};
 use crate::output::Color;
 use crate::{files, values};
 
@@ -59,7 +59,12 @@ Examples:
   quorate timeline run.jsonl
   quorate timeline run.jsonl --svg run.svg";
 
-pub(crate) fn run(arguments: &Arguments) -> Result<Exit, String> {
+pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
+    files::validate_outputs(
+        &[("--svg", &arguments.svg)],
+        std::slice::from_ref(&arguments.log),
+    )
+    .map_err(CommandError::usage)?;
     let timeline = arguments.read()?;
     match &arguments.svg {
         Some(file) => files::write(file, &svg::draw(&timeline))?,

@@ -57,7 +57,7 @@ fn decode_event(bytes: &[u8]) -> Option<EventParts> {
             ..
         } => {
             let (group, from) = (Argument::text(group), Argument::number(nodeid));
-            ("deliver", vec![group, from, Argument::text(data)])
+            ("deliver", vec![group, from, Argument::message(data)])
         }
         Event::TotemConfchg { ring, nodes } => {
             let members = Argument::nodes(nodes);

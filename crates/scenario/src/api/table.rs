@@ -31,6 +31,8 @@ pub enum Argument {
     Number(u64),
     /// A string, or bytes decoded as UTF-8.
     Text(String),
+    /// A program's message: as [`Self::Text`], with its size in bytes.
+    Message(String, usize),
     /// Node ids.
     Nodes(Vec<u32>),
 }
@@ -51,9 +53,25 @@ impl Argument {
 
     /// A string without its terminating NUL.
     pub(crate) fn text(bytes: &[u8]) -> Self {
-        let bytes = bytes.strip_suffix(&[0]).unwrap_or(bytes);
-        Argument::Text(String::from_utf8_lossy(bytes).into_owned())
+        Argument::Text(text(bytes))
     }
+
+    pub(crate) fn message(bytes: &[u8]) -> Self {
+        Argument::Message(text(bytes), bytes.len())
+    }
+
+    /// Whether it is the value that a scenario expects.
+    pub(crate) fn is(&self, expected: &Self) -> bool {
+        match (self, expected) {
+            (Argument::Message(text, _), Argument::Text(expected)) => text == expected,
+            _ => self == expected,
+        }
+    }
+}
+
+fn text(bytes: &[u8]) -> String {
+    let bytes = bytes.strip_suffix(&[0]).unwrap_or(bytes);
+    String::from_utf8_lossy(bytes).into_owned()
 }
 
 impl fmt::Display for Argument {
@@ -61,7 +79,7 @@ impl fmt::Display for Argument {
         match self {
             Argument::Flag(flag) => write!(f, "{flag}"),
             Argument::Number(number) => write!(f, "{number}"),
-            Argument::Text(text) => write!(f, "{text:?}"),
+            Argument::Text(text) | Argument::Message(text, _) => write!(f, "{text:?}"),
             Argument::Nodes(ids) if ids.is_empty() => f.write_str("none"),
             Argument::Nodes(ids) => write!(f, "{}", Spaced(ids)),
         }

@@ -7,7 +7,7 @@ use toml::Spanned;
 use super::event_expectation::event_expectations;
 use super::situation::Situation;
 use super::source::Source;
-use crate::condition::{CheckCommand, Condition, ConditionKind, WITHIN};
+use crate::condition::{CheckCommand, Condition, ConditionKind, WITHIN, is_empty_command};
 use crate::error::{ScenarioError, ScenarioErrorKind};
 use crate::event_expectation::EventExpectation;
 use crate::expectation::Expectation;
@@ -43,6 +43,9 @@ pub(super) fn conditions(
         add(value.span(), ConditionKind::Connected(nodes));
     }
     if let Some(command) = &step.check {
+        if is_empty_command(command.get_ref()) {
+            return Err(source.error(command.span(), ScenarioErrorKind::EmptyCheck));
+        }
         let node = step
             .node
             .as_ref()

@@ -19,7 +19,7 @@ use toml::Spanned;
 
 use crate::error::{ScenarioError, ScenarioErrorKind};
 use crate::operation::Operation;
-use crate::raw::{RawFile, RawScenario, STEP_KEYS, gather_operations_of_steps};
+use crate::raw::{RawFile, RawScenario, STEP_KEYS, gather_operations_of_steps, misplaced_key};
 use crate::scenario::{Allowed, SETTLE, Scenario};
 use crate::state::DaemonState;
 use crate::values::Word;
@@ -38,7 +38,8 @@ impl Scenario {
         text: &str,
         read: &dyn Fn(&str) -> Result<Vec<u8>, String>,
     ) -> Result<Self, ScenarioError> {
-        scenario(file, text, read)
+        // TOML keeps a carriage return in a string of several lines, where a shell takes it for part of a word.
+        scenario(file, &text.replace("\r\n", "\n"), read)
     }
 
     /// Reads a scenario from a file. Other files are relative to its directory.
@@ -69,6 +70,11 @@ impl Scenario {
 
 fn scenario(file: &str, text: &str, read: Read<'_>) -> Result<Scenario, ScenarioError> {
     let source = Source::new(file, text, read);
+    if let Some((span, key)) = misplaced_key(text) {
+        let reason =
+            format!("{key}: belongs to the table above it here; move it before the first table");
+        return Err(source.error(span, ScenarioErrorKind::Key(reason)));
+    }
     let raw: RawScenario = source.parse(gather_operations_of_steps, &STEP_KEYS)?;
     let read = |name: &str| match raw.files.get(name) {
         Some(RawFile::Text(text)) => Ok(text.clone().into_bytes()),

@@ -6,12 +6,14 @@ use std::path::{Component, Path};
 use std::time::{Duration, SystemTime};
 
 use quorate_engine::NodeId;
+use toml::value::Offset;
 use toml::{Spanned, Value};
 
 use super::source::Source;
+use crate::condition::is_empty_command;
 use crate::error::{ScenarioError, ScenarioErrorKind};
-use crate::program::{Private, Program, Property};
-use crate::raw::{RawProgram, RawScenario};
+use crate::program::{Main, Private, Program, Property};
+use crate::raw::{RawMain, RawProgram, RawScenario};
 use crate::scenario::Scenario;
 use crate::values::{Word, ids};
 
@@ -46,7 +48,7 @@ pub(super) fn add(
             return Ok(Vec::new());
         };
         let commands =
-            texts(raw.get_ref()).filter(|all| all.iter().all(|command| !command.trim().is_empty()));
+            texts(raw.get_ref()).filter(|all| all.iter().all(|command| !is_empty_command(command)));
         let commands =
             commands.ok_or_else(|| source.error(raw.span(), ScenarioErrorKind::Property))?;
         let place = Some(scenario.place(source.line(&raw.span())));
@@ -63,6 +65,17 @@ pub(super) fn add(
         scenario.properties.within = source.time(within)?;
     }
     let (nodes, mut named) = (scenario.nodes(), BTreeSet::new());
+    scenario.directory.clone_from(&raw.directory);
+    scenario.timeout = raw
+        .timeout
+        .as_ref()
+        .map(|text| positive_time(source, text))
+        .transpose()?;
+    scenario.main = raw
+        .main
+        .as_ref()
+        .map(|raw| main(source, raw, &nodes))
+        .transpose()?;
     for raw in &raw.program {
         let program = program(source, raw.get_ref(), &nodes)?;
         let mut nodes = program.nodes.iter();
@@ -86,30 +99,54 @@ fn program(
         }
         _ => all.to_vec(),
     };
-    let words = texts(raw.command.get_ref())
-        .filter(|words| words.first().is_some_and(|word| !word.trim().is_empty()));
-    let words =
-        words.ok_or_else(|| source.error(raw.command.span(), ScenarioErrorKind::Command))?;
-    let mut program = match raw.command.get_ref().as_str() {
-        Some(line) => {
-            // Named after the first word that is not the shell's own.
-            let first = line
-                .split_whitespace()
-                .find(|word| *word != "exec" && !word.contains('='));
-            let named = Program::new(first.into_iter().map(OsString::from).collect(), nodes);
-            let words = ["sh", "-c", line].map(OsString::from).to_vec();
-            Program { words, ..named }
-        }
-        None => Program::new(words.into_iter().map(OsString::from).collect(), nodes),
-    };
+    let mut program = command(source, &raw.command, nodes)?;
     program.name = raw.name.clone().unwrap_or(program.name);
-    if let Some(text) = &raw.restart_after {
-        let time = Some(source.time(text)?).filter(|time| time.as_millis() > 0);
-        program.restart_after =
-            Some(time.ok_or_else(|| source.error(text.span(), ScenarioErrorKind::RestartAfter))?);
-    }
+    let restart_after = raw.restart_after.as_ref();
+    program.restart_after = restart_after
+        .map(|text| positive_time(source, text))
+        .transpose()?;
     program.private = private(source, raw)?;
     Ok(program)
+}
+
+fn main(source: &Source<'_>, raw: &RawMain, all: &[NodeId]) -> Result<Main, ScenarioError> {
+    let node = raw.node.as_ref().map(|raw| match raw.get_ref().0 {
+        node if all.contains(&node) => Ok(node),
+        node => Err(source.error(raw.span(), ScenarioErrorKind::UnknownNode(node))),
+    });
+    Ok(Main {
+        words: command(source, &raw.command, Vec::new())?.words,
+        node: node.transpose()?,
+    })
+}
+
+/// The program of a key `command`.
+fn command(
+    source: &Source<'_>,
+    raw: &Spanned<Value>,
+    nodes: Vec<NodeId>,
+) -> Result<Program, ScenarioError> {
+    let words = texts(raw.get_ref())
+        .filter(|words| words.first().is_some_and(|word| !word.trim().is_empty()));
+    let words = words.ok_or_else(|| source.error(raw.span(), ScenarioErrorKind::Command))?;
+    let Some(line) = raw.get_ref().as_str() else {
+        return Ok(Program::new(
+            words.into_iter().map(OsString::from).collect(),
+            nodes,
+        ));
+    };
+    // Named after the first word that is not the shell's own.
+    let first = line
+        .split_whitespace()
+        .find(|word| *word != "exec" && !word.contains('='));
+    let named = Program::new(first.into_iter().map(OsString::from).collect(), nodes);
+    let words = ["sh", "-c", line].map(OsString::from).to_vec();
+    Ok(Program { words, ..named })
+}
+
+fn positive_time(source: &Source<'_>, text: &Spanned<Word>) -> Result<Duration, ScenarioError> {
+    let time = Some(source.time(text)?).filter(|time| time.as_millis() > 0);
+    time.ok_or_else(|| source.error(text.span(), ScenarioErrorKind::ShortTime))
 }
 
 fn private(source: &Source<'_>, raw: &RawProgram) -> Result<Option<Private>, ScenarioError> {
@@ -171,13 +208,28 @@ fn texts(value: &Value) -> Option<Vec<&str>> {
     texts.collect()
 }
 
-/// A date of TOML, or one in quotes. Without a time it is midnight.
+/// A date of TOML, or one in quotes. Without a time it is midnight, and without an offset in UTC.
 fn date(value: &Value) -> Option<SystemTime> {
-    let text = value
-        .as_datetime()
-        .map(ToString::to_string)
-        .or(value.as_str().map(str::to_owned))?;
-    let parse = |text: &str| humantime::parse_rfc3339_weak(text).ok();
-    let date = parse(&text).or_else(|| parse(&format!("{text} 00:00:00")));
-    date.filter(|date| *date < SystemTime::UNIX_EPOCH + LAST_DATE)
+    let mut written = match value.as_str() {
+        Some(text) => text.parse().ok()?,
+        None => *value.as_datetime()?,
+    };
+    let minutes_east = match written.offset.take() {
+        Some(Offset::Custom { minutes }) => minutes,
+        Some(Offset::Z) | None => 0,
+    };
+    let midnight = if written.time.is_none() {
+        " 00:00:00"
+    } else {
+        ""
+    };
+    let local = humantime::parse_rfc3339_weak(&format!("{written}{midnight}")).ok()?;
+    let offset = Duration::from_secs(60 * u64::from(minutes_east.unsigned_abs()));
+    let date = if minutes_east < 0 {
+        local + offset
+    } else {
+        local - offset
+    };
+    let range = SystemTime::UNIX_EPOCH..SystemTime::UNIX_EPOCH + LAST_DATE;
+    range.contains(&date).then_some(date)
 }

@@ -71,7 +71,7 @@ impl ClientProcesses {
     pub(super) fn closed(&mut self, connection: &Connection, unread: usize) {
         self.messages.remove(&connection.number);
         if let Some(process) = self.get(connection) {
-            process.unread += unread;
+            process.unread += connection.expected(unread);
         }
     }
 
@@ -79,7 +79,7 @@ impl ClientProcesses {
     pub(super) fn lost(&mut self, connection: &Connection, unread: usize, now: Duration) {
         self.messages.remove(&connection.number);
         if let Some(process) = self.get(connection) {
-            process.unread += unread;
+            process.unread += connection.expected(unread);
             process.lost = Some(now);
             if connection.is_subscribed {
                 process.subscription_lost = Some(now);
@@ -95,7 +95,7 @@ impl ClientProcesses {
 
     pub(super) fn event_sent(&mut self, connection: &Connection) {
         if let Some(process) = self.get(connection) {
-            process.events += 1;
+            process.events += connection.expected(1);
         }
     }
 
@@ -109,6 +109,13 @@ impl ClientProcesses {
 
     fn get(&mut self, connection: &Connection) -> Option<&mut ClientProcess> {
         find(self.all.as_mut()?, connection)
+    }
+}
+
+impl Connection {
+    /// The number of these events that its client has to read.
+    fn expected(&self, events: usize) -> usize {
+        if self.expects_events { events } else { 0 }
     }
 }
 
@@ -138,7 +145,7 @@ impl SimDaemons {
         let mut processes = self.processes.all.clone().unwrap_or_default();
         for (conn, connection) in &self.connections {
             if let Some(process) = find(&mut processes, connection) {
-                let unread = self.server.unread_events(*conn);
+                let unread = connection.expected(self.server.unread_events(*conn));
                 process.unread += unread;
                 let times = self.processes.messages.get(&connection.number);
                 let recent = times.map_or(0, |times| times.partition_point(|&at| at > since));

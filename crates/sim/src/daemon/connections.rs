@@ -35,6 +35,7 @@ impl SimDaemons {
             client,
             process: self.process_of(conn),
             is_subscribed: false,
+            expects_events: service != Service::Cpg,
             requests: 0,
             events: 0,
         };

@@ -125,6 +125,8 @@ struct Connection {
     process: u32,
     /// The client receives events.
     is_subscribed: bool,
+    /// The client has reason to read its events. Corosync sends cpg's rings also to one that has never joined a group.
+    expects_events: bool,
     /// The number of its requests, and of events that it was sent.
     requests: u64,
     events: u64,

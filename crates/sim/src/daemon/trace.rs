@@ -143,6 +143,7 @@ impl SimDaemons {
         if let Some(subscribes) = function.and_then(Function::subscribes) {
             connection.is_subscribed = subscribes;
             if subscribes {
+                connection.expects_events = true;
                 self.processes.subscribed(connection, self.cluster.now());
             }
         }

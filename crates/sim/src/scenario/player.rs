@@ -202,6 +202,17 @@ impl<'a> Player<'a> {
         ))
     }
 
+    /// What is left of the scenario, as text; `None` after the last step.
+    #[must_use]
+    pub fn unfinished(&self) -> Option<String> {
+        let left = match self.steps_left() {
+            0 => "the last step was not completed".to_owned(),
+            1 => "1 step was not reached".to_owned(),
+            steps => format!("{steps} steps were not reached"),
+        };
+        Some(format!("{left}; {}", self.waits_for()?))
+    }
+
     /// The absolute time of a later step, before which the next one has to run.
     #[must_use]
     pub fn latest(&self) -> Option<Duration> {
@@ -535,7 +546,16 @@ impl<'a> Player<'a> {
 
     fn verify(&mut self, cluster: &dyn Nodes) {
         for expectation in self.unverified.take().iter().flat_map(|step| &step.expect) {
-            for node in nodes_in(expectation, cluster) {
+            let nodes = nodes_in(expectation, cluster);
+            if nodes.is_empty() {
+                let reason =
+                    "it applies to no node, because none is up; name the nodes with the key node";
+                self.checks.push(Check {
+                    place: Some(self.scenario.place(expectation.line)),
+                    ..Check::skipped(format!("expect {expectation}"), cluster.now(), reason)
+                });
+            }
+            for node in nodes {
                 let differences = differences(expectation, cluster, node);
                 let failure = (!differences.is_empty()).then(|| differences.join("; "));
                 let name = format!("node {node}: {expectation}");
@@ -572,13 +592,26 @@ impl<'a> Player<'a> {
             self.check_final_events(cluster.now(), &nothing);
         }
         let now = cluster.now();
-        if let (Some(expected), Some(code)) = (self.scenario.exit_code, exit_code) {
-            let failure = (expected != code).then(|| format!("it ended with {code}"));
-            self.checks.push(Check::new(
-                format!("the program ends with {expected}"),
-                now,
-                failure,
-            ));
+        if let Some(reason) = self.unfinished() {
+            self.checks
+                .push(Check::skipped("every step runs", now, reason));
+        }
+        match (self.scenario.exit_code, exit_code) {
+            (Some(expected), Some(code)) => {
+                let failure = (expected != code).then(|| format!("it ended with {code}"));
+                let name = format!("the program ends with {expected}");
+                self.checks.push(Check::new(name, now, failure));
+            }
+            (Some(expected), None) => {
+                let name = format!("exit_code = {expected}");
+                self.checks
+                    .push(Check::skipped(name, now, "no program has run to its end"));
+            }
+            (None, None) if self.scenario.main.is_some() => {
+                self.checks
+                    .push(Check::skipped("[main]", now, "it has not run to its end"));
+            }
+            (None, _) => {}
         }
         // No scenario can allow these.
         for violation in cluster.violations() {

@@ -37,6 +37,12 @@ impl History {
         self.steps.is_empty()
     }
 
+    /// The number of the scenario's own steps, which precede the random ones.
+    #[must_use]
+    pub fn first_step(&self) -> usize {
+        self.base.scenario().steps.len()
+    }
+
     /// The operations of the random steps, by their keys; signals and late readers by their own names.
     pub fn operations(&self) -> impl Iterator<Item = String> {
         let operations = self.steps.iter().filter_map(|step| step.operation.as_ref());

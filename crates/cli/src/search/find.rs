@@ -1,0 +1,117 @@
+//! The text of a find: a scenario that `quorate run --scenario FILE` alone replays.
+
+use std::ffi::OsString;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+
+use quorate_scenario::Scenario;
+use quorate_sim::escape;
+use quorate_sim::search::History;
+use toml::Value;
+use toml::de::{DeTable, DeValue};
+
+use super::arguments::Arguments;
+use crate::files::resolve;
+
+/// The scenario of a history, below comments that say `why` it was found and how to run it. It `hangs` if it needs the
+/// timeout to end. Without a `file` it is printed.
+pub(super) fn text(
+    arguments: &Arguments,
+    history: &History,
+    why: &str,
+    hangs: bool,
+    file: Option<&Path>,
+) -> String {
+    let mut text = String::new();
+    if let Some(directory) = working_directory(file) {
+        text += &format!("directory = {}\n", Value::from(directory));
+    }
+    if hangs {
+        text += &format!(
+            "timeout = \"{}\"\n",
+            humantime::format_duration(arguments.timeout)
+        );
+    }
+    let text = printable(text + &history.to_toml());
+    let run = "#   quorate run --scenario FILE";
+    let mut options = arguments.cluster.run_options();
+    let mut real = String::new();
+    if arguments.real.real {
+        options.extend(arguments.real.run_options());
+    } else if Scenario::parse("", &text, &|name| Err(name.to_owned()))
+        .is_ok_and(|it| it.simulated_only().is_none())
+    {
+        let timeout = if hangs { " --timeout 600" } else { "" };
+        real = format!("#\n# To try it on real daemons:\n#\n{run} --real{timeout}\n");
+    }
+    let options: String = options
+        .iter()
+        .map(|word| format!(" {}", quoted(word)))
+        .collect();
+    format!("# {}.\n#\n{run}{options}\n{real}\n{text}", escape(why))
+}
+
+/// The working directory, relative to a file. A printed find is commonly saved in it.
+fn working_directory(file: Option<&Path>) -> Option<String> {
+    let here = std::env::current_dir().ok()?;
+    let from = match file {
+        Some(file) => resolve(file).ok()?.parent()?.to_owned(),
+        None => here.clone(),
+    };
+    let common = from
+        .ancestors()
+        .find(|ancestor| here.starts_with(ancestor))?;
+    let up = from
+        .strip_prefix(common)
+        .ok()?
+        .iter()
+        .map(|_| "..".as_ref());
+    let path = PathBuf::from_iter(up.chain(here.strip_prefix(common).ok()?));
+    let path = path.to_str()?;
+    Some(if path.is_empty() { "." } else { path }.to_owned())
+}
+
+/// Rewrites the strings that printing would [`escape`] in double quotes, where those escapes keep their meaning.
+fn printable(mut text: String) -> String {
+    fn strings(value: &DeValue<'_>, span: Range<usize>, all: &mut Vec<(Range<usize>, String)>) {
+        match value {
+            DeValue::String(string) => all.push((span, string.to_string())),
+            DeValue::Array(values) => values
+                .iter()
+                .for_each(|value| strings(value.get_ref(), value.span(), all)),
+            DeValue::Table(table) => {
+                for (key, value) in table {
+                    all.push((key.span(), key.get_ref().to_string()));
+                    strings(value.get_ref(), value.span(), all);
+                }
+            }
+            _ => {}
+        }
+    }
+    let mut all = Vec::new();
+    if let Ok(table) = DeTable::parse(&text) {
+        strings(&DeValue::Table(table.into_inner()), 0..0, &mut all);
+    }
+    all.sort_by_key(|(span, _)| span.start);
+    for (span, string) in all.into_iter().rev() {
+        if text[span.clone()]
+            .split('\n')
+            .any(|line| escape(line) != line)
+        {
+            // A string of JSON is one of TOML.
+            text.replace_range(span, &escape(&serde_json::Value::from(string).to_string()));
+        }
+    }
+    text
+}
+
+/// A word for a shell, in one line of a comment: what that cannot hold is in the notation `$'\xNN'`.
+fn quoted(word: &OsString) -> String {
+    let plain = word
+        .to_str()
+        .filter(|text| !text.contains('\t') && escape(text) == *text);
+    match plain.and_then(|text| shlex::try_quote(text).ok()) {
+        Some(text) => text.into_owned(),
+        None => format!("$'{}'", word.as_encoded_bytes().escape_ascii()),
+    }
+}

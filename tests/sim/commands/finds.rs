@@ -1,0 +1,96 @@
+//! `quorate run --scenario FILE` alone replays a find, wherever that is.
+
+use quorate_testkit::command::config;
+use quorate_testkit::{Requirements, Shell, Suite, add_tests};
+
+pub(crate) fn run_all(suite: &mut Suite) {
+    add_tests!(
+        suite,
+        &Requirements::none().program("bash"),
+        [
+            find_replays_alone_from_anywhere,
+            given_program_replaces_stored_one,
+            hang_replays_alone,
+            printed_find_keeps_arguments
+        ]
+    );
+}
+
+/// Searches in `project` for a history in which node 2 has no quorum, at which `./daemon` exits with 3.
+fn search(options: &str) -> Shell {
+    let shell = Shell::new("finds");
+    config(&shell.0, 3);
+    shell.write("daemon", "#!/bin/sh\nwhile sleep 2; do quorate status > /dev/null || exit $((QUORATE_NODE == 2 ? 3 : 0)); done\n");
+    let script = format!(
+        "mkdir -p project/out; chmod +x daemon; mv daemon corosync.conf project; cd project
+         quorate search --seed 1 --operations partition --config $PWD/corosync.conf -o out/found.toml {options} -- ./daemon"
+    );
+    shell.expect(&script, 123, &["10 of 10 replays failed"]);
+    let found = shell.read("project/out/found.toml");
+    assert!(
+        !found.contains(&*shell.path("").to_string_lossy()),
+        "{found}"
+    );
+    shell
+}
+
+fn find_replays_alone_from_anywhere() {
+    for options in ["--node 2", "--node all"] {
+        let shell = search(options);
+        shell.expect(
+            "rm project/corosync.conf; cp project/out/found.toml copy.toml; mv project moved",
+            0,
+            &[],
+        );
+        for script in [
+            "cd moved; quorate run -q --scenario out/found.toml",
+            "cd moved; quorate run -q --scenario ../copy.toml",
+            "cd moved/out; quorate run -q --scenario found.toml",
+            "quorate run -q --scenario moved/out/found.toml --log log",
+            "quorate search --scenario moved/out/found.toml -o again.toml",
+            "quorate run -q --scenario again.toml",
+        ] {
+            shell.expect(script, 123, &["it ended with 3"]);
+        }
+        assert!(shell.path("log").exists());
+    }
+}
+
+/// The command line is the one that earlier releases printed.
+fn given_program_replaces_stored_one() {
+    let run = "cd project; quorate run --scenario out/found.toml --pace idle --stop-at-end --timeout 30 --node 2 --";
+    let shell = search("--node 2");
+    shell.expect(&format!("{run} ./daemon"), 123, &["it ended with 3"]);
+    shell.expect(
+        &format!("{run} sh -c 'quorate status; exec sleep 1000'"),
+        0,
+        &[],
+    );
+}
+
+fn hang_replays_alone() {
+    let shell = Shell::new("finds");
+    let search =
+        "quorate search --timeout 1 -o found.toml --node all -- sh -c 'while :; do :; done'";
+    shell.expect(search, 123, &["ends within 1s"]);
+    shell.expect(
+        "quorate run -q --scenario found.toml",
+        123,
+        &["ends within 1s"],
+    );
+}
+
+fn printed_find_keeps_arguments() {
+    let shell = Shell::new("finds");
+    for (node, word) in [
+        ("1", r#"$'"\xe2\x80\x8f'"#),
+        ("all", r#"$'\\\n"\xe2\x80\xa8\r\n\xc2\x85\e'"#),
+    ] {
+        let script = format!(
+            "! quorate search --node {node} -- sh -c 'printf %s \"$0\" > got; false' {word} > found.toml
+             rm got; ! quorate run --scenario found.toml
+             printf %s {word} | cmp - got"
+        );
+        shell.expect(&script, 0, &[]);
+    }
+}

@@ -1,0 +1,207 @@
+//! A run that has not examined something fails or warns, and never looks like one that has.
+
+use quorate_testkit::{Requirements, Shell, Suite, add_tests};
+
+pub(crate) fn run_all(suite: &mut Suite) {
+    add_tests!(
+        suite,
+        &Requirements::none().programs(&["bash", "prove"]),
+        [
+            missing_program_fails_in_spite_of_restart,
+            signal_before_expectations_fails,
+            signal_after_expectations_leaves_status_to_program,
+            empty_check_is_refused,
+            unexamined_parts_warn_and_are_skipped,
+            complete_runs_do_not_warn,
+            served_steps_that_are_not_reached_warn,
+            search_warns_of_histories_without_program
+        ]
+    );
+}
+
+fn with_scenario(text: &str) -> Shell {
+    let shell = Shell::new("unexamined");
+    shell.write("s.toml", format!("cluster.nodes = 3\n{text}\n"));
+    shell
+}
+
+fn missing_program_fails_in_spite_of_restart() {
+    for (command, status) in [
+        ("'./missing'", 127),
+        ("['./missing']", 127),
+        ("['./s.toml']", 126),
+    ] {
+        for rest in [
+            "step = [{ kill = 3 }]\nexpect.allow = ['restart']",
+            "setup = [{ kill = [1, 2, 3] }]\nstep = [{ up = [1, 2, 3] }]",
+            "step = [{ at = '0s', power_off = [1, 2, 3] }]",
+        ] {
+            let shell = with_scenario(&format!(
+                "program = [{{ command = {command}, restart_after = '1s' }}]\n{rest}"
+            ));
+            shell.expect(
+                "quorate run -q --scenario s.toml",
+                status,
+                &[&format!("ended with {status}")],
+            );
+        }
+    }
+}
+
+/// Signals quorate, the parent of its `quorate launch`, and exits with 0 at that signal.
+const INTERRUPTS: &str = r#"sh -c 'trap "exit 0" TERM; quorate status; sleep 1
+    kill $(cut -d " " -f 4 /proc/$PPID/stat); sleep 1000 & wait'"#;
+
+fn signal_before_expectations_fails() {
+    for (scenario, options, reason) in [
+        (
+            "step = [{ after = '100s', expect.quorate = false }]",
+            "",
+            "1 step was not reached",
+        ),
+        (
+            "step = [{ check = 'false', within = '100s', at = '0s' }]",
+            "",
+            "the last step was not completed",
+        ),
+        ("eventually = 'false'", "", "eventually had not held"),
+    ] {
+        let run = format!(
+            "quorate run -q --pace real --scenario s.toml --tap tap {options} -- {INTERRUPTS}"
+        );
+        let shell = with_scenario(scenario);
+        shell.expect(
+            &run,
+            143,
+            &["the run is incomplete: SIGTERM has ended it", reason],
+        );
+        assert!(shell.read("tap").contains("\nnot ok "), "{scenario}");
+    }
+}
+
+fn signal_after_expectations_leaves_status_to_program() {
+    let shell = with_scenario("step = [{ at = '0s', expect.quorate = true }]");
+    for options in ["", "--scenario s.toml"] {
+        let text = shell.expect(
+            &format!("quorate run -q --pace real {options} -- {INTERRUPTS}"),
+            0,
+            &[],
+        );
+        assert!(!text.contains("quorate: "), "{text}");
+    }
+}
+
+fn empty_check_is_refused() {
+    for check in ["''", "' '", "\"\"\"\n# later\n\"\"\""] {
+        let shell = with_scenario(&format!("[[step]]\ncheck = {check}"));
+        shell.expect(
+            "quorate run --scenario s.toml",
+            64,
+            &["s.toml:3:9: check: is empty"],
+        );
+        shell.expect("quorate search --check ' ' -- true", 64, &["--check"]);
+    }
+}
+
+fn unexamined_parts_warn_and_are_skipped() {
+    let daemon = "quorate status; mkdir $QUORATE_SHARED_DIR/pid || exit 0; exec sleep 1000";
+    let run = "run -q --scenario s.toml";
+    for (scenario, command, warning) in [
+        (
+            "step = [{ kill = [1, 2, 3] }, { expect.quorate = true }]",
+            run,
+            "s.toml:2: expect quorate: it applies to no node",
+        ),
+        (
+            "expect.exit_code = 0",
+            run,
+            "exit_code = 0: no program has run",
+        ),
+        (
+            &format!(
+                "program = [{{ command = '{daemon}' }}]\nstep = [{{ heal = true }}]\nexpect.allow = ['lost-connection']"
+            ),
+            run,
+            "it ended with 0 before the first step",
+        ),
+        (
+            "program = [{ command = 'quorate status' }]\nsetup = [{ power_off = 3 }]",
+            run,
+            "node 3: quorate: runs during the steps: it was never started",
+        ),
+        (
+            "",
+            "run -q --node all JUNIT -- sleep 1",
+            "none of them has connected",
+        ),
+        (
+            "",
+            "run -q JUNIT --on 2 -- true -- true",
+            "none of them has connected",
+        ),
+        (
+            "",
+            "search --runs 0 JUNIT -- quorate status",
+            "random histories: none has run",
+        ),
+    ] {
+        let shell = with_scenario(scenario);
+        let command = command
+            .replace("s.toml", "s.toml --tap tap JUNIT")
+            .replace("JUNIT", "--junit xml");
+        shell.expect(
+            &format!("quorate {command}"),
+            0,
+            &["quorate: warning: not examined: ", warning],
+        );
+        let junit = shell.read("xml");
+        assert!(
+            junit.contains("<skipped") && !junit.contains("skipped=\"0\""),
+            "{junit}"
+        );
+        if command.contains("--tap") {
+            shell.expect("prove --exec cat --directives tap", 0, &["# SKIP"]);
+        }
+    }
+}
+
+fn complete_runs_do_not_warn() {
+    let shell = with_scenario(
+        "step = [{ kill = 3 }]\nexpect = { exit_code = 0, allow = ['no-connection'] }",
+    );
+    for command in [
+        "run -q --node all -- quorate status",
+        "run -q -- true",
+        "run -q --scenario s.toml --node all -- sleep 1000",
+        "search --runs 2 --scenario s.toml -- sleep 999999",
+    ] {
+        let text = shell.expect(&format!("quorate {command}"), 0, &[]);
+        assert!(!text.contains("warning"), "{command}: {text}");
+    }
+}
+
+fn served_steps_that_are_not_reached_warn() {
+    let shell = with_scenario("step = [{ after = '1m', kill = 3 },\n{ expect.quorate = false }]");
+    let script = "mkfifo ready
+        quorate serve -q --name late-$$ --owner $$ --pace manual --scenario s.toml > ready 2> served &
+        read < ready; quorate ctl --name late-$$ stop; wait $!; cat served";
+    let warnings = [
+        "2 steps were not reached; the step at s.toml:2 is due at 60s",
+        "warning: not examined: steps of the scenario that were not reached: 2",
+    ];
+    shell.expect(script, 0, &warnings);
+}
+
+fn search_warns_of_histories_without_program() {
+    let shell = with_scenario("step = [{ kill = 3 }]");
+    for options in ["", "--node all", "--scenario s.toml"] {
+        let search =
+            format!("quorate search --runs 3 --seed 1 --junit xml {options} -- quorate status");
+        shell.expect(
+            &search,
+            0,
+            &["the program had ended before the first one: in "],
+        );
+        assert!(shell.read("xml").contains("<skipped"));
+    }
+}
