@@ -9,8 +9,18 @@ Under pytest, the fixtures `cluster` and `make_cluster` start and stop clusters.
 """
 
 from ._cluster import Cluster
-from ._errors import Error, InvalidError, StateError, WaitTimeoutError
+from ._errors import Error, InvalidError, NotExaminedWarning, StateError, WaitTimeoutError
 from ._node import Node, NodeStatus
 from ._process import Process
 
-__all__ = ["Cluster", "Error", "InvalidError", "Node", "NodeStatus", "Process", "StateError", "WaitTimeoutError"]
+__all__ = [
+    "Cluster",
+    "Error",
+    "InvalidError",
+    "Node",
+    "NodeStatus",
+    "NotExaminedWarning",
+    "Process",
+    "StateError",
+    "WaitTimeoutError",
+]

@@ -59,10 +59,11 @@ def block(server: Server, node: int) -> Iterator[None]:
 
     def init(process: subprocess.Popen[Any], *arguments: Any, **options: Any) -> None:
         if getattr(own_launch, "active", False):
-            return _popen_init(process, *arguments, **options)
+            _popen_init(process, *arguments, **options)
+            return
         named = dict(inspect.signature(_popen_init).bind(process, *arguments, **options).arguments)
         del named["self"]
-        return start_on_node(_popen_init, process, server, node, named)
+        start_on_node(_popen_init, process, server, node, named)
 
     with contextlib.ExitStack() as undo:
         for name, value in variables.items():

@@ -11,6 +11,7 @@ from ._node import Node
 from ._operations import Operations
 from ._process import Process
 from ._server import Server, output_of
+from ._spawned import peek
 
 T = TypeVar("T")
 
@@ -63,18 +64,30 @@ class Cluster(Operations):
     def stop(self) -> None:
         """Kills the programs and removes all files.
 
-        Raises if an expectation of the scenario did not hold, or a quorum invariant was violated.
+        Raises if an expectation of the scenario did not hold, a quorum invariant was violated, or a program whose
+        status was not collected has crashed or has a sanitizer's report. Warns of steps that were not reached.
         """
         __tracebackhide__ = True
         if self._is_stopped:
             return
+        failures = self._take_crashes()
         self._is_stopped = True
         self._connection.close()
-        failure = self._server.stop()
-        for process in self._processes:
-            process._release()
-        if failure is not None:
-            raise Error(failure)
+        try:
+            failures += filter(None, [self._server.stop()])
+        finally:
+            for process in self._processes:
+                process._release()
+        if failures:
+            raise Error("\n".join(failures))
+
+    def _take_crashes(self) -> list[str]:
+        """Describes each program that has crashed or has a sanitizer's report, once."""
+        if self._is_stopped:
+            return []
+        examined = [(spawned, spawned.failure()) for spawned in self._server.spawned]
+        self._server.spawned = [spawned for spawned, failure in examined if failure is None]
+        return [failure for _, failure in examined if failure is not None]
 
     @property
     def nodes(self) -> list[Node]:
@@ -150,7 +163,7 @@ class Cluster(Operations):
             timeline = f"no timeline: {error}"
         parts = [f"seed {self.seed}", timeline, self._server.printed("stderr")]
         for process in self._processes:
-            state = "runs" if process.poll() is None else f"ended with {process.returncode}"
+            state = "runs" if (status := peek(process)) is None else f"ended with {status}"
             lines = process.output.splitlines()
             omitted = [f"({len(lines) - _REPORTED_LINES} lines omitted)"] * (len(lines) > _REPORTED_LINES)
             title = f"node {process.node}: {process.args!r} {state}"

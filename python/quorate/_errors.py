@@ -15,3 +15,7 @@ class StateError(Error):
 
 class WaitTimeoutError(Error, TimeoutError):
     """A wait has timed out."""
+
+
+class NotExaminedWarning(UserWarning):
+    """A cluster has stopped without examining a part of its scenario."""

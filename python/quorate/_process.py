@@ -5,14 +5,17 @@ from __future__ import annotations
 import contextlib
 import errno
 import io
+import itertools
 import os
 import select
 import subprocess
 import tempfile
 from collections.abc import Callable
+from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any
 
 from ._server import Server, command, outside_environment, own_launch
+from ._spawned import Spawned
 
 if TYPE_CHECKING:
     _Popen = subprocess.Popen[Any]
@@ -22,6 +25,8 @@ else:
 #: The virtual seconds of one request while the test waits for the end of a program, and while it waits for a pipe.
 _EXIT_SLICE = 10.0
 _PIPE_SLICE = 0.1
+
+_numbers = itertools.count()
 
 
 def _require_program(name: str, environment: dict[str, str], cwd: Any) -> None:
@@ -35,7 +40,7 @@ def _require_program(name: str, environment: dict[str, str], cwd: Any) -> None:
 
 def start_on_node(
     init: Callable[..., None], process: _Popen, server: Server, node: int, options: dict[str, Any]
-) -> None:
+) -> Spawned:
     """Calls `Popen.__init__` so that the program runs on a node, kept from the machine's corosync."""
     args = options.pop("args")
     words = [os.fsdecode(word) for word in ([args] if isinstance(args, (str, bytes, os.PathLike)) else args)]
@@ -45,6 +50,8 @@ def start_on_node(
     program = os.fsdecode(executable or words[0])
     environment = outside_environment(os.environ if options.get("env") is None else options["env"])
     _require_program(program, environment, options.get("cwd"))
+    spawned = Spawned(process, node, server.files / f"sanitizers-{next(_numbers)}")
+    environment["QUORATE_SANITIZER_LOG"] = str(spawned.sanitizer_log)
     line = [command(), "exec", f"--name={server.name}", f"--node={node}", f"--in-place={words[0]}", "--", program]
     own_launch.active = True
     try:
@@ -58,6 +65,8 @@ def start_on_node(
         process.kill()
         subprocess.Popen.wait(process)
         raise
+    server.spawned = [*(other for other in server.spawned if other.process.returncode is None), spawned]
+    return spawned
 
 
 class _Pipe(io.RawIOBase):
@@ -91,7 +100,8 @@ def _is_ready(fd: int, event: int) -> bool:
 class Process(_Popen):
     """A program on a node. Virtual time passes in `wait`, in `communicate`, and while its pipes are read.
 
-    Timeouts are virtual seconds. What is not redirected goes to `output`.
+    Timeouts are virtual seconds. What is not redirected goes to `output`. A crash or a sanitizer's report fails the
+    test, unless it has collected the status by `wait`, `poll` or `communicate`.
     """
 
     def __init__(self, server: Server, node: int, args: Any, **options: Any) -> None:
@@ -102,7 +112,8 @@ class Process(_Popen):
         with tempfile.NamedTemporaryFile("ab", dir=server.files, delete=False) as output:
             self._output_file = output.name
             options.update({name: output for name in ("stdout", "stderr") if options.get(name) is None})
-            start_on_node(subprocess.Popen.__init__, self, server, node, {"args": args, **options})
+            spawned = start_on_node(subprocess.Popen.__init__, self, server, node, {"args": args, **options})
+            spawned.output = Path(output.name)
         for name in ("stdout", "stderr"):
             if (stream := getattr(self, name)) is not None:
                 pipe: Any = io.BufferedReader(_Pipe(stream, server))
@@ -116,6 +127,12 @@ class Process(_Popen):
         """What it has printed without redirection, then what `communicate` has read. Valid until the cluster stops."""
         with open(self._output_file, "rb") as file:
             return b"".join([file.read(), *self._received.values()]).decode(errors="replace")
+
+    def send_signal(self, sig: int) -> None:
+        """Sends a signal, unless its status was collected. Unlike `Popen`, this does not collect it."""
+        if self.returncode is None:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(self.pid, sig)
 
     def wait(self, timeout: float | None = None) -> int:
         """Advances virtual time until the program has exited."""

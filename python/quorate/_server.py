@@ -12,11 +12,13 @@ import subprocess
 import tempfile
 import threading
 import time
+import warnings
 from pathlib import Path
 from typing import Any
 
 from ._control import Connection
-from ._errors import Error, InvalidError
+from ._errors import Error, InvalidError, NotExaminedWarning
+from ._spawned import Spawned
 
 _USAGE = 64
 _numbers = itertools.count()
@@ -78,6 +80,7 @@ class Server:
         self.name = f"python-{os.getpid()}-{next(_numbers)}"
         self.files = Path(tempfile.mkdtemp(prefix=f"quorate-{self.name}-"))
         self.log = self.files / "cluster.jsonl"
+        self.spawned: list[Spawned] = []
         self._process: subprocess.Popen[bytes] | None = None
         try:
             self._serve(options)
@@ -88,7 +91,8 @@ class Server:
 
     def _serve(self, options: list[str]) -> None:
         __tracebackhide__ = True
-        words = ["serve", "--quiet", f"--name={self.name}", f"--owner={os.getpid()}", f"--log={self.log}", *options]
+        words = ["serve", "--quiet", f"--name={self.name}", f"--owner={os.getpid()}", f"--log={self.log}"]
+        words += [f"--owners-files={self.files}", *options]
         with open(self.files / "stdout", "wb") as stdout, open(self.files / "stderr", "wb") as stderr:
             # Ctrl-C is for the test, which then stops the cluster.
             self._process = _start(words, stdout=stdout, stderr=stderr, start_new_session=True)
@@ -111,12 +115,17 @@ class Server:
         try:
             if self._process is None:
                 return None
+            earlier = len(self.printed("stderr"))
             self._process.terminate()
             try:
                 status = self._process.wait(60)
             except subprocess.TimeoutExpired:
                 self._process.kill()
                 status = self._process.wait()
-            return None if status == 0 else self.printed("stderr").strip() or f"quorate serve ended with {status}"
+            if status != 0:
+                return self.printed("stderr").strip() or f"quorate serve ended with {status}"
+            if warning := self.printed("stderr")[earlier:].strip():
+                warnings.warn(warning, NotExaminedWarning, stacklevel=3)
+            return None
         finally:
             shutil.rmtree(self.files)

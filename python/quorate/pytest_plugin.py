@@ -52,8 +52,14 @@ def cluster(request: pytest.FixtureRequest, make_cluster: Callable[..., Cluster]
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
     report = (yield).get_result()
+    # Those of the user's own fixtures too, which may have a wider scope.
+    others = [value for value in (getattr(item, "funcargs", None) or {}).values() if isinstance(value, Cluster)]
+    clusters = dict.fromkeys([*_CLUSTERS.get(item, []), *others])
+    if report.when == "call" and (crashes := [crash for cluster in clusters for crash in cluster._take_crashes()]):
+        if report.passed:
+            report.outcome, report.longrepr = "failed", "\n".join(crashes)
+        else:
+            report.sections.append(("quorate: crashes", "\n".join(crashes)))
     if report.failed:
-        # Those of the user's own fixtures too, which may have a wider scope.
-        others = [value for value in getattr(item, "funcargs", {}).values() if isinstance(value, Cluster)]
-        for cluster in dict.fromkeys([*_CLUSTERS.get(item, []), *others]):
+        for cluster in clusters:
             report.sections.append((f"quorate (repeat with --quorate-seed={cluster.seed})", cluster.report()))

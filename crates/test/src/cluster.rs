@@ -25,7 +25,8 @@ const INTERVAL: Duration = Duration::from_millis(100);
 ///
 /// # Panics
 ///
-/// When it is dropped, if an expectation of its scenario did not hold or a quorum invariant was violated.
+/// When it is dropped, if an expectation of its scenario did not hold or a quorum invariant was violated; and if a
+/// program has crashed or has a sanitizer's report, unless the test has collected its status.
 #[derive(Debug)]
 pub struct Cluster {
     pub(crate) connection: Connection,
@@ -116,9 +117,11 @@ impl Drop for Cluster {
             let time = Duration::from_micros(event.time_us).as_secs_f64();
             eprintln!("{time:12.6}  {}{}", node.unwrap_or_default(), event.text);
         }
-        if !std::thread::panicking() {
-            assert!(status.failures.is_empty(), "{}", status.failures.join("\n"));
-            assert!(status.violations == 0, "a quorum invariant was violated");
-        }
+        let failures = self.connection.stop();
+        assert!(
+            failures.is_empty() || std::thread::panicking(),
+            "{}",
+            failures.join("\n")
+        );
     }
 }

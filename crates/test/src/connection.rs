@@ -7,12 +7,14 @@ use std::time::Duration;
 use quorate_control::{Client, Reply, Request, Status, TestCluster};
 
 use crate::error::{Error, Result};
+use crate::spawned::Spawned;
 
 #[derive(Debug)]
 pub(crate) struct Connection {
     client: Mutex<Client>,
     /// While this connection is open, virtual time follows real time.
     follower: Mutex<Option<Client>>,
+    spawned: Mutex<Vec<Spawned>>,
     server: TestCluster,
 }
 
@@ -21,6 +23,7 @@ impl Connection {
         Ok(Self {
             client: server.client()?.into(),
             follower: None.into(),
+            spawned: Mutex::default(),
             server,
         })
     }
@@ -48,6 +51,18 @@ impl Connection {
     pub(crate) fn run_dir(&self, node: u32) -> Result<PathBuf> {
         let run_dir = lock(&self.client).run_dir(node);
         run_dir.ok_or(Error::UnknownNode(node))
+    }
+
+    /// The programs whose status the test has not collected.
+    pub(crate) fn spawned(&self) -> MutexGuard<'_, Vec<Spawned>> {
+        lock(&self.spawned)
+    }
+
+    /// Stops the cluster, and returns what fails the test.
+    pub(crate) fn stop(&mut self) -> Vec<String> {
+        let mut failures = Vec::from_iter(self.spawned().iter().filter_map(Spawned::failure));
+        failures.extend(self.server.stop());
+        failures
     }
 
     pub(crate) fn follow_real_time(&self) -> Result {

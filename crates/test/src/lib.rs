@@ -8,6 +8,7 @@ mod error;
 mod node;
 mod operations;
 mod program;
+mod spawned;
 
 pub use builder::Builder;
 pub use cluster::Cluster;

@@ -1,20 +1,26 @@
 //! A node: its state, sessions of the test, and programs.
 
+use std::ffi::OsStr;
 use std::fs::File;
 use std::io::{self, Read as _, Seek as _};
+use std::os::unix::ffi::OsStrExt as _;
 use std::path::PathBuf;
 use std::process::{Child, Command, Output};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 
 use quorate_client::{Endpoint, Options};
+use quorate_clock::programs::SANITIZER_LOG;
 use quorate_control::NodeStatus;
 use quorate_spawn::confinement::{self, Sockets};
 use quorate_spawn::{environment, libraries};
 use rustix::fs::{MemfdFlags, memfd_create};
+use rustix::process::Pid;
 
 use crate::connection::Connection;
 use crate::error::{Error, Result};
 use crate::program::Program;
+use crate::spawned::Spawned;
 
 /// A node of a [`Cluster`](crate::Cluster).
 #[derive(Clone, Copy, Debug)]
@@ -78,11 +84,28 @@ impl<'a> Node<'a> {
             };
         }
         libraries::yield_in(command);
+        static NUMBER: AtomicU64 = AtomicU64::new(0);
+        let sanitizer_log = cluster.join(format!(
+            "sanitizers-{}",
+            NUMBER.fetch_add(1, Ordering::Relaxed)
+        ));
+        command.env(OsStr::from_bytes(SANITIZER_LOG.to_bytes()), &sanitizer_log);
         let child = spawn_confined(command).map_err(|error| {
             let program = command.get_program().to_string_lossy();
             io::Error::new(error.kind(), format!("{program}: {error}"))
         })?;
-        Program::attach(self.connection, self.id, child)
+        let spawned = Spawned {
+            process: Pid::from_child(&child),
+            title: format!(
+                "node {}: {}",
+                self.id,
+                command.get_program().to_string_lossy()
+            ),
+            sanitizer_log,
+        };
+        let program = Program::attach(self.connection, self.id, child)?;
+        self.connection.spawned().push(spawned);
+        Ok(program)
     }
 
     /// Runs a program on this node to its end, and collects its standard output and standard error.

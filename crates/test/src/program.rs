@@ -16,7 +16,8 @@ const SLICE: Duration = Duration::from_secs(10);
 
 /// A running program, like a [`Child`]. Virtual time passes while the test waits for its end, but not while it reads from a pipe.
 ///
-/// The program continues if this is dropped. It is killed when its node is powered off or the cluster is dropped.
+/// The program continues if this is dropped. It is killed when its node is powered off or the cluster is dropped. If it
+/// crashes or has a sanitizer's report, the test fails, unless one of the methods that wait has returned its status.
 #[derive(Debug)]
 pub struct Program<'a> {
     connection: &'a Connection,
@@ -59,15 +60,22 @@ impl<'a> Program<'a> {
             Signal::Stop => process::Signal::STOP,
             Signal::Cont => process::Signal::CONT,
         };
-        if self.try_wait()?.is_none() {
-            kill_process(Pid::from_child(&self.child), signal).map_err(io::Error::from)?;
+        // `try_wait` would collect its status. Until then its id is not reused.
+        let process = Pid::from_child(&self.child);
+        if self
+            .connection
+            .spawned()
+            .iter()
+            .any(|it| it.process == process)
+        {
+            kill_process(process, signal).map_err(io::Error::from)?;
         }
         Ok(())
     }
 
     /// Its exit status, if it has exited.
     pub fn try_wait(&mut self) -> Result<Option<ExitStatus>> {
-        Ok(self.child.try_wait()?)
+        Ok(self.child.try_wait()?.inspect(|_| self.collect()))
     }
 
     /// Closes its standard input, and advances virtual time until it exits.
@@ -83,6 +91,13 @@ impl<'a> Program<'a> {
     /// Advances virtual time until it exits; `None` if it still runs after the timeout, which is at most a day.
     pub fn wait_timeout(&mut self, timeout: Duration) -> Result<Option<ExitStatus>> {
         let has_exited = self.connection.advance(timeout, Some(self.id()))?;
-        Ok(has_exited.then(|| self.child.wait()).transpose()?)
+        let status = has_exited.then(|| self.child.wait()).transpose()?;
+        Ok(status.inspect(|_| self.collect()))
+    }
+
+    /// Leaves it to the test to judge the program.
+    fn collect(&self) {
+        let process = Pid::from_child(&self.child);
+        self.connection.spawned().retain(|it| it.process != process);
     }
 }

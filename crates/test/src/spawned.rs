@@ -1,0 +1,43 @@
+//! The programs whose status the test has not collected. One that crashes or has a sanitizer's report fails the test.
+
+use std::path::PathBuf;
+
+use rustix::process::{Pid, Signal, WaitOptions, waitpid};
+
+/// The signals that come from a fault of the process.
+const CRASHES: [(Signal, &str); 7] = [
+    (Signal::ABORT, "SIGABRT"),
+    (Signal::BUS, "SIGBUS"),
+    (Signal::FPE, "SIGFPE"),
+    (Signal::ILL, "SIGILL"),
+    (Signal::SEGV, "SIGSEGV"),
+    (Signal::SYS, "SIGSYS"),
+    (Signal::TRAP, "SIGTRAP"),
+];
+
+#[derive(Debug)]
+pub(crate) struct Spawned {
+    pub(crate) process: Pid,
+    /// Its node and name.
+    pub(crate) title: String,
+    /// Exists once a sanitizer has made a report.
+    pub(crate) sanitizer_log: PathBuf,
+}
+
+impl Spawned {
+    /// What is wrong with the program, if anything is.
+    pub(crate) fn failure(&self) -> Option<String> {
+        let ended = waitpid(Some(self.process), WaitOptions::NOHANG).ok()?;
+        if let Ok(reports) = std::fs::read_to_string(&self.sanitizer_log) {
+            let first = reports.lines().next().unwrap_or_default();
+            return Some(format!("{} has a sanitizer's report: {first}", self.title));
+        }
+        let (_, status) = ended?;
+        // A shell exits with 128 + N if signal N has ended its command.
+        let signal = status
+            .terminating_signal()
+            .or(status.exit_status().map(|code| code - 128))?;
+        let (_, name) = CRASHES.iter().find(|(crash, _)| crash.as_raw() == signal)?;
+        Some(format!("{} was killed by {name}", self.title))
+    }
+}

@@ -1,0 +1,122 @@
+//! What fails a test or warns when its cluster is dropped.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+
+use quorate_test::{Builder, Cluster, Result, Signal};
+use quorate_testkit::{CProgram, Scratch};
+
+/// The message with which dropping the cluster panics.
+fn failure(cluster: Cluster) -> Option<String> {
+    let panic = catch_unwind(AssertUnwindSafe(|| drop(cluster))).err()?;
+    panic.downcast_ref::<String>().cloned()
+}
+
+fn sanitized(name: &str, flags: &[&str]) -> PathBuf {
+    let program = CProgram::new(name).source("crates/test/tests/faulty.c");
+    flags
+        .iter()
+        .fold(program, |program, flag| program.flag(flag))
+        .build()
+}
+
+#[test]
+fn crash_fails_test_unless_status_is_collected() -> Result {
+    for (script, is_collected, expected) in [
+        (
+            "kill -SEGV $$",
+            false,
+            Some("node 2: sh was killed by SIGSEGV"),
+        ),
+        (
+            "sh -c 'kill -ABRT $$'; exit",
+            false,
+            Some("node 2: sh was killed by SIGABRT"),
+        ),
+        ("kill -SEGV $$", true, None),
+        ("exit 1", false, None),
+        ("exec sleep 1000", false, None),
+    ] {
+        let cluster = Cluster::start(3)?;
+        let mut program = cluster
+            .node(2)
+            .spawn(Command::new("sh").args(["-c", script]))?;
+        program.signal(Signal::Term)?;
+        if is_collected {
+            program.wait()?;
+        }
+        assert_eq!(failure(cluster).as_deref(), expected, "{script}");
+    }
+    Ok(())
+}
+
+#[test]
+fn sanitizer_report_fails_test() -> Result {
+    for (program, argument, expected) in [
+        (
+            sanitized("asan", &["-fsanitize=address"]),
+            "free",
+            "heap-use-after-free",
+        ),
+        (
+            sanitized("ubsan", &["-fsanitize=address,undefined"]),
+            "overflow",
+            "UndefinedBehaviorSanitizer",
+        ),
+        (
+            sanitized("static", &["-fsanitize=address", "-static-libasan"]),
+            "free",
+            "sanitizer's report",
+        ),
+    ] {
+        let cluster = Cluster::start(1)?;
+        cluster
+            .node(1)
+            .spawn(Command::new(&program).arg("correct"))?;
+        assert_eq!(failure(cluster), None);
+        let cluster = Cluster::start(1)?;
+        cluster
+            .node(1)
+            .spawn(Command::new(&program).arg(argument).stderr(Stdio::null()))?;
+        let failure = failure(cluster).unwrap_or_default();
+        assert!(failure.contains(expected), "{program:?}: {failure}");
+    }
+    Ok(())
+}
+
+/// The test runs itself, to see its standard error.
+#[test]
+fn step_that_is_not_reached_warns() -> Result {
+    if let Some(file) = std::env::var_os("QUORATE_TEST_SCENARIO") {
+        return Cluster::start(Builder::scenario(file)).map(drop);
+    }
+    let scratch = Scratch::new("late");
+    let file = scratch.path().join("late.toml");
+    std::fs::write(
+        &file,
+        "cluster.nodes = 3\nstep = [{ after = '1m', kill = 3 }]",
+    )?;
+    let mut test = Command::new(std::env::current_exe()?);
+    test.args(["--exact", "step_that_is_not_reached_warns"]);
+    let output = test.env("QUORATE_TEST_SCENARIO", &file).output()?;
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert!(
+        output.status.success() && errors.contains("1 step was not reached"),
+        "{output:?}"
+    );
+    Ok(())
+}
+
+#[test]
+fn final_expectation_is_examined() -> Result {
+    let scratch = Scratch::new("final");
+    let file = scratch.path().join("events.toml");
+    std::fs::write(
+        &file,
+        "cluster.nodes = 3\nexpect.received = [{ event = 'quorum' }]",
+    )?;
+    let failure = failure(Cluster::start(Builder::scenario(file))?).unwrap_or_default();
+    assert!(failure.contains("no program connected"), "{failure}");
+    Ok(())
+}

@@ -1,0 +1,62 @@
+"""A program that crashes or has a sanitizer's report fails its test, unless the test has collected its status."""
+
+from __future__ import annotations
+
+import dataclasses
+import os
+import re
+import signal
+import subprocess
+from pathlib import Path
+from typing import Any
+
+#: The signals that come from a fault of the process.
+_CRASHES = {signal.SIGABRT, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.SIGSEGV, signal.SIGSYS, signal.SIGTRAP}
+
+#: A runtime that is linked statically, as by clang, tells the preload library only of fatal reports.
+_REPORT = re.compile(rb"^SUMMARY: \w+Sanitizer: .*")
+
+
+@dataclasses.dataclass
+class Spawned:
+    """A program that a test has started on a node."""
+
+    process: subprocess.Popen[Any]
+    node: int
+    #: The preload library creates it at a sanitizer's report.
+    sanitizer_log: Path
+    #: The file with what it prints, unless that is redirected.
+    output: Path | None = None
+
+    def failure(self) -> str | None:
+        """What is wrong with the program, if anything is."""
+        if self.process.returncode is not None:
+            return None
+        title = f"node {self.node}: {self.process.args!r}"
+        if (report := self._report()) is not None:
+            return f"{title} has a sanitizer's report: {report}"
+        status = peek(self.process) or 0
+        # A shell exits with 128 + N if signal N has ended its command.
+        number = -status if status < 0 else status - 128
+        return f"{title} was killed by {signal.Signals(number).name}" if number in _CRASHES else None
+
+    def _report(self) -> str | None:
+        if self.sanitizer_log.exists():
+            return self.sanitizer_log.read_text(errors="replace").partition("\n")[0]
+        if self.output is None:
+            return None
+        with self.output.open("rb") as lines:
+            return next((line.decode(errors="replace").rstrip() for line in lines if _REPORT.match(line)), None)
+
+
+def peek(process: subprocess.Popen[Any]) -> int | None:
+    """As `poll`, without collecting the status."""
+    if process.returncode is not None:
+        return int(process.returncode)
+    try:
+        ended = os.waitid(os.P_PID, process.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT)
+    except ChildProcessError:
+        return None
+    if ended is None:
+        return None
+    return ended.si_status if ended.si_code == os.CLD_EXITED else -ended.si_status

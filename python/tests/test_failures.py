@@ -1,0 +1,69 @@
+"""What fails a test or warns although its own assertions hold, and what a killed test leaves behind."""
+
+import os
+import signal
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import pytest
+
+import quorate
+
+CRASH = "kill -SEGV $$"
+
+
+def test_crash_fails_the_test_itself(pytester):
+    pytester.makepyfile(f"""
+        import subprocess
+
+        def test_spawned(cluster):
+            cluster.node(1).spawn({CRASH!r}, shell=True).terminate()
+
+        def test_in_block(cluster):
+            with cluster.node(1):
+                subprocess.Popen({CRASH!r}, shell=True)
+
+        def test_collected(cluster):
+            cluster.node(1).spawn({CRASH!r}, shell=True).wait()
+            cluster.node(1).spawn({CRASH!r}, shell=True).poll()
+            cluster.node(1).run({CRASH!r}, shell=True)
+
+        def test_no_crash(cluster):
+            cluster.node(1).spawn(["false"])
+            cluster.node(1).spawn(["sleep", "1000"]).kill()
+    """)
+    result = pytester.runpytest_subprocess()
+    result.assert_outcomes(failed=2, passed=2)
+    result.stdout.fnmatch_lines(["*node 1: 'kill -SEGV $$' was killed by SIGSEGV*"])
+
+
+@pytest.mark.parametrize("options", [{}, {"stderr": subprocess.DEVNULL}])
+def test_sanitizer_report_raises_at_stop(options):
+    Path("overflow.c").write_text("int pause(void); int main(int n, char **a) { n += 2147483647; pause(); return n; }")
+    subprocess.run(["cc", "-fsanitize=undefined", "overflow.c"], check=True)
+    with pytest.raises(quorate.Error, match="has a sanitizer's report"), quorate.Cluster() as cluster:
+        cluster.node(1).spawn(["./a.out"], **options)
+
+
+def test_step_that_is_not_reached_warns():
+    Path("late.toml").write_text("cluster.nodes = 3\nstep = [{ after = '1m', kill = 3 }]")
+    with pytest.warns(quorate.NotExaminedWarning, match="1 step was not reached"):
+        quorate.Cluster(scenario="late.toml").stop()
+
+
+def test_killed_test_leaves_nothing():
+    script = """
+import os, quorate, signal
+cluster = quorate.Cluster()
+daemon = cluster.node(1).spawn(["sleep", "1000"], start_new_session=True)
+print(cluster._server.files, cluster._connection.directory, f"/proc/{daemon.pid}/exe", flush=True)
+os.killpg(0, signal.SIGKILL)
+"""
+    killed = subprocess.run([sys.executable, "-c", script], stdout=subprocess.PIPE, start_new_session=True, check=False)
+    assert killed.returncode == -signal.SIGKILL
+    deadline = time.monotonic() + 60
+    while (left := list(filter(os.path.exists, killed.stdout.split()))) and time.monotonic() < deadline:
+        time.sleep(0.01)
+    assert not left
