@@ -1,6 +1,5 @@
 #!/bin/bash
 # add.sh COMMIT: builds a commit, runs the command lines of its directory with it, and keeps what they write.
-# A commit without a directory starts with the inputs of the newest release.
 set -eu
 cd "$(dirname "$0")"
 [ -n "${1:-}" ] || { echo "usage: make add-release COMMIT=commit" >&2; exit 64; }
@@ -12,9 +11,9 @@ if [ -d "$release/written" ]; then
     echo "tests/released/$release/written exists; the files of a release do not change" >&2
     exit 1
 fi
-if [ ! -d "$release" ]; then
-    cp -r "$(tail -n 1 releases)" "$release"
-    rm -rf "$release/written" "$release/stored" "$release/commands/stored" "$release/upgrade.sed"
+if [ ! -d "$release/commands" ]; then
+    echo "tests/released/$release/commands is missing; write commands for what the release adds, as README.md says" >&2
+    exit 1
 fi
 
 # TREE names a tree of this commit to use again, in which make has less to do.

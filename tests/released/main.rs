@@ -11,14 +11,13 @@ use serde_json::Value;
 
 fn main() -> ExitCode {
     let mut suite = Suite::from_arguments();
-    let needs = Requirements::none().ours().program("gcc").program("nm");
-    let needs = needs.file(command());
     let root = source_root().join("tests/released");
     for name in read(&root.join("releases")).lines() {
         let release = root.join(name);
         for commands in files(&release.join("commands")) {
             let group = commands.file_name().expect("a file has a name");
             let test = format!("{name}/{}_commands_work", group.to_string_lossy());
+            let needs = requirements(&group.to_string_lossy());
             let (release, group) = (release.clone(), PathBuf::from(group));
             suite.test_with(&test, &needs, move || commands_work(&release, &group));
         }
@@ -26,6 +25,18 @@ fn main() -> ExitCode {
         suite.test(&test, move || logs_are_read_whole(&release));
     }
     suite.run()
+}
+
+/// What the commands in a file of this name require.
+fn requirements(group: &str) -> Requirements {
+    let needs = Requirements::none().ours().programs(&["gcc", "nm"]);
+    let needs = needs.file(command());
+    match group {
+        "private" => needs.user_namespaces(),
+        "real" => needs.user_namespaces().programs(&["corosync", "ip"]),
+        "python" => needs.file(source_root().join("build/venv/bin/pytest")),
+        _ => needs,
+    }
 }
 
 /// The command under test: the one that `make check` names, or that of `make`.
@@ -129,7 +140,8 @@ fn add_keys(path: &str, value: &Value, found: &mut BTreeSet<String>) {
 fn logs_are_read_whole(release: &Path) {
     let logs = ["written", "stored"].map(|name| files(&release.join(name)));
     let is_log = |path: &&PathBuf| {
-        path.extension().is_some_and(|end| end == "jsonl") && !path.ends_with("replies.jsonl")
+        path.extension().is_some_and(|end| end == "jsonl")
+            && !path.to_string_lossy().ends_with("replies.jsonl")
     };
     let logs: Vec<_> = logs.iter().flatten().filter(is_log).collect();
     assert!(!logs.is_empty());

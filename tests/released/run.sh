@@ -7,7 +7,7 @@ set -eu
 here=$(realpath "$(dirname "$0")")
 TREE=$(realpath "$1")
 QUORATE_COMMAND=$(realpath "$2")
-cp -r "$3/." "$4"
+cp -rL "$3/." "$4"
 cd "$4"
 shift 4
 mkdir out
