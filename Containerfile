@@ -8,6 +8,7 @@ RUN make all && make install DESTDIR=/installed
 FROM docker.io/library/debian:trixie-slim
 RUN apt-get update && apt-get install --yes --no-install-recommends corosync && rm -rf /var/lib/apt/lists/*
 COPY --from=build /installed /
+COPY LICENSE-APACHE LICENSE-MIT THIRD-PARTY-NOTICES /usr/local/share/doc/quorate/
 RUN ldconfig
 ENTRYPOINT ["quorate"]
 CMD ["--help"]

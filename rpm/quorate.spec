@@ -71,7 +71,7 @@ echo %{private} > %{buildroot}%{_sysconfdir}/ld.so.conf.d/00-quorate-%{_arch}.co
 %postun -p /sbin/ldconfig
 
 %files
-%license LICENSE-APACHE LICENSE-MIT
+%license LICENSE-APACHE LICENSE-MIT THIRD-PARTY-NOTICES
 %{_bindir}/quorate
 %{_prefix}/lib/quorate
 %{_includedir}/quorate.h
@@ -86,7 +86,7 @@ echo %{private} > %{buildroot}%{_sysconfdir}/ld.so.conf.d/00-quorate-%{_arch}.co
 %{_mandir}/man5/quorate-scenario.5*
 
 %files corosynclib
-%license LICENSE-APACHE LICENSE-MIT
+%license LICENSE-APACHE LICENSE-MIT THIRD-PARTY-NOTICES
 %dir %{private}
 %{private}/*.so.*
 %{_sysconfdir}/ld.so.conf.d/00-quorate-%{_arch}.conf
@@ -98,7 +98,7 @@ echo %{private} > %{buildroot}%{_sysconfdir}/ld.so.conf.d/00-quorate-%{_arch}.co
 %{private}/pkgconfig
 
 %files -n ncssdk
-%license LICENSE-APACHE LICENSE-MIT
+%license LICENSE-APACHE LICENSE-MIT THIRD-PARTY-NOTICES
 %{_libdir}/libncssdk.so.*
 
 %files -n ncssdk-devel

@@ -8,7 +8,7 @@ use quorate_sim::scenario::Operation;
 use quorate_testkit::command::executable;
 use quorate_testkit::{Requirements, Scratch, Suite, add_tests, source_root};
 
-use crate::output_of;
+use crate::{notices, output_of};
 
 const GUIDE: &str = "docs/guide/tests-in-code.md";
 /// `make deps` installs it.
@@ -126,6 +126,7 @@ fn passes_pytest(install: &str) {
         r#"{NEW_VENV}
         {install}
         echo "$tools"/lib/*/site-packages > "$(echo venv/lib/*/site-packages)/tools.pth"
+        cp -r venv/lib/*/site-packages/quorate-*.dist-info/licenses .
         cp "$SOURCE"/python/tests/*.py .
         cc "$SOURCE/examples/quorumd/quorumd.c" -lvotequorum -lcorosync_common -o quorumd
         venv/bin/quorate run -q -- corosync-quorumtool -s
@@ -136,6 +137,7 @@ fn passes_pytest(install: &str) {
         output.contains("Total votes:      3") && output.contains(" passed"),
         "{output}"
     );
+    notices::assert_are_in(&scratch.path().join("licenses"));
 }
 
 fn wheel_of_built_command_passes_pytest() {

@@ -153,6 +153,7 @@ apt_install pacemaker-dev
 apt_install "${packages[@]}"
 expect "programs get ours" "$(libraries)" "$ours"
 apt_install --reinstall "${packages[@]}"
+expect "the notices are installed" "$(cmp THIRD-PARTY-NOTICES "$root/usr/share/doc/quorate/THIRD-PARTY-NOTICES" 2>&1)" ""
 expect "the headers are ours" "$(diff -r include/corosync "$root/usr/include/corosync" -x sam.h -x '*.distrib' 2>&1)" ""
 expect "it answers in a simulated cluster" \
     "$(inside quorate run --nodes 3 -- corosync-quorumtool -s 2> /dev/null | grep -c '^Quorate: *Yes')" 1

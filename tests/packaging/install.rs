@@ -10,7 +10,7 @@ use quorate_testkit::{Requirements, Scratch, Suite, add_tests, source_root};
 
 use crate::{
     LIBCFG, LIBCMAP, LIBCOROSYNC_COMMON, LIBCPG, LIBNCSSDK, LIBQUORATE, LIBQUORUM, LIBVOTEQUORUM,
-    exports, files_below, output_of,
+    exports, files_below, notices, output_of,
 };
 
 pub(crate) fn run(suite: &mut Suite) {
@@ -309,6 +309,7 @@ fn tarball_works_where_it_is_unpacked() {
             .arg(scratch.path().join(&archive))
             .arg("--extract"),
     );
+    notices::assert_are_in(&directory);
     programs_compile_and_run(&directory);
     for file in ["README.md", "docs/README.md", "examples/quorumd/quorumd.c"] {
         assert!(directory.join(file).is_file(), "{file}");

@@ -16,6 +16,7 @@ mod install;
 mod loading;
 mod manual;
 mod ncssdk;
+mod notices;
 mod pipelines;
 mod rpm;
 mod static_linking;
@@ -41,6 +42,7 @@ fn main() -> ExitCode {
     );
     crates::run(&mut suite);
     dependencies::run(&mut suite);
+    notices::run(&mut suite);
     headers::run(&mut suite);
     types::run(&mut suite);
     unwinding::run(&mut suite);

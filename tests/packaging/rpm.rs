@@ -7,7 +7,7 @@ use std::process::Command;
 use quorate_testkit::compile::make;
 use quorate_testkit::{Library, Requirements, Scratch, Suite, add_tests};
 
-use crate::{files_below, output_of};
+use crate::{files_below, notices, output_of};
 
 pub(crate) fn run(suite: &mut Suite) {
     let needs = Requirements::none()
@@ -185,13 +185,20 @@ fn packages_replace_corosynclib_without_its_files() {
         originals.join("libvotequorum.so.8"),
     )
     .expect("it can be copied");
-    for package in [&replacement, &development] {
+    let others = ["quorate", "ncssdk"].map(|name| package(&packages, name));
+    for package in [&replacement, &development].into_iter().chain(&others) {
         output_of(
             Command::new("sh")
                 .args(["-c", "rpm2cpio \"$0\" | cpio --quiet -idm"])
                 .arg(package)
                 .current_dir(&root),
         );
+    }
+    // The other two packages require one of these.
+    for name in ["quorate", "quorate-corosynclib", "ncssdk"] {
+        let files = query(&package(&packages, name), "--licensefiles");
+        let directory = Path::new(&files[0][1..]).parent();
+        notices::assert_are_in(&root.join(directory.expect("a file has a directory")));
     }
     let configuration = "include ld.so.conf.d/*.conf\n/usr/lib64\n";
     fs::write(root.join("etc/ld.so.conf"), configuration).expect("it can be written");

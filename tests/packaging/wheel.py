@@ -23,6 +23,8 @@ with zipfile.ZipFile(directory / f"{stem}-py3-none-any.whl", "w") as wheel:
         wheel.write(file, f"quorate/{file.name}")
     wheel.write(command, f"{stem}.data/scripts/quorate")
     info = f"{stem}.dist-info"
+    for name in project["license-files"]:
+        wheel.write(root / name, f"{info}/licenses/{name}")
     wheel.writestr(f"{info}/METADATA", f"Metadata-Version: 2.1\nName: {project['name']}\nVersion: {version}\n")
     wheel.writestr(f"{info}/WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: false\nTag: py3-none-any\n")
     wheel.writestr(f"{info}/entry_points.txt", entry_points)
