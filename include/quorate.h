@@ -31,9 +31,9 @@
  * event. Calls that the whole cluster must answer, such as votequorum_qdevice_register() and
  * NCS_Register(), block forever unless the cluster was started with --pace real.
  *
- * Programs find their node through QUORATE_RUN_DIR. Those that use corosync's own libraries also
- * require LD_PRELOAD=libquorate_preload.so from their start. With it, a program's clocks and timeouts
- * follow virtual time.
+ * quorate_use_node() leads the test and its children to a node, with Quorate's client libraries and
+ * with corosync's. Their clocks and timeouts follow virtual time if they are started with
+ * LD_PRELOAD=$(pkg-config --variable=preload quorate).
  *
  * quorate_wait_idle() ignores a program that has not connected yet. After fork() and exec(), wait
  * for its connection:
@@ -562,15 +562,13 @@ quorate_error_t quorate_run_dir(const quorate_t *cluster,
                                 size_t size);
 
 /**
- * Selects the node of this process and its future children: sets QUORATE_RUN_DIR in the environment.
- * Like setenv(), it is not safe while other threads use the environment. Existing connections are not
- * affected.
+ * Selects the node of this process and its future children, with Quorate's client libraries and with
+ * corosync's: sets QUORATE_RUN_DIR and LD_PRELOAD in the environment. Like setenv(), it is not safe while
+ * other threads use the environment. Existing connections are not affected. It can be called again for
+ * other nodes and clusters.
  *
- * Must be called before the process first initializes votequorum: without the variable libvotequorum
- * uses the system's corosync from then on. Afterwards it can be called again for other nodes and
- * clusters.
- *
- * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node
+ * @return QUORATE_OK; QUORATE_ERR_INVALID: no such node; QUORATE_ERR_SYSTEM: corosync's libraries cannot be
+ * redirected, and would reach the machine's corosync
  */
 quorate_error_t quorate_use_node(const quorate_t *cluster,
                                  uint32_t node);
