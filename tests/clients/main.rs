@@ -9,6 +9,7 @@ mod daemon_end;
 mod limits;
 mod requests;
 mod system_calls;
+mod user_namespace;
 
 fn main() -> ExitCode {
     let mut suite = Suite::from_arguments();
@@ -16,6 +17,7 @@ fn main() -> ExitCode {
     limits::run_all(&mut suite);
     requests::run_all(&mut suite);
     system_calls::run_all(&mut suite);
+    user_namespace::run_all(&mut suite);
     suite.run()
 }
 

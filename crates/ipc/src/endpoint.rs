@@ -3,7 +3,8 @@
 //! Any process that has a ring's file open can truncate it, and access to a mapping of it then raises
 //! SIGBUS. Mappings are faster than system calls. The rings of the system's corosync, which keeps no
 //! descriptor and runs as root, are therefore mapped; those of any other daemon are accessed by system
-//! calls (`shared_file.rs`).
+//! calls (`shared_file.rs`). That includes corosync in a user namespace that does not map the machine's root,
+//! where the kernel reports the same id for root and for every other user outside of the namespace.
 
 use crate::error::Error;
 use crate::sys::{self, Address, SocketKind};
@@ -57,7 +58,7 @@ impl Service {
 pub(crate) enum Daemon {
     /// The system's corosync, which runs as root and keeps no descriptor of shared files.
     System,
-    /// Any other, such as a simulated node: it may truncate them.
+    /// Any other, such as a simulated node or one whose user has no id here: it may truncate them.
     Other,
 }
 
@@ -83,7 +84,7 @@ impl Endpoint {
     /// [`Self::from_environment`] with a value of `QUORATE_RUN_DIR` that the caller has read.
     pub fn with_run_dir(run_dir: Option<OsString>) -> Self {
         let run_dir = run_dir.filter(|dir| !dir.is_empty());
-        let filesystem = sys::exists(FORCE_FILESYSTEM);
+        let filesystem = sys::status_at(FORCE_FILESYSTEM).is_some();
         Self::choose(run_dir, sys::runs_with_raised_rights(), filesystem)
     }
 
@@ -106,7 +107,7 @@ impl Endpoint {
         match (is_system, uid) {
             (true, None | Some(0)) => Ok(Daemon::System),
             (_, None) => Ok(Daemon::Other),
-            (_, Some(uid)) if trusted_owner(uid) => Ok(Daemon::Other),
+            (_, Some(uid)) if trusted_owner(uid) || may_be_root(uid) => Ok(Daemon::Other),
             _ => Err(Error::Untrusted("the socket is served by another user")),
         }
     }
@@ -178,7 +179,7 @@ fn trusted_dir(dir: &Path) -> Result<(), Error> {
     if !meta.is_dir() {
         return Err(Error::Untrusted("QUORATE_RUN_DIR is not a directory"));
     }
-    if !trusted_owner(meta.uid()) {
+    if !trusted_owner(meta.uid()) && !may_be_root(meta.uid()) {
         return Err(Error::Untrusted("QUORATE_RUN_DIR belongs to another user"));
     }
     if meta.mode() & 0o022 != 0 {
@@ -190,6 +191,15 @@ fn trusted_dir(dir: &Path) -> Result<(), Error> {
 /// Root, or the user that the program runs as.
 pub(crate) fn trusted_owner(uid: u32) -> bool {
     uid == 0 || uid == sys::effective_uid()
+}
+
+/// Whether the kernel reports the machine's root with this id: the overflow id, in a user namespace that does not map root.
+///
+/// The owner of a directory of root shows that. `/proc/self/uid_map` does not, because it describes only the innermost of
+/// nested namespaces. A sandbox may lack `/proc`, but it must have corosync's `/dev/shm`.
+fn may_be_root(uid: u32) -> bool {
+    let has_owner = |path| sys::status_at(path).is_some_and(|status| status.st_uid == uid);
+    [c"/proc", c"/dev/shm"].into_iter().any(has_owner)
 }
 
 #[cfg(test)]

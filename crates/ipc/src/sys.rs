@@ -423,11 +423,11 @@ pub(crate) fn is_at(file: &File, path: &Path) -> bool {
     status(file).is_ok_and(|file| (file.st_dev, file.st_ino) == (found.st_dev, found.st_ino))
 }
 
-/// Whether a file exists.
-pub(crate) fn exists(path: &CStr) -> bool {
+/// The status of a file, if it exists.
+pub(crate) fn status_at(path: &CStr) -> Option<libc::stat> {
     let mut status = MaybeUninit::<libc::stat>::uninit();
-    // SAFETY: the path is a string and `status` is writable.
-    unsafe { libc::stat(path.as_ptr(), status.as_mut_ptr()) == 0 }
+    // SAFETY: the path is a string; `status` is writable, and initialized if the call succeeds.
+    unsafe { (libc::stat(path.as_ptr(), status.as_mut_ptr()) == 0).then(|| status.assume_init()) }
 }
 
 /// Allocates the first `len` bytes of a file, because access to a mapped page without memory raises
