@@ -19,6 +19,7 @@ mod malformed_replies;
 mod plugins;
 mod runtimes;
 mod sandboxes;
+mod shared_files;
 mod soak;
 
 fn main() -> ExitCode {
@@ -38,6 +39,7 @@ fn main() -> ExitCode {
     descriptor::run_all(&mut suite);
     hostile::run_all(&mut suite);
     malformed_replies::run_all(&mut suite);
+    shared_files::run_all(&mut suite);
     cpg_messages::run_all(&mut suite);
     plugins::run_all(&mut suite, &needs, &cluster);
     soak::run_all(&mut suite, &needs, &cluster);

@@ -27,10 +27,16 @@ pub(super) enum Control {
 }
 
 impl Control {
-    pub(super) fn attach(file: File, daemon: Daemon) -> Result<Self, Error> {
-        if sys::status(&file).is_ok_and(|file| file.st_size != LEN as i64) {
+    /// Checks that the file that the daemon has named can be a control file.
+    pub(super) fn check(file: &File) -> Result<(), Error> {
+        if sys::status(file).is_ok_and(|file| file.st_size != LEN as i64) {
             return Err(Error::Protocol("the control file has a wrong size"));
         }
+        Ok(())
+    }
+
+    /// Uses a file that has passed [`Self::check`].
+    pub(super) fn attach(file: File, daemon: Daemon) -> Result<Self, Error> {
         match daemon {
             Daemon::System => {
                 sys::reserve(&file, LEN)?;

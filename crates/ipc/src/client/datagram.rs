@@ -36,7 +36,9 @@ impl Datagrams {
         unlink: bool,
     ) -> Result<Self, Error> {
         let (file, path) = files::open(&response.request, "", daemon)?;
-        let directory = unlink.then(|| files::unlink(&file, path));
+        // Before its name is removed: the daemon can name any file of the user.
+        Control::check(&file)?;
+        let directory = unlink.then(|| files::unlink(&file, path)).flatten();
         let control = Control::attach(file, daemon)?;
         let base = CStr::from_bytes_until_nul(&response.response)
             .map_err(|_| Error::Protocol("the sockets' name is not terminated"))?

@@ -7,7 +7,10 @@ use std::ffi::{CStr, OsString};
 use std::fs::{self, File, OpenOptions};
 use std::os::unix::ffi::OsStringExt;
 use std::os::unix::fs::OpenOptionsExt;
-use std::path::{Component, PathBuf};
+use std::path::{Component, Path, PathBuf};
+
+/// Where libqb creates its files: since 1.0.4 in a directory for each connection.
+const SHM: &str = "/dev/shm/";
 
 /// Opens a file that the daemon named, after checking its path and owner; returns its path as well.
 ///
@@ -31,15 +34,16 @@ pub(super) fn open(field: &[u8], suffix: &str, daemon: Daemon) -> Result<(File, 
     Ok((file, path))
 }
 
-/// Removes the file's name, if it still refers to the file, and returns its directory. Without a name,
-/// no other process can truncate the file, and nothing is left behind after a crash. The daemon uses
+/// Removes the file's name, if it still refers to the file. Returns the connection's directory, if it has one.
+///
+/// Without a name, no other process can truncate the file, and nothing is left behind after a crash. The daemon uses
 /// the name only to remove it. A refusal is ignored.
-pub(super) fn unlink(file: &File, mut path: PathBuf) -> PathBuf {
+pub(super) fn unlink(file: &File, mut path: PathBuf) -> Option<PathBuf> {
     if sys::is_at(file, &path) {
         let _ = fs::remove_file(&path);
     }
     path.pop();
-    path
+    (path != Path::new(SHM)).then_some(path)
 }
 
 fn shared_path(field: &[u8], suffix: &str) -> Result<PathBuf, Error> {
@@ -49,13 +53,20 @@ fn shared_path(field: &[u8], suffix: &str) -> Result<PathBuf, Error> {
     if base.is_empty() {
         return Err(Error::Protocol("a path in the handshake is empty"));
     }
-    // libqb before 1.0 sent names without a directory.
-    let directory: &[u8] = if base.contains(&b'/') {
-        b""
+    // libqb before 1.0.4 sends names without a directory, and those of rings also without their prefix.
+    let (directory, prefix) = if base.contains(&b'/') {
+        ("", "")
+    } else if base.starts_with(b"qb-") {
+        (SHM, "")
     } else {
-        b"/dev/shm/qb-"
+        (SHM, "qb-")
     };
-    let path = joined(&[directory, base, suffix.as_bytes()])?;
+    let path = joined(&[
+        directory.as_bytes(),
+        prefix.as_bytes(),
+        base,
+        suffix.as_bytes(),
+    ])?;
     let path = PathBuf::from(OsString::from_vec(path));
     let plain = |c: Component<'_>| matches!(c, Component::RootDir | Component::Normal(_));
     if !path.is_absolute() || !path.components().all(plain) {
@@ -69,7 +80,6 @@ fn shared_path(field: &[u8], suffix: &str) -> Result<PathBuf, Error> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::path::Path;
 
     #[test]
     fn malformed_path_is_rejected() {

@@ -94,7 +94,7 @@ pub(super) struct Rings<R> {
     event: R,
     max_msg_size: usize,
     forks: Forks,
-    /// The daemon's directory for the connection, if the files' names were removed.
+    /// The daemon's directory for the connection, if it has one and the files' names were removed.
     directory: Option<PathBuf>,
 }
 
@@ -111,7 +111,7 @@ impl<R: Ring> Rings<R> {
             let (data, data_path) = files::open(field, "-data", daemon)?;
             if unlink {
                 files::unlink(&header, header_path);
-                directory = Some(files::unlink(&data, data_path));
+                directory = files::unlink(&data, data_path);
             }
             R::attach(header, data, max)
         };
