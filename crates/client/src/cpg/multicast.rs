@@ -1,0 +1,180 @@
+//! Sends messages, whole or in fragments.
+
+use super::{Cpg, rejected};
+use crate::Error;
+use crate::options::MAX_MSG_SIZE;
+use crate::session::Link;
+use quorate_ipc::Error as IpcError;
+use quorate_proto::cpg::{Mcast, PartialMcast, fragment_kind, reply_id};
+use quorate_proto::{CsError, ReplyError};
+use std::sync::PoisonError;
+use std::time::Duration;
+
+/// Bytes of the longest message that is sent whole; longer ones are sent in fragments of this size.
+pub const CPG_ATOMIC_MAX: usize = MAX_MSG_SIZE - 1024;
+
+/// The interval between attempts to send a fragment that the daemon does not accept.
+const RETRY: Duration = Duration::from_millis(10);
+
+/// The number of such attempts if no fragment of the message was sent yet.
+const MAX_TRIES: u32 = 100;
+
+/// `cpg_guarantee_t`: a delivery guarantee. Corosync gives the strongest one to every message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Guarantee(pub u32);
+
+impl Guarantee {
+    /// None.
+    pub const UNORDERED: Self = Self(0);
+    /// The messages of a sender arrive in order.
+    pub const FIFO: Self = Self(1);
+    /// All members receive messages in the same order.
+    pub const AGREED: Self = Self(2);
+    /// Also, a message is delivered when all members have it.
+    pub const SAFE: Self = Self(3);
+}
+
+/// A message that is sent in fragments.
+#[derive(Debug, Default)]
+pub struct CpgOutgoing {
+    /// The current fragment's request.
+    request: Vec<u8>,
+    /// Bytes of the message that the daemon has accepted.
+    sent: usize,
+    tries: u32,
+}
+
+impl Cpg {
+    /// Whether [`Self::multicast`] would send a small message without waiting. A stopped daemon's socket fills up.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Ipc`]: a system call failed.
+    pub fn has_room(&self) -> Result<bool, Error> {
+        Ok(self.session.link.has_room()?)
+    }
+
+    /// Sends a message to all members of the group, including this one.
+    ///
+    /// # Errors
+    ///
+    /// [`quorate_ipc::Error::FlowControl`]: nothing was sent, try again. For messages of more than
+    /// [`CPG_ATOMIC_MAX`] bytes as [`Self::multicast_fragments`].
+    #[doc(alias = "cpg_mcast_joined")]
+    pub fn multicast(&self, message: &[u8]) -> Result<(), Error> {
+        let parts = std::iter::once(message);
+        if message.len() <= CPG_ATOMIC_MAX {
+            return self.multicast_parts(Guarantee::AGREED, parts);
+        }
+        let _sending = self.sending.lock().unwrap_or_else(PoisonError::into_inner);
+        self.multicast_fragments(&mut CpgOutgoing::default(), Guarantee::AGREED, parts)
+    }
+}
+
+impl<L: Link> Cpg<L> {
+    /// Sends parts as one message of at most [`CPG_ATOMIC_MAX`] bytes. The daemon ignores the guarantee.
+    ///
+    /// # Errors
+    ///
+    /// [`quorate_ipc::Error::FlowControl`]: nothing was sent, try again.
+    pub fn multicast_parts<'p>(
+        &self,
+        guarantee: Guarantee,
+        mut parts: impl Iterator<Item = &'p [u8]> + Clone,
+    ) -> Result<(), Error> {
+        let mut gathered = Vec::new();
+        let all = parts.clone();
+        let data = match [parts.next(), parts.next()] {
+            [first, None] => first.unwrap_or_default(),
+            _ => {
+                gather(&mut gathered, 0, all, 0, CPG_ATOMIC_MAX)?;
+                &gathered
+            }
+        };
+        let header = Mcast::header(guarantee.0, data);
+        Ok(self.session.link.send([&header, data])?)
+    }
+
+    /// Sends parts as one message of more than [`CPG_ATOMIC_MAX`] bytes. The caller must not send two such messages
+    /// at once.
+    ///
+    /// # Errors
+    ///
+    /// `CS_ERR_TRY_AGAIN`, [`quorate_ipc::Error::FlowControl`]: nothing was sent, try again; `CS_ERR_INTERRUPT`: the
+    /// group's members changed, and none receives the message; `CS_ERR_NOT_EXIST`: not joined; `CS_ERR_TOO_BIG`: it
+    /// has more than 4 GiB; otherwise as any request: see [`Error`].
+    pub fn multicast_fragments<'p>(
+        &self,
+        message: &mut CpgOutgoing,
+        guarantee: Guarantee,
+        parts: impl Iterator<Item = &'p [u8]> + Clone,
+    ) -> Result<(), Error> {
+        let total: usize = parts.clone().map(<[u8]>::len).sum();
+        let Ok(total_word) = u32::try_from(total) else {
+            return Err(rejected(CsError::CS_ERR_TOO_BIG));
+        };
+        loop {
+            let len = (total - message.sent).min(CPG_ATOMIC_MAX);
+            if message.request.is_empty() {
+                let kind = match message.sent {
+                    0 => fragment_kind::FIRST,
+                    sent if sent + len == total => fragment_kind::LAST,
+                    _ => fragment_kind::CONTINUED,
+                };
+                let fixed = PartialMcast::FIXED_LEN;
+                let request = &mut message.request;
+                gather(request, fixed, parts.clone(), message.sent, len)?;
+                PartialMcast::complete(request, guarantee.0, total_word, kind);
+            }
+            let reply = self
+                .session
+                .status(&message.request, reply_id::PARTIAL_MCAST);
+            let is_begun = message.sent > 0;
+            match reply {
+                Ok(()) => {
+                    message.sent += len;
+                    message.request.clear();
+                    if message.sent == total {
+                        return Ok(());
+                    }
+                    self.session.link.restart(Duration::ZERO)?;
+                }
+                Err(Error::Reply(ReplyError::Rejected(CsError::CS_ERR_TRY_AGAIN))) if is_begun => {
+                    self.session.link.restart(RETRY)?;
+                }
+                Err(Error::Ipc(IpcError::FlowControl)) if is_begun || message.tries < MAX_TRIES => {
+                    message.tries += 1;
+                    self.session.link.restart(RETRY)?;
+                }
+                Err(error) => return Err(error),
+            }
+        }
+    }
+}
+
+/// Writes `len` bytes of the parts to a request, behind its fixed part. `skip` is their offset.
+fn gather<'p>(
+    request: &mut Vec<u8>,
+    fixed: usize,
+    parts: impl Iterator<Item = &'p [u8]>,
+    mut skip: usize,
+    mut len: usize,
+) -> Result<(), Error> {
+    request.try_reserve(fixed).map_err(|_| IpcError::NoMemory)?;
+    request.resize(fixed, 0);
+    for part in parts {
+        let skipped = skip.min(part.len());
+        let part = &part[skipped..];
+        let part = &part[..part.len().min(len)];
+        if request.try_reserve(part.len()).is_err() {
+            request.clear();
+            return Err(IpcError::NoMemory.into());
+        }
+        request.extend_from_slice(part);
+        (skip, len) = (skip - skipped, len - part.len());
+        if len == 0 {
+            break;
+        }
+    }
+    Ok(())
+}
