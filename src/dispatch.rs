@@ -8,6 +8,7 @@ use crate::session::{Service, Session};
 use quorate_client::raw::{Call, EventPause, Resumable, Signal, Taken};
 use quorate_ffi::cancellation_point;
 use std::mem::ManuallyDrop;
+use std::ptr;
 use std::time::Duration;
 
 /// Limit of events of one CS_DISPATCH_ALL, so that a daemon that sends them faster than they are delivered
@@ -25,7 +26,7 @@ pub(crate) fn dispatch<S: Service>(handle: u64, dispatch_types: DispatchFlags) -
         Err(error) => return error,
     };
     let mut buffer = ManuallyDrop::new(S::Buffer::default());
-    let delivered = deliver::<S>(handle, mode, &raw mut *buffer);
+    let delivered = deliver::<S>(handle, mode, &mut buffer);
     S::release(handle, &mut buffer);
     match delivered {
         Ok(()) => CsError::CS_OK,
@@ -40,11 +41,11 @@ struct Next<'a, S: Service> {
     pause: Option<EventPause>,
 }
 
-/// Callbacks and waits run outside of the guard, without locks or references. `buffer` is valid and not used by others.
+/// Callbacks and waits run outside of the guard, without locks or references.
 fn deliver<S: Service>(
     handle: u64,
     mode: cs_dispatch_flags,
-    buffer: *mut S::Buffer,
+    buffer: &mut S::Buffer,
 ) -> Result<(), CsError> {
     use cs_dispatch_flags::*;
     cancellation_point();
@@ -103,10 +104,12 @@ fn is_still_idle<S: Service>(handle: u64) -> bool {
 /// Takes an event, after a wait that ended with `signal`.
 fn next<'a, S: Service>(
     handle: u64,
-    buffer: *mut S::Buffer,
+    buffer: &'a mut S::Buffer,
     mut signal: Option<Signal>,
     blocks: bool,
 ) -> Result<Next<'a, S>, CsError> {
+    // A closure that can run again cannot return a borrow of what it has captured.
+    let buffer = ptr::from_mut(buffer);
     guarded(|| {
         let session = Session::<S>::of(handle)?;
         let connection = &session.connection;
@@ -118,7 +121,7 @@ fn next<'a, S: Service>(
         if blocks {
             connection.poll_event();
         }
-        // SAFETY: the caller's buffer; the event of an earlier step is no longer used.
+        // SAFETY: this function has borrowed the buffer for `'a`. A step runs again only after an error, which borrows nothing.
         let buffer = unsafe { &mut *buffer };
         let event = S::next_event(
             Resumable::new(connection, &Call::new()),

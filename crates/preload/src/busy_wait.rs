@@ -67,7 +67,7 @@ fn step(clock: Clock, deadline: u64) {
     let wait = |registration: Registration| {
         let fds = &mut [readable(registration.fd())];
         let limit = (!clock.is_in_lockstep()).then(|| timespec_of(LIMIT_NS));
-        if poll_real(fds.as_mut_ptr(), fds.len(), limit, std::ptr::null()) > 0 {
+        if poll_real(fds, limit, None) > 0 {
             registration.is_over(clock);
         }
     };

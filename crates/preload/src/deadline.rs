@@ -127,7 +127,7 @@ pub(crate) fn sleep_until(clock: Clock, deadline: u64) -> c_int {
     while clock.now() < deadline {
         let wait = |registration: Registration| {
             let fds = &mut [readable(registration.fd())];
-            let woken = poll_real(fds.as_mut_ptr(), 1, None, std::ptr::null());
+            let woken = poll_real(fds, None, None);
             if woken >= 0 {
                 registration.is_over(clock);
             }
@@ -135,12 +135,7 @@ pub(crate) fn sleep_until(clock: Clock, deadline: u64) -> c_int {
         };
         let woken = register(clock, RequestKind::Wait, deadline, wait);
         let woken = woken.unwrap_or_else(|| {
-            let result = poll_real(
-                std::ptr::null_mut(),
-                0,
-                Some(clock.until(deadline)),
-                std::ptr::null(),
-            );
+            let result = poll_real(&mut [], Some(clock.until(deadline)), None);
             // Time may pass more slowly than in reality.
             if result == 0 { 1 } else { result }
         });
@@ -156,28 +151,21 @@ pub(crate) fn wait_readable(
     clock: Clock,
     fd: c_int,
     deadline: u64,
-    mask: *const sigset_t,
+    mask: Option<&sigset_t>,
 ) -> c_int {
     if deadline == NEVER {
-        return whole_batch(clock, || poll_real(&mut readable(fd), 1, None, mask));
+        return whole_batch(clock, || poll_real(&mut [readable(fd)], None, mask));
     }
     let wait = |registration: Registration| {
         let fds = &mut [readable(fd), readable(registration.fd())];
-        let ready = whole_batch(clock, || poll_real(fds.as_mut_ptr(), fds.len(), None, mask));
+        let ready = whole_batch(clock, || poll_real(fds, None, mask));
         if ready > 0 && fds[1].revents != 0 {
             registration.is_over(clock);
         }
         ready
     };
-    register(clock, RequestKind::Wait, deadline, wait).unwrap_or_else(|| {
-        let fds = &mut [readable(fd)];
-        poll_real(
-            fds.as_mut_ptr(),
-            fds.len(),
-            Some(clock.until(deadline)),
-            mask,
-        )
-    })
+    register(clock, RequestKind::Wait, deadline, wait)
+        .unwrap_or_else(|| poll_real(&mut [readable(fd)], Some(clock.until(deadline)), mask))
 }
 
 /// Calls `wait`, which returns as `ppoll` does. If the first of several events that are to arrive together has ended it,
@@ -190,7 +178,7 @@ pub(crate) fn whole_batch(clock: Clock, mut wait: impl FnMut() -> c_int) -> c_in
     }
     for _ in (0..BATCH_POLLS).take_while(|_| clock.batches() % 2 == 1) {
         let pause = Some(timespec_of(BATCH_POLL_NS));
-        poll_real(std::ptr::null_mut(), 0, pause, std::ptr::null());
+        poll_real(&mut [], pause, None);
     }
     wait()
 }
@@ -206,6 +194,21 @@ pub(crate) fn readable(fd: c_int) -> pollfd {
 
 /// The original `ppoll`.
 pub(crate) fn poll_real(
+    fds: &mut [pollfd],
+    timeout: Option<libc::timespec>,
+    mask: Option<&sigset_t>,
+) -> c_int {
+    let mask = mask.map_or(std::ptr::null(), std::ptr::from_ref);
+    // SAFETY: pointer and length describe `fds`, and the mask is null or a reference.
+    unsafe { poll_real_raw(fds.as_mut_ptr(), fds.len(), timeout, mask) }
+}
+
+/// The original `ppoll`, for a program's arguments.
+///
+/// # Safety
+///
+/// As for `ppoll`: the kernel writes to `count` entries of `fds`, and reads `mask` unless it is null.
+pub(crate) unsafe fn poll_real_raw(
     fds: *mut pollfd,
     count: usize,
     timeout: Option<libc::timespec>,
@@ -217,7 +220,7 @@ pub(crate) fn poll_real(
     let timeout = timeout
         .as_ref()
         .map_or(std::ptr::null(), std::ptr::from_ref);
-    // SAFETY: callers pass a valid array, and a mask that is null or a program's own.
+    // SAFETY: by this function's contract.
     unsafe { ppoll(fds, count as libc::nfds_t, timeout, mask) }
 }
 

@@ -40,7 +40,8 @@ unsafe fn wait_for(
         if clock.now() >= deadline {
             return 0;
         }
-        let ready = wait_readable(clock, epoll, deadline, mask);
+        // SAFETY: the caller's own mask, which was just accepted.
+        let ready = wait_readable(clock, epoll, deadline, unsafe { mask.as_ref() });
         if ready < 0 {
             return ready;
         }

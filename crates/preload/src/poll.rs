@@ -7,7 +7,7 @@ use libc::{c_int, nfds_t, pollfd, sigset_t, size_t, timespec};
 use quorate_clock::{NEVER, RequestKind};
 
 use crate::clock::{Clock, timespec_of};
-use crate::deadline::{Registration, poll_real, readable, register, whole_batch};
+use crate::deadline::{Registration, poll_real_raw, readable, register, whole_batch};
 use crate::errno::fail;
 use crate::original::interpose;
 use crate::{busy_wait, scratch};
@@ -26,11 +26,13 @@ pub(crate) unsafe fn poll_for(
     timeout: u64,
     mask: *const sigset_t,
 ) -> c_int {
+    // SAFETY: the caller's own arguments.
+    let poll_own = |timeout| unsafe { poll_real_raw(fds, count, timeout, mask) };
     if timeout == NEVER {
-        return whole_batch(clock, || poll_real(fds, count, None, mask));
+        return whole_batch(clock, || poll_own(None));
     }
     let at_once = timespec_of(0);
-    let ready = poll_real(fds, count, Some(at_once), mask);
+    let ready = poll_own(Some(at_once));
     if ready != 0 || timeout == 0 {
         if ready == 0 {
             busy_wait::count(clock);
@@ -47,7 +49,10 @@ pub(crate) unsafe fn poll_for(
                 (0..count).for_each(|at| copy.add(at).write(fds.add(at).read()));
                 copy.add(count).write(readable(registration.fd()));
             }
-            let ready = whole_batch(clock, || poll_real(copy, count + 1, None, mask));
+            // SAFETY: the copy has these entries, and the mask is the caller's own.
+            let ready = whole_batch(clock, || unsafe {
+                poll_real_raw(copy, count + 1, None, mask)
+            });
             if ready < 0 {
                 return Some(ready);
             }
@@ -63,7 +68,7 @@ pub(crate) unsafe fn poll_for(
         .flatten()
     };
     let ready = register(clock, RequestKind::Wait, deadline, wait).flatten();
-    ready.unwrap_or_else(|| poll_real(fds, count, Some(clock.until(deadline)), mask))
+    ready.unwrap_or_else(|| poll_own(Some(clock.until(deadline))))
 }
 
 interpose! {

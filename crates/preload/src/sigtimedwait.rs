@@ -43,7 +43,7 @@ interpose! {
                 return Some(take(&clock.until(deadline)));
             }
             let woken = with_cleanup(close, pending as usize as *mut c_void, || {
-                wait_readable(clock, pending, deadline, std::ptr::null())
+                wait_readable(clock, pending, deadline, None)
             });
             if woken < 0 {
                 return Some(woken);
