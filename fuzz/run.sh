@@ -13,7 +13,7 @@ if [ "$mode" = long ]; then
     seconds=${1:?seconds}
     shift
 fi
-[ $# -gt 0 ] || set -- messages ring session configuration scenario engine ncs
+[ $# -gt 0 ] || set -- messages ring fragments session configuration scenario engine ncs
 
 cargo=${CARGO:-cargo}
 host=$(rustc -vV | sed -n 's/^host: //p')

@@ -8,10 +8,12 @@ mod input;
 #[path = "../../crates/testkit/src/hostile/raw_client.rs"]
 #[expect(dead_code, reason = "the tests use more of it")]
 mod raw;
+mod reassembly;
 mod text;
 mod wire;
 
 pub use cluster::engine;
 pub use group::ncs;
+pub use reassembly::fragments;
 pub use text::{configuration, scenario};
 pub use wire::{messages, ring, session};

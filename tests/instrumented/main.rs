@@ -64,7 +64,7 @@ fn passed(report: &str) -> usize {
 fn fuzz() {
     let report = run(in_sources("fuzz/run.sh").arg("short"));
     print!("{report}");
-    assert_eq!(report.matches(" executions, ").count(), 7, "{report}");
+    assert_eq!(report.matches(" executions, ").count(), 8, "{report}");
 }
 
 fn loom() {

@@ -147,6 +147,21 @@ impl<L: Link> Cpg<L> {
     }
 }
 
+#[cfg(fuzzing)]
+impl CpgBuffer {
+    /// Decodes an event as if it had come from a connection.
+    pub fn decode<'a>(
+        &'a mut self,
+        event: &'a mut [u8],
+        fragments: &mut CpgFragments,
+    ) -> Result<Option<CpgEvent<'a>>, Error> {
+        decode(event, fragments, |whole| {
+            self.message = whole;
+            Some(&mut self.message)
+        })
+    }
+}
+
 fn is_known(event: &mut [u8]) -> Result<bool, ReplyError> {
     Ok(RawEvent::decode(event)?.is_some())
 }
