@@ -1,4 +1,4 @@
-//! Connection options from the environment.
+//! Settings from the environment: the options of connections, and whether the guard blocks signals.
 
 use crate::error::Failure;
 use crate::handles::try_box;
@@ -47,7 +47,18 @@ pub(crate) fn options() -> Result<Chosen, Failure> {
     }
 }
 
+/// Applies `QUORATE_BLOCK_SIGNALS`. A program with elevated privileges ignores it, because its user chooses the environment
+/// and can send it signals.
+pub(crate) fn configure_guard() {
+    let is_zero = with_variable(c"QUORATE_BLOCK_SIGNALS", |value| value == Some(b"0"));
+    // SAFETY: getauxval takes no pointers.
+    let is_privileged = unsafe { libc::getauxval(libc::AT_SECURE) } != 0;
+    // SAFETY: the variable is documented as the program's promise that meets this contract.
+    unsafe { quorate_ffi::set_blocks_signals(!is_zero || is_privileged) };
+}
+
 fn read() -> Result<Options, Failure> {
+    configure_guard();
     let run_dir = variable(c"QUORATE_RUN_DIR")?;
     let timeout = variable(c"QUORATE_TIMEOUT_MS")?;
     let busy_poll = variable(c"QUORATE_BUSY_POLL")?;
@@ -57,16 +68,19 @@ fn read() -> Result<Options, Failure> {
 
 /// Copies a variable, without aborting if memory is out.
 fn variable(name: &CStr) -> Result<Option<OsString>, Failure> {
+    with_variable(name, |value| {
+        let Some(value) = value else { return Ok(None) };
+        let mut copy = Vec::new();
+        copy.try_reserve_exact(value.len())
+            .map_err(|_| Failure::NoMemory)?;
+        copy.extend_from_slice(value);
+        Ok(Some(OsString::from_vec(copy)))
+    })
+}
+
+fn with_variable<T>(name: &CStr, read: impl FnOnce(Option<&[u8]>) -> T) -> T {
     // SAFETY: `name` is a string.
     let value = unsafe { libc::getenv(name.as_ptr()) };
-    if value.is_null() {
-        return Ok(None);
-    }
     // SAFETY: a string from getenv; as with any use of getenv, no thread may change it meanwhile.
-    let value = unsafe { CStr::from_ptr(value) }.to_bytes();
-    let mut copy = Vec::new();
-    copy.try_reserve_exact(value.len())
-        .map_err(|_| Failure::NoMemory)?;
-    copy.extend_from_slice(value);
-    Ok(Some(OsString::from_vec(copy)))
+    read((!value.is_null()).then(|| unsafe { CStr::from_ptr(value) }.to_bytes()))
 }

@@ -5,6 +5,7 @@ use super::codes::{NCS_BAD_PARAMETER, NCS_SUCCESS, NCS_TRYLOCK_HELD, number};
 use super::scalars::{EpochChangeCallback, NCS_HANDLE, NCS_KEY, NCS_POOL_INFO, NCS_RETURN, UINT32};
 use super::session::{guarded, status};
 use super::types::NCS_MAX_KEY_LEN;
+use crate::environment;
 use libc::c_char;
 use quorate_ncs::{Code, LockCall, Refused, Step};
 
@@ -44,6 +45,9 @@ pub unsafe extern "C-unwind" fn NCS_Register(
     let mask = signal_mask();
     let mut handle = None;
     status(|sdk| {
+        if handle.is_none() {
+            environment::configure_guard();
+        }
         callback_thread::start(sdk, mask)?;
         sdk.register(callback, &mut handle, |handle| {
             // SAFETY: not NULL, and otherwise writable by this function's contract.

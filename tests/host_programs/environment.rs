@@ -37,6 +37,20 @@ pub(super) fn run_all(suite: &mut Suite, needs: &Requirements, cluster: &SharedC
         let unshare = ["unshare", "--pid", "--fork", "--mount-proc"];
         HostTest::named(EVERY_FUNCTION, None).run_under(cluster, &unshare);
     });
+    // What remains promised without the guard's system calls.
+    for (name, service) in [
+        ("initialize_interrupted_by_signals_succeeds", None),
+        ("calls_interrupted_by_signals_succeed", None),
+        ("cancel_at_random_moments", Some("votequorum")),
+        ("cancel_at_random_moments", Some("cpg")),
+        ("cancel_while_connecting_loses_nothing", Some("cmap")),
+    ] {
+        let library = service.unwrap_or("votequorum");
+        let title = format!("block_signals_0/{name}/{library}");
+        suite.test_on(cluster, &title, needs, move |cluster| {
+            HostTest::named(name, service).run_under(cluster, &["env", "QUORATE_BLOCK_SIGNALS=0"]);
+        });
+    }
     add_tests!(suite, needs, [sockets_in_file_system_are_found]);
     let setpriv = needs.clone().program("setpriv");
     suite.test_on(

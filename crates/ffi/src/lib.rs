@@ -18,6 +18,8 @@
 //!   either, which the steps of libcpg and libcmap call.
 //! * A signal handler that calls a function during a step could not have the lock, so its call would fail.
 //!
+//! Only the program knows that its handlers do none of this. It can say so: see [`set_blocks_signals`].
+//!
 //! What follows for the callers:
 //!
 //! * exported functions, and functions between them and `catch_panic`, are `extern "C-unwind"` or
@@ -38,7 +40,7 @@ mod cleanup;
 mod signals;
 
 pub use cleanup::Kept;
-pub use signals::cancellation_point;
+pub use signals::{cancellation_point, set_blocks_signals};
 use signals::{hold_back, let_through};
 use std::mem::needs_drop;
 use std::panic::{AssertUnwindSafe, catch_unwind};

@@ -2,6 +2,7 @@
 
 use libc::{c_int, c_long};
 use std::ptr;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 // Declared here because a signal handler may unwind out of any of them, which the libc crate's
 // declarations rule out.
@@ -44,10 +45,23 @@ const LET_THROUGH: Mask = {
     mask
 };
 
+/// Each library has its own, like all statics.
+static BLOCKS_SIGNALS: AtomicBool = AtomicBool::new(true);
+
+/// Sets whether the guard blocks signals from now on, in all threads. It does by default.
+///
+/// # Safety
+///
+/// While it does not, no signal handler may leave a guarded function or call one, and no thread may be cancelled
+/// asynchronously in one.
+pub unsafe fn set_blocks_signals(blocks: bool) {
+    BLOCKS_SIGNALS.store(blocks, Ordering::Relaxed);
+}
+
 /// What the thread had before [`hold_back`].
 #[derive(Clone, Copy)]
 pub(crate) struct Before {
-    /// None if a sandbox refuses the system call.
+    /// None if signals are not blocked: by [`set_blocks_signals`], or because a sandbox refuses the system call.
     mask: Option<Mask>,
     cancellation: c_int,
 }
@@ -55,7 +69,11 @@ pub(crate) struct Before {
 /// Blocks signals and disables cancellation for this thread.
 #[inline(always)]
 pub(crate) fn hold_back() -> Before {
-    let mask = set_mask(!LET_THROUGH);
+    let mask = if BLOCKS_SIGNALS.load(Ordering::Relaxed) {
+        set_mask(!LET_THROUGH)
+    } else {
+        None
+    };
     let cancellation = disable_cancellation();
     Before { mask, cancellation }
 }
