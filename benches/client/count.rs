@@ -5,18 +5,18 @@ use std::io::Write;
 use std::path::Path;
 use std::process::Stdio;
 
-use quorate_testkit::{Library, Load, Node};
+use quorate_testkit::Node;
 
+use crate::driver::{self, Side};
 use crate::measure::Both;
 use crate::report::{Bound, Row, Unit};
 
 const CALLS: u32 = 10_000;
 
 /// Runs the driver with this number of calls under a tool and returns the tool's output file.
-fn under(node: &Node, program: &Path, library: Library, tool: &[&str], calls: u32) -> String {
+fn under(node: &Node, program: &Path, side: Side, tool: &[&str], calls: u32) -> String {
     let output = node.directory().join("counted");
-    let mut command = node.command("taskset");
-    library.apply(&mut command, Load::Path);
+    let mut command = driver::command(node, "taskset".as_ref(), side);
     command.args(["-c", "0"]);
     for argument in tool {
         command.arg(argument.replace("FILE", &output.to_string_lossy()));
@@ -47,15 +47,15 @@ fn calls_of(table: &str, name: &str) -> f64 {
 }
 
 /// Number of these system calls per library call.
-fn system_calls_of(node: &Node, program: &Path, library: Library, name: &str) -> f64 {
+fn system_calls_of(node: &Node, program: &Path, side: Side, name: &str) -> f64 {
     let tool = ["strace", "-f", "-c", "-o", "FILE"];
-    per_call(|calls| calls_of(&under(node, program, library, &tool, calls), name))
+    per_call(|calls| calls_of(&under(node, program, side, &tool, calls), name))
 }
 
 pub(crate) fn system_calls(node: &Node, program: &Path) -> Vec<Row> {
     let mut both = Both::default();
-    for library in Library::BOTH {
-        both.push(library, system_calls_of(node, program, library, "total"));
+    for side in Side::ALL {
+        both.push(side, system_calls_of(node, program, side, "total"));
     }
     vec![
         both.row("system calls per getinfo", Unit::Number)
@@ -65,12 +65,12 @@ pub(crate) fn system_calls(node: &Node, program: &Path) -> Vec<Row> {
 
 pub(crate) fn instructions(node: &Node, program: &Path) -> Vec<Row> {
     let mut both = Both::default();
-    for library in Library::BOTH {
+    for side in Side::ALL {
         both.push(
-            library,
+            side,
             per_call(|calls| {
                 let tool = ["valgrind", "--tool=callgrind", "--callgrind-out-file=FILE"];
-                let profile = under(node, program, library, &tool, calls);
+                let profile = under(node, program, side, &tool, calls);
                 let total = profile
                     .lines()
                     .find_map(|line| {
@@ -90,7 +90,7 @@ pub(crate) fn instructions(node: &Node, program: &Path) -> Vec<Row> {
 
 /// Describes the system calls.
 pub(crate) fn by_name(node: &Node, program: &Path) -> String {
-    let of = |library, name| system_calls_of(node, program, library, name);
+    let of = |side, name| system_calls_of(node, program, side, name);
     let mut text = String::new();
     for name in [
         "sendto",
@@ -102,7 +102,7 @@ pub(crate) fn by_name(node: &Node, program: &Path) -> String {
         "pread64",
         "pwrite64",
     ] {
-        let (theirs, ours) = (of(Library::Original, name), of(Library::Ours, name));
+        let (theirs, ours) = (of(Side::Original, name), of(Side::Ours, name));
         if theirs > 0.0 || ours > 0.0 {
             text.push_str(&format!("`{name}` {theirs:.2} and {ours:.2}, "));
         }

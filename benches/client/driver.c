@@ -1,9 +1,7 @@
 /*
  * Measures the loaded libraries. Reads one command per line from standard input and replies with
  * lines "KIND NUMBER" and a last line "end". Times are in nanoseconds.
- * With an argument: loads that library, makes one call and prints the time.
  */
-#include <dlfcn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -89,43 +87,6 @@ votequorum_handle_t open_handle(void)
 	return handle;
 }
 
-static void *function(void *library, const char *name)
-{
-	void *found = dlsym(library, name);
-
-	if (found == NULL) {
-		fprintf(stderr, "%s\n", dlerror());
-		exit(1);
-	}
-	return found;
-}
-
-static int load(const char *path)
-{
-	uint64_t start = now();
-	void *library = dlopen(path, RTLD_NOW | RTLD_LOCAL);
-	struct votequorum_info info;
-	votequorum_handle_t handle;
-	cs_error_t (*initialize)(votequorum_handle_t *, votequorum_callbacks_t *);
-	cs_error_t (*getinfo)(votequorum_handle_t, unsigned, struct votequorum_info *);
-	cs_error_t (*finalize)(votequorum_handle_t);
-	uint64_t loaded = now();
-
-	if (library == NULL) {
-		fprintf(stderr, "%s\n", dlerror());
-		return 1;
-	}
-	*(void **)&initialize = function(library, "votequorum_initialize");
-	*(void **)&getinfo = function(library, "votequorum_getinfo");
-	*(void **)&finalize = function(library, "votequorum_finalize");
-	must("votequorum_initialize", initialize(&handle, &callbacks));
-	must("votequorum_getinfo", getinfo(handle, 0, &info));
-	must("votequorum_finalize", finalize(handle));
-	sample("load", (double)(loaded - start));
-	sample("load-and-use", (double)(now() - start));
-	return 0;
-}
-
 static int execute(const char *line)
 {
 	char word[32];
@@ -177,14 +138,11 @@ static int execute(const char *line)
 	return 1;
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
 	struct rlimit files;
 	char line[128];
 
-	if (argc > 1) {
-		return load(argv[1]);
-	}
 	getrlimit(RLIMIT_NOFILE, &files);
 	files.rlim_cur = files.rlim_max;
 	setrlimit(RLIMIT_NOFILE, &files);

@@ -28,14 +28,14 @@ pub(crate) fn program() -> PathBuf {
 pub(crate) enum Side {
     Original,
     Ours,
-    /// Ours without the guard's system calls: the best that any other way to hold back signals could reach.
+    /// Ours with `QUORATE_BLOCK_SIGNALS=0`.
     Unguarded,
 }
 
 impl Side {
     pub(crate) const ALL: [Self; 3] = [Self::Original, Self::Ours, Self::Unguarded];
 
-    fn library(self) -> Library {
+    pub(crate) fn library(self) -> Library {
         match self {
             Self::Original => Library::Original,
             Self::Ours | Self::Unguarded => Library::Ours,
@@ -43,23 +43,12 @@ impl Side {
     }
 }
 
-impl From<Library> for Side {
-    fn from(library: Library) -> Self {
-        match library {
-            Library::Original => Self::Original,
-            Library::Ours => Self::Ours,
-        }
-    }
-}
-
 /// A command on a node that loads this side's library.
-pub(crate) fn command(node: &Node, program: &Path, side: impl Into<Side>) -> NodeCommand {
-    let (side, mut command) = (side.into(), node.command(program));
+pub(crate) fn command(node: &Node, program: &Path, side: Side) -> NodeCommand {
+    let mut command = node.command(program);
     side.library().apply(&mut command, Load::Path);
-    if side == Side::Unguarded {
-        let shim = CProgram::new("unguarded.so").source("benches/client/unguarded.c");
-        command.env("LD_PRELOAD", shim.flag("-O2").shared().build());
-    }
+    let blocks_signals = if side == Side::Unguarded { "0" } else { "1" };
+    command.env("QUORATE_BLOCK_SIGNALS", blocks_signals);
     command
 }
 

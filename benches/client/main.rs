@@ -1,6 +1,6 @@
 //! `make bench-client`: compares the client libraries with the originals on one corosync. Writes its sections of
 //! the pages on performance, and docs/internals/benchmarks.svg.
-//! `cargo bench --bench client -- instructions` (or `latency`, `processors`, `scale`, `messages`) measures only that.
+//! `cargo bench --bench client -- instructions` (or `latency`, `calls`, `loading`, `processors`, `scale`, `messages`) measures only that.
 //! Targets are printed, and are not part of the page.
 
 mod chart;
@@ -44,6 +44,15 @@ fn main() {
         println!("{}", pair.guard());
         return;
     }
+    if asked("calls") {
+        driver::pin(node, "0");
+        print(&Pair::start_on("0", node, &program).calls("on one processor", 1.0));
+        return;
+    }
+    if asked("loading") {
+        print(&measure::loading(node));
+        return;
+    }
     if asked("processors") {
         print(&across_processors(node, &program));
         return;
@@ -73,7 +82,7 @@ fn main() {
     let processors = std::thread::available_parallelism().map_or(1, usize::from);
     driver::pin(node, &format!("0-{}", processors - 1));
     let mut pair = Pair::start(node, &program);
-    rows.extend(measure::loading(node, &program));
+    rows.extend(measure::loading(node));
     rows.extend(pair.memory());
     rows.extend(pair.connections());
 

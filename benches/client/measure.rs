@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Instant;
 
-use quorate_testkit::{Library, Node};
+use quorate_testkit::{CProgram, Node};
 
 use crate::driver::{self, Driver, Side, of_kind};
 use crate::figures::{Ratio, digits, median, percentile};
@@ -88,10 +88,10 @@ impl Pair {
         let mut rows = Vec::new();
         for service in ["quorum", "cmap", "cfg", "cpg"] {
             let [mut connecting, mut held] = [(); 2].map(|()| Both::default());
-            for library in by_turns(10) {
-                let samples = self.driver(library).ask(&format!("{service} 10"));
-                connecting.push(library, median(&of_kind(&samples, "connect")));
-                held.push(library, median(&of_kind(&samples, "held")));
+            for side in sides(10) {
+                let samples = self.driver(side).ask(&format!("{service} 10"));
+                connecting.push(side, median(&of_kind(&samples, "connect")));
+                held.push(side, median(&of_kind(&samples, "held")));
             }
             let row = connecting.row(&format!("{service}: connect + finalize"), Unit::PerSecond);
             rows.push(row.target(Bound::AtLeast(1.0)));
@@ -118,8 +118,8 @@ impl Pair {
         both
     }
 
-    pub(crate) fn driver(&mut self, side: impl Into<Side>) -> &mut Driver {
-        &mut self.0[side.into() as usize]
+    pub(crate) fn driver(&mut self, side: Side) -> &mut Driver {
+        &mut self.0[side as usize]
     }
 
     /// Sends the command to both once.
@@ -298,33 +298,27 @@ impl Pair {
     }
 }
 
-/// Runs both libraries in this number of rounds, in alternating order.
-pub(crate) fn by_turns(rounds: usize) -> impl Iterator<Item = Library> {
-    let [theirs, ours] = Library::BOTH;
-    (0..rounds).flat_map(move |round| match round % 2 {
-        0 => [theirs, ours],
-        _ => [ours, theirs],
-    })
-}
-
-/// [`by_turns`] for all three sides.
-fn sides(rounds: usize) -> impl Iterator<Item = Side> {
+/// Runs all sides in this number of rounds.
+pub(crate) fn sides(rounds: usize) -> impl Iterator<Item = Side> {
     // All six orders, so that no side always follows the same one.
     (0..rounds)
         .flat_map(move |round| [0, 1, 2].map(|at| Side::ALL[(round + at * (1 + round % 2)) % 3]))
 }
 
 /// A process that loads the library, makes one call and exits.
-pub(crate) fn loading(node: &Node, program: &Path) -> Vec<Row> {
+pub(crate) fn loading(node: &Node) -> Vec<Row> {
+    let program = CProgram::new("bench-load")
+        .source("benches/client/load.c")
+        .build();
     let mut both = Both::default();
-    for library in by_turns(60) {
-        let mut command = node.command(program);
-        command.arg(library.file());
+    for side in sides(60) {
+        let mut command = driver::command(node, &program, side);
+        command.arg(side.library().file());
         let output = command.output().expect("the driver starts");
         assert!(output.status.success(), "the driver: {}", output.status);
         let text = String::from_utf8(output.stdout).expect("text");
         let samples: Vec<_> = text.lines().filter_map(driver::parse).collect();
-        both.push(library, median(&of_kind(&samples, "load-and-use")));
+        both.push(side, median(&of_kind(&samples, "load-and-use")));
     }
     vec![
         both.row(
@@ -341,12 +335,12 @@ pub(crate) struct Both {
     pub(crate) theirs: Vec<f64>,
     pub(crate) ours: Vec<f64>,
     /// Of the same number, or none.
-    unguarded: Vec<f64>,
+    pub(crate) unguarded: Vec<f64>,
 }
 
 impl Both {
-    pub(crate) fn push(&mut self, side: impl Into<Side>, number: f64) {
-        match side.into() {
+    pub(crate) fn push(&mut self, side: Side, number: f64) {
+        match side {
             Side::Original => self.theirs.push(number),
             Side::Ours => self.ours.push(number),
             Side::Unguarded => self.unguarded.push(number),
@@ -365,7 +359,7 @@ impl Both {
     }
 
     /// The original against itself: the median share by which one of its rounds differs from the next.
-    fn noise(&self) -> Option<f64> {
+    pub(crate) fn noise(&self) -> Option<f64> {
         let difference = |pair: &[f64]| (pair[0] / pair[1]).max(pair[1] / pair[0]) - 1.0;
         let differences: Vec<f64> = self.theirs.windows(2).map(difference).collect();
         (!differences.is_empty()).then(|| median(&differences))

@@ -7,8 +7,8 @@ use std::time::Instant;
 use quorate_testkit::Node;
 
 use crate::driver::{Driver, Sample, of_kind};
-use crate::figures::{digits, median, percentile};
-use crate::measure::{Both, Pair, by_turns};
+use crate::figures::{Ratio, digits, median, percentile};
+use crate::measure::{Both, Pair, sides};
 
 /// Measurements: times in nanoseconds, memory in KiB per connection.
 const COLUMNS: [(&str, Show); 7] = [
@@ -47,9 +47,9 @@ impl Many {
     /// One process uses its connections round-robin.
     fn in_one_process(pair: &mut Pair, count: usize) -> Self {
         let mut columns: [Both; COLUMNS.len()] = Default::default();
-        for library in by_turns(6) {
-            pair.driver(library).ask("release");
-            let samples = pair.driver(library).ask(&format!("scale {count} 4000"));
+        for side in sides(6) {
+            pair.driver(side).ask("release");
+            let samples = pair.driver(side).ask(&format!("scale {count} 4000"));
             let one = |kind| of_kind(&samples, kind)[0];
             let calls = of_kind(&samples, "scale-getinfo");
             let numbers = [
@@ -62,7 +62,7 @@ impl Many {
                 one("scale-memory"),
             ];
             for (column, number) in columns.iter_mut().zip(numbers) {
-                column.push(library, number);
+                column.push(side, number);
             }
         }
         let what = format!("{count} in one process");
@@ -76,9 +76,9 @@ impl Many {
     /// One process per connection, all at once.
     fn in_processes(node: &Node, program: &Path, count: usize) -> Self {
         let mut columns: [Both; COLUMNS.len()] = Default::default();
-        for library in by_turns(4) {
+        for side in sides(4) {
             let mut drivers: Vec<Driver> = (0..count)
-                .map(|_| Driver::start(node, program, library.into()))
+                .map(|_| Driver::start(node, program, side))
                 .collect();
             let start = Instant::now();
             for driver in &mut drivers {
@@ -99,7 +99,7 @@ impl Many {
                 median(&all("scale-close")),
             ];
             for (column, number) in columns.iter_mut().zip(numbers) {
-                column.push(library, number);
+                column.push(side, number);
             }
         }
         let what = format!("{count} processes with one each");
@@ -134,6 +134,20 @@ fn cell(both: &Both, show: Show) -> String {
     )
 }
 
+/// The ratio with `QUORATE_BLOCK_SIGNALS=0`, and the noise.
+fn unguarded_cell(both: &Both, show: Show) -> String {
+    let Some(noise) = both.noise() else {
+        return String::new();
+    };
+    let ratio = Ratio::of(&both.unguarded, &both.theirs).middle;
+    let ratio = if matches!(show, Show::Rate) {
+        1.0 / ratio
+    } else {
+        ratio
+    };
+    format!("{} ({:.0} %)", digits(ratio), 100.0 * noise)
+}
+
 /// Growth exponent between two rows.
 fn growth(from: &Many, to: &Many, column: usize) -> String {
     let connections = (to.count as f64 / from.count as f64).ln();
@@ -162,7 +176,16 @@ pub(crate) fn table(rows: &[Many]) -> String {
         let cells = many.columns.iter().zip(COLUMNS);
         line(
             &many.what,
-            cells.map(|(both, (_, show))| cell(both, show)).collect(),
+            cells
+                .clone()
+                .map(|(both, (_, show))| cell(both, show))
+                .collect(),
+        );
+        line(
+            "with `QUORATE_BLOCK_SIGNALS=0`: ratio (noise)",
+            cells
+                .map(|(both, (_, show))| unguarded_cell(both, show))
+                .collect(),
         );
     }
     let row = |count| rows.iter().find(|many| many.count == count);

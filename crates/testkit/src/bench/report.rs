@@ -148,7 +148,7 @@ impl Row {
 pub fn table(rows: &[Row]) -> String {
     let has_noise = rows.iter().any(|row| row.noise.is_some());
     let (head, rule) = if has_noise {
-        (" noise | without the guard |", "---|---|")
+        (" noise | with `QUORATE_BLOCK_SIGNALS=0` |", "---|---|")
     } else {
         ("", "")
     };
