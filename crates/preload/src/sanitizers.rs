@@ -2,7 +2,7 @@
 //!
 //! A report need not end the program, and the test may have redirected its standard error. So the sanitizers' hooks append a
 //! line to the file of [`SANITIZER_LOG`]. A runtime that is linked statically, as by clang, keeps its own hooks, and only
-//! its fatal reports are recorded.
+//! its fatal reports are recorded. With gcc's `-static-libasan` that requires `-rdynamic`.
 
 use std::ffi::{CStr, c_char, c_void};
 

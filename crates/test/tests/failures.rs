@@ -65,7 +65,8 @@ fn sanitizer_report_fails_test() -> Result {
             "UndefinedBehaviorSanitizer",
         ),
         (
-            sanitized("static", &["-fsanitize=address", "-static-libasan"]),
+            // As clang links it.
+            sanitized("static", &["-fsanitize=address", "-static-libasan", "-rdynamic"]),
             "free",
             "sanitizer's report",
         ),
