@@ -1,12 +1,15 @@
 //! The files of options, where `-` is standard input or output. No output may replace an input.
 
+use std::ffi::{OsStr, OsString};
 use std::fs::{File, OpenOptions};
-use std::io::{self, Write as _};
+use std::io::{self, Read as _, Write as _};
 use std::os::fd::AsFd as _;
+use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use nix::unistd::{AccessFlags, access};
+use quorate_scenario::Scenario;
 use quorate_sim::{LogLine, LogReader, input};
 
 use crate::output;
@@ -93,6 +96,49 @@ pub(crate) fn resolve(path: &Path) -> io::Result<PathBuf> {
         (Some(directory), Some(name)) => Ok(directory.canonicalize()?.join(name)),
         _ => path.canonicalize(),
     }
+}
+
+/// The files that the commands of a scenario and the `others` name, such as programs and scripts.
+///
+/// The output of an earlier run does not count, because a check may read the log.
+pub(crate) fn named_by<'a>(
+    scenario: &'a Scenario,
+    others: impl IntoIterator<Item = &'a OsStr>,
+) -> Vec<PathBuf> {
+    let arguments = scenario.programs.iter().flat_map(|program| &program.words);
+    let texts = others.into_iter().chain(arguments.map(OsString::as_os_str));
+    let words = texts
+        .chain(scenario.commands().map(OsStr::new))
+        .flat_map(|text| {
+            let parts = text
+                .as_bytes()
+                .split(|byte| b" \t\n'\"<;&|()=".contains(byte));
+            parts.map(OsStr::from_bytes).chain([text])
+        });
+    words
+        .map(PathBuf::from)
+        .filter(|path| has_foreign_content(path))
+        .collect()
+}
+
+/// Whether a regular file has content that is not a log, a report or a find.
+fn has_foreign_content(path: &Path) -> bool {
+    const MARKS: [&str; 4] = [
+        "{\"time_us\":",
+        "TAP version",
+        "<testsuites",
+        "--scenario FILE",
+    ];
+    if !path
+        .metadata()
+        .is_ok_and(|meta| meta.is_file() && meta.len() > 0)
+    {
+        return false;
+    }
+    let mut start = Vec::new();
+    let _ = File::open(path).and_then(|file| file.take(1024).read_to_end(&mut start));
+    let start = String::from_utf8_lossy(&start);
+    !MARKS.iter().any(|mark| start.contains(mark))
 }
 
 /// Refuses an output that is one of the inputs or another output, under any name.

@@ -226,8 +226,21 @@ impl Scenario {
     /// Whether steps or properties have commands, which only `quorate run` runs.
     #[must_use]
     pub fn has_commands(&self) -> bool {
-        let mut conditions = self.steps.iter().flat_map(|step| &step.conditions);
-        !self.properties.is_empty()
-            || conditions.any(|condition| matches!(condition.kind, ConditionKind::Command(_)))
+        self.commands().next().is_some()
+    }
+
+    /// The shell commands of steps and properties.
+    pub fn commands(&self) -> impl Iterator<Item = &str> {
+        let conditions = self.steps.iter().flat_map(|step| &step.conditions);
+        let checks = conditions.filter_map(|condition| match &condition.kind {
+            ConditionKind::Command(check) => Some(&*check.command),
+            ConditionKind::Connected(_) => None,
+        });
+        let properties = self
+            .properties
+            .invariants
+            .iter()
+            .chain(&self.properties.eventually);
+        checks.chain(properties.map(|property| &*property.command))
     }
 }

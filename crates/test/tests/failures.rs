@@ -66,7 +66,10 @@ fn sanitizer_report_fails_test() -> Result {
         ),
         (
             // As clang links it.
-            sanitized("static", &["-fsanitize=address", "-static-libasan", "-rdynamic"]),
+            sanitized(
+                "static",
+                &["-fsanitize=address", "-static-libasan", "-rdynamic"],
+            ),
             "free",
             "sanitizer's report",
         ),

@@ -22,7 +22,7 @@ fn output_that_is_an_input_is_refused() {
     let shell = Shell::new("outputs");
     config(&shell.0, 3);
     shell.write("s.toml", "cluster.config = 'corosync.conf'\n");
-    let prepare = "cp /bin/true program; ln s.toml hard; ln -s corosync.conf soft; quorate run --scenario s.toml --log log";
+    let prepare = "cp /bin/true program; echo true > script; ln s.toml hard; ln -s corosync.conf soft; quorate run --scenario s.toml --log log";
     shell.expect(prepare, 0, &[]);
     let files = || shell.expect("cksum *", 0, &[]);
     let before = files();
@@ -55,6 +55,15 @@ fn output_that_is_an_input_is_refused() {
             "search --scenario s.toml --junit soft -- false",
             "the input corosync.conf",
         ),
+        ("run --log script -- sh script", "the input script"),
+        (
+            "run --scenario s.toml --invariant 'sh <script' --tap script",
+            "the input script",
+        ),
+        (
+            "search --check 'cd .; sh ./script' -o script -- true",
+            "the input ./script",
+        ),
         ("timeline log --svg ./log", "the input log"),
     ] {
         shell.expect(
@@ -64,6 +73,7 @@ fn output_that_is_an_input_is_refused() {
         );
     }
     assert_eq!(files(), before);
+    shell.expect("quorate run --log log -- test -f log", 0, &[]);
     shell.expect(
         "quorate run --log /dev/null --tap /dev/null --junit log -- true",
         0,

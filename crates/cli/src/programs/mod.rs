@@ -20,7 +20,7 @@ pub(crate) use machines::{Machines, Role, Start};
 use nix::sys::signal::Signal;
 pub(crate) use output::{MAX_REPORTED, Mode, ProgramOutput};
 use processes::{send, send_to_descendants};
-pub(crate) use program::{Ended, Program, Spec, code, program_file};
+pub(crate) use program::{Ended, Program, Spec, code};
 use quorate_control::process::ancestors;
 use quorate_control::{Driver, NodeProgram};
 use quorate_engine::NodeId;

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::os::unix::process::ExitStatusExt as _;
-use std::path::PathBuf;
 use std::process::ExitStatus;
 use std::time::Duration;
 
@@ -37,15 +36,6 @@ impl Spec {
             restart_after: None,
         }
     }
-}
-
-/// The file that a command executes, if it is named by its path.
-pub(crate) fn program_file(words: &[OsString]) -> Option<PathBuf> {
-    let first = words.first()?;
-    first
-        .as_encoded_bytes()
-        .contains(&b'/')
-        .then(|| first.into())
 }
 
 #[derive(Debug)]

@@ -12,8 +12,8 @@ use quorate_sim::scenario::{Allowed, Program, Scenario};
 
 use crate::cluster_arguments::ClusterArguments;
 use crate::confinement::Confinement;
-use crate::files::validate_outputs;
-use crate::programs::{self, Machines, Spec, program_file};
+use crate::files::{named_by, validate_outputs};
+use crate::programs::{self, Machines, Spec};
 use crate::property_arguments::PropertyArguments;
 use crate::real::RealArguments;
 use crate::values::{self, NodeNames};
@@ -241,7 +241,8 @@ impl Arguments {
         if programs.is_empty() && !has_steps {
             return Err("expected a program or a scenario; see --help".to_owned());
         }
-        inputs.extend(programs.iter().filter_map(|spec| program_file(&spec.words)));
+        let words = programs.iter().flat_map(|spec| &spec.words);
+        inputs.extend(named_by(&scenario, words.map(AsRef::as_ref)));
         let outputs = [
             ("--log", &self.log),
             ("--tap", &self.tap),

@@ -11,8 +11,8 @@ use quorate_sim::search::{BaseScenario, Generator, HistoryCheck, StepKind};
 use super::base_scenario;
 use crate::cluster_arguments::{ClusterArguments, Loaded};
 use crate::confinement::Confinement;
-use crate::files::{examine_output, validate_outputs};
-use crate::programs::{Machines, program_file};
+use crate::files::{examine_output, named_by, validate_outputs};
+use crate::programs::Machines;
 use crate::property_arguments::PropertyArguments;
 use crate::real::RealArguments;
 use crate::run;
@@ -158,13 +158,9 @@ impl Arguments {
         let read = |name: &str| quorate_sim::input::bytes(Path::new(name));
         let base =
             BaseScenario::parse(&scenario.file, &text, &read).map_err(|error| error.render())?;
-        let commands = base
-            .scenario()
-            .programs
-            .iter()
-            .map(|program| &program.words);
-        let commands = commands.chain(main.iter().map(|main| &main.words));
-        inputs.extend(commands.filter_map(|words| program_file(words)));
+        let words = main.iter().flat_map(|main| &main.words).map(AsRef::as_ref);
+        let check = self.check.iter().map(AsRef::as_ref);
+        inputs.extend(named_by(base.scenario(), words.chain(check)));
         validate_outputs(
             &[("--output", &self.output), ("--junit", &self.junit)],
             &inputs,

@@ -23,7 +23,7 @@ use quorate_sim::scenario::Scenario;
 
 use crate::cluster_arguments::{ClusterArguments, Loaded};
 use crate::exit::{CommandError, Exit};
-use crate::files::validate_outputs;
+use crate::files::{named_by, validate_outputs};
 use crate::programs::{self, Machines, Mode, ProgramOutput, Programs, Spec};
 use crate::real::{self, RealArguments};
 use crate::run::{EventLog, Failure, report_checks};
@@ -113,8 +113,11 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
         background::start(arguments.owner)
     } else {
         let Loaded {
-            scenario, inputs, ..
+            scenario,
+            mut inputs,
+            ..
         } = arguments.cluster.scenario().map_err(CommandError::usage)?;
+        inputs.extend(named_by(&scenario, []));
         validate_outputs(&[("--log", &arguments.log)], &inputs).map_err(CommandError::usage)?;
         if scenario.has_commands() {
             let reason = "only 'quorate run' and 'quorate search' run the commands of steps (check) and of properties";
