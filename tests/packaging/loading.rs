@@ -120,7 +120,9 @@ fn common_with_preloaded(library: Replacement, file: &Path) -> PathBuf {
 
 /// A machine without corosync's packages has no other.
 fn preloaded_library_finds_common_beside_it() {
-    let ours = crate::library(COMMON).canonicalize().expect("it is built");
+    let ours = crate::library(COMMON)
+        .canonicalize()
+        .expect("the library is built");
     for library in REPLACEMENTS {
         let file = crate::library(library.soname);
         assert_eq!(common_with_preloaded(library, &file), ours);
@@ -131,7 +133,7 @@ fn preloaded_library_finds_common_beside_it() {
 fn preloaded_library_alone_finds_installed_common() {
     let (library, scratch) = (REPLACEMENTS[0], Scratch::new("alone"));
     let copy = scratch.path().join(library.soname);
-    fs::copy(crate::library(library.soname), &copy).expect("it is built");
+    fs::copy(crate::library(library.soname), &copy).expect("the library is built");
     let installed = Library::Original.find().expect("checked before");
     let installed = installed.join(COMMON).canonicalize();
     assert_eq!(

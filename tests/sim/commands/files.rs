@@ -324,8 +324,8 @@ fn crlf_in_command_means_lf() {
     let directory = directory();
     let scenario =
         "invariant = \"\"\"\n! test -e s.toml\n\"\"\"\ncluster.nodes = 3\n".replace('\n', "\r\n");
-    let parsed =
-        Scenario::parse("s.toml", &scenario, &|name| Err(name.to_owned())).expect("it is valid");
+    let parsed = Scenario::parse("s.toml", &scenario, &|name| Err(name.to_owned()))
+        .expect("the scenario is valid");
     assert_eq!(
         parsed.properties.invariants[0].command,
         "! test -e s.toml\n"

@@ -46,7 +46,7 @@ fn shell() -> Shell {
 
 /// A script that runs with the distribution's client libraries, headers and pkg-config files hidden.
 fn without_corosync(shell: &Shell, script: &str) -> String {
-    let lib = Library::Original.find().expect("it is required");
+    let lib = Library::Original.find().expect("the library is required");
     let hide = format!(
         "mkdir -p layers; mount -t tmpfs none layers; mkdir layers/upper layers/work
          mount -t overlay -o userxattr,lowerdir={lib},upperdir=layers/upper,workdir=layers/work none {lib}
@@ -105,7 +105,7 @@ fn command_without_libraries_says_how_to_get_them() {
     fs::create_dir_all(shell.path("usr/bin")).expect("the directory is writable");
     fs::copy(executable(), shell.path("usr/bin/quorate")).expect("the command can be copied");
     // As with /usr/bin/quorate, the libraries beside it are corosync's.
-    let originals = Library::Original.find().expect("it is required");
+    let originals = Library::Original.find().expect("the library is required");
     symlink(originals, shell.path("usr/lib")).expect("the directory is writable");
     for verb in ["run", "search", "exec"] {
         let output = shell.run(&format!(
@@ -131,7 +131,7 @@ fn missing_libraries_are_supplied() {
 fn own_run_path_precedes_supplied_libraries() {
     let shell = shell();
     let (lib, root) = (
-        Library::Original.find().expect("it is required"),
+        Library::Original.find().expect("the library is required"),
         source_root(),
     );
     printed(&shell.run(&format!(
@@ -163,7 +163,7 @@ fn readme_commands_succeed() {
         symlink(source_root().join(name), shell.path(name)).expect("the directory is writable");
     }
     fs::create_dir_all(shell.path("target/release")).expect("the directory is writable");
-    symlink(executable(), shell.path("target/release/quorate")).expect("it is writable");
+    symlink(executable(), shell.path("target/release/quorate")).expect("the directory is writable");
     shell.write("Makefile", "built:\n\t@:\n");
     shell.write("restart.toml", scenario);
     let bug = daemon

@@ -79,7 +79,7 @@ fn full_file_system_is_named() {
 fn connections_take_little_shared_memory() {
     let shell = shell();
     for library in Library::BOTH {
-        let path = library.find().expect("it is required");
+        let path = library.find().expect("the library is required");
         let run = with_small("/dev/shm", "8m", "run -q -- ./client 50 exit");
         shell.expect(&format!("LD_LIBRARY_PATH={} {run}", path.display()), 0, &[]);
     }
