@@ -54,8 +54,8 @@ fn name_precedes_id() {
     config(&shell.0, 3);
     let script = "sed -i 's/name: node1/name: 3/' corosync.conf
         quorate run --config corosync.conf --node 2 -- quorate fence -o off -n 3";
-    let text = shell.expect(script, 0, &["node 1: powered off"]);
-    assert!(!text.contains("node 3: powered off"), "{text}");
+    let text = shell.expect(script, 0, &["node 1     powered off"]);
+    assert!(!text.contains("node 3     powered off"), "{text}");
 }
 
 fn invalid_requests_fail_with_1() {

@@ -230,7 +230,9 @@ fn failed_other_program_sets_exit_status() {
         "{report}"
     );
     let (code, shown, _) = run(&["sh", "-c", &script, "0"], "0");
-    assert_eq!((code, shown.as_str()), (Some(0), ""));
+    let warning =
+        "quorate: warning: not examined: the programs use corosync: none of them has connected\n";
+    assert_eq!((code, shown.as_str()), (Some(0), warning));
     // The exit status of the main program has priority, and both failures are reported.
     let (code, shown, _) = run(&["sh", "-c", &script, "7"], "3");
     assert_eq!(code, Some(3));

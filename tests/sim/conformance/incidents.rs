@@ -46,8 +46,10 @@ fn keys_have_the_same_effect() {
         cluster.wait_members(&[1, 2], true);
         let set = "corosync-cmapctl -s totem.token u32 15000; corosync-cmapctl -g \
             runtime.config.totem.token runtime.config.totem.consensus runtime.config.totem.hold";
-        let mut text = shell(cluster, 1, set) + &shell(cluster, 2, set);
-        shell(cluster, 1, "corosync-cmapctl -m stats -C totem");
+        // Node 1 is last, because it then holds the token for longer than the old timeout.
+        let mut text = shell(cluster, 2, set) + &shell(cluster, 1, set);
+        // A running timer keeps the old timeout until the token has passed again.
+        shell(cluster, 1, "sleep 1; corosync-cmapctl -m stats -C totem");
         cluster.pause_for(2, Duration::from_secs(3));
         assert!(!counted(cluster, 1).contains("srp"), "no ring has formed");
         let force = "corosync-cmapctl -s runtime.force_gather str yes; corosync-cmapctl -g runtime.force_gather";
