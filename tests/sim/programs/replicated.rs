@@ -2,9 +2,9 @@
 //!
 //! `replicated/BUG.patch` plants a bug, and `replicated/BUG.toml` is what `quorate search` printed for it.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
+use std::{env, fs};
 
 use quorate_scenario::Scenario;
 use quorate_testkit::command::{errors, executable};
@@ -36,11 +36,16 @@ pub(crate) fn run_all(suite: &mut Suite) {
         let name = bug.clone();
         let replay = move || stored_find_fails(&name);
         suite.test_with(&format!("stored_find_fails/{bug}"), &needs, replay);
-        if is_long() || ALWAYS_SEARCHED.contains(&bug.as_str()) {
+        if is_long() || is_recording() || ALWAYS_SEARCHED.contains(&bug.as_str()) {
             let test = format!("search_finds_short_history/{bug}");
             suite.test_with(&test, &needs, move || search_finds_short_history(&bug));
         }
     }
+}
+
+/// Whether a search replaces the stored find of its bug.
+fn is_recording() -> bool {
+    env::var("QUORATE_RECORD").is_ok_and(|value| value == "1")
 }
 
 fn bugs() -> Vec<String> {
@@ -100,14 +105,13 @@ impl Service {
         self.output(command.args([format!("--seed={seed}"), format!("--runs={runs}")]))
     }
 
-    fn run(&self, scenario: &Path, seed: Option<u64>) -> Output {
+    fn run(&self, scenario: &Path) -> Output {
         let mut command = Command::new(executable());
-        command.args(["run", "--quiet", "--scenario"]).arg(scenario);
-        self.output(command.args(seed.map(|seed| format!("--seed={seed}"))))
+        self.output(command.args(["run", "--quiet", "--scenario"]).arg(scenario))
     }
 
     fn assert_passes(&self, scenario: &Path) {
-        let output = self.run(scenario, None);
+        let output = self.run(scenario);
         let name = scenario.display();
         assert!(output.status.success(), "{name}: {}", errors(&output));
     }
@@ -149,17 +153,18 @@ fn service_terminated_while_stopped_is_started_again() {
     service.assert_passes(&scenario);
 }
 
-/// A property fails, twice with the same output. A change of the simulation changes what a seed does, so other seeds
-/// may stand in for the stored one.
+/// A property fails, twice with the same output.
 fn stored_find_fails(bug: &str) {
     let (service, find) = (Service::build(Some(bug)), file_of(bug, "toml"));
-    let seeds = [None].into_iter().chain((1..=40).map(Some));
-    let mut runs = seeds.map(|seed| (seed, service.run(&find, seed)));
-    let failed = runs.find(|(_, output)| !output.status.success());
-    let (seed, first) = failed.expect("the steps show the bug");
+    let first = service.run(&find);
+    assert!(
+        !first.status.success(),
+        "{BUGS}/{bug}.toml no longer fails. If the simulation was meant to change what a seed does, store a new find:\n\
+        QUORATE_RECORD=1 cargo test --test sim -- search_finds_short_history/{bug}"
+    );
     assert_eq!(first.status.code(), FAILED, "{}", errors(&first));
     assert!(errors(&first).contains(".awk"), "{}", errors(&first));
-    assert_eq!(service.run(&find, seed), first);
+    assert_eq!(service.run(&find), first);
 }
 
 fn search_finds_short_history(bug: &str) {
@@ -173,7 +178,10 @@ fn search_finds_short_history(bug: &str) {
         let found = service.0.path().join("found.toml");
         let steps = Scenario::load(&found).expect("a find is valid").steps;
         assert!((1..=5).contains(&steps.len()), "seed {seed}: {steps:#?}");
-        assert_eq!(service.run(&found, None).status.code(), FAILED);
+        assert_eq!(service.run(&found).status.code(), FAILED);
         correct.assert_passes(&found);
+        if is_recording() {
+            fs::copy(found, file_of(bug, "toml")).expect("the stored find can be replaced");
+        }
     }
 }
