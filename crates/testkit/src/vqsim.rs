@@ -1,6 +1,6 @@
 //! A `corosync-vqsim` process.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdin, Command, Stdio};
@@ -17,6 +17,10 @@ pub type State = BTreeMap<u32, NodeView>;
 
 /// The time limit for a reply, for a busy machine.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long an expected state has to last, because vqsim may still change it.
+const SETTLED: Duration = Duration::from_millis(120);
+/// How long an unexpected state has to last.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub struct Simulator {
     child: Child,
@@ -71,29 +75,18 @@ impl Simulator {
         self.read_block()
     }
 
-    /// The state after every node has been in an expected ring for `settle_ms`, or at the timeout.
-    pub fn settled_state(
-        &mut self,
-        expected: &BTreeSet<State>,
-        settle_ms: u64,
-        timeout: Duration,
-    ) -> State {
+    /// The state once it has been the expected one for a while, or at the timeout.
+    pub fn settled_state(&mut self, is_expected: impl Fn(&State) -> bool) -> State {
         let started = Instant::now();
-        let mut settled_since = None;
+        let mut expected_since = None;
         loop {
             let state = self.show();
-            let same_rings = expected
-                .iter()
-                .any(|expected| rings(expected) == rings(&state));
-            let since = *settled_since.get_or_insert_with(Instant::now);
-            if !same_rings {
-                settled_since = None;
-            } else if since.elapsed() >= Duration::from_millis(settle_ms)
-                && expected.contains(&state)
-            {
+            if !is_expected(&state) {
+                expected_since = None;
+            } else if expected_since.get_or_insert_with(Instant::now).elapsed() >= SETTLED {
                 return state;
             }
-            if started.elapsed() > timeout + Duration::from_millis(settle_ms) {
+            if started.elapsed() > SETTLE_TIMEOUT {
                 return state;
             }
             thread::sleep(Duration::from_millis(40));
@@ -124,13 +117,6 @@ impl Drop for Simulator {
         let _ = writeln!(self.stdin, "exit");
         let _ = self.child.wait();
     }
-}
-
-fn rings(state: &State) -> Vec<(u32, u32, u64, &[u32])> {
-    state
-        .iter()
-        .map(|(&id, (_, node, seq, members))| (id, *node, *seq, &members[..]))
-        .collect()
 }
 
 /// `0:2: q=1 ring=[1.10] nodes=[1 2 3 4]`: partition, node, view; the number after the dot is

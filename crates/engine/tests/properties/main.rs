@@ -22,7 +22,7 @@ use operations::{any_config, apply_op, node_list, op};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use quorate_engine::{Compat, Effect, Engine, NodeId, Notification, QuorumConfig, RingId};
-use quorate_testkit::engines::{Cluster, SyncOrder};
+use quorate_testkit::engines::Cluster;
 
 /// The rings with at least one quorate node.
 fn quorate_rings(cluster: &Cluster) -> Vec<RingId> {
@@ -134,7 +134,7 @@ proptest! {
     ) {
         let compat = if original { Compat::COROSYNC_3_1 } else { Compat::default() };
         let run = || {
-            let mut cluster = Cluster::empty(compat, SyncOrder::Corosync);
+            let mut cluster = Cluster::empty(compat);
             for node in 1..=NODES {
                 apply(&mut cluster, &Change::Up(node), &config);
             }

@@ -4,7 +4,7 @@ use quorate_engine::{
     ClientId, Compat, Input, NodeFlags, NodeId, Notification, QuorumConfig, Request,
 };
 use quorate_proto::CsError;
-use quorate_testkit::engines::{Cluster, SyncOrder};
+use quorate_testkit::engines::Cluster;
 
 use crate::{quorate, set_expected, set_votes, track, with_votes};
 
@@ -321,7 +321,7 @@ fn setexpected_applies_locally_before_delivery() {
 #[test]
 fn first_flag_is_cleared_by_first_other_member() {
     let config = QuorumConfig::with_nodes(1..=3);
-    let mut cluster = Cluster::empty(Compat::default(), SyncOrder::Corosync);
+    let mut cluster = Cluster::empty(Compat::default());
     let is_first = |cluster: &Cluster| {
         let local = cluster.engine(1).nodes().last().unwrap();
         local.flags.contains(NodeFlags::FIRST)

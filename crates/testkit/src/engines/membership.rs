@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, VecDeque};
 
 use quorate_engine::{Input, NodeId, RingId};
 
-use super::{Cluster, Ring, SyncOrder};
+use super::{Cluster, Ring};
 
 impl Cluster {
     /// Forms a ring of each group. The other nodes form new rings without them.
@@ -110,12 +110,8 @@ impl Cluster {
             while self.deliver_on(ring) {}
             for &node in wave {
                 self.handle(node, Input::SyncProcess);
-                if self.order == SyncOrder::Vqsim {
-                    self.handle(node, Input::SyncActivate);
-                }
             }
         }
-        self.rings[ring].syncing = self.order == SyncOrder::Corosync;
     }
 
     /// Delivers all messages and runs the activate phase of rings that are ready.

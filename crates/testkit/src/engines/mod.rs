@@ -34,19 +34,9 @@ pub struct Cluster {
     rings: Vec<Ring>,
     barriers: BTreeMap<u32, u32>,
     compat: Compat,
-    order: SyncOrder,
     now_ms: u64,
     /// The index of the member of a new ring that gets the token first.
     pub first_sender: usize,
-}
-
-/// When a synchronization ends.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum SyncOrder {
-    /// After the messages of the process phase are delivered.
-    Corosync,
-    /// Directly after a node's process phase, before its messages are delivered.
-    Vqsim,
 }
 
 fn timer_key(timer: Timer) -> u8 {
@@ -65,13 +55,12 @@ fn timer_of(key: u8) -> Timer {
 }
 
 impl Cluster {
-    pub fn empty(compat: Compat, order: SyncOrder) -> Self {
+    pub fn empty(compat: Compat) -> Self {
         Cluster {
             nodes: BTreeMap::new(),
             rings: Vec::new(),
             barriers: BTreeMap::new(),
             compat,
-            order,
             now_ms: 0,
             first_sender: 0,
         }
@@ -83,7 +72,7 @@ impl Cluster {
     }
 
     pub fn with_compat(config: &QuorumConfig, compat: Compat) -> Self {
-        let mut cluster = Cluster::empty(compat, SyncOrder::Corosync);
+        let mut cluster = Cluster::empty(compat);
         let nodes: Vec<_> = config.nodelist.iter().map(|entry| entry.node.0).collect();
         for &node in &nodes {
             cluster

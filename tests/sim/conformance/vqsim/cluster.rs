@@ -6,8 +6,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
-use std::thread;
-use std::time::{Duration, Instant};
 
 use quorate_engine::{Compat, NodeId, QuorumConfig};
 use quorate_random::Rng;
@@ -16,15 +14,11 @@ use quorate_sim::{Cluster, DaemonState};
 use quorate_testkit::vqsim::{Simulator, State};
 use quorate_testkit::{Requirements, Suite, add_tests};
 
-use super::configuration::{self, GATED};
+use super::configuration::{self, GROUPS};
 use super::{Settings, run_scenarios};
 
 const STEPS_PER_SCENARIO: usize = 20;
 const PARTITIONS: usize = 3;
-/// How long equal states have to last, because vqsim may still change.
-const SETTLED: Duration = Duration::from_millis(120);
-/// How long different states have to last.
-const SETTLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Quorate and members, by node.
 type Views = BTreeMap<u32, (bool, Vec<u32>)>;
@@ -50,7 +44,7 @@ impl Scenario {
     fn new(seed: u64) -> (Self, String) {
         let mut random = Rng::new(seed);
         let quorum = loop {
-            let group = random.pick(&GATED);
+            let group = random.pick(&GROUPS);
             let quorum = configuration::random(group, &mut random);
             if !has_tie_breaker_list(&quorum) {
                 break quorum;
@@ -141,27 +135,6 @@ fn views(state: &State) -> Views {
     views
 }
 
-/// The state of vqsim once it has been equal to ours for a while, or at the timeout.
-fn shown(simulator: &mut Simulator, ours: &Views) -> Views {
-    let started = Instant::now();
-    let mut same_since = None;
-    loop {
-        let theirs = views(&simulator.show());
-        if theirs == *ours {
-            let since = *same_since.get_or_insert_with(Instant::now);
-            if since.elapsed() >= SETTLED {
-                return theirs;
-            }
-        } else {
-            same_since = None;
-        }
-        if started.elapsed() > SETTLE_TIMEOUT {
-            return theirs;
-        }
-        thread::sleep(Duration::from_millis(40));
-    }
-}
-
 /// The number of steps that agreed, and the first difference.
 fn run(seed: u64) -> (usize, Option<String>) {
     let (mut scenario, file) = Scenario::new(seed);
@@ -174,7 +147,7 @@ fn run(seed: u64) -> (usize, Option<String>) {
             simulator.command(&command);
         }
         let ours = scenario.views();
-        let theirs = shown(&mut simulator, &ours);
+        let theirs = views(&simulator.settled_state(|state| views(state) == ours));
         if ours != theirs {
             return (
                 step,

@@ -1,48 +1,34 @@
 //! Random quorum configurations for the comparisons with `corosync-vqsim`.
+//!
+//! They have no explicit `wait_for_all`, no `last_man_standing`, and no fewer expected votes than nodes. vqsim runs the
+//! activate phase before it delivers the messages of the process phase, so its results for those depend on races between
+//! its nodes. `conformance/histories` compares these options with real clusters.
 
 use std::fmt::Write;
 
 use quorate_engine::{NodelistEntry, QuorumConfig};
 use quorate_random::Rng;
 
-/// `last_man_standing_window`, in milliseconds.
-pub(crate) const WINDOW_MS: u32 = 300;
-
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Group {
     Plain,
     Votes,
     ExpectedVotes,
-    LowExpectedVotes,
     TwoNode,
     TieBreaker,
-    WaitForAll,
-    TieBreakerWaitForAll,
-    LastManStanding,
 }
 
-/// Differences from vqsim fail the test.
-pub(crate) const GATED: [Group; 5] = [
+pub(crate) const GROUPS: [Group; 5] = [
     Group::Plain,
     Group::Votes,
     Group::ExpectedVotes,
     Group::TwoNode,
     Group::TieBreaker,
 ];
-/// Differences are only reported, because vqsim's results depend on races between its nodes. With
-/// too few expected votes, a node learns the real number from the others; with the other options,
-/// vqsim's deviating order of synchronization shows.
-pub(crate) const REPORTED: [Group; 4] = [
-    Group::LowExpectedVotes,
-    Group::WaitForAll,
-    Group::TieBreakerWaitForAll,
-    Group::LastManStanding,
-];
 
 pub(crate) fn random(group: Group, random: &mut Rng) -> QuorumConfig {
     let count = match group {
         Group::TwoNode => 2,
-        Group::LastManStanding => 3 + random.below(4),
         _ => 2 + random.below(5),
     };
     let mut ids: Vec<u32> = (1..=9).collect();
@@ -62,15 +48,11 @@ pub(crate) fn random(group: Group, random: &mut Rng) -> QuorumConfig {
             let votes = count + random.below(count + 2);
             config.expected_votes = Some(u32::try_from(votes).unwrap());
         }
-        Group::LowExpectedVotes => {
-            let votes = 1 + random.below(count - 1);
-            config.expected_votes = Some(u32::try_from(votes).unwrap());
-        }
         Group::TwoNode => {
             config.two_node = true;
             config.wait_for_all = Some(random.chance(50)).filter(|&on| !on);
         }
-        Group::TieBreaker | Group::TieBreakerWaitForAll => {
+        Group::TieBreaker => {
             config.auto_tie_breaker = true;
             config.auto_tie_breaker_node = match random.below(4) {
                 0 => None,
@@ -87,17 +69,6 @@ pub(crate) fn random(group: Group, random: &mut Rng) -> QuorumConfig {
                 }
             };
         }
-        Group::WaitForAll => {}
-        Group::LastManStanding => {
-            config.last_man_standing = true;
-            config.last_man_standing_window = WINDOW_MS;
-        }
-    }
-    if matches!(
-        group,
-        Group::WaitForAll | Group::TieBreakerWaitForAll | Group::LastManStanding
-    ) {
-        config.wait_for_all = Some(true);
     }
     config
 }
@@ -112,7 +83,6 @@ pub(crate) fn file_of(config: &QuorumConfig) -> String {
     for (key, on) in [
         ("two_node", config.two_node),
         ("auto_tie_breaker", config.auto_tie_breaker),
-        ("last_man_standing", config.last_man_standing),
     ] {
         if on {
             writeln!(text, " {key}: 1").unwrap();
@@ -124,7 +94,6 @@ pub(crate) fn file_of(config: &QuorumConfig) -> String {
     if let Some(node) = &config.auto_tie_breaker_node {
         writeln!(text, " auto_tie_breaker_node: {node}").unwrap();
     }
-    writeln!(text, " last_man_standing_window: {WINDOW_MS}").unwrap();
     text += "}\nnodelist {\n";
     for NodelistEntry { node, quorum_votes } in &config.nodelist {
         write!(

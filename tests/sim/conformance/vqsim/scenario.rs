@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 
 use quorate_engine::{Compat, Input, NodeId, QuorumConfig, RingId};
 use quorate_random::Rng;
-use quorate_testkit::engines::{Cluster, SyncOrder};
+use quorate_testkit::engines::Cluster;
 use quorate_testkit::vqsim::State;
 
-use super::configuration::{self, Group, WINDOW_MS};
+use super::configuration::{self, Group};
 
 const PARTITIONS: usize = 4;
-/// A scenario ends early beyond this many possible states.
-const MAX_CANDIDATES: usize = 64;
+/// A scenario follows at most this many results of races.
+const MAX_CLUSTERS: usize = 64;
 
 /// A partition of vqsim, with its own ring sequence number and its nodes in the order of joining.
 #[derive(Clone, Debug, Default)]
@@ -28,15 +28,11 @@ enum Action {
 }
 
 /// A run of random commands.
-///
-/// vqsim's nodes are processes that race. The scheduler decides whether a node receives another
-/// node's messages before it sends its own, which can decide which nodes are quorate. The scenario
-/// therefore keeps every cluster that is consistent with vqsim's output so far, mostly one.
 pub(crate) struct Scenario {
     random: Rng,
-    group: Group,
     config: QuorumConfig,
-    candidates: Vec<Cluster>,
+    /// The results of all races between vqsim's nodes, which are processes. They can differ in what vqsim does not show.
+    clusters: Vec<Cluster>,
     partitions: Vec<Partition>,
 }
 
@@ -44,18 +40,11 @@ impl Scenario {
     pub(crate) fn new(group: Group, seed: u64) -> Self {
         let mut random = Rng::new(seed);
         let config = configuration::random(group, &mut random);
-        let order = match group {
-            Group::WaitForAll | Group::TieBreakerWaitForAll | Group::LastManStanding => {
-                SyncOrder::Vqsim
-            }
-            _ => SyncOrder::Corosync,
-        };
         let mut scenario = Scenario {
             random,
-            group,
             config,
             // vqsim has the defects of the installed corosync.
-            candidates: vec![Cluster::empty(Compat::COROSYNC_3_1, order)],
+            clusters: vec![Cluster::empty(Compat::COROSYNC_3_1)],
             partitions: vec![Partition::default(); PARTITIONS],
         };
         for node in scenario.all_nodes() {
@@ -67,15 +56,6 @@ impl Scenario {
 
     pub(crate) fn config_file(&self) -> String {
         configuration::file_of(&self.config)
-    }
-
-    /// How long vqsim needs to settle after a command.
-    pub(crate) fn settle_ms(&self) -> u64 {
-        if self.group == Group::LastManStanding {
-            2 * u64::from(WINDOW_MS)
-        } else {
-            120
-        }
     }
 
     /// Applies a random command and returns it in vqsim's syntax.
@@ -133,18 +113,9 @@ impl Scenario {
         command
     }
 
-    /// The states that vqsim may show now.
+    /// The states that the races lead to.
     pub(crate) fn states(&self) -> BTreeSet<State> {
-        self.candidates.iter().map(state).collect()
-    }
-
-    /// Drops the candidates that differ from vqsim's state.
-    pub(crate) fn observe(&mut self, shown: &State) {
-        self.candidates.retain(|cluster| state(cluster) == *shown);
-    }
-
-    pub(crate) fn has_too_many_candidates(&self) -> bool {
-        self.candidates.len() > MAX_CANDIDATES
+        self.clusters.iter().map(state).collect()
     }
 
     fn all_nodes(&self) -> Vec<u32> {
@@ -194,25 +165,24 @@ impl Scenario {
         Some(Action::Form(ring, nodes.clone()))
     }
 
-    /// Applies actions to every candidate, in every order in which one node runs before or after
-    /// the others.
+    /// Applies actions to every cluster, in every order in which one node runs before or after the others.
     fn apply(&mut self, actions: &[Action]) {
-        let mut candidates: Vec<Cluster> = Vec::new();
-        for cluster in &self.candidates {
+        let mut clusters: Vec<Cluster> = Vec::new();
+        for cluster in &self.clusters {
             for race in 0..=2 * self.config.nodelist.len() {
                 let mut cluster = cluster.clone();
                 for action in actions {
                     act(&mut cluster, action, &self.config, race);
                 }
                 cluster.settle();
-                cluster.advance(2 * u64::from(WINDOW_MS));
                 cluster.forget_events();
-                if !candidates.contains(&cluster) {
-                    candidates.push(cluster);
+                if !clusters.contains(&cluster) {
+                    clusters.push(cluster);
                 }
             }
         }
-        self.candidates = candidates;
+        clusters.truncate(MAX_CLUSTERS);
+        self.clusters = clusters;
     }
 }
 
