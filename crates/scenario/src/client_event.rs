@@ -50,16 +50,10 @@ fn events(
 
 /// The names of an event's arguments; of every service that has the event, if none is given.
 pub(crate) fn arguments_of(service: Option<Service>, event: &str) -> Option<Vec<&'static str>> {
-    let mut matching = events(service)
-        .filter(|(name, _)| *name == event)
-        .peekable();
-    matching.peek()?;
-    Some(
-        matching
-            .flat_map(|(_, arguments)| *arguments)
-            .copied()
-            .collect(),
-    )
+    let matching = events(service).filter(|(name, _)| *name == event);
+    let arguments = Vec::from_iter(matching.flat_map(|(_, arguments)| *arguments).copied());
+    // Every event has an argument.
+    (!arguments.is_empty()).then_some(arguments)
 }
 
 /// The names of a service's events; of all services' events, if none is given.
@@ -88,15 +82,6 @@ impl ClientEvent {
         })
     }
 
-    /// The event without its service.
-    fn summary(&self) -> String {
-        let arguments = self.arguments.iter();
-        let arguments: Vec<_> = arguments
-            .map(|(name, value)| format!("{name} {value}"))
-            .collect();
-        format!("{} {}", self.name, arguments.join(", "))
-    }
-
     /// The event with the length of a program's message in place of its text, which may be long and
     /// vary between runs.
     #[must_use]
@@ -113,7 +98,15 @@ impl ClientEvent {
 /// `votequorum quorum quorate true, members 1 2, nodes 1 2 3`
 impl fmt::Display for ClientEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}", self.service.name(), self.summary())
+        let arguments = self.arguments.iter();
+        let arguments = Vec::from_iter(arguments.map(|(name, value)| format!("{name} {value}")));
+        write!(
+            f,
+            "{} {} {}",
+            self.service.name(),
+            self.name,
+            arguments.join(", ")
+        )
     }
 }
 

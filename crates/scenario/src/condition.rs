@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use quorate_engine::NodeId;
 
+use crate::event_expectation::list;
+
 /// The default of [`Condition::within`].
 pub(super) const WITHIN: Duration = Duration::from_secs(10);
 
@@ -63,8 +65,7 @@ impl fmt::Display for Condition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.kind {
             ConditionKind::Connected(nodes) => {
-                let nodes: Vec<_> = nodes.iter().map(ToString::to_string).collect();
-                write!(f, "a program connects to node {}", nodes.join(", "))
+                write!(f, "a program connects to node {}", list(nodes))
             }
             ConditionKind::Command(check) => {
                 if let Some(node) = check.node {

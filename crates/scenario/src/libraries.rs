@@ -37,7 +37,7 @@ impl FromStr for Libraries {
     fn from_str(name: &str) -> Result<Self, Self::Err> {
         let mut all = [Self::Installed, Self::Quorate].into_iter();
         all.find(|libraries| libraries.name() == name)
-            .ok_or(ScenarioErrorKind::Libraries)
+            .ok_or_else(|| "expected \"installed\" or \"quorate\"".into())
     }
 }
 

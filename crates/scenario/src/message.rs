@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use quorate_engine::NodeId;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
+use crate::incident::OwnConfig;
 use crate::operation::{Operation, Reload};
 use crate::state::DaemonState;
 
@@ -81,6 +83,15 @@ impl From<&Operation> for Request {
 }
 
 impl Request {
+    /// Replaces corosync.conf on one node.
+    #[must_use]
+    pub fn own_config(node: NodeId, file: &str, content: Vec<u8>) -> Self {
+        let files = [(file.to_owned(), content)].into();
+        let (file, loaded) = (file.to_owned(), None);
+        let step = Operation::OwnConfig(OwnConfig { node, file, loaded }).to_string();
+        Self::Change { step, files }
+    }
+
     /// The request to reload a corosync.conf with this name and content.
     #[must_use]
     pub fn reload(file: &str, content: Vec<u8>) -> Self {

@@ -25,24 +25,14 @@ impl NodeNames {
     /// Those of a served cluster.
     #[must_use]
     pub fn of_status(status: Status) -> Self {
-        Self(
-            status
-                .nodes
-                .into_iter()
-                .map(|node| (node.id, node.name))
-                .collect(),
-        )
+        let nodes = status.nodes.into_iter();
+        Self(nodes.map(|node| (node.id, node.name)).collect())
     }
 
     /// The id that a word is or names. Whether the cluster has an id is for the caller to say.
     pub fn node(&self, word: &str) -> Result<u32, String> {
-        let named = || {
-            self.0
-                .iter()
-                .find(|(_, name)| name == word)
-                .map(|(id, _)| *id)
-        };
-        let id = word.parse().ok().or_else(named);
+        let named = self.0.iter().find(|(_, name)| name == word);
+        let id = word.parse().ok().or(named.map(|(id, _)| *id));
         id.ok_or_else(|| format!("'{word}': expected the id or the name of a node"))
     }
 

@@ -179,13 +179,11 @@ impl Operation {
     /// The programs that it requires to exist.
     #[must_use]
     pub fn target(&self) -> Option<Target> {
-        if let Self::Signal(signalling) = self {
-            return Some(signalling.target());
+        match self {
+            Self::Signal(signalling) => Some(signalling.target()),
+            Self::StartProgram(target) => Some(target.clone()),
+            _ => None,
         }
-        let Self::StartProgram(target) = self else {
-            return None;
-        };
-        Some(target.clone())
     }
 }
 
@@ -344,7 +342,7 @@ impl Key {
             (None, Some(true)) => None,
             (Some(Literal::Number(number)), None) => Some((number.to_string(), true)),
             (Some(Literal::Text(text)), None) => Some((text.clone(), false)),
-            _ => return Err(ScenarioErrorKind::ValueOrDelete),
+            _ => return Err("requires exactly one of value and delete".into()),
         };
         let value = value.map(|(text, is_number)| key_value(&self.key, &text, is_number));
         let value = value.transpose().map_err(ScenarioErrorKind::Key)?;
@@ -405,7 +403,11 @@ impl TryFrom<DeviceTable> for Device {
             (None, Some(allow), None, None) => DeviceAction::MasterWins(allow),
             (None, None, Some(true), None) => DeviceAction::Stop,
             (None, None, None, Some(true)) => DeviceAction::Unregister,
-            _ => return Err(ScenarioErrorKind::Device),
+            _ => {
+                return Err(
+                    "requires exactly one of vote, master_wins, stop and unregister".into(),
+                );
+            }
         };
         let node = table.node;
         Ok(Self { node, action })

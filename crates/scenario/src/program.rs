@@ -135,6 +135,13 @@ pub struct Target {
 }
 
 impl Target {
+    /// All programs of a node.
+    #[must_use]
+    pub fn all(node: NodeId) -> Self {
+        let program = None;
+        Self { node, program }
+    }
+
     /// Whether it includes the program of this name on this node.
     #[must_use]
     pub fn includes(&self, node: NodeId, name: &str) -> bool {
@@ -231,7 +238,7 @@ impl FromStr for Signal {
         let found = Self::ALL
             .into_iter()
             .find(|signal| signal.to_string() == name);
-        found.ok_or(ScenarioErrorKind::Signal)
+        found.ok_or_else(|| "expected \"KILL\", \"TERM\", \"STOP\" or \"CONT\"".into())
     }
 }
 

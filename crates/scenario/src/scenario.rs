@@ -161,6 +161,19 @@ impl fmt::Display for When {
 }
 
 impl Step {
+    /// A step that expects nothing.
+    #[must_use]
+    pub fn new(line: usize, when: When, operation: Option<Operation>) -> Self {
+        Self {
+            line,
+            when,
+            operation,
+            expect: Vec::new(),
+            received: Vec::new(),
+            conditions: Vec::new(),
+        }
+    }
+
     /// The step as a table `[[step]]`, without its expectations and conditions.
     #[must_use]
     pub fn to_toml(&self) -> String {

@@ -54,7 +54,12 @@ impl<'de> Deserialize<'de> for Id {
 
 impl<'de> Deserialize<'de> for Ids {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        read_value(deserializer, list, ScenarioErrorKind::Members).map(Ids)
+        read_value(
+            deserializer,
+            list,
+            "expected a list of node ids such as [1, 2]",
+        )
+        .map(Ids)
     }
 }
 
@@ -66,7 +71,7 @@ impl<'de> Deserialize<'de> for Literal {
             Value::String(text) => Some(Self::Text(text.clone())),
             _ => None,
         };
-        read_value(deserializer, read, ScenarioErrorKind::Literal)
+        read_value(deserializer, read, "expected a number or a text")
     }
 }
 
@@ -137,7 +142,7 @@ pub(super) fn write_key(variant: &impl Serialize, f: &mut fmt::Formatter<'_>) ->
 fn read_value<'de, D: Deserializer<'de>, T>(
     deserializer: D,
     read: impl Fn(&Value) -> Option<T>,
-    error: ScenarioErrorKind,
+    error: impl fmt::Display,
 ) -> Result<T, D::Error> {
     let value = Value::deserialize(deserializer)?;
     read(&value).ok_or_else(|| D::Error::custom(error))

@@ -1,46 +1,42 @@
 //! Validates the section `[cluster]`.
 
+use std::collections::BTreeSet;
+
 use quorate_engine::{Compat, NodeId};
 use toml::{Spanned, Value};
 
 use super::source::Source;
 use crate::error::{ScenarioError, ScenarioErrorKind};
 use crate::raw::RawCluster;
+use crate::scenario::Scenario;
 use crate::values::number;
 use quorate_conf::{ClusterConfig, Machine, is_quorum_key};
 
-pub(super) struct Checked {
-    pub(super) config: ClusterConfig,
-    pub(super) seed: u64,
-    pub(super) compat: Compat,
-    pub(super) start: bool,
-    pub(super) warnings: Vec<String>,
-}
-
+/// A scenario that has only this cluster.
 pub(super) fn cluster(
     source: &Source<'_>,
     raw: &Spanned<RawCluster>,
-) -> Result<Checked, ScenarioError> {
+) -> Result<Scenario, ScenarioError> {
     let cluster = raw.get_ref();
     let mut warnings = Vec::new();
     let mut config = match (&cluster.nodes, &cluster.config) {
         (Some(nodes), None) => {
-            let ids = node_ids(nodes.get_ref())
-                .ok_or_else(|| source.error(nodes.span(), ScenarioErrorKind::Nodes))?;
-            ClusterConfig::with_nodes(ids)
+            let ids = node_ids(nodes.get_ref());
+            ClusterConfig::with_nodes(source.require(ids, nodes, ScenarioErrorKind::Nodes)?)
         }
         (None, Some(file)) => {
             let text = source.content(file)?;
             let machine = machine(source, cluster, &mut warnings)?;
             ClusterConfig::parse_on(&machine, file.get_ref(), text)?
         }
-        _ => return Err(source.error(raw.span(), ScenarioErrorKind::NodesOrConfig)),
+        _ => return source.fail(raw, "requires either nodes or config"),
     };
     if let Some(votes) = &cluster.votes {
-        set_votes(&mut config, votes.get_ref()).ok_or_else(|| {
-            let kind = ScenarioErrorKind::Votes(config.nodes().len());
-            source.error(votes.span(), kind)
-        })?;
+        let count = config.nodes().len();
+        let reason = format!(
+            "expected one number for all nodes, or a list with one for each of {count} nodes"
+        );
+        source.require(set_votes(&mut config, votes.get_ref()), votes, reason)?;
     }
     for (name, value) in &cluster.quorum {
         let set = |config: &mut ClusterConfig| {
@@ -57,15 +53,16 @@ pub(super) fn cluster(
     }
     let mut compat = Compat::default();
     for word in &cluster.compat {
-        add_compat(&mut compat, word.get_ref())
-            .ok_or_else(|| source.error(word.span(), ScenarioErrorKind::Compat))?;
+        let added = add_compat(&mut compat, word.get_ref());
+        source.require(added, word, ScenarioErrorKind::Compat)?;
     }
-    Ok(Checked {
+    Ok(Scenario {
         config,
         seed: cluster.seed.unwrap_or(0),
         compat,
         start: cluster.start.unwrap_or(true),
         warnings,
+        ..Scenario::default()
     })
 }
 
@@ -91,11 +88,8 @@ fn node_ids(value: &Value) -> Option<Vec<u32>> {
         Value::Array(ids) => ids.iter().map(number).collect::<Option<_>>()?,
         _ => return None,
     };
-    let mut sorted = ids.clone();
-    sorted.sort_unstable();
-    sorted.dedup();
-    let fits = (1..=2000).contains(&ids.len()) && sorted.len() == ids.len() && sorted[0] > 0;
-    fits.then_some(ids)
+    let is_unique = BTreeSet::from_iter(&ids).len() == ids.len();
+    ((1..=2000).contains(&ids.len()) && is_unique && !ids.contains(&0)).then_some(ids)
 }
 
 fn set_votes(config: &mut ClusterConfig, value: &Value) -> Option<()> {

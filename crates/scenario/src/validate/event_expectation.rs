@@ -53,8 +53,8 @@ type Misplaced = (Range<usize>, ScenarioErrorKind);
 fn expected(known: &States, event: &Spanned<RawEvent>) -> Result<ExpectedEvent, Misplaced> {
     let table = event.get_ref();
     let of = table.get("service").map(|name| {
-        let service = service(name.get_ref());
-        service.map_err(|kind| (name.span(), kind))
+        let service = name.get_ref().as_str().and_then(service_named);
+        service.ok_or((name.span(), ScenarioErrorKind::Service))
     });
     let of = of.transpose()?;
     let (event, names) = named(of, table.get("event"), event.span())?;
@@ -79,8 +79,7 @@ fn expected(known: &States, event: &Spanned<RawEvent>) -> Result<ExpectedEvent, 
             _ => {
                 let known = names.contains(&name.as_str());
                 let value = argument(value).filter(|_| known);
-                let value =
-                    value.ok_or_else(|| fail(ScenarioErrorKind::Argument(names.join(", "))))?;
+                let value = value.ok_or_else(|| fail(unknown_argument(&names)))?;
                 expected.arguments.push((name.clone(), value));
             }
         }
@@ -97,20 +96,24 @@ fn named(
     let events = events_of(of).join(", ");
     let span = value.map_or(table, Spanned::span);
     let Some(event) = value.and_then(|value| value.get_ref().as_str()) else {
-        return Err((span, ScenarioErrorKind::NoEvent(events)));
+        return Err((
+            span,
+            format!("requires an event; expected one of {events}").into(),
+        ));
     };
     match arguments_of(of, event) {
         Some(names) => Ok((event.to_owned(), names)),
         None => {
             let service = of.map_or("any service", Service::name);
-            Err((span, ScenarioErrorKind::Event(service, events)))
+            let reason = format!("not an event of {service}; expected one of {events}");
+            Err((span, reason.into()))
         }
     }
 }
 
-fn service(name: &Value) -> Result<Service, ScenarioErrorKind> {
-    let known = name.as_str().and_then(service_named);
-    known.ok_or(ScenarioErrorKind::Service)
+fn unknown_argument(known: &[&str]) -> ScenarioErrorKind {
+    let known = known.join(", ");
+    format!("not an argument of this event, or of the wrong type; expected one of {known}").into()
 }
 
 fn argument(value: &Value) -> Option<Argument> {

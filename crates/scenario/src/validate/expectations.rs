@@ -13,7 +13,7 @@ use crate::event_expectation::EventExpectation;
 use crate::expectation::Expectation;
 use crate::raw::{RawExpectation, RawStep};
 use crate::state::DaemonState;
-use crate::values::{Ids, ids};
+use crate::values::Ids;
 
 /// The conditions that the step waits for.
 pub(super) fn conditions(
@@ -21,56 +21,37 @@ pub(super) fn conditions(
     situation: &Situation,
     step: &RawStep,
 ) -> Result<Vec<Condition>, ScenarioError> {
-    let within = step
-        .within
-        .as_ref()
-        .map_or(Ok(WITHIN), |text| source.time(text))?;
+    let within = source.optional_time(&step.within)?.unwrap_or(WITHIN);
     let mut conditions = Vec::new();
     let mut add = |span: Range<usize>, kind| {
         let line = source.line(&span);
         conditions.push(Condition { line, kind, within });
     };
     if let Some(value) = &step.connected {
-        let nodes = match ids(value.get_ref()) {
-            Some(ids) if !ids.is_empty() => ids,
-            _ => return Err(source.error(value.span(), ScenarioErrorKind::Ids)),
-        };
-        for &node in &nodes {
-            situation
-                .state(node)
-                .map_err(|kind| source.error(value.span(), kind))?;
-        }
+        let nodes = source.nodes(Some(value), &situation.nodes)?;
         add(value.span(), ConditionKind::Connected(nodes));
     }
     if let Some(command) = &step.check {
         if is_empty_command(command.get_ref()) {
-            return Err(source.error(command.span(), ScenarioErrorKind::EmptyCheck));
+            let reason = "is empty, and would always hold; expected a shell command";
+            return source.fail(command, reason);
         }
-        let node = step
-            .node
-            .as_ref()
-            .map(|node| (node.get_ref().0, node.span()));
-        if let Some((node, span)) = &node {
-            situation
-                .state(*node)
-                .map_err(|kind| source.error(span.clone(), kind))?;
+        if let Some(node) = &step.node {
+            let known = situation.state(node.get_ref().0);
+            known.map_err(|kind| source.error(node.span(), kind))?;
         }
-        let command = CheckCommand {
-            node: node.map(|(node, _)| node),
+        let check = CheckCommand {
+            node: step.node.as_ref().map(|node| node.get_ref().0),
             command: command.get_ref().clone(),
         };
-        add(
-            step.check.as_ref().map_or(0..0, Spanned::span),
-            ConditionKind::Command(command),
-        );
+        add(command.span(), ConditionKind::Command(check));
     } else if let Some(node) = &step.node {
-        return Err(source.error(node.span(), ScenarioErrorKind::OnlyWith("check")));
+        return source.fail(node, "only permitted in a step with check");
     }
     match &step.within {
-        Some(text) if conditions.is_empty() => Err(source.error(
-            text.span(),
-            ScenarioErrorKind::OnlyWith("connected or check"),
-        )),
+        Some(text) if conditions.is_empty() => {
+            source.fail(text, "only permitted in a step with connected or check")
+        }
         _ => Ok(conditions),
     }
 }
@@ -88,30 +69,22 @@ pub(super) fn expectation(
     } else {
         raw.span()
     };
-    let nodes = match &expect.node {
-        Some(value) => match ids(value.get_ref()) {
-            Some(ids) if !ids.is_empty() => ids,
-            _ => return Err(source.error(value.span(), ScenarioErrorKind::Ids)),
-        },
-        None => Vec::new(),
-    };
+    let nodes = source.nodes(expect.node.as_ref(), &situation.nodes)?;
     let members = expect.members.as_ref().map(|Ids(ids)| ids.clone());
-    for &node in nodes.iter().chain(members.iter().flatten()) {
-        let place = expect.node.as_ref().map_or(span.clone(), Spanned::span);
-        situation
-            .state(node)
-            .map_err(|kind| source.error(place.clone(), kind))?;
+    let place = expect.node.as_ref().map_or(span.clone(), Spanned::span);
+    for &node in members.iter().flatten() {
+        let known = situation.state(node);
+        known.map_err(|kind| source.error(place.clone(), kind))?;
     }
     let state = match &expect.state {
         None => None,
         Some(word) => match DaemonState::named(word.get_ref()) {
             Some(DaemonState::Leaving) | None => {
-                return Err(source.error(word.span(), ScenarioErrorKind::DaemonState));
+                return source.fail(word, "expected \"up\", \"down\" or \"paused\"");
             }
             state => state,
         },
     };
-    let place = expect.node.as_ref().map_or(span.clone(), Spanned::span);
     let expectation = Expectation {
         line: source.line(&place),
         nodes,

@@ -1,10 +1,7 @@
 //! Validates the tables `[[fault]]` and the keys `on_call` and `on_event`.
 
+use quorate_ipc::Service;
 use quorate_proto::CsError;
-use std::ops::Range;
-use std::time::Duration;
-
-use quorate_engine::NodeId;
 use toml::{Spanned, Value};
 
 use super::situation::States;
@@ -13,7 +10,7 @@ use crate::error::{ScenarioError, ScenarioErrorKind};
 use crate::fault::{Action, CallFilter, Fault, Function, connect_errno, service_named};
 use crate::raw::{RawCall, RawEventTrigger, RawFault};
 use crate::trigger::{ClusterEvent, EventTrigger, Trigger};
-use crate::values::{Word, ids};
+use crate::values::Word;
 
 /// More events would exceed any queue.
 const BURST_MAX: u32 = 10_000;
@@ -25,36 +22,24 @@ pub(super) struct FaultChecker<'a> {
 }
 
 impl FaultChecker<'_> {
-    fn error<T>(&self, span: Range<usize>, kind: ScenarioErrorKind) -> Result<T, ScenarioError> {
-        Err(self.source.error(span, kind))
-    }
-
     pub(super) fn fault(&self, raw: &Spanned<RawFault>) -> Result<Fault, ScenarioError> {
         let fault = raw.get_ref();
         let function = fault.function.as_ref();
         let function = function.map(|name| self.function(name)).transpose()?;
-        let service = match &fault.service {
-            None => None,
-            Some(name) => match service_named(name.get_ref()) {
-                None => return self.error(name.span(), ScenarioErrorKind::Service),
-                Some(service) => match function.filter(|f| f.service != service) {
-                    None => Some(service),
-                    Some(function) => {
-                        let kind = ScenarioErrorKind::ServiceOfFunction(function.service.name());
-                        return self.error(name.span(), kind);
-                    }
-                },
-            },
-        };
+        let service = fault.service.as_ref();
+        let service = service
+            .map(|name| self.service(name, function))
+            .transpose()?;
         let on = fault.on.as_ref().is_none_or(|on| *on.get_ref());
         if let (false, None, Some(place)) = (on, &fault.name, &fault.on) {
-            return self.error(place.span(), ScenarioErrorKind::NamelessFault);
+            let reason = "a fault that is off requires a name, for a step to switch it on";
+            return self.source.fail(place, reason);
         }
         let action = self.action(raw)?;
         self.fits(raw, function, action)?;
         Ok(Fault {
             name: fault.name.clone().unwrap_or_default(),
-            nodes: self.nodes(fault.node.as_ref())?,
+            nodes: self.source.nodes(fault.node.as_ref(), self.nodes)?,
             service,
             function,
             calls: self.call_filter(raw)?,
@@ -65,21 +50,26 @@ impl FaultChecker<'_> {
 
     fn function(&self, name: &Spanned<Word>) -> Result<Function, ScenarioError> {
         let known = Function::named(name.get_ref());
-        let unknown = || self.source.error(name.span(), ScenarioErrorKind::Function);
-        known.ok_or_else(unknown)
+        let reason =
+            "not a function that sends a request; expected one such as \"votequorum_getinfo\"";
+        self.source.require(known, name, reason)
     }
 
-    fn nodes(&self, value: Option<&Spanned<Value>>) -> Result<Vec<NodeId>, ScenarioError> {
-        let Some(value) = value else {
-            return Ok(Vec::new());
+    fn service(
+        &self,
+        name: &Spanned<Word>,
+        function: Option<Function>,
+    ) -> Result<Service, ScenarioError> {
+        let known = service_named(name.get_ref());
+        let service = self
+            .source
+            .require(known, name, ScenarioErrorKind::Service)?;
+        let Some(other) = function.filter(|function| function.service != service) else {
+            return Ok(service);
         };
-        let Some(ids) = ids(value.get_ref()).filter(|ids| !ids.is_empty()) else {
-            return self.error(value.span(), ScenarioErrorKind::Ids);
-        };
-        match ids.iter().find(|id| !self.nodes.contains_key(id)) {
-            Some(id) => self.error(value.span(), ScenarioErrorKind::UnknownNode(*id)),
-            None => Ok(ids),
-        }
+        let expected = other.service.name();
+        let reason = format!("does not have this function; expected \"{expected}\"");
+        self.source.fail(name, reason)
     }
 
     fn call_filter(&self, raw: &Spanned<RawFault>) -> Result<CallFilter, ScenarioError> {
@@ -88,17 +78,24 @@ impl FaultChecker<'_> {
             (None, None, None) => Ok(CallFilter::Range(1, u64::MAX)),
             (Some(nth), None, None) => match range(nth.get_ref()) {
                 Some((first, last)) => Ok(CallFilter::Range(first, last)),
-                None => self.error(nth.span(), ScenarioErrorKind::Nth),
+                None => self.source.fail(
+                    nth,
+                    "expected a call's number such as 3, or a range such as \"2-5\" or \"3-\"",
+                ),
             },
             (None, Some(every), None) if *every.get_ref() > 0 => {
                 Ok(CallFilter::Every(*every.get_ref()))
             }
-            (None, Some(every), None) => self.error(every.span(), ScenarioErrorKind::Zero),
+            (None, Some(every), None) => self.source.fail(every, ScenarioErrorKind::Zero),
             (None, None, Some(chance)) if (0.0..=1.0).contains(chance.get_ref()) => Ok(
                 CallFilter::Probability((*chance.get_ref() * 1e6).round() as u32),
             ),
-            (None, None, Some(chance)) => self.error(chance.span(), ScenarioErrorKind::Probability),
-            _ => self.error(raw.span(), ScenarioErrorKind::CallSelection),
+            (None, None, Some(chance)) => self
+                .source
+                .fail(chance, "expected a probability from 0.0 to 1.0"),
+            _ => self
+                .source
+                .fail(raw, "only one of nth, every and probability is permitted"),
         }
     }
 
@@ -107,10 +104,8 @@ impl FaultChecker<'_> {
         let mut actions = Vec::new();
         if let Some(name) = &fault.error {
             let error = CsError::from_name(name.get_ref()).filter(|error| *error != CsError::CS_OK);
-            let Some(error) = error else {
-                return self.error(name.span(), ScenarioErrorKind::ErrorName);
-            };
-            actions.push(Action::Error(error));
+            let reason = "unknown error; expected a name such as \"CS_ERR_TRY_AGAIN\"";
+            actions.push(Action::Error(self.source.require(error, name, reason)?));
         }
         if let Some(text) = &fault.delay {
             actions.push(Action::Delay(self.source.time(text)?));
@@ -119,7 +114,7 @@ impl FaultChecker<'_> {
             actions.push(match &**what.get_ref() {
                 "request" => Action::DropRequest,
                 "reply" => Action::DropReply,
-                _ => return self.error(what.span(), ScenarioErrorKind::Drop),
+                _ => return self.source.fail(what, "expected \"request\" or \"reply\""),
             });
         }
         for (value, action) in [
@@ -128,7 +123,7 @@ impl FaultChecker<'_> {
         ] {
             match value {
                 Some(on) if !on.get_ref() => {
-                    return self.error(on.span(), ScenarioErrorKind::OnlyTrue);
+                    return self.source.fail(on, ScenarioErrorKind::OnlyTrue);
                 }
                 Some(_) => actions.push(action),
                 None => {}
@@ -136,13 +131,16 @@ impl FaultChecker<'_> {
         }
         if let Some(times) = &fault.burst {
             if !(1..=BURST_MAX).contains(times.get_ref()) {
-                return self.error(times.span(), ScenarioErrorKind::Burst);
+                return self.source.fail(times, "expected a number from 1 to 10000");
             }
             actions.push(Action::Burst(*times.get_ref()));
         }
         match actions[..] {
             [action] => Ok(action),
-            _ => self.error(raw.span(), ScenarioErrorKind::FaultAction),
+            _ => self.source.fail(
+                raw,
+                "requires exactly one of error, delay, drop, stall, burst and hold_events",
+            ),
         }
     }
 
@@ -156,23 +154,25 @@ impl FaultChecker<'_> {
         let fault = raw.get_ref();
         let counted = fault.nth.is_some() || fault.every.is_some() || fault.probability.is_some();
         if action == Action::HoldEvents && (counted || function.is_some()) {
-            return self.error(raw.span(), ScenarioErrorKind::HoldsCalls);
+            let reason = "hold_events cannot be combined with function, nth, every or probability";
+            return self.source.fail(raw, reason);
         }
         let Some((function, name)) = function.zip(fault.function.as_ref()) else {
             return Ok(());
         };
-        let wrong = match action {
+        let reason = match action {
             Action::Error(error) if function.connects() && connect_errno(error).is_none() => {
-                Some(ScenarioErrorKind::Refusal)
+                "connect calls only return CS_ERR_TRY_AGAIN, CS_ERR_ACCESS, CS_ERR_NOT_SUPPORTED or \
+                 CS_ERR_LIBRARY"
             }
-            Action::Error(_) => (!function.has_reply()).then_some(ScenarioErrorKind::Unanswered),
-            _ if function.connects() => Some(ScenarioErrorKind::Connecting),
-            Action::DropReply | Action::Stall if !function.has_reply() => {
-                Some(ScenarioErrorKind::Unanswered)
+            Action::Error(_) | Action::DropReply | Action::Stall if !function.has_reply() => {
+                "corosync does not reply to this call; only delay and drop = \"request\" apply"
             }
-            _ => None,
+            Action::Error(_) => return Ok(()),
+            _ if function.connects() => "only error can be injected into a connect call",
+            _ => return Ok(()),
         };
-        wrong.map_or(Ok(()), |kind| self.error(name.span(), kind))
+        self.source.fail(name, reason)
     }
 
     /// Validates `on_call`.
@@ -181,8 +181,8 @@ impl FaultChecker<'_> {
         Ok(Trigger {
             function: self.function(&call.function)?,
             nth: self.nth(call.nth.as_ref())?,
-            nodes: self.nodes(call.node.as_ref())?,
-            or_after: self.time(call.or_after.as_ref())?,
+            nodes: self.source.nodes(call.node.as_ref(), self.nodes)?,
+            or_after: self.source.optional_time(&call.or_after)?,
         })
     }
 
@@ -192,27 +192,22 @@ impl FaultChecker<'_> {
         raw: &RawEventTrigger,
     ) -> Result<EventTrigger, ScenarioError> {
         let mut events = ClusterEvent::ALL.into_iter();
-        let Some(event) = events.find(|event| event.to_string() == **raw.event.get_ref()) else {
-            return self.error(raw.event.span(), ScenarioErrorKind::ClusterEvent);
-        };
+        let event = events.find(|event| event.to_string() == **raw.event.get_ref());
+        let reason = "expected \"delivery\", \"membership\" or \"sync_phase\"";
         Ok(EventTrigger {
-            event,
+            event: self.source.require(event, &raw.event, reason)?,
             nth: self.nth(raw.nth.as_ref())?,
-            nodes: self.nodes(raw.node.as_ref())?,
-            delay: self.time(raw.delay.as_ref())?.unwrap_or_default(),
-            or_after: self.time(raw.or_after.as_ref())?,
+            nodes: self.source.nodes(raw.node.as_ref(), self.nodes)?,
+            delay: self.source.optional_time(&raw.delay)?.unwrap_or_default(),
+            or_after: self.source.optional_time(&raw.or_after)?,
         })
     }
 
     fn nth(&self, nth: Option<&Spanned<u64>>) -> Result<u64, ScenarioError> {
         match nth {
-            Some(nth) if *nth.get_ref() == 0 => self.error(nth.span(), ScenarioErrorKind::Zero),
+            Some(nth) if *nth.get_ref() == 0 => self.source.fail(nth, ScenarioErrorKind::Zero),
             nth => Ok(nth.map_or(1, |nth| *nth.get_ref())),
         }
-    }
-
-    fn time(&self, text: Option<&Spanned<Word>>) -> Result<Option<Duration>, ScenarioError> {
-        text.map(|text| self.source.time(text)).transpose()
     }
 }
 

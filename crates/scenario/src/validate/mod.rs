@@ -115,17 +115,19 @@ fn scenario(file: &str, text: &str, read: Read<'_>) -> Result<Scenario, Scenario
         Some(text) if text.get_ref().as_str() == Some("any") => None,
         Some(number) => match number.get_ref().as_integer().map(usize::try_from) {
             Some(Ok(number)) => Some(number),
-            _ => return Err(source.error(number.span(), ScenarioErrorKind::Violations)),
+            _ => return source.fail(number, "expected a number or \"any\""),
         },
     };
     let allowed = |word: &Spanned<Word>| {
         let mut all = Allowed::ALL.into_iter();
         let found = all.find(|allowed| allowed.name() == &**word.get_ref());
-        found.ok_or_else(|| source.error(word.span(), ScenarioErrorKind::Allow))
+        let reason =
+            "expected \"no-connection\", \"lost-connection\", \"unread-events\" or \"restart\"";
+        source.require(found, word, reason)
     };
     let allow = last.iter().flat_map(|last| &last.allow).map(allowed);
     let allow = allow.collect::<Result<_, _>>()?;
-    let settle = raw.settle.as_ref().map(|text| source.time(text));
+
     let mut operations = setup
         .iter()
         .chain(steps.iter().filter_map(|step| step.operation.as_ref()));
@@ -133,10 +135,7 @@ fn scenario(file: &str, text: &str, read: Read<'_>) -> Result<Scenario, Scenario
     let mut scenario = Scenario {
         name: raw.name.clone().unwrap_or_else(|| file.to_owned()),
         file: file.to_owned(),
-        config: cluster.config,
-        seed: cluster.seed,
-        compat: cluster.compat,
-        start: cluster.start,
+
         qnetd: !has_device_step,
         setup,
         faults,
@@ -145,9 +144,8 @@ fn scenario(file: &str, text: &str, read: Read<'_>) -> Result<Scenario, Scenario
         violations,
         received,
         allow,
-        settle: settle.transpose()?.unwrap_or(SETTLE),
-        warnings: cluster.warnings,
-        ..Scenario::default()
+        settle: source.optional_time(&raw.settle)?.unwrap_or(SETTLE),
+        ..cluster
     };
     programs::add(source, &raw, &mut scenario)?;
     Ok(scenario)

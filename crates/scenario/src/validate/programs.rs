@@ -27,9 +27,7 @@ pub(super) fn add(
     scenario: &mut Scenario,
 ) -> Result<(), ScenarioError> {
     let is_seeded = |word: &Option<Spanned<Word>>| match word {
-        Some(word) if &**word.get_ref() != "seeded" => {
-            Err(source.error(word.span(), ScenarioErrorKind::Seeded))
-        }
+        Some(word) if &**word.get_ref() != "seeded" => source.fail(word, "expected \"seeded\""),
         word => Ok(word.is_some()),
     };
     scenario.seeded = is_seeded(&raw.schedule)?;
@@ -39,9 +37,8 @@ pub(super) fn add(
         scenario.libraries = libraries.map_err(|kind| source.error(word.span(), kind))?;
     }
     if let Some(raw) = &raw.date {
-        let date = date(raw.get_ref());
-        scenario.date =
-            Some(date.ok_or_else(|| source.error(raw.span(), ScenarioErrorKind::Date))?);
+        let reason = "expected a date from 1970 to 2200, such as \"2030-01-31T12:00:00Z\"";
+        scenario.date = Some(source.require(date(raw.get_ref()), raw, reason)?);
     }
     let properties = |raw: &Option<Spanned<Value>>| {
         let Some(raw) = raw else {
@@ -49,8 +46,8 @@ pub(super) fn add(
         };
         let commands =
             texts(raw.get_ref()).filter(|all| all.iter().all(|command| !is_empty_command(command)));
-        let commands =
-            commands.ok_or_else(|| source.error(raw.span(), ScenarioErrorKind::Property))?;
+        let reason = "expected a shell command in quotes, or a list of them";
+        let commands = source.require(commands, raw, reason)?;
         let place = Some(scenario.place(source.line(&raw.span())));
         let property = |command: &str| Property {
             command: command.to_owned(),
@@ -66,11 +63,7 @@ pub(super) fn add(
     }
     let (nodes, mut named) = (scenario.nodes(), BTreeSet::new());
     scenario.directory.clone_from(&raw.directory);
-    scenario.timeout = raw
-        .timeout
-        .as_ref()
-        .map(|text| positive_time(source, text))
-        .transpose()?;
+    scenario.timeout = positive_time(source, &raw.timeout)?;
     scenario.main = raw
         .main
         .as_ref()
@@ -80,7 +73,10 @@ pub(super) fn add(
         let program = program(source, raw.get_ref(), &nodes)?;
         let mut nodes = program.nodes.iter();
         if let Some(&node) = nodes.find(|&&node| !named.insert((node, program.name.clone()))) {
-            return Err(source.error(raw.span(), ScenarioErrorKind::SameName(node, program.name)));
+            let name = program.name;
+            let reason =
+                format!("node {node} has another program '{name}'; give each a name of its own");
+            return source.fail(raw, reason);
         }
         scenario.add_program(program);
     }
@@ -101,10 +97,7 @@ fn program(
     };
     let mut program = command(source, &raw.command, nodes)?;
     program.name = raw.name.clone().unwrap_or(program.name);
-    let restart_after = raw.restart_after.as_ref();
-    program.restart_after = restart_after
-        .map(|text| positive_time(source, text))
-        .transpose()?;
+    program.restart_after = positive_time(source, &raw.restart_after)?;
     program.private = private(source, raw)?;
     Ok(program)
 }
@@ -112,7 +105,7 @@ fn program(
 fn main(source: &Source<'_>, raw: &RawMain, all: &[NodeId]) -> Result<Main, ScenarioError> {
     let node = raw.node.as_ref().map(|raw| match raw.get_ref().0 {
         node if all.contains(&node) => Ok(node),
-        node => Err(source.error(raw.span(), ScenarioErrorKind::UnknownNode(node))),
+        node => source.fail(raw, ScenarioErrorKind::UnknownNode(node)),
     });
     Ok(Main {
         words: command(source, &raw.command, Vec::new())?.words,
@@ -128,7 +121,8 @@ fn command(
 ) -> Result<Program, ScenarioError> {
     let words = texts(raw.get_ref())
         .filter(|words| words.first().is_some_and(|word| !word.trim().is_empty()));
-    let words = words.ok_or_else(|| source.error(raw.span(), ScenarioErrorKind::Command))?;
+    let reason = "expected a shell command in quotes, or a list of a program and its arguments";
+    let words = source.require(words, raw, reason)?;
     let Some(line) = raw.get_ref().as_str() else {
         return Ok(Program::new(
             words.into_iter().map(OsString::from).collect(),
@@ -144,28 +138,41 @@ fn command(
     Ok(Program { words, ..named })
 }
 
-fn positive_time(source: &Source<'_>, text: &Spanned<Word>) -> Result<Duration, ScenarioError> {
-    let time = Some(source.time(text)?).filter(|time| time.as_millis() > 0);
-    time.ok_or_else(|| source.error(text.span(), ScenarioErrorKind::ShortTime))
+fn positive_time(
+    source: &Source<'_>,
+    text: &Option<Spanned<Word>>,
+) -> Result<Option<Duration>, ScenarioError> {
+    match (text, source.optional_time(text)?) {
+        (Some(text), Some(time)) if time.as_millis() == 0 => {
+            source.fail(text, "expected a time of at least 1ms")
+        }
+        (_, time) => Ok(time),
+    }
 }
 
 fn private(source: &Source<'_>, raw: &RawProgram) -> Result<Option<Private>, ScenarioError> {
-    let list = |raw: &Spanned<Value>, is_valid: fn(&str) -> bool, kind| {
+    let list = |raw: &Spanned<Value>, is_valid: fn(&str) -> bool, reason: &str| {
         let texts = texts(raw.get_ref()).filter(|all| all.iter().all(|text| is_valid(text)));
-        let texts = texts.ok_or_else(|| source.error(raw.span(), kind))?;
+        let texts = source.require(texts, raw, reason)?;
         Ok::<Vec<String>, ScenarioError>(texts.into_iter().map(Into::into).collect())
     };
     let users = match (&raw.users, &raw.private) {
         (None, _) => Vec::new(),
-        (Some(users), Some(_)) => list(users, is_account, ScenarioErrorKind::Users)?,
+        (Some(users), Some(_)) => list(
+            users,
+            is_account,
+            "expected a list of names like [\"hacluster\"] or [\"user:group\"]",
+        )?,
         (Some(users), None) => {
-            return Err(source.error(users.span(), ScenarioErrorKind::UsersNotPrivate));
+            let reason = "users exist only in a node's namespaces; add private = []";
+            return source.fail(users, reason);
         }
     };
     let Some(paths) = &raw.private else {
         return Ok(None);
     };
-    let paths = list(paths, can_be_private, ScenarioErrorKind::Private)?;
+    let reason = "expected a list of absolute paths like [\"/run\"], without \"/\", \"/proc\", \"/dev\" or \"..\"";
+    let paths = list(paths, can_be_private, reason)?;
     let paths = paths.into_iter().map(Into::into).collect();
     Ok(Some(Private { paths, users }))
 }
@@ -185,7 +192,7 @@ fn is_account(account: &str) -> bool {
 
 fn listed(value: &Value, all: &[NodeId]) -> Result<Vec<NodeId>, ScenarioErrorKind> {
     let nodes = ids(value).filter(|nodes| !nodes.is_empty());
-    let nodes = nodes.ok_or(ScenarioErrorKind::ProgramNodes)?;
+    let nodes = nodes.ok_or("expected \"all\", a node id or a list of node ids")?;
     for (at, node) in nodes.iter().enumerate() {
         if !all.contains(node) {
             return Err(ScenarioErrorKind::UnknownNode(*node));

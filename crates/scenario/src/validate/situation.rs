@@ -57,7 +57,9 @@ impl Situation {
         let waits = step.connected.is_some() || step.check.is_some();
         let triggered = step.on_call.is_some() || step.on_event.is_some();
         if timed || waits || triggered || step.expect.is_some() {
-            return Err(source.error(whole, ScenarioErrorKind::OnlyOperation));
+            let reason = "only an operation is permitted here; remove at, after, pace, on_call, \
+                          on_event, expect, connected and check";
+            return Err(source.error(whole, reason));
         }
         let operation = self.operation(source, step)?;
         operation.ok_or_else(|| source.error(whole, ScenarioErrorKind::Empty))
@@ -73,11 +75,12 @@ impl Situation {
             [] => return Ok(None),
             [one] => one,
             [_, second, ..] => {
-                return Err(source.error(second.span(), ScenarioErrorKind::SecondOperation));
+                let reason = "second operation in one step; move it to a step of its own";
+                return source.fail(second, reason);
             }
         };
         let (mut operation, span) = (written.get_ref().clone(), written.span());
-        let placed = |kind| source.error(span.clone(), kind);
+        let placed = |kind: ScenarioErrorKind| source.error(span.clone(), kind);
         self.follow(&operation.transition()).map_err(placed)?;
         match &mut operation {
             Operation::LinkDown(link) | Operation::LinkUp(link) => {
@@ -90,21 +93,16 @@ impl Situation {
             Operation::OwnConfig(own) => {
                 let text = source.content(&Spanned::new(span.clone(), own.file.clone()))?;
                 let config = self.config.reload(&own.file, text)?;
-                config
-                    .node(own.node)
-                    .ok_or_else(|| placed(ScenarioErrorKind::NotInOwnFile(own.node)))?;
+                let reason = format!("node {} is not in the node list of this file", own.node);
+                source.require(config.node(own.node), written, reason)?;
                 own.loaded = Some(Box::new(config));
             }
             Operation::Partition(groups) => {
-                match groups
-                    .iter()
-                    .flatten()
-                    .filter(|node| **node == NodeId::QDEVICE)
-                    .count()
-                {
+                let members = groups.iter().flatten();
+                match members.filter(|node| **node == NodeId::QDEVICE).count() {
                     0 => {}
                     1 => self.has_qnetd().map_err(placed)?,
-                    _ => return Err(placed(ScenarioErrorKind::QnetdTwice)),
+                    _ => return source.fail(written, "qnetd is named twice"),
                 }
             }
             Operation::QnetdDown | Operation::QnetdUp => self.has_qnetd().map_err(placed)?,
@@ -112,16 +110,19 @@ impl Situation {
                 self.has_qnetd().map_err(placed)?;
                 let mode = self.config.keys().str("quorum.device.heuristics.mode");
                 if matches!(mode, None | Some("off" | "no" | "false" | "0")) {
-                    return Err(placed(ScenarioErrorKind::NoHeuristics));
+                    let reason = "the quorum device has no heuristics; they require \
+                                  quorum.device.heuristics.mode on or sync";
+                    return source.fail(written, reason);
                 }
             }
             Operation::PacketLoss(loss) if loss.percent > 100 => {
-                return Err(placed(ScenarioErrorKind::Percent));
+                return source.fail(written, "expected a percentage from 0 to 100");
             }
             Operation::SetKey(key) => drop(key.typed().map_err(placed)?),
             Operation::FaultOn(name) | Operation::FaultOff(name) => {
                 if name.is_empty() || !self.faults.iter().any(|fault| fault.name == *name) {
-                    return Err(placed(ScenarioErrorKind::UnknownFault));
+                    let reason = "unknown fault; expected the name of a [[fault]]";
+                    return source.fail(written, reason);
                 }
             }
             Operation::Up(_)
@@ -172,7 +173,8 @@ impl Situation {
 
     fn has_qnetd(&self) -> Result<(), ScenarioErrorKind> {
         let is_net = self.config.keys().str("quorum.device.model") == Some("net");
-        is_net.then_some(()).ok_or(ScenarioErrorKind::NoQnetd)
+        let reason = "the cluster has no corosync-qnetd; it requires a quorum device of model net";
+        is_net.then_some(()).ok_or_else(|| reason.into())
     }
 
     fn has_link(&self, Link { node, link }: Link) -> Result<(), ScenarioErrorKind> {
@@ -182,9 +184,8 @@ impl Situation {
             .into_iter()
             .flat_map(NodeConfig::links);
         let found = links.any(|(number, _)| number == usize::from(link));
-        found
-            .then_some(())
-            .ok_or(ScenarioErrorKind::Link(node, link))
+        let missing = || format!("node {node} has no link {link}").into();
+        found.then_some(()).ok_or_else(missing)
     }
 
     /// Reads the file, and chooses the node that reloads it.

@@ -5,14 +5,16 @@ use std::ops::Range;
 use std::time::Duration;
 
 use quorate_conf::SourceSpan;
+use quorate_engine::NodeId;
 use serde::de::DeserializeOwned;
-use toml::Spanned;
 use toml::de::{DeTable, Deserializer};
+use toml::{Spanned, Value};
 
+use super::situation::States;
 use crate::error::{ScenarioError, ScenarioErrorKind};
 use crate::raw::OLD_KEYS;
 use crate::time;
-use crate::values::Word;
+use crate::values::{Word, ids};
 
 /// Returns the content of a file.
 pub(super) type Read<'a> = &'a dyn Fn(&str) -> Result<Vec<u8>, String>;
@@ -37,16 +39,40 @@ impl<'a> Source<'a> {
         }
     }
 
-    pub(super) fn error(&self, span: Range<usize>, kind: ScenarioErrorKind) -> ScenarioError {
-        let key = match kind.names_key() {
-            true => None,
-            false => key_of(self.text, span.start),
+    pub(super) fn error(
+        &self,
+        span: Range<usize>,
+        reason: impl Into<ScenarioErrorKind>,
+    ) -> ScenarioError {
+        let kind = reason.into();
+        let key = match kind {
+            ScenarioErrorKind::Key(_) => None,
+            _ => key_of(self.text, span.start),
         };
         ScenarioError::Scenario {
             key: key.map(Box::from),
             place: Box::new(SourceSpan::of_span(self.file, self.text, span)),
             kind,
         }
+    }
+
+    /// An error at the place of a value.
+    pub(super) fn fail<T, U>(
+        &self,
+        at: &Spanned<U>,
+        reason: impl Into<ScenarioErrorKind>,
+    ) -> Result<T, ScenarioError> {
+        Err(self.error(at.span(), reason))
+    }
+
+    /// What was read from a value, or else an error at its place.
+    pub(super) fn require<T, U>(
+        &self,
+        read: Option<T>,
+        at: &Spanned<U>,
+        reason: impl Into<ScenarioErrorKind>,
+    ) -> Result<T, ScenarioError> {
+        read.ok_or_else(|| self.error(at.span(), reason))
     }
 
     /// Reads the text as a `T`, after `prepare` has rearranged it. `more_keys` are permitted beside an operation.
@@ -71,13 +97,37 @@ impl<'a> Source<'a> {
     }
 
     pub(super) fn time(&self, text: &Spanned<Word>) -> Result<Duration, ScenarioError> {
-        time::parse(text.get_ref()).ok_or_else(|| self.error(text.span(), ScenarioErrorKind::Time))
+        self.require(time::parse(text.get_ref()), text, ScenarioErrorKind::Time)
+    }
+
+    pub(super) fn optional_time(
+        &self,
+        text: &Option<Spanned<Word>>,
+    ) -> Result<Option<Duration>, ScenarioError> {
+        text.as_ref().map(|text| self.time(text)).transpose()
+    }
+
+    /// One or more of the `known` nodes; none without a value.
+    pub(super) fn nodes(
+        &self,
+        value: Option<&Spanned<Value>>,
+        known: &States,
+    ) -> Result<Vec<NodeId>, ScenarioError> {
+        let Some(value) = value else {
+            return Ok(Vec::new());
+        };
+        let nodes = ids(value.get_ref()).filter(|nodes| !nodes.is_empty());
+        let nodes = self.require(nodes, value, ScenarioErrorKind::Ids)?;
+        match nodes.iter().find(|node| !known.contains_key(node)) {
+            Some(node) => self.fail(value, ScenarioErrorKind::UnknownNode(*node)),
+            None => Ok(nodes),
+        }
     }
 
     /// The content of a file that it names.
     pub(super) fn content(&self, file: &Spanned<String>) -> Result<Vec<u8>, ScenarioError> {
         let content = (self.read)(file.get_ref());
-        content.map_err(|reason| self.error(file.span(), ScenarioErrorKind::File(reason)))
+        content.map_err(|reason| self.error(file.span(), format!("cannot be read: {reason}")))
     }
 
     pub(super) fn line(&self, span: &Range<usize>) -> usize {
@@ -117,7 +167,7 @@ fn mistyped(message: &str, place: &SourceSpan) -> Option<ScenarioErrorKind> {
     } else {
         return None;
     };
-    Some(ScenarioErrorKind::Toml(reason.to_owned()))
+    Some(reason.into())
 }
 
 /// Rephrases an error of serde in TOML's terms instead of Rust's.
@@ -141,7 +191,7 @@ fn explain(message: &str, more_keys: &[&str]) -> ScenarioErrorKind {
         return ScenarioErrorKind::Key(format!("{key}: unknown key; {expected}"));
     }
     if let Some(key) = message.strip_prefix("missing field ") {
-        return ScenarioErrorKind::Toml(format!("requires the key {key}"));
+        return ScenarioErrorKind::Other(format!("requires the key {key}"));
     }
     if let Some(key) = message.strip_prefix("duplicate field ") {
         return ScenarioErrorKind::Key(format!(
@@ -151,7 +201,7 @@ fn explain(message: &str, more_keys: &[&str]) -> ScenarioErrorKind {
     let wrong = ["invalid type: ", "invalid value: ", "invalid length "];
     let wrong = wrong.iter().find_map(|start| message.strip_prefix(start));
     let Some((found, expected)) = wrong.and_then(|text| text.rsplit_once(", expected ")) else {
-        return ScenarioErrorKind::Toml(message);
+        return ScenarioErrorKind::Other(message);
     };
     let number = |max: &dyn fmt::Display| format!("a number from 0 to {max}");
     let expected = match expected {
@@ -166,5 +216,5 @@ fn explain(message: &str, more_keys: &[&str]) -> ScenarioErrorKind {
         "i32" | "f64" => "a number".to_owned(),
         other => other.to_owned(),
     };
-    ScenarioErrorKind::Toml(format!("expected {expected}"))
+    ScenarioErrorKind::Other(format!("expected {expected}"))
 }

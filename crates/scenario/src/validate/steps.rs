@@ -72,7 +72,7 @@ impl Checker<'_> {
         let conditions = conditions(self.source, &self.situation, step)?;
         let checks = !(expect.is_empty() && received.is_empty() && conditions.is_empty());
         if operation.is_none() && !checks {
-            return Err(self.source.error(raw.span(), ScenarioErrorKind::Empty));
+            return self.source.fail(raw, ScenarioErrorKind::Empty);
         }
         let line = self.source.line(&raw.span());
         Ok(Step {
@@ -96,13 +96,14 @@ impl Checker<'_> {
             (None, Some(event), false) => {
                 return checker.event_trigger(event.get_ref()).map(When::Event);
             }
-            _ => return Err(source.error(raw.span(), ScenarioErrorKind::When)),
+            _ => return source.fail(raw, ScenarioErrorKind::When),
         }
         match (&step.at, &step.after, &step.pace) {
             (Some(at), None, None) => {
                 let time = self.source.time(at)?;
                 if time < self.earliest {
-                    return Err(self.source.error(at.span(), ScenarioErrorKind::Backwards));
+                    let reason = "earlier than the previous step; expected a later time";
+                    return self.source.fail(at, reason);
                 }
                 self.earliest = time;
                 Ok(When::At(time))
@@ -114,10 +115,8 @@ impl Checker<'_> {
             }
             (None, None, None) => Ok(When::Idle),
             (None, None, Some(pace)) if &**pace.get_ref() == "idle" => Ok(When::Idle),
-            (None, None, Some(pace)) => {
-                Err(self.source.error(pace.span(), ScenarioErrorKind::Pace))
-            }
-            _ => Err(self.source.error(raw.span(), ScenarioErrorKind::When)),
+            (None, None, Some(pace)) => self.source.fail(pace, "expected \"idle\""),
+            _ => self.source.fail(raw, ScenarioErrorKind::When),
         }
     }
 }
