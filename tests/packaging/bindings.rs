@@ -66,28 +66,27 @@ fn example(page: &str, language: &str) -> String {
 fn every_operation_is_a_method() {
     let error = serde_json::from_str::<Operation>(r#"{"?": 1}"#).expect_err("an unknown operation");
     let error = error.to_string();
-    let names: Vec<_> = error.split('`').skip(3).step_by(2).collect();
-    assert!(names.contains(&"partition"), "{error}");
-    for (file, keyword, others) in [
-        // An old name.
-        ("python/quorate/_operations.py", "def", &["ring_number"][..]),
-        // A test in Rust starts all programs itself, and has no real daemons.
-        (
-            "crates/test/src/operations.rs",
-            "pub fn",
-            &["ring_number", "signal", "start_program", "packet_loss"],
-        ),
-    ] {
-        let source = read(file);
-        for name in names.iter().filter(|name| !others.contains(name)) {
-            let method = if *name == "qdevice" {
-                "qdevice_vote"
-            } else {
-                name
-            };
+    let keys: Vec<_> = error.split('`').skip(3).step_by(2).collect();
+    assert!(keys.contains(&"partition"), "{error}");
+    let methods = keys.into_iter().flat_map(|key| match key {
+        // An old spelling.
+        "ring_number" => vec![],
+        "qdevice" => vec![
+            "qdevice_vote",
+            "qdevice_master_wins",
+            "qdevice_stop",
+            "qdevice_unregister",
+        ],
+        key => vec![key],
+    });
+    for method in methods {
+        for (file, keyword) in [
+            ("python/quorate/_operations.py", "def"),
+            ("crates/test/src/operations.rs", "pub fn"),
+        ] {
             assert!(
-                source.contains(&format!("{keyword} {method}(")),
-                "{file} lacks {name}"
+                read(file).contains(&format!("{keyword} {method}(")),
+                "{file} lacks {method}"
             );
         }
     }

@@ -96,6 +96,7 @@ impl<'a> Node<'a> {
         })?;
         let spawned = Spawned {
             process: Pid::from_child(&child),
+            node: self.id,
             title: format!(
                 "node {}: {}",
                 self.id,

@@ -1,17 +1,18 @@
-//! The operations of scenarios as methods. `signal` and `start_program` are [`Program::signal`](crate::Program::signal) and
-//! [`Node::spawn`](crate::Node::spawn), since the test starts all programs.
+//! The operations of scenarios as methods.
 
 use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 
 use quorate_control::Request;
 use quorate_scenario::{
     Cut, Device, DeviceAction, ExpectedVotes, FlowControl, Heuristics, Key, Link, NodeId,
-    Operation, OwnConfig, RingSeq, Votes,
+    Operation, PacketLoss, RingSeq, Signal, Votes,
 };
 
 use crate::cluster::Cluster;
 use crate::error::{Error, Result};
+use crate::program::Program;
 
 /// corosync-qnetd as a member of a group of [`Cluster::partition`].
 pub const QNETD: u32 = NodeId::QDEVICE.0;
@@ -74,6 +75,14 @@ impl Cluster {
         }))
     }
 
+    /// Drops a share of a node's packets.
+    ///
+    /// The simulation does not model packet loss, so it refuses this as it does the step of a scenario.
+    pub fn packet_loss(&self, node: u32, percent: u8) -> Result {
+        let node = NodeId(node);
+        self.apply(Operation::PacketLoss(PacketLoss { node, percent }))
+    }
+
     /// Ends all partitions and cuts.
     pub fn heal(&self) -> Result {
         self.apply(Operation::Heal)
@@ -94,6 +103,12 @@ impl Cluster {
     /// Changes the votes of a node.
     pub fn set_votes(&self, node: u32, votes: u32) -> Result {
         let (node, on) = (NodeId(node), None);
+        self.apply(Operation::SetVotes(Votes { node, votes, on }))
+    }
+
+    /// Changes the votes of a node, by a request on the node `on`. Node 0 is the quorum device.
+    pub fn set_votes_on(&self, on: u32, node: u32, votes: u32) -> Result {
+        let (node, on) = (NodeId(node), Some(NodeId(on)));
         self.apply(Operation::SetVotes(Votes { node, votes, on }))
     }
 
@@ -142,12 +157,8 @@ impl Cluster {
     /// Replaces corosync.conf on one node, without a reload.
     pub fn own_config(&self, node: u32, file: impl AsRef<Path>) -> Result {
         let (file, content) = read(file.as_ref())?;
-        let files = [(file.clone(), content)].into();
-        let (node, loaded) = (NodeId(node), None);
-        let step = Operation::OwnConfig(OwnConfig { node, file, loaded }).to_string();
-        self.connection
-            .ask(&Request::Change { step, files })
-            .map(drop)
+        let request = Request::own_config(NodeId(node), &file, content);
+        self.connection.ask(&request).map(drop)
     }
 
     /// Replaces corosync.conf on all nodes and reloads it.
@@ -167,6 +178,20 @@ impl Cluster {
     pub fn ring_seq(&self, node: u32, seq: u64) -> Result {
         let node = NodeId(node);
         self.apply(Operation::RingSeq(RingSeq { node, seq }))
+    }
+
+    /// Sends a signal to each program that the test has started on a node. [`Program::signal`] sends it to one.
+    pub fn signal(&self, node: u32, signal: Signal) -> Result {
+        self.connection.run_dir(node)?;
+        let spawned = self.connection.spawned();
+        let mut here = spawned.iter().filter(|program| program.node == node);
+        Ok(here.try_for_each(|program| program.signal(signal))?)
+    }
+
+    /// Starts a program on a node, as [`Node::spawn`](crate::Node::spawn).
+    /// The test starts all programs, so it names the command.
+    pub fn start_program(&self, node: u32, command: &mut Command) -> Result<Program<'_>> {
+        self.node(node).spawn(command)
     }
 
     /// Makes nodes refuse multicasts by flow control for some virtual time.

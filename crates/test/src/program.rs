@@ -1,12 +1,11 @@
 //! A program that the test has started on a node.
 
-use std::io;
 use std::process::{Child, ChildStderr, ChildStdin, ChildStdout, ExitStatus};
 use std::time::Duration;
 
 use quorate_control::Request;
 use quorate_scenario::Signal;
-use rustix::process::{self, Pid, kill_process};
+use rustix::process::Pid;
 
 use crate::connection::Connection;
 use crate::error::Result;
@@ -54,21 +53,11 @@ impl<'a> Program<'a> {
 
     /// Sends a signal, unless it has exited.
     pub fn signal(&mut self, signal: Signal) -> Result {
-        let signal = match signal {
-            Signal::Kill => process::Signal::KILL,
-            Signal::Term => process::Signal::TERM,
-            Signal::Stop => process::Signal::STOP,
-            Signal::Cont => process::Signal::CONT,
-        };
-        // `try_wait` would collect its status. Until then its id is not reused.
+        // `try_wait` would collect its status.
         let process = Pid::from_child(&self.child);
-        if self
-            .connection
-            .spawned()
-            .iter()
-            .any(|it| it.process == process)
-        {
-            kill_process(process, signal).map_err(io::Error::from)?;
+        let spawned = self.connection.spawned();
+        if let Some(program) = spawned.iter().find(|it| it.process == process) {
+            program.signal(signal)?;
         }
         Ok(())
     }

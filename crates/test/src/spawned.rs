@@ -1,8 +1,9 @@
 //! The programs whose status the test has not collected. One that crashes or has a sanitizer's report fails the test.
 
+use std::io;
 use std::path::PathBuf;
 
-use rustix::process::{Pid, Signal, WaitOptions, waitpid};
+use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
 
 /// The signals that come from a fault of the process.
 const CRASHES: [(Signal, &str); 7] = [
@@ -18,6 +19,7 @@ const CRASHES: [(Signal, &str); 7] = [
 #[derive(Debug)]
 pub(crate) struct Spawned {
     pub(crate) process: Pid,
+    pub(crate) node: u32,
     /// Its node and name.
     pub(crate) title: String,
     /// Exists once a sanitizer has made a report.
@@ -25,6 +27,17 @@ pub(crate) struct Spawned {
 }
 
 impl Spawned {
+    /// The signal cannot reach another process: the id is not reused until the status is collected.
+    pub(crate) fn signal(&self, signal: quorate_scenario::Signal) -> io::Result<()> {
+        let signal = match signal {
+            quorate_scenario::Signal::Kill => Signal::KILL,
+            quorate_scenario::Signal::Term => Signal::TERM,
+            quorate_scenario::Signal::Stop => Signal::STOP,
+            quorate_scenario::Signal::Cont => Signal::CONT,
+        };
+        Ok(kill_process(self.process, signal)?)
+    }
+
     /// What is wrong with the program, if anything is.
     pub(crate) fn failure(&self) -> Option<String> {
         let ended = waitpid(Some(self.process), WaitOptions::NOHANG).ok()?;

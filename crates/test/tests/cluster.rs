@@ -141,6 +141,41 @@ fn operations_change_the_cluster() -> Result {
 }
 
 #[test]
+fn set_votes_on_other_node_changes_total() -> Result {
+    let cluster = Cluster::start(3)?;
+    cluster.set_votes_on(1, 2, 3)?;
+    cluster.wait_idle()?;
+    assert_eq!(cluster.node(2).status()?.votes, 3);
+    cluster.kill(&[1])?;
+    assert!(cluster.set_votes_on(1, 2, 1).is_err());
+    Ok(())
+}
+
+#[test]
+fn signal_reaches_all_programs_of_one_node() -> Result {
+    let cluster = Cluster::start(3)?;
+    let start = |node| cluster.start_program(node, Command::new("sleep").arg("1000000"));
+    let (first, second, mut other) = (start(1)?, start(1)?, start(2)?);
+    cluster.signal(1, Signal::Term)?;
+    for mut program in [first, second] {
+        assert_eq!(program.wait()?.signal(), Some(15));
+    }
+    assert_eq!(other.try_wait()?, None);
+    assert!(matches!(
+        cluster.signal(9, Signal::Term),
+        Err(Error::UnknownNode(9))
+    ));
+    Ok(())
+}
+
+#[test]
+fn packet_loss_is_refused_as_not_simulated() -> Result {
+    let error = Cluster::start(3)?.packet_loss(1, 10).unwrap_err();
+    assert!(error.to_string().contains("does not model packet loss"));
+    Ok(())
+}
+
+#[test]
 fn errors_name_their_cause() -> Result {
     let cluster = Cluster::start(3)?;
     let text = |result: Result| result.unwrap_err().to_string();
