@@ -7,6 +7,8 @@ import pytest
 
 import quorate
 
+VOTEQUORUM_INFO_QDEVICE_MASTER_WINS = 512
+
 
 def write_config(nodes, quorum=""):
     nodelist = "".join(f"node {{\nnodeid: {id}\nname: n{id}\nring0_addr: 10.0.0.{id}\n}}\n" for id in nodes)
@@ -72,6 +74,43 @@ def test_quorum_device_decides_between_halves(make_cluster):
     cluster.own_config(2, "corosync.conf")
     with pytest.raises(quorate.Error, match="--real"):
         cluster.packet_loss(1, 10)
+
+
+def test_qdevice_methods_change_device(cluster):
+    def device():
+        cluster.wait_idle()
+        return cluster.status()["nodes"][0]["qdevice"]
+
+    cluster.qdevice_vote(1)
+    assert device()["casts_vote"]
+    cluster.qdevice_vote(1, False)
+    assert not device()["casts_vote"]
+    cluster.qdevice_master_wins(1)
+    cluster.wait_idle()
+    assert cluster.status()["nodes"][0]["flags"] & VOTEQUORUM_INFO_QDEVICE_MASTER_WINS
+    cluster.qdevice_unregister(1)
+    assert device() is None
+    cluster.qdevice_vote(1)
+    assert device()["alive"]
+    cluster.qdevice_stop(1)
+    assert not device()["alive"]
+
+
+def test_ring_seq_raises_next_ring(cluster):
+    cluster.ring_seq(1, 1000)
+    cluster.kill(3)
+    cluster.wait_idle()
+    assert cluster.status()["nodes"][0]["ring"]["seq"] == 1004
+
+
+def test_fault_applies_while_it_is_on(make_cluster):
+    fault = "{ name = 'refuse', on = false, function = 'cmap_initialize', error = 'CS_ERR_ACCESS' }"
+    Path("fault.toml").write_text(f"cluster.nodes = 3\nfault = [{fault}]")
+    cluster = make_cluster(scenario="fault.toml")
+    cluster.fault_on("refuse")
+    assert cluster.node(1).run(["corosync-cmapctl"]).returncode != 0
+    cluster.fault_off("refuse")
+    assert cluster.node(1).run(["corosync-cmapctl"]).returncode == 0
 
 
 def test_programs_of_scenario_are_signalled_and_started(make_cluster):
