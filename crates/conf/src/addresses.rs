@@ -8,6 +8,7 @@ use quorate_engine::NodeId;
 use super::ClusterConfig;
 use super::derive::NodeConfig;
 use super::finding::Advice;
+use super::keys::node_key;
 
 /// What the addresses of a node list do to its cluster.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -24,10 +25,6 @@ pub(super) fn is_local(address: IpAddr) -> bool {
     address.is_loopback() || address.is_unspecified()
 }
 
-fn key_of(node: &NodeConfig, name: &str) -> String {
-    format!("nodelist.node.{}.{name}", node.position)
-}
-
 impl ClusterConfig {
     /// Examines the addresses and names of the nodes.
     #[must_use]
@@ -36,7 +33,7 @@ impl ClusterConfig {
         let (mut names, mut owners) = (BTreeMap::new(), BTreeMap::new());
         for node in &self.nodes {
             let before = found.advice.len();
-            if let Some(name) = self.keys.str(&key_of(node, "name")) {
+            if let Some(name) = self.keys.str(&node_key(node.position, "name")) {
                 let first: NodeId = *names.entry(name.to_lowercase()).or_insert(node.id);
                 if first != node.id {
                     let reason = format!(
@@ -45,7 +42,7 @@ impl ClusterConfig {
                         node.id
                     );
                     let change = "give every node the name of its machine";
-                    found.add(&key_of(node, "name"), reason, change);
+                    found.add(&node_key(node.position, "name"), reason, change);
                 }
             }
             for (link, address) in node.links().filter(|(_, address)| !is_local(*address)) {
@@ -56,13 +53,13 @@ impl ClusterConfig {
                          here {1}",
                         first.name, node.name
                     );
-                    let key = key_of(node, &format!("ring{link}_addr"));
+                    let key = node_key(node.position, &format!("ring{link}_addr"));
                     found.add(&key, reason, "give every node its own address");
                 }
             }
             if node.links().next().is_none() {
                 let reason = format!("{} has no address, and does not start", node.name);
-                found.add(&key_of(node, "ring0_addr"), reason, "add it");
+                found.add(&node_key(node.position, "ring0_addr"), reason, "add it");
             }
             if found.advice.len() > before {
                 found.absent.push(node.id);
@@ -85,7 +82,7 @@ impl Addresses {
 
     fn examine_links(&mut self, config: &ClusterConfig, node: &NodeConfig) {
         for (link, address) in node.links() {
-            let key = key_of(node, &format!("ring{link}_addr"));
+            let key = node_key(node.position, &format!("ring{link}_addr"));
             let same = |(other, its): &(usize, IpAddr)| *other < link && *its == address;
             if is_local(address) {
                 let what = match config.keys.str(&key) {
@@ -122,11 +119,8 @@ impl Addresses {
             let names = Vec::from_iter(lacking.clone().map(|node| &node.name[..]));
             if (1..nodes.len()).contains(&names.len()) {
                 // Without an interface section, the link has no port on a node that lacks it.
-                let has_section = config
-                    .keys
-                    .below(&format!("totem.interface.{link}."))
-                    .next()
-                    .is_some();
+                let section = format!("totem.interface.{link}.");
+                let has_section = config.keys.below(&section).next().is_some();
                 let effect = match has_section {
                     true => "nodes without a common link do not reach each other",
                     false => "corosync does not start there",

@@ -165,7 +165,7 @@ impl ClusterConfig {
     /// An address with which the devices start, and never reach one server.
     fn unreachable_server(&self) -> Option<Advice> {
         let host = self.text(HOST)?;
-        let address = self.machine.listed(&host);
+        let address = self.machine.listed_address(&host);
         if host == "localhost" || address.is_some_and(is_local) {
             let reason = format!("{host} is a loopback address: the nodes reach no common server");
             return Some(Advice::new(

@@ -5,8 +5,6 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::ClusterConfig;
-use super::keys::Value;
-use super::typing::kind_of;
 
 /// A dangerous setting, or a note on a harmless one.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
@@ -89,8 +87,7 @@ impl ClusterConfig {
                     keys.remove(&old);
                 }
                 if let Some(text) = value {
-                    let value: Result<Value, _> = kind_of(&name).read(&name, text.as_bytes());
-                    keys.set(&name, value.map_err(|failure| failure.reason())?)?;
+                    keys.set_typed(&name, text)?;
                 }
             }
         }

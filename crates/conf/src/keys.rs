@@ -7,6 +7,8 @@ use quorate_engine::KeyValue;
 use quorate_proto::cmap::value_type;
 use serde::Serialize;
 
+use super::typing::kind_of;
+
 /// Prefixes of the keys that a reload removes if they are no longer in the file, in the order of
 /// removal (`cfg.c` of corosync 3.1).
 pub const RELOADED: [&str; 6] = [
@@ -292,6 +294,17 @@ impl Keys {
         }
     }
 
+    /// A string, also one that is not UTF-8.
+    pub(super) fn text(&self, key: &str) -> Option<String> {
+        self.has_text(key).then(|| self.0[key].to_string())
+    }
+
+    /// Sets a key to a text that is read with the key's type.
+    pub(super) fn set_typed(&mut self, key: &str, text: &str) -> Result<(), String> {
+        let value = kind_of(key).read(key, text.as_bytes());
+        self.set(key, value.map_err(|failure| failure.reason())?)
+    }
+
     /// The keys with this prefix, without it.
     pub(super) fn below<'a>(
         &'a self,
@@ -316,4 +329,9 @@ impl Keys {
         positions.sort_unstable();
         positions
     }
+}
+
+/// The key of the node at a position of the node list.
+pub(super) fn node_key(position: usize, name: &str) -> String {
+    format!("nodelist.node.{position}.{name}")
 }

@@ -201,12 +201,10 @@ impl ClusterConfig {
     fn of(keys: Keys, totem: Totem) -> Result<Self, Failure> {
         let nodes = derive::nodes(&keys, &totem)?;
         Ok(ClusterConfig {
-            machine: Arc::default(),
             keys,
-            generated: Vec::new(),
             nodes,
             totem,
-            made_up: false,
+            ..Self::default()
         })
     }
 
@@ -220,8 +218,7 @@ impl ClusterConfig {
     ) -> Result<Self, String> {
         let mut keys = Keys::default();
         for (key, text) in texts {
-            let value = typing::kind_of(key).read(key, text.as_bytes());
-            keys.set(key, value.map_err(|failure| failure.reason())?)?;
+            keys.set_typed(key, text)?;
         }
         // The recording may come from another machine.
         let totem = Totem::running(&mut keys, &Machine::default().other());
@@ -237,12 +234,11 @@ impl ClusterConfig {
         let totem = Totem::running(&mut keys, &Machine::default()).unwrap_or_default();
         let nodes = derive::nodes(&keys, &totem).unwrap_or_default();
         ClusterConfig {
-            machine: Arc::default(),
             keys,
-            generated: Vec::new(),
             nodes,
             totem,
             made_up: true,
+            ..Self::default()
         }
     }
 
@@ -252,10 +248,7 @@ impl ClusterConfig {
     ///
     /// If the value is invalid.
     pub fn set_quorum(&mut self, name: &str, text: &str) -> Result<(), String> {
-        let key = format!("quorum.{name}");
-        let value = typing::kind_of(&key).read(&key, text.as_bytes());
-        self.keys
-            .set(&key, value.map_err(|failure| failure.reason())?)
+        self.keys.set_typed(&format!("quorum.{name}"), text)
     }
 
     /// Sets a node's `quorum_votes`. Does nothing if the node is unknown.

@@ -67,7 +67,7 @@ pub(super) fn check(keys: &Keys, machine: &Machine) -> Vec<Failure> {
     let mut failures = Vec::new();
     for (name, words, problem) in GLOBAL {
         let key = format!("logging.{name}");
-        if let Some(value) = text(keys, &key).filter(|value| !words.contains(&&value[..])) {
+        if let Some(value) = keys.text(&key).filter(|value| !words.contains(&&value[..])) {
             failures.push(Failure::new(problem, [value]).at(key));
         }
     }
@@ -94,7 +94,7 @@ pub(super) fn check(keys: &Keys, machine: &Machine) -> Vec<Failure> {
 fn check_section(keys: &Keys, machine: &Machine, section: &str, failures: &mut Vec<Failure>) {
     for (name, check) in PER_SUBSYSTEM {
         let key = format!("{section}.{name}");
-        let Some(value) = text(keys, &key) else {
+        let Some(value) = keys.text(&key) else {
             continue;
         };
         let failure = match check {
@@ -120,10 +120,4 @@ fn check_section(keys: &Keys, machine: &Machine, section: &str, failures: &mut V
         };
         failures.push(failure.at(key));
     }
-}
-
-fn text(keys: &Keys, key: &str) -> Option<String> {
-    keys.has_text(key)
-        .then(|| keys.get(key).map(ToString::to_string))
-        .flatten()
 }

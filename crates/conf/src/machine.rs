@@ -134,13 +134,6 @@ impl Machine {
         listed.or_else(system).or_else(made_up)
     }
 
-    /// An address as text, or that of a name in the added hosts. Asks no name server.
-    pub(super) fn listed(&self, name: &str) -> Option<IpAddr> {
-        let mut hosts = self.hosts.iter();
-        let listed = hosts.find(|(_, other)| other.eq_ignore_ascii_case(name));
-        name.parse().ok().or(listed.map(|(address, _)| *address))
-    }
-
     /// Whether the authentication key can be read and is long enough.
     pub(super) fn check_key(&self, file: Option<&str>) -> Result<(), (String, KeyFileError)> {
         let file = file.unwrap_or(KEY_FILE);

@@ -312,21 +312,19 @@ impl Parser<'_> {
                 key.truncate(KEY_BUFFER - 1);
                 self.typed(&key, kind_in(section, name), text, &place)
             }
-            Section::Interface => match (outer, name) {
-                (
-                    "totem.interface",
-                    "bindnetaddr" | "mcastaddr" | "broadcast" | "knet_transport",
-                ) => {
-                    self.interface_item(name, value(), place);
-                    Ok(())
+            Section::Interface => {
+                let kind = kind_in(section, name);
+                let of_link = matches!(
+                    name,
+                    "bindnetaddr" | "mcastaddr" | "broadcast" | "knet_transport"
+                );
+                if outer != "totem.interface" || kind == Kind::Str && !of_link {
+                    return self.set(&path, value(), Some(&place));
                 }
-                ("totem.interface", _) if kind_in(section, name) != Kind::Str => {
-                    let value = kind_in(section, name).read(&path, text)?;
-                    self.interface_item(name, value, place);
-                    Ok(())
-                }
-                _ => self.set(&path, value(), Some(&place)),
-            },
+                self.items.push((name.to_owned(), kind.read(&path, text)?));
+                self.parsed.places.insert(path, place);
+                Ok(())
+            }
             Section::Member if name == "memberaddr" => {
                 self.members.insert(0, value());
                 Ok(())
@@ -351,12 +349,6 @@ impl Parser<'_> {
                 self.typed(&path, kind, text, &place)
             }
         }
-    }
-
-    fn interface_item(&mut self, name: &str, value: Value, place: Place) {
-        let path = format!("totem.interface.{name}");
-        self.parsed.places.insert(path, place);
-        self.items.push((name.to_owned(), value));
     }
 
     /// `uid` or `gid`, by number or name.

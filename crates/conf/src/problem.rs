@@ -2,6 +2,8 @@
 
 use quorate_engine::ConfigError as QuorumError;
 
+use Problem::*;
+
 /// Declares the errors in the order of corosync's checks: its message, and what is wrong and how to
 /// correct it. `{0}`, `{1}`, … are values.
 macro_rules! problems {
@@ -232,16 +234,11 @@ problems! {
 impl Problem {
     /// Whether `corosync -t` does not find it.
     pub(super) fn passes_test(self) -> bool {
-        use Problem::{Priority, Provider, Quorum, Window};
         matches!(self, Priority | Provider | Quorum(_) | Window)
     }
 
     /// Whether it leaves a line or section unread.
     pub(super) fn is_syntax(self) -> bool {
-        use Problem::{
-            LineTooLong, MissingClosing, SectionPathTooLong, SectionWithoutName, TextAfterOpening,
-            TextAroundClosing, UnexpectedClosing, UnknownLine,
-        };
         matches!(
             self,
             LineTooLong
@@ -257,9 +254,6 @@ impl Problem {
 
     /// Whether a line that could not be read may be the cause.
     pub(super) fn may_follow_syntax(self) -> bool {
-        use Problem::{
-            KeyName, LoggerWithoutName, LoggerWithoutSubsys, MissingClosing, UnexpectedClosing,
-        };
         matches!(
             self,
             KeyName | LoggerWithoutName | LoggerWithoutSubsys | MissingClosing | UnexpectedClosing
@@ -268,10 +262,6 @@ impl Problem {
 
     /// Whether a node's address or id is unknown after it.
     pub(super) fn hides_member(self) -> bool {
-        use Problem::{
-            BindAddress, IdIpv6, IdMissing, IdTooHigh, LocalIdIpv6, LocalIdMissing,
-            MulticastAddress, NodeAddress,
-        };
         matches!(
             self,
             BindAddress

@@ -33,14 +33,9 @@ impl SourceSpan {
         let line_end = text[start..]
             .find('\n')
             .map_or(text.len(), |newline| start + newline);
-        let width = text[start..end.min(line_end)].chars().count();
-        SourceSpan {
-            file: file.to_owned(),
-            line: text[..start].matches('\n').count() + 1,
-            column: text[line_start..start].chars().count() + 1,
-            width: width.max(1),
-            text: text[line_start..line_end].trim_end_matches('\r').to_owned(),
-        }
+        let line = text[..start].matches('\n').count() + 1;
+        let range = start - line_start..end.min(line_end) - line_start;
+        Self::of_bytes(file, line, &text.as_bytes()[line_start..line_end], range)
     }
 
     /// The place of a byte range in a line that is not necessarily UTF-8.

@@ -4,7 +4,7 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use super::error::Failure;
-use super::keys::{Keys, Value};
+use super::keys::{Keys, Value, node_key};
 use super::machine::{IpVersion, KeyFileError, Machine};
 use super::problem::Problem;
 use super::timeouts::{MIN_HOLD, MIN_TIMEOUT, Parameters};
@@ -105,16 +105,6 @@ const RUNNING: [Check; 4] = [
 
 fn failure<const N: usize>(problem: Problem, key: &str, values: [&dyn ToString; N]) -> Failure {
     Failure::new(problem, values.map(ToString::to_string)).at(key)
-}
-
-fn node_key(position: usize, name: &str) -> String {
-    format!("nodelist.node.{position}.{name}")
-}
-
-fn text(keys: &Keys, key: &str) -> Option<String> {
-    keys.has_text(key)
-        .then(|| keys.get(key).map(ToString::to_string))
-        .flatten()
 }
 
 impl Totem {
@@ -227,7 +217,7 @@ impl Totem {
     }
 
     fn read_transport(&mut self, keys: &mut Keys, _: &Machine) -> Result<(), Failure> {
-        let name = text(keys, "totem.transport");
+        let name = keys.text("totem.transport");
         self.transport = match name.as_deref() {
             None | Some("knet") => Transport::Knet,
             Some("udpu") => Transport::Udpu,
@@ -236,7 +226,7 @@ impl Totem {
                 return Err(failure(Problem::Transport, "totem.transport", [&other]));
             }
         };
-        self.ip_version = match text(keys, "totem.ip_version").as_deref() {
+        self.ip_version = match keys.text("totem.ip_version").as_deref() {
             Some("ipv4") => IpVersion::V4,
             Some("ipv6") => IpVersion::V6,
             Some("ipv4-6") => IpVersion::PreferV4,
@@ -249,8 +239,8 @@ impl Totem {
 
     /// Whether messages are encrypted, and whether they are authenticated.
     pub(super) fn crypto(keys: &Keys) -> (bool, bool) {
-        let default = text(keys, "totem.secauth").as_deref() == Some("on");
-        let is_on = |key| text(keys, key).map_or(default, |value| value != "none");
+        let default = keys.text("totem.secauth").as_deref() == Some("on");
+        let is_on = |key| keys.text(key).map_or(default, |value| value != "none");
         (is_on("totem.crypto_cipher"), is_on("totem.crypto_hash"))
     }
 
@@ -269,7 +259,7 @@ impl Totem {
         if Self::crypto(keys) == (false, false) {
             return Ok(());
         }
-        let file = text(keys, "totem.keyfile");
+        let file = keys.text("totem.keyfile");
         if let (None, Some(key)) = (&file, keys.get("totem.key")) {
             // With its NUL.
             let length = key.encode().1.len();
@@ -305,7 +295,7 @@ impl Totem {
     }
 
     fn check_link_mode_length(&mut self, keys: &mut Keys, _: &Machine) -> Result<(), Failure> {
-        match text(keys, "totem.link_mode") {
+        match keys.text("totem.link_mode") {
             Some(mode) if mode.len() >= LINK_MODE_BUFFER => {
                 Err(failure(Problem::LinkModeLong, "totem.link_mode", [&mode]))
             }
@@ -315,7 +305,7 @@ impl Totem {
 
     /// Reads `totem.interface`. The first node's addresses become `bindnetaddr`.
     fn read_interfaces(&mut self, keys: &mut Keys, machine: &Machine) -> Result<(), Failure> {
-        let address = text(keys, &node_key(0, "ring0_addr"));
+        let address = keys.text(&node_key(0, "ring0_addr"));
         let resolves = |name: &String| machine.resolve(name, IpVersion::default()).is_some();
         self.has_local_node =
             keys.has_text(&node_key(0, "name")) || address.as_ref().is_some_and(resolves);
@@ -394,7 +384,7 @@ impl Totem {
         let key = |name: &str| format!("totem.interface.{number}.{name}");
         let expected = self.ip_version.expected();
         let version = self.ip_version;
-        let address = |name: &str, problem| match text(keys, &key(name)) {
+        let address = |name: &str, problem| match keys.text(&key(name)) {
             None => Ok(None),
             Some(text) => match machine.resolve(&text, version) {
                 Some(address) => Ok(Some(address)),
@@ -416,7 +406,7 @@ impl Totem {
             self.links[number].bind = bind.or(self.links[number].bind);
             let v6 = matches!(self.links[0].bind, Some(IpAddr::V6(_)));
             let generated = || {
-                let name = text(keys, "totem.cluster_name")?;
+                let name = keys.text("totem.cluster_name")?;
                 Some(multicast_address(&name, number, v6))
             };
             let multicast = match self.transport {
@@ -424,9 +414,11 @@ impl Totem {
                 _ => multicast,
             };
             self.links[number].multicast = multicast;
-            self.broadcast |= text(keys, &key("broadcast")).as_deref() == Some("yes");
+            self.broadcast |= keys.text(&key("broadcast")).as_deref() == Some("yes");
         }
-        let transport = text(keys, &key("knet_transport")).unwrap_or_else(|| "udp".to_owned());
+        let transport = keys
+            .text(&key("knet_transport"))
+            .unwrap_or_else(|| "udp".to_owned());
         if !matches!(&transport[..], "udp" | "sctp") {
             let key = key("knet_transport");
             self.failures
@@ -473,7 +465,9 @@ impl Totem {
         if self.transport == Transport::Knet {
             return Err(failure(Problem::LocalIdMissing, &key, []));
         }
-        let address = text(keys, &node_key(local, "ring0_addr")).unwrap_or_default();
+        let address = keys
+            .text(&node_key(local, "ring0_addr"))
+            .unwrap_or_default();
         match generated_id(keys, machine, &address) {
             Some(_) => Ok(()),
             None => Err(failure(Problem::LocalIdIpv6, &key, [&address])),
@@ -525,7 +519,7 @@ impl Totem {
         }
         let id_key = node_key(position, "nodeid");
         let mut id = keys.u32(&id_key).unwrap_or(0);
-        let first = text(keys, &node_key(position, "ring0_addr"));
+        let first = keys.text(&node_key(position, "ring0_addr"));
         match (self.transport, &first) {
             (Transport::Knet, _) if id == 0 => {
                 return Err(failure(Problem::IdMissing, &id_key, [&address]));
@@ -719,7 +713,7 @@ impl Totem {
     }
 
     fn check_link_mode(&mut self, keys: &mut Keys, _: &Machine) -> Result<(), Failure> {
-        match text(keys, "totem.link_mode") {
+        match keys.text("totem.link_mode") {
             Some(mode) if !matches!(&mode[..], "active" | "rr" | "passive") => {
                 Err(failure(Problem::LinkMode, "totem.link_mode", [&mode]))
             }
@@ -800,7 +794,7 @@ fn generated_id(keys: &Keys, machine: &Machine, address: &str) -> Option<u32> {
     let Some(IpAddr::V4(address)) = machine.resolve(address, IpVersion::V4) else {
         return None;
     };
-    let clear = text(keys, "totem.clear_node_high_bit").as_deref() == Some("yes");
+    let clear = keys.text("totem.clear_node_high_bit").as_deref() == Some("yes");
     let id = u32::from(address);
     (id != u32::MAX).then_some(if clear { id & (u32::MAX >> 1) } else { id })
 }
