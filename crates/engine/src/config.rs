@@ -285,42 +285,29 @@ impl ConfigError {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Error)]
 pub enum ConfigWarning {
     /// `auto_tie_breaker_node` without `auto_tie_breaker`.
-    #[error("{}: ignored because quorum.auto_tie_breaker is off", self.key())]
+    #[error("quorum.auto_tie_breaker_node: ignored because quorum.auto_tie_breaker is off")]
     TieBreakerNodeUnused,
     /// `auto_tie_breaker_node` has an invalid value.
     #[error(
-        "{}: neither 'lowest', 'highest' nor a list of node ids; the tie breaker is disabled",
-        self.key()
+        "quorum.auto_tie_breaker_node: neither 'lowest', 'highest' nor a list of node ids; the tie breaker is disabled"
     )]
     TieBreakerNodeInvalid,
     /// `two_node` with `auto_tie_breaker`.
-    #[error("{}: cannot be combined with quorum.auto_tie_breaker; two_node is disabled", self.key())]
+    #[error(
+        "quorum.two_node: cannot be combined with quorum.auto_tie_breaker; two_node is disabled"
+    )]
     TwoNodeOff,
     /// `auto_tie_breaker` with an odd sum of votes and no `wait_for_all`.
     #[error(
-        "{}: an odd number of votes requires quorum.wait_for_all; the tie breaker is disabled",
-        self.key()
+        "quorum.auto_tie_breaker: an odd number of votes requires quorum.wait_for_all; the tie breaker is disabled"
     )]
     TieBreakerOff,
     /// `last_man_standing` when a node with more than one vote joins.
-    #[error("{}: requires one vote per node; last_man_standing is disabled", self.key())]
+    #[error("quorum.last_man_standing: requires one vote per node; last_man_standing is disabled")]
     LastManStandingOff,
 }
 
 impl ConfigWarning {
-    /// The corosync.conf key to correct.
-    #[must_use]
-    pub const fn key(&self) -> &'static str {
-        match self {
-            ConfigWarning::TieBreakerNodeUnused | ConfigWarning::TieBreakerNodeInvalid => {
-                "quorum.auto_tie_breaker_node"
-            }
-            ConfigWarning::TwoNodeOff => "quorum.two_node",
-            ConfigWarning::TieBreakerOff => "quorum.auto_tie_breaker",
-            ConfigWarning::LastManStandingOff => "quorum.last_man_standing",
-        }
-    }
-
     /// Critical if a configured option is disabled.
     #[must_use]
     pub const fn level(&self) -> LogLevel {

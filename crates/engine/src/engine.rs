@@ -203,12 +203,6 @@ impl Engine {
         &self.keys
     }
 
-    /// The configuration that was read last.
-    #[must_use]
-    pub fn config(&self) -> &QuorumConfig {
-        &self.config
-    }
-
     pub(crate) fn multicast(&mut self, message: Message) -> bool {
         if self.multicast_possible {
             self.effects.push(Effect::Multicast(message));

@@ -101,10 +101,8 @@ impl Engine {
         None
     }
 
-    pub(crate) fn qdevice_unregister(&mut self, name: Vec<u8>) -> CsError {
-        if let Err(status) = self.check_registered(&name) {
-            return status;
-        }
+    pub(crate) fn qdevice_unregister(&mut self, name: Vec<u8>) -> Result<(), CsError> {
+        self.check_registered(&name)?;
         let was_waiting = self.is_waiting_for_qdevice();
         if std::mem::take(&mut self.qdevice.timer_armed) {
             self.effects.push(Effect::CancelTimer(Timer::Qdevice));
@@ -121,31 +119,32 @@ impl Engine {
         self.multicast_local_info();
         self.multicast(Message::QdeviceUnregister { name });
         self.release_sync(was_waiting);
-        CsError::CS_OK
+        Ok(())
     }
 
-    pub(crate) fn qdevice_update(&mut self, old: Vec<u8>, new: Vec<u8>) -> CsError {
-        if let Err(status) = self.check_registered(&old) {
-            return status;
-        }
+    pub(crate) fn qdevice_update(&mut self, old: Vec<u8>, new: Vec<u8>) -> Result<(), CsError> {
+        self.check_registered(&old)?;
         if new.len() >= NAME_LEN {
-            return CsError::CS_ERR_INVALID_PARAM;
+            return Err(CsError::CS_ERR_INVALID_PARAM);
         }
         self.multicast(Message::QdeviceRename { old, new });
-        CsError::CS_OK
+        Ok(())
     }
 
-    pub(crate) fn qdevice_poll(&mut self, name: &[u8], cast_vote: bool, ring: RingId) -> CsError {
+    pub(crate) fn qdevice_poll(
+        &mut self,
+        name: &[u8],
+        cast_vote: bool,
+        ring: RingId,
+    ) -> Result<(), CsError> {
         if !self.qdevice.enabled {
-            return CsError::CS_ERR_ACCESS;
+            return Err(CsError::CS_ERR_ACCESS);
         }
         // The device decided for another membership.
         if self.is_qdevice_registered() && ring != self.membership.ring {
-            return CsError::CS_ERR_MESSAGE_ERROR;
+            return Err(CsError::CS_ERR_MESSAGE_ERROR);
         }
-        if let Err(status) = self.check_registered(name) {
-            return status;
-        }
+        self.check_registered(name)?;
         let was_waiting = self.is_waiting_for_qdevice();
         self.set_flags(&[
             (NodeFlags::QDEVICE_ALIVE, true),
@@ -154,37 +153,35 @@ impl Engine {
         self.arm_qdevice_timer(self.qdevice.timeout);
         self.sync.awaits_qdevice = false;
         self.release_sync(was_waiting);
-        CsError::CS_OK
+        Ok(())
     }
 
-    pub(crate) fn qdevice_master_wins(&mut self, name: &[u8], allow: bool) -> CsError {
+    pub(crate) fn qdevice_master_wins(&mut self, name: &[u8], allow: bool) -> Result<(), CsError> {
         if !self.qdevice.enabled {
-            return CsError::CS_ERR_ACCESS;
+            return Err(CsError::CS_ERR_ACCESS);
         }
-        if let Err(status) = self.check_registered(name) {
-            return status;
-        }
+        self.check_registered(name)?;
         self.set_flags(&[(NodeFlags::QDEVICE_MASTER_WINS, allow)]);
         self.qdevice.master_wins = allow;
         self.set_key("qdevice_master_wins", KeyValue::U8(allow.into()));
-        CsError::CS_OK
+        Ok(())
     }
 
-    pub(crate) fn set_extra_info(&mut self, data: Vec<u8>) -> CsError {
+    pub(crate) fn set_extra_info(&mut self, data: Vec<u8>) -> Result<(), CsError> {
         if self.compat.no_extra_info {
-            return CsError::CS_ERR_INVALID_PARAM;
+            return Err(CsError::CS_ERR_INVALID_PARAM);
         }
         if !self.qdevice.enabled {
-            return CsError::CS_ERR_ACCESS;
+            return Err(CsError::CS_ERR_ACCESS);
         }
         if data.len() > EXTRA_INFO_MAX {
-            return CsError::CS_ERR_INVALID_PARAM;
+            return Err(CsError::CS_ERR_INVALID_PARAM);
         }
         if !self.is_qdevice_registered() {
-            return CsError::CS_ERR_NOT_EXIST;
+            return Err(CsError::CS_ERR_NOT_EXIST);
         }
         self.store_extra_info(data);
-        CsError::CS_OK
+        Ok(())
     }
 
     fn store_extra_info(&mut self, data: Vec<u8>) {

@@ -12,6 +12,7 @@ use quorate_proto::votequorum::*;
 
 impl Engine {
     pub(crate) fn request(&mut self, client: ClientId, request: Request) {
+        let status = |result: Result<(), CsError>| result.err().unwrap_or(CsError::CS_OK);
         let status = match request {
             Request::GetInfo { node } => {
                 let info = self.node_info(node).ok_or(CsError::CS_ERR_NOT_EXIST);
@@ -31,15 +32,17 @@ impl Engine {
             Request::SetVotes { node, votes } => self.set_votes(node, votes),
             Request::TrackStart { context, flags } => self.track_start(client, context, flags),
             Request::TrackStop => self.track_stop(client),
-            Request::QdeviceUnregister { name } => self.qdevice_unregister(name),
-            Request::QdeviceUpdate { old, new } => self.qdevice_update(old, new),
+            Request::QdeviceUnregister { name } => status(self.qdevice_unregister(name)),
+            Request::QdeviceUpdate { old, new } => status(self.qdevice_update(old, new)),
             Request::QdevicePoll {
                 name,
                 cast_vote,
                 ring,
-            } => self.qdevice_poll(&name, cast_vote, ring),
-            Request::QdeviceMasterWins { name, allow } => self.qdevice_master_wins(&name, allow),
-            Request::SetExtraInfo { data } => self.set_extra_info(data),
+            } => status(self.qdevice_poll(&name, cast_vote, ring)),
+            Request::QdeviceMasterWins { name, allow } => {
+                status(self.qdevice_master_wins(&name, allow))
+            }
+            Request::SetExtraInfo { data } => status(self.set_extra_info(data)),
         };
         self.reply(client, Reply::Status(status));
     }

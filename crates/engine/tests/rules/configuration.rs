@@ -28,7 +28,7 @@ fn warned(config: &QuorumConfig, warning: ConfigWarning) -> Engine {
         _ => false,
     });
     assert!(logged, "{effects:?}");
-    assert!(warning.to_string().starts_with(warning.key()));
+    assert!(warning.to_string().starts_with("quorum."));
     engine
 }
 
