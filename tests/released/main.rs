@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 use std::{env, fs};
 
-use quorate_sim::read_log;
+use quorate_scenario::log::read_log;
 use quorate_testkit::{Requirements, Scratch, Suite, source_root};
 use serde_json::Value;
 

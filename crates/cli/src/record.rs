@@ -9,7 +9,7 @@ use std::time::{Duration, Instant, SystemTime};
 use nix::sys::signalfd::SignalFd;
 use quorate_client::{Error, IpcError, Options, wait};
 use quorate_engine::NodeId;
-use quorate_sim::{LogEvent, Record, View};
+use quorate_scenario::log::{LogEvent, Record, View};
 
 use crate::exit::Exit;
 use crate::observer::{Connections, options};
@@ -178,7 +178,7 @@ impl Log {
             node: None,
         };
         let began = humantime::format_rfc3339_micros(SystemTime::now()).to_string();
-        let version = quorate_sim::LOG_VERSION;
+        let version = quorate_scenario::log::LOG_VERSION;
         log.write(LogEvent::Recording { version, began })?;
         Ok(log)
     }

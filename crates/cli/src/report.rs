@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use quick_junit::{NonSuccessKind, TestCase, TestCaseStatus, TestSuite};
-use quorate_sim::escape;
+use quorate_conf::escape;
 use quorate_sim::scenario::{Check, CommandResult, Report};
 
 /// quick-junit drops tabs, and XML turns a line break in an attribute into a space. So each passes through it as a

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use quorate_client::{Cmap, Error, Value, VoteQuorum};
 use quorate_proto::NodeState;
 use quorate_proto::votequorum::*;
-use quorate_sim::NodeView;
+use quorate_scenario::log::NodeView;
 use serde::Serialize;
 
 use crate::exit::Exit;

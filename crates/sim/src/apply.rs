@@ -95,11 +95,7 @@ impl Cluster {
     fn permits(&self, operation: &Operation) -> Result<(), OperationError> {
         let transition = operation.transition();
         for node in transition.nodes {
-            match self.daemon_state(node) {
-                Some(state) if transition.from.contains(&state) => {}
-                Some(state) => return Err(OperationError::State(node, state)),
-                None => return Err(OperationError::UnknownNode(node)),
-            }
+            self.in_state(node, transition.from)?;
         }
         Ok(())
     }

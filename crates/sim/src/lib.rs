@@ -46,20 +46,15 @@ mod services;
 pub mod synchrony;
 mod timeline;
 
-pub use client_event::{ClientEvent, ClientTrace, Delivered};
 pub use cluster::{
     Cluster, DEVICE_NAME, DaemonState, DeviceAction, OperationError, Output, OutputKind, Violation,
     ViolationKind,
 };
 pub use log::format::notification;
-pub use log::{
-    LOG_VERSION, LogError, LogEvent, LogLine, LogReader, NodeView, OWN_FLAGS, Record, View,
-    read_log,
-};
+pub use log::{LogEvent, LogLine, LogReader, Record};
 pub use membership::RecordedRing;
-pub use quorate_conf::{self as config, SourceSpan, escape, escape_xml, input};
-use quorate_random as rng;
-pub use quorate_scenario::api::Argument;
+pub use quorate_conf::{self as config, escape, input};
+
 use quorate_scenario::client_event;
 pub use services::Progress;
 pub use services::cpg::CpgReply;

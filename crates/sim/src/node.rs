@@ -53,3 +53,7 @@ impl<T> IndexMut<Node> for PerNode<T> {
         &mut self.0[node.index]
     }
 }
+
+pub(crate) fn ids<'a>(nodes: impl IntoIterator<Item = &'a u32>) -> Vec<NodeId> {
+    nodes.into_iter().copied().map(NodeId).collect()
+}

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quorate_engine::Timer;
+use quorate_random::Rng;
 
 use crate::log::{LogEvent, Record};
 use crate::node::Node;
-use crate::rng::Rng;
 
 /// A scheduled event. None is ever removed: its owner ignores one whose number is outdated.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

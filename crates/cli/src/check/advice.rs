@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_sim::config::{Advice, ClusterConfig, Review};
+use quorate_conf::{Advice, ClusterConfig, Review};
 use quorate_sim::failures::{Case, Failure, Failures, simulate_failures};
 
 use super::outcome::{Effect, count, name, seconds};

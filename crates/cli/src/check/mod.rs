@@ -12,7 +12,7 @@ mod verdict;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use quorate_sim::config::{Machine, Review};
+use quorate_conf::{Machine, Review};
 
 use crate::exit::{CommandError, Exit};
 use crate::output::Color;
@@ -69,7 +69,7 @@ Examples:
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     let read = |path: &PathBuf| {
         let error = |error| format!("{}: {error}", path.display());
-        quorate_sim::input::bytes(path).map_err(|cause| CommandError::usage(error(cause)))
+        quorate_conf::input::bytes(path).map_err(|cause| CommandError::usage(error(cause)))
     };
     let mut machine = Machine::default();
     let hosts = arguments.hosts.as_ref().map(read).transpose()?;

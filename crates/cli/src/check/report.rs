@@ -1,7 +1,7 @@
 //! The text of `quorate check`, for 80 columns.
 
-use quorate_sim::config::Advice;
-use quorate_sim::escape;
+use quorate_conf::Advice;
+use quorate_conf::escape;
 
 use super::outcome::{Effect, count, seconds};
 use super::summary::Sign;

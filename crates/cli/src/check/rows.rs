@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_sim::config::Device;
+use quorate_conf::Device;
 use quorate_sim::failures::{Case, Failure, Failures, Limit};
 use serde::Serialize;
 
@@ -129,16 +129,8 @@ impl Table<'_> {
     }
 
     fn add_rows(&mut self, label: &str, cases: Vec<&Case>) {
-        let loses_node = |case: &&Case| {
-            case.failures
-                .iter()
-                .any(|failure| matches!(failure, Failure::Node(_)))
-        };
-        let loses_link = |case: &&Case| {
-            case.failures
-                .iter()
-                .any(|failure| matches!(failure, Failure::Link(_)))
-        };
+        let loses_node = |case: &&Case| case.failures.iter().any(Failure::is_node);
+        let loses_link = |case: &&Case| case.failures.iter().any(Failure::is_link);
         let lacks_links = !self.failures.has_all_links;
         let is_complete = !(lacks_links && cases.iter().any(loses_link))
             && (self.failures.has_all_nodes || !cases.iter().any(loses_node));

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_sim::config::ClusterConfig;
+use quorate_conf::ClusterConfig;
 use quorate_sim::failures::{Case, Failure, Failures};
 use serde::Serialize;
 

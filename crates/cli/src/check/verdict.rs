@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_sim::config::{Advice, ConfigError, Review};
+use quorate_conf::{Advice, ConfigError, Review};
 use quorate_sim::failures::{Failure, Failures, simulate_failures};
 use serde::Serialize;
 
@@ -95,10 +95,7 @@ fn forget_times_of_knet(failures: &mut Failures) {
     for case in &mut failures.cases {
         let has = |is_it: fn(&Failure) -> bool| case.failures.iter().any(is_it);
         let is_whole = case.quorate.len() + case.inquorate.len() == 1;
-        if is_whole
-            && has(|failure| matches!(failure, Failure::Link(_)))
-            && !has(|failure| matches!(failure, Failure::Node(_)))
-        {
+        if is_whole && has(Failure::is_link) && !has(Failure::is_node) {
             case.stall_ms = None;
         }
     }

@@ -159,21 +159,13 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
             },
         })),
         Command::Reload { file } => {
-            let text = quorate_sim::input::bytes(file);
+            let text = quorate_conf::input::bytes(file);
             let text = text.map_err(CommandError::usage)?;
             Request::reload(&file.to_string_lossy(), text)
         }
         Command::OwnConfig { node, file } => {
-            let text = quorate_sim::input::bytes(file).map_err(CommandError::usage)?;
-            let (node, file) = (nodes.one(node)?, file.to_string_lossy().into_owned());
-            let files = [(file.clone(), text)].into();
-            let step = Operation::OwnConfig(scenario::OwnConfig {
-                node,
-                file,
-                loaded: None,
-            })
-            .to_string();
-            Request::Change { step, files }
+            let text = quorate_conf::input::bytes(file).map_err(CommandError::usage)?;
+            Request::own_config(nodes.one(node)?, &file.to_string_lossy(), text)
         }
         Command::SetKey {
             node, key, value, ..

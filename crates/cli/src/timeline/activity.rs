@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::mem::take;
 use std::time::Duration;
 
-use quorate_sim::LogEvent;
+use quorate_scenario::log::LogEvent;
 
 use super::model::{Kind, MAX_NODES, MOMENT, Row, time};
 use super::words::{self, Received, count};

@@ -5,7 +5,7 @@ use std::mem::replace;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use quorate_sim::{LogEvent, Record, View};
+use quorate_scenario::log::{LogEvent, Record, View};
 
 use super::activity::Activity;
 use super::model::{Cell, Kind, Life, MAX_NODES, MOMENT, Row, State, Timeline, time};

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use quorate_sim::escape_xml as escape;
+use quorate_conf::escape_xml as escape;
 
 use super::model::{Cell, Kind, Life, Timeline, names, time};
 use crate::output::{truncate, wrap};

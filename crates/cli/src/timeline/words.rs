@@ -1,6 +1,6 @@
 //! The words of a timeline for events of the log.
 
-use quorate_sim::LogEvent;
+use quorate_scenario::log::LogEvent;
 
 use crate::output::{ranges, truncate};
 

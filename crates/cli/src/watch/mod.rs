@@ -11,7 +11,7 @@ use std::time::{Duration, SystemTime};
 
 use quorate_client::{Error, Options};
 use quorate_control::Client;
-use quorate_sim::LogEvent;
+use quorate_scenario::log::LogEvent;
 
 use crate::control::ClusterSelection;
 use crate::exit::Exit;

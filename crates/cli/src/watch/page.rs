@@ -6,7 +6,7 @@ use ratatui::style::{Color, Modifier, Style};
 use ratatui::text::{Line, Span};
 use ratatui::widgets::Widget;
 
-use quorate_sim::escape;
+use quorate_conf::escape;
 
 use crate::output::{Text, truncate};
 

@@ -134,8 +134,7 @@ impl Cluster {
 
     pub(crate) fn warn(&mut self, node: NodeId, text: String) {
         let level = "warning".into();
-        self.timeline
-            .record(self.network.node(node), LogEvent::Log { level, text });
+        self.record_on(node, LogEvent::Log { level, text });
     }
 
     pub(crate) fn act_on_programs(&mut self, target: Target, action: ProgramAction) {

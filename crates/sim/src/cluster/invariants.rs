@@ -1,14 +1,14 @@
 //! Invariants, checked after every event and every operation.
 
 use std::collections::BTreeSet;
-use std::fmt;
+
 use std::time::Duration;
 
 use quorate_engine::{Engine, NodeId, QuorumConfig, Request, RingId};
 use thiserror::Error;
 
 use crate::delivery::Delivery;
-use crate::log::LogEvent;
+use crate::log::{LogEvent, Spaced};
 use crate::membership::{Membership, NewRing, Ring, RingKey};
 use crate::node::Node;
 use crate::services::Services;
@@ -32,7 +32,7 @@ pub enum ViolationKind {
     /// At most one partition is quorate once membership changes are complete. Otherwise two parts
     /// of the cluster would run the same services. Some of corosync's options allow this; it is
     /// reported in any configuration.
-    #[error("{} partitions are quorate at once: {}", .0.len(), Rings(.0))]
+    #[error("{} partitions are quorate at once: {}", .0.len(), rings(.0))]
     TwoQuorate(Vec<(RingId, Vec<NodeId>)>),
     /// The ring sequence number of a node increases with every ring.
     #[error("ring sequence number of node {node} went from {before:x} to {after:x}")]
@@ -61,17 +61,12 @@ pub enum ViolationKind {
     Synchrony(crate::synchrony::Error),
 }
 
-struct Rings<'a>(&'a [(RingId, Vec<NodeId>)]);
-
-impl fmt::Display for Rings<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (n, (ring, members)) in self.0.iter().enumerate() {
-            let ids: Vec<_> = members.iter().map(|node| node.0).collect();
-            let comma = if n > 0 { ", " } else { "" };
-            write!(f, "{comma}{ring} {{{}}}", crate::log::Spaced(&ids))?;
-        }
-        Ok(())
-    }
+fn rings(rings: &[(RingId, Vec<NodeId>)]) -> String {
+    let texts = rings.iter().map(|(ring, members)| {
+        let ids: Vec<_> = members.iter().map(|node| node.0).collect();
+        format!("{ring} {{{}}}", Spaced(&ids))
+    });
+    Vec::from_iter(texts).join(", ")
 }
 
 #[derive(Clone, Debug)]
@@ -193,19 +188,14 @@ impl Invariants {
         let kind = ViolationKind::TwoQuorate(rings.collect());
         let continues = !std::mem::replace(&mut self.two_quorate, keys).is_empty();
         let is_exclusion = |v: &&mut Violation| matches!(v.kind, ViolationKind::TwoQuorate(_));
-        match self
-            .violations
-            .iter_mut()
-            .rfind(is_exclusion)
-            .filter(|_| continues)
-        {
+        match self.violations.iter_mut().rfind(is_exclusion) {
             // Partitions complete their membership changes microseconds apart.
-            Some(known) => {
+            Some(known) if continues => {
                 let text = kind.to_string();
                 known.kind = kind;
                 timeline.record(None, LogEvent::Violation { text });
             }
-            None => self.violated(kind, timeline),
+            _ => self.violated(kind, timeline),
         }
     }
 

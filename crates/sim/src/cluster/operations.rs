@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use quorate_engine::{ConfigError, NodeId};
+use quorate_scenario::DaemonState::{self, Down, Leaving, Paused, Up};
 use quorate_scenario::{ProgramAction, Target};
 use thiserror::Error;
 
-use super::{Cluster, DaemonState};
+use super::Cluster;
 use crate::config::Transport;
 use crate::log::LogEvent;
 use crate::node::Node;
@@ -24,18 +25,6 @@ pub enum OperationError {
     /// The operation has not been validated, and is not valid.
     #[error("{0}")]
     Invalid(String),
-    /// The node is down.
-    #[error("node {0} is down")]
-    Down(NodeId),
-    /// The node is up already.
-    #[error("node {0} is up already")]
-    AlreadyUp(NodeId),
-    /// The node is paused.
-    #[error("node {0} is paused")]
-    Paused(NodeId),
-    /// The node is not paused.
-    #[error("node {0} is not paused")]
-    NotPaused(NodeId),
     /// The node does not have this link.
     #[error("node {node} has no link {link}")]
     NoLink {
@@ -83,33 +72,25 @@ impl Cluster {
     }
 
     pub(super) fn running(&self, id: NodeId) -> Result<Node, OperationError> {
-        self.unless(self.known(id)?, DaemonState::Down, OperationError::Down)
+        self.in_state(id, &[Up, Leaving, Paused])
     }
 
     /// A node that is running and not paused.
     pub(super) fn active(&self, id: NodeId) -> Result<Node, OperationError> {
-        self.unless(
-            self.running(id)?,
-            DaemonState::Paused,
-            OperationError::Paused,
-        )
+        self.in_state(id, &[Up, Leaving])
     }
 
-    /// A node that is running, and neither paused nor stopping.
-    fn staying(&self, id: NodeId) -> Result<Node, OperationError> {
-        self.unless(self.active(id)?, DaemonState::Leaving, OperationError::Down)
-    }
-
-    fn unless(
+    /// Fails unless the node is in one of these states.
+    pub(crate) fn in_state(
         &self,
-        node: Node,
-        state: DaemonState,
-        error: fn(NodeId) -> OperationError,
+        id: NodeId,
+        states: &[DaemonState],
     ) -> Result<Node, OperationError> {
-        if self.network.state(node) == state {
-            return Err(error(node.id()));
+        let node = self.known(id)?;
+        match self.network.state(node) {
+            state if states.contains(&state) => Ok(node),
+            state => Err(OperationError::State(id, state)),
         }
-        Ok(node)
     }
 
     /// Starts corosync on a node. The node forms a ring of its own, which merges with the others
@@ -119,17 +100,15 @@ impl Cluster {
     ///
     /// If the node is unknown or up, or its configuration is invalid.
     pub fn up(&mut self, node: NodeId) -> Result<(), OperationError> {
-        if self.running(node).is_ok() {
-            return Err(OperationError::AlreadyUp(node));
-        }
+        let known = self.in_state(node, &[Down])?;
         if !self.services.file().ids.contains(&node) {
             return Err(OperationError::UnknownNode(node));
         }
         let refused = |error| OperationError::Refused { node, error };
-        let node = self.known(node)?;
+        let node = known;
         self.on(node, |corosync| corosync.start())
             .map_err(refused)?;
-        self.network.set_state(node, DaemonState::Up);
+        self.network.set_state(node, Up);
         self.membership.started(node);
         if self.recording.is_none() {
             self.form(&[node], None);
@@ -148,7 +127,7 @@ impl Cluster {
         let nodes = self.config().nodes().iter().map(|node| node.id);
         for node in nodes.collect::<Vec<_>>() {
             match self.up(node) {
-                Ok(()) | Err(OperationError::AlreadyUp(_)) => {}
+                Ok(()) | Err(OperationError::State(..)) => {}
                 Err(error) => return Err(error),
             }
         }
@@ -191,20 +170,11 @@ impl Cluster {
     ///
     /// If the node is unknown.
     pub fn power_off(&mut self, node: NodeId) -> Result<(), OperationError> {
-        let state = self
-            .daemon_state(node)
-            .ok_or(OperationError::UnknownNode(node))?;
-        self.timeline
-            .record(self.network.node(node), LogEvent::PoweredOff);
-        self.act_on_programs(
-            Target {
-                node,
-                program: None,
-            },
-            ProgramAction::PowerOff,
-        );
-        match state {
-            DaemonState::Down => Ok(()),
+        let known = self.known(node)?;
+        self.timeline.record(known, LogEvent::PoweredOff);
+        self.act_on_programs(Target::all(node), ProgramAction::PowerOff);
+        match self.network.state(known) {
+            Down => Ok(()),
             _ => self.kill(node),
         }
     }
@@ -215,16 +185,9 @@ impl Cluster {
     ///
     /// As [`up`](Self::up).
     pub fn power_on(&mut self, node: NodeId) -> Result<(), OperationError> {
-        self.timeline
-            .record(self.network.node(node), LogEvent::PoweredOn);
+        self.record_on(node, LogEvent::PoweredOn);
         self.up(node)?;
-        self.act_on_programs(
-            Target {
-                node,
-                program: None,
-            },
-            ProgramAction::Start,
-        );
+        self.act_on_programs(Target::all(node), ProgramAction::Start);
         Ok(())
     }
 
@@ -234,8 +197,8 @@ impl Cluster {
     ///
     /// If the node is unknown, down or paused.
     pub fn leave(&mut self, node: NodeId) -> Result<(), OperationError> {
-        let node = self.staying(node)?;
-        self.network.set_state(node, DaemonState::Leaving);
+        let node = self.in_state(node, &[Up])?;
+        self.network.set_state(node, Leaving);
         self.on(node, |corosync| corosync.leave());
         self.check_invariants();
         Ok(())
@@ -248,8 +211,8 @@ impl Cluster {
     ///
     /// If the node is unknown, down, stopping or paused.
     pub fn pause(&mut self, node: NodeId) -> Result<(), OperationError> {
-        let node = self.staying(node)?;
-        self.network.set_state(node, DaemonState::Paused);
+        let node = self.in_state(node, &[Up])?;
+        self.network.set_state(node, Paused);
         self.on(node, |corosync| corosync.pause());
         self.network_changed();
         Ok(())
@@ -261,11 +224,8 @@ impl Cluster {
     ///
     /// If the node is unknown, down or not paused.
     pub fn resume(&mut self, node: NodeId) -> Result<(), OperationError> {
-        let node = self.running(node)?;
-        if self.network.state(node) != DaemonState::Paused {
-            return Err(OperationError::NotPaused(node.id()));
-        }
-        self.network.set_state(node, DaemonState::Up);
+        let node = self.in_state(node, &[Paused])?;
+        self.network.set_state(node, Up);
         self.on(node, |corosync| corosync.resume());
         self.network_changed();
         Ok(())
@@ -363,15 +323,8 @@ impl Cluster {
     /// If the node is unknown or has no such link.
     pub fn set_link(&mut self, node: NodeId, link: u8, up: bool) -> Result<(), OperationError> {
         let known = self.known(node)?;
-        if self
-            .services
-            .config(known)
-            .links()
-            .checked_shr(link.into())
-            .unwrap_or(0)
-            & 1
-            == 0
-        {
+        let links = self.services.config(known).links();
+        if links.checked_shr(link.into()).unwrap_or(0) & 1 == 0 {
             return Err(OperationError::NoLink { node, link });
         }
         self.network.set_link(known, link, up);

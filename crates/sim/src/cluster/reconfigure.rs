@@ -42,23 +42,21 @@ impl Cluster {
         self.active(node)?;
         let client = self.connect(node)?;
         self.request(client, request)?;
+        let outputs = &mut self.services.outbox.to_clients;
         let mut result = None;
-        self.services
-            .outbox
-            .to_clients
-            .retain(|output| match &output.kind {
-                OutputKind::Reply {
-                    client: to,
-                    reply: Reply::Status(status),
-                } if *to == client => {
-                    result = Some(*status);
-                    false
-                }
-                _ => true,
-            });
+        outputs.retain(|output| match output.kind {
+            OutputKind::Reply {
+                client: to,
+                reply: Reply::Status(status),
+            } if to == client => {
+                result = Some(status);
+                false
+            }
+            _ => true,
+        });
         self.disconnect(client);
         // votequorum replies to these requests at once, with a status.
-        result.ok_or(OperationError::Down(node))
+        result.ok_or(OperationError::State(node, DaemonState::Down))
     }
 
     /// Replaces corosync.conf on all nodes and runs `corosync-cfgtool -R` on node `at`. The nodes

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use quorate_random::Rng;
+
 use super::order::Entry;
 use super::{Context, Delivery, slow_round};
 use crate::membership::{Ring, RingKey};
 use crate::node::Node;
-use crate::rng::Rng;
 
 /// The token of a ring that has just broken. It still moves from member to member, until the next
 /// one is on another side.

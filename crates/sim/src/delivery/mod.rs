@@ -17,11 +17,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quorate_engine::NodeId;
+use quorate_random::Rng;
 
 use crate::membership::{Membership, NewRing, RecordedRing, Ring, RingKey};
 use crate::network::Network;
 use crate::node::{Node, PerNode};
-use crate::rng::Rng;
 use crate::services::cmap::statistics::Counters;
 use crate::services::{Message, Phase, Services};
 use crate::timeline::{Event, Timeline};

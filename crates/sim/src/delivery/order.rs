@@ -7,10 +7,11 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use quorate_random::Rng;
+
 use super::token::Token;
 use crate::membership::{RecordedRing, Ring};
 use crate::node::Node;
-use crate::rng::Rng;
 use crate::services::{Message, Phase};
 
 /// An element of the total order.

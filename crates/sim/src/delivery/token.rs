@@ -13,8 +13,9 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_random::Rng;
+
 use crate::node::Node;
-use crate::rng::Rng;
 
 /// One in this many nodes learns of the end of a phase after the token has passed.
 const LATE: u64 = 16;

@@ -38,3 +38,17 @@ pub struct Case {
     #[serde(skip)]
     pub operations: Vec<Vec<Operation>>,
 }
+
+impl Failure {
+    /// Whether it is the loss of a node.
+    #[must_use]
+    pub fn is_node(&self) -> bool {
+        matches!(self, Self::Node(_))
+    }
+
+    /// Whether it is the loss of a link.
+    #[must_use]
+    pub fn is_link(&self) -> bool {
+        matches!(self, Self::Link(_))
+    }
+}

@@ -9,6 +9,7 @@ use quorate_scenario::{Heuristics, Link, Operation};
 use super::case::{Case, Failure};
 use crate::cluster::{Cluster, OperationError};
 use crate::config::{Addresses, ClusterConfig, Device, Value, quorum_config};
+use crate::node::ids;
 
 /// The cluster whose failures are simulated.
 pub(super) struct Subject<'a> {
@@ -21,10 +22,6 @@ pub(super) struct Subject<'a> {
     pub(super) setup: Vec<Operation>,
     /// Before any failure.
     pub(super) complete: Cluster,
-}
-
-fn ids(nodes: &[u32]) -> Vec<NodeId> {
-    nodes.iter().copied().map(NodeId).collect()
 }
 
 /// Runs operations at once, and waits until nothing changes without a further one.
@@ -112,10 +109,7 @@ impl<'a> Subject<'a> {
     pub(super) fn obstacle(&self, failures: &[Failure]) -> Option<&'static str> {
         let sets = self.link_sets(failures);
         let is_bridge = |middle: &BTreeSet<u8>| {
-            let reached = Vec::from_iter(sets.iter().filter(|set| !set.is_disjoint(middle)));
-            reached
-                .iter()
-                .any(|one| reached.iter().any(|other| one.is_disjoint(other)))
+            has_disjoint(sets.iter().filter(|set| !set.is_disjoint(middle)))
         };
         if sets.iter().any(is_bridge) {
             return Some("networks in which two nodes without a common link both reach a third");
@@ -239,14 +233,11 @@ impl<'a> Subject<'a> {
     /// The longest stall, for a machine or network that falls silent.
     fn stall(&self, failures: &[Failure]) -> Duration {
         let has = |is_it: fn(&Failure) -> bool| failures.iter().any(is_it);
-        let loses_node = has(|failure| matches!(failure, Failure::Node(_)));
+        let loses_node = has(Failure::is_node);
         let splits = has(|failure| matches!(failure, Failure::Split(_)));
-        let loses_link = has(|failure| matches!(failure, Failure::Link(_)));
-        let is_cut = loses_link && self.members.len() > 1 && {
-            let sets = self.link_sets(failures);
-            sets.iter()
-                .any(|one| sets.iter().any(|other| one.is_disjoint(other)))
-        };
+        let loses_link = has(Failure::is_link);
+        let is_cut =
+            loses_link && self.members.len() > 1 && has_disjoint(self.link_sets(failures).iter());
         if !(loses_node || splits || is_cut) {
             return failures
                 .iter()
@@ -294,4 +285,10 @@ impl<'a> Subject<'a> {
             _ => Duration::ZERO,
         }
     }
+}
+
+/// Whether there are nodes without a common link, given the links of each.
+fn has_disjoint<'a>(sets: impl Iterator<Item = &'a BTreeSet<u8>> + Clone) -> bool {
+    let mut ones = sets.clone();
+    ones.any(|one| sets.clone().any(|other| one.is_disjoint(other)))
 }

@@ -146,7 +146,7 @@ pub(crate) fn parse_notification(text: &str) -> Option<ParsedNotification> {
         return Some(ParsedNotification::ExtraInfo);
     }
     let (head, list) = text.split_once(':')?;
-    let mut words = list.split_whitespace();
+    let words = list.split_whitespace();
     if let Some(ring) = head.strip_prefix("nodelist ") {
         let seq = ring_number(ring)?;
         let members = words.map(|node| node.parse().ok()).collect::<Option<_>>()?;
@@ -161,10 +161,7 @@ pub(crate) fn parse_notification(text: &str) -> Option<ParsedNotification> {
         let (node, state) = word.split_once('/')?;
         Some((node.parse().ok()?, state.parse().ok()?))
     };
-    let nodes = words.try_fold(Vec::new(), |mut nodes, word| {
-        nodes.push(entry(word)?);
-        Some(nodes)
-    })?;
+    let nodes = words.map(entry).collect::<Option<_>>()?;
     Some(ParsedNotification::Quorum { quorate, nodes })
 }
 

@@ -96,21 +96,19 @@ impl Membership {
         };
     }
 
+    fn ring_of_mut(&mut self, node: Node) -> Option<&mut Ring> {
+        self.rings.get_mut(&self.members[node].ring?)
+    }
+
     fn remove(&mut self, node: Node, presence: Presence) {
-        if let Some(ring) = self.members[node]
-            .ring
-            .and_then(|key| self.rings.get_mut(&key))
-        {
+        if let Some(ring) = self.ring_of_mut(node) {
             ring.remove(node, presence);
         }
     }
 
     /// A node behaves as if its token timeout had expired.
     pub(crate) fn force_gather(&mut self, node: Node) {
-        if let Some(ring) = self.members[node]
-            .ring
-            .and_then(|key| self.rings.get_mut(&key))
-        {
+        if let Some(ring) = self.ring_of_mut(node) {
             ring.lose_token();
         }
     }

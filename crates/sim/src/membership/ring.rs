@@ -112,10 +112,7 @@ impl Ring {
     /// The members that are still in this ring and not paused, by which of them reach each other.
     pub(crate) fn sides(&self) -> impl Iterator<Item = Vec<Node>> + use<> {
         let mut sides: BTreeMap<usize, Vec<Node>> = BTreeMap::new();
-        for (member, contact) in self
-            .with_contacts()
-            .filter(|(_, contact)| contact.is_in_ring())
-        {
+        for (member, contact) in self.remaining() {
             if let Some(side) = contact.side {
                 sides.entry(side).or_default().push(member);
             }
@@ -125,6 +122,11 @@ impl Ring {
 
     fn with_contacts(&self) -> impl Iterator<Item = (Node, &Contact)> {
         self.members.iter().copied().zip(&self.contacts)
+    }
+
+    /// The members that have neither stopped nor entered a later ring.
+    fn remaining(&self) -> impl Iterator<Item = (Node, &Contact)> {
+        self.with_contacts().filter(|(_, it)| it.is_in_ring())
     }
 
     /// When the token timeout expires, if the ring is broken.
@@ -142,7 +144,7 @@ impl Ring {
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        !self.contacts.iter().any(|contact| contact.is_in_ring())
+        self.remaining().next().is_none()
     }
 
     /// A member has stopped or is in another ring.
@@ -175,10 +177,10 @@ impl Ring {
             (true, None) => return,
             (true, Some(_)) => (self.token_lost, self.broken) = (self.has_lost_token(now), None),
             (false, None) => {
-                let members = self
-                    .with_contacts()
-                    .filter(|(_, contact)| contact.is_in_ring());
-                let token = members.map(|(member, _)| timing(member).token).min();
+                let token = self
+                    .remaining()
+                    .map(|(member, _)| timing(member).token)
+                    .min();
                 self.broken = Some((now, now + token.unwrap_or_default()));
             }
             (false, Some(_)) => {}
@@ -244,10 +246,7 @@ impl Ring {
         if absent.all(is_announced) {
             return Outlook::Reforms(since + LEAVE_DETECTION);
         }
-        let here = || {
-            self.with_contacts()
-                .filter(|(member, contact)| contact.is_in_ring() && is_here(member))
-        };
+        let here = || self.remaining().filter(|(member, _)| is_here(member));
         let shortest = |of: fn(Timing) -> Duration| {
             here()
                 .map(|(member, _)| of(timing(member)))

@@ -156,24 +156,14 @@ impl Devices {
 
     /// With `mode: sync`, a device reports the result only with its next ring.
     pub(crate) fn set_heuristics(&mut self, node: Node, pass: bool, cx: &mut Context<'_>) {
-        cx.record(
-            node,
-            if pass {
-                "passes its heuristics"
-            } else {
-                "fails its heuristics"
-            },
-        );
+        let verb = if pass { "passes" } else { "fails" };
+        cx.record(node, &format!("{verb} its heuristics"));
         match pass {
             true => self.failing.remove(&node),
             false => self.failing.insert(node),
         };
-        let is_regular = cx
-            .services
-            .config(node)
-            .keys
-            .str("quorum.device.heuristics.mode")
-            != Some("sync");
+        let keys = &cx.services.config(node).keys;
+        let is_regular = keys.str("quorum.device.heuristics.mode") != Some("sync");
         if let Some(qnetd) = self.qnetd.as_mut().filter(|_| is_regular) {
             let votes = qnetd.heuristics(node.id(), pass);
             self.apply_votes(votes, cx);

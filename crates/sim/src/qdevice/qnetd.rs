@@ -68,13 +68,10 @@ impl Qnetd {
         if keys.str("quorum.device.model") != Some("net") || net("host").is_none() {
             return None;
         }
-        let one_vote = |votes: Option<u32>| votes == Some(1);
-        let nodes = quorum_config(keys).nodelist.into_iter();
-        let all_one = nodes
-            .map(|node| node.quorum_votes.or(Some(1)))
-            .all(one_vote);
+        let mut nodes = quorum_config(keys).nodelist.into_iter();
+        let all_one = nodes.all(|node| node.quorum_votes.unwrap_or(1) == 1);
         // With other votes, corosync-qdevice does not start.
-        let suits_ffsplit = one_vote(keys.u32("quorum.device.votes")) && all_one;
+        let suits_ffsplit = keys.u32("quorum.device.votes") == Some(1) && all_one;
         let algorithm = match net("algorithm") {
             None | Some("ffsplit") if !suits_ffsplit => return None,
             None | Some("ffsplit") => Algorithm::Ffsplit,
@@ -206,24 +203,14 @@ impl Qnetd {
         let Some(best) = best else {
             return true;
         };
-        let connected = |report: &Report| {
-            let mut nodes = report.members.iter();
-            nodes
-                .by_ref()
-                .filter(|node| self.report_of(**node).is_some())
-                .count()
-        };
         let was_active = |report: &Report| {
             self.keeps_active_partition && self.quorate_part.contains(&report.node)
         };
-        let score = |report: &Report| {
-            let reports = report
-                .members
-                .iter()
-                .filter_map(|node| self.report_of(*node));
-            reports.filter(|other| other.passes).count()
+        let rank = |report: &Report| {
+            let connected = report.members.iter().flat_map(|node| self.report_of(*node));
+            let score = connected.clone().filter(|other| other.passes).count();
+            (score, connected.count(), was_active(report))
         };
-        let rank = |report| (score(report), connected(report), was_active(report));
         match rank(one).cmp(&rank(best)) {
             std::cmp::Ordering::Equal => {
                 let preferred = match self.tie_breaker {
@@ -295,26 +282,24 @@ impl Qnetd {
                 .filter(|report| report.ring == ring && report.passes)
                 .count()
         };
-        let best = parts.iter().map(|(ring, _)| score(*ring)).max();
-        let mut with_best = parts.iter().filter(|(ring, _)| Some(score(*ring)) == best);
-        if let (Some((leader, _)), None) = (with_best.next(), with_best.next()) {
-            return Some(Decision::Votes(*leader == ring));
+        let leader = only_highest(parts.iter().map(|(ring, _)| (*ring, score(*ring))));
+        if let Some(leader) = leader.or_else(|| only_highest(parts.iter().copied())) {
+            return Some(Decision::Votes(leader == ring));
         }
-        let largest = parts.iter().map(|(_, count)| *count).max();
-        let mut leaders = parts.iter().filter(|(_, count)| Some(*count) == largest);
-        let vote = match (leaders.next(), leaders.next()) {
-            (Some((leader, _)), None) => *leader == ring,
-            _ => {
-                let by_id = |report: &&Report| report.node.0;
-                let deciding = match self.tie_breaker {
-                    TieBreaker::Lowest => self.reports.iter().min_by_key(by_id),
-                    TieBreaker::Highest => self.reports.iter().max_by_key(by_id),
-                    // Only this node itself gets the vote.
-                    TieBreaker::Node(node) => Some(own).filter(|own| own.node == node),
-                };
-                deciding.is_some_and(|report| report.node == own.node || report.ring == ring)
-            }
+        let by_id = |report: &&Report| report.node.0;
+        let deciding = match self.tie_breaker {
+            TieBreaker::Lowest => self.reports.iter().min_by_key(by_id),
+            TieBreaker::Highest => self.reports.iter().max_by_key(by_id),
+            // Only this node itself gets the vote.
+            TieBreaker::Node(node) => Some(own).filter(|own| own.node == node),
         };
+        let vote = deciding.is_some_and(|report| report.node == own.node || report.ring == ring);
         Some(Decision::Votes(vote))
     }
+}
+
+/// The ring with the highest number, unless there is a tie.
+fn only_highest(rings: impl Iterator<Item = (RingId, usize)> + Clone) -> Option<RingId> {
+    let (ring, highest) = rings.clone().max_by_key(|(_, number)| *number)?;
+    (rings.filter(|(_, number)| *number == highest).count() == 1).then_some(ring)
 }

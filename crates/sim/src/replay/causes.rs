@@ -3,16 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_engine::NodeId;
+use quorate_proto::votequorum::{
+    VOTEQUORUM_INFO_QDEVICE_ALIVE as ALIVE, VOTEQUORUM_INFO_QDEVICE_CAST_VOTE as VOTES,
+    VOTEQUORUM_INFO_QDEVICE_REGISTERED as REGISTERED,
+};
 
 use super::events::{EventKind, Observation, RecordedEvent};
 use crate::cluster::DeviceAction;
 use crate::log::View;
 use crate::scenario::{Device, ExpectedVotes, Operation, Votes};
-
-/// The quorum device's flags in `votequorum_info.flags`.
-const REGISTERED: u32 = 64;
-const ALIVE: u32 = 128;
-const VOTES: u32 = 256;
 
 /// The maximum number of groups of returning nodes that are told apart.
 const GROUPS: usize = 3;
@@ -62,11 +61,7 @@ pub(super) fn node_losses(nodes: &BTreeSet<u32>, rest: &[RecordedEvent]) -> Vec<
 
 /// Sets the votes of all nodes to the observed ones.
 pub(super) fn set_votes(here: NodeId, before: &View, observation: &Observation) -> Vec<Operation> {
-    let now = observation
-        .view
-        .as_ref()
-        .map(|(_, now)| now.nodes.as_slice());
-    let changed = now.unwrap_or_default().iter().filter(|node| {
+    let changed = observation.nodes().iter().filter(|node| {
         let old = before.nodes.iter().find(|old| old.id == node.id);
         old.is_some_and(|old| old.votes != node.votes)
     });

@@ -68,26 +68,9 @@ fn differences(recorded: &View, simulated: &View) -> Vec<String> {
             differences.push(format!("{name}: recorded {was}, simulated {is}"));
         }
     };
-    let text = |members: &[u32]| format!("{members:?}");
-    differ("members", text(&recorded.members), text(&simulated.members));
-    differ(
-        "quorate",
-        recorded.quorate.to_string(),
-        simulated.quorate.to_string(),
-    );
-    for (name, field) in FIELDS {
-        differ(
-            name,
-            field(recorded).to_string(),
-            field(simulated).to_string(),
-        );
+    for ((name, was), (_, is)) in fields(recorded).into_iter().zip(fields(simulated)) {
+        differ(name, was, is);
     }
-    let nodes = |view: &View| view.nodes.iter().map(|node| node.id).collect::<Vec<_>>();
-    differ(
-        "known nodes",
-        text(&nodes(recorded)),
-        text(&nodes(simulated)),
-    );
     for was in &recorded.nodes {
         if let Some(is) = simulated.nodes.iter().find(|node| node.id == was.id) {
             differ(&format!("node {}", was.id), describe(was), describe(is));
@@ -96,14 +79,19 @@ fn differences(recorded: &View, simulated: &View) -> Vec<String> {
     differences
 }
 
-type Field = fn(&View) -> u32;
-const FIELDS: [(&str, Field); 5] = [
-    ("votes", |view| view.votes),
-    ("expected votes", |view| view.expected),
-    ("highest expected votes", |view| view.highest_expected),
-    ("quorum", |view| view.quorum),
-    ("flags", |view| view.flags),
-];
+fn fields(view: &View) -> [(&'static str, String); 8] {
+    let known = Vec::from_iter(view.nodes.iter().map(|node| node.id));
+    [
+        ("members", format!("{:?}", view.members)),
+        ("quorate", view.quorate.to_string()),
+        ("votes", view.votes.to_string()),
+        ("expected votes", view.expected.to_string()),
+        ("highest expected votes", view.highest_expected.to_string()),
+        ("quorum", view.quorum.to_string()),
+        ("flags", view.flags.to_string()),
+        ("known nodes", format!("{known:?}")),
+    ]
+}
 
 fn describe(node: &NodeView) -> String {
     format!(

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use quorate_engine::NodeId;
+use quorate_engine::{NodeId, NodeState};
 
 use super::config;
 use crate::log::format::{ParsedNotification as Parsed, parse_notification, ring_number};
-use crate::log::{LogError, LogEvent, LogLine, View};
+use crate::log::{LogError, LogEvent, LogLine, NodeView, View};
 use crate::scenario::{Key, Operation, Reload};
 
 /// An event of the recorded node, and its first line in the recording.
@@ -42,6 +42,11 @@ pub(super) struct Observation {
 }
 
 impl Observation {
+    /// The nodes of its view.
+    pub(super) fn nodes(&self) -> &[NodeView] {
+        self.view.as_ref().map_or(&[], |(_, view)| &view.nodes)
+    }
+
     /// Nodes in state LEAVING.
     pub(super) fn leaving(&self) -> Vec<u32> {
         let notifications = self
@@ -53,7 +58,7 @@ impl Observation {
             _ => Vec::new(),
         });
         leaving
-            .filter(|(_, state)| *state == 3)
+            .filter(|(_, state)| *state == NodeState::Leaving.code())
             .map(|(node, _)| node)
             .collect()
     }
@@ -116,7 +121,13 @@ impl Parser<'_> {
             }
             LogEvent::Paused => self.operation(number, at, Operation::Pause(vec![self.node])),
             LogEvent::Resumed => self.operation(number, at, Operation::Resume(vec![self.node])),
-            LogEvent::Configured { keys } => self.configured(number, at, keys)?,
+            LogEvent::Configured { keys } => {
+                let before = std::mem::replace(&mut self.keys, keys.clone());
+                // The file has changed while corosync was down.
+                if !before.is_empty() && before != *keys {
+                    self.reload(number, at)?;
+                }
+            }
             LogEvent::Key { key, value } => self.key(number, at, key, value.as_deref())?,
             LogEvent::Notification { notification, .. } => {
                 self.notification(number, at, notification)?
@@ -142,13 +153,8 @@ impl Parser<'_> {
         self.recorded_events.push(RecordedEvent { line, at, event });
     }
 
-    fn reload(
-        &mut self,
-        line: usize,
-        at: Duration,
-        keys: &BTreeMap<String, String>,
-    ) -> Result<(), LogError> {
-        let config = Box::new(config(self.file, line, keys)?);
+    fn reload(&mut self, line: usize, at: Duration) -> Result<(), LogError> {
+        let config = Box::new(config(self.file, line, &self.keys)?);
         let (file, loaded) = (self.file.to_owned(), Some((self.node, config)));
         self.operation(line, at, Operation::Reload(Reload { file, loaded }));
         Ok(())
@@ -194,20 +200,6 @@ impl Parser<'_> {
         self.recorded_events.push(RecordedEvent { line, at, event });
     }
 
-    /// corosync also reads the configuration when it starts.
-    fn configured(
-        &mut self,
-        line: usize,
-        at: Duration,
-        keys: &BTreeMap<String, String>,
-    ) -> Result<(), LogError> {
-        if !self.keys.is_empty() && self.keys != *keys {
-            self.reload(line, at, keys)?;
-        }
-        self.keys.clone_from(keys);
-        Ok(())
-    }
-
     fn key(
         &mut self,
         line: usize,
@@ -219,7 +211,7 @@ impl Parser<'_> {
             let ends = self.reloading && value != Some("1");
             self.reloading = value == Some("1");
             return match ends {
-                true => self.reload(line, at, &self.keys.clone()),
+                true => self.reload(line, at),
                 false => Ok(()),
             };
         }

@@ -54,7 +54,6 @@ impl Deviation {
     #[must_use]
     pub fn check(&self, file: &str) -> Check {
         Check {
-            skipped: None,
             place: Some(Place {
                 file: file.to_owned(),
                 line: self.line,

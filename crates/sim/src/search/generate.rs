@@ -9,14 +9,14 @@ use quorate_ipc::Service;
 use quorate_random::Rng;
 use quorate_scenario::{
     Coverage, Cut, DaemonState, ExpectedVotes, FlowControl, Operation, Program, RingSeq, Signal,
-    Signalling, Votes,
+    Signalling, Step, Votes,
 };
 
 use super::base::BaseScenario;
 use super::faults;
-use super::history::{History, step};
+use super::history::History;
 use super::kind::StepKind;
-use super::state::{State, start_programs, thaw};
+use super::state::{State, programs_on, start_programs, thaw};
 use super::timing::Timing;
 use crate::fault::Function;
 
@@ -153,7 +153,7 @@ impl Generator {
                     .and_then(|step| step.operation.as_ref());
                 let when = timing.when(&mut random.rng, previous, &operation);
                 state.carry_out(&operation);
-                history.steps.push(step(when, operation));
+                history.steps.push(Step::new(0, when, Some(operation)));
                 last_kind = kind;
             }
         }
@@ -337,10 +337,7 @@ impl RandomSteps<'_> {
         ended: &[NodeId],
     ) -> Option<Operation> {
         let stays_ended = |node: &NodeId| {
-            let mut programs = self
-                .programs
-                .iter()
-                .filter(|program| program.nodes.contains(node));
+            let mut programs = programs_on(self.programs, *node);
             programs.any(|program| program.restart_after.is_none() || signal == Signal::Term)
         };
         let ended: Vec<_> = ended.iter().copied().filter(stays_ended).collect();
@@ -352,10 +349,7 @@ impl RandomSteps<'_> {
 
     fn signal(&mut self, signal: Signal, state: &State) -> Option<Operation> {
         let node = self.node(&state.powered())?;
-        let programs = self
-            .programs
-            .iter()
-            .filter(|program| program.nodes.contains(&node));
+        let programs = programs_on(self.programs, node);
         let names: Vec<_> = programs.map(|program| &program.name).collect();
         let name = self.one(&names)?;
         let program = (names.len() > 1).then(|| name.clone());

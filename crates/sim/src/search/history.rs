@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_engine::NodeId;
 use quorate_scenario::{DaemonState, Operation, Step, When};
 
 use super::base::BaseScenario;
 use super::faults;
-use super::state::{start_programs, switch, thaw};
+use super::state::{programs_on, start_programs, switch, thaw};
 
 /// The time after which a node that stops cleanly has stopped.
 const STOPPING: Duration = Duration::from_millis(100);
@@ -128,46 +129,22 @@ impl History {
         for operation in self.steps.iter().filter_map(|step| step.operation.as_ref()) {
             state.carry_out(operation);
         }
-        let mut repairs: Vec<_> = state
-            .faults
-            .iter()
-            .cloned()
-            .map(Operation::FaultOff)
-            .collect();
+        let mut repairs = Vec::from_iter(state.faults.iter().cloned().map(Operation::FaultOff));
         repairs.push(Operation::Resume(state.all()));
         if scenario.programs.is_empty() {
             repairs.extend(check.map(|check| Operation::Up(vec![check.node])));
         } else {
-            let has_program = |node: &_| {
-                scenario
-                    .programs
-                    .iter()
-                    .any(|program| program.nodes.contains(node))
-            };
+            let has_program =
+                |node: &NodeId| programs_on(&scenario.programs, *node).next().is_some();
             repairs.extend(state.partitioned.then_some(Operation::Heal));
             repairs.extend([Operation::Up(state.all()), Operation::PowerOn(state.all())]);
             repairs.extend(state.frozen.iter().copied().map(thaw));
-            repairs.extend(
-                state
-                    .ended
-                    .iter()
-                    .copied()
-                    .filter(has_program)
-                    .map(start_programs),
-            );
+            let ended = state.ended.iter().copied().filter(has_program);
+            repairs.extend(ended.map(start_programs));
         }
         let repairs = repairs.iter().filter_map(|repair| state.possible(repair));
-        repairs.map(|repair| step(When::Idle, repair)).collect()
-    }
-}
-
-pub(super) fn step(when: When, operation: Operation) -> Step {
-    Step {
-        line: 0,
-        when,
-        operation: Some(operation),
-        expect: Vec::new(),
-        received: Vec::new(),
-        conditions: Vec::new(),
+        repairs
+            .map(|repair| Step::new(0, When::Idle, Some(repair)))
+            .collect()
     }
 }

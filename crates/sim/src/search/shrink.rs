@@ -2,8 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use quorate_scenario::Step;
-
 use super::history::History;
 use super::simplify::{merged, simpler};
 
@@ -38,12 +36,9 @@ struct Shrinking<'a> {
 }
 
 impl Shrinking<'_> {
-    fn attempt(&mut self, steps: Vec<Step>, seed: u64) -> bool {
-        let candidate = History {
-            steps,
-            seed,
-            ..self.best.clone()
-        };
+    fn attempt(&mut self, change: impl FnOnce(&mut History)) -> bool {
+        let mut candidate = self.best.clone();
+        change(&mut candidate);
         let candidate = candidate.possible();
         let better = self.tried.insert(candidate.to_toml()) && (self.fails)(&candidate);
         if better {
@@ -59,9 +54,7 @@ impl Shrinking<'_> {
             let mut end = self.best.steps.len();
             while end > 0 {
                 let start = end.saturating_sub(count);
-                let mut steps = self.best.steps.clone();
-                steps.drain(start..end);
-                self.attempt(steps, self.best.seed);
+                self.attempt(|history| drop(history.steps.drain(start..end)));
                 // Removing steps may make others impossible.
                 end = start.min(self.best.steps.len());
             }
@@ -73,16 +66,14 @@ impl Shrinking<'_> {
     /// schedule, in which the failure hides.
     fn remove_with_other_seed(&mut self) -> bool {
         let count = self.best.steps.len();
-        let seeds = if self.best.base.scenario().seeded && count > 1 {
-            SEEDS
-        } else {
-            0
-        };
-        (0..seeds).any(|seed| {
-            (0..count).any(|at| {
-                let mut steps = self.best.steps.clone();
-                steps.remove(at);
-                self.attempt(steps, seed)
+        if !self.best.base.scenario().seeded || count < 2 {
+            return false;
+        }
+        let mut changes = (0..SEEDS).flat_map(|seed| (0..count).map(move |at| (seed, at)));
+        changes.any(|(seed, at)| {
+            self.attempt(|history| {
+                history.seed = seed;
+                history.steps.remove(at);
             })
         })
     }
@@ -93,9 +84,7 @@ impl Shrinking<'_> {
                 continue;
             };
             for step in merged(first, second) {
-                let mut steps = self.best.steps.clone();
-                steps.splice(at - 1..=at, [step]);
-                if self.attempt(steps, self.best.seed) {
+                if self.attempt(|history| drop(history.steps.splice(at - 1..=at, [step]))) {
                     break;
                 }
             }
@@ -103,15 +92,11 @@ impl Shrinking<'_> {
     }
 
     fn simplify(&mut self) {
-        self.attempt(self.best.steps.clone(), 0);
+        self.attempt(|history| history.seed = 0);
         let mut at = 0;
         while at < self.best.steps.len() {
-            let simpler = simpler(&self.best.steps[at]);
-            let found = simpler.into_iter().any(|step| {
-                let mut steps = self.best.steps.clone();
-                steps[at] = step;
-                self.attempt(steps, self.best.seed)
-            });
+            let mut simpler = simpler(&self.best.steps[at]).into_iter();
+            let found = simpler.any(|step| self.attempt(|history| history.steps[at] = step));
             // A simplified step may be simplified further.
             at += usize::from(!found);
         }

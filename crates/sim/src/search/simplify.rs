@@ -61,6 +61,7 @@ fn simpler_times(when: &When) -> Vec<When> {
             .into_iter()
             .filter(move |other| (1..nth).contains(other))
     };
+    let by_clock = |or_after| [waits[0]].into_iter().chain(or_after).map(When::After);
     let mut all = vec![When::Idle];
     match when {
         When::Idle | When::At(_) => all.clear(),
@@ -72,7 +73,7 @@ fn simpler_times(when: &When) -> Vec<When> {
         ),
         // A call or an event may not have come at all.
         When::Call(call) => {
-            all.extend([waits[0]].into_iter().chain(call.or_after).map(When::After));
+            all.extend(by_clock(call.or_after));
             all.extend(earlier(call.nth).map(|nth| {
                 When::Call(Trigger {
                     nth,
@@ -81,12 +82,7 @@ fn simpler_times(when: &When) -> Vec<When> {
             }));
         }
         When::Event(event) => {
-            all.extend(
-                [waits[0]]
-                    .into_iter()
-                    .chain(event.or_after)
-                    .map(When::After),
-            );
+            all.extend(by_clock(event.or_after));
             all.extend(earlier(event.nth).map(|nth| {
                 When::Event(EventTrigger {
                     nth,
@@ -117,11 +113,9 @@ fn simpler_operations(operation: &Operation) -> Vec<Operation> {
                 let mut rest = groups[1..].concat();
                 rest.sort_unstable();
                 all.push(Operation::Partition(vec![groups[0].clone(), rest]));
-            }
-            for (at, group) in groups.iter().enumerate().skip(1) {
-                let mut fewer = groups.clone();
-                fewer.remove(at);
-                if groups.len() > 2 {
+                for at in 1..groups.len() {
+                    let mut fewer = groups.clone();
+                    let group = fewer.remove(at);
                     fewer[0].extend(group);
                     fewer[0].sort_unstable();
                     all.push(Operation::Partition(fewer));

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_engine::NodeId;
-use quorate_scenario::{DaemonState, Operation, Signal, Signalling, Target, Transition};
+use quorate_scenario::{DaemonState, Operation, Program, Signal, Signalling, Target, Transition};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct State {
@@ -121,8 +121,11 @@ pub(super) fn thaw(node: NodeId) -> Operation {
 
 /// Starts the programs of a node that do not run.
 pub(super) fn start_programs(node: NodeId) -> Operation {
-    let program = None;
-    Operation::StartProgram(Target { node, program })
+    Operation::StartProgram(Target::all(node))
+}
+
+pub(super) fn programs_on(programs: &[Program], node: NodeId) -> impl Iterator<Item = &Program> {
+    programs.iter().filter(move |it| it.nodes.contains(&node))
 }
 
 /// The fault that an operation switches, and whether on.

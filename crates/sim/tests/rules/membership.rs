@@ -191,22 +191,34 @@ fn pause_shorter_than_token_timeout_is_not_detected() {
 fn operations_in_wrong_state_return_errors() {
     let mut cluster = cluster(&[1, 1], &[]);
     let (one, nine) = (NodeId(1), NodeId(9));
-    assert_eq!(cluster.up(one), Err(OperationError::AlreadyUp(one)));
+    assert_eq!(
+        cluster.up(one),
+        Err(OperationError::State(one, DaemonState::Up))
+    );
     assert_eq!(cluster.kill(nine), Err(OperationError::UnknownNode(nine)));
     let twice = cluster.partition(&[ids(&[1]), ids(&[2, 1])]);
     assert_eq!(twice, Err(OperationError::InTwoGroups(one)));
-    assert_eq!(cluster.resume(one), Err(OperationError::NotPaused(one)));
+    assert_eq!(
+        cluster.resume(one),
+        Err(OperationError::State(one, DaemonState::Up))
+    );
     cluster.pause(one).unwrap();
-    assert_eq!(cluster.leave(one), Err(OperationError::Paused(one)));
+    assert_eq!(
+        cluster.leave(one),
+        Err(OperationError::State(one, DaemonState::Paused))
+    );
     assert_eq!(
         cluster.set_expected(one, 2),
-        Err(OperationError::Paused(one))
+        Err(OperationError::State(one, DaemonState::Paused))
     );
     down(&mut cluster, 1);
-    assert_eq!(cluster.kill(one), Err(OperationError::Down(one)));
+    assert_eq!(
+        cluster.kill(one),
+        Err(OperationError::State(one, DaemonState::Down))
+    );
     assert_eq!(
         cluster.set_votes(one, one, 2),
-        Err(OperationError::Down(one))
+        Err(OperationError::State(one, DaemonState::Down))
     );
 }
 

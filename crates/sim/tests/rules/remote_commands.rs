@@ -30,7 +30,10 @@ fn kill_over_ring_stops_node_without_leave() {
     cluster.run_until_idle();
     assert_eq!(cluster.daemon_state(NodeId(2)), Some(DaemonState::Up));
     let refused = cluster.kill_over_ring(NodeId(3), NodeId(1), "why");
-    assert_eq!(refused, Err(OperationError::Down(NodeId(3))));
+    assert_eq!(
+        refused,
+        Err(OperationError::State(NodeId(3), DaemonState::Down))
+    );
 }
 
 /// As `corosync-cfgtool -H`.

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use proptest::prelude::*;
+use quorate_conf::ClusterConfig;
 use quorate_engine::{ClientId, Compat, NodeId, Request};
-use quorate_sim::config::ClusterConfig;
+use quorate_scenario::log::{LogEvent, LogLine, Record, View};
 use quorate_sim::replay::{Replay, replay};
 use quorate_sim::scenario::{ExpectedVotes, Operation, Player, Votes};
-use quorate_sim::{Cluster, DaemonState, LogEvent, LogLine, Record, View};
+use quorate_sim::{Cluster, DaemonState};
 use quorate_testkit::random::is_long;
 
 /// The recorded node.

@@ -2,16 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_engine::NodeId;
+use quorate_engine::{NodeId, NodeState};
 
-use super::{Candidate, TimeOffset, ids};
+use super::{Candidate, TimeOffset};
 use crate::cluster::DaemonState;
+use crate::node::ids;
 use crate::replay::causes;
 use crate::replay::events::{Observation, RecordedEvent};
 use crate::scenario::{Operation, RingSeq};
-
-/// votequorum's state LEAVING.
-const LEAVING: u32 = 3;
 
 impl Candidate {
     /// The initial states that match the first observation.
@@ -21,11 +19,7 @@ impl Candidate {
         observation: &Observation,
         rest: &[RecordedEvent],
     ) -> Vec<Self> {
-        let known = observation
-            .view
-            .as_ref()
-            .map(|(_, view)| view.nodes.as_slice());
-        let known = known.unwrap_or_default().iter().map(|node| node.id);
+        let known = observation.nodes().iter().map(|node| node.id);
         let members: BTreeSet<u32> = observation.members.iter().copied().collect();
         let all: BTreeSet<u32> = known.chain(members.iter().copied()).collect();
         let lost = all.difference(&members).copied().collect();
@@ -124,18 +118,11 @@ impl Candidate {
             let mut candidate = self.clone();
             let mut operations = candidate.change(&loss, &members);
             if candidate.cluster.daemon_state(candidate.node) == Some(DaemonState::Down) {
-                let up = |operation: &mut Operation| match operation {
-                    Operation::Up(nodes) if !nodes.contains(&candidate.node) => {
-                        nodes.push(candidate.node)
-                    }
-                    _ => {}
-                };
-                operations.iter_mut().for_each(up);
-                if !operations
-                    .iter()
-                    .any(|operation| matches!(operation, Operation::Up(_)))
-                {
-                    operations.push(Operation::Up(vec![candidate.node]));
+                // A start is the last operation of a change.
+                match operations.last_mut() {
+                    Some(Operation::Up(nodes)) if nodes.contains(&self.node) => {}
+                    Some(Operation::Up(nodes)) => nodes.push(self.node),
+                    _ => operations.push(Operation::Up(vec![self.node])),
                 }
             }
             candidate.perform(offset, event, operations, Some(observation))
@@ -163,7 +150,7 @@ impl Candidate {
         let is_up = |node: u32| self.cluster.daemon_state(NodeId(node)) == Some(DaemonState::Up);
         let was_leaving = |node: &u32| {
             let state = view.nodes.iter().find(|known| known.id == *node);
-            state.is_some_and(|known| known.state == LEAVING)
+            state.is_some_and(|known| known.state == NodeState::Leaving.code())
         };
         let leaving = observation.leaving().into_iter();
         let leaving: BTreeSet<u32> = leaving

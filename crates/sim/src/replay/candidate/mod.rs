@@ -10,9 +10,10 @@ use quorate_engine::{ClientId, Compat, NodeId, Request, track};
 
 use super::events::{EventKind, Observation, RecordedEvent};
 use super::{Deviation, compare};
-use crate::cluster::{Cluster, DaemonState, OutputKind};
+use crate::cluster::{Cluster, DaemonState, Output, OutputKind};
 use crate::config::ClusterConfig;
 use crate::log::View;
+use crate::node::ids;
 use crate::scenario::{Expectation, Operation, RingSeq, Step, When};
 use crate::services::votequorum::notification_text;
 
@@ -196,13 +197,10 @@ impl Candidate {
         next.cluster.run_until(begin);
         if let Some(number) = observation.and_then(|observation| observation.number) {
             next.mismatched_rings += usize::from(number.abs_diff(simulated_seq) % 4 != 0);
-            let distance = match (
-                self.observer.is_some(),
-                observation.is_some_and(|s| s.members.len() > 1),
-            ) {
-                (true, _) => 4,
-                (false, true) => 9,
-                (false, false) => 5,
+            let distance = match self.observer {
+                Some(_) => 4,
+                None if observation.is_some_and(|seen| seen.members.len() > 1) => 9,
+                None => 5,
             };
             if number > simulated_seq && !operations.is_empty() {
                 let (node, seq) = (self.node, number.saturating_sub(distance));
@@ -218,14 +216,8 @@ impl Candidate {
                     text,
                 });
             }
-            next.steps.push(Step {
-                line: event.line,
-                when: When::At(begin),
-                operation: Some(operation),
-                expect: Vec::new(),
-                received: Vec::new(),
-                conditions: Vec::new(),
-            });
+            next.steps
+                .push(Step::new(event.line, When::At(begin), Some(operation)));
         }
         if operations.is_empty() {
             next.cluster.run_until(at + TIMER_TOLERANCE);
@@ -254,16 +246,12 @@ impl Candidate {
             let _ = cluster.operate(operation);
         }
         cluster.run_until_settled();
-        let is_notified = |kind: &OutputKind| match kind {
-            OutputKind::Notify { client, .. } => Some(*client) == self.observer,
+        let is_notified = |output: &Output| match output.kind {
+            OutputKind::Notify { client, .. } => Some(client) == self.observer,
             _ => false,
         };
-        let end = cluster.now();
-        let notified = cluster
-            .take_outputs()
-            .into_iter()
-            .find(|output| is_notified(&output.kind));
-        let notified = notified.map_or(end, |output| output.at);
+        let notified = cluster.take_outputs().into_iter().find(is_notified);
+        let notified = notified.map_or(cluster.now(), |output| output.at);
         let number = cluster
             .engine(self.node)
             .map_or(0, |engine| engine.ring().seq);
@@ -303,11 +291,6 @@ impl Candidate {
         self.earliest = now + STEP_GAP;
         if let (Some((line, _)), Some(view)) = (&observation.view, view) {
             self.steps.push(Step {
-                line: *line,
-                when: When::At(now + VIEW_DELAY),
-                operation: None,
-                received: Vec::new(),
-                conditions: Vec::new(),
                 expect: vec![Expectation {
                     line: *line,
                     nodes: vec![self.node],
@@ -318,13 +301,10 @@ impl Candidate {
                     members: Some(ids(&view.members)),
                     state: None,
                 }],
+                ..Step::new(*line, When::At(now + VIEW_DELAY), None)
             });
         }
     }
-}
-
-fn ids<'a>(nodes: impl IntoIterator<Item = &'a u32>) -> Vec<NodeId> {
-    nodes.into_iter().copied().map(NodeId).collect()
 }
 
 #[cfg(test)]

@@ -272,11 +272,7 @@ impl Cmap {
         value: Result<Option<Value>, CsError>,
         reply: i32,
     ) -> Option<Change> {
-        let is_writable = match self.statistics(conn) {
-            true => Err(CS_ERR_ACCESS),
-            false => Ok(()),
-        };
-        let value = match is_writable.and(value) {
+        let value = match value {
             Ok(value) => value,
             Err(error) => {
                 server.reply(conn, status(reply, error));
@@ -374,11 +370,7 @@ fn checked_value(kind: u8, bytes: &[u8]) -> Result<Value, CsError> {
     match kind {
         value_type::TEXT => {
             // A string ends at its first NUL, sent or not.
-            let end = bytes
-                .iter()
-                .position(|byte| *byte == 0)
-                .unwrap_or(bytes.len());
-            bytes.truncate(end);
+            bytes = bytes.into_iter().take_while(|byte| *byte != 0).collect();
             bytes.push(0);
         }
         value_type::BINARY => {}

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use quorate_engine::{ClientId, Effect, Input, NodeId, Request};
 use quorate_ipc::Service;
+use quorate_scenario::client_event::ClientEvent;
 
 use super::Corosync;
-use crate::client_event::ClientEvent;
 use crate::config::Value;
 use crate::log::{LogEvent, format};
 use crate::services::message::Message;

@@ -44,10 +44,8 @@ impl Corosync<'_> {
     pub(crate) fn sync_process(&mut self, phase: Phase) {
         match phase {
             Phase::ServiceLists => {
-                (
-                    self.state.process.sent_config_version,
-                    self.state.process.highest_config_version,
-                ) = (0, 0);
+                self.state.process.sent_config_version = 0;
+                self.state.process.highest_config_version = 0;
                 self.send_config_version();
             }
             Phase::Cpg => {

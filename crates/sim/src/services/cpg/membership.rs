@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use quorate_engine::ClientId;
 use quorate_proto::cpg::{Address, Event};
 
 use super::node::{Client, Name, Node, Process, State};
@@ -64,12 +63,7 @@ impl Node {
         let listed = std::mem::take(&mut self.listed);
         self.add_new_nodes(&listed, outbox);
         self.remove_missing_processes(&listed, outbox);
-        let clients: Vec<_> = self.clients.keys().rev().copied().collect();
-        for client in clients {
-            if !self.clients[&client].finalized {
-                self.send_ring(client, outbox);
-            }
-        }
+        self.send_rings(outbox);
     }
 
     /// Removes the processes of lost nodes; one event for each group, ordered by name.
@@ -170,7 +164,7 @@ impl Node {
         self.send_initial_rings(outbox);
     }
 
-    fn members_of(&self, group: &[u8], left: &[Address]) -> Vec<Address> {
+    pub(super) fn members_of(&self, group: &[u8], left: &[Address]) -> Vec<Address> {
         let processes = self.processes.iter();
         let group = processes.filter(|process| *process.group == *group);
         let members = group.map(|process| Address::new(process.node, process.pid, 0));
@@ -184,26 +178,25 @@ impl Node {
     /// Sends the initial ring to new members that requested it; corosync does so with the next
     /// change of any group.
     fn send_initial_rings(&mut self, outbox: &mut Outbox) {
-        let clients = self.clients.iter_mut().rev();
-        let new_members = clients.filter(|(_, client)| {
-            client.initial_ring_requested && !client.initial_ring_sent && !client.finalized
-        });
-        let new_members: Vec<_> = new_members
-            .map(|(id, client)| {
-                client.initial_ring_sent = true;
-                *id
-            })
-            .collect();
-        for client in new_members {
-            self.send_ring(client, outbox);
-        }
-    }
-
-    fn send_ring(&self, client: ClientId, outbox: &mut Outbox) {
         let event = Event::TotemConfchg {
             ring: self.ring,
             nodes: &self.synced_members,
         };
-        outbox.notify(&[client], &event);
+        for (id, client) in self.clients.iter_mut().rev() {
+            if client.initial_ring_requested && !client.initial_ring_sent && !client.finalized {
+                client.initial_ring_sent = true;
+                outbox.notify(&[*id], &event);
+            }
+        }
+    }
+
+    fn send_rings(&self, outbox: &mut Outbox) {
+        let clients = self.clients.iter().rev();
+        let open = clients.filter(|(_, client)| !client.finalized);
+        let event = Event::TotemConfchg {
+            ring: self.ring,
+            nodes: &self.synced_members,
+        };
+        outbox.notify(&Vec::from_iter(open.map(|(id, _)| *id)), &event);
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use quorate_engine::ClientId;
-use quorate_proto::cpg::{Event, RingId};
+use quorate_proto::cpg::{Event, RingId, fragment_kind as kind};
 
 use super::iteration::Iterators;
 use super::membership::reason;
@@ -59,13 +59,6 @@ pub(super) struct Client {
     pub(super) iterators: Iterators,
 }
 
-/// Position of a fragment in its message.
-pub(super) mod kind {
-    pub(in crate::services::cpg) const FIRST: u32 = 1;
-    pub(in crate::services::cpg) const CONTINUED: u32 = 2;
-    pub(in crate::services::cpg) const LAST: u32 = 3;
-}
-
 impl Client {
     /// Whether it receives the events of this group.
     pub(super) fn receives(&self, group: &[u8]) -> bool {
@@ -95,7 +88,7 @@ impl Client {
     }
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Node {
     pub(super) id: u32,
     pub(super) clients: BTreeMap<ClientId, Client>,
@@ -116,13 +109,8 @@ impl Node {
     pub(crate) fn new(id: u32) -> Self {
         Node {
             id,
-            clients: BTreeMap::new(),
-            processes: Vec::new(),
             ring: RingId { nodeid: id, seq: 0 },
-            members: Vec::new(),
-            synced_members: Vec::new(),
-            lost: Vec::new(),
-            listed: Vec::new(),
+            ..Node::default()
         }
     }
 

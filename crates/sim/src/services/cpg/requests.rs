@@ -2,12 +2,12 @@
 
 use quorate_engine::ClientId;
 use quorate_proto::CsError::{self, *};
-use quorate_proto::cpg::{Address, MembershipReply, NextReply, Request, reply_id};
+use quorate_proto::cpg::{MembershipReply, NextReply, Request, fragment_kind as kind, reply_id};
 use quorate_proto::{HandleReply, WordReply, status};
 use zerocopy::IntoBytes;
 
 use super::membership::reason;
-use super::node::{Client, Node, State, kind};
+use super::node::{Client, Node, State};
 use super::{Content, Outbox, PROCESSES_MAX};
 
 /// The result of a request.
@@ -27,10 +27,7 @@ impl CpgReply {
     }
 
     fn status(reply: i32, error: CsError) -> Self {
-        CpgReply {
-            error,
-            message: Some(status(reply, error).to_vec()),
-        }
+        Self::with(error, status(reply, error))
     }
 
     fn with(error: CsError, message: impl Into<Vec<u8>>) -> Self {
@@ -70,14 +67,10 @@ impl Node {
                 let error = client.multicast_fragment(total, kind, data, outbox);
                 CpgReply::status(reply_id::PARTIAL_MCAST, error)
             }
-            Request::Membership { group } => {
-                let processes = self.processes.iter();
-                let members = processes.filter(|process| *process.group == *group);
-                let members: Vec<_> = members
-                    .map(|process| Address::new(process.node, process.pid, 0))
-                    .collect();
-                CpgReply::with(CS_OK, MembershipReply::message(&members))
-            }
+            Request::Membership { group } => CpgReply::with(
+                CS_OK,
+                MembershipReply::message(&self.members_of(group, &[])),
+            ),
             Request::LocalGet => {
                 let reply = WordReply::new(reply_id::LOCAL_GET, CS_OK, self.id);
                 CpgReply::with(CS_OK, reply.as_bytes())
@@ -91,15 +84,14 @@ impl Node {
             }
             Request::IterNext { handle } => {
                 let next = self.clients.get_mut(&client)?.iterators.next(handle);
-                let next = next.map_err(|()| CS_ERR_LIBRARY);
-                let next = next.and_then(|entry| entry.ok_or(CS_ERR_NO_SECTIONS));
-                let entry = next
-                    .as_ref()
-                    .map(|(group, node, pid)| (&group[..], *node, *pid));
-                let error = entry.map_or_else(|error| *error, |_| CS_OK);
+                let entry = match &next {
+                    Ok(Some((group, node, pid))) => Ok((&group[..], *node, *pid)),
+                    Ok(None) => Err(CS_ERR_NO_SECTIONS),
+                    Err(()) => Err(CS_ERR_LIBRARY),
+                };
                 CpgReply::with(
-                    error,
-                    NextReply::new(entry.map_err(|error| *error)).as_bytes(),
+                    entry.err().unwrap_or(CS_OK),
+                    NextReply::new(entry).as_bytes(),
                 )
             }
             Request::IterFinalize { handle } => {
