@@ -7,7 +7,7 @@
 //! where the kernel reports the same id for root and for every other user outside of the namespace.
 
 use crate::error::Error;
-use crate::sys::{self, Address, SocketKind};
+use crate::sys::{self, Address};
 use std::ffi::{CStr, OsString};
 use std::fs;
 use std::io::{self, Write as _};
@@ -116,7 +116,7 @@ impl Endpoint {
     pub(crate) fn connect(&self, service: Service) -> Result<OwnedFd, Error> {
         match self {
             Self::Corosync => {
-                let socket = sys::unix_socket(SocketKind::Stream)?;
+                let socket = sys::unix_socket(libc::SOCK_STREAM)?;
                 let name = Address::abstract_name(service.name().as_bytes())?;
                 sys::connect(socket.as_fd(), &name)?;
                 Ok(socket)
@@ -147,7 +147,7 @@ impl Endpoint {
 }
 
 fn connect_in(dir: &Path, service: Service) -> Result<OwnedFd, Error> {
-    let socket = sys::unix_socket(SocketKind::Stream)?;
+    let socket = sys::unix_socket(libc::SOCK_STREAM)?;
     let path = joined(&[dir.as_os_str().as_bytes(), b"/", service.name().as_bytes()])?;
     match Address::path(&path) {
         Ok(address) => sys::connect(socket.as_fd(), &address)?,

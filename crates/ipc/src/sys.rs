@@ -67,19 +67,8 @@ pub(crate) const END: i16 = libc::POLLRDHUP;
 /// Wait until the socket is writable.
 pub(crate) const WRITE: i16 = libc::POLLOUT;
 
-/// The kind of a Unix socket.
-#[derive(Clone, Copy)]
-pub(crate) enum SocketKind {
-    Stream,
-    Datagram,
-}
-
-/// A new non-blocking close-on-exec Unix socket.
-pub(crate) fn unix_socket(kind: SocketKind) -> Result<OwnedFd, Error> {
-    let kind = match kind {
-        SocketKind::Stream => libc::SOCK_STREAM,
-        SocketKind::Datagram => libc::SOCK_DGRAM,
-    };
+/// A new non-blocking close-on-exec Unix socket of a type such as `SOCK_STREAM`.
+pub(crate) fn unix_socket(kind: libc::c_int) -> Result<OwnedFd, Error> {
     // SAFETY: socket takes no pointers.
     let fd = unsafe {
         libc::socket(
@@ -362,12 +351,8 @@ pub(crate) fn random_seed() -> [u8; 16] {
 /// The effective user id by the system call, comparable to a peer's credentials. fakeroot replaces the C
 /// library's `geteuid`.
 pub(crate) fn effective_uid() -> u32 {
-    #[cfg(any(target_arch = "x86", target_arch = "arm"))]
-    const GETEUID: libc::c_long = libc::SYS_geteuid32;
-    #[cfg(not(any(target_arch = "x86", target_arch = "arm")))]
-    const GETEUID: libc::c_long = libc::SYS_geteuid;
     // SAFETY: the system call takes nothing and cannot fail.
-    let uid = unsafe { libc::syscall(GETEUID) };
+    let uid = unsafe { libc::syscall(libc::SYS_geteuid) };
     uid as u32
 }
 

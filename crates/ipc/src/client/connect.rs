@@ -15,7 +15,7 @@ use std::io;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::sync::atomic::AtomicBool;
 use std::time::Instant;
-use zerocopy::{FromBytes, IntoBytes};
+use zerocopy::{FromZeros, IntoBytes};
 
 /// The least size of messages that a daemon must grant for a service.
 fn least_size(service: Service) -> u32 {
@@ -35,7 +35,7 @@ pub struct Connecting {
     options: Options,
     call: Call,
     /// On the heap, because a small stack has no room for the response.
-    response: AlignedBytes,
+    response: Box<ConnectionResponse>,
     received: usize,
     /// The user id of the daemon, if known.
     uid: Option<u32>,
@@ -69,7 +69,7 @@ impl Connecting {
             is_system: endpoint.is_system(),
             options,
             call,
-            response: AlignedBytes::zeroed(size_of::<ConnectionResponse>())?,
+            response: ConnectionResponse::new_box_zeroed().map_err(|_| Error::NoMemory)?,
             received: 0,
             uid,
             is_filtered,
@@ -89,8 +89,7 @@ impl Connecting {
         }
         let daemon = Endpoint::daemon(self.is_system, self.uid)?;
         let _ = sys::set_option(setup.as_fd(), sys::PASS_CREDENTIALS, 0);
-        let response = ConnectionResponse::ref_from_bytes(&self.response)
-            .map_err(|_| Error::Protocol("the connection response has a wrong size"))?;
+        let response = &*self.response;
         check_header(&response.header)?;
         if response.max_msg_size < self.options.max_msg_size.min(least_size(self.service)) {
             return Err(Error::Protocol("less was granted than messages need"));
@@ -113,8 +112,8 @@ impl Connecting {
     }
 
     fn receive(&mut self, socket: BorrowedFd<'_>) -> Result<(), Error> {
-        while self.received < self.response.len() {
-            let rest = &mut self.response[self.received..];
+        while self.received < size_of::<ConnectionResponse>() {
+            let rest = &mut self.response.as_mut_bytes()[self.received..];
             let (received, credentials) = sys::recv_with_credentials(socket, rest)?;
             self.uid = self.uid.or(credentials.map(|daemon| daemon.uid));
             match received {
@@ -163,36 +162,5 @@ fn send_whole(socket: BorrowedFd<'_>, bytes: &[u8]) -> Result<(), Error> {
         Transfer::Done(n) if n == bytes.len() => Ok(()),
         // A new socket has room for 24 bytes.
         _ => Err(Error::Disconnected),
-    }
-}
-
-/// Bytes on the heap, aligned for every message.
-#[derive(Debug)]
-struct AlignedBytes {
-    words: Vec<u64>,
-    len: usize,
-}
-
-impl AlignedBytes {
-    fn zeroed(len: usize) -> Result<Self, Error> {
-        let mut words = Vec::new();
-        words
-            .try_reserve_exact(len.div_ceil(8))
-            .map_err(|_| Error::NoMemory)?;
-        words.resize(len.div_ceil(8), 0);
-        Ok(Self { words, len })
-    }
-}
-
-impl std::ops::Deref for AlignedBytes {
-    type Target = [u8];
-    fn deref(&self) -> &[u8] {
-        &self.words.as_bytes()[..self.len]
-    }
-}
-
-impl std::ops::DerefMut for AlignedBytes {
-    fn deref_mut(&mut self) -> &mut [u8] {
-        &mut self.words.as_mut_bytes()[..self.len]
     }
 }

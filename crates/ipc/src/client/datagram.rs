@@ -9,7 +9,7 @@ use crate::endpoint::{Daemon, joined};
 use crate::error::Error;
 use crate::handshake::ConnectionResponse;
 use crate::ring::Parts;
-use crate::sys::{self, Address, Ready, RecvBuf, SocketKind, Transfer, Until};
+use crate::sys::{self, Address, Ready, RecvBuf, Transfer, Until};
 use std::ffi::CStr;
 use std::fs;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
@@ -168,7 +168,7 @@ impl Transport for Datagrams {
 
 /// A socket bound to `base` + `ours`, connected to `base` + `theirs`.
 fn pair(base: &[u8], ours: &str, theirs: &str, max: i32) -> Result<OwnedFd, Error> {
-    let socket = sys::unix_socket(SocketKind::Datagram)?;
+    let socket = sys::unix_socket(libc::SOCK_DGRAM)?;
     let address = |suffix: &str| Address::abstract_name(&joined(&[base, suffix.as_bytes()])?);
     sys::bind(socket.as_fd(), &address(ours)?)?;
     sys::connect(socket.as_fd(), &address(theirs)?)?;
