@@ -40,7 +40,7 @@ impl LockTable {
             return LockResult::Duplicate;
         }
         if self.push(key, request) {
-            if queue_len(&self.queues, &key) == 1 {
+            if self.holder(&key) == Some(request.owner) {
                 LockResult::Granted
             } else {
                 LockResult::Queued
@@ -64,17 +64,8 @@ impl LockTable {
     /// Releases a key and returns its next holder, if there is one. The outer `None`: `owner` does not hold
     /// the key.
     pub(crate) fn unlock(&mut self, key: &Key, owner: Owner) -> Option<Option<LockRequest>> {
-        if self.holder(key)? != owner {
-            return None;
-        }
-        let queue = self.queues.get_mut(key)?;
-        queue.pop_front();
-        self.requests -= 1;
-        let next = queue.front().copied();
-        if next.is_none() {
-            self.queues.remove(key);
-        }
-        Some(next)
+        let holder = *self.queues.get(key)?.front()?;
+        (holder.owner == owner).then(|| self.withdraw(key, holder))
     }
 
     /// Removes one request, holder or waiter. Returns the request that holds the key now, if that is new.
@@ -145,10 +136,6 @@ impl Wire for LockTable {
         }
         Ok(table)
     }
-}
-
-fn queue_len(queues: &BTreeMap<Key, VecDeque<LockRequest>>, key: &Key) -> usize {
-    queues.get(key).map_or(0, VecDeque::len)
 }
 
 #[cfg(test)]

@@ -144,13 +144,8 @@ impl State {
 
     /// The member that sends the state for the n-th request.
     pub(crate) fn transfer_sender(&self, attempt: u32) -> Option<Address> {
-        let count = u32::try_from(self.members.len())
-            .ok()
-            .filter(|count| *count > 0)?;
-        usize::try_from(attempt % count)
-            .ok()
-            .and_then(|at| self.members.get(at))
-            .copied()
+        let at = (attempt as usize).checked_rem(self.members.len())?;
+        Some(self.members[at])
     }
 
     /// Adds a joining process's addresses of nodes whose addresses are unknown.

@@ -8,13 +8,6 @@ use crate::state::State;
 use crate::types::{Address, Code, Key, LockCall, Owner, Reason, View, node_bit, nodes_of};
 use crate::wire::Message;
 
-/// A delivered request.
-struct Ordered {
-    verb: LockCall,
-    key: Key,
-    entry: LockRequest,
-}
-
 impl Machine {
     pub(super) fn apply(&mut self, entry: Delivery, out: &mut Vec<Effect>) {
         let me = self.config.process;
@@ -110,7 +103,7 @@ impl Machine {
                     },
                     request,
                 };
-                let (code, holder, next) = decide(state, Ordered { verb, key, entry });
+                let (code, holder, next) = decide(state, verb, key, entry);
                 if from == self.config.process {
                     match code {
                         Some(code) => self.complete(request, code, holder, out),
@@ -212,8 +205,12 @@ impl Machine {
 }
 
 /// The result of a request if there is one yet, the lock's holder, and the waiter that got the lock.
-fn decide(state: &mut State, request: Ordered) -> (Option<Code>, u32, Option<LockRequest>) {
-    let Ordered { verb, key, entry } = request;
+fn decide(
+    state: &mut State,
+    verb: LockCall,
+    key: Key,
+    entry: LockRequest,
+) -> (Option<Code>, u32, Option<LockRequest>) {
     let result = match verb {
         LockCall::Lock => state.locks.lock(key, entry),
         LockCall::TryLock => state.locks.try_lock(key, entry),
