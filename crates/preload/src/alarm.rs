@@ -8,8 +8,9 @@ use quorate_clock::timers::{Action, Reply, TimerId};
 use crate::clock::{Clock, nanoseconds, timespec_of, timeval_of};
 use crate::environment::run_dir;
 use crate::errno::fail;
-use crate::original::{self, interpose};
+use crate::original::interpose;
 use crate::timer_requests::{Setting, atomically, request};
+use crate::timers::timer_create;
 
 const SECOND: u64 = 1_000_000_000;
 
@@ -37,11 +38,7 @@ fn reveal_real_alarm() -> Option<()> {
         if is_cut_off && PROCESS.swap(libc::getpid(), Ordering::Relaxed) != libc::getpid() {
             let mut event: libc::sigevent = std::mem::zeroed();
             event.sigev_notify = libc::SIGEV_NONE;
-            original::timer_create.get()?(
-                libc::CLOCK_MONOTONIC,
-                &mut event,
-                &mut std::ptr::null_mut(),
-            );
+            timer_create::original()?(libc::CLOCK_MONOTONIC, &mut event, &mut std::ptr::null_mut());
         }
     }
     Some(())

@@ -7,8 +7,9 @@ use libc::{c_int, clockid_t, timespec, timeval};
 use quorate_clock::{ClockPage, NEVER, PAGE};
 
 use crate::cleanup::without_cancellation;
+use crate::clock_gettime::clock_gettime;
 use crate::errno::{errno, set_errno};
-use crate::{environment, node_socket, original};
+use crate::{environment, node_socket};
 
 const SECOND: u64 = 1_000_000_000;
 
@@ -207,7 +208,7 @@ fn map(dir: &CStr) -> *mut ClockPage {
 /// The real time of a clock, in nanoseconds since its epoch.
 pub(crate) fn real_now(clock: clockid_t) -> u64 {
     let mut now = timespec_of(0);
-    if let Some(clock_gettime) = original::clock_gettime.get() {
+    if let Some(clock_gettime) = clock_gettime::original() {
         // SAFETY: writes to a local variable.
         unsafe { clock_gettime(clock, &mut now) };
     }

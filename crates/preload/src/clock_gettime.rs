@@ -2,10 +2,10 @@
 
 use libc::{c_int, c_void, clock_t, clockid_t, time_t, timespec, timeval, timex, tms};
 
+use crate::busy_wait;
 use crate::clock::{Clock, Epoch, timespec_of, timeval_of};
 use crate::errno::fail;
 use crate::original::interpose;
-use crate::{busy_wait, original};
 
 /// The unit of `times`, in nanoseconds: a constant of Linux.
 const TICK: u64 = 10_000_000;
@@ -66,7 +66,7 @@ interpose! {
 
     fn adjtimex(state: *mut timex) -> c_int {
         // SAFETY: the caller's own argument.
-        Some(unsafe { after_adjtimex(original::adjtimex.get()?(state), state) })
+        Some(unsafe { after_adjtimex(adjtimex::original()?(state), state) })
     }
 
     fn ntp_adjtime(state: *mut timex) -> c_int {
@@ -81,12 +81,12 @@ interpose! {
 
     fn ntp_gettime(now: *mut timeval) -> c_int {
         // SAFETY: the caller's own argument.
-        Some(unsafe { after_ntp_gettime(original::ntp_gettime.get()?(now), now) })
+        Some(unsafe { after_ntp_gettime(ntp_gettime::original()?(now), now) })
     }
 
     fn ntp_gettimex(now: *mut timeval) -> c_int {
         // SAFETY: the caller's own argument.
-        Some(unsafe { after_ntp_gettime(original::ntp_gettimex.get()?(now), now) })
+        Some(unsafe { after_ntp_gettime(ntp_gettimex::original()?(now), now) })
     }
 
     fn ftime(now: *mut c_void) -> c_int {
@@ -101,7 +101,7 @@ interpose! {
         let time = read(Epoch::Boot)?;
         // SAFETY: the caller's own argument, which the kernel has accepted before it is written here.
         unsafe {
-            let result = original::sysinfo.get()?(info);
+            let result = sysinfo::original()?(info);
             if result == 0 {
                 // Rounded up, as Linux does.
                 (*info).uptime = time.tv_sec + time_t::from(time.tv_nsec > 0);
@@ -126,7 +126,7 @@ interpose! {
         if zone.is_null() {
             return Some(0);
         }
-        let original = original::gettimeofday.get()?;
+        let original = gettimeofday::original()?;
         // SAFETY: the caller's own argument.
         Some(unsafe { original(std::ptr::null_mut(), zone) })
     }
@@ -141,7 +141,7 @@ interpose! {
     }
 
     fn times(used: *mut tms) -> clock_t {
-        let (clock, original) = (Clock::current()?, original::times.get()?);
+        let (clock, original) = (Clock::current()?, times::original()?);
         // SAFETY: the caller's own argument. The processor time remains real.
         unsafe { original(used) };
         busy_wait::count(clock);

@@ -17,7 +17,7 @@ use libc::{c_int, c_void, clockid_t, pthread_cond_t, pthread_mutex_t, timespec};
 use crate::clock::{Clock, Epoch, nanoseconds_at};
 use crate::deadline;
 use crate::errno::{error_of_c11, result_of_c11};
-use crate::original::{self, interpose};
+use crate::original::interpose;
 
 /// Counters of the condition variables with the same hash.
 struct Slot {
@@ -96,7 +96,7 @@ interpose! {
     fn pthread_cond_timedwait(
         condition: *mut pthread_cond_t, mutex: *mut pthread_mutex_t, until: *const timespec
     ) -> c_int {
-        let original = original::pthread_cond_timedwait.get()?;
+        let original = pthread_cond_timedwait::original()?;
         // SAFETY: the caller's own arguments, but for the time.
         let attempt = |until: &timespec| unsafe { original(condition, mutex, until) };
         // SAFETY: the caller's own argument.
@@ -109,7 +109,7 @@ interpose! {
     fn pthread_cond_clockwait(
         condition: *mut pthread_cond_t, mutex: *mut pthread_mutex_t, clock: clockid_t, until: *const timespec
     ) -> c_int {
-        let original = original::pthread_cond_clockwait.get()?;
+        let original = pthread_cond_clockwait::original()?;
         // SAFETY: the caller's own arguments, but for the time.
         let attempt = |until: &timespec| unsafe { original(condition, mutex, clock, until) };
         // SAFETY: the caller's own argument.
@@ -117,7 +117,7 @@ interpose! {
     }
 
     fn cnd_timedwait(condition: *mut c_void, mutex: *mut c_void, until: *const timespec) -> c_int {
-        let original = original::cnd_timedwait.get()?;
+        let original = cnd_timedwait::original()?;
         // SAFETY: the caller's own arguments, but for the time.
         let attempt = |until: &timespec| error_of_c11(unsafe { original(condition, mutex, until) });
         // SAFETY: the caller's own argument.

@@ -11,7 +11,7 @@ use crate::cleanup::without_cancellation;
 use crate::environment::run_dir;
 use crate::errno::{errno, fail, result_of};
 use crate::node_socket::{self, PATH, PATH_LEN, close, send_with_descriptor};
-use crate::original::{self, interpose};
+use crate::original::interpose;
 
 /// Makes libqb use sockets in the file system.
 const FORCE_FILESYSTEM: &CStr = c"/etc/libqb/force-filesystem-sockets";
@@ -28,7 +28,7 @@ interpose! {
         }
         let name = path.strip_prefix(b"\0")?;
         // SAFETY: the caller's own arguments.
-        let connected = unsafe { original::connect.get()?(fd, address, len) };
+        let connected = unsafe { connect::original()?(fd, address, len) };
         Some(match connected < 0 && errno() == libc::EPERM {
             true => result_of(without_cancellation(|| connect_by_server(fd, dir, name))),
             false => connected,

@@ -9,7 +9,8 @@ use quorate_clock::{NEVER, Request, RequestKind, SLICE_NS, SOCKET, slice_ns};
 use crate::cleanup::{with_cleanup, without_cancellation};
 use crate::clock::{Clock, Epoch, nanoseconds, nanoseconds_at, real_now, timespec_of};
 use crate::errno::{errno, fail};
-use crate::{broker, node_socket, original};
+use crate::poll::ppoll;
+use crate::{broker, node_socket};
 
 /// The number of successive waits that ended within [`SLICE_NS`].
 static SHORT_WAITS: AtomicU32 = AtomicU32::new(0);
@@ -214,7 +215,7 @@ pub(crate) unsafe fn poll_real_raw(
     timeout: Option<libc::timespec>,
     mask: *const sigset_t,
 ) -> c_int {
-    let Some(ppoll) = original::ppoll.get() else {
+    let Some(ppoll) = ppoll::original() else {
         return fail(libc::ENOSYS);
     };
     let timeout = timeout

@@ -5,11 +5,11 @@
 
 use libc::{c_int, epoll_event, sigset_t, timespec};
 
+use crate::busy_wait;
 use crate::clock::Clock;
 use crate::deadline::wait_readable;
 use crate::errno::fail;
 use crate::original::interpose;
-use crate::{busy_wait, original};
 
 /// Waits for at most `timeout` nanoseconds.
 ///
@@ -25,7 +25,7 @@ unsafe fn wait_for(
     mask: *const sigset_t,
 ) -> c_int {
     let deadline = clock.now().saturating_add(timeout);
-    let Some(epoll_pwait) = original::epoll_pwait.get() else {
+    let Some(epoll_pwait) = epoll_pwait::original() else {
         return fail(libc::ENOSYS);
     };
     loop {

@@ -8,7 +8,7 @@ use crate::argument_list::with_list;
 use crate::environment::{self, Strings, current};
 use crate::errno::fail;
 use crate::not_preloaded::{examine, examine_in_path};
-use crate::original::{self, interpose};
+use crate::original::interpose;
 use crate::random_stream;
 use crate::timers::during_exec;
 
@@ -25,7 +25,7 @@ pub(crate) unsafe fn completed<R>(envp: Strings, start: impl FnOnce(Strings) -> 
 /// Calls an original function with the completed environment as its last argument, or its last but one.
 macro_rules! start {
     ($original:ident($($argument:expr),*; $envp:expr $(, $flags:expr)?), $no_memory:expr) => {{
-        let original = original::$original.get()?;
+        let original = $original::original()?;
         let started = completed($envp, |envp| original($($argument,)* envp $(, $flags)?));
         Some(started.unwrap_or_else(|| $no_memory(libc::ENOMEM)))
     }};

@@ -7,7 +7,7 @@ use libc::{c_int, c_long, clockid_t, timespec};
 use crate::clock::{Clock, Epoch, nanoseconds_at};
 use crate::deadline::{time_until, wait_in_slices};
 use crate::errno::{errno, fail};
-use crate::original;
+use crate::syscall::syscall;
 
 const FUTEX_LOCK_PI2: c_int = 13;
 
@@ -47,7 +47,7 @@ pub(crate) unsafe fn wait(number: c_long, arguments: [usize; 6]) -> Option<c_lon
     let (position, epoch, is_relative) = timeout_of(number, arguments)?;
     // SAFETY: these operations have a time here.
     let time = unsafe { nanoseconds_at(arguments[position] as *const timespec) }?;
-    let (clock, original) = (Clock::current()?, original::syscall.get()?);
+    let (clock, original) = (Clock::current()?, syscall::original()?);
     let deadline = match is_relative {
         true => clock.now().saturating_add(time),
         false => clock.time_of(epoch, time),

@@ -4,7 +4,7 @@ use libc::{c_char, c_int, size_t, utsname};
 
 use crate::environment::HOSTNAME;
 use crate::errno::fail;
-use crate::original::{self, interpose};
+use crate::original::interpose;
 
 /// `HOST_NAME_MAX` of Linux.
 const LONGEST: usize = 64;
@@ -20,7 +20,7 @@ interpose! {
     fn uname(names: *mut utsname) -> c_int {
         let name = name()?;
         // SAFETY: the caller's own argument.
-        let result = unsafe { original::uname.get()?(names) };
+        let result = unsafe { uname::original()?(names) };
         if result == 0 {
             let padded = std::array::from_fn(|at| name.get(at).map_or(0, |byte| *byte as c_char));
             // SAFETY: the kernel has just written the structure.

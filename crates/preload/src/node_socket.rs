@@ -8,7 +8,6 @@ use std::mem::offset_of;
 use libc::{c_int, sockaddr_un, socklen_t};
 
 use crate::errno::{errno, fail};
-use crate::original;
 
 pub(crate) const PATH: usize = offset_of!(sockaddr_un, sun_path);
 /// The size of a socket's path, with its NUL.
@@ -59,14 +58,19 @@ pub(crate) fn close(fd: c_int) {
     crate::errno::set_errno(reason);
 }
 
-/// The inode of a socket; 0 if the descriptor is closed.
-pub(crate) fn inode(socket: c_int) -> u32 {
+/// The status of a descriptor; all zeros if it is closed.
+pub(crate) fn status(fd: c_int) -> libc::stat {
     // SAFETY: stat is plain data, and the call gets a writable one.
     unsafe {
-        let mut meta: libc::stat = std::mem::zeroed();
-        libc::fstat(socket, &mut meta);
-        meta.st_ino as u32
+        let mut status: libc::stat = std::mem::zeroed();
+        libc::fstat(fd, &mut status);
+        status
     }
+}
+
+/// The inode of a socket; 0 if the descriptor is closed.
+pub(crate) fn inode(socket: c_int) -> u32 {
+    status(socket).st_ino as u32
 }
 
 /// Sends a message with a descriptor.
@@ -112,14 +116,11 @@ pub(crate) fn connect(fd: c_int, dir: &CStr, parent: bool, name: &[u8]) -> c_int
 
 /// Whether only this user or root can create a socket in the directory.
 fn is_trusted(dir: c_int) -> bool {
-    // SAFETY: stat is plain data, and the call gets a writable one.
-    let (done, meta) = unsafe {
-        let mut meta: libc::stat = std::mem::zeroed();
-        (libc::fstat(dir, &mut meta), meta)
-    };
+    let meta = status(dir);
     // SAFETY: geteuid takes nothing and cannot fail.
     let own = unsafe { libc::geteuid() };
-    done == 0 && (meta.st_uid == 0 || meta.st_uid == own) && meta.st_mode & 0o022 == 0
+    let is_open = meta.st_mode != 0;
+    is_open && (meta.st_uid == 0 || meta.st_uid == own) && meta.st_mode & 0o022 == 0
 }
 
 fn connect_below(fd: c_int, dir: &CStr, handle: c_int, parent: bool, name: &[u8]) -> c_int {
@@ -141,7 +142,7 @@ fn connect_below(fd: c_int, dir: &CStr, handle: c_int, parent: bool, name: &[u8]
     path.push(name);
     let len = PATH + path.len + 1;
     let address = std::ptr::from_ref(&path.address).cast();
-    let Some(connect) = original::connect.get() else {
+    let Some(connect) = crate::connect::connect::original() else {
         return fail(libc::ENOSYS);
     };
     // SAFETY: the address is initialized and longer than `len` says.

@@ -8,7 +8,7 @@ use libc::{FILE, c_char, c_int, mode_t};
 use crate::cleanup::without_cancellation;
 use crate::clock::Epoch;
 use crate::errno::{errno, fail, set_errno};
-use crate::original::{self, interpose};
+use crate::original::interpose;
 use crate::{clock_gettime, node_socket, random};
 
 /// Replaces a new descriptor of `/proc/uptime` by a file with the virtual time of this moment. Returns the descriptor.
@@ -65,9 +65,9 @@ macro_rules! interpose_opens {
     ($($name:ident($($dir:ident)?; $($mode:ident)?))*) => {
         interpose! {
             missing fail(libc::ENOSYS);
-            $(fn $name($($dir: c_int,)? path: *const c_char, flags: c_int $(, $mode: mode_t)?) -> c_int {
+            $(fn $name($($dir: c_int,)? path: *const c_char, flags: c_int $(; ... $mode: mode_t)?) -> c_int {
                 // SAFETY: the caller's own arguments.
-                Some(unsafe { opened(path, original::$name.get()?($($dir,)? path, flags $(, $mode)?)) })
+                Some(unsafe { opened(path, $name::original()?($($dir,)? path, flags $(, $mode)?)) })
             })*
         }
     };
@@ -84,7 +84,7 @@ interpose! {
     fn fopen(path: *const c_char, mode: *const c_char) -> *mut FILE {
         // SAFETY: the caller's own arguments, and the stream that they have opened.
         unsafe {
-            let stream = original::fopen.get()?(path, mode);
+            let stream = fopen::original()?(path, mode);
             if !stream.is_null() {
                 random::after_fopen(opened(path, libc::fileno(stream)), stream);
             }

@@ -10,7 +10,7 @@ use libc::{c_int, c_void, siginfo_t, signalfd_siginfo, sigset_t};
 use quorate_clock::timers::{Action, Reply, TimerId};
 
 use crate::errno::fail;
-use crate::original::{self, interpose};
+use crate::original::interpose;
 use crate::timer_requests::request;
 
 /// The file system of signalfds.
@@ -128,7 +128,7 @@ interpose! {
     missing fail(libc::ENOSYS);
 
     fn sigaction(signal: c_int, new: *const libc::sigaction, old: *mut libc::sigaction) -> c_int {
-        let (handler, original) = (watched(signal)?, original::sigaction.get()?);
+        let (handler, original) = (watched(signal)?, sigaction::original()?);
         let (own, before) = (handle as Handler as usize, handler.load(Ordering::Relaxed));
         // SAFETY: the caller's own argument.
         let mut new = unsafe { new.as_ref() }.copied();
@@ -148,6 +148,6 @@ interpose! {
 
     fn sigwaitinfo(set: *const sigset_t, info: *mut siginfo_t) -> c_int {
         // SAFETY: the caller's own arguments.
-        Some(unsafe { complete(original::sigwaitinfo.get()?(set, info), info) })
+        Some(unsafe { complete(sigwaitinfo::original()?(set, info), info) })
     }
 }

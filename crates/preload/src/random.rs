@@ -5,7 +5,8 @@ use std::sync::atomic::{AtomicPtr, Ordering};
 use libc::{FILE, c_int, c_uint, c_void, pid_t, size_t, ssize_t};
 
 use crate::errno::{errno, fail, set_errno};
-use crate::original::{self, interpose};
+use crate::node_socket::status;
+use crate::original::interpose;
 use crate::random_stream::{self, is_seeded};
 
 /// The stream that `fopen` has last opened for a device of random numbers.
@@ -32,14 +33,9 @@ fn number() -> Option<u64> {
 /// Whether a descriptor is `/dev/random` or `/dev/urandom`.
 fn is_device(fd: c_int) -> bool {
     let reason = errno();
-    // SAFETY: stat is plain data, and the call gets a writable one.
-    let (done, meta) = unsafe {
-        let mut meta: libc::stat = std::mem::zeroed();
-        (libc::fstat(fd, &mut meta), meta)
-    };
+    let meta = status(fd);
     set_errno(reason);
-    done == 0
-        && meta.st_mode & libc::S_IFMT == libc::S_IFCHR
+    meta.st_mode & libc::S_IFMT == libc::S_IFCHR
         && [libc::makedev(1, 8), libc::makedev(1, 9)].contains(&meta.st_rdev)
 }
 
@@ -71,13 +67,13 @@ interpose! {
     missing fail(libc::ENOSYS);
 
     fn getrandom(buffer: *mut c_void, size: size_t, flags: c_uint) -> ssize_t {
-        let original = original::getrandom.get().filter(|_| is_seeded())?;
+        let original = getrandom::original().filter(|_| is_seeded())?;
         // SAFETY: the caller's own arguments, of which this many bytes were written.
         Some(unsafe { after_getrandom(buffer, original(buffer, size, flags)) })
     }
 
     fn getentropy(buffer: *mut c_void, size: size_t) -> c_int {
-        let original = original::getentropy.get().filter(|_| is_seeded())?;
+        let original = getentropy::original().filter(|_| is_seeded())?;
         // SAFETY: the caller's own arguments.
         unsafe {
             let result = original(buffer, size);
@@ -87,7 +83,7 @@ interpose! {
     }
 
     fn _Fork() -> pid_t {
-        let original = original::_Fork.get().filter(|_| is_seeded())?;
+        let original = _Fork::original().filter(|_| is_seeded())?;
         // SAFETY: no arguments.
         Some(random_stream::fork_with(|| unsafe { original() }))
     }
@@ -156,7 +152,7 @@ macro_rules! interpose_streams {
                 buffer: *mut c_void, $($capacity: size_t,)? size: size_t, count: size_t, stream: *mut FILE
             ) -> size_t {
                 let is_device = stream == DEVICE_STREAM.load(Ordering::Relaxed);
-                let original = original::$read.get().filter(|_| is_device)?;
+                let original = $read::original().filter(|_| is_device)?;
                 // SAFETY: the caller's own arguments, of which this many items were written.
                 unsafe {
                     let items = original(buffer, $($capacity,)? size, count, stream);

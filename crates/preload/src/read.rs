@@ -3,7 +3,7 @@
 use libc::{c_int, c_void, iovec, size_t, ssize_t};
 
 use crate::errno::fail;
-use crate::original::{self, interpose};
+use crate::original::interpose;
 use crate::socket_timeouts::{Direction, transfer_parts};
 use crate::{overruns, random, timerfd};
 
@@ -34,7 +34,7 @@ interpose! {
     missing fail(libc::ENOSYS);
 
     fn read(fd: c_int, buffer: *mut c_void, size: size_t) -> ssize_t {
-        let (original, part) = (original::read.get()?, iovec { iov_base: buffer, iov_len: size });
+        let (original, part) = (read::original()?, iovec { iov_base: buffer, iov_len: size });
         // SAFETY: the caller's own arguments.
         unsafe {
             let timed = (size > 0).then(|| transfer_parts(Direction::Receive, fd, &part, 1)).flatten();
@@ -50,7 +50,7 @@ interpose! {
     }
 
     fn readv(fd: c_int, parts: *const iovec, count: c_int) -> ssize_t {
-        let original = original::readv.get()?;
+        let original = readv::original()?;
         // SAFETY: the caller's own arguments; there is a first part if bytes were read.
         unsafe {
             transfer_parts(Direction::Receive, fd, parts, count).or_else(|| match original(fd, parts, count) {

@@ -10,7 +10,7 @@ use crate::clock::{Clock, timespec_of, timeval_of};
 use crate::deadline::{Registration, register, whole_batch};
 use crate::errno::fail;
 use crate::original::interpose;
-use crate::{busy_wait, original, scratch};
+use crate::{busy_wait, scratch};
 
 const BITS: usize = u64::BITS as usize;
 
@@ -69,7 +69,7 @@ fn select_real(
     timeout: Option<timespec>,
     mask: *const sigset_t,
 ) -> c_int {
-    let Some(pselect) = original::pselect.get() else {
+    let Some(pselect) = pselect::original() else {
         return fail(libc::ENOSYS);
     };
     let timeout = timeout

@@ -11,13 +11,13 @@ use crate::clock::{Clock, nanoseconds_at, timespec_of};
 use crate::deadline::wait_readable;
 use crate::errno::{errno, fail};
 use crate::original::interpose;
-use crate::{busy_wait, node_socket, original, overruns};
+use crate::{busy_wait, node_socket, overruns};
 
 interpose! {
     missing fail(libc::ENOSYS);
 
     fn sigtimedwait(set: *const sigset_t, info: *mut siginfo_t, timeout: *const timespec) -> c_int {
-        let (clock, original) = (Clock::current()?, original::sigtimedwait.get()?);
+        let (clock, original) = (Clock::current()?, sigtimedwait::original()?);
         // SAFETY: the caller's own arguments, but for the time.
         let take = |timeout: *const timespec| unsafe { overruns::complete(original(set, info, timeout), info) };
         if timeout.is_null() {

@@ -13,7 +13,7 @@ use libc::{
 use crate::clock::{Clock, nanoseconds_at};
 use crate::deadline::sleep_until;
 use crate::errno::{errno, fail, set_errno};
-use crate::original::{self, interpose};
+use crate::original::interpose;
 use crate::poll::poll_for;
 
 /// The virtual time between attempts if a socket polls as ready although the call would block.
@@ -30,7 +30,7 @@ pub(crate) enum Direction {
 use Direction::{Receive, Send};
 
 /// An option of a socket. Keeps `errno`.
-fn option<T>(fd: c_int, name: c_int, mut value: T) -> T {
+pub(crate) fn option<T>(fd: c_int, name: c_int, mut value: T) -> T {
     let (reason, mut len) = (errno(), size_of::<T>() as socklen_t);
     // SAFETY: a local variable of this size; the types of options are plain data.
     unsafe {
@@ -166,7 +166,7 @@ unsafe fn transfer(
     flags: c_int,
 ) -> Option<ssize_t> {
     let call = TimedCall::new(direction, fd, flags)?;
-    let (receive, send) = (original::recvmsg.get()?, original::sendmsg.get()?);
+    let (receive, send) = (recvmsg::original()?, sendmsg::original()?);
     let transfer = |message: *mut msghdr, flags: c_int| {
         // SAFETY: the caller's message, or one with a part of its buffers.
         call.repeat(|| unsafe {

@@ -4,6 +4,7 @@
 //! that is killed would lose its last words.
 
 use crate::environment::HOSTNAME;
+use crate::node_socket;
 
 unsafe extern "C" {
     static stdout: *mut libc::FILE;
@@ -23,11 +24,6 @@ extern "C" fn buffer_lines() {
 }
 
 fn pipe_of(fd: libc::c_int) -> Option<libc::ino_t> {
-    // SAFETY: stat is plain data, which fstat fills.
-    let (status, result) = unsafe {
-        let mut status: libc::stat = std::mem::zeroed();
-        let result = libc::fstat(fd, &mut status);
-        (status, result)
-    };
-    (result == 0 && status.st_mode & libc::S_IFMT == libc::S_IFIFO).then_some(status.st_ino)
+    let status = node_socket::status(fd);
+    (status.st_mode & libc::S_IFMT == libc::S_IFIFO).then_some(status.st_ino)
 }

@@ -6,9 +6,10 @@ use crate::clock::Clock;
 use crate::errno::{fail, result_of};
 use crate::exec::completed;
 use crate::not_preloaded::examine;
+use crate::original::declare_original;
 use crate::{
-    alarm, broker, clock_gettime, epoll, exec, futex, hostname, original, poll, random,
-    random_stream, select, sigtimedwait, sleep, timed_locks, timerfd, timers,
+    alarm, broker, clock_gettime, epoll, exec, futex, hostname, poll, random, random_stream,
+    select, sigtimedwait, sleep, timed_locks, timerfd, timers,
 };
 
 /// Calls a function with arguments of a system call, and returns its result as one.
@@ -17,6 +18,8 @@ macro_rules! call {
         $module::$function($($argument as _),*) as c_long
     };
 }
+
+declare_original!(syscall(c_long, usize, usize, usize, usize, usize, usize) -> c_long);
 
 /// Declared with all arguments that a system call can have. Callers pass fewer; where a variadic function
 /// expects the first seven integers does not depend on their number.
@@ -34,7 +37,7 @@ pub(crate) unsafe extern "C-unwind" fn syscall(
     e: usize,
     f: usize,
 ) -> c_long {
-    let Some(original) = original::syscall.get() else {
+    let Some(original) = syscall::original() else {
         return fail(libc::ENOSYS).into();
     };
     // SAFETY: the caller's own arguments, or others of the same types.

@@ -10,7 +10,7 @@ use libc::c_int;
 
 use crate::clock::Clock;
 use crate::errno::{errno, fail, set_errno};
-use crate::original::{self, interpose};
+use crate::original::interpose;
 
 interpose! {
     missing fail(libc::ENOSYS);
@@ -20,7 +20,7 @@ interpose! {
             && kind & !(libc::SOCK_CLOEXEC | libc::SOCK_NONBLOCK) == libc::SOCK_STREAM;
         Clock::current().filter(|_| is_tcp)?;
         // SAFETY: the caller's own arguments.
-        let socket = unsafe { original::socket.get()?(domain, kind, protocol) };
+        let socket = unsafe { socket::original()?(domain, kind, protocol) };
         let (reason, on) = (errno(), 1);
         let (option, size) = (std::ptr::from_ref::<c_int>(&on).cast(), size_of::<c_int>());
         // SAFETY: a local variable of this size. Protocols other than TCP refuse the option.

@@ -8,7 +8,7 @@ use libc::{
 use crate::clock::{Clock, Epoch, nanoseconds_at};
 use crate::deadline::{time_until, wait_in_slices, wait_until};
 use crate::errno::{error_of, error_of_c11, fail, result_of, result_of_c11};
-use crate::original::{self, interpose};
+use crate::original::interpose;
 
 /// Functions whose last argument is an absolute time, and which return an error code.
 macro_rules! interpose_timed {
@@ -16,7 +16,7 @@ macro_rules! interpose_timed {
         interpose! {
             missing libc::ENOSYS;
             $(fn $name($($argument: $type,)* until: *const timespec) -> c_int {
-                let original = original::$name.get()?;
+                let original = $name::original()?;
                 // SAFETY: the caller's own arguments, but for the time.
                 let attempt = |until: &timespec| unsafe { original($($argument,)* until) };
                 // SAFETY: the caller's own argument.
@@ -68,7 +68,7 @@ interpose! {
     missing libc::EAI_SYSTEM;
 
     fn gai_suspend(requests: *const c_void, count: c_int, timeout: *const timespec) -> c_int {
-        let original = original::gai_suspend.get()?;
+        let original = gai_suspend::original()?;
         // SAFETY: the caller's own arguments, but for the time.
         unsafe { wait_for(timeout, libc::EAI_AGAIN, |rest| original(requests, count, rest)) }
     }
@@ -78,7 +78,7 @@ interpose! {
     missing fail(libc::ENOSYS);
 
     fn aio_suspend(requests: *const c_void, count: c_int, timeout: *const timespec) -> c_int {
-        let original = original::aio_suspend.get()?;
+        let original = aio_suspend::original()?;
         // SAFETY: the caller's own arguments, but for the time.
         unsafe { wait_for(timeout, libc::EAGAIN, |rest| error_of(original(requests, count, rest))) }.map(result_of)
     }
@@ -89,7 +89,7 @@ interpose! {
     }
 
     fn mtx_timedlock(mutex: *mut c_void, until: *const timespec) -> c_int {
-        let original = original::mtx_timedlock.get()?;
+        let original = mtx_timedlock::original()?;
         // SAFETY: the caller's own arguments, but for the time.
         let attempt = |until: &timespec| error_of_c11(unsafe { original(mutex, until) });
         // SAFETY: the caller's own argument.
@@ -97,7 +97,7 @@ interpose! {
     }
 
     fn sem_timedwait(sem: *mut sem_t, until: *const timespec) -> c_int {
-        let original = original::sem_timedwait.get()?;
+        let original = sem_timedwait::original()?;
         // SAFETY: the caller's own arguments, but for the time.
         let attempt = |until: &timespec| error_of(unsafe { original(sem, until) });
         // SAFETY: the caller's own argument.
@@ -105,7 +105,7 @@ interpose! {
     }
 
     fn sem_clockwait(sem: *mut sem_t, clock: clockid_t, until: *const timespec) -> c_int {
-        let original = original::sem_clockwait.get()?;
+        let original = sem_clockwait::original()?;
         // SAFETY: the caller's own arguments, but for the time.
         let attempt = |until: &timespec| error_of(unsafe { original(sem, clock, until) });
         // SAFETY: the caller's own argument.
@@ -115,7 +115,7 @@ interpose! {
     fn mq_timedreceive(
         queue: mqd_t, message: *mut c_char, size: size_t, priority: *mut c_uint, until: *const timespec
     ) -> ssize_t {
-        let original = original::mq_timedreceive.get()?;
+        let original = mq_timedreceive::original()?;
         let received = std::cell::Cell::new(0);
         let attempt = |until: &timespec| {
             // SAFETY: the caller's own arguments, but for the time.
@@ -132,7 +132,7 @@ interpose! {
     fn mq_timedsend(
         queue: mqd_t, message: *const c_char, size: size_t, priority: c_uint, until: *const timespec
     ) -> c_int {
-        let original = original::mq_timedsend.get()?;
+        let original = mq_timedsend::original()?;
         let attempt = |until: &timespec| {
             // SAFETY: the caller's own arguments, but for the time.
             error_of(unsafe { original(queue, message, size, priority, until) })
@@ -142,7 +142,7 @@ interpose! {
     }
 
     fn semtimedop(set: c_int, operations: *mut sembuf, count: size_t, timeout: *const timespec) -> c_int {
-        let original = original::semtimedop.get().filter(|_| Clock::current().is_some())?;
+        let original = semtimedop::original().filter(|_| Clock::current().is_some())?;
         // An operation that must not wait fails with the same error as one that has timed out.
         let no_wait = |at: usize| {
             // SAFETY: the caller's own array.

@@ -11,8 +11,8 @@ use libc::{c_int, itimerspec, siginfo_t, timer_t};
 use quorate_clock::timers::{Action, Notification, TimerId};
 
 use crate::clock::timespec_of;
-use crate::original;
 use crate::timer_requests::{atomically, request};
+use crate::timers::{timer_gettime, timer_settime};
 
 /// The signal that the C library reserves for its own such thread. Programs cannot use it.
 const SIGNAL: c_int = 32;
@@ -123,8 +123,8 @@ unsafe fn expire(id: timer_t) -> Option<()> {
     };
     // SAFETY: by the contract.
     unsafe {
-        original::timer_settime.get()?(id, 0, &rest, std::ptr::null_mut());
-        while original::timer_gettime.get()?(id, &mut rest) == 0 && rest.it_value.tv_nsec != 0 {}
+        timer_settime::original()?(id, 0, &rest, std::ptr::null_mut());
+        while timer_gettime::original()?(id, &mut rest) == 0 && rest.it_value.tv_nsec != 0 {}
     }
     Some(())
 }

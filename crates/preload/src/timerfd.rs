@@ -8,9 +8,10 @@ use libc::{c_int, c_void, clockid_t, itimerspec, socklen_t};
 use quorate_clock::timers::{Action, Notification, Request, TimerId};
 
 use crate::clock::{Clock, Epoch};
-use crate::errno::{errno, fail, set_errno};
+use crate::errno::fail;
 use crate::node_socket::inode;
-use crate::original::{self, interpose};
+use crate::original::interpose;
+use crate::socket_timeouts::option;
 use crate::timer_requests::{Setting, atomically, open, request, write_setting};
 
 /// The value of `SO_RCVLOWAT` that marks a socket as a timerfd. The option has no effect on its type of socket.
@@ -25,19 +26,7 @@ fn id(socket: c_int) -> TimerId {
 /// The timer of the simulation that a descriptor is.
 fn timer(fd: c_int) -> Option<TimerId> {
     Clock::current()?;
-    let (reason, mut mark, mut len) = (errno(), 0, MARK_LEN);
-    // SAFETY: a local variable of this size.
-    unsafe {
-        libc::getsockopt(
-            fd,
-            libc::SOL_SOCKET,
-            libc::SO_RCVLOWAT,
-            (&raw mut mark).cast(),
-            &mut len,
-        )
-    };
-    set_errno(reason);
-    (mark == MARK).then(|| id(fd))
+    (option(fd, libc::SO_RCVLOWAT, 0) == MARK).then(|| id(fd))
 }
 
 /// Completes a number that was read, if it came from a timerfd.
@@ -78,7 +67,7 @@ interpose! {
         let setting = unsafe { Setting::at(new, flags & libc::TFD_TIMER_ABSTIME != 0) }.filter(|_| is_known)?;
         let Some(timer) = timer(fd) else {
             // SAFETY: the caller's own arguments, but for the time.
-            return Some(unsafe { original::timerfd_settime.get()?(fd, flags, &setting.in_real_time(clock)?, old) });
+            return Some(unsafe { timerfd_settime::original()?(fd, flags, &setting.in_real_time(clock)?, old) });
         };
         let before = atomically(|| {
             let before = setting.apply(timer)?;

@@ -9,7 +9,7 @@ use quorate_clock::timers::{Action, Notification, Request, TimerId};
 
 use crate::clock::{Clock, Epoch};
 use crate::errno::fail;
-use crate::original::{self, interpose};
+use crate::original::interpose;
 use crate::timer_requests::{Setting, atomically, open, request, write_setting};
 use crate::{node_socket, overruns, timer_thread};
 
@@ -155,7 +155,7 @@ interpose! {
     fn timer_create(clock: clockid_t, event: *mut sigevent, id: *mut timer_t) -> c_int {
         // SAFETY: the caller's own arguments; after success the id has been written.
         unsafe {
-            let result = original::timer_create.get()?(clock, event, id);
+            let result = timer_create::original()?(clock, event, id);
             if result == 0 {
                 created(clock, event, *id);
             }
@@ -164,7 +164,7 @@ interpose! {
     }
 
     fn timer_settime(id: timer_t, flags: c_int, new: *const itimerspec, old: *mut itimerspec) -> c_int {
-        let original = original::timer_settime.get()?;
+        let original = timer_settime::original()?;
         // SAFETY: the caller's own arguments, but for the time.
         unsafe { set(id, flags, new, old, |real| original(id, flags, real, old)) }
     }
