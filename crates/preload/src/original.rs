@@ -28,7 +28,13 @@ fn find(name: &CStr) -> *mut c_void {
         }
     }
     // SAFETY: the name is terminated.
-    unsafe { libc::dlsym(libc::RTLD_NEXT, name.as_ptr()) }
+    let next = |name: &CStr| unsafe { libc::dlsym(libc::RTLD_NEXT, name.as_ptr()) };
+    let address = next(name);
+    if address.is_null() {
+        // A successful look-up discards the error, which the program's `dlerror` would return.
+        next(c"syscall");
+    }
+    address
 }
 
 /// As [`find`], once for each `cache`.
