@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use quorate_engine::Compat;
-use quorate_sim::daemon::SimDaemons;
+use quorate_programs::{Setup, Spec};
+use quorate_schedule::Pace;
 use quorate_sim::input;
 use quorate_sim::scenario::{
     Allowed, Libraries, Scenario, ScenarioError, ScenarioErrorKind, add_compat,
@@ -60,18 +61,26 @@ impl ClusterArguments {
         self.scenario.is_some()
     }
 
-    /// Configures the daemons before the nodes start.
-    pub(crate) fn prepare(&self, daemons: &mut SimDaemons) -> Result<(), String> {
-        allow_open_files(daemons.cluster().config().nodes().len())?;
-        if let Some(file) = &self.config {
-            daemons.set_config_file(file);
-        }
-        if self.allow_users {
-            daemons
-                .allow_other_users()
-                .map_err(|error| error.to_string())?;
-        }
-        Ok(())
+    /// A cluster of a run at the pace of the wall clock, with what these arguments say about its daemons.
+    pub(crate) fn setup<'a>(
+        &'a self,
+        scenario: &'a Scenario,
+        programs: &'a [Spec],
+    ) -> Result<Setup<'a>, String> {
+        allow_open_files(scenario.config.nodes().len())?;
+        Ok(Setup {
+            scenario,
+            programs,
+            name: None,
+            pace: Pace::Real(1.0),
+            corosync: None,
+            config_file: self.config.as_deref(),
+            allows_users: self.allow_users,
+            keep: None,
+            reports_output: false,
+            records_activities: false,
+            console: &crate::output::Terminal,
+        })
     }
 
     /// Reads the files. Without `--scenario`, returns one without steps.
@@ -120,7 +129,8 @@ impl ClusterArguments {
             Some(libraries) => (libraries, "--libraries".to_owned()),
             None => (scenario.libraries, format!("{}: libraries", scenario.file)),
         };
-        crate::libraries::validate(libraries).map_err(|reason| format!("{origin}: {reason}"))?;
+        quorate_spawn::libraries::validate(libraries)
+            .map_err(|reason| format!("{origin}: {reason}"))?;
         Ok(libraries)
     }
 

@@ -2,7 +2,6 @@
 //!
 //! The command confines itself, so that all its programs reach each other.
 
-pub(crate) use quorate_spawn::confinement::withholds_privileges;
 use quorate_spawn::confinement::{Sockets, corosync, restrict};
 
 use crate::output;

@@ -69,6 +69,15 @@ impl CommandError {
         Self::new(message, Exit::Usage)
     }
 
+    /// A program has not been started.
+    pub(crate) fn not_executed(program: impl Display, error: &std::io::Error) -> Self {
+        let exit = match error.kind() {
+            std::io::ErrorKind::NotFound => Exit::NotFound,
+            _ => Exit::NotRunnable,
+        };
+        Self::new(format_args!("{program}: {error}"), exit)
+    }
+
     pub(crate) fn internal(message: impl Display) -> Self {
         Self::new(message, Exit::Internal)
     }

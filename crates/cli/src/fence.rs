@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::io::Read as _;
 
 use clap::ValueEnum as _;
-use quorate_control::Request;
 use quorate_engine::NodeId;
 use quorate_scenario::Operation;
+use quorate_scenario::message::Request;
 
 use crate::control::ClusterSelection;
 use crate::exit::{CommandError, Exit};

@@ -14,12 +14,8 @@ mod fence;
 mod files;
 mod help;
 mod json;
-mod launch;
-mod not_preloaded;
 mod observer;
 mod output;
-mod private;
-mod programs;
 mod property_arguments;
 mod real;
 mod record;
@@ -27,10 +23,7 @@ mod report;
 mod run;
 mod search;
 mod serve;
-mod signals;
 mod status;
-mod sweep;
-mod tail;
 mod timeline;
 mod values;
 mod watch;
@@ -39,7 +32,7 @@ use clap::error::ErrorKind;
 use clap::{CommandFactory as _, Parser, Subcommand};
 use nix::sys::resource::{Resource, getrlimit};
 use nix::sys::signal::{SigSet, SigmaskHow};
-use quorate_spawn::{environment, libraries, preload};
+use quorate_programs::{launch, sweep};
 use std::process::ExitCode;
 
 use exit::{CommandError, Exit};
@@ -104,11 +97,26 @@ fn run_with_large_stack() -> Result<Exit, CommandError> {
     ended.unwrap_or(Ok(Exit::Internal))
 }
 
+fn run_launch(arguments: &launch::Launch) -> Result<Exit, CommandError> {
+    if arguments.options.confine {
+        confinement::Confinement::default().apply();
+    }
+    let status = launch::launch(arguments, &output::Terminal).map_err(|error| {
+        let node = arguments.options.node.map(|node| format!("node {node}: "));
+        let program = arguments.words[0].to_string_lossy();
+        CommandError::not_executed(
+            format_args!("{}{program}", node.unwrap_or_default()),
+            &error,
+        )
+    })?;
+    Ok(Exit::Program(status))
+}
+
 fn run_command() -> Result<Exit, CommandError> {
     let words = || std::env::args_os().skip(1);
     // Every program of a run starts in this way, and describing all other subcommands to clap takes time.
     if words().next().is_some_and(|verb| verb == launch::LAUNCH) {
-        return launch::launch(&launch::Launch::parse_from(words()));
+        return run_launch(&launch::Launch::parse_from(words()));
     }
     let arguments = match Arguments::try_parse() {
         Ok(arguments) => arguments,

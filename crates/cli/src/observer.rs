@@ -21,7 +21,8 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) fn options() -> Result<Options, String> {
     let mut options = Options::from_environment().map_err(|error| error.to_string())?;
     options.timeout.get_or_insert(TIMEOUT);
-    options.endpoint = Endpoint::with_run_dir(crate::environment::own_run_dir().map(Into::into));
+    options.endpoint =
+        Endpoint::with_run_dir(quorate_spawn::environment::own_run_dir().map(Into::into));
     Ok(options)
 }
 

@@ -6,9 +6,9 @@ use std::io::{self, ErrorKind, Write};
 use std::os::fd::AsFd;
 
 use anstream::{AutoStream, ColorChoice};
+use quorate_programs::{Console, Stream, signals};
+use quorate_scenario::log::Record;
 use quorate_sim::escape;
-
-use crate::signals;
 
 /// Lines for a terminal: their colors are the only escape sequences.
 #[derive(Debug, Default)]
@@ -37,10 +37,6 @@ impl Text {
             };
         }
         self.0.push('\n');
-    }
-
-    pub(crate) fn as_str(&self) -> &str {
-        &self.0
     }
 
     /// Writes it to standard output.
@@ -142,6 +138,30 @@ pub(crate) fn report(message: impl Display) {
 /// Reports something that does not stop the command.
 pub(crate) fn warn(message: impl Display) {
     report(format_args!("warning: {message}"));
+}
+
+/// The standard streams of the command, as a cluster's programs see them.
+#[derive(Debug)]
+pub(crate) struct Terminal;
+
+impl Console for Terminal {
+    fn report(&self, message: &str) {
+        report(message);
+    }
+
+    fn forward(&self, stream: Stream, bytes: &[u8]) -> io::Result<()> {
+        match stream {
+            Stream::Output => write_all(io::stdout(), bytes),
+            Stream::Error => write_all(io::stderr(), bytes),
+        }
+    }
+
+    fn print(&self, lines: &[Record]) {
+        let mut text = Text::default();
+        lines.iter().for_each(|line| text.line(line));
+        // The run continues if standard output is closed.
+        let _ = write_all(io::stdout(), text.0.as_bytes());
+    }
 }
 
 /// `{1 2} {3}`

@@ -1,18 +1,10 @@
 //! `--real`: the arguments, and what is left of real daemons after a failure.
 
 use std::ffi::OsString;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use quorate_real::Corosync;
 use quorate_scenario::Scenario;
-
-use crate::environment::{RUN_DIR, Variable};
-
-/// For the programs of a real node, in place of [`RUN_DIR`], which would lead them away from its corosync.
-const REAL_DIR: &str = "QUORATE_REAL_DIR";
-
-/// The file in a cluster's directory that says that its daemons are real.
-pub(crate) const MARK: &str = "real";
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct RealArguments {
@@ -47,52 +39,6 @@ impl RealArguments {
             (true, Some(file)) => vec!["--real".into(), "--corosync".into(), file.into()],
         }
     }
-}
-
-/// Whether the node of this directory has a real corosync.
-pub(crate) fn is_real(run_dir: &Path) -> bool {
-    run_dir.with_file_name(MARK).exists()
-}
-
-/// Leads a program to the corosync in its namespaces, if the node of this directory is real.
-pub(crate) fn adapt(variables: &mut Vec<Variable>, run_dir: &Path) {
-    if is_real(run_dir) {
-        variables.retain(|(name, _)| *name != RUN_DIR);
-        variables.extend([(RUN_DIR, "".into()), (REAL_DIR, run_dir.into())]);
-    }
-}
-
-/// The directory of the real node on which this command runs.
-pub(crate) fn own_run_dir() -> Option<PathBuf> {
-    std::env::var_os(REAL_DIR).map(PathBuf::from)
-}
-
-/// The logs of the daemons in a run's files, with names such as `node1-corosync.log`.
-pub(crate) fn read_logs(files: &Path) -> Vec<(String, Vec<u8>)> {
-    let entries = |directory: &Path| {
-        directory
-            .read_dir()
-            .into_iter()
-            .flatten()
-            .flatten()
-            .map(|entry| entry.path())
-    };
-    let log = |file: PathBuf| {
-        let (machine, name) = (
-            file.parent()?.file_name()?.to_str()?,
-            file.file_name()?.to_str()?,
-        );
-        let is_log = name.starts_with("corosync") && name.ends_with(".log");
-        Some((
-            format!("{machine}-{name}"),
-            is_log.then(|| std::fs::read(&file))?.ok()?,
-        ))
-    };
-    Vec::from_iter(entries(files))
-        .iter()
-        .flat_map(|machine| entries(machine))
-        .filter_map(log)
-        .collect()
 }
 
 /// Writes logs to a new directory, and says so.

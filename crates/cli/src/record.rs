@@ -14,7 +14,7 @@ use quorate_scenario::log::{LogEvent, Record, View};
 use crate::exit::Exit;
 use crate::observer::{Connections, options};
 use crate::output::report;
-use crate::signals;
+use quorate_programs::signals;
 
 /// Record the events that the local corosync sends to its clients.
 ///

@@ -3,13 +3,12 @@
 use std::io::{self, Write as _};
 use std::sync::mpsc;
 use std::thread::{Builder, JoinHandle};
+use std::time::Duration;
 
-use quorate_sim::scenario::Scenario;
-
-use crate::client::{Client, ClientError};
-use crate::cluster_name::ClusterName;
-use crate::driver::{DriverError, Pace};
-use crate::server::ClusterServer;
+use quorate_remote::{Client, ClientError, ClusterName};
+use quorate_run::{Backend as _, Driver, DriverError, EventLoop, Programs, Simulated, Stop};
+use quorate_scenario::Scenario;
+use quorate_schedule::Pace;
 
 /// A simulated cluster for tests written in Rust, served by a thread of the test. Stops when dropped.
 ///
@@ -60,14 +59,12 @@ impl TestCluster {
                     // The receiver waits for it.
                     let _ = started.send(Ok(()));
                     drop(started);
-                    while let Ok(timeout) = server.turn(&[]) {
-                        server.driver.take_program_actions();
-                        server.driver.take_notices().into_iter().for_each(print);
-                        if server.is_stopping() || server.driver.wait(timeout).is_err() {
-                            break;
-                        }
-                    }
-                    conclude(&mut server)
+                    let error = server.run(&mut NoPrograms).err();
+                    let error = error.map(|error| error.to_string());
+                    error
+                        .into_iter()
+                        .chain(conclude(&mut server.driver))
+                        .collect()
                 }
                 Err(error) => {
                     drop(started.send(Err(error)));
@@ -109,13 +106,35 @@ impl TestCluster {
     }
 }
 
+/// The programs of a test belong to the test, also on a node that loses its power.
+struct NoPrograms;
+
+impl Programs for NoPrograms {
+    fn collect(&mut self, driver: &mut Driver<'_>, _: bool) -> Result<Option<Stop>, DriverError> {
+        self.follow(driver).map(|_| None)
+    }
+
+    fn follow(&mut self, driver: &mut Driver<'_>) -> Result<Option<Duration>, DriverError> {
+        driver.take_program_actions();
+        driver.take_notices().into_iter().for_each(print);
+        Ok(None)
+    }
+
+    fn act(&mut self, driver: &mut Driver<'_>, _: bool) -> Result<Option<Duration>, DriverError> {
+        if !driver.player().is_command_due() {
+            return Ok(None);
+        }
+        driver.force_step().map(|()| Some(Duration::ZERO))
+    }
+}
+
 /// Warns of what was not examined, and returns the failures.
-fn conclude(server: &mut ClusterServer<'_>) -> Vec<String> {
-    let report = server.driver.report(None);
+fn conclude(driver: &mut Driver<'_>) -> Vec<String> {
+    let report = driver.report(None);
     for warning in report.warnings() {
         print(format!("warning: {warning}"));
     }
-    let shortage = server.driver.shortage().map(ToString::to_string);
+    let shortage = driver.shortage().map(ToString::to_string);
     shortage
         .into_iter()
         .chain(report.failures().map(ToString::to_string))
@@ -128,17 +147,15 @@ fn print(message: String) {
     let _ = writeln!(io::stderr(), "quorate: {message}");
 }
 
-fn serve(
-    name: ClusterName,
-    scenario: &Scenario,
-    pace: Pace,
-) -> Result<ClusterServer<'_>, DriverError> {
+fn serve(name: ClusterName, scenario: &Scenario, pace: Pace) -> Result<EventLoop<'_>, DriverError> {
     if !scenario.programs.is_empty() {
         let reason = "[[program]]: only 'quorate run', 'search' and 'serve' start programs";
         return Err(io::Error::other(format!("{}: {reason}", scenario.file)).into());
     }
-    let daemons = ClusterServer::daemons(&name, scenario)?;
-    ClusterServer::start(daemons, Some(name), scenario, pace, Box::new(|_| Ok(())))
+    let nodes = Simulated::new(scenario, Some(&name))?;
+    let scheduler = nodes.scheduler(scenario, pace)?;
+    let driver = Driver::start(Box::new(nodes), scheduler, scenario, Box::new(|_| Ok(())))?;
+    EventLoop::new(driver, Some(name))
 }
 
 impl Drop for TestCluster {

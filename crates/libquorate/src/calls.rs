@@ -4,7 +4,7 @@ use std::ffi::CStr;
 use std::time::Duration;
 
 use libc::{c_char, c_int};
-use quorate_control::{Reply, Request};
+use quorate_scenario::message::{Reply, Request};
 use quorate_scenario::{
     Device, DeviceAction, ExpectedVotes, FlowControl, Key, NodeId, NodeNames, Operation, Signal,
     Signalling, Target, Votes,

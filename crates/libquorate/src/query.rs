@@ -4,8 +4,8 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::PathBuf;
 
 use libc::{c_char, c_int};
-use quorate_control::{NodeStatus, Reply, Request, Status};
 use quorate_scenario::DaemonState;
+use quorate_scenario::message::{NodeStatus, Reply, Request, Status};
 
 use crate::error::{Error, attempt, status};
 use crate::types::{

@@ -10,8 +10,9 @@ use std::sync::atomic::{AtomicBool, AtomicPtr, Ordering};
 use std::time::{Duration, Instant};
 
 use libc::c_short;
-use quorate_control::{CONNECT_INTERVAL, Client, ClientError, Reply, Request};
 use quorate_ffi::Step;
+use quorate_remote::{CONNECT_INTERVAL, Client, ClientError};
+use quorate_scenario::message::{Reply, Request};
 
 use crate::error::Error;
 use crate::types::quorate_t;

@@ -6,8 +6,8 @@ use std::ptr;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use libc::c_char;
-use quorate_control::ClusterName;
 use quorate_ffi::Step;
+use quorate_remote::ClusterName;
 
 use crate::command::StartingServer;
 use crate::error::{self, Error, attempt, status};

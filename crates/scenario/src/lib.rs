@@ -55,7 +55,7 @@ pub use expectation::Expectation;
 pub use incident::{Cut, Heuristics, OwnConfig, PacketLoss};
 pub use libraries::{Libraries, Vendor};
 pub use node_names::NodeNames;
-pub use nodes::{KNET_BACKOFF, Nodes, RealNodes};
+pub use nodes::{KNET_BACKOFF, Nodes};
 pub use operation::*;
 pub use program::*;
 pub use quorate_engine::NodeId;

@@ -7,7 +7,7 @@ use quorate_engine::NodeId;
 use quorate_proto::CsError;
 
 use crate::log::Record;
-use crate::message::{Connection, NodeStatus, Refusal};
+use crate::message::{NodeStatus, Refusal};
 use crate::operation::Operation;
 use crate::scenario::{Scenario, When};
 use crate::state::DaemonState;
@@ -34,6 +34,14 @@ pub trait Nodes {
     fn is_idle(&self) -> bool;
     /// The violations of quorum's invariants so far.
     fn violations(&self) -> Vec<String>;
+    /// When the nodes have broken extended virtual synchrony, and how. Only the simulation can tell.
+    fn synchrony_errors(&self) -> Vec<(Duration, String)> {
+        Vec::new()
+    }
+    /// Removes and returns the events since the last call.
+    fn take_log(&mut self) -> Vec<Record>;
+    /// Removes and returns what operations have done to programs, which the caller has to carry out.
+    fn take_program_actions(&mut self) -> Vec<(Target, ProgramAction)>;
     /// What decides which operations are possible now.
     fn situation(&self) -> Situation;
     /// Runs an operation. Returns the answer of votequorum, if the operation is a request to it.
@@ -64,28 +72,6 @@ pub trait Nodes {
         }
         self.apply(&operation)
     }
-}
-
-/// Nodes with real daemons, which act by themselves and have to be observed.
-pub trait RealNodes: Nodes + std::fmt::Debug {
-    /// The same nodes. Rust converts `dyn` traits by itself only from 1.86 on.
-    fn nodes(&self) -> &dyn Nodes;
-    /// As [`Self::nodes`].
-    fn nodes_mut(&mut self) -> &mut dyn Nodes;
-    /// Takes note of the time, and of what the daemons have done. Fails if corosync-qdevice cannot be started.
-    fn poll(&mut self, now: Duration) -> std::io::Result<()>;
-    /// The events since the last call.
-    fn take_log(&mut self) -> Vec<Record>;
-    /// What operations have done to programs since the last call, which the caller has to carry out.
-    fn take_program_actions(&mut self) -> Vec<(Target, ProgramAction)>;
-    /// The last errors of a node's corosync.
-    fn last_words(&self, node: NodeId) -> String;
-    /// Since when a node's corosync has been up and answering, if it is.
-    fn serves_since(&self, node: NodeId) -> Option<Duration>;
-    /// When the last step ran, or a node last changed.
-    fn changed_at(&self) -> Duration;
-    /// The connections of programs, with the process ids that they have on their nodes.
-    fn connections(&self) -> Vec<Connection>;
 }
 
 /// The time for which knet is slow to leave a link that has come up: it multiplies the link's timeout by

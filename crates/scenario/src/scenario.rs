@@ -53,9 +53,8 @@ pub struct Scenario {
     pub libraries: Libraries,
     /// What the programs must achieve.
     pub properties: Properties,
-    /// Whether the seed decides the schedule of programs and the details of membership changes. Programs then have their
-    /// node's host name, and their output is labelled.
-    pub seeded: bool,
+    /// What `schedule = "seeded"` or a `[[program]]` switches on.
+    pub options: RunOptions,
     /// Whether the programs' random numbers come from the seed.
     pub seeded_random: bool,
     /// The steps.
@@ -185,6 +184,35 @@ impl Step {
     }
 }
 
+/// The ways in which a run with a seeded schedule differs from a plain one, which has none of them.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct RunOptions {
+    /// In virtual time, the simulation acts only while all programs are blocked, and wakes one process at a time.
+    pub lockstep: bool,
+    /// Programs start, receive signals and end one at a time, in an order that the seed chooses.
+    pub ordered_programs: bool,
+    /// The seed decides what corosync leaves open when a ring breaks.
+    pub ring_races: bool,
+    /// The starts, ends and output of programs are events of the log.
+    pub program_events: bool,
+    /// Programs have the host name of their node.
+    pub host_names: bool,
+    /// A search varies the kinds of steps, their timing and the seed from one history to the next.
+    pub swarm: bool,
+}
+
+impl RunOptions {
+    /// The options of a seeded schedule.
+    pub const SEEDED: Self = Self {
+        lockstep: true,
+        ordered_programs: true,
+        ring_races: true,
+        program_events: true,
+        host_names: true,
+        swarm: true,
+    };
+}
+
 impl Scenario {
     /// A line of the file.
     #[must_use]
@@ -230,9 +258,9 @@ impl Scenario {
         self.setup.iter().chain(steps)
     }
 
-    /// Adds a program, which makes the scenario [seeded](Self::seeded).
+    /// Adds a program, which makes the schedule [seeded](RunOptions::SEEDED).
     pub fn add_program(&mut self, program: Program) {
-        self.seeded = true;
+        self.options = RunOptions::SEEDED;
         self.programs.push(program);
     }
 

@@ -43,8 +43,8 @@ pub(crate) struct Timeline {
     last_number: u64,
     /// Decides how long things take.
     pub(crate) rng: Rng,
-    /// Whether the seed also decides on losses, see [`Cluster::set_seeded`](crate::Cluster::set_seeded).
-    pub(crate) is_seeded: bool,
+    /// Whether the seed also decides on losses, see [`Cluster::set_ring_races`](crate::Cluster::set_seeded).
+    pub(crate) has_ring_races: bool,
     pub(crate) log: Vec<Record>,
     /// Whether services log the events for their clients. Daemons that delay them do so themselves.
     pub(crate) logs_notifications: bool,
@@ -58,7 +58,7 @@ impl Timeline {
             scheduled: 0,
             last_number: 0,
             rng: Rng::new(seed),
-            is_seeded: false,
+            has_ring_races: false,
             log: Vec::new(),
             logs_notifications: true,
         }

@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use nix::errno::Errno;
 use nix::unistd::{AccessFlags, access};
 use quorate_clock::programs::LIBRARY;
-use quorate_control::process::{ancestors, run_dir_of};
 use quorate_scenario::Libraries;
+use quorate_schedule::process::{ancestors, run_dir_of};
 
 use crate::libraries::{self, SEARCH_PATH};
 use crate::preload::{self, own_directory};

@@ -4,7 +4,8 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use quorate_conf::input;
-use quorate_control::{ClusterName, Pace, TestCluster, start_connector};
+use quorate_control::{ClusterName, Pace, TestCluster};
+use quorate_run::start_connector;
 use quorate_scenario::{Allowed, Scenario};
 use quorate_spawn::{confinement, libraries};
 

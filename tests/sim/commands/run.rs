@@ -4,7 +4,7 @@ use std::fs;
 use std::io::{BufRead as _, BufReader};
 use std::path::Path;
 
-use quorate_control::process::with_descendants;
+use quorate_schedule::process::with_descendants;
 use quorate_testkit::command::{
     errors, executable, finish, printed, quorate, spawn, start, unprivileged,
 };

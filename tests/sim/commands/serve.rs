@@ -9,7 +9,7 @@ use nix::sys::signal::kill;
 use nix::unistd::Pid;
 use quorate_client::raw::{Event, EventBuffer};
 use quorate_client::{Endpoint, Options, VoteQuorum};
-use quorate_control::ClusterName;
+use quorate_remote::ClusterName;
 use quorate_testkit::command::{errors, executable, finish, printed, spawn};
 use quorate_testkit::{
     Outcome, Process, Requirements, Scratch, Signal, Suite, add_tests, wait_until,

@@ -1,7 +1,8 @@
 //! `quorate ctl`: controls a served cluster.
 
-use quorate_control::{Client, ClusterName, Reply, Request};
 use quorate_engine::NodeId;
+use quorate_remote::{Client, ClusterName};
+use quorate_scenario::message::{Reply, Request};
 use quorate_scenario::{
     self as scenario, DaemonState, DeviceAction, ExpectedVotes, Key, Operation, Votes,
 };
@@ -78,7 +79,7 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
         Command::Status { json } => {
             let status = client.status(0)?;
             let printed = match json {
-                true => crate::json::print(&quorate_control::with_old_keys(&status)),
+                true => crate::json::print(&quorate_remote::with_old_keys(&status)),
                 false => crate::watch::served::page(&status).text().print(),
             };
             return printed.map_err(Into::into);

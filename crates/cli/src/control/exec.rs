@@ -1,20 +1,19 @@
 //! `quorate exec` and `quorate env`: programs on the nodes of a served cluster.
 
 use std::ffi::{OsStr, OsString};
-use std::io::ErrorKind;
 use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::Command;
 
+use quorate_programs::{NotPreloaded, launch, private, real};
 use quorate_scenario::Libraries;
+use quorate_spawn::{environment, libraries, preload};
 
 use super::{ClusterSelection, is_run};
 use crate::confinement::{Confinement, warn_about_shell};
 use crate::exit::{CommandError, Exit};
-use crate::not_preloaded::NotPreloaded;
-use crate::output;
+use crate::output::{self, Terminal};
 use crate::values::NodeNames;
-use crate::{environment, launch, libraries, preload, private, programs};
 
 /// Run a program on a node of a served cluster.
 ///
@@ -88,7 +87,7 @@ pub(crate) fn exec(arguments: &Exec) -> Result<Exit, CommandError> {
     let run_dir = run_dir(&arguments.cluster, arguments.node.as_ref())?;
     let cluster = run_dir.parent().unwrap_or(&run_dir);
     let mut variables = environment::of_program(&run_dir, arguments.libraries)?;
-    crate::real::adapt(&mut variables, &run_dir);
+    real::adapt(&mut variables, &run_dir);
     let entrance = private::entrance(&run_dir).map_err(|reason| {
         let node = run_dir.file_name().unwrap_or_default().to_string_lossy();
         format!("node {}: {reason}", node.trim_start_matches("node"))
@@ -112,16 +111,16 @@ pub(crate) fn exec(arguments: &Exec) -> Result<Exit, CommandError> {
     let code = match &entrance {
         Some(entrance) => {
             let launch = launch::command(options, &variables, &arguments.words);
-            private::run_inside(entrance, launch)
-                .map(|status| Exit::Program(programs::code(status) as u8))
+            private::run_inside(entrance, launch).map(|status| launch::code(status) as u8)
         }
         None => {
             let line = launch::command_line(options, &variables, &arguments.words);
-            launch::supervise(&line, &[], None, launch::Options::default())
+            launch::supervise(&line, &Terminal)
         }
     };
-    not_preloaded.iter().for_each(NotPreloaded::report);
-    code.map_err(|error| CommandError::new(error, Exit::NotRunnable))
+    not_preloaded.iter().for_each(|file| file.report(&Terminal));
+    code.map(Exit::Program)
+        .map_err(|error| CommandError::new(error, Exit::NotRunnable))
 }
 
 /// Returns only if the program cannot be executed.
@@ -133,13 +132,7 @@ fn replace_process(
     let mut command = Command::new(&words[0]);
     command.arg0(name).args(&words[1..]).envs(variables);
     libraries::yield_in(&mut command);
-    let error = command.exec();
-    let exit = match error.kind() {
-        ErrorKind::NotFound => Exit::NotFound,
-        _ => Exit::NotRunnable,
-    };
-    let program = words[0].to_string_lossy();
-    CommandError::new(format_args!("{program}: {error}"), exit)
+    CommandError::not_executed(words[0].to_string_lossy(), &command.exec())
 }
 
 pub(crate) fn env(arguments: &Env) -> Result<Exit, CommandError> {
@@ -157,7 +150,7 @@ pub(crate) fn env(arguments: &Env) -> Result<Exit, CommandError> {
         )?;
         return Ok(Exit::Success);
     }
-    if crate::real::is_real(&run_dir) {
+    if real::is_real(&run_dir) {
         return Err(CommandError::usage(
             "a running process cannot enter a real node; 'quorate exec' starts one there",
         ));

@@ -11,10 +11,11 @@ use std::path::Path;
 use std::time::Duration;
 
 use quorate_client::Options;
-use quorate_control::{Client, ClientError, ClusterName, ErrorKind};
+use quorate_remote::{Client, ClientError, ClusterName};
+use quorate_scenario::message::ErrorKind;
 
-use crate::environment::own_run_dir;
 use crate::exit::{CommandError, Exit};
+use quorate_spawn::environment::own_run_dir;
 
 /// How long a server may take to reply, unless QUORATE_TIMEOUT_MS is set.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -38,7 +39,7 @@ impl ClusterSelection {
         if let Some(name) = &self.name {
             return Client::find(name, timeout);
         }
-        let Some(run_dir) = own_run_dir().or_else(crate::real::own_run_dir) else {
+        let Some(run_dir) = own_run_dir().or_else(quorate_programs::real::own_run_dir) else {
             return Client::find(&ClusterName::default(), timeout);
         };
         let directory = run_dir.parent().unwrap_or(&run_dir);

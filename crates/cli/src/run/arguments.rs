@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use quorate_engine::{Compat, NodeId};
+use quorate_programs::{Ending, Spec, specs, validate_keep};
 use quorate_sim::LogEvent;
 use quorate_sim::replay::{Deviation, Replay, replay};
 use quorate_sim::scenario::{Allowed, Program, Scenario};
@@ -13,7 +14,6 @@ use quorate_sim::scenario::{Allowed, Program, Scenario};
 use crate::cluster_arguments::ClusterArguments;
 use crate::confinement::Confinement;
 use crate::files::{named_by, validate_outputs};
-use crate::programs::{self, Machines, Spec};
 use crate::property_arguments::PropertyArguments;
 use crate::real::RealArguments;
 use crate::values::{self, NodeNames};
@@ -128,7 +128,7 @@ pub(super) enum Pace {
     Idle,
 }
 
-impl From<Pace> for quorate_control::Pace {
+impl From<Pace> for quorate_schedule::Pace {
     fn from(pace: Pace) -> Self {
         match pace {
             Pace::Real => Self::Real(1.0),
@@ -152,15 +152,10 @@ pub(super) struct Plan {
     pub(super) deviations: Vec<Deviation>,
     /// The main program first.
     pub(super) programs: Vec<Spec>,
-    pub(super) pace: quorate_control::Pace,
+    pub(super) pace: quorate_schedule::Pace,
     /// With `--real`.
     pub(super) corosync: Option<quorate_real::Corosync>,
-    /// The node of the main program, and of commands that name none.
-    pub(super) node: NodeId,
-    pub(super) stop_at_end: bool,
-    pub(super) checks_determinism: bool,
-    /// Whether the user has said that programs need not connect to corosync.
-    pub(super) allows_no_connection: bool,
+    pub(super) ending: Ending,
     /// The working directory, if it has to change.
     pub(super) directory: Option<PathBuf>,
 }
@@ -236,7 +231,7 @@ impl Arguments {
                     .map(|other| Spec::foreground(other.node, other.words)),
             );
         }
-        let programs = programs::specs(&scenario, foreground)?;
+        let programs = specs(&scenario, foreground)?;
         let has_steps = self.cluster.has_scenario() || recorded.is_some();
         if programs.is_empty() && !has_steps {
             return Err("expected a program or a scenario; see --help".to_owned());
@@ -250,9 +245,9 @@ impl Arguments {
         ];
         validate_outputs(&outputs, &inputs)?;
         if let Some(keep) = &self.keep {
-            Machines::validate_keep(keep, &scenario, self.real.real)?;
+            validate_keep(keep, &scenario, self.real.real)?;
         }
-        let pace = if (has_steps || scenario.seeded) && !self.real.real {
+        let pace = if (has_steps || scenario.options.lockstep) && !self.real.real {
             Pace::Idle
         } else {
             Pace::Real
@@ -261,16 +256,23 @@ impl Arguments {
         scenario.date.get_or_insert_with(SystemTime::now);
         Ok(Plan {
             corosync: self.real.corosync(&scenario)?,
-            stop_at_end: self.stop_at_end || stored.is_some(),
-            allows_no_connection: self.cluster.has_scenario()
-                && scenario.allow.contains(&Allowed::NoConnection),
-            checks_determinism: self.check_determinism,
+            ending: Ending {
+                node: main,
+                stops_at_end: self.stop_at_end || stored.is_some(),
+                allows_no_connection: self.cluster.has_scenario()
+                    && scenario.allow.contains(&Allowed::NoConnection),
+                has_second_run: self.check_determinism,
+            },
             directory,
             scenario,
             deviations,
             programs,
-            pace: self.pace.unwrap_or(pace).into(),
-            node: main,
+            pace: if self.check_determinism {
+                Pace::Idle
+            } else {
+                self.pace.unwrap_or(pace)
+            }
+            .into(),
         })
     }
 

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use quorate_control::{Activity, RealTimeNotice};
+use quorate_schedule::{Activity, WallClockNotice};
 
 /// What two runs are compared by.
 #[derive(Debug, Default)]
@@ -14,7 +14,7 @@ pub(super) struct Trace {
     /// The event log, with the virtual time of each event.
     pub(super) events: Vec<(Duration, String)>,
     pub(super) activities: Vec<Activity>,
-    pub(super) real_time_programs: Vec<RealTimeNotice>,
+    pub(super) notices: Vec<WallClockNotice>,
 }
 
 /// The first event in which two runs differ, and why they do.
@@ -32,8 +32,8 @@ pub(super) fn difference(mut runs: [Trace; 2]) -> Option<(String, String)> {
 
 /// Why two runs differ at this virtual time.
 fn cause(runs: &mut [Trace; 2], at: Duration) -> String {
-    let mut real_time = runs.iter().flat_map(|run| &run.real_time_programs);
-    if let Some(RealTimeNotice { program, what }) = real_time.next() {
+    let mut real_time = runs.iter().flat_map(|run| &run.notices);
+    if let Some(WallClockNotice { program, what }) = real_time.next() {
         return format!("{program} {what}");
     }
     runs.iter_mut().for_each(|run| run.activities.sort());

@@ -6,9 +6,10 @@ use std::os::fd::AsFd as _;
 use std::path::Path;
 
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
+use quorate_programs::signals;
 use quorate_sim::Record;
 
-use crate::{output, signals};
+use crate::output;
 
 /// Where events are written.
 #[derive(Debug, Default)]

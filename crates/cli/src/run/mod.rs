@@ -1,39 +1,28 @@
 //! `quorate run`: runs programs in a simulated cluster.
 
 mod arguments;
-mod command;
 mod determinism;
-mod ending;
 mod event_log;
-mod exit_status;
-mod properties;
 mod result;
-mod runner;
 
 use std::cell::RefCell;
 use std::path::{Path, PathBuf};
-use std::rc::Rc;
 use std::time::Duration;
 
 use arguments::Plan;
 pub(crate) use arguments::{Arguments, commands};
 use determinism::Trace;
 pub(crate) use event_log::EventLog;
-use exit_status::Exits;
 use nix::sys::prctl::set_child_subreaper;
 use nix::sys::signalfd::SignalFd;
-use quorate_control::{ClusterServer, Pace, base, new_cluster};
+use quorate_programs::sweep::Sweeper;
+use quorate_programs::{Cluster, Exits, NotPreloaded, Setup, signals};
 use quorate_sim::Record;
-use quorate_sim::daemon::SimDaemons;
 use quorate_sim::scenario::{Check, Report};
 pub(crate) use result::RunResult;
-use runner::Runner;
 
 use crate::exit::{CommandError, Exit};
-use crate::not_preloaded::NotPreloaded;
-use crate::programs::{Machines, Mode, ProgramOutput, Programs};
-use crate::sweep::Sweeper;
-use crate::{files, output, signals};
+use crate::{files, output};
 
 /// An error of the operating system or of quorate itself.
 #[derive(Debug)]
@@ -126,7 +115,7 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> Result<Exit, Failure> {
             &RunResult::of(&outcome.report, &outcome.exits, outcome.coverage),
         )?;
     }
-    if plan.checks_determinism && !signals::is_terminating() {
+    if plan.ending.has_second_run && !signals::is_terminating() {
         let log = EventLog::open(arguments.quiet, None)?;
         let second = run_once(arguments, plan, &signals, log, None)?;
         let difference = determinism::difference([outcome.trace, second.trace]);
@@ -143,7 +132,12 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> Result<Exit, Failure> {
         }
     }
     write_reports(arguments, &outcome.report)?;
-    let exit = outcome.exits.status(success, outcome.log_is_complete);
+    let exit = match outcome.exits.failure {
+        _ if !success => Exit::Expectation,
+        _ if !outcome.log_is_complete => Exit::Internal,
+        Some(code) => Exit::Program(code as u8),
+        None => Exit::Success,
+    };
     if !matches!(exit, Exit::Success | Exit::Program(0)) {
         crate::real::keep_logs(&outcome.daemon_logs);
     }
@@ -182,68 +176,47 @@ fn run_once(
     mut log: EventLog,
     keep: Option<&Path>,
 ) -> Result<Outcome, Failure> {
-    let scenario = &plan.scenario;
     // A search has one for all its runs.
     let _sweeper = (!arguments.in_search).then(Sweeper::start).transpose()?;
-    let mut daemons = SimDaemons::new(new_cluster(scenario), &base())?;
-    arguments.cluster.prepare(&mut daemons)?;
-    daemons.record_client_processes();
-    let check = plan.checks_determinism;
-    let pace = if check { Pace::Idle } else { plan.pace };
-    let is_reported = arguments.tap.is_some() || arguments.junit.is_some();
-    let output = Rc::new(RefCell::new(ProgramOutput::new(match is_reported {
-        _ if scenario.seeded => Mode::Labelled,
-        true => Mode::Forwarded,
-        false => Mode::Inherited,
-    })));
+    let is_compared = plan.ending.has_second_run;
+    let setup = Setup {
+        pace: plan.pace,
+        corosync: plan.corosync.as_ref(),
+        keep,
+        reports_output: arguments.tap.is_some() || arguments.junit.is_some(),
+        records_activities: is_compared,
+        ..arguments.cluster.setup(&plan.scenario, &plan.programs)?
+    };
     let events = RefCell::new(Vec::new());
     let log = Box::new(|records: &[Record]| {
-        output.borrow_mut().forward();
-        if check {
+        if is_compared {
             let new = records.iter().map(|record| (record.at, record.to_json()));
             events.borrow_mut().extend(new);
         }
         log.write(records)
     });
-    let not_preloaded = NotPreloaded::from_now(daemons.server().runtime_dir());
-    let (machines, daemons) = Machines::new(scenario, daemons, plan.corosync.as_ref(), keep)?;
-    let files = machines.files().to_owned();
-    let mut server = ClusterServer::start(daemons, None, scenario, pace, log)?;
-    let driver = &mut server.driver;
-    if check {
-        driver.record_activities();
-    }
-    let programs = Programs::start(
-        scenario,
-        &plan.programs,
-        machines,
-        Rc::clone(&output),
-        driver,
-    )?;
-    let mut runner = Runner::new(server, programs, signals, plan);
-    let result = runner.run();
-    not_preloaded.report();
-    let (mut report, mut exits) = result?;
-    report.output = output.borrow().last();
-    let driver = &mut runner.server.driver;
-    if !(report.is_success() && exits.messages.is_empty()) {
-        // Again beside the failure, which it may explain.
-        let overflow = driver.daemons().overflow();
-        exits.messages.extend(overflow.map(|it| it.to_string()));
-    }
+    let mut cluster = Cluster::start(setup, log)?;
+    let not_preloaded = NotPreloaded::from_now(cluster.driver().directory());
+    let result = cluster.run(&plan.ending, signals);
+    not_preloaded.report(&output::Terminal);
+    let (report, exits) = result?;
+    let needs_logs = keep.is_none() && !arguments.in_search;
+    let daemon_logs = if needs_logs {
+        cluster.daemon_logs()
+    } else {
+        Vec::new()
+    };
+    let driver = cluster.driver();
     Ok(Outcome {
         report,
         exits,
-        daemon_logs: match driver.is_real() && keep.is_none() && !arguments.in_search {
-            true => crate::real::read_logs(&files),
-            false => Vec::new(),
-        },
+        daemon_logs,
         coverage: driver.coverage(),
         log_is_complete: driver.log_error().is_none(),
         trace: Trace {
             events: events.take(),
-            activities: driver.take_activities(),
-            real_time_programs: driver.real_time_programs(),
+            activities: driver.scheduler().activities.clone().unwrap_or_default(),
+            notices: driver.scheduler().notices.all.iter().cloned().collect(),
         },
     })
 }

@@ -4,10 +4,9 @@ use std::fs::File;
 use std::io;
 use std::os::fd::AsFd as _;
 
+use quorate_programs::Exits;
 use quorate_scenario::{Check, Coverage, Report};
 use serde::{Deserialize, Serialize};
-
-use super::exit_status::Exits;
 
 /// The result of a run, as JSON on its standard output.
 #[derive(Debug, Serialize, Deserialize)]

@@ -12,7 +12,6 @@ use super::base_scenario;
 use crate::cluster_arguments::{ClusterArguments, Loaded};
 use crate::confinement::Confinement;
 use crate::files::{examine_output, named_by, validate_outputs};
-use crate::programs::Machines;
 use crate::property_arguments::PropertyArguments;
 use crate::real::RealArguments;
 use crate::run;
@@ -166,7 +165,7 @@ impl Arguments {
             &inputs,
         )?;
         if let Some(keep) = &self.keep {
-            Machines::validate_keep(keep, base.scenario(), self.real.real)?;
+            quorate_programs::validate_keep(keep, base.scenario(), self.real.real)?;
         }
         let kinds = self.kinds(base.scenario())?;
         let check = self.check.clone().map(|command| HistoryCheck {

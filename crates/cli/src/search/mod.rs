@@ -27,7 +27,7 @@ use test_run::{Failed, Stop, Trial};
 use crate::exit::{CommandError, Exit};
 use crate::files;
 use crate::output::{self, report};
-use crate::sweep::Sweeper;
+use quorate_programs::sweep::Sweeper;
 
 /// The number of lines that are shown of the output of programs on many nodes.
 const LAST_LINES: usize = 20;
@@ -146,7 +146,8 @@ impl Search<'_> {
             &self.trial,
             plan.seed,
             limit,
-            self.arguments.jobs(plan.generator.scenario().seeded),
+            self.arguments
+                .jobs(plan.generator.scenario().options.lockstep),
             |seed, history| conclusion::keep_slow(self.arguments, &seed.to_string(), history),
         );
         let Explored {

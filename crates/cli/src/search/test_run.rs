@@ -13,10 +13,10 @@ use quorate_scenario::Coverage;
 use quorate_sim::search::History;
 
 use super::interrupt::Interrupt;
-use crate::launch;
 use crate::run::RunResult;
-use crate::tail::Tail;
 use crate::values::timeout_text;
+use quorate_programs::Tail;
+use quorate_programs::launch;
 
 /// The file from which a run reads its history.
 const SCENARIO: &str = "/dev/stdin";

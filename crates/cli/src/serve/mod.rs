@@ -2,34 +2,30 @@
 
 mod background;
 
-use std::cell::RefCell;
-use std::collections::BTreeSet;
 use std::fmt::Write as _;
-use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use std::os::fd::{AsFd as _, OwnedFd};
 use std::path::PathBuf;
-use std::rc::Rc;
-use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use nix::unistd::getppid;
-use quorate_client::wait;
 use quorate_clock::programs::LIBRARY;
-use quorate_control::process::exit_descriptor;
-use quorate_control::{ClusterName, ClusterServer, IDLE_POLL, remove_tree, start_connector};
+use quorate_ipc::server::remove_tree;
+use quorate_programs::sweep::Sweeper;
+use quorate_programs::{Cluster, Setup, Spec, signals, specs};
 use quorate_real::Corosync;
-use quorate_sim::Record;
-use quorate_sim::daemon::DaemonError;
-use quorate_sim::scenario::Scenario;
+use quorate_remote::ClusterName;
+use quorate_run::{DriverError, start_connector};
+use quorate_scenario::Scenario;
+use quorate_scenario::log::Record;
+use quorate_schedule::process::exit_descriptor;
+use quorate_spawn::preload;
 
 use crate::cluster_arguments::{ClusterArguments, Loaded};
 use crate::exit::{CommandError, Exit};
 use crate::files::{named_by, validate_outputs};
-use crate::programs::{self, Machines, Mode, ProgramOutput, Programs, Spec};
+use crate::output;
 use crate::real::{self, RealArguments};
 use crate::run::{EventLog, Failure, report_checks};
-use crate::signals;
-use crate::sweep::Sweeper;
-use crate::{output, preload};
 
 /// Serve a simulated cluster to programs in other terminals.
 ///
@@ -124,7 +120,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
             let message = format!("{}: {reason}", scenario.file);
             return Err(CommandError::usage(message));
         }
-        let programs = programs::specs(&scenario, Vec::new()).map_err(CommandError::usage)?;
+        let programs = specs(&scenario, Vec::new()).map_err(CommandError::usage)?;
         let corosync = arguments
             .real
             .corosync(&scenario)
@@ -158,21 +154,18 @@ fn serve(
     let owner = owner.transpose()?;
     let name = &arguments.name;
     let _sweeper = Sweeper::start()?;
-    let mut daemons =
-        ClusterServer::daemons(name, scenario).map_err(|error| name_error(name, &error))?;
-    arguments.cluster.prepare(&mut daemons)?;
-    if !specs.is_empty() {
-        daemons.record_client_processes();
-    }
-    let pace = match arguments.pace {
-        Pace::Real => quorate_control::Pace::Real(arguments.speed),
-        Pace::Manual => quorate_control::Pace::Manual,
+    let setup = Setup {
+        name: Some(name),
+        pace: match arguments.pace {
+            Pace::Real => quorate_schedule::Pace::Real(arguments.speed),
+            Pace::Manual => quorate_schedule::Pace::Manual,
+        },
+        corosync,
+        ..arguments.cluster.setup(scenario, specs)?
     };
     let write = Box::new(move |records: &[Record]| log.write(records));
-    let (mut machines, daemons) = Machines::new(scenario, daemons, corosync, None)?;
-    let files = machines.files().to_owned();
-    let mut server = ClusterServer::start(daemons, Some(name.clone()), scenario, pace, write)?;
-    let directory = server.driver.daemons().server().runtime_dir();
+    let mut cluster = Cluster::start(setup, write).map_err(|error| name_error(name, &error))?;
+    let directory = cluster.driver().directory();
     start_connector(directory)?;
     if let Ok(library) = preload::lasting_library() {
         // For `quorate_use_node`, which reports if it is missing.
@@ -186,75 +179,22 @@ fn serve(
     // The server stops when one of them is readable.
     let mut ends = vec![signals.as_fd()];
     ends.extend(owner.as_ref().map(OwnedFd::as_fd));
-    for end in &ends {
-        server.driver.watch_fd(*end)?;
-    }
-    server.driver.watch_fd(children.as_fd())?;
-    // The server has to reach the sockets of all programs.
-    machines.confines = corosync.is_none();
-    let output = Rc::new(RefCell::new(ProgramOutput::new(Mode::Labelled)));
-    let mut programs = Programs::start(scenario, specs, machines, output, &mut server.driver)?;
-    let (mut readable, mut failed) = (true, BTreeSet::new());
-    loop {
-        let driver = &mut server.driver;
-        if readable {
-            while children.read_signal()?.is_some() {}
-            programs.collect(driver)?;
-            for (at, program) in programs.iter().enumerate() {
-                if program.failure.is_some() && failed.insert(at) {
-                    driver.add_check(program.check(program.failure, Duration::ZERO));
-                }
-            }
-        }
-        driver.pause_at(programs.due(driver.cluster().now()));
-        let mut timeout = server.turn(&[])?;
-        let driver = &mut server.driver;
-        driver.take_notices().iter().for_each(output::report);
-        // The programs of `exec` and `env` belong to their users, also on a node that was powered off.
-        programs.follow(driver)?;
-        let due = programs.due(driver.cluster().now());
-        driver.pause_at(due);
-        if due.is_some_and(|at| at <= driver.cluster().now()) {
-            timeout = Some(IDLE_POLL);
-            if driver.is_paused(&[]) {
-                programs.wake_next(driver)?;
-            }
-        }
-        if server.is_stopping() || (readable && any_readable(&ends)?) {
-            break;
-        }
-        readable = server.driver.wait(timeout)?;
-    }
-    programs.abort(&mut server.driver)?;
-    let mut report = server.driver.report(None);
-    report
-        .checks
-        .extend(programs.untested(server.driver.cluster().now()));
+    let report = cluster.serve(&children, &ends)?;
     report_checks(&report);
-    if let Some(shortage) = server.driver.shortage() {
+    if let Some(shortage) = cluster.driver().shortage() {
         return Err(shortage.into());
     }
-    let success = report.is_success();
-    if !success && corosync.is_some() {
-        real::keep_logs(&real::read_logs(&files));
+    if !report.is_success() {
+        real::keep_logs(&cluster.daemon_logs());
+        return Ok(Exit::Expectation);
     }
-    Ok(match success {
-        false => Exit::Expectation,
-        true if server.driver.log_error().is_some() => Exit::Internal,
-        true => Exit::Success,
-    })
+    Ok(cluster
+        .driver()
+        .log_error()
+        .map_or(Exit::Success, |_| Exit::Internal))
 }
 
-fn any_readable(fds: &[BorrowedFd<'_>]) -> Result<bool, Failure> {
-    for fd in fds {
-        if wait::readable([*fd], Some(Duration::ZERO))? == [true] {
-            return Ok(true);
-        }
-    }
-    Ok(false)
-}
-
-fn name_error(name: &ClusterName, error: &DaemonError) -> String {
+fn name_error(name: &ClusterName, error: &DriverError) -> String {
     if name.directory().exists() {
         format!("--name {name}: a cluster of this name is already served")
     } else {

@@ -10,15 +10,15 @@ use std::thread;
 use std::time::{Duration, SystemTime};
 
 use quorate_client::{Error, Options};
-use quorate_control::Client;
+use quorate_remote::Client;
 use quorate_scenario::log::LogEvent;
 
 use crate::control::ClusterSelection;
 use crate::exit::Exit;
 use crate::observer::{self, Connections, connection_error};
-use crate::signals;
 use crate::status::Snapshot;
 use page::Page;
+use quorate_programs::signals;
 
 /// Show a served cluster or the local corosync, continuously.
 ///

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use quorate_control::{Connection, NodeStatus, Status};
 use quorate_scenario::DaemonState;
+use quorate_scenario::message::{Connection, NodeStatus, Status};
 use ratatui::style::Style;
 
 use super::page::{ABSENT, BAD, GOOD, PLAIN, Page, Row, WARNING};

@@ -15,7 +15,7 @@ use quorate_proto::CsError;
 use quorate_scenario::log::{LogEvent, Record};
 use quorate_scenario::message::{Connection, ErrorKind, NodeStatus, Refusal};
 use quorate_scenario::{
-    DaemonState, NodeId, Nodes, Operation, ProgramAction, RealNodes, Scenario, Situation, Target,
+    DaemonState, NodeId, Nodes, Operation, ProgramAction, Scenario, Situation, Target,
 };
 
 use crate::agent::Observation;
@@ -259,16 +259,13 @@ impl RealCluster {
     }
 }
 
-impl RealNodes for RealCluster {
-    fn nodes(&self) -> &dyn Nodes {
-        self
-    }
-
-    fn nodes_mut(&mut self) -> &mut dyn Nodes {
-        self
-    }
-
-    fn poll(&mut self, now: Duration) -> io::Result<()> {
+impl RealCluster {
+    /// Takes note of the time, and of what the daemons have done.
+    ///
+    /// # Errors
+    ///
+    /// If corosync-qdevice cannot be started.
+    pub fn poll(&mut self, now: Duration) -> io::Result<()> {
         self.now = now;
         for id in Vec::from_iter(self.nodes.keys().copied()) {
             for observation in self.node(id)?.observe()? {
@@ -315,22 +312,18 @@ impl RealNodes for RealCluster {
         Ok(())
     }
 
-    fn take_log(&mut self) -> Vec<Record> {
-        std::mem::take(&mut self.log)
-    }
-
-    fn take_program_actions(&mut self) -> Vec<(Target, ProgramAction)> {
-        std::mem::take(&mut self.actions)
-    }
-
-    fn last_words(&self, node: NodeId) -> String {
+    /// The last errors of a node's corosync.
+    #[must_use]
+    pub fn last_words(&self, node: NodeId) -> String {
         self.nodes
             .get(&node)
             .map(|node| node.last_words("corosync"))
             .unwrap_or_default()
     }
 
-    fn serves_since(&self, id: NodeId) -> Option<Duration> {
+    /// Since when a node's corosync has been up and answering, if it is.
+    #[must_use]
+    pub fn serves_since(&self, id: NodeId) -> Option<Duration> {
         let node = self
             .nodes
             .get(&id)
@@ -338,11 +331,15 @@ impl RealNodes for RealCluster {
         node?.observed.as_ref().and(self.answered.get(&id).copied())
     }
 
-    fn changed_at(&self) -> Duration {
+    /// When the last step ran, or a node last changed.
+    #[must_use]
+    pub fn changed_at(&self) -> Duration {
         self.stability.changed_at()
     }
 
-    fn connections(&self) -> Vec<Connection> {
+    /// The connections of programs, with the process ids that they have on their nodes.
+    #[must_use]
+    pub fn connections(&self) -> Vec<Connection> {
         let of_node = |(id, node): (&NodeId, &Node)| {
             let (id, clients) = (id.0, node.clients().into_iter());
             clients.map(move |(service, process, program)| Connection {
@@ -409,6 +406,14 @@ impl Nodes for RealCluster {
 
     fn violations(&self) -> Vec<String> {
         self.violations.clone()
+    }
+
+    fn take_log(&mut self) -> Vec<Record> {
+        std::mem::take(&mut self.log)
+    }
+
+    fn take_program_actions(&mut self) -> Vec<(Target, ProgramAction)> {
+        std::mem::take(&mut self.actions)
     }
 
     fn situation(&self) -> Situation {

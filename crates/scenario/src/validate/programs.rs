@@ -14,7 +14,7 @@ use crate::condition::is_empty_command;
 use crate::error::{ScenarioError, ScenarioErrorKind};
 use crate::program::{Main, Private, Program, Property};
 use crate::raw::{RawMain, RawProgram, RawScenario};
-use crate::scenario::Scenario;
+use crate::scenario::{RunOptions, Scenario};
 use crate::values::{Word, ids};
 
 /// The end of the year 2200. Clocks count nanoseconds in 63 bits.
@@ -30,7 +30,9 @@ pub(super) fn add(
         Some(word) if &**word.get_ref() != "seeded" => source.fail(word, "expected \"seeded\""),
         word => Ok(word.is_some()),
     };
-    scenario.seeded = is_seeded(&raw.schedule)?;
+    if is_seeded(&raw.schedule)? {
+        scenario.options = RunOptions::SEEDED;
+    }
     scenario.seeded_random = is_seeded(&raw.random)?;
     if let Some(word) = &raw.libraries {
         let libraries = word.get_ref().parse();

@@ -51,7 +51,8 @@ fn serve() {
     daemons.with_cluster(Cluster::run_until_idle).unwrap();
     println!("{}", daemons.run_dir(NodeId(1)).display());
     daemons
-        .watch_fd(stdin().as_fd())
+        .server()
+        .watch(stdin().as_fd())
         .expect("a pipe can be watched");
     while !daemons.wait(Some(PASS)).expect("the system lets it wait") {
         daemons.serve(Some(Duration::ZERO)).expect("it serves");

@@ -80,8 +80,8 @@ impl Cluster {
     /// Lets the seed decide what corosync leaves open when a ring breaks: which side receives the
     /// last messages, when each side notices, and whether intermediate rings form. Otherwise all
     /// members receive a message or none, and all sides notice as soon as the timeouts allow.
-    pub fn set_seeded(&mut self, seeded: bool) {
-        self.timeline.is_seeded = seeded;
+    pub fn set_ring_races(&mut self, on: bool) {
+        self.timeline.has_ring_races = on;
     }
 
     /// Adds nodes that a later corosync.conf has, so that programs on them can start earlier.
@@ -296,7 +296,7 @@ impl Cluster {
         self.membership.cancel_next_rings();
         self.delivery.forget_sent_before();
         // A recording has neither all rings nor who received the last messages of each.
-        (self.timeline.is_seeded, self.services.checker) = (false, None);
+        (self.timeline.has_ring_races, self.services.checker) = (false, None);
         self.recording = Some(Recording::schedule(rings, &mut self.timeline));
     }
 

@@ -101,7 +101,7 @@ impl SimDaemons {
     /// Whether a client may have been woken since the last call, or has to be served.
     pub fn take_activity(&mut self) -> bool {
         let has_sent = std::mem::take(&mut self.activity);
-        (has_sent && self.schedule.is_none()) || self.server.has_input()
+        (has_sent && !self.server.is_in_lockstep()) || self.server.has_input()
     }
 
     /// The processes whose library may return `CS_ERR_TRY_AGAIN` from `cpg_mcast_joined` without asking the

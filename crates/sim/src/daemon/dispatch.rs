@@ -29,7 +29,7 @@ impl SimDaemons {
             } else if !self.apply_faults()? {
                 self.update_statistics();
                 self.trace_sent();
-                self.schedule_outputs();
+                self.stamp_outputs();
                 return Ok(());
             }
         }

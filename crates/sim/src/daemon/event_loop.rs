@@ -1,6 +1,5 @@
 //! The event loop: waits for clients and serves their requests.
 
-use std::os::fd::BorrowedFd;
 use std::time::Duration;
 
 use quorate_ipc::Error;
@@ -14,15 +13,6 @@ use crate::fault::{Call, Function};
 const EXIT_GRACE: Duration = Duration::from_millis(1);
 
 impl SimDaemons {
-    /// Makes [`wait`](Self::wait) return when this descriptor is readable, until it is closed.
-    ///
-    /// # Errors
-    ///
-    /// If the descriptor can't be polled.
-    pub fn watch_fd(&self, fd: BorrowedFd<'_>) -> Result<(), DaemonError> {
-        Ok(self.server.watch(fd)?)
-    }
-
     /// Waits for requests, which [`serve`](Self::serve) then handles, until `limit` or a signal.
     /// Returns whether a watched descriptor is readable.
     ///

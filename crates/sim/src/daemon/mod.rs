@@ -51,10 +51,10 @@ mod dispatch;
 mod event_loop;
 mod fault_injection;
 mod flow_control;
+mod lockstep;
 mod node_services;
 mod overflow;
 mod retries;
-mod schedule;
 mod statistics;
 mod trace;
 
@@ -77,12 +77,11 @@ pub use client_process::ClientProcess;
 use client_process::ClientProcesses;
 use fault_injection::HeldMessages;
 use flow_control::FlowControl;
+pub use lockstep::HeldOutput;
 use node_services::NodeServices;
 pub use overflow::Overflow;
 use overflow::limits;
 use retries::Retries;
-pub use schedule::Release;
-use schedule::Schedule;
 use trace::Trace;
 
 /// The operating system refused a directory, a socket or memory. Clients can't cause this.
@@ -145,8 +144,8 @@ pub struct SimDaemons {
     client_conns: BTreeMap<ClientId, ConnId>,
     flow_control: FlowControl,
     retries: Retries,
-    /// Holds what clients are sent, if the seed decides when they receive it.
-    schedule: Option<Schedule>,
+    /// What was held in lockstep, until the caller takes it.
+    outputs: Vec<HeldOutput>,
     activity: bool,
     held: HeldMessages,
     trace: Trace,
@@ -195,7 +194,7 @@ impl SimDaemons {
             client_conns: BTreeMap::new(),
             flow_control: FlowControl::default(),
             retries: Retries::default(),
-            schedule: None,
+            outputs: Vec::new(),
             activity: false,
             held: HeldMessages::default(),
             trace: Trace::default(),
@@ -254,7 +253,7 @@ impl SimDaemons {
     /// The directory of a node's sockets: `QUORATE_RUN_DIR` of the programs on that node.
     #[must_use]
     pub fn run_dir(&self, node: NodeId) -> PathBuf {
-        node_dir(&self.server, node)
+        run_dir(self.server.runtime_dir(), node)
     }
 
     /// The cluster.
@@ -285,6 +284,8 @@ impl SimDaemons {
     }
 }
 
-fn node_dir(server: &Server, node: NodeId) -> PathBuf {
-    server.runtime_dir().join(format!("node{node}"))
+/// The directory of a node's sockets in that of its cluster.
+#[must_use]
+pub fn run_dir(cluster: &Path, node: NodeId) -> PathBuf {
+    cluster.join(format!("node{node}"))
 }

@@ -80,7 +80,7 @@ impl SimDaemons {
         };
         // The cluster itself logs the events of the others.
         let is_logged = matches!(connection.service, Service::VoteQuorum | Service::Cpg);
-        if !is_logged && self.schedule.is_none() {
+        if !is_logged && !self.server.is_in_lockstep() {
             let (client, notification) = (connection.number, event.to_string());
             let event = LogEvent::Notification {
                 client,

@@ -4,7 +4,7 @@
 //! ring's [`Order`], and is delivered to the [`Services`] of all members before the token returns.
 //! Replies to it are sent in the next round.
 //!
-//! In a seeded cluster it reaches its sender first, and is in [`Transit`] to the others for a
+//! With ring races it reaches its sender first, and is in [`Transit`] to the others for a
 //! while; [`broken_ring`] decides who gets it if the ring breaks meanwhile.
 
 mod broken_ring;
@@ -33,7 +33,7 @@ use transit::Transit;
 /// The minimum duration of a token round; a random part of up to the same length is added.
 const TOKEN_ROTATION: Duration = Duration::from_micros(100);
 
-/// In a seeded cluster, one round in this many is slow, as after a retransmission. It takes up to
+/// With ring races, one round in this many is slow, as after a retransmission. It takes up to
 /// [`slow_round`] to reach all members.
 const SLOW: u64 = 8;
 
@@ -180,7 +180,7 @@ impl Delivery {
                 return false;
             };
             if std::mem::replace(&mut traffic.is_stalled, ring.is_stalled()) != ring.is_stalled() {
-                let has_last_token = ring.is_stalled() && cx.timeline.is_seeded;
+                let has_last_token = ring.is_stalled() && cx.timeline.has_ring_races;
                 traffic.last_token =
                     has_last_token.then(|| LastToken::new(ring, &mut self.rng, cx));
                 changed.push(ring);
@@ -261,7 +261,11 @@ impl Delivery {
             self.counters[member].received += sent;
             self.counters[member].tokens += 1;
         }
-        if !cx.timeline.is_seeded || has_command || entries.is_empty() || ring.members.len() == 1 {
+        if !cx.timeline.has_ring_races
+            || has_command
+            || entries.is_empty()
+            || ring.members.len() == 1
+        {
             return self.deliver(&entries, &ring.members, cx);
         }
         traffic.transit.extend(entries);

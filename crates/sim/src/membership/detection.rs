@@ -33,7 +33,7 @@ impl Merge {
     /// `interval` is `totem.merge`.
     pub(super) fn new(parts: &[Part<'_>], interval: Duration, timeline: &mut Timeline) -> Self {
         let at = timeline.now() + timeline.rng.below(interval);
-        let first = match timeline.is_seeded.then(|| timeline.rng.below(3)) {
+        let first = match timeline.has_ring_races.then(|| timeline.rng.below(3)) {
             Some(0) => {
                 let some = parts.iter().filter(|_| timeline.rng.one_in(2));
                 some.map(|(ring, _)| ring.key).collect()

@@ -268,7 +268,7 @@ impl Ring {
 /// A side notices a loss later if it had the last token, and up to one consensus timeout later if a
 /// join message from the other side has restarted that timer.
 fn lag(timing: Timing, timeline: &mut Timeline) -> Duration {
-    if !timeline.is_seeded {
+    if !timeline.has_ring_races {
         return Duration::ZERO;
     }
     let hold = timing.hold.min(timing.token);

@@ -17,7 +17,7 @@ use crate::cluster::{Cluster, OperationError};
 pub fn new_cluster(scenario: &Scenario) -> Cluster {
     let mut cluster = Cluster::new(scenario.config.clone(), scenario.compat, scenario.seed);
     cluster.add_nodes(scenario.added_nodes());
-    cluster.set_seeded(scenario.seeded);
+    cluster.set_ring_races(scenario.options.ring_races);
     cluster.set_faults(scenario.faults.clone());
     if scenario.qnetd {
         cluster.start_qnetd();

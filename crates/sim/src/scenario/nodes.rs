@@ -9,10 +9,11 @@ use quorate_proto::votequorum::{
     VOTEQUORUM_INFO_QDEVICE_ALIVE, VOTEQUORUM_INFO_QDEVICE_CAST_VOTE,
     VOTEQUORUM_INFO_QDEVICE_REGISTERED,
 };
+use quorate_scenario::log::Record;
 use quorate_scenario::message::{ErrorKind, NodeStatus, Qdevice, Refusal, RingId};
-use quorate_scenario::{DaemonState, Nodes, Operation, Situation};
+use quorate_scenario::{DaemonState, Nodes, Operation, ProgramAction, Situation, Target};
 
-use crate::cluster::{Cluster, OperationError};
+use crate::cluster::{Cluster, OperationError, ViolationKind};
 
 impl Nodes for Cluster {
     fn now(&self) -> Duration {
@@ -51,6 +52,23 @@ impl Nodes for Cluster {
 
     fn violations(&self) -> Vec<String> {
         self.violations().iter().map(ToString::to_string).collect()
+    }
+
+    fn synchrony_errors(&self) -> Vec<(Duration, String)> {
+        let violations = self.violations().iter();
+        let errors = violations.filter_map(|violation| match &violation.kind {
+            ViolationKind::Synchrony(error) => Some((violation.at, error.to_string())),
+            _ => None,
+        });
+        errors.collect()
+    }
+
+    fn take_log(&mut self) -> Vec<Record> {
+        self.take_log()
+    }
+
+    fn take_program_actions(&mut self) -> Vec<(Target, ProgramAction)> {
+        self.take_program_actions()
     }
 
     fn situation(&self) -> Situation {

@@ -14,7 +14,7 @@ use quorate_scenario::{
 use super::compare::{differences, nodes_in};
 use super::trigger::Counter;
 use crate::client_event::ClientTrace;
-use crate::cluster::{Cluster, ViolationKind};
+use crate::cluster::Cluster;
 use crate::fault::Call;
 
 /// When the next step is due.
@@ -32,13 +32,35 @@ pub enum Due {
     Finished,
 }
 
+/// What the player waits for.
+#[derive(Clone, Copy, Debug)]
+enum State<'a> {
+    /// The next step, if there is one.
+    Step,
+    /// An idle cluster, in which it examines the expectations of this step. Such a step has no conditions.
+    Idle(&'a Step),
+    /// A condition of the last step, after which the others follow.
+    Condition(&'a Condition, Attempt, &'a [Condition]),
+}
+
+impl<'a> State<'a> {
+    fn of(conditions: &'a [Condition]) -> Self {
+        let split = conditions.split_first();
+        split.map_or(Self::Step, |(first, others)| {
+            Self::Condition(first, Attempt::Due, others)
+        })
+    }
+}
+
 /// The last attempt of a condition's command, with its virtual time.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Attempt {
-    #[default]
     Due,
     Running(Duration),
+    /// Nothing has happened since, so that another attempt would fail too.
     Failed(Duration),
+    /// The cluster or a program may have been active since it failed.
+    Outdated(Duration),
 }
 
 /// Runs a scenario. The caller advances virtual time and serves programs until a step is
@@ -54,13 +76,7 @@ pub struct Player<'a> {
     origin: Duration,
     counter: Counter,
     triggers: Counts,
-    /// The last step, if its expectations are examined once the cluster is idle.
-    unverified: Option<&'a Step>,
-    /// The conditions of the last step that have not held.
-    conditions: &'a [Condition],
-    attempt: Attempt,
-    /// Whether the command may succeed now although it has failed.
-    retries: bool,
+    state: State<'a>,
     /// Expected events of the last step that have not been checked.
     unchecked: &'a [EventExpectation],
     /// The number of events that have been checked.
@@ -83,10 +99,7 @@ impl<'a> Player<'a> {
             origin: Duration::ZERO,
             counter: Counter::default(),
             triggers: Counts::default(),
-            unverified: None,
-            conditions: &[],
-            attempt: Attempt::Due,
-            retries: false,
+            state: State::Step,
             unchecked: &[],
             checked_events: 0,
             final_events_checked: false,
@@ -126,22 +139,23 @@ impl<'a> Player<'a> {
     /// When the next step is due.
     #[must_use]
     pub fn due(&self) -> Due {
-        if self.unverified.is_some() {
-            return Due::Idle;
+        let (condition, attempt) = match self.state {
+            State::Step => return self.step_due(),
+            State::Idle(_) => return Due::Idle,
+            State::Condition(condition, attempt, _) => (condition, attempt),
+        };
+        let end = self.previous + condition.within;
+        match (&condition.kind, attempt) {
+            (ConditionKind::Connected(_), _) => Due::At(end),
+            (_, Attempt::Due) => Due::Command,
+            (_, Attempt::Running(since)) => Due::At(since + COMMAND_TIMEOUT),
+            (_, Attempt::Failed(at) | Attempt::Outdated(at)) => {
+                Due::At(end.min(at + RETRY_INTERVAL))
+            }
         }
-        if let Some(condition) = self.conditions.first() {
-            let end = self.previous + condition.within;
-            return match (&condition.kind, &self.attempt) {
-                (ConditionKind::Connected(_), _) => Due::At(end),
-                (ConditionKind::Command(_), Attempt::Due) => Due::Command,
-                (ConditionKind::Command(_), Attempt::Running(since)) => {
-                    Due::At(*since + COMMAND_TIMEOUT)
-                }
-                (ConditionKind::Command(_), Attempt::Failed(at)) => {
-                    Due::At(end.min(*at + RETRY_INTERVAL))
-                }
-            };
-        }
+    }
+
+    fn step_due(&self) -> Due {
         match self.scenario.steps.get(self.next).map(|step| &step.when) {
             None => Due::Finished,
             Some(When::At(at)) => Due::At(self.begin.max(self.origin + *at)),
@@ -169,15 +183,15 @@ impl<'a> Player<'a> {
     /// The step that waits and what it waits for, as text; `None` after the last step.
     #[must_use]
     pub fn waits_for(&self) -> Option<String> {
-        let (line, what) = match (self.unverified, self.conditions.first()) {
-            (Some(step), _) => (step.line, "when the cluster is idle".to_owned()),
-            (None, Some(condition)) => match condition.kind {
+        let (line, what) = match self.state {
+            State::Idle(step) => (step.line, "when the cluster is idle".to_owned()),
+            State::Condition(condition, ..) => match condition.kind {
                 ConditionKind::Connected(_) => (condition.line, format!("when {condition}")),
                 ConditionKind::Command(_) => {
                     (condition.line, format!("when '{condition}' succeeds"))
                 }
             },
-            (None, None) => {
+            State::Step => {
                 let step = self.scenario.steps.get(self.next)?;
                 let what = match (&step.when, self.due()) {
                     (When::Call(Trigger { function, nth, .. }), _) => {
@@ -234,35 +248,34 @@ impl<'a> Player<'a> {
         left.len() - left.windows(2).filter(second).count()
     }
 
-    /// The failed checks so far, as text.
-    #[must_use]
-    pub fn failures(&self) -> Vec<String> {
-        let failed = self.checks.iter().filter(|check| check.failure.is_some());
-        failed.map(ToString::to_string).collect()
-    }
-
     /// Counts a program's call. Returns `true` if the next step has to [run](Self::run_step) now.
     pub fn on_call(&mut self, cluster: &mut Cluster, call: &Call) -> bool {
         let when = self.scenario.steps.get(self.next).map(|step| &step.when);
         let Some(When::Call(trigger)) = when else {
             return false;
         };
-        // The previous step lasts while the cluster changes.
-        if self.unverified.is_some() && !cluster.is_stable() {
-            return false;
+        match self.state {
+            State::Step => self.counter.call(trigger, call),
+            // The previous step lasts while the cluster changes.
+            State::Idle(_) if !cluster.is_stable() => false,
+            State::Idle(_) => {
+                let is_due = self.counter.call(trigger, call);
+                if is_due {
+                    self.run_step(cluster);
+                }
+                is_due
+            }
+            State::Condition(..) => {
+                self.counter.call(trigger, call);
+                false
+            }
         }
-        let is_due = self.counter.call(trigger, call) && self.conditions.is_empty();
-        if is_due && self.unverified.is_some() {
-            self.run_step(cluster);
-        }
-        is_due
     }
 
     /// Counts the events that the next step waits for. Must be called after each event of the cluster.
     pub fn observe(&mut self, cluster: &Cluster) {
         let when = self.scenario.steps.get(self.next).map(|step| &step.when);
-        let is_next = self.conditions.is_empty() && self.unverified.is_none();
-        if let Some(When::Event(trigger)) = when.filter(|_| is_next) {
+        if let (State::Step, Some(When::Event(trigger))) = (self.state, when) {
             self.counter.observe(trigger, cluster);
         }
     }
@@ -278,36 +291,45 @@ impl<'a> Player<'a> {
         self.advance(cluster);
     }
 
+    /// Whether a command has to run now.
+    #[must_use]
+    pub fn is_command_due(&self) -> bool {
+        self.due() == Due::Command
+    }
+
     /// The command that has to run now, if one is due. The caller reports its end to
     /// [`command_ended`](Self::command_ended).
     pub fn start_command(&mut self, now: Duration) -> Option<&'a CheckCommand> {
-        let due = self.due() == Due::Command;
-        match &self.conditions.first().filter(|_| due)?.kind {
-            ConditionKind::Command(command) => {
-                self.attempt = Attempt::Running(now);
-                Some(command)
-            }
-            ConditionKind::Connected(_) => None,
-        }
+        let State::Condition(condition, attempt @ Attempt::Due, _) = &mut self.state else {
+            return None;
+        };
+        let ConditionKind::Command(command) = &condition.kind else {
+            return None;
+        };
+        *attempt = Attempt::Running(now);
+        Some(command)
     }
 
     /// Whether a command runs. If not, its time is over and the caller ends it.
     #[must_use]
     pub fn expects_command(&self) -> bool {
-        !self.conditions.is_empty() && matches!(self.attempt, Attempt::Running(_))
+        matches!(self.state, State::Condition(_, Attempt::Running(_), _))
     }
 
     /// Takes the result of the command.
     pub fn command_ended(&mut self, now: Duration, result: CommandResult) {
-        let Some(condition) = self.conditions.first() else {
+        let State::Condition(condition, attempt, _) = &mut self.state else {
             return;
         };
         let failure = match result.status {
             0 => None,
             _ if now < self.previous + condition.within => {
-                // A program may still have been busy with the step.
-                self.retries = self.attempt == Attempt::Running(self.previous);
-                self.attempt = Attempt::Failed(now);
+                // At the first attempt, a program may still have been busy with the step.
+                *attempt = if *attempt == Attempt::Running(self.previous) {
+                    Attempt::Outdated(now)
+                } else {
+                    Attempt::Failed(now)
+                };
                 return;
             }
             status => Some(format!("it ended with {status}{}", after(condition.within))),
@@ -315,10 +337,12 @@ impl<'a> Player<'a> {
         self.end_condition(now, failure, Some(result));
     }
 
-    /// The cluster or a program has been active since the command failed. Otherwise it is not repeated until
-    /// its time is over.
+    /// Takes note that the cluster or a program has been active. Without that, a command that has failed is not repeated
+    /// until its time is over.
     pub fn activity(&mut self) {
-        self.retries = true;
+        if let State::Condition(condition, Attempt::Failed(at), others) = self.state {
+            self.state = State::Condition(condition, Attempt::Outdated(at), others);
+        }
     }
 
     /// Skips a command that cannot run, and reports a failure.
@@ -327,19 +351,12 @@ impl<'a> Player<'a> {
         self.end_condition(cluster.now(), Some(failure), None);
     }
 
-    /// Whether the scenario waits until programs have connected to nodes.
-    #[must_use]
-    pub fn expects_connection(&self) -> bool {
-        let mut first = self.conditions.iter().take(1);
-        first.any(|condition| matches!(condition.kind, ConditionKind::Connected(_)))
-    }
-
-    /// Takes the nodes to which programs are connected.
-    pub fn connected(&mut self, now: Duration, connected: &BTreeSet<NodeId>) {
-        while let Some(condition) = self.conditions.first() {
+    /// Continues a scenario that waits until programs have connected. `connected` lists the nodes on which they have.
+    pub fn check_connections(&mut self, now: Duration, connected: impl Fn() -> BTreeSet<NodeId>) {
+        while let State::Condition(condition, ..) = self.state {
             match &condition.kind {
                 ConditionKind::Connected(nodes)
-                    if nodes.iter().all(|id| connected.contains(id)) =>
+                    if connected().is_superset(&nodes.iter().copied().collect()) =>
                 {
                     self.end_condition(now, None, None);
                 }
@@ -354,29 +371,32 @@ impl<'a> Player<'a> {
         failure: Option<String>,
         command: Option<CommandResult>,
     ) {
-        if let Some((condition, others)) = self.conditions.split_first() {
+        if let State::Condition(condition, _, others) = self.state {
             self.checks.push(Check {
                 place: Some(self.scenario.place(condition.line)),
                 command,
                 ..Check::new(condition.to_string(), now, failure)
             });
-            self.conditions = others;
-            self.attempt = Attempt::Due;
+            self.state = State::of(others);
             self.previous = now;
         }
     }
 
     /// Ends a condition whose time is over, or makes its command due again.
-    fn retry(&mut self, now: Duration, condition: &Condition) {
-        let failure = match (&condition.kind, &self.attempt) {
-            (ConditionKind::Command(_), Attempt::Failed(_))
-                if !self.retries && now < self.previous + condition.within =>
-            {
-                self.attempt = Attempt::Failed(now);
+    fn retry(&mut self, now: Duration) {
+        let State::Condition(condition, attempt, _) = &mut self.state else {
+            return;
+        };
+        let failure = match (&condition.kind, *attempt) {
+            (_, Attempt::Failed(_)) if now < self.previous + condition.within => {
+                *attempt = Attempt::Failed(now);
                 return;
             }
-            (ConditionKind::Command(_), Attempt::Due | Attempt::Failed(_)) => {
-                self.attempt = Attempt::Due;
+            (
+                ConditionKind::Command(_),
+                Attempt::Due | Attempt::Failed(_) | Attempt::Outdated(_),
+            ) => {
+                *attempt = Attempt::Due;
                 return;
             }
             (ConditionKind::Command(_), Attempt::Running(_)) => {
@@ -411,7 +431,7 @@ impl<'a> Player<'a> {
             cluster.run_until_idle();
         }
         self.start_step(cluster);
-        if self.unverified.is_some() {
+        if let State::Idle(_) = self.state {
             cluster.run_until_idle();
             self.verify(cluster);
         }
@@ -421,10 +441,7 @@ impl<'a> Player<'a> {
     /// programs. The caller does, and calls [`verify_if_idle`](Self::verify_if_idle) after each event.
     pub fn start_step(&mut self, cluster: &mut Cluster) {
         let when = self.scenario.steps.get(self.next).map(|step| &step.when);
-        if self.unverified.is_none()
-            && self.conditions.is_empty()
-            && matches!(when, Some(When::Event(_)))
-        {
+        if let (State::Step, Some(When::Event(_))) = (self.state, when) {
             self.run_until_event(cluster);
         }
         if let Some(step) = self.reach_step(cluster) {
@@ -443,7 +460,7 @@ impl<'a> Player<'a> {
 
     /// Continues with what is left of the last step, or else advances to the next one and returns it.
     fn reach_step(&mut self, cluster: &mut dyn Nodes) -> Option<&'a Step> {
-        if self.unverified.is_some() {
+        if let State::Idle(_) = self.state {
             self.verify(cluster);
             return None;
         }
@@ -451,8 +468,8 @@ impl<'a> Player<'a> {
             Due::At(at) => (!cluster.reach(at)).then_some(at),
             Due::Idle | Due::Call | Due::Command | Due::Finished => None,
         };
-        if let Some(condition) = self.conditions.first() {
-            self.retry(cluster.now(), condition);
+        if let State::Condition(..) = self.state {
+            self.retry(cluster.now());
             return None;
         }
         let step = self.scenario.steps.get(self.next)?;
@@ -461,9 +478,8 @@ impl<'a> Player<'a> {
             self.check(cluster, step.line, "the step is on time", Some(text));
         }
         self.advance(cluster);
-        self.conditions = &step.conditions;
+        self.state = State::of(&step.conditions);
         self.unchecked = &step.received;
-        self.attempt = Attempt::Due;
         Some(step)
     }
 
@@ -519,11 +535,12 @@ impl<'a> Player<'a> {
     }
 
     fn carry_out(&mut self, cluster: &mut dyn Nodes, step: &'a Step) {
-        self.unverified = Some(step);
+        self.state = State::Idle(step);
         if let Some(operation) = &step.operation {
-            let result = match self.is_lenient {
-                true => cluster.apply_where_possible(operation),
-                false => cluster.apply(operation),
+            let result = if self.is_lenient {
+                cluster.apply_where_possible(operation)
+            } else {
+                cluster.apply(operation)
             };
             if let Err(error) = result {
                 let failure = Some(error.to_string());
@@ -539,13 +556,17 @@ impl<'a> Player<'a> {
 
     /// Examines the expectations that wait for an idle cluster, if it is idle.
     pub fn verify_if_idle(&mut self, cluster: &dyn Nodes) {
-        if self.unverified.is_some() && cluster.is_idle() {
+        if matches!(self.state, State::Idle(_)) && cluster.is_idle() {
             self.verify(cluster);
         }
     }
 
     fn verify(&mut self, cluster: &dyn Nodes) {
-        for expectation in self.unverified.take().iter().flat_map(|step| &step.expect) {
+        let State::Idle(step) = self.state else {
+            return;
+        };
+        self.state = State::of(&step.conditions);
+        for expectation in &step.expect {
             let nodes = nodes_in(expectation, cluster);
             if nodes.is_empty() {
                 let reason =
@@ -573,18 +594,7 @@ impl<'a> Player<'a> {
 
     /// Returns the report, with the exit code of the program if there was one.
     #[must_use]
-    pub fn finish(self, cluster: &Cluster, exit_code: Option<i32>) -> Report {
-        self.finish_on(cluster, cluster, exit_code)
-    }
-
-    /// As [`finish`](Self::finish), if the steps have run on other `nodes`.
-    #[must_use]
-    pub fn finish_on(
-        mut self,
-        cluster: &Cluster,
-        nodes: &dyn Nodes,
-        exit_code: Option<i32>,
-    ) -> Report {
+    pub fn finish(mut self, cluster: &dyn Nodes, exit_code: Option<i32>) -> Report {
         // Without programs there are no events.
         let nothing = ClientTrace::default();
         self.check_events(cluster.now(), &nothing);
@@ -614,15 +624,12 @@ impl<'a> Player<'a> {
             (None, _) => {}
         }
         // No scenario can allow these.
-        for violation in cluster.violations() {
-            if let ViolationKind::Synchrony(error) = &violation.kind {
-                let name = "the nodes keep extended virtual synchrony".to_owned();
-                self.checks
-                    .push(Check::new(name, violation.at, Some(error.to_string())));
-            }
+        for (at, error) in cluster.synchrony_errors() {
+            let name = "the nodes keep extended virtual synchrony".to_owned();
+            self.checks.push(Check::new(name, at, Some(error)));
         }
         if let Some(expected) = self.scenario.violations {
-            let violations = nodes.violations();
+            let violations = cluster.violations();
             let found = violations.len();
             let failure =
                 (expected != found).then(|| format!("found {found}: {}", violations.join("; ")));
@@ -634,7 +641,7 @@ impl<'a> Player<'a> {
         }
         Report {
             name: self.scenario.name.clone(),
-            seed: cluster.seed(),
+            seed: self.scenario.seed,
             checks: self.checks,
             output: String::new(),
         }

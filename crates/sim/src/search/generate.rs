@@ -114,7 +114,7 @@ impl Generator {
             rng: Rng::new(seed),
             programs: &scenario.programs,
             services: &self.services,
-            is_seeded: scenario.seeded,
+            is_swarm: scenario.options.swarm,
             cuts_partly: self.is_for_real_daemons,
             cuts_one_way: self.is_for_real_daemons
                 || scenario.config.transport() == Transport::Knet,
@@ -122,10 +122,10 @@ impl Generator {
             has_raised_ring: false,
         };
         let (mut kinds, mut timing) = (self.kinds.clone(), Timing::BY_CLOCK);
-        if scenario.seeded {
+        if scenario.options.swarm {
             kinds = random.swarm(&kinds);
         }
-        if scenario.seeded && !self.is_for_real_daemons {
+        if scenario.options.swarm && !self.is_for_real_daemons {
             let totem = scenario.config.timing();
             timing = Timing::draw(
                 &mut random.rng,
@@ -165,7 +165,7 @@ struct RandomSteps<'a> {
     rng: Rng,
     programs: &'a [Program],
     services: &'a [Service],
-    is_seeded: bool,
+    is_swarm: bool,
     /// Which cuts the daemons can do.
     cuts_partly: bool,
     cuts_one_way: bool,
@@ -202,22 +202,22 @@ impl RandomSteps<'_> {
         chosen
     }
 
-    /// The kind of the next step. In a seeded history the ring number is raised first, so that the following rings pass
+    /// The kind of the next step. In a history of a swarm the ring number is raised first, so that the following rings pass
     /// 2^32, and a handicap is seldom followed by another.
     fn next_kind(&mut self, kinds: &[StepKind], previous: Option<StepKind>) -> Option<StepKind> {
-        if self.is_seeded && !self.has_raised_ring && kinds.contains(&StepKind::RingSeq) {
+        if self.is_swarm && !self.has_raised_ring && kinds.contains(&StepKind::RingSeq) {
             return Some(StepKind::RingSeq);
         }
         let kind = self.kind(kinds)?;
         let repeats = kind.is_handicap() && previous.is_some_and(StepKind::is_handicap);
-        (!(self.is_seeded && repeats) || self.rng.one_in(4)).then_some(kind)
+        (!(self.is_swarm && repeats) || self.rng.one_in(4)).then_some(kind)
     }
 
     /// One of these nodes. Failures often hit the same node again, while it recovers.
     fn node(&mut self, nodes: &[NodeId]) -> Option<NodeId> {
         let again = self
             .target
-            .filter(|node| self.is_seeded && nodes.contains(node));
+            .filter(|node| self.is_swarm && nodes.contains(node));
         let node = again
             .filter(|_| self.rng.chance(35))
             .or_else(|| self.one(nodes))?;
@@ -229,7 +229,7 @@ impl RandomSteps<'_> {
     fn some(&mut self, nodes: &[NodeId]) -> Option<Vec<NodeId>> {
         let first = self.node(nodes)?;
         let percent = match self.rng.below(8_usize) {
-            0 if self.is_seeded => 100,
+            0 if self.is_swarm => 100,
             0 | 1 => 50,
             _ => 0,
         };

@@ -99,7 +99,7 @@ impl StepKind {
     pub fn is_default(self, scenario: &Scenario) -> bool {
         match self {
             Self::Cut | Self::SetVotes | Self::SetExpected | Self::Fault => false,
-            Self::FlowControl | Self::LateReader | Self::RingSeq => scenario.seeded,
+            Self::FlowControl | Self::LateReader | Self::RingSeq => scenario.options.swarm,
             _ => !self.requires_programs() || !scenario.programs.is_empty(),
         }
     }

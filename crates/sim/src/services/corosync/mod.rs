@@ -23,7 +23,7 @@ use crate::synchrony::Checker;
 use crate::timeline::{Event, Timeline};
 
 /// The time from a clean stop to the end of the process: enough token rounds for its last messages,
-/// which take longer in a seeded cluster.
+/// which take longer with ring races.
 const STOP_TIME: Duration = Duration::from_millis(2);
 const SEEDED_STOP_TIME: Duration = Duration::from_millis(30);
 
@@ -81,8 +81,8 @@ impl Corosync<'_> {
         self.with_cpg(cpg::Node::disconnect_all);
         let number = self.timeline.number();
         self.state.process.stopping = Some(number);
-        let is_seeded = self.timeline.is_seeded;
-        let time = if is_seeded {
+        let has_ring_races = self.timeline.has_ring_races;
+        let time = if has_ring_races {
             SEEDED_STOP_TIME
         } else {
             STOP_TIME

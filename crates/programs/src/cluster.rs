@@ -1,0 +1,131 @@
+//! Puts a test cluster together: its nodes, their machines, the loop and the programs.
+
+use std::cell::RefCell;
+use std::io;
+use std::path::Path;
+use std::rc::Rc;
+
+use quorate_real::Corosync;
+use quorate_remote::ClusterName;
+use quorate_run::{Backend, Driver, DriverError, EventLog, EventLoop, Real, Simulated};
+use quorate_scenario::Scenario;
+use quorate_scenario::log::Record;
+use quorate_schedule::Pace;
+
+use crate::machines::Machines;
+use crate::output::{Console, Mode, ProgramOutput};
+use crate::supervisor::{Spec, Supervisor};
+
+/// What a test cluster is made of.
+#[derive(Clone, Copy, Debug)]
+pub struct Setup<'a> {
+    /// The nodes and the steps.
+    pub scenario: &'a Scenario,
+    /// The programs, the main one first.
+    pub programs: &'a [Spec],
+    /// The name of a served cluster; a run has none.
+    pub name: Option<&'a ClusterName>,
+    /// How virtual time passes, unless the daemons are real.
+    pub pace: Pace,
+    /// The real daemon; without it the nodes are simulated.
+    pub corosync: Option<&'a Corosync>,
+    /// The corosync.conf that simulated nodes read when a program makes them reload.
+    pub config_file: Option<&'a Path>,
+    /// Whether simulated nodes admit the users that corosync.conf names.
+    pub allows_users: bool,
+    /// The directory for the nodes' files, if they are to outlast the cluster.
+    pub keep: Option<&'a Path>,
+    /// Whether the report needs the output of the programs.
+    pub reports_output: bool,
+    /// Whether the scheduler records what programs do, to explain why two runs differ.
+    pub records_activities: bool,
+    /// Where messages and the output of programs go.
+    pub console: &'static dyn Console,
+}
+
+/// A test cluster with its programs. Dropping it kills them, and removes its files.
+#[derive(Debug)]
+pub struct Cluster<'a> {
+    pub(crate) scenario: &'a Scenario,
+    /// They are dropped before the loop, which removes the directory that they write to.
+    pub(crate) programs: Supervisor<'a>,
+    pub(crate) event_loop: EventLoop<'a>,
+    pub(crate) output: Rc<RefCell<ProgramOutput>>,
+    pub(crate) console: &'static dyn Console,
+}
+
+impl<'a> Cluster<'a> {
+    /// Starts the nodes, but no program yet. Returns when they have formed a cluster.
+    ///
+    /// # Errors
+    ///
+    /// If the name is in use, the nodes do not start, or the machine refuses something.
+    pub fn start(setup: Setup<'a>, mut log: EventLog<'a>) -> Result<Self, DriverError> {
+        let Setup {
+            scenario, console, ..
+        } = setup;
+        let (nodes, machines) = nodes(&setup)?;
+        let mut scheduler = nodes.scheduler(scenario, setup.pace)?;
+        scheduler.activities = setup.records_activities.then(Vec::new);
+        let mode = if scenario.options.program_events {
+            Mode::Labelled
+        } else if setup.reports_output {
+            Mode::Forwarded
+        } else {
+            Mode::Inherited
+        };
+        let output = Rc::new(RefCell::new(ProgramOutput::new(mode, console)));
+        let printed = Rc::clone(&output);
+        let log = Box::new(move |records: &[Record]| {
+            printed.borrow_mut().forward();
+            log(records)
+        });
+        let driver = Driver::start(nodes, scheduler, scenario, log)?;
+        Ok(Self {
+            scenario,
+            event_loop: EventLoop::new(driver, setup.name.cloned())?,
+            programs: Supervisor::new(scenario, setup.programs, machines, Rc::clone(&output)),
+            output,
+            console,
+        })
+    }
+
+    /// The nodes, the scenario's progress and the scheduler.
+    pub fn driver(&mut self) -> &mut Driver<'a> {
+        &mut self.event_loop.driver
+    }
+
+    /// The logs of real daemons, with names such as `node1-corosync.log`.
+    #[must_use]
+    pub fn daemon_logs(&self) -> Vec<(String, Vec<u8>)> {
+        self.programs.machines.daemon_logs()
+    }
+}
+
+fn nodes(setup: &Setup<'_>) -> Result<(Box<dyn Backend>, Machines), DriverError> {
+    let Setup {
+        scenario,
+        name,
+        keep,
+        ..
+    } = *setup;
+    if let Some(corosync) = setup.corosync {
+        let server = Real::directory(name)?;
+        let machines = Machines::new(scenario, server.runtime_dir(), Some(corosync), keep)?;
+        let cluster = machines.real_cluster(scenario, server.runtime_dir(), corosync);
+        let cluster = cluster.map_err(|error| io::Error::other(format!("--real: {error}")))?;
+        return Ok((Box::new(Real::new(server, cluster)), machines));
+    }
+    let Simulated(mut daemons) = Simulated::new(scenario, name)?;
+    if let Some(file) = setup.config_file {
+        daemons.set_config_file(file);
+    }
+    if setup.allows_users {
+        daemons.allow_other_users()?;
+    }
+    if name.is_none() || !setup.programs.is_empty() {
+        daemons.record_client_processes();
+    }
+    let machines = Machines::new(scenario, daemons.server().runtime_dir(), None, keep)?;
+    Ok((Box::new(Simulated(daemons)), machines))
+}

@@ -1,0 +1,289 @@
+//! `quorate launch`: runs a program, and ends every process that it leaves behind.
+//!
+//! A daemon forks away from its parent, and quorate itself may be killed. So every program has a `quorate
+//! launch` as its parent, which adopts orphaned descendants (`PR_SET_CHILD_SUBREAPER`) and notices the death of
+//! the process that started it (`PR_SET_PDEATHSIG`). When either the program or that process has ended, the
+//! remaining processes are terminated from the top down: each receives SIGTERM once its parent has ended, so
+//! that a daemon can end its own helpers. After ten seconds all of them are killed.
+
+mod simple_command;
+mod spawn;
+
+use std::ffi::OsString;
+use std::fs::File;
+use std::io::{self, Read as _, Write as _};
+use std::os::fd::AsFd as _;
+use std::os::unix::net::UnixStream;
+use std::os::unix::process::ExitStatusExt as _;
+use std::process::{Command, ExitStatus};
+use std::time::Duration;
+
+use nix::sys::prctl::{set_child_subreaper, set_pdeathsig};
+use nix::sys::signal::{SigSet, Signal, kill};
+use nix::sys::signalfd::SignalFd;
+use nix::unistd::{Pid, alarm, dup2_stdin, getppid, setsid};
+use quorate_real::Child;
+use quorate_schedule::process::{children, with_descendants};
+use quorate_spawn::environment::Variable;
+use rustix::io::Errno;
+use rustix::process::{WaitOptions, wait};
+
+use crate::output::Console;
+use crate::signals;
+
+/// The time between SIGTERM and SIGKILL.
+pub(crate) const TERMINATION_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Makes `quorate launch` kill all processes of its program at once.
+pub(crate) const KILL: Signal = Signal::SIGALRM;
+
+/// This program, even if its file has been replaced.
+pub const SELF: &str = "/proc/self/exe";
+
+/// The subcommand.
+pub const LAUNCH: &str = "launch";
+
+/// Run a program and end every process that it leaves behind.
+#[derive(Debug, clap::Parser)]
+pub struct Launch {
+    /// The parent process, with which the program ends
+    #[arg(long)]
+    parent: u32,
+    /// How the program is launched
+    #[command(flatten)]
+    pub options: Options,
+    /// An environment variable of the program, NAME=VALUE
+    #[arg(long)]
+    env: Vec<OsString>,
+    /// The program and its arguments
+    #[arg(last = true, required = true)]
+    pub words: Vec<OsString>,
+}
+
+/// How a program is launched.
+#[derive(Clone, Copy, Debug, Default, clap::Args)]
+pub struct Options {
+    /// The node, for error messages
+    #[arg(long)]
+    pub node: Option<u32>,
+    /// If the program succeeds, let the processes that it has left behind run to their end, as those of a daemon
+    #[arg(long)]
+    pub follow: bool,
+    /// Keep the program from the corosync of this machine
+    #[arg(long)]
+    pub confine: bool,
+    /// Write the exit status to standard input, a socket, and run the program again for each byte from there
+    #[arg(long)]
+    pub repeat: bool,
+    /// The parent is outside of the PID namespace, and so has the id 0.
+    #[arg(skip)]
+    pub is_private: bool,
+}
+
+/// The command line that runs a program by `quorate launch`, as a child of this process.
+pub fn command_line(options: Options, variables: &[Variable], words: &[OsString]) -> Vec<OsString> {
+    let mut line: Vec<OsString> = vec![SELF.into(), LAUNCH.into()];
+    let parent = if options.is_private {
+        0
+    } else {
+        std::process::id()
+    };
+    line.push(format!("--parent={parent}").into());
+    line.extend(options.node.map(|node| format!("--node={node}").into()));
+    line.extend(options.follow.then(|| "--follow".into()));
+    line.extend(options.confine.then(|| "--confine".into()));
+    line.extend(options.repeat.then(|| "--repeat".into()));
+    for (name, value) in variables {
+        let mut variable = OsString::from(format!("--env={name}="));
+        variable.push(value);
+        line.push(variable);
+    }
+    line.push("--".into());
+    line.extend_from_slice(words);
+    line
+}
+
+/// The command of [`command_line`].
+pub fn command(options: Options, variables: &[Variable], words: &[OsString]) -> Command {
+    let line = command_line(options, variables, words);
+    let mut command = Command::new(&line[0]);
+    command.args(&line[1..]);
+    command
+}
+
+/// The exit status of a program that could not be run to its end, as in env(1).
+const NOT_RUNNABLE: u8 = 126;
+
+/// Runs the program, and returns its exit status as a shell shows it. The caller has confined this process if the options
+/// ask for that.
+pub fn launch(arguments: &Launch, console: &dyn Console) -> io::Result<u8> {
+    // Without it, the program still ends with a parent that is not killed.
+    let _ = set_pdeathsig(Signal::SIGTERM);
+    let Launch {
+        parent,
+        options,
+        env,
+        words,
+    } = arguments;
+    let run = || run(words, env, Some(*parent), *options, console);
+    if !options.repeat {
+        return Ok(run()?.unwrap_or(NOT_RUNNABLE));
+    }
+    // Running it again until the socket ends saves starting this process each time.
+    let mut socket = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
+    dup2_stdin(File::open("/dev/null")?)?;
+    while let Some(status) = run()? {
+        alarm::cancel();
+        let sent = socket.write_all(&[status]);
+        if sent.and_then(|()| socket.read_exact(&mut [0])).is_err() {
+            return Ok(status);
+        }
+    }
+    Ok(NOT_RUNNABLE)
+}
+
+/// As [`launch`], for a program that outlives the parent of this process.
+pub fn supervise(words: &[OsString], console: &dyn Console) -> io::Result<u8> {
+    Ok(run(words, &[], None, Options::default(), console)?.unwrap_or(NOT_RUNNABLE))
+}
+
+/// The exit status as a shell shows it.
+pub fn code(status: ExitStatus) -> i32 {
+    let signal = status.signal().map(|signal| 128 + signal);
+    status.code().or(signal).unwrap_or(1)
+}
+
+/// The signals that are forwarded to the program, SIGCHLD, and [`KILL`].
+pub(crate) fn supervised() -> SigSet {
+    let mut signals = signals::termination_and_children();
+    signals.extend([Signal::SIGQUIT, Signal::SIGUSR1, Signal::SIGUSR2, KILL]);
+    signals
+}
+
+/// Runs a program to its end and forwards signals to it; then ends the processes that it left behind. Returns
+/// the exit status, if the program has one. The program ends with the process `parent`.
+fn run(
+    words: &[OsString],
+    variables: &[OsString],
+    parent: Option<u32>,
+    Options { follow, repeat, .. }: Options,
+    console: &dyn Console,
+) -> io::Result<Option<u8>> {
+    set_child_subreaper(true)?;
+    let orphaned = || parent.is_some_and(|parent| getppid().as_raw() as u32 != parent);
+    if orphaned() {
+        return Ok(None);
+    }
+    let mut mask = SigSet::thread_get_mask()?;
+    let signals = supervised();
+    signals.thread_block()?;
+    signals.iter().for_each(|signal| mask.remove(signal));
+    let program = match follow || repeat {
+        true => spawn::command(words, variables, &mask)?,
+        false => spawn::program(words, variables, &mask)?,
+    };
+    if parent.is_some() {
+        // The program stays in the process group, and this process survives a SIGKILL to it. Unlike a group of its own, a
+        // session does not change whether that group is orphaned, which could bring it a SIGHUP. Fails at a repetition.
+        let _ = setsid();
+    }
+    let signals = SignalFd::new(&signals)?;
+    let (mut code, mut remaining) = (None, Remaining::default());
+    loop {
+        loop {
+            // nix loses the status of a process that a real-time signal has killed.
+            let (pid, status) = match wait(WaitOptions::NOHANG) {
+                Ok(Some(ended)) => ended,
+                Ok(None) => break,
+                Err(Errno::INTR) => continue,
+                // There are no children left.
+                Err(_) => return Ok(code),
+            };
+            let signal = status.terminating_signal();
+            let is_crash = |signal| Signal::try_from(signal).is_ok_and(signals::is_crash);
+            let decides = match code {
+                // Also a daemon that has forked into the background, while the program that started it still runs.
+                None => {
+                    pid.as_raw_pid() == program.as_raw() || (follow && signal.is_some_and(is_crash))
+                }
+                Some(code) => follow && code == 0,
+            };
+            if decides {
+                let shown = status.exit_status().or(signal.map(|signal| 128 + signal));
+                code = shown.map(|shown| shown as u8);
+            }
+        }
+        let ending = code.is_some_and(|code| code != 0 || !follow) || orphaned();
+        if ending {
+            remaining.terminate();
+        }
+        let Some(info) = signals.read_signal()? else {
+            continue;
+        };
+        match Signal::try_from(info.ssi_signo as i32) {
+            Ok(Signal::SIGCHLD) | Err(_) => {}
+            Ok(KILL) if remaining.killed => {
+                console.report("some processes of the program cannot be killed");
+                return Ok(code);
+            }
+            Ok(KILL) => remaining.kill(),
+            Ok(signal) if !ending && !orphaned() && info.ssi_code != signals::FROM_TERMINAL => {
+                // One may have ended meanwhile; its process id is taken until it has been waited for.
+                let receivers = match code {
+                    None => vec![program.as_raw() as u32],
+                    Some(_) => children(std::process::id()),
+                };
+                for process in receivers {
+                    let _ = kill(Pid::from_raw(process as i32), signal);
+                }
+            }
+            Ok(_) => {}
+        }
+    }
+}
+
+/// The processes that a program has left behind.
+#[derive(Default)]
+struct Remaining {
+    /// The children that have received SIGTERM, once termination has begun.
+    terminated: Option<Vec<u32>>,
+    killed: bool,
+}
+
+impl Remaining {
+    /// Sends SIGTERM to children that have not received it. Orphans become children when their parent ends.
+    fn terminate(&mut self) {
+        if self.killed {
+            return self.kill();
+        }
+        let children = children(std::process::id());
+        let before = self.terminated.replace(children.clone());
+        if before.is_none() {
+            // A system call with a timeout would look like a program that waits in real time.
+            alarm::set(TERMINATION_TIMEOUT.as_secs() as u32);
+        }
+        let before = before.unwrap_or_default();
+        for child in children.into_iter().filter(|id| !before.contains(id)) {
+            let _ = kill(Pid::from_raw(child as i32), Signal::SIGTERM);
+        }
+    }
+
+    /// Kills all descendants.
+    fn kill(&mut self) {
+        if !self.killed {
+            self.killed = true;
+            alarm::set(TERMINATION_TIMEOUT.as_secs() as u32);
+        }
+        for process in with_descendants([std::process::id()]).split_off(1) {
+            let _ = kill(Pid::from_raw(process as i32), Signal::SIGKILL);
+        }
+    }
+}
+
+/// Kills the processes of a program that was started by [`command`], and waits for their end.
+pub(crate) fn kill_program(launch: &mut Child) {
+    if let Ok(None) = launch.try_wait() {
+        let _ = kill(Pid::from_raw(launch.id() as i32), KILL);
+        let _ = launch.wait();
+    }
+}

@@ -1,0 +1,120 @@
+//! Starts the program of `quorate launch`.
+
+use std::ffi::{CString, OsStr, OsString};
+use std::io;
+use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
+use std::path::Path;
+
+use nix::errno::Errno;
+use nix::spawn::{PosixSpawnAttr, PosixSpawnFileActions, PosixSpawnFlags, posix_spawn};
+use nix::sys::signal::{SigSet, Signal};
+use nix::unistd::Pid;
+
+use super::simple_command;
+use crate::not_preloaded::NotPreloaded;
+use quorate_spawn::environment::{RUN_DIR, find_program};
+use quorate_spawn::libraries::{SEARCH_PATH, yield_to_run_path};
+
+/// A program's variables, each as NAME=VALUE.
+struct Environment(Vec<OsString>);
+
+impl Environment {
+    fn inherited() -> Self {
+        let variables = std::env::vars_os().map(|(name, value)| [name, value].join("=".as_ref()));
+        Self(variables.collect())
+    }
+
+    fn with(mut self, variables: &[OsString]) -> Self {
+        fn name(variable: &OsString) -> Option<&[u8]> {
+            variable.as_bytes().split(|&byte| byte == b'=').next()
+        }
+        let replaced: Vec<_> = variables.iter().map(name).collect();
+        self.0.retain(|old| !replaced.contains(&name(old)));
+        self.0.extend_from_slice(variables);
+        self
+    }
+
+    fn get(&self, name: &str) -> Option<&OsStr> {
+        let mut entries = self.0.iter().map(|entry| entry.as_bytes());
+        let value =
+            entries.find_map(|entry| entry.strip_prefix(name.as_bytes())?.strip_prefix(b"="));
+        value.map(OsStr::from_bytes)
+    }
+}
+
+/// Starts a program with these additional environment variables and this signal mask.
+pub(super) fn program(
+    words: &[OsString],
+    variables: &[OsString],
+    mask: &SigSet,
+) -> io::Result<Pid> {
+    spawn(words, Environment::inherited().with(variables), mask)
+}
+
+/// As [`program`], but leaves out the shell of `sh -c COMMAND` if it can. The shell says why a program does not start.
+pub(super) fn command(
+    words: &[OsString],
+    variables: &[OsString],
+    mask: &SigSet,
+) -> io::Result<Pid> {
+    let without_shell = || {
+        let command = match words {
+            [shell, option, command] if shell == "sh" && option == "-c" => command.to_str()?,
+            _ => return None,
+        };
+        let mut environment = Environment::inherited().with(variables);
+        let words = simple_command::words(command, |name| environment.get(name))?;
+        // A shell corrects it.
+        let here = std::env::current_dir().ok()?;
+        let said = environment.get("PWD").map(Path::new);
+        let is_here = |path: &Path| path.canonicalize().is_ok_and(|path| path == here);
+        if !said.is_some_and(|path| path.is_absolute() && is_here(path)) {
+            environment =
+                environment.with(&[[OsStr::new("PWD"), here.as_ref()].join("=".as_ref())]);
+        }
+        spawn(&words, environment, mask).ok()
+    };
+    without_shell().map_or_else(|| program(words, variables, mask), Ok)
+}
+
+fn spawn(words: &[OsString], mut environment: Environment, mask: &SigSet) -> io::Result<Pid> {
+    let path = environment.get("PATH");
+    let program = find_program(&words[0], path.unwrap_or(OsStr::new("/usr/bin:/bin")))?;
+    let search_path = environment.get(SEARCH_PATH).unwrap_or_default();
+    if let Some(own) = yield_to_run_path(&program, search_path) {
+        environment = environment.with(&[[SEARCH_PATH.into(), own].join("=".as_ref())]);
+    }
+    let run_dir = environment.get(RUN_DIR);
+    if let Some(cluster) = run_dir.and_then(|dir| Path::new(dir).parent()) {
+        // Starting it reports what is wrong with the program.
+        let _ = NotPreloaded::from_now(cluster).examine(&program);
+    }
+    let text = |text: OsString| CString::new(text.into_vec()).map_err(io::Error::from);
+    let texts = |all: &[OsString]| {
+        all.iter()
+            .cloned()
+            .map(text)
+            .collect::<io::Result<Vec<_>>>()
+    };
+    let (mut words, variables) = (texts(words)?, texts(&environment.0)?);
+
+    let mut attributes = PosixSpawnAttr::init()?;
+    attributes.set_flags(
+        PosixSpawnFlags::POSIX_SPAWN_SETSIGMASK | PosixSpawnFlags::POSIX_SPAWN_SETSIGDEF,
+    )?;
+    attributes.set_sigmask(mask)?;
+    // Rust's runtime ignores it.
+    attributes.set_sigdefault(&SigSet::from(Signal::SIGPIPE))?;
+    let actions = PosixSpawnFileActions::init()?;
+    let spawn = |path: &Path, words: &[CString]| {
+        posix_spawn(path, &actions, &attributes, words, &variables)
+    };
+    match spawn(&program, &words) {
+        // As execvp does for a script without an interpreter.
+        Err(Errno::ENOEXEC) => {
+            words.splice(..1, [c"/bin/sh".to_owned(), text(program.into())?]);
+            Ok(spawn(Path::new("/bin/sh"), &words)?)
+        }
+        result => Ok(result?),
+    }
+}

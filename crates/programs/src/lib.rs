@@ -1,0 +1,31 @@
+//! The programs in a test cluster: starts, signals, examines and judges them.
+//!
+//! Internal to Quorate: any release may change its interface.
+//!
+//! [`Cluster`] puts the loop of `quorate-run` together with the processes on its nodes, and either [runs](Cluster::run) them
+//! to a verdict or [serves](Cluster::serve) until it is stopped. The executable has to pass the subcommands `launch` and
+//! `sweep` to [`launch`] and [`sweep`].
+#![forbid(unsafe_code)]
+#![deny(clippy::print_stdout, clippy::print_stderr)]
+
+mod cluster;
+pub mod launch;
+mod machines;
+mod not_preloaded;
+mod output;
+pub mod private;
+pub mod real;
+mod run;
+mod serve;
+pub mod signals;
+mod supervisor;
+pub mod sweep;
+mod tail;
+
+pub use cluster::{Cluster, Setup};
+pub use machines::validate_keep;
+pub use not_preloaded::NotPreloaded;
+pub use output::{Console, Stream};
+pub use run::{Ending, Exits};
+pub use supervisor::{Spec, specs};
+pub use tail::Tail;

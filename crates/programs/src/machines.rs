@@ -1,0 +1,281 @@
+//! What a node's machine gives its processes: directories, variables, a host name, random numbers and namespaces.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::ffi::OsString;
+use std::io;
+use std::os::fd::OwnedFd;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::rc::Rc;
+
+use quorate_conf::ClusterConfig;
+use quorate_ipc::server::Shortage;
+use quorate_random::Rng;
+use quorate_real::{Child, Corosync, Machine, RealCluster};
+use quorate_run::Driver;
+use quorate_scenario::{NodeId, Private, Scenario};
+use quorate_sim::daemon::run_dir;
+
+use crate::launch::{self, Options};
+use crate::{private, real};
+use quorate_spawn::environment::{self, Variable};
+
+const SHARED: &str = "shared";
+
+/// The machines of a cluster's nodes.
+#[derive(Debug)]
+pub(crate) struct Machines {
+    /// Has the shared directory and one for each node.
+    files: PathBuf,
+    has_host_names: bool,
+    /// The seed of the programs' random numbers.
+    seed: Option<u64>,
+    /// Whether each process is confined by itself, since this one is not.
+    confines: bool,
+    variables: BTreeMap<NodeId, Vec<Variable>>,
+    /// Shared with the real daemons, if the cluster has those.
+    private: BTreeMap<NodeId, Rc<RefCell<Machine>>>,
+    is_real: bool,
+}
+
+/// A process to start.
+#[derive(Debug)]
+pub(crate) struct Start<'a> {
+    pub(crate) node: NodeId,
+    pub(crate) words: &'a [OsString],
+    /// Its standard output and standard error, unless they are inherited.
+    pub(crate) output: Option<[OwnedFd; 2]>,
+    /// The socket of `quorate launch --repeat`.
+    pub(crate) repeat: Option<OwnedFd>,
+    pub(crate) role: Role,
+    /// Tells it from the node's other processes, and from its own other starts.
+    pub(crate) stream: [u64; 2],
+}
+
+/// What a process is started as.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Role {
+    /// A program of the command line, which shares the standard input.
+    Foreground,
+    /// A `[[program]]`, which may fork into the background.
+    Service,
+    /// The command of a check or a property.
+    Check,
+}
+
+impl Machines {
+    /// Creates the directories in `keep`, or else in the `cluster`'s own, with which they are removed. With `corosync`, every
+    /// machine can run real daemons.
+    pub(crate) fn new(
+        scenario: &Scenario,
+        cluster: &Path,
+        corosync: Option<&Corosync>,
+        keep: Option<&Path>,
+    ) -> io::Result<Self> {
+        let own = cluster.join("files");
+        let failed =
+            |error| io::Error::other(format!("{}: {error}", keep.unwrap_or(&own).display()));
+        let files = std::path::absolute(keep.unwrap_or(&own)).map_err(failed)?;
+        std::fs::create_dir_all(files.join(SHARED)).map_err(failed)?;
+        quorate_spawn::libraries::choose(cluster, scenario.libraries).map_err(failed)?;
+        let mut machines = Self {
+            files,
+            has_host_names: scenario.options.host_names,
+            seed: scenario.seeded_random.then_some(scenario.seed),
+            confines: false,
+            variables: BTreeMap::new(),
+            private: BTreeMap::new(),
+            is_real: corosync.is_some(),
+        };
+        let server = corosync.map(|_| NodeId::QDEVICE);
+        for node in scenario.nodes().into_iter().chain(server) {
+            let mut private = Private::of_node(&scenario.programs, node);
+            if let Some(corosync) = corosync {
+                private
+                    .get_or_insert_default()
+                    .paths
+                    .extend(corosync.private_paths());
+            }
+            if let Some(private) = private {
+                let run_dir = run_dir(cluster, node);
+                let name = host_name(&scenario.config, node);
+                let new = std::fs::create_dir_all(&run_dir).and_then(|()| {
+                    private::machine(&private, name, &machines.node_dir(node), &run_dir)
+                });
+                let new = new.map_err(on(node))?;
+                machines.private.insert(node, Rc::new(RefCell::new(new)));
+            }
+        }
+        Ok(machines)
+    }
+
+    /// The real daemons that run on these machines, all down.
+    pub(crate) fn real_cluster(
+        &self,
+        scenario: &Scenario,
+        cluster: &Path,
+        corosync: &Corosync,
+    ) -> io::Result<RealCluster> {
+        std::fs::write(cluster.join(real::MARK), "")?;
+        // Without this file, `exec` on a node that has never had power would reach the machine's corosync.
+        for node in self.private.keys() {
+            std::fs::write(run_dir(cluster, *node).join(private::ADDRESS), "")?;
+        }
+        let agent = vec![std::env::current_exe()?.into(), "agent".into()];
+        RealCluster::new(scenario, corosync.clone(), agent, &self.private)
+    }
+
+    /// Confines each process by itself from now on. Real nodes have networks of their own, and do not need that.
+    pub(crate) fn confine_each(&mut self) {
+        self.confines = !self.is_real;
+    }
+
+    /// The logs of the real daemons, if the machines have those.
+    pub(crate) fn daemon_logs(&self) -> Vec<(String, Vec<u8>)> {
+        if self.is_real {
+            real::read_logs(&self.files)
+        } else {
+            Vec::new()
+        }
+    }
+
+    /// The directory that lasts through a node's power cuts.
+    fn node_dir(&self, node: NodeId) -> PathBuf {
+        self.files.join(node_dir(node))
+    }
+
+    /// Says which of the directories that programs commonly write to is on a full file system, if one is.
+    pub(crate) fn shortage(&self) -> Option<Shortage> {
+        let directories = [
+            self.files.clone(),
+            std::env::current_dir().unwrap_or_default(),
+            std::env::temp_dir(),
+        ];
+        directories
+            .iter()
+            .find_map(|directory| Shortage::of_space(directory))
+    }
+
+    /// Starts a process on a node, with a `quorate launch` as its parent.
+    pub(crate) fn spawn(&mut self, driver: &Driver<'_>, start: Start<'_>) -> io::Result<Child> {
+        let mut variables = self.variables(driver, start.node)?.clone();
+        if let Some(seed) = self.seed {
+            let parts = [start.node.0.into(), start.stream[0], start.stream[1]];
+            let own = parts
+                .into_iter()
+                .fold(seed, |seed, part: u64| Rng::new(seed).next_u64() ^ part);
+            variables.push(("QUORATE_RANDOM_SEED", own.to_string().into()));
+        }
+        let options = Options {
+            node: Some(start.node.0).filter(|_| start.role == Role::Foreground),
+            follow: start.role == Role::Service,
+            confine: self.confines,
+            repeat: start.repeat.is_some(),
+            is_private: self.is_private(start.node),
+        };
+        let mut command = launch::command(options, &variables, start.words);
+        if start.role != Role::Foreground {
+            command.stdin(start.repeat.map_or_else(Stdio::null, Stdio::from));
+        }
+        if let Some([stdout, stderr]) = start.output {
+            command.stdout(stdout).stderr(stderr);
+        }
+        match self.private.get_mut(&start.node) {
+            Some(node) => node.borrow_mut().spawn(command).map_err(on(start.node)),
+            None => command.spawn().map(Child::from),
+        }
+    }
+
+    pub(crate) fn is_private(&self, node: NodeId) -> bool {
+        self.private.contains_key(&node)
+    }
+
+    /// Ends the namespaces of a private node, with the checks and the programs of `exec` in them.
+    pub(crate) fn power_off(&mut self, node: NodeId) -> io::Result<()> {
+        // Real daemons have done that, and may have booted again.
+        let private = self.private.get(&node).filter(|_| !self.is_real);
+        private
+            .map_or(Ok(()), |machine| machine.borrow_mut().power_off())
+            .map_err(on(node))
+    }
+
+    /// See [`Machine::take_reset`].
+    pub(crate) fn take_reset(&mut self, node: NodeId) -> io::Result<Option<bool>> {
+        let private = self.private.get_mut(&node);
+        private
+            .map_or(Ok(None), |machine| machine.borrow_mut().take_reset())
+            .map_err(on(node))
+    }
+
+    fn variables(&mut self, driver: &Driver<'_>, node: NodeId) -> io::Result<&Vec<Variable>> {
+        let directory = self.node_dir(node);
+        let new = match self.variables.entry(node) {
+            Entry::Occupied(known) => return Ok(known.into_mut()),
+            Entry::Vacant(new) => new,
+        };
+        std::fs::create_dir_all(&directory)?;
+        let mut variables =
+            environment::of_program(&driver.run_dir(node), None).map_err(io::Error::other)?;
+        real::adapt(&mut variables, &driver.run_dir(node));
+        variables.extend([
+            ("QUORATE_NODE", node.to_string().into()),
+            ("QUORATE_NODE_DIR", directory.into()),
+            ("QUORATE_SHARED_DIR", self.files.join(SHARED).into()),
+        ]);
+        if self.has_host_names {
+            // Output is labelled with the time at which it is written.
+            variables.extend([
+                (
+                    "QUORATE_HOSTNAME",
+                    host_name(driver.nodes().config(), node).into(),
+                ),
+                ("PYTHONUNBUFFERED", "1".into()),
+            ]);
+        }
+        Ok(new.insert(variables))
+    }
+}
+
+/// Refuses a directory for `--keep` in which a run would change files. Quorate writes and removes files in the
+/// directory of a private node, and only programs do in that of another.
+pub fn validate_keep(directory: &Path, scenario: &Scenario, is_real: bool) -> Result<(), String> {
+    let is_private =
+        |node: &NodeId| is_real || Private::of_node(&scenario.programs, *node).is_some();
+    let nodes = scenario.nodes().into_iter().chain([NodeId::QDEVICE]);
+    let is_used = |name: &String| {
+        directory
+            .join(name)
+            .read_dir()
+            .is_ok_and(|mut files| files.next().is_some())
+    };
+    let used = nodes.filter(is_private).map(node_dir).find(is_used);
+    let shared = directory
+        .join(SHARED)
+        .symlink_metadata()
+        .ok()
+        .map(|_| SHARED.to_owned());
+    let reason = match (directory.read_dir(), shared.or(used)) {
+        (Err(error), _) if error.kind() != io::ErrorKind::NotFound => error.to_string(),
+        (_, Some(name)) => {
+            format!("has {name} already, which the run would change; choose a new directory")
+        }
+        (_, None) => return Ok(()),
+    };
+    Err(format!("--keep {}: {reason}", directory.display()))
+}
+
+fn node_dir(node: NodeId) -> String {
+    format!("node{node}")
+}
+
+fn host_name(config: &ClusterConfig, node: NodeId) -> String {
+    let config = config.node(node);
+    config.map_or_else(|| format!("node{node}"), |config| config.name.clone())
+}
+
+/// Names the node in an error.
+fn on(node: NodeId) -> impl Fn(io::Error) -> io::Error {
+    move |error| io::Error::new(error.kind(), format!("node {node}: {error}"))
+}

@@ -1,0 +1,89 @@
+//! Reports the programs that the preload library cannot be loaded into.
+//!
+//! The library examines every program that a process of the cluster starts, and `quorate launch` the first one. Both append
+//! what they find to a file of the cluster: the standard error of a program may be redirected or compared.
+
+use std::collections::BTreeSet;
+use std::ffi::OsStr;
+use std::fs::File;
+use std::io::{self, Read as _, Write as _};
+use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+
+use nix::unistd::{getgid, getuid};
+use quorate_clock::programs::{HEAD_LEN, NOT_PRELOADED, Obstacle};
+use quorate_spawn::confinement;
+
+use crate::output::Console;
+
+/// The file of a cluster, from a moment on.
+#[derive(Debug)]
+pub struct NotPreloaded {
+    file: PathBuf,
+    /// Bytes that belong to earlier commands.
+    start: usize,
+}
+
+impl NotPreloaded {
+    /// Leaves out what the file has so far.
+    pub fn from_now(cluster: &Path) -> Self {
+        let file = cluster.join(NOT_PRELOADED);
+        let start = file.metadata().map_or(0, |meta| meta.len() as usize);
+        Self { file, start }
+    }
+
+    /// Records a program if it has an obstacle.
+    pub(crate) fn examine(&self, program: &Path) -> io::Result<()> {
+        let (meta, mut head) = (program.metadata()?, Vec::with_capacity(HEAD_LEN));
+        // A set-user-ID program need not be readable.
+        let _ =
+            File::open(program).and_then(|file| file.take(HEAD_LEN as u64).read_to_end(&mut head));
+        let owners = [
+            meta.uid() == getuid().as_raw(),
+            meta.gid() == getgid().as_raw(),
+        ];
+        let Some(obstacle) = Obstacle::of(meta.mode(), owners, &head) else {
+            return Ok(());
+        };
+        let entry = [&[obstacle as u8], program.as_os_str().as_bytes(), b"\0"].concat();
+        File::options()
+            .append(true)
+            .create(true)
+            .open(&self.file)?
+            .write_all(&entry)
+    }
+
+    /// Reports each recorded program once.
+    pub fn report(&self, console: &dyn Console) {
+        let bytes = std::fs::read(&self.file).unwrap_or_default();
+        let entries = bytes
+            .get(self.start..)
+            .unwrap_or_default()
+            .split(|byte| *byte == 0);
+        for (obstacle, path) in BTreeSet::from_iter(entries.filter_map(<[u8]>::split_first)) {
+            if let Some(obstacle) = Obstacle::from_byte(*obstacle) {
+                console.report(&message(Path::new(OsStr::from_bytes(path)), obstacle));
+            }
+        }
+    }
+}
+
+fn message(program: &Path, obstacle: Obstacle) -> String {
+    let why = match obstacle {
+        Obstacle::Static => "it is a static program",
+        Obstacle::SetId => "it is set-user-ID or set-group-ID",
+        Obstacle::Foreign => "it is for another CPU",
+    };
+    let result = match obstacle {
+        Obstacle::Static => "it finds its node only if it has Quorate's client libraries",
+        Obstacle::SetId if confinement::withholds_privileges() => {
+            "it gains no privileges while programs are confined from this machine's corosync; --no-confine lifts that"
+        }
+        Obstacle::SetId | Obstacle::Foreign => "it does not find its node",
+    };
+    format!(
+        "{}: the preload library cannot be loaded, because {why}; {result}",
+        program.display()
+    )
+}

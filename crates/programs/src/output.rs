@@ -1,0 +1,217 @@
+//! Forwards the output of programs, and keeps the last of it for reports.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, ErrorKind, Read as _};
+use std::os::fd::{AsFd as _, OwnedFd};
+use std::time::Duration;
+
+use nix::fcntl::{FcntlArg, OFlag, fcntl};
+use nix::unistd::pipe2;
+use quorate_run::Driver;
+use quorate_scenario::NodeId;
+use quorate_scenario::log::{LogEvent, Record};
+
+use crate::tail::Tail;
+
+/// The maximum length of the output of a program or a check in reports, in bytes.
+pub(crate) const MAX_REPORTED: usize = 10_000;
+
+/// The most bytes of a program that wait for their labels. A longer line is labelled in parts.
+const MAX_UNLABELLED: usize = 1 << 20;
+
+/// Where a run prints. The command escapes and formats what is printed.
+pub trait Console: std::fmt::Debug {
+    /// Tells the user something about the run.
+    fn report(&self, message: &str);
+
+    /// Prints what a program has written, unchanged. An error closes the program's pipe.
+    fn forward(&self, stream: Stream, bytes: &[u8]) -> io::Result<()>;
+
+    /// Prints lines of programs with their time and node.
+    fn print(&self, lines: &[Record]);
+}
+
+/// A standard stream of a program.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Stream {
+    /// Standard output.
+    Output,
+    /// Standard error.
+    Error,
+}
+
+/// Where the output of programs goes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Mode {
+    /// They write to this command's own streams.
+    Inherited,
+    /// The same through pipes, since a report needs it.
+    Forwarded,
+    /// Each line goes to standard output with its node and virtual time, and to the log. A program's two streams share
+    /// one pipe, which keeps their order.
+    Labelled,
+}
+
+/// The output of all programs.
+#[derive(Debug)]
+pub(crate) struct ProgramOutput {
+    mode: Mode,
+    console: &'static dyn Console,
+    pipes: Vec<Pipe>,
+    programs: BTreeMap<usize, Printed>,
+}
+
+#[derive(Debug)]
+struct Pipe {
+    file: File,
+    program: usize,
+    stream: Stream,
+}
+
+/// The output of a program.
+#[derive(Debug)]
+struct Printed {
+    node: NodeId,
+    name: String,
+    last: Tail,
+    /// What has not been labelled yet.
+    unlabelled: Vec<u8>,
+}
+
+impl ProgramOutput {
+    pub(crate) fn new(mode: Mode, console: &'static dyn Console) -> Self {
+        Self {
+            mode,
+            console,
+            pipes: Vec::new(),
+            programs: BTreeMap::new(),
+        }
+    }
+
+    /// The standard output and the standard error for a start of a program. New output ends the driver's wait.
+    pub(crate) fn add(
+        &mut self,
+        program: usize,
+        (node, name): (NodeId, &str),
+        driver: &Driver<'_>,
+    ) -> io::Result<Option<[OwnedFd; 2]>> {
+        let mut pipe = |stream| {
+            let (reader, writer) = pipe2(OFlag::O_CLOEXEC)?;
+            fcntl(&reader, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
+            driver.watch_fd(reader.as_fd()).map_err(io::Error::other)?;
+            self.pipes.push(Pipe {
+                file: reader.into(),
+                program,
+                stream,
+            });
+            Ok::<_, io::Error>(writer)
+        };
+        let streams = match self.mode {
+            Mode::Inherited => return Ok(None),
+            Mode::Forwarded => [pipe(Stream::Output)?, pipe(Stream::Error)?],
+            Mode::Labelled => {
+                pipe(Stream::Output).and_then(|both| Ok([both.try_clone()?, both]))?
+            }
+        };
+        self.programs.entry(program).or_insert_with(|| Printed {
+            node,
+            name: name.to_owned(),
+            last: Tail::new(MAX_REPORTED, 0),
+            unlabelled: Vec::new(),
+        });
+        Ok(Some(streams))
+    }
+
+    /// Forwards what programs have printed without labels. Called before anything else is printed, so that the order is
+    /// the same as without pipes.
+    pub(crate) fn forward(&mut self) {
+        if self.mode == Mode::Forwarded {
+            self.read();
+        }
+    }
+
+    fn read(&mut self) {
+        // A program that prints to a closed pipe receives SIGPIPE, as it would from quorate's reader.
+        self.pipes.retain_mut(|pipe| {
+            let printed = self.programs.get_mut(&pipe.program);
+            printed.is_some_and(|printed| pipe.read(printed, self.mode, self.console).is_ok())
+        });
+    }
+
+    /// Ends the last line of a program that has ended.
+    pub(crate) fn close(&mut self, program: usize) {
+        self.read();
+        let rest = self
+            .programs
+            .get_mut(&program)
+            .map(|printed| &mut printed.unlabelled);
+        if let Some(rest) = rest.filter(|rest| rest.last().is_some_and(|last| *last != b'\n')) {
+            rest.push(b'\n');
+        }
+    }
+
+    /// Forwards what programs have printed, and returns the labelled lines for the log.
+    pub(crate) fn take_lines(&mut self, at: Duration) -> Vec<Record> {
+        self.read();
+        let mut lines = Vec::new();
+        for printed in self.programs.values_mut() {
+            let complete = match printed.unlabelled.iter().rposition(|byte| *byte == b'\n') {
+                None if printed.unlabelled.len() > MAX_UNLABELLED => printed.unlabelled.len(),
+                end => end.map_or(0, |end| end + 1),
+            };
+            for line in String::from_utf8_lossy(&printed.unlabelled[..complete]).lines() {
+                let event = LogEvent::Output {
+                    program: printed.name.clone(),
+                    text: line.to_owned(),
+                };
+                let node = Some(printed.node);
+                lines.push(Record { at, node, event });
+            }
+            printed.unlabelled.drain(..complete);
+        }
+        self.console.print(&lines);
+        lines
+    }
+
+    /// What each program printed last.
+    pub(crate) fn last(&self) -> String {
+        let printed = self
+            .programs
+            .values()
+            .filter(|printed| !printed.last.is_empty());
+        let describe = |printed: &Printed| {
+            let text = printed.last.to_string();
+            format!(
+                "node {}: {}:\n{}\n",
+                printed.node,
+                printed.name,
+                text.trim_end()
+            )
+        };
+        printed.map(describe).collect()
+    }
+}
+
+impl Pipe {
+    /// Fails if either end is closed.
+    fn read(&mut self, printed: &mut Printed, mode: Mode, console: &dyn Console) -> io::Result<()> {
+        let mut buffer = [0; 8192];
+        while printed.unlabelled.len() <= MAX_UNLABELLED {
+            let bytes = match self.file.read(&mut buffer) {
+                Ok(0) => return Err(ErrorKind::UnexpectedEof.into()),
+                Ok(length) => &buffer[..length],
+                Err(error) if error.kind() == ErrorKind::WouldBlock => break,
+                Err(error) if error.kind() == ErrorKind::Interrupted => continue,
+                Err(error) => return Err(error),
+            };
+            printed.last.push(bytes);
+            if mode == Mode::Labelled {
+                printed.unlabelled.extend(bytes);
+            } else {
+                console.forward(self.stream, bytes)?;
+            }
+        }
+        Ok(())
+    }
+}

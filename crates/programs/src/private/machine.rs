@@ -1,0 +1,41 @@
+//! Describes the machine of a private node.
+
+use std::io;
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::Path;
+
+use quorate_real::{Disk, Machine};
+use quorate_scenario::Private;
+
+use super::ADDRESS;
+use quorate_spawn::preload;
+
+/// Pacemaker looks for fence agents only in this directory.
+const FENCE_AGENT: &str = "/usr/sbin/fence_quorate";
+
+/// `directory` is the node's among the files of the run; `run_dir` has its sockets.
+pub(crate) fn machine(
+    private: &Private,
+    hostname: String,
+    directory: &Path,
+    run_dir: &Path,
+) -> io::Result<Machine> {
+    let command = std::env::current_exe()?;
+    let quoted = shlex::bytes::try_quote(command.as_os_str().as_bytes()).unwrap_or_default();
+    let agent = [b"#!/bin/sh\nexec ", &*quoted, b" fence \"$@\"\n"].concat();
+    let mut disk = Disk::new(directory, &private.paths)?;
+    disk.add_accounts(&private.users)?;
+    disk.add_file(FENCE_AGENT.as_ref(), &agent, 0o755)?;
+    // The copy of the library in memory is out of reach in another PID namespace.
+    let library = preload::lasting_library().map_err(io::Error::other)?;
+    let mut kept = vec![command, library];
+    kept.extend(std::env::current_dir());
+    kept.extend(
+        [directory, run_dir]
+            .iter()
+            .filter_map(|own| own.parent())
+            .map(Into::into),
+    );
+    kept.retain(|path| path.exists());
+    Ok(Machine::new(hostname, disk, kept, run_dir.join(ADDRESS)))
+}

@@ -1,0 +1,10 @@
+//! Nodes with `private` paths, whose programs and checks run in namespaces of the node.
+
+mod exec;
+mod machine;
+
+pub use exec::{entrance, is_private, run_inside};
+pub(crate) use machine::machine;
+
+/// The file beside a private node's sockets that has the address of its namespaces. It is empty while there are none.
+pub(crate) const ADDRESS: &str = "namespaces";

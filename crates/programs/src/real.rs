@@ -1,0 +1,57 @@
+//! What differs for the programs on a node with real daemons, and the logs of those daemons.
+
+use std::path::{Path, PathBuf};
+
+use quorate_spawn::environment::{RUN_DIR, Variable};
+
+/// For the programs of a real node, in place of [`RUN_DIR`], which would lead them away from its corosync.
+const REAL_DIR: &str = "QUORATE_REAL_DIR";
+
+/// The file in a cluster's directory that says that its daemons are real.
+pub(crate) const MARK: &str = "real";
+
+/// Whether the node of this directory has a real corosync.
+pub fn is_real(run_dir: &Path) -> bool {
+    run_dir.with_file_name(MARK).exists()
+}
+
+/// Leads a program to the corosync in its namespaces, if the node of this directory is real.
+pub fn adapt(variables: &mut Vec<Variable>, run_dir: &Path) {
+    if is_real(run_dir) {
+        variables.retain(|(name, _)| *name != RUN_DIR);
+        variables.extend([(RUN_DIR, "".into()), (REAL_DIR, run_dir.into())]);
+    }
+}
+
+/// The directory of the real node on which this command runs.
+pub fn own_run_dir() -> Option<PathBuf> {
+    std::env::var_os(REAL_DIR).map(PathBuf::from)
+}
+
+/// The logs of the daemons in a run's files, with names such as `node1-corosync.log`.
+pub(crate) fn read_logs(files: &Path) -> Vec<(String, Vec<u8>)> {
+    let entries = |directory: &Path| {
+        directory
+            .read_dir()
+            .into_iter()
+            .flatten()
+            .flatten()
+            .map(|entry| entry.path())
+    };
+    let log = |file: PathBuf| {
+        let (machine, name) = (
+            file.parent()?.file_name()?.to_str()?,
+            file.file_name()?.to_str()?,
+        );
+        let is_log = name.starts_with("corosync") && name.ends_with(".log");
+        Some((
+            format!("{machine}-{name}"),
+            is_log.then(|| std::fs::read(&file))?.ok()?,
+        ))
+    };
+    Vec::from_iter(entries(files))
+        .iter()
+        .flat_map(|machine| entries(machine))
+        .filter_map(log)
+        .collect()
+}

@@ -1,0 +1,173 @@
+//! Runs a shell command that examines what programs have done: a `check` or a property.
+
+use std::fs::File;
+use std::io::{self, ErrorKind, Read as _, Seek as _, SeekFrom, Write as _};
+use std::os::fd::{AsFd as _, OwnedFd};
+use std::os::unix::net::UnixStream;
+use std::os::unix::process::ExitStatusExt as _;
+
+use nix::fcntl::{FallocateFlags, fallocate};
+use nix::sys::memfd::{MFdFlags, memfd_create};
+use quorate_real::Child;
+use quorate_run::Driver;
+use quorate_scenario::CommandResult;
+use quorate_scenario::NodeId;
+
+use crate::launch::{self, code};
+use crate::machines::{Machines, Role, Start};
+use crate::output::MAX_REPORTED;
+use crate::tail::Tail;
+
+/// How often a command is started again after its private node has lost power. It may be the cause of that.
+const REPETITIONS: u32 = 3;
+
+#[derive(Debug)]
+pub(super) struct RunningCommand {
+    node: NodeId,
+    command: String,
+    repetitions: u32,
+    child: Child,
+    output: File,
+    /// The socket of a `quorate launch` that can run the command again, and the exit status that it has sent.
+    socket: Option<UnixStream>,
+    status: Option<u8>,
+}
+
+impl RunningCommand {
+    /// Runs a shell command on a node.
+    pub(super) fn start(
+        machines: &mut Machines,
+        driver: &Driver<'_>,
+        node: NodeId,
+        command: &str,
+    ) -> io::Result<Self> {
+        Self::launch(machines, driver, node, command, None)
+    }
+
+    /// As [`Self::start`], for a command that is to be [repeated](Self::repeat). The caller calls [`Self::receive`] whenever a
+    /// watched descriptor is readable.
+    pub(super) fn start_repeatable(
+        machines: &mut Machines,
+        driver: &Driver<'_>,
+        node: NodeId,
+        command: &str,
+    ) -> io::Result<Self> {
+        // Its namespaces end whenever it loses power.
+        if machines.is_private(node) {
+            return Self::start(machines, driver, node, command);
+        }
+        let (socket, other) = UnixStream::pair()?;
+        socket.set_nonblocking(true)?;
+        driver.watch_fd(socket.as_fd()).map_err(io::Error::other)?;
+        let mut running = Self::launch(machines, driver, node, command, Some(other.into()))?;
+        running.socket = Some(socket);
+        Ok(running)
+    }
+
+    fn launch(
+        machines: &mut Machines,
+        driver: &Driver<'_>,
+        node: NodeId,
+        command: &str,
+        repeat: Option<OwnedFd>,
+    ) -> io::Result<Self> {
+        let output = File::from(memfd_create("output", MFdFlags::MFD_CLOEXEC)?);
+        let start = Start {
+            node,
+            words: &["sh", "-c", command].map(Into::into),
+            output: Some([output.try_clone()?.into(), output.try_clone()?.into()]),
+            repeat,
+            role: Role::Check,
+            stream: [u64::MAX, driver.now().as_micros() as u64],
+        };
+        let child = machines.spawn(driver, start)?;
+        Ok(Self {
+            node,
+            command: command.to_owned(),
+            repetitions: 0,
+            child,
+            output,
+            socket: None,
+            status: None,
+        })
+    }
+
+    /// Runs this command again after it has ended; `None` if it has to be started anew.
+    pub(super) fn repeat(mut self) -> Option<Self> {
+        self.status.take()?;
+        self.output.set_len(0).ok()?;
+        self.output.rewind().ok()?;
+        self.socket.as_ref()?.write_all(&[0]).ok()?;
+        Some(self)
+    }
+
+    /// Reads the exit status if it has been sent.
+    pub(super) fn receive(&mut self) {
+        let mut status = [0];
+        match self.socket.as_mut().map(|socket| socket.read(&mut status)) {
+            Some(Ok(1)) => self.status = Some(status[0]),
+            Some(Err(error)) if error.kind() == ErrorKind::WouldBlock => {}
+            _ => self.socket = None,
+        }
+    }
+
+    /// Its `quorate launch`, unless that only waits for a repetition.
+    pub(super) fn process(&self) -> Option<u32> {
+        self.status.is_none().then(|| self.child.id())
+    }
+
+    /// Its result, once it has ended.
+    pub(super) fn result(
+        &mut self,
+        machines: &mut Machines,
+        driver: &Driver<'_>,
+    ) -> io::Result<Option<CommandResult>> {
+        self.receive();
+        if let Some(status) = self.status {
+            return self.result_with(status.into());
+        }
+        let Some(status) = self.child.try_wait()? else {
+            return Ok(None);
+        };
+        // `quorate launch` exits with the status of the command, unless it is killed with the node.
+        let lost_power = status.signal().is_some() && machines.is_private(self.node);
+        if lost_power && self.repetitions < REPETITIONS {
+            let repetitions = self.repetitions + 1;
+            *self = Self::start(machines, driver, self.node, &self.command)?;
+            self.repetitions = repetitions;
+            return Ok(None);
+        }
+        self.result_with(code(status))
+    }
+
+    /// Frees the output before the end that is reported. A pipe would block the command, and so let virtual time pass.
+    pub(super) fn trim_output(&self) -> io::Result<u64> {
+        let cut = self
+            .output
+            .metadata()?
+            .len()
+            .saturating_sub(MAX_REPORTED as u64);
+        if cut > 0 {
+            let flags = FallocateFlags::FALLOC_FL_PUNCH_HOLE | FallocateFlags::FALLOC_FL_KEEP_SIZE;
+            fallocate(&self.output, flags, 0, cut as i64)?;
+        }
+        Ok(cut)
+    }
+
+    fn result_with(&mut self, status: i32) -> io::Result<Option<CommandResult>> {
+        let cut = self.trim_output()?;
+        let mut output = Tail::new(MAX_REPORTED, cut);
+        self.output.seek(SeekFrom::Start(cut))?;
+        io::copy(&mut (&self.output).take(MAX_REPORTED as u64), &mut output)?;
+        let output = output.to_string();
+        Ok(Some(CommandResult { status, output }))
+    }
+}
+
+impl Drop for RunningCommand {
+    fn drop(&mut self) {
+        // Ends one that waits for a repetition.
+        self.socket = None;
+        launch::kill_program(&mut self.child);
+    }
+}

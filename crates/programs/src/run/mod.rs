@@ -1,0 +1,152 @@
+//! Runs programs through a scenario, and puts the verdict together.
+
+mod command;
+mod exits;
+mod phases;
+mod properties;
+mod repairs;
+
+use std::io;
+use std::os::fd::AsFd as _;
+
+use exits::End;
+pub use exits::Exits;
+use nix::sys::signalfd::SignalFd;
+use phases::{Purpose, Run};
+use quorate_run::{Driver, DriverError, Stop};
+use quorate_scenario::{Check, NodeId, Report};
+
+use crate::cluster::Cluster;
+
+/// How a run ends, and how it is judged.
+#[derive(Clone, Copy, Debug)]
+pub struct Ending {
+    /// The node of the main program, and of the commands that name none.
+    pub node: NodeId,
+    /// Whether the main program is sent SIGTERM when the scenario is over.
+    pub stops_at_end: bool,
+    /// Whether the user has said that programs need not connect to corosync.
+    pub allows_no_connection: bool,
+    /// Whether the result depends on a second run.
+    pub has_second_run: bool,
+}
+
+impl Cluster<'_> {
+    /// Runs the programs and the scenario to their ends. `signals` has those that terminate, and SIGCHLD.
+    ///
+    /// # Errors
+    ///
+    /// If the machine has refused or lacked something, so that the run says nothing about the programs.
+    pub fn run(
+        &mut self,
+        ending: &Ending,
+        signals: &SignalFd,
+    ) -> Result<(Report, Exits), DriverError> {
+        let (scenario, events) = (self.scenario, &mut self.event_loop);
+        events.driver.watch_fd(signals.as_fd())?;
+        self.programs.begin(&mut events.driver)?;
+        let mut run = Run::new(
+            scenario,
+            ending,
+            &mut self.programs,
+            (signals, self.console),
+            &events.driver,
+        );
+
+        let has_exited = events.run(&mut run)? == Stop::Ended;
+        if has_exited {
+            events.driver.drain()?;
+        }
+        let stopped = run.is_terminating();
+        run.judge_usage(&mut events.driver, stopped);
+        let is_early = ending.stops_at_end && has_exited && run.interrupted.is_none();
+        let steps_missed = if is_early {
+            events.driver.player().steps_left()
+        } else {
+            0
+        };
+
+        run.purpose = Purpose::Remainder;
+        events.run(&mut run)?;
+        let unexamined = unexamined(&run, ending, &events.driver);
+        if run.properties.has_failed() {
+            // Their files stay as the property saw them.
+            run.programs.abort(&mut events.driver)?;
+        }
+        run.programs.wait_launched(&mut events.driver)?;
+        let at = events.driver.now();
+        let end = End {
+            at,
+            stopped,
+            cut_short: !has_exited,
+            interrupted: run.interrupted,
+            unexamined,
+            steps_missed,
+        };
+        let mut exits = Exits::of(run.programs, scenario, &end);
+        exits.has_timed_out = run.timed_out.is_some();
+        exits.steps_seen = run.programs.steps_seen();
+        // The programs free their files when they end.
+        let full = run.programs.machines.shortage();
+
+        run.purpose = Purpose::Cleanup;
+        run.begin_termination();
+        events.run(&mut run)?;
+
+        let driver = &mut events.driver;
+        let mut report = driver.report(exits.code);
+        report.output = self.output.borrow().last();
+        report.checks.extend(run.properties.checks(at));
+        if let Some(limit) = scenario.timeout {
+            let name = format!("the program ends within {limit:?} of real time");
+            report.checks.push(Check {
+                summary: Some(format!("{name}: it was still running")),
+                ..Check::new(name, at, run.timed_out.take())
+            });
+        }
+        report.checks.extend(run.misuse.take().unwrap_or_default());
+        report.checks.extend(exits.early_exit.take());
+        report.checks.extend(run.programs.untested(at));
+        let is_excused = ending.allows_no_connection || driver.client_processes().is_none();
+        if !is_excused && run.programs.have_ignored_corosync() {
+            let reason = "none of them has connected";
+            report
+                .checks
+                .push(Check::skipped("the programs use corosync", at, reason));
+        }
+        if !(report.is_success() && exits.messages.is_empty()) {
+            // This is repeated beside the failure, which it may explain.
+            exits
+                .messages
+                .extend(driver.overflow().map(|it| it.to_string()));
+        }
+        let failed = report
+            .failures()
+            .chain(&exits.checks)
+            .find(|check| check.failure.is_some());
+        let error = match (driver.shortage(), full, failed) {
+            (Some(shortage), ..) => shortage.to_string(),
+            (None, Some(full), Some(failed)) => {
+                format!("{full}, so this may be no fault of the program: {failed}")
+            }
+            _ => return Ok((report, exits)),
+        };
+        Err(io::Error::other(error).into())
+    }
+}
+
+/// What the run has not examined if it ends now.
+fn unexamined(run: &Run<'_, '_>, ending: &Ending, driver: &Driver<'_>) -> Option<String> {
+    let steps = driver.player().unfinished();
+    let ends_by_itself = ending.stops_at_end || run.programs.main().is_none();
+    let rest = if run.properties.is_unmet() {
+        "eventually had not held"
+    } else if ending.has_second_run {
+        "the second run had not ended"
+    } else if run.properties.is_busy() || (ends_by_itself && !run.is_terminating()) {
+        "the end of the scenario was not examined"
+    } else {
+        return steps;
+    };
+    steps.or(Some(rest.to_owned()))
+}

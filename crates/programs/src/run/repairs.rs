@@ -1,0 +1,49 @@
+//! Makes a cluster whole again after the last step, which is when the time of `eventually` begins.
+
+use std::collections::BTreeMap;
+
+use quorate_scenario::{DaemonState, Nodes, Operation, Scenario};
+
+use crate::supervisor::Supervisor;
+
+/// The operations that undo what steps have broken: faults, links and partitions, then nodes, then programs.
+pub(super) fn repairs(
+    scenario: &Scenario,
+    cluster: &dyn Nodes,
+    programs: &Supervisor<'_>,
+) -> Vec<Operation> {
+    // By their text, so that a later step cancels an earlier one.
+    let mut undo = BTreeMap::new();
+    for operation in scenario.operations() {
+        let repair = match operation {
+            Operation::FaultOn(name) => Operation::FaultOff(name.clone()),
+            Operation::LinkDown(link) => Operation::LinkUp(*link),
+            Operation::Partition(_) | Operation::Cut(_) | Operation::PacketLoss(_) => {
+                Operation::Heal
+            }
+            Operation::QnetdDown => Operation::QnetdUp,
+            other => {
+                undo.remove(&other.to_string());
+                continue;
+            }
+        };
+        undo.insert(repair.to_string(), repair);
+    }
+    let mut repairs = Vec::from_iter(undo.into_values());
+    // A client of the control socket may have partitioned the network too.
+    if cluster.groups().len() > 1 && !repairs.contains(&Operation::Heal) {
+        repairs.push(Operation::Heal);
+    }
+    for node in cluster.config().nodes().iter().map(|node| node.id) {
+        repairs.extend(match cluster.daemon_state(node) {
+            Some(DaemonState::Down) if programs.is_powered_off(node) => {
+                Some(Operation::PowerOn(vec![node]))
+            }
+            Some(DaemonState::Down) => Some(Operation::Up(vec![node])),
+            Some(DaemonState::Paused) => Some(Operation::Resume(vec![node])),
+            Some(DaemonState::Up | DaemonState::Leaving) | None => None,
+        });
+    }
+    repairs.extend(programs.revivals());
+    repairs
+}

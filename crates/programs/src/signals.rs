@@ -1,0 +1,85 @@
+//! Signals that are read from a descriptor instead of ending the process.
+
+use std::io;
+use std::os::fd::{AsFd as _, BorrowedFd};
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use nix::sys::signal::{SigSet, Signal};
+use nix::sys::signalfd::{SfdFlags, SignalFd};
+
+/// SIGINT, SIGTERM and SIGHUP.
+pub fn termination() -> SigSet {
+    let signals = [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP];
+    signals.into_iter().collect()
+}
+
+/// [`termination`] and SIGCHLD.
+pub fn termination_and_children() -> SigSet {
+    let mut signals = termination();
+    signals.add(Signal::SIGCHLD);
+    signals
+}
+
+/// `SI_KERNEL`: a signal from the terminal, which programs receive as well.
+pub(crate) const FROM_TERMINAL: i32 = 128;
+
+/// Blocks signals in this thread and those that it starts. The descriptor is readable while one of
+/// them is pending.
+pub fn block(signals: &SigSet) -> Result<SignalFd, String> {
+    let blocked = signals.thread_block().and_then(|()| descriptor(signals));
+    blocked.map_err(|error| format!("signals: {error}"))
+}
+
+/// A descriptor that is readable while one of the signals is pending.
+fn descriptor(signals: &SigSet) -> nix::Result<SignalFd> {
+    SignalFd::with_flags(signals, SfdFlags::SFD_NONBLOCK | SfdFlags::SFD_CLOEXEC)
+}
+
+/// Whether the command ends because of a signal, and must not wait for readers any more.
+static TERMINATING: AtomicBool = AtomicBool::new(false);
+
+/// A signal to terminate was read.
+pub(crate) fn set_terminating() {
+    TERMINATING.store(true, Ordering::Relaxed);
+}
+
+/// Whether a run has read a signal to terminate.
+pub fn is_terminating() -> bool {
+    TERMINATING.load(Ordering::Relaxed)
+}
+
+/// Waits until the reader of a full pipe has read. Fails after a signal to terminate.
+pub fn wait_writable(file: BorrowedFd<'_>) -> io::Result<()> {
+    let file = PollFd::new(file, PollFlags::POLLOUT);
+    if poll(&mut [file.clone()], PollTimeout::ZERO)? > 0 {
+        return Ok(());
+    }
+    let unread = || io::Error::other("its reader does not read");
+    if is_terminating() {
+        return Err(unread());
+    }
+    let termination = descriptor(&termination())?;
+    let mut fds = [file, PollFd::new(termination.as_fd(), PollFlags::POLLIN)];
+    poll(&mut fds, PollTimeout::NONE)?;
+    match fds[0].any() {
+        Some(true) => Ok(()),
+        _ => Err(unread()),
+    }
+}
+
+/// Runs something that may block, such as opening a FIFO, while [`termination`] ends the process again.
+pub fn unblocked<T>(code: impl FnOnce() -> T) -> Result<T, String> {
+    let failed = |error| format!("signals: {error}");
+    let signals = termination();
+    signals.thread_unblock().map_err(failed)?;
+    let result = code();
+    signals.thread_block().map_err(failed)?;
+    Ok(result)
+}
+
+/// Whether a signal comes from a fault of the process that it ends.
+pub(crate) fn is_crash(signal: Signal) -> bool {
+    use Signal::{SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGSYS, SIGTRAP};
+    [SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGSYS, SIGTRAP].contains(&signal)
+}

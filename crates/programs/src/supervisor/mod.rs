@@ -1,0 +1,547 @@
+//! The programs in a cluster: starts, signals, kills and restarts them.
+//!
+//! With `ordered_programs`, whatever makes a program run waits in a queue until the loop lets the caller act, which is
+//! when all programs are blocked. Programs therefore start, and handle signals, one after another.
+
+mod processes;
+mod program;
+mod usage;
+mod verdict;
+
+use std::cell::RefCell;
+use std::collections::{BTreeSet, VecDeque};
+use std::io;
+use std::rc::Rc;
+use std::time::Duration;
+
+use nix::sys::signal::Signal;
+use processes::{send, send_to_descendants};
+pub use program::Spec;
+pub(crate) use program::{Ended, Program};
+use quorate_random::Rng;
+use quorate_run::{Driver, NodeProgram};
+use quorate_scenario::NodeId;
+use quorate_scenario::log::LogEvent;
+use quorate_scenario::{
+    self as scenario, Allowed, Check, DaemonState, Operation, ProgramAction, Scenario, Signalling,
+    Target,
+};
+use quorate_schedule::process::ancestors;
+
+use crate::launch::{self, code};
+use crate::machines::{Machines, Role, Start};
+use crate::output::ProgramOutput;
+use crate::signals;
+use program::Life;
+use verdict::{Circumstances, NOT_EXECUTED, Verdict};
+
+/// What makes a program run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Wake {
+    Start,
+    Terminate,
+    Continue,
+}
+
+/// All programs, the main one first. Killed when dropped.
+#[derive(Debug)]
+pub(crate) struct Supervisor<'a> {
+    scenario: &'a Scenario,
+    pub(crate) machines: Machines,
+    output: Rc<RefCell<ProgramOutput>>,
+    all: Vec<Program>,
+    queue: VecDeque<(usize, Wake)>,
+    powered_off: BTreeSet<NodeId>,
+    /// The signals by which the run ends. No program starts after the first.
+    ending: Vec<Signal>,
+}
+
+/// The programs of the command line, then those of the scenario.
+///
+/// # Errors
+///
+/// If a step names a program that its node does not have.
+pub fn specs(scenario: &Scenario, mut specs: Vec<Spec>) -> Result<Vec<Spec>, String> {
+    for program in &scenario.programs {
+        specs.extend(program.nodes.iter().map(|&node| Spec {
+            node,
+            name: program.name.clone(),
+            words: program.words.clone(),
+            role: Role::Service,
+            restart_after: program.restart_after,
+        }));
+    }
+    for step in &scenario.steps {
+        if let Some(target) = step.operation.as_ref().and_then(Operation::target) {
+            let found = target.find(specs.iter().map(|spec| (spec.node, spec.name.as_str())));
+            found.map_err(|reason| format!("{}: {reason}", scenario.place(step.line)))?;
+        }
+    }
+    Ok(specs)
+}
+
+impl<'a> Supervisor<'a> {
+    /// The programs before their start: the nodes in an order that the seed chooses.
+    pub(crate) fn new(
+        scenario: &'a Scenario,
+        specs: &[Spec],
+        machines: Machines,
+        output: Rc<RefCell<ProgramOutput>>,
+    ) -> Self {
+        let mut order: Vec<_> = (0..specs.len()).collect();
+        if scenario.options.ordered_programs {
+            order.sort_by_key(|&at| {
+                Rng::new(scenario.seed ^ u64::from(specs[at].node.0) << 32).next_u64()
+            });
+        }
+        Self {
+            scenario,
+            machines,
+            output,
+            all: specs.iter().cloned().map(Program::new).collect(),
+            queue: order.into_iter().map(|at| (at, Wake::Start)).collect(),
+            powered_off: BTreeSet::new(),
+            ending: Vec::new(),
+        }
+    }
+
+    /// Starts the programs, unless they have to wait for their turns.
+    pub(crate) fn begin(&mut self, driver: &mut Driver<'_>) -> io::Result<()> {
+        // A node that only a later corosync.conf has, or that the setup has powered off, waits for `power_on`.
+        let is_absent = |spec: &Spec| {
+            spec.role == Role::Service && driver.nodes().config().node(spec.node).is_none()
+        };
+        self.queue.retain(|(at, _)| !is_absent(&self.all[*at].spec));
+        let setup = driver.take_program_actions();
+        if self.scenario.options.ordered_programs {
+            for (target, action) in setup {
+                self.act_on(driver, &target, action)?;
+            }
+        }
+        self.register(driver);
+        self.follow(driver)
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &Program> {
+        self.all.iter()
+    }
+
+    /// The first program of the command line.
+    pub(crate) fn main(&self) -> Option<&Program> {
+        self.all
+            .first()
+            .filter(|main| main.spec.role == Role::Foreground)
+    }
+
+    /// The process ids of running programs, each of which has all of its program's processes as descendants.
+    fn running(&self) -> impl Iterator<Item = u32> {
+        self.all.iter().filter_map(Program::process)
+    }
+
+    /// Whether a program runs.
+    pub(crate) fn has_running(&self) -> bool {
+        self.running().next().is_some()
+    }
+
+    pub(crate) fn is_powered_off(&self, node: NodeId) -> bool {
+        self.powered_off.contains(&node)
+    }
+
+    /// Whether no program runs, or will without a step.
+    pub(crate) fn have_ended(&self) -> bool {
+        let is_due = self.all.iter().any(|program| program.restart_at.is_some());
+        !self.has_running() && self.queue.is_empty() && !is_due
+    }
+
+    /// The virtual time at which [`Self::wake_next`] has something to do.
+    pub(crate) fn due(&self, now: Duration) -> Option<Duration> {
+        let restarts = self.all.iter().filter_map(|program| program.restart_at);
+        restarts.chain(self.queue.front().map(|_| now)).min()
+    }
+
+    /// Collects output and exit statuses.
+    pub(crate) fn collect(&mut self, driver: &mut Driver<'_>) -> io::Result<()> {
+        self.forward(driver);
+        for at in 0..self.all.len() {
+            let child = self.all[at].child.as_mut();
+            if let Some(status) = child.map_or(Ok(None), |child| child.try_wait())? {
+                let node = self.all[at].spec.node;
+                match self.machines.take_reset(node)? {
+                    Some(restarts) => self.reset(driver, node, restarts)?,
+                    None => self.ended(driver, at, code(status)),
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// A private node has ended itself by reboot(2), as a node does that fences itself.
+    fn reset(&mut self, driver: &mut Driver<'_>, node: NodeId, restarts: bool) -> io::Result<()> {
+        let operations = [
+            Operation::PowerOff(vec![node]),
+            Operation::PowerOn(vec![node]),
+        ];
+        for operation in &operations[..1 + usize::from(restarts)] {
+            driver.expect_interference();
+            // The log says why a node does not start.
+            drop(driver.operate(operation).map_err(io::Error::other)?);
+        }
+        self.follow(driver)
+    }
+
+    /// Carries out what the last pass of the loop has done to programs.
+    pub(crate) fn follow(&mut self, driver: &mut Driver<'_>) -> io::Result<()> {
+        for process in driver.take_new_processes() {
+            let family = ancestors(process);
+            let is_parent =
+                |program: &&mut Program| program.process().is_some_and(|id| family.contains(&id));
+            if let Some(program) = self.all.iter_mut().find(is_parent) {
+                program.life.connected.insert(process);
+                program.has_ever_connected = true;
+            }
+        }
+        for (target, action) in driver.take_program_actions() {
+            self.act_on(driver, &target, action)?;
+        }
+        while !self.scenario.options.ordered_programs && self.wake_next(driver)? {}
+        Ok(())
+    }
+
+    fn act_on(
+        &mut self,
+        driver: &mut Driver<'_>,
+        target: &Target,
+        action: ProgramAction,
+    ) -> io::Result<()> {
+        // A boot ends the checks that have run on the node while it had no power.
+        let is_cut = match action {
+            ProgramAction::PowerOff => self.powered_off.insert(target.node),
+            ProgramAction::Start => self.powered_off.remove(&target.node),
+            ProgramAction::Signal(_) => false,
+        };
+        if is_cut {
+            self.machines.power_off(target.node)?;
+        }
+        for at in 0..self.all.len() {
+            let spec = &self.all[at].spec;
+            if target.includes(spec.node, &spec.name) {
+                self.act(driver, at, action)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The driver has frozen the processes for the actions that halt them.
+    fn act(&mut self, driver: &mut Driver<'_>, at: usize, action: ProgramAction) -> io::Result<()> {
+        let program = &mut self.all[at];
+        let signal = match action {
+            ProgramAction::Start => {
+                self.queue.push_back((at, Wake::Start));
+                return Ok(());
+            }
+            ProgramAction::PowerOff => {
+                self.queue.retain(|(queued, _)| *queued != at);
+                self.kill(driver, at)?;
+                self.all[at].restart_at = None;
+                return Ok(());
+            }
+            ProgramAction::Signal(_) if program.child.is_none() => return Ok(()),
+            ProgramAction::Signal(signal) => signal,
+        };
+        let event = LogEvent::ProgramSignalled {
+            program: program.spec.name.clone(),
+            signal: signal.to_string(),
+        };
+        driver.log_event(program.spec.node, event);
+        program.life.is_stopped |= signal == scenario::Signal::Stop;
+        match signal {
+            scenario::Signal::Kill => self.kill(driver, at)?,
+            scenario::Signal::Term => self.queue.push_back((at, Wake::Terminate)),
+            scenario::Signal::Cont => self.queue.push_back((at, Wake::Continue)),
+            scenario::Signal::Stop => self.queue.retain(|queued| *queued != (at, Wake::Continue)),
+        }
+        Ok(())
+    }
+
+    /// Starts or wakes one program, if one is due; returns whether one was.
+    pub(crate) fn wake_next(&mut self, driver: &mut Driver<'_>) -> io::Result<bool> {
+        let now = driver.now();
+        let restart = self
+            .all
+            .iter()
+            .position(|program| program.restart_at.is_some_and(|at| at <= now));
+        let Some((at, wake)) = self
+            .queue
+            .pop_front()
+            .or(restart.map(|at| (at, Wake::Start)))
+        else {
+            return Ok(false);
+        };
+        let program = &mut self.all[at];
+        match (wake, program.process()) {
+            (Wake::Start, None) if self.ending.is_empty() => self.spawn(driver, at)?,
+            (Wake::Terminate, Some(launch)) => {
+                let processes = processes::to_terminate(launch, &program.life.connected);
+                if !processes.iter().all(|id| processes::ignores_sigterm(*id)) {
+                    program.life.told = Some(Signal::SIGTERM);
+                }
+                processes
+                    .into_iter()
+                    .for_each(|process| send(process, Signal::SIGTERM));
+            }
+            (Wake::Continue, Some(_)) => program.resume(),
+            (Wake::Start, _) | (_, None) => {}
+        }
+        Ok(true)
+    }
+
+    fn spawn(&mut self, driver: &mut Driver<'_>, at: usize) -> io::Result<()> {
+        let program = &mut self.all[at];
+        let Spec { node, role, .. } = program.spec;
+        let start = Start {
+            repeat: None,
+            node,
+            words: &program.spec.words,
+            output: self
+                .output
+                .borrow_mut()
+                .add(at, (node, &program.spec.name), driver)?,
+            role,
+            stream: [at as u64, program.starts],
+        };
+        program.child = Some(self.machines.spawn(driver, start)?);
+        program.starts += 1;
+        program.restart_at = None;
+        program.life = Life {
+            began_without_corosync: driver.nodes().daemon_state(node) != Some(DaemonState::Up),
+            ..Life::default()
+        };
+        if self.scenario.options.program_events {
+            let program = program.spec.name.clone();
+            driver.log_event(node, LogEvent::ProgramStarted { program });
+        }
+        self.register(driver);
+        Ok(())
+    }
+
+    /// Kills a program with its descendants, and waits for their end.
+    fn kill(&mut self, driver: &mut Driver<'_>, at: usize) -> io::Result<()> {
+        let program = &mut self.all[at];
+        let Some(child) = &mut program.child else {
+            return Ok(());
+        };
+        if child.try_wait()?.is_none() {
+            send_to_descendants(child.id(), Signal::SIGKILL);
+            // It kills what was started meanwhile.
+            send(child.id(), launch::KILL);
+        }
+        // The program may have failed before, and left processes that were still ending. An exit status shows that only
+        // if the program cannot have run since the step.
+        let code = code(child.wait()?);
+        let is_exact = self.scenario.options.lockstep && driver.scheduler().can_skip();
+        let has_crashed = Signal::try_from(code - 128).is_ok_and(signals::is_crash);
+        let has_exited = (1..=125).contains(&code) || NOT_EXECUTED.contains(&code);
+        if has_crashed || (is_exact && has_exited) {
+            self.ended(driver, at, code);
+        } else {
+            program.life.told = Some(Signal::SIGKILL);
+            self.ended(driver, at, 128 + Signal::SIGKILL as i32);
+        }
+        Ok(())
+    }
+
+    /// Judges the end of a program, and schedules its restart.
+    fn ended(&mut self, driver: &mut Driver<'_>, at: usize, code: i32) {
+        self.output.borrow_mut().close(at);
+        self.forward(driver);
+        let program = &mut self.all[at];
+        let ended = Ended {
+            code,
+            at: driver.now(),
+            steps: driver.player().position(),
+        };
+        (program.child, program.life.ended) = (None, Some(ended));
+        let circumstances = Circumstances {
+            told: program.life.told,
+            ending: &self.ending,
+            may_exit: program.spec.restart_after.is_some()
+                && (self.scenario.allow.contains(&Allowed::Restart)
+                    || usage::lacks_corosync(driver, program)),
+        };
+        let verdict = Verdict::of(ended, circumstances);
+        let failed = verdict.is_failure();
+        program.failure = program.failure.or(failed.then_some(ended));
+        program.restart_at = None;
+        if self.ending.is_empty() {
+            program.first_end.get_or_insert(ended);
+            if verdict.permits_restart() {
+                program.restart_at = program.spec.restart_after.map(|after| ended.at + after);
+            }
+        }
+        if self.scenario.options.program_events {
+            let text = match ended.signal() {
+                Some(signal) => format!("was killed by {signal}"),
+                None => format!("exited with {code}"),
+            };
+            let (node, program) = (program.spec.node, program.spec.name.clone());
+            driver.log_event(
+                node,
+                LogEvent::ProgramEnded {
+                    program,
+                    status: code,
+                    text,
+                    failed,
+                },
+            );
+        }
+        self.register(driver);
+    }
+
+    fn register(&self, driver: &mut Driver<'_>) {
+        let programs = self.all.iter().map(|program| NodeProgram {
+            node: program.spec.node,
+            name: program.spec.name.clone(),
+            process: program.process(),
+        });
+        driver.set_programs(programs.collect());
+    }
+
+    fn forward(&self, driver: &mut Driver<'_>) {
+        // The log borrows the output as well.
+        let lines = self.output.borrow_mut().take_lines(driver.now());
+        driver.log(&lines);
+    }
+
+    /// The programs that have misused corosync; see [`usage::failures`].
+    pub(crate) fn misuse(&self, driver: &mut Driver<'_>, have_settled: bool) -> Vec<Check> {
+        usage::failures(driver, &self.all, self.scenario, have_settled)
+    }
+
+    /// The `[[program]]`s that no step has tested, as skipped checks.
+    pub(crate) fn untested(&self, now: Duration) -> impl Iterator<Item = Check> {
+        let services = self
+            .all
+            .iter()
+            .filter(|program| program.spec.role == Role::Service);
+        services.filter_map(move |program| {
+            let (at, reason) = match program.first_end {
+                _ if program.starts == 0 => (now, "it was never started"),
+                Some(Ended { code: 0, steps: 0, at }) if !self.scenario.steps.is_empty() => (
+                    at,
+                    "it ended with 0 before the first step, as a daemon does whose pid file another node has taken",
+                ),
+                _ => return None,
+            };
+            Some(Check::skipped(format!("{}: runs during the steps", program.title()), at, reason))
+        })
+    }
+
+    /// Whether programs on several nodes have run, and none of them has connected to corosync.
+    pub(crate) fn have_ignored_corosync(&self) -> bool {
+        let nodes = BTreeSet::from_iter(self.all.iter().map(|program| program.spec.node));
+        nodes.len() > 1 && !self.all.iter().any(|program| program.has_ever_connected)
+    }
+
+    /// The number of steps that had run when the last program ended; `None` while one runs.
+    pub(crate) fn steps_seen(&self) -> Option<usize> {
+        let started = self.all.iter().filter(|program| program.starts > 0);
+        let seen: Option<Vec<_>> = started
+            .map(|program| Some(program.ended()?.steps))
+            .collect();
+        seen?.into_iter().max()
+    }
+
+    /// Lets programs end by this signal, and starts no more.
+    pub(crate) fn begin_end(&mut self, signal: Signal) {
+        self.ending.push(signal);
+        self.queue.clear();
+        self.all
+            .iter_mut()
+            .for_each(|program| program.restart_at = None);
+    }
+
+    /// Sends a signal to all running programs.
+    pub(crate) fn signal(&self, signal: Signal) {
+        self.running().for_each(|launch| send(launch, signal));
+    }
+
+    /// The operations that start the programs which steps have ended, and continue those that they have stopped.
+    pub(crate) fn revivals(&self) -> impl Iterator<Item = Operation> {
+        self.all.iter().filter_map(|program| {
+            let (node, name) = (program.spec.node, Some(program.spec.name.clone()));
+            if program.life.is_stopped && program.child.is_some() {
+                let signal = scenario::Signal::Cont;
+                return Some(Operation::Signal(Signalling {
+                    node,
+                    signal,
+                    program: name,
+                }));
+            }
+            let has_no_power = self.is_powered_off(node) && program.child.is_none();
+            let is_down = program.was_ended_by_step() || has_no_power;
+            (is_down && program.restart_at.is_none()).then_some(Operation::StartProgram(Target {
+                node,
+                program: name,
+            }))
+        })
+    }
+
+    /// Continues the programs that a step has stopped.
+    pub(crate) fn resume(&mut self) {
+        self.all.iter_mut().for_each(Program::resume);
+    }
+
+    /// Kills all programs at one instant. That is not their failure.
+    pub(crate) fn abort(&mut self, driver: &mut Driver<'_>) -> io::Result<()> {
+        self.running().for_each(quorate_schedule::process::freeze);
+        self.begin_end(Signal::SIGKILL);
+        (0..self.all.len()).try_for_each(|at| self.kill(driver, at))
+    }
+
+    /// Sends SIGTERM to the next process that has to end, if there is one. The order can be repeated: program by
+    /// program, the main one first. Returns whether there was one.
+    pub(crate) fn terminate_next(&mut self) -> bool {
+        for program in &mut self.all {
+            let Some(launch) = program.process() else {
+                continue;
+            };
+            let mut found = processes::to_terminate(launch, &program.life.connected).into_iter();
+            if let Some(process) = found.find(|id| program.life.terminated.insert(*id)) {
+                send(process, Signal::SIGTERM);
+                program.resume();
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Waits until each program has been executed, or has failed to be.
+    pub(crate) fn wait_launched(&mut self, driver: &mut Driver<'_>) -> io::Result<()> {
+        for at in 0..self.all.len() {
+            while self.all[at]
+                .process()
+                .map_or(Ok(false), processes::is_launching)?
+            {
+                std::thread::sleep(Duration::from_millis(1));
+                self.collect(driver)?;
+            }
+        }
+        self.collect(driver)
+    }
+}
+
+impl Drop for Supervisor<'_> {
+    fn drop(&mut self) {
+        self.signal(launch::KILL);
+        for child in self
+            .all
+            .iter_mut()
+            .filter_map(|program| program.child.as_mut())
+        {
+            // It was killed.
+            let _ = child.wait();
+        }
+        // Those of a launch process that was killed itself.
+        send_to_descendants(std::process::id(), Signal::SIGKILL);
+    }
+}

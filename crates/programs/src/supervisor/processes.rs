@@ -1,0 +1,78 @@
+//! The processes of one program: the descendants of its [`quorate launch`](crate::launch).
+
+use std::collections::BTreeSet;
+use std::io;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::PathBuf;
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use quorate_schedule::process::{ancestors, children, is_zombie, with_descendants};
+
+use crate::launch::{LAUNCH, SELF};
+
+/// The process may have ended.
+pub(super) fn send(process: u32, signal: Signal) {
+    let _ = kill(Pid::from_raw(process as i32), signal);
+}
+
+pub(super) fn send_to_descendants(process: u32, signal: Signal) {
+    for process in with_descendants([process]).split_off(1) {
+        send(process, signal);
+    }
+}
+
+/// The processes that receive SIGTERM for a program: those that have `connected` to corosync, or else the one that was
+/// started; not their helpers, which they end themselves. Wrappers are next when those have ended.
+pub(super) fn to_terminate(launch: u32, connected: &BTreeSet<u32>) -> Vec<u32> {
+    let started = children(launch);
+    let (mut found, mut next) = (Vec::new(), started.clone());
+    while let Some(process) = next.pop() {
+        if connected.contains(&process) && !is_zombie(process) {
+            found.push(first_of_program(process, launch));
+        } else {
+            next.extend(children(process));
+        }
+    }
+    let mut found = if found.is_empty() { started } else { found };
+    found.sort_unstable();
+    found.dedup();
+    found
+}
+
+/// Whether SIGTERM cannot be the reason for a later end of this process.
+pub(super) fn ignores_sigterm(process: u32) -> bool {
+    let status = std::fs::read_to_string(format!("/proc/{process}/status")).unwrap_or_default();
+    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
+    let mask = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
+    mask.is_some_and(|mask| mask >> (Signal::SIGTERM as u32 - 1) & 1 == 1)
+}
+
+/// The first of the ancestors below `launch` that run the same executable: a program may connect to corosync in
+/// a child process.
+fn first_of_program(process: u32, launch: u32) -> u32 {
+    let executable = |id: u32| std::fs::read_link(format!("/proc/{id}/exe")).ok();
+    let own: Option<PathBuf> = executable(process);
+    let ancestors = ancestors(process).into_iter();
+    let ancestors = ancestors.take_while(|&id| id != launch);
+    let same = ancestors.take_while(|&id| own.is_some() && executable(id) == own);
+    same.last().unwrap_or(process)
+}
+
+/// Whether the program has neither been executed nor failed to be.
+pub(super) fn is_launching(program: u32) -> io::Result<bool> {
+    let launch = format!("{SELF}\0{LAUNCH}\0");
+    let own = std::fs::metadata(SELF)?;
+    let launches = |pid: u32| match std::fs::metadata(format!("/proc/{pid}/exe")) {
+        Ok(file) if (file.dev(), file.ino()) == (own.dev(), own.ino()) => {
+            let words = std::fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
+            // Empty during execve.
+            words.is_empty() || words.starts_with(launch.as_bytes())
+        }
+        Ok(_) => false,
+        // A process that is exiting has no executable.
+        Err(error) => error.kind() == io::ErrorKind::NotFound,
+    };
+    let children = children(program);
+    Ok(children.is_empty() || children.into_iter().any(launches))
+}

@@ -1,0 +1,158 @@
+//! One program on one node, through all its starts.
+
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::time::Duration;
+
+use nix::sys::signal::Signal;
+use quorate_real::Child;
+use quorate_scenario::Check;
+use quorate_scenario::NodeId;
+
+use super::processes::send_to_descendants;
+use crate::machines::Role;
+
+/// What is to run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Spec {
+    pub(crate) node: NodeId,
+    pub(crate) name: String,
+    /// The program and its arguments.
+    pub words: Vec<OsString>,
+    pub(crate) role: Role,
+    pub(crate) restart_after: Option<Duration>,
+}
+
+impl Spec {
+    /// A program of the command line.
+    pub fn foreground(node: NodeId, words: Vec<OsString>) -> Self {
+        let name = words.first().map(|word| word.to_string_lossy());
+        Self {
+            node,
+            name: name.unwrap_or_default().into_owned(),
+            words,
+            role: Role::Foreground,
+            restart_after: None,
+        }
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct Program {
+    pub(crate) spec: Spec,
+    /// Its `quorate launch`, while it runs.
+    pub(super) child: Option<Child>,
+    pub(super) starts: u64,
+    /// What has happened since the last start.
+    pub(super) life: Life,
+    pub(super) has_ever_connected: bool,
+    pub(super) restart_at: Option<Duration>,
+    /// The first of its ends that fails the run.
+    pub(crate) failure: Option<Ended>,
+    /// Its first end, unless that came with the end of the run.
+    pub(super) first_end: Option<Ended>,
+}
+
+/// A program from one start to its end.
+#[derive(Debug, Default)]
+pub(super) struct Life {
+    /// The processes that have connected to corosync.
+    pub(super) connected: BTreeSet<u32>,
+    /// The processes that have received SIGTERM at the end of the run.
+    pub(super) terminated: BTreeSet<u32>,
+    pub(super) began_without_corosync: bool,
+    /// Whether a step has stopped it.
+    pub(super) is_stopped: bool,
+    /// The signal by which a step has told it to end.
+    pub(super) told: Option<Signal>,
+    pub(super) ended: Option<Ended>,
+}
+
+/// The end of a program.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Ended {
+    /// The exit status, as a shell shows it.
+    pub(crate) code: i32,
+    /// The virtual time.
+    pub(crate) at: Duration,
+    /// The number of steps that had run.
+    pub(crate) steps: usize,
+}
+
+impl Ended {
+    /// The signal that has ended it.
+    pub(super) fn signal(self) -> Option<Signal> {
+        Signal::try_from(self.code - 128).ok()
+    }
+
+    /// `ended with 139 (SIGSEGV)`
+    pub(crate) fn describe(self) -> String {
+        let name = self.signal().map(|signal| format!(" ({signal})"));
+        format!("ended with {}{}", self.code, name.unwrap_or_default())
+    }
+}
+
+impl Program {
+    pub(super) fn new(spec: Spec) -> Self {
+        Self {
+            spec,
+            child: None,
+            starts: 0,
+            life: Life::default(),
+            has_ever_connected: false,
+            restart_at: None,
+            failure: None,
+            first_end: None,
+        }
+    }
+
+    /// Its `quorate launch`, which has all its processes as descendants.
+    pub(super) fn process(&self) -> Option<u32> {
+        self.child.as_ref().map(Child::id)
+    }
+
+    /// Continues it if a step has stopped it.
+    pub(super) fn resume(&mut self) {
+        if let Some(launch) = self
+            .process()
+            .filter(|_| std::mem::take(&mut self.life.is_stopped))
+        {
+            send_to_descendants(launch, Signal::SIGCONT);
+        }
+    }
+
+    /// Its last end, unless it runs again.
+    pub(crate) fn ended(&self) -> Option<Ended> {
+        self.life.ended
+    }
+
+    /// Whether a step has ended it.
+    pub(crate) fn was_ended_by_step(&self) -> bool {
+        let (Some(ended), Some(told)) = (self.life.ended, self.life.told) else {
+            return false;
+        };
+        ended.signal().is_none_or(|signal| signal == told) || told == Signal::SIGKILL
+    }
+
+    /// Whether the last effect of a step is still to come.
+    pub(crate) fn awaits_restart_after_step(&self) -> bool {
+        self.restart_at.is_some() && self.was_ended_by_step()
+    }
+
+    /// `node 2: daemon`
+    pub(crate) fn title(&self) -> String {
+        format!("node {}: {}", self.spec.node, self.spec.name)
+    }
+
+    /// The line of a report that says whether it has failed in this way. `now` is the end of the run.
+    pub(crate) fn check(&self, failure: Option<Ended>, now: Duration) -> Check {
+        let at = failure.or(self.ended()).map_or(now, |ended| ended.at);
+        let failure = failure.map(|ended| format!("it {}", ended.describe()));
+        Check {
+            summary: failure
+                .as_ref()
+                .map(|failure| format!("{}: exits successfully: {failure}", self.spec.name)),
+            ..Check::new(format!("{}: exits successfully", self.title()), at, failure)
+        }
+    }
+}

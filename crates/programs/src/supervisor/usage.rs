@@ -1,0 +1,233 @@
+//! Detects programs that never connect to corosync, do not reconnect, or do not read their events.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use quorate_run::Driver;
+use quorate_scenario::{Allowed, Check, DaemonState, Scenario};
+use quorate_schedule::process::is_running;
+use quorate_sim::daemon::ClientProcess;
+
+use super::program::Program;
+use crate::machines::Role;
+
+/// Whether corosync does not run on a program's node, or the program has not connected since it was gone.
+pub(super) fn lacks_corosync(driver: &mut Driver<'_>, program: &Program) -> bool {
+    let Some(all) = driver.client_processes() else {
+        return driver.has_lately_lacked_corosync(program.spec.node);
+    };
+    let own = own(&all, program);
+    let has_lost = match own.iter().map(|process| process.connected).max() {
+        Some(connected) => own.iter().any(|process| process.lost >= Some(connected)),
+        None => program.life.began_without_corosync,
+    };
+    has_lost || driver.nodes().daemon_state(program.spec.node) != Some(DaemonState::Up)
+}
+
+fn own<'a>(all: &'a [ClientProcess], program: &Program) -> Vec<&'a ClientProcess> {
+    let own = all
+        .iter()
+        .filter(|process| program.life.connected.contains(&process.id));
+    own.collect()
+}
+
+/// The programs that misbehaved since their last start in a way that the scenario does not allow, as failed checks. Those
+/// that still run are only examined if they `have_settled`.
+pub(super) fn failures(
+    driver: &mut Driver<'_>,
+    programs: &[Program],
+    scenario: &Scenario,
+    have_settled: bool,
+) -> Vec<Check> {
+    let Some(all) = driver.client_processes() else {
+        return Vec::new();
+    };
+    let now = driver.now();
+    let any_has_connected = programs.iter().any(|program| program.has_ever_connected);
+    let mut failures = Vec::new();
+    for program in programs {
+        let is_exempt = match program.ended() {
+            Some(ended) => ended.code != 0 || program.was_ended_by_step(),
+            None => !have_settled || program.child.is_none() || program.life.is_stopped,
+        };
+        let Some(misuse) = Misuse::of(&own(&all, program), is_running).filter(|_| !is_exempt)
+        else {
+            continue;
+        };
+        let allowed = misuse.allowed;
+        let is_up = driver.nodes().daemon_state(program.spec.node) == Some(DaemonState::Up);
+        // A scenario may have helpers and clients beside the programs on corosync.
+        let is_helper = allowed == Allowed::NoConnection
+            && program.spec.role == Role::Service
+            && any_has_connected;
+        if (!is_up && allowed != Allowed::UnreadEvents)
+            || is_helper
+            || scenario.allow.contains(&allowed)
+        {
+            continue;
+        }
+        let (name, word) = (misuse.name, allowed.name());
+        let failure = format!(
+            "{}; [expect] allow = [\"{word}\"] permits this",
+            misuse.failure
+        );
+        let name = format!("{}: {name}", program.title());
+        failures.push(Check::new(name, misuse.at.unwrap_or(now), Some(failure)));
+    }
+    failures
+}
+
+/// What a program did wrong. `quorate search` compares the texts between runs.
+#[derive(Debug, PartialEq, Eq)]
+struct Misuse {
+    allowed: Allowed,
+    /// The name of the check.
+    name: &'static str,
+    failure: String,
+    /// When it happened, if that is known.
+    at: Option<Duration>,
+}
+
+impl Misuse {
+    /// The first mistake of a program with these processes, some of which still run.
+    fn of(processes: &[&ClientProcess], runs: impl Fn(u32) -> bool) -> Option<Self> {
+        let misuse = |allowed, name, failure: String, at| {
+            Some(Self {
+                allowed,
+                name,
+                failure,
+                at,
+            })
+        };
+        let Some(connected) = processes.iter().map(|process| process.connected).max() else {
+            let why = "none of its processes did".to_owned();
+            return misuse(Allowed::NoConnection, "connects to corosync", why, None);
+        };
+        let lost = processes.iter().filter_map(|process| process.lost).max();
+        if lost.is_some_and(|lost| lost >= connected) {
+            let why = "it lost corosync and did not".to_owned();
+            return misuse(Allowed::LostConnection, "reconnects to corosync", why, lost);
+        }
+        for process in processes {
+            let Some(lost) = process.subscription_lost else {
+                continue;
+            };
+            let service = process.service;
+            let is_renewed = processes.iter().any(|other| {
+                // Another process replaces it only if it has ended.
+                let replaces = other.id == process.id || !runs(process.id);
+                other.service == service && other.subscribed > Some(lost) && replaces
+            });
+            if !is_renewed {
+                let why = format!("it lost corosync and did not subscribe to {service} again");
+                let name = "subscribes to events again";
+                return misuse(Allowed::LostConnection, name, why, Some(lost));
+            }
+        }
+        let mut totals = BTreeMap::new();
+        for process in processes.iter().filter(|process| process.events > 0) {
+            let (events, unread, pending) = totals.entry(process.service).or_insert((0, 0, 0));
+            *events += process.events;
+            *unread += process.unread;
+            *pending += process.pending;
+        }
+        let mut services = totals.iter();
+        let ignored = services.find(|(_, (events, unread, _))| unread >= events);
+        // corosync-quorumtool -m also leaves events unread, but only those of votequorum.
+        let hangs = !totals.is_empty() && totals.values().all(|(_, _, pending)| *pending > 0);
+        let why = match ignored {
+            Some((service, _)) => format!("it read none from {service}"),
+            None if hangs => "it has stopped reading them".to_owned(),
+            None => return None,
+        };
+        misuse(Allowed::UnreadEvents, "reads its events", why, None)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A process with a connection since the first second.
+    fn process(service: &'static str) -> ClientProcess {
+        ClientProcess {
+            id: 1,
+            service,
+            connected: Duration::from_secs(1),
+            lost: None,
+            subscribed: None,
+            subscription_lost: None,
+            events: 2,
+            unread: 0,
+            pending: 0,
+        }
+    }
+
+    #[test]
+    fn program_is_judged_by_all_its_processes() {
+        let judge = |processes: &[ClientProcess]| {
+            let misuse = Misuse::of(&processes.iter().collect::<Vec<_>>(), |id| id == 1);
+            misuse.map(|misuse| (misuse.allowed, misuse.failure))
+        };
+        let at = |seconds| Some(Duration::from_secs(seconds));
+        let is = |processes: &[ClientProcess], allowed, failure: &str| {
+            assert_eq!(judge(processes), Some((allowed, failure.to_owned())));
+        };
+        let (good, cpg) = (process("votequorum"), process("cpg"));
+        assert_eq!(judge(&[good, cpg]), None);
+        is(&[], Allowed::NoConnection, "none of its processes did");
+
+        let why = "it lost corosync and did not";
+        let lost = ClientProcess {
+            lost: at(5),
+            ..good
+        };
+        is(&[lost], Allowed::LostConnection, why);
+        let again = ClientProcess {
+            connected: Duration::from_secs(6),
+            ..cpg
+        };
+        assert_eq!(judge(&[lost, again]), None);
+
+        let why = "it lost corosync and did not subscribe to votequorum again";
+        let unsubscribed = ClientProcess {
+            subscribed: at(1),
+            subscription_lost: at(5),
+            ..lost
+        };
+        is(&[unsubscribed, again], Allowed::LostConnection, why);
+        let subscribed = ClientProcess {
+            connected: Duration::from_secs(6),
+            subscribed: at(6),
+            ..good
+        };
+        assert_eq!(judge(&[unsubscribed, again, subscribed]), None);
+        // A helper does not replace a process that still runs.
+        let helper = ClientProcess {
+            id: 2,
+            ..subscribed
+        };
+        is(&[unsubscribed, helper], Allowed::LostConnection, why);
+        let ended = ClientProcess {
+            id: 3,
+            ..unsubscribed
+        };
+        assert_eq!(judge(&[ended, helper]), None);
+
+        let unread = ClientProcess { unread: 2, ..good };
+        is(
+            &[unread, cpg],
+            Allowed::UnreadEvents,
+            "it read none from votequorum",
+        );
+        assert_eq!(judge(&[unread, good]), None);
+        let pending = ClientProcess {
+            unread: 1,
+            pending: 1,
+            ..good
+        };
+        let why = "it has stopped reading them";
+        is(&[pending], Allowed::UnreadEvents, why);
+        assert_eq!(judge(&[pending, cpg]), None);
+    }
+}

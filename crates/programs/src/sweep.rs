@@ -1,0 +1,52 @@
+//! `quorate sweep`: removes the directories of clusters whose command was killed.
+//!
+//! The next cluster would remove them too. But they hold whatever programs have written, in memory.
+
+use std::io;
+use std::os::unix::process::CommandExt as _;
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+use quorate_ipc::server::remove_abandoned;
+use quorate_remote::base;
+
+use crate::launch::SELF;
+use crate::signals;
+
+/// Programs may write to a directory until they have been ended.
+const ATTEMPTS: u32 = 10;
+const INTERVAL: Duration = Duration::from_millis(100);
+
+/// Waits for the end of standard input, which is that of the command, and removes the directories.
+pub fn sweep() -> io::Result<()> {
+    signals::termination().thread_block()?;
+    io::copy(&mut io::stdin(), &mut io::sink())?;
+    for _ in 0..ATTEMPTS {
+        remove_abandoned(&base());
+        std::thread::sleep(INTERVAL);
+    }
+    Ok(())
+}
+
+/// The process that runs [`sweep`]. Dropping it ends that.
+#[derive(Debug)]
+pub struct Sweeper(Child);
+
+impl Sweeper {
+    /// Starts it.
+    pub fn start() -> io::Result<Self> {
+        let mut command = Command::new(SELF);
+        command.arg("sweep").stdin(Stdio::piped());
+        command.stdout(Stdio::null()).stderr(Stdio::null());
+        // It has to survive a signal to the command's process group.
+        command.process_group(0).spawn().map(Self)
+    }
+}
+
+impl Drop for Sweeper {
+    fn drop(&mut self) {
+        // It may have been killed with the programs.
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}

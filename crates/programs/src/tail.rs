@@ -1,0 +1,52 @@
+//! The end of an output of any length.
+
+use std::collections::VecDeque;
+use std::{fmt, io};
+
+/// Keeps the last bytes that are written to it. Its text begins with a mark if earlier ones were cut.
+#[derive(Debug)]
+pub struct Tail {
+    bytes: VecDeque<u8>,
+    limit: usize,
+    cut: u64,
+}
+
+impl Tail {
+    /// The end of an output whose first `cut` bytes are missing.
+    pub fn new(limit: usize, cut: u64) -> Self {
+        let bytes = VecDeque::new();
+        Self { bytes, limit, cut }
+    }
+
+    pub(crate) fn push(&mut self, bytes: &[u8]) {
+        self.bytes.extend(bytes);
+        let excess = self.bytes.len().saturating_sub(self.limit);
+        self.bytes.drain(..excess);
+        self.cut += excess as u64;
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.bytes.is_empty()
+    }
+}
+
+impl io::Write for Tail {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.push(bytes);
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+impl fmt::Display for Tail {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.cut > 0 {
+            writeln!(f, "({} earlier bytes were cut)", self.cut)?;
+        }
+        let (first, second) = self.bytes.as_slices();
+        f.write_str(&String::from_utf8_lossy(&[first, second].concat()))
+    }
+}

@@ -1,0 +1,113 @@
+//! Programs that a control client has started itself, as tests in Python and Rust do.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::os::fd::OwnedFd;
+use std::path::PathBuf;
+use std::{fs, io};
+
+use quorate_scenario::NodeId;
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::process::{Pid, Signal, kill_process};
+
+use quorate_schedule::process::{ancestors, exit_descriptor, run_dir_of, with_descendants};
+
+/// The attached processes. Dropping it kills them.
+#[derive(Debug, Default)]
+pub(crate) struct Attached {
+    /// Each with its node, and a descriptor that is readable once it has exited.
+    running: BTreeMap<u32, (NodeId, OwnedFd)>,
+    /// The directories of the nodes that have had one.
+    run_dirs: BTreeMap<NodeId, PathBuf>,
+    /// The clients and their ancestors, which are never killed.
+    clients: BTreeSet<u32>,
+}
+
+impl Attached {
+    pub(crate) fn add(
+        &mut self,
+        node: NodeId,
+        run_dir: PathBuf,
+        process: u32,
+        client: u32,
+    ) -> io::Result<()> {
+        let exit = exit_descriptor(process as i32)?;
+        if ancestors(process).get(1) != Some(&client) {
+            return Err(io::Error::other("not a child of the requesting process"));
+        }
+        self.running.insert(process, (node, exit));
+        self.run_dirs.insert(node, run_dir);
+        self.clients.extend(ancestors(client));
+        Ok(())
+    }
+
+    pub(crate) fn processes(&self) -> impl Iterator<Item = u32> {
+        self.running.keys().copied()
+    }
+
+    /// Forgets those that have exited, and returns whether there were any.
+    pub(crate) fn remove_exited(&mut self) -> bool {
+        let before = self.running.len();
+        self.running.retain(|_, (_, exit)| {
+            let mut fds = [PollFd::new(exit, PollFlags::IN)];
+            poll(&mut fds, Some(&Timespec::default())) != Ok(1)
+        });
+        self.running.len() < before
+    }
+
+    /// Stops all processes of these nodes (SIGSTOP), so that none reacts to the end of another.
+    pub(crate) fn freeze(&mut self, nodes: &[NodeId]) -> Frozen {
+        self.remove_exited();
+        let mut frozen = Frozen(Vec::new());
+        loop {
+            let mut new = with_descendants(self.roots(nodes));
+            new.retain(|process| !frozen.0.contains(process));
+            if new.is_empty() {
+                return frozen;
+            }
+            send(&new, Signal::STOP);
+            frozen.0.extend(new);
+        }
+    }
+
+    /// The attached processes of these nodes, and the daemons that have forked away from them.
+    fn roots(&self, nodes: &[NodeId]) -> Vec<u32> {
+        let run_dirs: Vec<_> = nodes.iter().flat_map(|id| self.run_dirs.get(id)).collect();
+        if run_dirs.is_empty() {
+            return Vec::new();
+        }
+        // The server's own programs end in their own way.
+        let own = with_descendants([std::process::id()]);
+        let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+        let forked = entries
+            .filter_map(|entry| entry.file_name().to_str()?.parse().ok())
+            .filter(|process| !own.contains(process) && !self.clients.contains(process))
+            .filter(|&process| run_dir_of(process).is_some_and(|dir| run_dirs.contains(&&dir)));
+        let attached = self.running.iter();
+        let attached = attached.filter(|(_, (node, _))| nodes.contains(node));
+        attached.map(|(&id, _)| id).chain(forked).collect()
+    }
+}
+
+impl Drop for Attached {
+    fn drop(&mut self) {
+        let nodes: Vec<_> = self.run_dirs.keys().copied().collect();
+        drop(self.freeze(&nodes));
+    }
+}
+
+/// Stopped processes. Dropping it kills them.
+#[derive(Debug)]
+pub(crate) struct Frozen(Vec<u32>);
+
+impl Drop for Frozen {
+    fn drop(&mut self) {
+        send(&self.0, Signal::KILL);
+    }
+}
+
+fn send(processes: &[u32], signal: Signal) {
+    for process in processes.iter().filter_map(|&id| Pid::from_raw(id as i32)) {
+        // It may have ended.
+        let _ = kill_process(process, signal);
+    }
+}

@@ -1,0 +1,183 @@
+//! Nodes with real daemons, which act by themselves and have to be polled. Their time is the wall clock's.
+
+use std::io;
+use std::time::{Duration, Instant};
+
+use quorate_ipc::server::{Limits, Server};
+use quorate_proto::CsError;
+use quorate_real::RealCluster;
+use quorate_remote::{ClusterName, base};
+use quorate_scenario::message::{Connection, Refusal};
+use quorate_scenario::{DaemonState, KNET_BACKOFF, NodeId, Nodes, Operation, Scenario};
+use quorate_schedule::{Pace, Scheduler};
+use quorate_sim::daemon::DaemonError;
+use quorate_sim::scenario::Due;
+
+use super::{Backend, Change, Outlook};
+use crate::error::Result;
+use crate::run_state::RunState;
+
+/// The interval at which the daemons are polled.
+const INTERVAL: Duration = Duration::from_millis(20);
+
+/// A cluster of real daemons.
+#[derive(Debug)]
+pub struct Real {
+    /// The daemons end before their directory is removed.
+    cluster: RealCluster,
+    /// It has no listeners.
+    server: Server,
+    created: Instant,
+}
+
+impl Real {
+    /// Creates the cluster's directory: that of this name, or else a new one.
+    ///
+    /// # Errors
+    ///
+    /// If the name is in use, or the system refuses the directory.
+    pub fn directory(name: Option<&ClusterName>) -> Result<Server> {
+        let server = match name {
+            Some(name) => Server::named(&base(), &name.server_name(), Limits::default()),
+            None => Server::new(&base(), Limits::default()),
+        };
+        Ok(server.map_err(DaemonError::from)?)
+    }
+
+    /// A cluster in that directory. Its time begins now.
+    #[must_use]
+    pub fn new(server: Server, cluster: RealCluster) -> Self {
+        let created = Instant::now();
+        Self {
+            cluster,
+            server,
+            created,
+        }
+    }
+
+    /// Takes note of the time, and of what the daemons have done.
+    fn poll(&mut self, run: &mut RunState<'_>) -> Result<()> {
+        self.cluster.poll(self.created.elapsed())?;
+        self.follow(run)
+    }
+
+    fn follow(&mut self, run: &mut RunState<'_>) -> Result<()> {
+        let now = self.cluster.now();
+        let changed_at = self.cluster.changed_at().max(run.settling.changed_at());
+        run.settling.changed(changed_at);
+        run.follow(&mut self.cluster)?;
+        let nodes = || {
+            self.connections()
+                .iter()
+                .map(|it| NodeId(it.node))
+                .collect()
+        };
+        run.player.check_connections(now, nodes);
+        run.log_new_checks(now);
+        Ok(())
+    }
+
+    fn poll_until(
+        &mut self,
+        run: &mut RunState<'_>,
+        is_done: impl Fn(&RealCluster) -> bool,
+    ) -> Result<()> {
+        while !is_done(&self.cluster) {
+            std::thread::sleep(INTERVAL);
+            self.poll(run)?;
+        }
+        Ok(())
+    }
+
+    fn set_up(&mut self, run: &mut RunState<'_>, operation: &Operation) -> Result<()> {
+        self.operate(run, operation)?.map_err(io::Error::other)?;
+        self.poll_until(run, RealCluster::is_idle)
+    }
+}
+
+impl Backend for Real {
+    fn nodes(&self) -> &dyn Nodes {
+        &self.cluster
+    }
+
+    fn server(&self) -> &Server {
+        &self.server
+    }
+
+    fn wait(&mut self, timeout: Option<Duration>) -> Result<bool> {
+        Ok(self.server.wait(timeout).map_err(DaemonError::from)?)
+    }
+
+    fn scheduler(&self, _: &Scenario, _: Pace) -> io::Result<Scheduler> {
+        Ok(Scheduler::by_wall_clock())
+    }
+
+    fn start(&mut self, run: &mut RunState<'_>) -> Result<()> {
+        let scenario = run.scenario;
+        if scenario.start {
+            let all = Vec::from_iter(scenario.config.nodes().iter().map(|node| node.id));
+            self.set_up(run, &Operation::Up(all.clone()))?;
+            let is_down =
+                |node: &NodeId| self.cluster.daemon_state(*node) == Some(DaemonState::Down);
+            if let Some(node) = all.into_iter().find(is_down) {
+                let reason = self.cluster.last_words(node);
+                let text = format!("corosync does not start on node {node}: {reason}");
+                return Err(io::Error::other(text).into());
+            }
+        }
+        for operation in &scenario.setup {
+            self.set_up(run, operation)?;
+        }
+        // The simulation is a cluster that has run for a while.
+        let is_link_down = |operation: &Operation| matches!(operation, Operation::LinkDown(_));
+        if scenario.operations().any(is_link_down) {
+            let end = self.cluster.now() + KNET_BACKOFF;
+            self.poll_until(run, |cluster| cluster.now() >= end)?;
+        }
+        // Programs start now, and so have all their time to settle.
+        run.player.count_from(self.cluster.now());
+        run.settling.changed(self.cluster.now());
+        Ok(())
+    }
+
+    fn outlook(&self) -> Outlook {
+        Outlook {
+            event: Some(self.cluster.now() + INTERVAL),
+            is_event_awaited: true,
+            is_stable: self.cluster.is_idle(),
+            ..Outlook::default()
+        }
+    }
+
+    fn change(&mut self, run: &mut RunState<'_>, change: Change) -> Result<()> {
+        let before = (run.player.position(), run.player.due());
+        self.poll(run)?;
+        // The poll may have ended what the step was due after, or shown that the cluster is no longer idle.
+        let is_due = before == (run.player.position(), run.player.due())
+            && (before.1 != Due::Idle || self.cluster.is_idle());
+        if is_due && matches!(change, Change::Step | Change::WholeStep) {
+            run.player.start_unobserved_step(&mut self.cluster);
+            self.follow(run)?;
+        }
+        Ok(())
+    }
+
+    fn operate(
+        &mut self,
+        run: &mut RunState<'_>,
+        operation: &Operation,
+    ) -> Result<std::result::Result<CsError, Refusal>> {
+        self.poll(run)?;
+        let result = self.cluster.apply(operation);
+        self.follow(run)?;
+        Ok(result)
+    }
+
+    fn connections(&self) -> Vec<Connection> {
+        self.cluster.connections()
+    }
+
+    fn serves_since(&self, node: NodeId) -> Option<Duration> {
+        self.cluster.serves_since(node)
+    }
+}

@@ -1,0 +1,221 @@
+//! Simulated nodes, whose daemons the loop serves.
+
+use std::io;
+use std::time::{Duration, SystemTime};
+
+use quorate_ipc::server::Server;
+use quorate_proto::CsError;
+use quorate_remote::{ClusterName, base};
+use quorate_scenario::message::{Connection, Refusal};
+use quorate_scenario::{Nodes, Operation, Scenario};
+use quorate_schedule::{LinuxThreads, Pace, Processes, Release, Scheduler, process};
+use quorate_sim::Cluster;
+use quorate_sim::daemon::{DaemonError, SimDaemons};
+use quorate_sim::fault::Call;
+use quorate_sim::scenario::{Player, new_cluster, set_up};
+
+use super::{Backend, Change, Outlook};
+use crate::error::{DriverError, Result};
+use crate::run_state::RunState;
+
+/// A simulated cluster with its daemons.
+#[derive(Debug)]
+pub struct Simulated(pub SimDaemons);
+
+impl Simulated {
+    /// The nodes of a scenario, all down, in the directory of this name or else in a new one.
+    ///
+    /// # Errors
+    ///
+    /// If the name is in use, or the system refuses the directory.
+    pub fn new(scenario: &Scenario, name: Option<&ClusterName>) -> Result<Self> {
+        let cluster = new_cluster(scenario);
+        Ok(Self(match name {
+            Some(name) => SimDaemons::named(cluster, &base(), &name.server_name())?,
+            None => SimDaemons::new(cluster, &base())?,
+        }))
+    }
+
+    /// Changes the cluster. The run follows before the daemons send programs the results.
+    fn apply<'a, R>(
+        &mut self,
+        run: &mut RunState<'a>,
+        change: impl FnOnce(&mut Cluster, &mut Player<'a>) -> R,
+    ) -> Result<R> {
+        let result = self.0.with_cluster(|cluster| {
+            let was_changing = !cluster.is_stable();
+            run.player.observe(cluster);
+            let result = change(cluster, &mut run.player);
+            run.player.observe(cluster);
+            if was_changing {
+                run.settling.changed(cluster.now());
+            }
+            run.follow(cluster).map(|()| result)
+        })??;
+        let now = self.0.cluster().now();
+        if let Some(outputs) = run.scheduler.outputs() {
+            for output in self.0.take_outputs() {
+                outputs.add(output.held, output.at, output.sender);
+            }
+        }
+        if run.player.expects_events() {
+            run.player.check_events(now, &self.0.client_trace());
+        }
+        let connected = || self.0.clients().iter().map(|client| client.node).collect();
+        run.player.check_connections(now, connected);
+        run.log_new_checks(now);
+        Ok(result)
+    }
+
+    /// As [`Self::apply`], for a change after which programs have to settle again.
+    fn disturb<'a, R>(
+        &mut self,
+        run: &mut RunState<'a>,
+        change: impl FnOnce(&mut Cluster, &mut Player<'a>) -> R,
+    ) -> Result<R> {
+        let result = self.apply(run, change)?;
+        run.settling.changed(self.0.cluster().now());
+        Ok(result)
+    }
+
+    /// Lets the run follow what programs have done to the cluster.
+    fn follow_programs(&mut self, run: &mut RunState<'_>) -> Result<()> {
+        self.apply(run, |_, _| ())
+    }
+}
+
+impl Backend for Simulated {
+    fn nodes(&self) -> &dyn Nodes {
+        self.0.cluster()
+    }
+
+    fn server(&self) -> &Server {
+        self.0.server()
+    }
+
+    fn wait(&mut self, timeout: Option<Duration>) -> Result<bool> {
+        Ok(self.0.wait(timeout)?)
+    }
+
+    fn scheduler(&self, scenario: &Scenario, pace: Pace) -> io::Result<Scheduler> {
+        let lockstep = (scenario.options.lockstep && pace == Pace::Idle).then_some(scenario.seed);
+        let directory = self.server().runtime_dir();
+        let threads = LinuxThreads::new(directory, pace, scenario.date, lockstep)?;
+        Ok(Scheduler::new(pace, Box::new(threads), lockstep))
+    }
+
+    fn start(&mut self, run: &mut RunState<'_>) -> Result<()> {
+        let scenario = run.scenario;
+        if scenario.expects_events() {
+            self.0.trace_clients();
+        }
+        if run.scheduler.is_in_lockstep() {
+            self.0.begin_lockstep();
+        }
+        if let Some(fd) = run.scheduler.threads().fd() {
+            let watched = self.server().watch_unreported(fd);
+            watched.map_err(DaemonError::from)?;
+        }
+        self.0
+            .set_date(scenario.date.unwrap_or_else(SystemTime::now));
+        set_up(scenario, |change| {
+            Ok(self.disturb(run, |cluster, _| change(cluster))??)
+        })
+    }
+
+    fn outlook(&self) -> Outlook {
+        let cluster = self.0.cluster();
+        let is_idle = cluster.is_idle();
+        Outlook {
+            event: cluster.next_event_at(),
+            is_event_awaited: !is_idle || self.0.awaits_tick(),
+            is_stable: is_idle || cluster.is_stable(),
+            has_traffic: !is_idle,
+            delayed_until: self.0.delayed_until(),
+        }
+    }
+
+    fn change(&mut self, run: &mut RunState<'_>, change: Change) -> Result<()> {
+        match change {
+            Change::Event => self.apply(run, |cluster, _| _ = cluster.step()),
+            Change::Until(time) => self.apply(run, |cluster, _| cluster.run_until(time)),
+            Change::Step => self.disturb(run, |cluster, player| player.start_step(cluster)),
+            Change::WholeStep => self.disturb(run, |cluster, player| player.run_step(cluster)),
+        }
+    }
+
+    fn operate(
+        &mut self,
+        run: &mut RunState<'_>,
+        operation: &Operation,
+    ) -> Result<std::result::Result<CsError, Refusal>> {
+        self.disturb(run, |cluster, _| cluster.apply(operation))
+    }
+
+    fn connections(&self) -> Vec<Connection> {
+        let clients = self.0.clients().into_iter();
+        let connections = clients.map(|client| Connection {
+            node: client.node.0,
+            service: client.service.name().to_owned(),
+            process: client.pid,
+            program: process::name(client.pid),
+        });
+        connections.collect()
+    }
+
+    fn daemons(&mut self) -> Option<&mut SimDaemons> {
+        Some(&mut self.0)
+    }
+
+    fn processes(&self) -> Processes {
+        Processes {
+            connected: self.0.clients().iter().map(|client| client.pid).collect(),
+            refused: self.0.refused_processes(),
+            ..Processes::default()
+        }
+    }
+
+    fn has_input(&mut self) -> Result<bool> {
+        Ok(self.0.is_ready()?)
+    }
+
+    fn serve(&mut self, run: &mut RunState<'_>) -> Result<bool> {
+        let on_call = |cluster: &mut Cluster, call: &Call| {
+            if run.player.on_call(cluster, call) {
+                run.player.run_step(cluster);
+                run.settling.changed(cluster.now());
+                run.follow(cluster)?;
+            }
+            Ok::<_, DriverError>(())
+        };
+        let has_served = self.0.serve_with(Some(Duration::ZERO), on_call)?;
+        if has_served {
+            self.follow_programs(run)?;
+        }
+        Ok(has_served)
+    }
+
+    fn take_woken(&mut self) -> Option<u32> {
+        self.0.take_woken()
+    }
+
+    fn release(&mut self, run: &mut RunState<'_>, release: &Release) -> Result<()> {
+        let send = || {
+            release
+                .outputs
+                .iter()
+                .for_each(|&conn| self.0.release(conn))
+        };
+        run.scheduler.release(release, send)?;
+        // A fault may have reacted to a reply.
+        self.follow_programs(run)
+    }
+
+    fn take_activity(&mut self) -> bool {
+        self.0.take_activity()
+    }
+
+    fn delay_retries(&mut self, is_skipping: bool) {
+        self.0.delay_retries(is_skipping);
+    }
+}

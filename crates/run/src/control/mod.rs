@@ -1,0 +1,103 @@
+//! Serves the clients of a cluster's control socket.
+
+mod requests;
+mod waits;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use quorate_remote::{ClusterName, ConnectionId, ControlSocket};
+use quorate_scenario::message::Reply;
+use quorate_schedule::Agenda;
+
+use crate::driver::Driver;
+use crate::error::Result;
+use crate::log::micros;
+use waits::{Polled, Wait};
+
+/// The control socket, and the requests whose reply is sent later.
+#[derive(Debug)]
+pub(crate) struct Control {
+    socket: ControlSocket,
+    /// `None` in a run.
+    name: Option<ClusterName>,
+    waits: BTreeMap<ConnectionId, Wait>,
+    is_stopping: bool,
+}
+
+impl Control {
+    pub(crate) fn open(driver: &Driver<'_>, name: Option<ClusterName>) -> Result<Self> {
+        let socket = ControlSocket::open(driver.directory())?;
+        driver.watch_fd(socket.fd())?;
+        Ok(Self {
+            socket,
+            name,
+            waits: BTreeMap::new(),
+            is_stopping: false,
+        })
+    }
+
+    /// Whether a client has requested the end of the cluster.
+    pub(crate) fn is_stopping(&self) -> bool {
+        self.is_stopping
+    }
+
+    /// The clients that wait for a reply, and their ancestors.
+    pub(crate) fn waiting_processes(&self) -> Vec<u32> {
+        self.waits
+            .values()
+            .flat_map(Wait::processes)
+            .copied()
+            .collect()
+    }
+
+    /// Adds what the clients wait for.
+    pub(crate) fn add_wishes(&self, driver: &Driver<'_>, wishes: &mut Agenda) {
+        waits::add_wishes(self.waits.values(), driver, wishes);
+    }
+
+    /// Ends the waits for blocked or settled programs, which the caller has found blocked. Returns whether there were any.
+    pub(crate) fn reply(&mut self, driver: &Driver<'_>, is_settled: bool) -> bool {
+        let before = self.waits.len();
+        self.waits.retain(|&client, wait| {
+            let reply = wait.reply_if_blocked(driver, is_settled);
+            reply
+                .map(|reply| self.socket.reply(client, &reply))
+                .is_none()
+        });
+        self.waits.len() < before
+    }
+
+    /// Ends the waits whose time has come, and handles new requests. Returns the real time until the next call.
+    pub(crate) fn serve(
+        &mut self,
+        driver: &mut Driver<'_>,
+        is_readable: bool,
+    ) -> Result<Option<Duration>> {
+        let mut timeouts = Vec::new();
+        // These come first, so that a new wait gets at least one pass of the loop.
+        self.waits.retain(|&client, wait| match wait.poll(driver) {
+            Polled::Pending(timeout) => {
+                timeouts.extend(timeout);
+                true
+            }
+            Polled::Over(reply) => {
+                self.socket.reply(client, &reply);
+                false
+            }
+        });
+        for (client, process, request) in self.socket.requests(is_readable) {
+            if let Some(reply) = self.handle(driver, client, process, request)? {
+                self.socket.reply(client, &reply);
+            }
+            timeouts.push(Duration::ZERO);
+        }
+        self.waits.retain(|&client, _| self.socket.has(client));
+        Ok(timeouts.into_iter().chain(self.socket.next_timeout()).min())
+    }
+}
+
+fn done(driver: &Driver<'_>, happened: bool) -> Reply {
+    let time_us = micros(driver.now());
+    Reply::Done { time_us, happened }
+}

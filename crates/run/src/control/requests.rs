@@ -1,0 +1,203 @@
+//! Carries out the requests of control clients.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use quorate_proto::CsError;
+use quorate_remote::ConnectionId;
+use quorate_scenario::message::{ErrorKind, NodeStatus, Reply, Request, Status};
+use quorate_scenario::{DaemonState, NodeId, Nodes, Operation, ScenarioError, ScenarioErrorKind};
+use quorate_schedule::{Agenda, Pace, State, StepDue};
+
+use super::waits::{Until, Wait};
+use super::{Control, done};
+use crate::driver::Driver;
+use crate::error::Result;
+use crate::log::micros;
+
+/// The maximum for [`Request::Advance`].
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+
+impl Control {
+    /// Carries out the request of a process. Returns `None` if the reply is sent at the end of a wait.
+    pub(super) fn handle(
+        &mut self,
+        driver: &mut Driver<'_>,
+        client: ConnectionId,
+        process: u32,
+        request: Request,
+    ) -> Result<Option<Reply>> {
+        let refuse = |kind, text: &str| Ok(Some(Reply::refused(kind, text)));
+        let now = driver.now();
+        let until = match request {
+            Request::Change { step, files } => return change(driver, &step, &files).map(Some),
+            Request::Status { events_after } => return Ok(Some(self.status(driver, events_after))),
+            Request::Step if !driver.scheduler().can_skip() => {
+                return refuse(ErrorKind::State, "real daemons do not run step by step");
+            }
+            Request::Step => return run_next(driver).map(Some),
+            Request::Stop if self.name.is_none() => {
+                return refuse(
+                    ErrorKind::State,
+                    "the cluster of a run ends with its program",
+                );
+            }
+            Request::Stop => {
+                self.is_stopping = true;
+                return Ok(Some(done(driver, true)));
+            }
+            Request::Advance { us } | Request::AdvanceUntil { us, .. }
+                if Duration::from_micros(us) > DAY =>
+            {
+                return refuse(ErrorKind::Invalid, "time can be advanced by a day at most");
+            }
+            Request::Attach { node, .. } | Request::WaitConnected { node, .. }
+                if driver.nodes().daemon_state(NodeId(node)).is_none() =>
+            {
+                return refuse(
+                    ErrorKind::Invalid,
+                    &format!("node {node} is not in the cluster"),
+                );
+            }
+            Request::Advance { us } => Until::Time(now + Duration::from_micros(us)),
+            Request::Attach {
+                node,
+                process: child,
+            } => {
+                let run_dir = driver.run_dir(NodeId(node));
+                if let Err(error) = driver.attached().add(NodeId(node), run_dir, child, process) {
+                    return refuse(ErrorKind::Invalid, &format!("process {child}: {error}"));
+                }
+                Until::Blocked { process: None }
+            }
+            Request::AdvanceUntil { us, exit } => Until::Exit {
+                time: now + Duration::from_micros(us),
+                process: exit,
+            },
+            Request::FollowRealTime => Until::Never(Duration::ZERO),
+            Request::Wait { limit_ms } => Until::Settled {
+                limit: Duration::from_millis(limit_ms),
+            },
+            Request::WaitConnected {
+                node,
+                connections,
+                limit_ms,
+            } => Until::Connected {
+                node: NodeId(node),
+                count: connections as usize,
+                limit: Duration::from_millis(limit_ms),
+            },
+        };
+        self.waits.insert(client, Wait::new(until, process));
+        Ok(None)
+    }
+
+    fn status(&self, driver: &Driver<'_>, events_after: u64) -> Reply {
+        let (cluster, player, run) = (driver.nodes(), driver.player(), driver.state());
+        let ids = |group: Vec<NodeId>| group.iter().map(|node| node.0).collect();
+        let names = cluster.config().nodes().iter();
+        let names: BTreeMap<_, _> = names.map(|node| (node.id, node.name.as_str())).collect();
+        let nodes = cluster.ids().into_iter().map(|node| {
+            let name = names
+                .get(&node)
+                .map_or(node.to_string(), ToString::to_string);
+            let is_down = cluster.daemon_state(node) == Some(DaemonState::Down);
+            NodeStatus {
+                powered_off: is_down && run.programs.powered_off.contains(&node),
+                ..node_status(cluster, node, name)
+            }
+        });
+        let failed = player
+            .checks()
+            .iter()
+            .filter(|check| check.failure.is_some());
+        Reply::Status(Box::new(Status {
+            name: self
+                .name
+                .as_ref()
+                .map_or("run".to_owned(), ToString::to_string),
+            process: std::process::id(),
+            time_us: micros(cluster.now()),
+            speed: match driver.scheduler().pace() {
+                Pace::Real(speed) => speed,
+                Pace::Idle | Pace::Manual => 0.0,
+            },
+            seed: run.scenario.seed,
+            idle: cluster.is_idle(),
+            groups: cluster.groups().into_iter().map(ids).collect(),
+            nodes: nodes.collect(),
+            connections: driver.connections(),
+            violations: cluster.violations().len(),
+            steps_left: player.steps_left(),
+            failures: failed.map(ToString::to_string).collect(),
+            log_error: driver.log_error().map(str::to_owned),
+            events: run.log.events_after(events_after),
+        }))
+    }
+}
+
+/// Advances to the next event of the cluster, step of the scenario or deadline of a program, whatever programs do.
+fn run_next(driver: &mut Driver<'_>) -> Result<Reply> {
+    let agenda = Agenda {
+        is_event_awaited: true,
+        ..driver.agenda(Agenda::default())
+    };
+    let step = match agenda.step {
+        StepDue::At(at) => Some(at),
+        StepDue::Never | StepDue::Settled(_) => None,
+    };
+    let first = driver.scheduler().first(&agenda, step);
+    if let Some((_, next)) = first {
+        driver.perform(next, State::Busy)?;
+    }
+    Ok(done(driver, first.is_some()))
+}
+
+fn change(driver: &mut Driver<'_>, step: &str, files: &BTreeMap<String, Vec<u8>>) -> Result<Reply> {
+    let read = |name: &str| {
+        let text = files.get(name).cloned();
+        text.ok_or("its content is missing".to_owned())
+    };
+    let operation = match driver.nodes().situation().parse("control", step, &read) {
+        Ok(operation) => operation,
+        Err(error) => return Ok(Reply::refused(kind_of(&error), error.reason())),
+    };
+    let programs = &driver.state().programs;
+    if let Some(Err(reason)) = operation.target().map(|target| programs.find(&target)) {
+        return Ok(Reply::refused(ErrorKind::Invalid, reason));
+    }
+    // They are killed after the operation, so that corosync does not see them end.
+    let _frozen = match &operation {
+        Operation::PowerOff(nodes) => Some(driver.attached().freeze(nodes)),
+        _ => None,
+    };
+    driver.expect_interference();
+    Ok(match driver.operate(&operation)? {
+        Ok(CsError::CS_OK) => done(driver, true),
+        // Unlike in a scenario, this is an error.
+        Ok(refused) => Reply::refused(
+            ErrorKind::State,
+            format!("votequorum refuses this: {refused}"),
+        ),
+        Err(refusal) => Reply::Refused(refusal),
+    })
+}
+
+fn kind_of(error: &ScenarioError) -> ErrorKind {
+    match error {
+        ScenarioError::Scenario {
+            kind: ScenarioErrorKind::State { .. },
+            ..
+        } => ErrorKind::State,
+        _ => ErrorKind::Invalid,
+    }
+}
+
+fn node_status(nodes: &dyn Nodes, node: NodeId, name: String) -> NodeStatus {
+    NodeStatus {
+        id: node.0,
+        name,
+        running: nodes.daemon_state(node).unwrap_or_default().to_string(),
+        ..nodes.votequorum(node).unwrap_or_default()
+    }
+}

@@ -1,0 +1,459 @@
+//! A cluster with its scenario: carries out what the loop has decided, and shows the cluster to the loop's caller.
+
+use std::fmt;
+use std::os::fd::BorrowedFd;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use quorate_ipc::server::Shortage;
+use quorate_proto::CsError;
+use quorate_scenario::log::{LogEvent, Record};
+use quorate_scenario::message::{Connection, Refusal};
+use quorate_scenario::{
+    Check, CheckCommand, CommandResult, Coverage, NodeId, Nodes, Operation, ProgramAction, Report,
+    Scenario, Target,
+};
+use quorate_schedule::{
+    Activity, Agenda, FIRST_POLL, Next, Outputs, Release, Scheduler, State, StepDue, process,
+};
+use quorate_sim::daemon::{ClientProcess, DaemonError, Overflow, SimDaemons};
+use quorate_sim::scenario::{Due, Player};
+
+use crate::attached::Attached;
+use crate::backend::{Backend, Change};
+use crate::control::Control;
+use crate::error::Result;
+use crate::event_loop::Programs;
+use crate::log::EventLog;
+use crate::node_programs::NodeProgram;
+use crate::run_state::RunState;
+
+/// A cluster with its scenario, its scheduler and its log.
+pub struct Driver<'a> {
+    /// They are killed before the daemons end.
+    attached: Attached,
+    backend: Box<dyn Backend>,
+    state: RunState<'a>,
+    /// Whether a notice has named a full queue.
+    has_overflowed: bool,
+}
+
+impl fmt::Debug for Driver<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let driver = &mut f.debug_struct("Driver");
+        driver.field("now", &self.now()).finish_non_exhaustive()
+    }
+}
+
+/// What the loop does.
+impl<'a> Driver<'a> {
+    /// Starts the nodes as the scenario says. Time passes until they have formed a cluster.
+    ///
+    /// # Errors
+    ///
+    /// If the configuration is contradictory, or the system refuses sockets or daemons.
+    pub fn start(
+        mut backend: Box<dyn Backend>,
+        scheduler: Scheduler,
+        scenario: &'a Scenario,
+        log: EventLog<'a>,
+    ) -> Result<Self> {
+        let mut state = RunState::new(scenario, scheduler, log);
+        backend.start(&mut state)?;
+        state.player.begin(backend.nodes().now());
+        Ok(Self {
+            attached: Attached::default(),
+            backend,
+            state,
+            has_overflowed: false,
+        })
+    }
+
+    /// Completes what the caller and the control clients wait for with what is due in the cluster and the scenario.
+    pub(crate) fn agenda(&self, wishes: Agenda) -> Agenda {
+        let (outlook, due) = (self.backend.outlook(), self.player().due());
+        let mut agenda = Agenda {
+            now: self.now(),
+            event: outlook.event,
+            is_event_awaited: outlook.is_event_awaited,
+            awaits_settling: wishes.awaits_settling || due == Due::Idle,
+            has_programs: self
+                .state
+                .programs
+                .processes()
+                .chain(self.attached.processes())
+                .next()
+                .is_some(),
+            ..wishes
+        };
+        let has_traffic = outlook.has_traffic || self.scheduler().next_output().is_some();
+        let wake_ups = [self.scheduler().next_wake_up(&agenda), agenda.action];
+        let wake_up = wake_ups.into_iter().flatten().min();
+        agenda.is_settled = outlook.is_stable
+            && self
+                .state
+                .settling
+                .is_over(agenda.now, has_traffic, wake_up);
+        agenda.step = match due {
+            Due::At(at) => StepDue::At(at),
+            Due::Idle if outlook.is_stable && !agenda.is_settled => {
+                StepDue::Settled(self.player().latest())
+            }
+            Due::Idle => StepDue::Settled(None),
+            Due::Call | Due::Command | Due::Finished => StepDue::Never,
+        };
+        agenda
+    }
+
+    /// Answers the requests of programs, and returns whether there were any. A step that waits for a call runs before the
+    /// call is served.
+    pub(crate) fn serve(&mut self) -> Result<bool> {
+        let has_served = self.backend.serve(&mut self.state)?;
+        if has_served {
+            self.state.scheduler.expect_activity();
+        }
+        Ok(has_served)
+    }
+
+    /// Finds out what the programs do. They are not blocked while anything of theirs waits for the loop.
+    pub(crate) fn examine(
+        &mut self,
+        agenda: &Agenda,
+        programs: &dyn Programs,
+        control: &Control,
+    ) -> Result<State> {
+        let RunState {
+            scheduler,
+            programs: own,
+            ..
+        } = &mut self.state;
+        scheduler.accept_waits()?;
+        self.backend.delay_retries(scheduler.is_skipping(agenda));
+        let state = scheduler.examine(agenda, || {
+            let mut processes = self.backend.processes();
+            processes.supervisors = own.processes().collect();
+            processes.started = programs.commands();
+            processes
+                .started
+                .extend(own.processes().chain(self.attached.processes()));
+            processes.ignored = control.waiting_processes();
+            processes
+        })?;
+        // A control client may be waiting for the exit of an attached program.
+        if state == State::Blocked && (self.attached.remove_exited() || self.backend.has_input()?) {
+            return Ok(State::Running);
+        }
+        Ok(state)
+    }
+
+    /// Serves blocked programs, and releases one reply. Returns a timeout if they have to be examined again.
+    pub(crate) fn serve_in_lockstep(&mut self) -> Result<Option<Duration>> {
+        let position = self.player().position();
+        let has_served = self.serve()?;
+        if let Some(process) = self.backend.take_woken() {
+            self.state.scheduler.woken(process);
+            return Ok(Some(FIRST_POLL));
+        }
+        // The caller carries out its part of a step before a program continues.
+        let has_stepped = position != self.player().position() || self.state.programs.has_actions();
+        let may_notice = has_served && self.scheduler().has_spinning();
+        if has_stepped || self.backend.take_activity() || may_notice {
+            return Ok(Some(Duration::ZERO));
+        }
+        Ok(self.release(Outputs::choose_reply)?.then_some(FIRST_POLL))
+    }
+
+    /// In lockstep, sends the outputs that `choose` takes, which wake one process. Returns whether there were any.
+    pub(crate) fn release(
+        &mut self,
+        choose: impl FnOnce(&mut Outputs) -> Option<Release>,
+    ) -> Result<bool> {
+        let Some(release) = self.state.scheduler.outputs().and_then(choose) else {
+            return Ok(false);
+        };
+        self.state.player.activity();
+        self.backend.release(&mut self.state, &release)?;
+        Ok(true)
+    }
+
+    /// In lockstep, serves programs and sends them all that is due, although one may be running.
+    pub(crate) fn release_all(&mut self) -> Result<()> {
+        self.backend.has_input()?;
+        self.serve()?;
+        let now = self.now();
+        while self.release(|held| held.choose_reply().or_else(|| held.choose_events(now)))? {}
+        Ok(())
+    }
+
+    /// Records a moment at which all programs are blocked, for the decision whether they have settled.
+    pub(crate) fn observe_traffic(&mut self) {
+        let outlook = self.backend.outlook();
+        let has_traffic = outlook.has_traffic || self.scheduler().next_output().is_some();
+        let now = self.now();
+        self.state
+            .settling
+            .observe(now, has_traffic, outlook.delayed_until);
+    }
+
+    /// Carries out a decision of the scheduler, which it has made while the programs were in this state.
+    pub(crate) fn perform(&mut self, next: Next, programs: State) -> Result<()> {
+        let before = self.now();
+        let change = match next {
+            Next::Wait(until, _) if until <= before => return Ok(()),
+            Next::Time(until) | Next::Deadline(until) | Next::Wait(until, _) => {
+                Change::Until(until)
+            }
+            Next::Event => Change::Event,
+            Next::Step => Change::Step,
+            Next::WholeStep => Change::WholeStep,
+        };
+        let is_activity = matches!(next, Next::Event | Next::Time(_) | Next::Deadline(_));
+        if is_activity || programs != State::Blocked {
+            self.state.player.activity();
+        }
+        self.backend.change(&mut self.state, change)?;
+        assert!(self.now() >= before, "time never goes back");
+        if let Next::Deadline(deadline) = next {
+            assert!(self.now() >= deadline, "a wait never ends early");
+            self.state.scheduler.wake();
+        }
+        Ok(())
+    }
+
+    /// Whether a program or the caller may react to what has happened since the last call.
+    pub(crate) fn take_activity(&mut self) -> bool {
+        self.backend.take_activity()
+            || self.scheduler().has_spinning()
+            || self.state.programs.has_actions()
+    }
+
+    /// Blocks until a program sends something, a watched descriptor is readable, or the timeout expires. Returns whether
+    /// a watched descriptor may be readable.
+    pub(crate) fn wait(&mut self, timeout: Option<Duration>) -> Result<bool> {
+        self.backend.wait(timeout)
+    }
+
+    pub(crate) fn scheduler_mut(&mut self) -> &mut Scheduler {
+        &mut self.state.scheduler
+    }
+
+    pub(crate) fn state(&self) -> &RunState<'a> {
+        &self.state
+    }
+
+    pub(crate) fn attached(&mut self) -> &mut Attached {
+        &mut self.attached
+    }
+
+    pub(crate) fn is_attached(&self, process: u32) -> bool {
+        self.attached.processes().any(|other| other == process)
+    }
+
+    pub(crate) fn is_stable(&self) -> bool {
+        self.backend.outlook().is_stable
+    }
+
+    pub(crate) fn connections(&self) -> Vec<Connection> {
+        self.backend.connections()
+    }
+}
+
+/// What the loop's caller may see and do. Errors mean that the system refuses sockets or daemons.
+impl<'a> Driver<'a> {
+    /// The nodes, simulated or real.
+    #[must_use]
+    pub fn nodes(&self) -> &dyn Nodes {
+        self.backend.nodes()
+    }
+
+    /// The virtual time.
+    #[must_use]
+    pub fn now(&self) -> Duration {
+        self.nodes().now()
+    }
+
+    /// The scenario's progress.
+    #[must_use]
+    pub fn player(&self) -> &Player<'a> {
+        &self.state.player
+    }
+
+    /// The scheduler of the programs.
+    #[must_use]
+    pub fn scheduler(&self) -> &Scheduler {
+        &self.state.scheduler
+    }
+
+    /// The cluster's directory.
+    #[must_use]
+    pub fn directory(&self) -> &Path {
+        self.backend.server().runtime_dir()
+    }
+
+    /// The directory of a node's sockets.
+    #[must_use]
+    pub fn run_dir(&self, node: NodeId) -> PathBuf {
+        quorate_sim::daemon::run_dir(self.directory(), node)
+    }
+
+    /// Makes the loop begin a pass when this descriptor is readable, until it is closed.
+    pub fn watch_fd(&self, fd: BorrowedFd<'_>) -> Result<()> {
+        Ok(self.backend.server().watch(fd).map_err(DaemonError::from)?)
+    }
+
+    /// Runs an operation beside the scenario. Returns the answer of votequorum, if it is a request to that.
+    pub fn operate(
+        &mut self,
+        operation: &Operation,
+    ) -> Result<std::result::Result<CsError, Refusal>> {
+        self.backend.operate(&mut self.state, operation)
+    }
+
+    /// See [`Player::expect_interference`].
+    pub fn expect_interference(&mut self) {
+        self.state.player.expect_interference();
+    }
+
+    /// Serves what programs have sent before they exited, and their disconnections.
+    pub fn drain(&mut self) -> Result<()> {
+        loop {
+            self.backend.has_input()?;
+            if !self.serve()? {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Runs the next step now, without waiting for programs, and skips the time that it waits for. A step that waits for a
+    /// call or has a command is left out, as a failure.
+    pub fn force_step(&mut self) -> Result<()> {
+        match self.player().due() {
+            Due::Call => self.state.player.skip_call(self.backend.nodes()),
+            Due::Command => self.state.player.skip_command(self.backend.nodes()),
+            _ => self.backend.change(&mut self.state, Change::WholeStep)?,
+        }
+        self.state.log_new_checks(self.backend.nodes().now());
+        Ok(())
+    }
+
+    /// The command that the caller has to run now, if the scenario waits for one.
+    pub fn start_command(&mut self) -> Option<&'a CheckCommand> {
+        self.state.player.start_command(self.backend.nodes().now())
+    }
+
+    /// Takes the result of that command.
+    pub fn command_ended(&mut self, result: CommandResult) {
+        let now = self.now();
+        self.state.player.command_ended(now, result);
+        self.state.log_new_checks(now);
+    }
+
+    /// Names the programs that operations act on. Virtual time waits for those that run.
+    pub fn set_programs(&mut self, programs: Vec<NodeProgram>) {
+        self.state.programs.all = programs;
+    }
+
+    /// What operations have done to programs since the last call, which the caller has to carry out.
+    pub fn take_program_actions(&mut self) -> Vec<(Target, ProgramAction)> {
+        std::mem::take(&mut self.state.programs.actions)
+    }
+
+    /// Writes an event of a node to the log.
+    pub fn log_event(&mut self, node: NodeId, event: LogEvent) {
+        let (at, node) = (self.now(), Some(node));
+        self.state.log.write(&[Record { at, node, event }]);
+    }
+
+    /// Writes events to the log.
+    pub fn log(&mut self, records: &[Record]) {
+        self.state.log.write(records);
+    }
+
+    /// Writes checks to the log that are not part of the scenario's report.
+    pub fn log_checks(&mut self, checks: &[Check]) {
+        self.state
+            .log
+            .write_checks(self.backend.nodes().now(), checks);
+    }
+
+    /// Adds the result of the caller's own examination to the report, the status and the log.
+    pub fn add_check(&mut self, check: Check) {
+        self.state.player.add_check(check);
+        self.state.log_new_checks(self.backend.nodes().now());
+    }
+
+    /// Why the event log is incomplete, if it is.
+    #[must_use]
+    pub fn log_error(&self) -> Option<&str> {
+        self.state.log.error()
+    }
+
+    /// What the machine lacks, if programs have failed to connect or cannot be examined because of it.
+    #[must_use]
+    pub fn shortage(&self) -> Option<&Shortage> {
+        let of_threads = self.scheduler().threads().shortage();
+        self.backend.server().shortage().or(of_threads)
+    }
+
+    /// The first connection that a simulated node has closed because its queue was full.
+    pub fn overflow(&mut self) -> Option<Overflow> {
+        self.backend.daemons()?.overflow()
+    }
+
+    /// New messages to the user: one for each program that does not run in virtual time, and one about a full queue.
+    pub fn take_notices(&mut self) -> Vec<String> {
+        let mut notices = std::mem::take(&mut self.state.scheduler.notices.messages);
+        if let (Some(overflow), false) = (self.overflow(), self.has_overflowed) {
+            notices.push(overflow.to_string());
+            self.has_overflowed = true;
+        }
+        notices
+    }
+
+    /// The processes that have connected since the last call, if the daemons record them.
+    pub fn take_new_processes(&mut self) -> Vec<u32> {
+        let daemons = self.backend.daemons();
+        let new = daemons.map_or(Vec::new(), SimDaemons::take_new_processes);
+        let at = self.now();
+        if let Some(activities) = &mut self.state.scheduler.activities {
+            activities.extend(new.iter().map(|&process| Activity {
+                at,
+                program: process::name(process),
+                waits_until: None,
+            }));
+        }
+        new
+    }
+
+    /// How the recorded processes have used each service; `None` with real daemons, which do not tell.
+    pub fn client_processes(&mut self) -> Option<Vec<ClientProcess>> {
+        // A program that wakes up by the clock may read the messages since the last change then.
+        let deadline = self.scheduler().threads().next_deadline();
+        let since = deadline.map_or(Duration::MAX, |_| self.state.settling.changed_at());
+        Some(self.backend.daemons()?.client_processes(since))
+    }
+
+    /// Whether a node's real corosync is down, or has started so recently that programs may not have noticed its absence.
+    #[must_use]
+    pub fn has_lately_lacked_corosync(&self, node: NodeId) -> bool {
+        let since = self.backend.serves_since(node);
+        since.is_none_or(|since| self.now() < since + self.state.scenario.settle)
+    }
+
+    /// The results of the scenario, given the exit status of the program.
+    pub fn report(&mut self, exit_code: Option<i32>) -> Report {
+        let trace = self.backend.daemons().map(SimDaemons::client_trace);
+        let mut player = self.player().clone();
+        player.check_final_events(self.now(), &trace.unwrap_or_default());
+        player.finish(self.nodes(), exit_code)
+    }
+
+    /// What has reached the programs so far, without the operations.
+    pub fn coverage(&mut self) -> Coverage {
+        let reached = self.backend.daemons().map(|daemons| daemons.coverage());
+        Coverage {
+            triggers: self.player().triggers().clone(),
+            ..reached.unwrap_or_default()
+        }
+    }
+}

@@ -1,0 +1,211 @@
+//! The loop of every test cluster.
+//!
+//! Each pass serves the programs' requests, and then lets one thing happen that can wake a program: a held reply or event
+//! is released, the caller acts, a step runs, or time advances. The scheduler decides which, and whether the programs have to
+//! block first. Nothing else in Quorate waits for a cluster that it runs.
+
+use std::time::Duration;
+
+use quorate_remote::ClusterName;
+use quorate_schedule::{Agenda, FIRST_POLL, Next, Outputs, Pace, State};
+
+use crate::control::Control;
+use crate::driver::Driver;
+use crate::error::Result;
+
+/// The number of events of the cluster after which programs and control clients are served again.
+const BATCH: usize = 1000;
+
+/// The real time until the next pass, unless a descriptor becomes readable earlier.
+type Timeout = Option<Duration>;
+
+const AT_ONCE: Timeout = Some(Duration::ZERO);
+
+/// Why the loop has stopped. It can be run again.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Stop {
+    /// What the caller has waited for is over: its programs, or the scenario.
+    Ended,
+    /// A property does not hold.
+    PropertyFailed,
+    /// The real time that the run may take is over.
+    TimedOut,
+    /// A control client, a signal or the end of the cluster's owner has requested it.
+    Requested,
+}
+
+/// The caller's part of the loop: the processes that it runs on the nodes.
+pub trait Programs {
+    /// Begins a pass. If a watched descriptor `is_readable`, collects output, exits and signals. Returns why the loop has
+    /// to stop, if it has to.
+    fn collect(&mut self, driver: &mut Driver<'_>, is_readable: bool) -> Result<Option<Stop>>;
+
+    /// Carries out what steps and control clients have done to programs. Returns the real time until the next pass is
+    /// needed.
+    fn follow(&mut self, driver: &mut Driver<'_>) -> Result<Option<Duration>>;
+
+    /// The processes of commands that time has to wait for, besides the [programs](Driver::set_programs).
+    fn commands(&self) -> Vec<u32> {
+        Vec::new()
+    }
+
+    /// The virtual time at which [`Self::act`] has something to do in any case.
+    fn next_action(&self, _now: Duration) -> Option<Duration> {
+        None
+    }
+
+    /// Whether [`Self::act`] may have something to do once the programs have settled.
+    fn awaits_settling(&self, _driver: &Driver<'_>) -> bool {
+        false
+    }
+
+    /// Starts, signals or examines one program, if that is due. All are blocked and nothing is pending, as far as the pace
+    /// lets the loop wait for that, so that this happens at the same point in every run. Returns the real time for which the
+    /// programs are left alone, or `None` if nothing was due.
+    fn act(&mut self, driver: &mut Driver<'_>, is_settled: bool) -> Result<Option<Duration>>;
+}
+
+/// A test cluster with its control socket.
+#[derive(Debug)]
+pub struct EventLoop<'a> {
+    /// The cluster. It is dropped before the control connections, whose end tells clients that no file is left.
+    pub driver: Driver<'a>,
+    control: Control,
+}
+
+impl<'a> EventLoop<'a> {
+    /// Opens the control socket in the cluster's directory. A cluster without a name is that of a run, which clients
+    /// cannot stop.
+    ///
+    /// # Errors
+    ///
+    /// If the socket cannot be created.
+    pub fn new(driver: Driver<'a>, name: Option<ClusterName>) -> Result<Self> {
+        let control = Control::open(&driver, name)?;
+        Ok(Self { driver, control })
+    }
+
+    /// Runs the scenario, and serves programs and control clients, until there is a reason to stop.
+    ///
+    /// # Errors
+    ///
+    /// If the system refuses something that the cluster or its programs need.
+    pub fn run(&mut self, programs: &mut dyn Programs) -> Result<Stop> {
+        let mut is_readable = true;
+        loop {
+            if let Some(stop) = programs.collect(&mut self.driver, is_readable)? {
+                return Ok(stop);
+            }
+            let timeouts = [
+                self.pass(programs)?,
+                self.control.serve(&mut self.driver, is_readable)?,
+                programs.follow(&mut self.driver)?,
+            ];
+            if self.control.is_stopping() {
+                return Ok(Stop::Requested);
+            }
+            is_readable = self.driver.wait(timeouts.into_iter().flatten().min())?;
+        }
+    }
+
+    /// Serves the programs, and continues with the cluster if they let it.
+    fn pass(&mut self, programs: &mut dyn Programs) -> Result<Timeout> {
+        let scheduler = self.driver.scheduler();
+        let (pace, is_in_lockstep) = (scheduler.pace(), scheduler.is_in_lockstep());
+        // A request is served at the virtual time of its arrival.
+        if matches!(pace, Pace::Real(_)) && self.catch_up(programs)? {
+            return Ok(AT_ONCE);
+        }
+        if !is_in_lockstep && self.driver.serve()? {
+            if pace == Pace::Idle {
+                // The program's next request may well arrive before its threads could be examined.
+                return Ok(Some(FIRST_POLL));
+            }
+            programs.follow(&mut self.driver)?;
+        }
+
+        let agenda = self.agenda(programs);
+        let mut state = self.driver.examine(&agenda, &*programs, &self.control)?;
+        if state == State::Blocked {
+            if is_in_lockstep {
+                if let Some(timeout) = self.driver.serve_in_lockstep()? {
+                    return Ok(Some(timeout));
+                }
+            }
+            state = self.driver.scheduler_mut().examine_deadlines(&agenda);
+        }
+        match state {
+            State::Running => return Ok(Some(self.driver.scheduler_mut().next_poll())),
+            // There is no moment to wait for at which only one program would run.
+            State::WallClock if is_in_lockstep => self.driver.release_all()?,
+            State::Blocked | State::WallClock | State::Busy => {}
+        }
+        self.advance(programs, state)
+    }
+
+    /// Lets one thing after another happen, until one may have woken a program.
+    fn advance(&mut self, programs: &mut dyn Programs, state: State) -> Result<Timeout> {
+        self.driver.take_activity();
+        for _ in 0..BATCH {
+            if state == State::Blocked {
+                self.driver.observe_traffic();
+            }
+            let now = self.driver.now();
+            if self
+                .driver
+                .release(|outputs: &mut Outputs| outputs.choose_events(now))?
+            {
+                return Ok(Some(FIRST_POLL));
+            }
+
+            let agenda = self.agenda(programs);
+            let is_settled = agenda.is_settled && state != State::Busy;
+            if self.control.reply(&self.driver, is_settled) {
+                return Ok(AT_ONCE);
+            }
+            if let Some(timeout) = programs.act(&mut self.driver, is_settled)? {
+                self.driver.scheduler_mut().expect_activity();
+                return Ok(Some(timeout));
+            }
+            assert!(
+                agenda.action.is_none_or(|at| at > now),
+                "an action that is due precedes the advance of time"
+            );
+
+            let next = self.driver.scheduler_mut().next(state, &agenda);
+            self.driver.perform(next, state)?;
+            match next {
+                Next::Event | Next::Time(_) if !self.driver.take_activity() => {}
+                Next::Event | Next::Time(_) | Next::Step | Next::WholeStep => break,
+                Next::Deadline(_) => return Ok(Some(FIRST_POLL)),
+                Next::Wait(_, timeout) => return Ok(timeout),
+            }
+        }
+        Ok(AT_ONCE)
+    }
+
+    /// Runs what has become due by the wall clock, up to the next action. Returns whether it has stopped at a step, which
+    /// the programs have to follow first.
+    fn catch_up(&mut self, programs: &dyn Programs) -> Result<bool> {
+        for _ in 0..BATCH {
+            let agenda = self.agenda(programs);
+            let next = self.driver.scheduler_mut().next(State::Busy, &agenda);
+            self.driver.perform(next, State::Busy)?;
+            if next != Next::Event {
+                return Ok(next == Next::WholeStep);
+            }
+        }
+        Ok(false)
+    }
+
+    /// What is due, and what the caller and the control clients wait for.
+    fn agenda(&self, programs: &dyn Programs) -> Agenda {
+        let mut wishes = Agenda {
+            action: programs.next_action(self.driver.now()),
+            awaits_settling: programs.awaits_settling(&self.driver),
+            ..Agenda::default()
+        };
+        self.control.add_wishes(&self.driver, &mut wishes);
+        self.driver.agenda(wishes)
+    }
+}

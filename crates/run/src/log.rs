@@ -1,0 +1,88 @@
+//! Passes the events of a cluster to the caller's log, and keeps the recent ones for control clients.
+
+use std::collections::VecDeque;
+use std::fmt;
+use std::time::Duration;
+
+use quorate_scenario::Check;
+use quorate_scenario::log::{LogEvent, Record};
+use quorate_scenario::message::Event;
+
+/// The number of recent events that are kept.
+const MAX_EVENTS: usize = 256;
+
+/// Receives the events of the cluster before the programs do. An error says why a log is incomplete.
+pub type EventLog<'a> = Box<dyn FnMut(&[Record]) -> Result<(), String> + 'a>;
+
+pub(crate) struct Log<'a> {
+    write: EventLog<'a>,
+    error: Option<String>,
+    recent: VecDeque<Event>,
+}
+
+impl fmt::Debug for Log<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.recent.fmt(f)
+    }
+}
+
+impl<'a> Log<'a> {
+    pub(crate) fn new(write: EventLog<'a>) -> Self {
+        let (error, recent) = (None, VecDeque::new());
+        Self {
+            write,
+            error,
+            recent,
+        }
+    }
+
+    pub(crate) fn write(&mut self, records: &[Record]) {
+        for record in records.iter().filter(|record| !record.event.is_detail()) {
+            self.recent.push_back(Event {
+                number: self.recent.back().map_or(1, |last| last.number + 1),
+                time_us: micros(record.at),
+                node: record.node.map(|node| node.0),
+                text: record.event.to_string(),
+            });
+        }
+        let surplus = self.recent.len().saturating_sub(MAX_EVENTS);
+        self.recent.drain(..surplus);
+        if let Err(error) = (self.write)(records) {
+            self.error.get_or_insert(error);
+        }
+    }
+
+    /// Writes the checks that have failed, and those whose command has examined a program.
+    pub(crate) fn write_checks(&mut self, at: Duration, checks: &[Check]) {
+        for check in checks {
+            let output = match (&check.failure, &check.command) {
+                (None, None) => continue,
+                (Some(_), Some(command)) => Some(command.output.clone()),
+                _ => None,
+            };
+            let event = LogEvent::Check {
+                check: check.name.clone(),
+                failure: check.failure.clone(),
+                output,
+            };
+            self.write(&[Record {
+                at,
+                node: None,
+                event,
+            }]);
+        }
+    }
+
+    pub(crate) fn error(&self) -> Option<&str> {
+        self.error.as_deref()
+    }
+
+    pub(crate) fn events_after(&self, number: u64) -> Vec<Event> {
+        let later = |event: &&Event| event.number > number;
+        self.recent.iter().filter(later).cloned().collect()
+    }
+}
+
+pub(crate) fn micros(time: Duration) -> u64 {
+    u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
+}

@@ -1,0 +1,53 @@
+//! What has to follow each change of the nodes, before a program can notice that change.
+
+use std::io;
+use std::time::Duration;
+
+use quorate_scenario::{Nodes, Scenario};
+use quorate_schedule::Scheduler;
+use quorate_sim::scenario::Player;
+
+use crate::log::{EventLog, Log};
+use crate::node_programs::NodePrograms;
+use crate::settle::Settling;
+
+/// The parts of a run that do not depend on its kind of nodes.
+#[derive(Debug)]
+pub struct RunState<'a> {
+    pub(crate) scenario: &'a Scenario,
+    pub(crate) player: Player<'a>,
+    pub(crate) scheduler: Scheduler,
+    pub(crate) settling: Settling,
+    pub(crate) programs: NodePrograms,
+    pub(crate) log: Log<'a>,
+    /// The number of the player's checks that the log has.
+    checks_logged: usize,
+}
+
+impl<'a> RunState<'a> {
+    pub(crate) fn new(scenario: &'a Scenario, scheduler: Scheduler, log: EventLog<'a>) -> Self {
+        Self {
+            scenario,
+            player: Player::new(scenario),
+            scheduler,
+            settling: Settling::new(scenario.settle),
+            programs: NodePrograms::default(),
+            log: Log::new(log),
+            checks_logged: 0,
+        }
+    }
+
+    /// Halts the programs that lose their power, writes the log, and shows programs the time.
+    pub(crate) fn follow(&mut self, nodes: &mut dyn Nodes) -> io::Result<()> {
+        self.programs.take(nodes.take_program_actions());
+        self.player.verify_if_idle(nodes);
+        self.log.write(&nodes.take_log());
+        self.scheduler.set_time(nodes.now())
+    }
+
+    pub(crate) fn log_new_checks(&mut self, now: Duration) {
+        let checks = self.player.checks();
+        let logged = std::mem::replace(&mut self.checks_logged, checks.len());
+        self.log.write_checks(now, &checks[logged..]);
+    }
+}

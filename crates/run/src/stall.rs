@@ -1,0 +1,120 @@
+//! Explains what a run waits for: after a timeout, and if it may never end.
+
+use std::time::{Duration, Instant};
+
+use quorate_schedule::{Agenda, Pace, process};
+use quorate_sim::scenario::Due;
+
+use crate::driver::Driver;
+
+/// The real time after which a wait that nothing bounds is reported.
+const REPORT_AFTER: Duration = Duration::from_secs(5);
+
+/// The virtual time after which a cluster that keeps changing may never become idle.
+const LONGEST_CHANGE: Duration = Duration::from_secs(600);
+
+/// How long the scenario has stayed at one step.
+#[derive(Debug, Default)]
+pub struct Stall {
+    step: usize,
+    began_at: Duration,
+    /// Since when nothing has bounded the wait.
+    unbounded_since: Option<Instant>,
+    is_reported: bool,
+}
+
+impl Stall {
+    /// Calls `report`, once for each step, if the run may never end. That is not so if the caller bounds the wait, as it
+    /// does for a property. Returns the real time until the report may be due.
+    pub fn observe(
+        &mut self,
+        driver: &Driver<'_>,
+        is_bounded: bool,
+        report: impl FnOnce(&str),
+    ) -> Option<Duration> {
+        let (step, due) = (driver.player().position(), driver.player().due());
+        if step != self.step {
+            *self = Self {
+                step,
+                began_at: driver.now(),
+                ..Self::default()
+            };
+        }
+        if is_bounded {
+            self.unbounded_since = None;
+        } else if self.unbounded_since.is_none() && self.is_unbounded(driver) {
+            self.unbounded_since = Some(Instant::now());
+        }
+        let since = self.unbounded_since.filter(|_| !self.is_reported)?;
+        let rest = REPORT_AFTER.saturating_sub(since.elapsed());
+        if rest.is_zero() {
+            self.is_reported = true;
+            let remedy = match due {
+                Due::Finished => "--stop-at-end ends a daemon",
+                _ => "--timeout limits the run",
+            };
+            report(&format!(
+                "this run may never end: {}; {remedy}",
+                Self::explain(driver)
+            ));
+        }
+        Some(rest)
+    }
+
+    fn is_unbounded(&self, driver: &Driver<'_>) -> bool {
+        // Without a scenario, a run is meant to last as long as its program.
+        let has_scenario = driver.scheduler().pace() == Pace::Idle || self.step > 0;
+        match driver.player().due() {
+            Due::Call => true,
+            Due::Finished => has_scenario && has_had_time_to_settle(driver),
+            Due::Idle if driver.is_stable() => false,
+            Due::Idle => {
+                driver.now() >= self.began_at + LONGEST_CHANGE
+                    || driver.agenda(Agenda::default()).event.is_none()
+            }
+            Due::At(_) | Due::Command => false,
+        }
+    }
+
+    /// What the scenario waits for, and what keeps it waiting: `the step at FILE:LINE waits for …`.
+    #[must_use]
+    pub fn explain(driver: &Driver<'_>) -> String {
+        match (driver.player().waits_for(), driver.player().due()) {
+            (None, _) if has_had_time_to_settle(driver) => {
+                "the scenario is over, and the run waits for the program to exit".into()
+            }
+            (None, _) => format!("the end of the scenario waits for {}", obstacle(driver)),
+            (Some(step), Due::Call | Due::Finished) => step,
+            (Some(step), Due::Idle | Due::At(_) | Due::Command) => {
+                format!(
+                    "{step}; at {:?} it waits for {}",
+                    driver.now(),
+                    obstacle(driver)
+                )
+            }
+        }
+    }
+}
+
+fn has_had_time_to_settle(driver: &Driver<'_>) -> bool {
+    (driver.is_stable() && driver.now() >= driver.state().settling.end())
+        || driver.agenda(Agenda::default()).is_settled
+}
+
+fn obstacle(driver: &Driver<'_>) -> String {
+    let follows_wall_clock = driver.scheduler().follows_wall_clock();
+    match driver.scheduler().threads().running_process() {
+        Some(process) if !follows_wall_clock => {
+            format!("{} (pid {process}) to block", process::name(process))
+        }
+        _ if !driver.is_stable() => "the cluster to finish a change".into(),
+        _ if follows_wall_clock => "virtual time, which passes as real time does".into(),
+        _ if matches!(driver.player().due(), Due::Idle | Due::Finished) => {
+            format!(
+                "programs to settle, until {:?}",
+                driver.state().settling.end()
+            )
+        }
+        _ => "virtual time, which stops whenever a program runs".into(),
+    }
+}

@@ -1,0 +1,204 @@
+//! Detects timers that the kernel expires in real time.
+//!
+//! A program that the preload library does not reach, or that makes its own system calls, may be blocked without a
+//! timeout while such a timer runs. `/proc` shows timerfds, POSIX timers and requests of io_uring. It does not show `alarm`, so a program without
+//! the library is taken to have one if it handles `SIGALRM` or can call that function.
+//!
+//! Reading all that costs as much as a wait. So a process that has run is scanned again after 1, 2, 3, 4, 8, 16… runs,
+//! and before virtual time is [`LONGEST_GAP`] past its last scan.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+use std::sync::LazyLock;
+use std::time::{Duration, Instant};
+
+use quorate_clock::programs::{LIBRARY, Obstacle};
+
+use crate::process::has_signal;
+use crate::sys::after_each;
+use crate::threads::{Deadlines, WallClockProgram};
+use crate::timers::Timers;
+
+const LONGEST_GAP: Duration = Duration::from_secs(5);
+
+/// A device and an inode.
+type FileId = (u64, u64);
+
+/// What is known of the processes of the programs.
+#[derive(Debug, Default)]
+pub(crate) struct KernelTimers(BTreeMap<u32, Process>);
+
+#[derive(Debug, Default)]
+struct Process {
+    /// `None` if there is nothing to scan: a zombie has no program, and that of another user is not shown.
+    program: Option<FileId>,
+    is_preloaded: bool,
+    can_set_alarm: bool,
+    /// A moment after it last ran, and how often it has run this program.
+    ran_at: Option<Instant>,
+    runs: u32,
+    /// The virtual time of the last scan, if it has run since then.
+    unscanned_since: Option<Duration>,
+    scanned_at: Duration,
+    timer: Option<&'static str>,
+}
+
+impl KernelTimers {
+    /// Whether virtual time may skip from `now` to `until`. `processes` are blocked, each since this moment.
+    pub(crate) fn deadlines(
+        &mut self,
+        processes: impl Iterator<Item = (u32, Instant)>,
+        timers: &Timers,
+        [now, until]: [Duration; 2],
+    ) -> Deadlines {
+        let mut before = std::mem::take(&mut self.0);
+        let mut deadlines = Deadlines::Known;
+        for (id, ran_at) in processes {
+            let process = self
+                .0
+                .entry(id)
+                .or_insert(before.remove(&id).unwrap_or_default());
+            let had_timer = process.timer.is_some();
+            let is_due = process.ran_at.replace(ran_at) != Some(ran_at) && process.count_run(id);
+            if is_due
+                || had_timer
+                || process
+                    .unscanned_since
+                    .is_some_and(|since| until > since + LONGEST_GAP)
+            {
+                process.timer = process.scan(id, timers);
+                (process.unscanned_since, process.scanned_at) = (None, now);
+            }
+            match process.timer {
+                Some(timer) => {
+                    deadlines = Deadlines::WallClock(
+                        WallClockProgram::Waits {
+                            process: id,
+                            call: Some(timer),
+                        },
+                        None,
+                    )
+                }
+                // It may have woken the process a moment ago.
+                None if had_timer => deadlines = Deadlines::Awaited,
+                None => {}
+            }
+        }
+        deadlines
+    }
+}
+
+impl Process {
+    /// Returns whether a scan is due.
+    fn count_run(&mut self, id: u32) -> bool {
+        let path = format!("/proc/{id}/exe");
+        // The helpers of this command have no timers.
+        static OWN: LazyLock<Option<FileId>> = LazyLock::new(|| file_id("/proc/self/exe"));
+        let program = file_id(&path).filter(|program| Some(*program) != *OWN);
+        if program.is_some() && program != self.program {
+            let maps = fs::read(format!("/proc/{id}/maps")).unwrap_or_default();
+            self.is_preloaded = after_each(&maps, LIBRARY.as_bytes()).next().is_some();
+            self.can_set_alarm =
+                !self.is_preloaded && fs::read(path).is_ok_and(|file| can_set_alarm(&file));
+            self.runs = 0;
+        }
+        self.program = program;
+        self.runs = self.runs.saturating_add(1);
+        self.unscanned_since = Some(self.scanned_at);
+        self.runs < 4 || self.runs.is_power_of_two()
+    }
+
+    fn scan(&self, id: u32, timers: &Timers) -> Option<&'static str> {
+        self.program?;
+        if let Some(timer) = descriptor_with_timer(id) {
+            return Some(timer);
+        }
+        if posix_timers(id) > timers.posix_timers(id) {
+            return Some("a timer");
+        }
+        let handles_alarm =
+            || !self.is_preloaded && has_signal(id, id, "SigCgt", libc::SIGALRM as u32);
+        (self.can_set_alarm || handles_alarm()).then_some("an alarm that it may have set")
+    }
+}
+
+fn file_id(path: &str) -> Option<FileId> {
+    fs::metadata(path).ok().map(|meta| (meta.dev(), meta.ino()))
+}
+
+/// A timerfd that is running, or an io_uring with an unfinished request, which may be a timeout.
+fn descriptor_with_timer(process: u32) -> Option<&'static str> {
+    let mut descriptors = fs::read_dir(format!("/proc/{process}/fd")).ok()?.flatten();
+    descriptors.find_map(|entry| {
+        let field = |name: &str| {
+            let path = Path::new(&format!("/proc/{process}/fdinfo")).join(entry.file_name());
+            let info = fs::read_to_string(path).ok()?;
+            Some(
+                info.lines()
+                    .find_map(|line| line.strip_prefix(name))?
+                    .trim()
+                    .to_owned(),
+            )
+        };
+        let count = |name| field(name)?.parse::<u32>().ok();
+        match fs::read_link(entry.path()).ok()?.to_str()? {
+            "anon_inode:[timerfd]" => (field("it_value:")? != "(0, 0)").then_some("a timerfd"),
+            "anon_inode:[io_uring]" => {
+                (count("SqHead:")? > count("CqTail:")?).then_some("io_uring")
+            }
+            _ => None,
+        }
+    })
+}
+
+/// The number of a process's POSIX timers in the kernel, but for those of CPU time, whose clocks are negative.
+fn posix_timers(process: u32) -> usize {
+    let timers = fs::read_to_string(format!("/proc/{process}/timers")).unwrap_or_default();
+    let clocks = timers
+        .lines()
+        .filter_map(|line| line.strip_prefix("ClockID: "));
+    clocks
+        .filter(|clock| !clock.starts_with('-') && !["2", "3"].contains(clock))
+        .count()
+}
+
+/// Whether a program imports a function that sets an alarm, or is static and has the code for that.
+fn can_set_alarm(file: &[u8]) -> bool {
+    let contains = |pattern: &[u8]| after_each(file, pattern).next().is_some();
+    if Obstacle::of(0, [true; 2], file) != Some(Obstacle::Static) {
+        return [&b"\0alarm\0"[..], b"\0ualarm\0", b"\0setitimer\0"]
+            .into_iter()
+            .any(contains);
+    }
+    cfg!(target_arch = "x86_64") && has_alarm_code(file)
+}
+
+/// Whether x86-64 code contains `alarm`, or calls `setitimer` with `ITIMER_REAL`. Every static program of glibc contains
+/// `setitimer` itself, for profiling.
+fn has_alarm_code(file: &[u8]) -> bool {
+    const SYSCALL: &[u8] = b"\x0f\x05";
+    const CALL: &[u8] = b"\xe8";
+    // `xor edi, edi` and `mov edi, 0`.
+    const FIRST_ARGUMENT_0: [&[u8]; 2] = [b"\x31\xff", b"\xbf\0\0\0\0"];
+    let has = |code: &[u8], pattern| after_each(code, pattern).next().is_some();
+    // The offset after `mov eax, number`, if a system call follows soon.
+    let system_call = |number: u8| {
+        let load = [0xb8, number, 0, 0, 0];
+        let rest = after_each(file, &load).find(|rest| has(&rest[..rest.len().min(16)], SYSCALL));
+        rest.map(|rest| file.len() - rest.len())
+    };
+    let calls_with_0 = |function: usize| {
+        after_each(file, CALL).any(|rest| {
+            let at = file.len() - rest.len();
+            let distance = rest.first_chunk().map(|bytes| i32::from_le_bytes(*bytes));
+            let target =
+                distance.and_then(|distance| (at + 4).checked_add_signed(distance as isize));
+            let before = &file[at.saturating_sub(48)..at];
+            target.is_some_and(|target| (target..target + 16).contains(&function))
+                && FIRST_ARGUMENT_0.iter().any(|pattern| has(before, pattern))
+        })
+    };
+    system_call(37).is_some() || system_call(38).is_some_and(calls_with_0)
+}

@@ -1,0 +1,30 @@
+//! Decides which program of a test cluster continues, and when virtual time advances. It knows no cluster.
+//!
+//! Internal to Quorate, except [`Pace`]: any release may change the rest.
+//!
+//! [`Scheduler`] makes the decisions. It sees the programs through [`Threads`]: the clock that they read, their waits and
+//! timers, and whether they are blocked. `docs/internals/virtual-time.md` explains how that works.
+#![deny(unsafe_code)]
+
+mod agenda;
+mod block_detector;
+mod broker;
+mod kernel_timers;
+mod linux_threads;
+mod notices;
+mod outputs;
+pub mod process;
+mod scheduler;
+mod sys;
+mod thread_state;
+mod threads;
+mod timed_calls;
+mod timers;
+mod virtual_clock;
+
+pub use agenda::{Agenda, Goal, Next, Pace, StepDue};
+pub use linux_threads::LinuxThreads;
+pub use notices::{Notices, WallClockNotice};
+pub use outputs::{Outputs, Release};
+pub use scheduler::{FIRST_POLL, POLL, Scheduler, State};
+pub use threads::{Activity, Deadlines, Examined, Processes, Threads, WallClockProgram};

@@ -1,0 +1,183 @@
+//! Relations, names and exits of processes, from `/proc`.
+
+use std::ffi::OsStr;
+use std::os::fd::OwnedFd;
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
+use std::{fs, io};
+
+use rustix::process::{Pid, PidfdFlags, Signal, kill_process, pidfd_open};
+
+/// The numbers in a list of processes or threads.
+pub(crate) fn ids(text: &str) -> Vec<u32> {
+    let words = text.split_whitespace();
+    words.filter_map(|id| id.parse().ok()).collect()
+}
+
+/// Orders processes that are younger than this one by their start, also if process ids have wrapped around.
+pub(crate) fn start_order(process: u32) -> u32 {
+    static OWN: LazyLock<u32> = LazyLock::new(std::process::id);
+    process.wrapping_sub(*OWN)
+}
+
+/// The children of a process.
+pub fn children(process: u32) -> Vec<u32> {
+    let threads = threads(process).into_iter();
+    let lists = threads.filter_map(|thread| read(process, thread, "children"));
+    lists.flat_map(|list| ids(&list)).collect()
+}
+
+/// Processes and all their descendants.
+pub fn with_descendants(processes: impl IntoIterator<Item = u32>) -> Vec<u32> {
+    let mut family: Vec<u32> = processes.into_iter().collect();
+    let mut next = 0;
+    while let Some(&process) = family.get(next) {
+        family.extend(children(process));
+        next += 1;
+    }
+    family
+}
+
+/// Stops all descendants of a process (SIGSTOP), parents first, so that none sees another stop.
+pub fn freeze(process: u32) {
+    let mut stopped = vec![process];
+    loop {
+        let mut new = with_descendants([process]);
+        new.retain(|process| !stopped.contains(process));
+        if new.is_empty() {
+            return;
+        }
+        for process in new
+            .iter()
+            .filter_map(|&process| Pid::from_raw(process as i32))
+        {
+            // It may have ended.
+            let _ = kill_process(process, Signal::STOP);
+        }
+        stopped.extend(new);
+    }
+}
+
+/// The name of a process, empty if it has exited.
+pub fn name(process: u32) -> String {
+    let name = fs::read_to_string(format!("/proc/{process}/comm")).unwrap_or_default();
+    name.trim_end().to_owned()
+}
+
+/// A descriptor that is readable once the process has exited.
+///
+/// # Errors
+///
+/// If there is no such process.
+pub fn exit_descriptor(process: i32) -> io::Result<OwnedFd> {
+    let process = Pid::from_raw(process).ok_or(io::ErrorKind::InvalidInput)?;
+    Ok(pidfd_open(process, PidfdFlags::empty())?)
+}
+
+/// A process and its ancestors.
+pub fn ancestors(process: u32) -> Vec<u32> {
+    let mut ancestors = vec![process];
+    while let Some(parent) = ancestors.last().and_then(|&process| parent_of(process)) {
+        ancestors.push(parent);
+    }
+    ancestors
+}
+
+/// The program to which a process belongs: its oldest ancestor that, like itself, was started on a node of the
+/// cluster in this directory. Ends at the processes `except`.
+pub(crate) fn program_of(process: u32, cluster: &Path, except: &[u32]) -> u32 {
+    let is_part = |process: &u32| {
+        !except.contains(process)
+            && run_dir_of(*process).is_some_and(|directory| directory.starts_with(cluster))
+    };
+    let family = ancestors(process).into_iter();
+    family.take_while(is_part).last().unwrap_or(process)
+}
+
+/// Whether a process exists and has not exited.
+pub fn is_running(process: u32) -> bool {
+    read(process, process, "wchan").is_some() && run_dir_of(process).is_some()
+}
+
+/// Whether all threads of a process have exited, and its parent has not waited for it.
+pub fn is_zombie(process: u32) -> bool {
+    let field = |name| status(process, process, name).unwrap_or_default();
+    field("State").starts_with('Z') && field("Threads") == "1"
+}
+
+/// `QUORATE_RUN_DIR` in the environment with which a process was started.
+pub fn run_dir_of(process: u32) -> Option<PathBuf> {
+    let environment = fs::read(format!("/proc/{process}/environ")).ok()?;
+    let mut variables = environment.split(|&byte| byte == 0);
+    let value = variables.find_map(|variable| variable.strip_prefix(b"QUORATE_RUN_DIR="))?;
+    Some(OsStr::from_bytes(value).into())
+}
+
+fn parent_of(process: u32) -> Option<u32> {
+    status(process, process, "PPid")?
+        .parse()
+        .ok()
+        .filter(|parent| *parent > 0)
+}
+
+/// A field of a thread's file `status`.
+pub(crate) fn status(process: u32, thread: u32, field: &str) -> Option<String> {
+    // The name of a thread need not be text.
+    let status = fs::read(format!("/proc/{process}/task/{thread}/status")).ok()?;
+    let status = String::from_utf8_lossy(&status);
+    let value = status
+        .lines()
+        .find_map(|line| line.strip_prefix(field)?.strip_prefix(':'))?;
+    Some(value.trim().to_owned())
+}
+
+/// Whether a signal is in a set of a thread's file `status`, such as `SigPnd`.
+pub(crate) fn has_signal(process: u32, thread: u32, set: &str, signal: u32) -> bool {
+    let set = status(process, thread, set).and_then(|set| u64::from_str_radix(&set, 16).ok());
+    set.and_then(|set| set.checked_shr(signal.checked_sub(1)?))
+        .is_some_and(|set| set & 1 == 1)
+}
+
+/// What `gettid` returns in a thread, which may be in another PID namespace.
+pub(crate) fn own_id(process: u32, thread: u32) -> u32 {
+    status(process, thread, "NSpid")
+        .and_then(|all| ids(&all).pop())
+        .unwrap_or(thread)
+}
+
+/// The reverse of [`own_id`].
+pub(crate) fn thread_with_own_id(process: u32, id: u32) -> Option<u32> {
+    threads(process)
+        .into_iter()
+        .find(|&thread| own_id(process, thread) == id)
+}
+
+/// The threads of a process, none if it has ended.
+pub(crate) fn threads(process: u32) -> Vec<u32> {
+    let entries = fs::read_dir(format!("/proc/{process}/task")).into_iter();
+    let names = entries.flatten().flatten().map(|entry| entry.file_name());
+    names
+        .filter_map(|name| name.to_str()?.parse().ok())
+        .collect()
+}
+
+fn read(process: u32, thread: u32, file: &str) -> Option<String> {
+    fs::read_to_string(format!("/proc/{process}/task/{thread}/{file}")).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::process::Command;
+
+    #[test]
+    fn ancestors_of_child_include_parent() {
+        let own = ancestors(std::process::id());
+        assert_eq!(own[0], std::process::id());
+        let mut child = Command::new("sleep").arg("60").spawn().unwrap();
+        assert_eq!(ancestors(child.id())[1..], own);
+        child.kill().unwrap();
+        child.wait().unwrap();
+    }
+}
