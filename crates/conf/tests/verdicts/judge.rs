@@ -132,26 +132,3 @@ impl Judge {
         self.run(script, "").1
     }
 }
-
-/// The files in a recording with their names and verdicts. Each begins with a line
-/// `=== NAME: VERDICT`.
-pub(crate) fn parse_recorded(bytes: &[u8]) -> impl Iterator<Item = (String, String, &[u8])> {
-    let starts = bytes.windows(5).enumerate();
-    let starts = starts
-        .filter(|(at, part)| part.starts_with(b"=== ") && (*at == 0 || bytes[at - 1] == b'\n'));
-    let mut starts: Vec<_> = starts.map(|(at, _)| at).collect();
-    starts.push(bytes.len());
-    let mut files = Vec::new();
-    for range in starts.windows(2) {
-        let file = &bytes[range[0] + 4..range[1]];
-        let end = file
-            .iter()
-            .position(|byte| *byte == b'\n')
-            .expect("a first line");
-        let (line, text) = (&file[..end], &file[end + 1..]);
-        let line = String::from_utf8_lossy(line);
-        let (name, verdict) = line.split_once(": ").expect("NAME: VERDICT");
-        files.push((name.to_owned(), verdict.to_owned(), text));
-    }
-    files.into_iter()
-}

@@ -2,6 +2,7 @@
 
 mod errors;
 mod judge;
+mod recording;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -13,6 +14,7 @@ use judge::{Judge, simulated_verdict};
 use quorate_conf::ConfigError;
 use quorate_testkit::conf_files::{valid, write_files};
 use quorate_testkit::{Random, Requirements, Scratch, Suite, add_tests, source_root};
+use recording::Recorded;
 
 fn main() -> ExitCode {
     let mut suite = Suite::from_arguments();
@@ -109,41 +111,40 @@ fn recorded() -> PathBuf {
 }
 
 fn recorded_files_get_corosyncs_verdict() {
-    let bytes = fs::read(recorded()).expect("it is part of the source");
+    let files = recording::read(&fs::read(recorded()).expect("it is part of the source"));
     if env::var("QUORATE_RECORD").is_ok_and(|value| value == "1") {
-        fs::write(recorded(), record(&bytes)).expect("the source can be written");
+        let recording = recording::write(&record(&files));
+        fs::write(recorded(), recording).expect("the source can be written");
         return;
     }
+    assert!(files.len() >= 200, "{} files", files.len());
     let scratch = Scratch::new("recorded");
     write_files(scratch.path());
     let has_key = PathBuf::from("/etc/corosync/authkey").exists();
-    let mut files = 0;
-    for (name, verdict, text) in judge::parse_recorded(&bytes) {
-        if !(has_key && verdict.contains("/etc/corosync/authkey")) {
-            let found = simulated_verdict(scratch.path(), text).to_string();
-            assert_eq!(found, verdict, "{name}");
+    for file in files {
+        if !(has_key && file.verdict.contains("/etc/corosync/authkey")) {
+            let found = simulated_verdict(scratch.path(), &file.text).to_string();
+            assert_eq!(found, file.verdict, "{}", file.name);
         }
-        files += 1;
     }
-    assert!(files >= 200, "{files} files");
 }
 
 /// Judges the named files again, and 200 random ones.
-fn record(bytes: &[u8]) -> Vec<u8> {
+fn record(files: &[Recorded]) -> Vec<Recorded> {
     let judge = Judge::new();
     let mut recorded = Vec::new();
     let mut add = |name: &str, text: &[u8], hostname: &str| {
         let (_, difference) = judge.compare(text, hostname);
         assert_eq!(difference, None, "{name}");
-        let verdict = simulated_verdict(judge.directory(), text);
-        recorded.extend(format!("=== {name}: {verdict}\n").as_bytes());
-        recorded.extend(text);
+        recorded.push(Recorded {
+            name: name.to_owned(),
+            verdict: simulated_verdict(judge.directory(), text).to_string(),
+            text: text.to_vec(),
+        });
     };
     let is_number = |name: &str| name.bytes().all(|byte| byte.is_ascii_digit());
-    for (name, _, text) in judge::parse_recorded(bytes) {
-        if !is_number(&name) {
-            add(&name, text, "n1");
-        }
+    for file in files.iter().filter(|file| !is_number(&file.name)) {
+        add(&file.name, &file.text, "n1");
     }
     let mut random = Random::new(7);
     for number in 1..=200 {
