@@ -4,8 +4,9 @@
 //! The rings that form in a real cluster, and the order of the nodes' first messages on them, depend on
 //! timing. The test reads both from the daemons' logs, and the simulation replays them.
 //!
-//! `recorded/` has a history of every configuration from a real cluster; `QUORATE_RECORD=1` records them
-//! again. Some of them also run live, chosen by `QUORATE_SIMULATION_SEED`.
+//! `recorded/` has a history of every configuration from a real cluster, chosen so that the configured option takes
+//! effect. Some of them also run live, chosen by `QUORATE_SIMULATION_SEED`. `QUORATE_RECORD=1` plays their operations
+//! and records the results again; a configuration without a recording gets the history of that seed.
 //! `QUORATE_SIMULATION_HISTORIES=N` runs N new histories live, from that seed on.
 //!
 //! The simulation's invariants are not asserted here, because corosync violates them as well: with
@@ -14,6 +15,7 @@
 use std::fs;
 use std::path::PathBuf;
 
+use quorate_scenario::Operation;
 use quorate_testkit::random::rounds;
 use quorate_testkit::{Requirements, Suite, source_root};
 
@@ -27,7 +29,7 @@ mod rings;
 mod simulated;
 
 use configurations::{CONFIGURATIONS, Configuration};
-use play::{Step, differences, operations};
+use play::{Step, differences, recording};
 use real::Real;
 use simulated::Simulated;
 
@@ -70,42 +72,44 @@ fn records() -> bool {
     std::env::var(RECORD).is_ok_and(|value| value == "1")
 }
 
-fn play_live(configuration: &Configuration, seed: u64) -> Vec<Step> {
+fn play_live(configuration: &Configuration, history: &[Vec<Operation>]) -> Vec<Step> {
     let mut cluster = Real::new(configuration);
-    let history = configuration.history(seed);
-    history.iter().map(|op| cluster.step(op)).collect()
+    history.iter().map(|step| cluster.step(step)).collect()
 }
 
 /// The same history in the simulation, with the same rings.
 fn simulate(configuration: &Configuration, real: &[Step]) -> Vec<Step> {
-    let mut cluster = Simulated::new(configuration, configuration.seed);
+    let mut cluster = Simulated::new(configuration);
     let steps = real.iter();
     steps
-        .map(|step| cluster.step(&step.operation, &step.rings))
+        .map(|step| cluster.step(&step.operations, &step.rings))
         .collect()
 }
 
 fn live(configuration: &Configuration) {
-    let real = play_live(configuration, configuration.seed);
+    let history = if records() && !file(configuration).exists() {
+        history::generate(configuration, random::seed())
+    } else {
+        let steps = read(configuration).into_iter();
+        steps.map(|step| step.operations).collect()
+    };
+    let real = play_live(configuration, &history);
     if records() {
-        let mut text = serde_json::to_string_pretty(&real).expect("it can be written as JSON");
-        text.push('\n');
-        fs::write(file(configuration), text).expect("the recording can be written");
+        fs::write(file(configuration), recording(&real)).expect("the recording can be written");
     }
     compare(&real, &simulate(configuration, &real));
 }
 
 fn recorded(configuration: &Configuration) {
-    let text = fs::read_to_string(file(configuration)).expect("there is a recording");
-    let real: Vec<Step> = serde_json::from_str(&text).expect("it can be read");
-    if let Some(fixed) = configuration.fixed {
-        assert_eq!(
-            operations(&real),
-            fixed(),
-            "the recording is of another history; {RECORD}=1 makes a new one"
-        );
-    }
+    let real = read(configuration);
     compare(&real, &simulate(configuration, &real));
+}
+
+fn read(configuration: &Configuration) -> Vec<Step> {
+    let text = fs::read_to_string(file(configuration)).expect("there is a recording");
+    assert!(!text.is_empty(), "the recording is empty");
+    let step = |line| serde_json::from_str(line).expect("a line is a step");
+    text.lines().map(step).collect()
 }
 
 fn compare(real: &[Step], simulated: &[Step]) {
@@ -115,5 +119,5 @@ fn compare(real: &[Step], simulated: &[Step]) {
 
 fn file(configuration: &Configuration) -> PathBuf {
     let recordings = source_root().join("tests/sim/conformance/histories/recorded");
-    recordings.join(format!("{}.json", configuration.name))
+    recordings.join(format!("{}.jsonl", configuration.name))
 }

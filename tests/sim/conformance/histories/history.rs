@@ -1,62 +1,36 @@
-//! Generates histories from a seed.
+//! Generates histories from a seed: the steps of `quorate search`, and reloads and quorum devices, which it lacks.
 //!
-//! The cluster is stable before every operation. Otherwise the result would depend on which node detects
-//! a failure first.
+//! The cluster is stable before every step, and a step hits one node. Otherwise the result would depend on which node
+//! detects a failure first.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_random::Rng;
-use serde::{Deserialize, Serialize};
+use quorate_scenario::{Device, DeviceAction, NodeId, Operation, Reload, Scenario, Votes};
+use quorate_sim::search::{BaseScenario, Generator, StepKind};
 
 use super::configurations::Configuration;
 
 const STEPS: usize = 7;
 
-/// One step of a history.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum Operation {
-    StartAll,
-    Start(u32),
-    Kill(u32),
-    /// A clean stop.
-    Stop(u32),
-    Partition(Vec<Vec<u32>>),
-    Heal,
-    /// Writes a new node list and reloads it on a node's ring.
-    Reload {
-        on: u32,
-        nodes: Vec<u32>,
-    },
-    SetExpected {
-        on: u32,
-        expected: u32,
-    },
-    SetVotes {
-        on: u32,
-        /// 0 is the quorum device.
-        node: u32,
-        votes: u32,
-    },
-    /// A quorum device starts and registers.
-    Register {
-        on: u32,
-        vote: bool,
-    },
-    Vote {
-        on: u32,
-        vote: bool,
-    },
-    MasterWins {
-        on: u32,
-        allow: bool,
-    },
-    Unregister(u32),
-    /// Kills a quorum device and, before the daemon times it out, the node `and`.
-    LoseDevice {
-        on: u32,
-        and: Option<u32>,
-    },
+const KINDS: [StepKind; 6] = [
+    StepKind::Up,
+    StepKind::Kill,
+    StepKind::Leave,
+    StepKind::Partition,
+    StepKind::SetVotes,
+    StepKind::SetExpected,
+];
+
+/// The node that reloads and the new node list, from a file name such as `[1, 2, 3] on 2`.
+pub(crate) fn reloaded(reload: &Reload) -> (u32, Vec<u32>) {
+    let (nodes, on) = reload.file.split_once(" on ").expect("NODES on NODE");
+    let nodes = serde_json::from_str(nodes).expect("a list of nodes");
+    (on.parse().expect("a node"), nodes)
+}
+
+pub(crate) fn numbers(nodes: &[NodeId]) -> Vec<u32> {
+    nodes.iter().map(|node| node.0).collect()
 }
 
 /// Running nodes, partitions, node lists, and the votes of the quorum devices.
@@ -66,49 +40,45 @@ pub(crate) struct World {
     pub(crate) running: BTreeSet<u32>,
     /// The node list on the disks.
     listed: BTreeSet<u32>,
+    /// Empty without a partition.
     groups: Vec<Vec<u32>>,
     devices: BTreeMap<u32, bool>,
 }
 
 impl World {
     pub(crate) fn new(configuration: &Configuration) -> Self {
-        let nodes = configuration.nodes();
         World {
-            nodes,
+            nodes: configuration.nodes(),
             running: BTreeSet::new(),
             listed: configuration.first_nodes().into_iter().collect(),
-            groups: vec![(1..=nodes).collect()],
+            groups: Vec::new(),
             devices: BTreeMap::new(),
         }
     }
 
     pub(crate) fn apply(&mut self, operation: &Operation) {
         match operation {
-            Operation::StartAll => self.running.clone_from(&self.listed),
-            Operation::Start(node) => drop(self.running.insert(*node)),
-            Operation::Reload { nodes, .. } => self.listed = nodes.iter().copied().collect(),
-            Operation::Kill(node) | Operation::Stop(node) => self.gone(*node),
-            Operation::Partition(groups) => self.groups.clone_from(groups),
-            Operation::Heal => self.groups = vec![(1..=self.nodes).collect()],
-            Operation::Register { on, vote } | Operation::Vote { on, vote } => {
-                self.devices.insert(*on, *vote);
-            }
-            Operation::Unregister(on) => drop(self.devices.remove(on)),
-            Operation::LoseDevice { on, and } => {
-                self.devices.remove(on);
-                if let Some(node) = and {
-                    self.gone(*node);
+            Operation::Up(nodes) => self.running.extend(numbers(nodes)),
+            Operation::Kill(nodes) | Operation::Leave(nodes) => {
+                for node in nodes {
+                    self.running.remove(&node.0);
+                    self.devices.remove(&node.0);
                 }
             }
-            Operation::SetExpected { .. }
-            | Operation::SetVotes { .. }
-            | Operation::MasterWins { .. } => {}
+            Operation::Reload(reload) => self.listed = reloaded(reload).1.into_iter().collect(),
+            Operation::Partition(groups) => {
+                self.groups = groups.iter().map(|group| numbers(group)).collect();
+            }
+            Operation::Heal => self.groups.clear(),
+            Operation::Qdevice(Device { node, action }) => match *action {
+                DeviceAction::Start { vote } | DeviceAction::Vote(vote) => {
+                    self.devices.insert(node.0, vote);
+                }
+                DeviceAction::Stop | DeviceAction::Unregister => drop(self.devices.remove(&node.0)),
+                DeviceAction::MasterWins(_) => {}
+            },
+            _ => {}
         }
-    }
-
-    fn gone(&mut self, node: u32) {
-        self.running.remove(&node);
-        self.devices.remove(&node);
     }
 
     /// The running nodes of this node's partition. A node that was removed while it runs is alone.
@@ -116,10 +86,10 @@ impl World {
         if !self.listed.contains(&node) {
             return vec![node];
         }
-        let group = self.groups.iter().find(|group| group.contains(&node));
-        let group = group.expect("every node is in a group");
-        let is_member = |node: &u32| self.running.contains(node) && self.listed.contains(node);
-        group.iter().copied().filter(is_member).collect()
+        let group = |node| self.groups.iter().position(|group| group.contains(&node));
+        let mut members = self.listed_running();
+        members.retain(|member| group(*member) == group(node));
+        members
     }
 
     /// The running nodes that are in the node list.
@@ -133,120 +103,108 @@ impl World {
         let first = running.first().map(|&node| self.members(node));
         first.is_some_and(|members| members == running)
     }
-}
 
-fn one_of(rng: &mut Rng, nodes: &[u32]) -> Option<u32> {
-    nodes.get(rng.below(nodes.len())).copied()
-}
-
-impl Configuration {
-    /// The history of this seed.
-    pub(crate) fn history(&self, seed: u64) -> Vec<Operation> {
-        if let Some(fixed) = self.fixed {
-            return fixed();
+    /// A step of the search; `None` if it is unsuitable in this state.
+    fn draw(&self, rng: &mut Rng) -> Option<Operation> {
+        // A scenario that leads to this state.
+        let mut text = format!("[cluster]\nnodes = {}\n", self.nodes);
+        for node in (1..=self.nodes).filter(|node| !self.running.contains(node)) {
+            text += &format!("[[step]]\nkill = {node}\n");
         }
-        let mut rng = Rng::new(seed);
-        let mut world = World::new(self);
-        let mut history = vec![Operation::StartAll];
-        world.apply(&history[0]);
-        while history.len() <= STEPS {
-            let with_device = self.has_device() && rng.below(2) == 0;
-            let drawn = if self.first > 0 && rng.below(3) == 0 {
-                self.draw_reload(&mut rng, &world)
-            } else if with_device {
-                self.draw_for_device(&mut rng, &world)
-            } else {
-                self.draw(&mut rng, &world)
-            };
-            if let Some(operation) = drawn {
-                world.apply(&operation);
-                history.push(operation);
-            }
+        if !self.groups.is_empty() {
+            text += &format!("[[step]]\npartition = {:?}\n", self.groups);
         }
-        history
-    }
-
-    /// A random operation; `None` if it is not possible in this state.
-    fn draw(&self, rng: &mut Rng, world: &World) -> Option<Operation> {
-        let all: Vec<u32> = (1..=self.nodes()).collect();
-        let running: Vec<u32> = world.running.iter().copied().collect();
-        let is_down = |node: &u32| !running.contains(node) && world.listed.contains(node);
-        let down: Vec<u32> = all.iter().copied().filter(is_down).collect();
-        let sum = self.votes.iter().sum::<u32>();
-        match rng.below(10) {
-            0 if running.len() > 1 => Some(Operation::Kill(one_of(rng, &running)?)),
-            1 if running.len() > 1 => Some(Operation::Stop(one_of(rng, &running)?)),
-            2 | 3 => Some(Operation::Start(one_of(rng, &down)?)),
-            4 | 8 if world.together() && running.len() > 1 => {
-                let (left, right): (Vec<u32>, Vec<u32>) =
-                    all.iter().partition(|_| rng.below(2) == 0);
-                let cuts = |side: &[u32]| side.iter().any(|node| running.contains(node));
-                (cuts(&left) && cuts(&right)).then(|| Operation::Partition(vec![left, right]))
-            }
-            5 | 9 if !world.together() => Some(Operation::Heal),
-            6 => Some(Operation::SetExpected {
-                on: one_of(rng, &running)?,
-                expected: 1 + rng.below(sum + 2),
-            }),
-            7 => Some(Operation::SetVotes {
-                on: one_of(rng, &running)?,
-                node: match self.has_device() && rng.below(3) == 0 {
-                    true => 0,
-                    false => one_of(rng, &running)?,
-                },
-                votes: 1 + rng.below(4),
-            }),
-            _ => None,
+        let no_files = |name: &str| Err(format!("no file {name}"));
+        let base = BaseScenario::parse("base", &text, &no_files).expect("the base is valid");
+        let history = Generator::new(base, &KINDS, 1).history(rng.below(u64::MAX));
+        let scenario = Scenario::parse("history", &history.to_toml(), &no_files);
+        let steps = scenario.expect("the history is valid").steps;
+        let mut operation = steps.get(history.first_step())?.operation.clone()?;
+        if let Some(nodes) = operation.nodes_mut() {
+            *nodes = vec![rng.pick(nodes)];
         }
+        if let Operation::SetVotes(set) = &mut operation {
+            // Every node keeps a vote.
+            set.votes += 1;
+        }
+        let mut after = self.clone();
+        after.apply(&operation);
+        let is_suitable = match &operation {
+            Operation::Up(nodes) => self.listed.contains(&nodes[0].0),
+            Operation::Partition(_) => self.together() && !after.together(),
+            Operation::Heal => !self.together(),
+            _ => !after.running.is_empty(),
+        };
+        is_suitable.then_some(operation)
     }
 
     /// Adds stopped nodes, and removes stopped or running ones.
-    fn draw_reload(&self, rng: &mut Rng, world: &World) -> Option<Operation> {
-        let on = one_of(rng, &world.listed_running())?;
-        let is_possible = |node: &u32| world.listed.contains(node) || !world.running.contains(node);
-        let others: Vec<u32> = (1..=self.nodes())
-            .filter(|node| *node != on && is_possible(node))
-            .collect();
-        let mut nodes = world.listed.clone();
+    fn draw_reload(&self, rng: &mut Rng) -> Option<Operation> {
+        let on = one_of(rng, &self.listed_running())?;
+        let is_possible = |node: &u32| self.listed.contains(node) || !self.running.contains(node);
+        let others = Vec::from_iter((1..=self.nodes).filter(|n| *n != on && is_possible(n)));
+        let mut nodes = self.listed.clone();
         for _ in 0..=rng.below(2) {
             let node = one_of(rng, &others)?;
             if !nodes.remove(&node) {
                 nodes.insert(node);
             }
         }
-        let nodes = nodes.into_iter().collect();
-        world.together().then_some(Operation::Reload { on, nodes })
+        let reload = Reload::of(format!("{:?} on {on}", Vec::from_iter(nodes)));
+        self.together().then_some(Operation::Reload(reload))
     }
 
-    fn draw_for_device(&self, rng: &mut Rng, world: &World) -> Option<Operation> {
-        let has_device = |node: &u32| world.devices.contains_key(node);
-        let running = world.running.iter().copied();
-        let (with, without): (Vec<u32>, Vec<u32>) = running.partition(has_device);
-        match rng.below(8) {
-            0..3 => Some(Operation::Register {
-                on: one_of(rng, &without)?,
+    fn draw_for_device(&self, rng: &mut Rng) -> Option<Vec<Operation>> {
+        let mut running = Vec::from_iter(self.running.iter().copied());
+        let node = NodeId(one_of(rng, &running)?);
+        let action = match (self.devices.get(&node.0), rng.below(6)) {
+            (_, 0) => {
+                let (on, node, votes) = (Some(node), NodeId::QDEVICE, 1 + rng.below(4));
+                return Some(vec![Operation::SetVotes(Votes { on, node, votes })]);
+            }
+            (None, 1..4) => DeviceAction::Start {
                 vote: rng.below(4) > 0,
-            }),
-            3 | 4 => {
-                let on = one_of(rng, &with)?;
-                let vote = !world.devices[&on];
-                Some(Operation::Vote { on, vote })
-            }
-            5 => Some(Operation::MasterWins {
-                on: one_of(rng, &with)?,
-                allow: rng.below(3) > 0,
-            }),
-            6 => Some(Operation::Unregister(one_of(rng, &with)?)),
-            _ => {
-                let on = one_of(rng, &with)?;
-                let others = world.running.iter().copied().filter(|&node| node != on);
-                let others: Vec<u32> = others.collect();
-                let and = match rng.below(2) {
-                    0 => None,
-                    _ => one_of(rng, &others),
-                };
-                Some(Operation::LoseDevice { on, and })
-            }
+            },
+            (None, _) => return None,
+            (Some(vote), 1 | 2) => DeviceAction::Vote(!vote),
+            (Some(_), 3) => DeviceAction::MasterWins(rng.below(3) > 0),
+            (Some(_), 4) => DeviceAction::Unregister,
+            (Some(_), _) => DeviceAction::Stop,
+        };
+        let mut operations = vec![Operation::Qdevice(Device { node, action })];
+        if action == DeviceAction::Stop && rng.one_in(2) {
+            // Another node fails before the daemon times the device out.
+            running.retain(|other| *other != node.0);
+            let other = one_of(rng, &running);
+            operations.extend(other.map(|other| Operation::Kill(vec![NodeId(other)])));
         }
+        Some(operations)
     }
+}
+
+fn one_of(rng: &mut Rng, nodes: &[u32]) -> Option<u32> {
+    nodes.get(rng.below(nodes.len())).copied()
+}
+
+/// The operations of each step of a random history.
+pub(crate) fn generate(configuration: &Configuration, seed: u64) -> Vec<Vec<Operation>> {
+    let mut rng = Rng::new(seed);
+    let mut world = World::new(configuration);
+    let start = Operation::Up(world.listed.iter().copied().map(NodeId).collect());
+    world.apply(&start);
+    let mut history = vec![vec![start]];
+    while history.len() <= STEPS {
+        let drawn = if configuration.first > 0 && rng.one_in(3) {
+            world.draw_reload(&mut rng).map(|reload| vec![reload])
+        } else if configuration.has_device() && rng.one_in(2) {
+            world.draw_for_device(&mut rng)
+        } else {
+            world.draw(&mut rng).map(|operation| vec![operation])
+        };
+        for operation in drawn.iter().flatten() {
+            world.apply(operation);
+        }
+        history.extend(drawn);
+    }
+    history
 }

@@ -7,7 +7,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 
 use super::configurations::CONFIGURATIONS;
-use super::play::{Step, differences};
+use super::history::generate;
+use super::play::{Step, differences, recording};
 use super::{play_live, simulate};
 
 /// Number of clusters that run at the same time.
@@ -78,7 +79,7 @@ fn one(number: u64, seed: u64, tally: &Mutex<Tally>) {
     let turn = usize::try_from(number).expect("few histories") % CONFIGURATIONS.len();
     let configuration = &CONFIGURATIONS[turn];
     let played = panic::catch_unwind(AssertUnwindSafe(|| {
-        let real = play_live(configuration, seed);
+        let real = play_live(configuration, &generate(configuration, seed));
         let report = differences(&real, &simulate(configuration, &real));
         (real, report)
     }));
@@ -90,7 +91,7 @@ fn one(number: u64, seed: u64, tally: &Mutex<Tally>) {
             let result = if report.is_empty() { "same" } else { "differs" };
             println!("{name}, seed {seed}: {result}");
             if !report.is_empty() {
-                let text = serde_json::to_string(&real).expect("it can be written as JSON");
+                let text = recording(&real);
                 tally
                     .wrong
                     .push(format!("{name}, seed {seed}:\n{report}{text}"));

@@ -5,11 +5,12 @@ use std::path::PathBuf;
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
-use quorate_testkit::{CProgram, Cluster, Library, Load, wait_until};
+use quorate_scenario::{DeviceAction, Operation};
+use quorate_testkit::{CProgram, Cluster, Library, Load, Node, wait_until};
 
 use super::configurations::{Configuration, TOKEN};
 use super::device::Device;
-use super::history::{Operation, World};
+use super::history::{World, numbers, reloaded};
 use super::play::{Answers, Step};
 use super::rings::{rings_in, time_of_day};
 
@@ -61,22 +62,22 @@ impl Real {
         }
     }
 
-    pub(crate) fn step(&mut self, operation: &Operation) -> Step {
+    pub(crate) fn step(&mut self, operations: &[Operation]) -> Step {
         let since = time_of_day();
-        let removed = match operation {
-            Operation::Reload { on, nodes } => {
-                let mut members = self.world.members(*on);
-                members.retain(|member| !nodes.contains(member));
-                members
+        let (mut removed, mut result) = (Vec::new(), String::new());
+        for operation in operations {
+            if let Operation::Reload(reload) = operation {
+                let (on, nodes) = reloaded(reload);
+                removed = self.world.members(on);
+                removed.retain(|member| !nodes.contains(member));
             }
-            _ => Vec::new(),
-        };
-        let result = self.perform(operation);
-        let answers = self.settled(operation);
+            result = self.perform(operation);
+        }
+        let answers = self.settled(operations);
         let logs = self.new_logs();
         let missed = |node: &u32| !logs[*node as usize - 1].contains("Config reload requested");
         Step {
-            operation: operation.clone(),
+            operations: operations.to_vec(),
             result,
             rings: rings_in(logs.iter().map(String::as_str), since),
             missed_reload: removed.into_iter().filter(missed).collect(),
@@ -144,78 +145,75 @@ impl Real {
     fn perform(&mut self, operation: &Operation) -> String {
         self.world.apply(operation);
         match operation {
-            Operation::StartAll => {
-                for &node in &self.world.running {
-                    self.cluster.node(node).launch();
+            Operation::Up(nodes) => {
+                for node in nodes {
+                    self.cluster.node(node.0).launch();
                 }
             }
-            Operation::Start(node) => self.cluster.node(*node).launch(),
-            Operation::Kill(node) => self.kill(*node),
-            Operation::Stop(node) => {
-                self.cluster.node(*node).stop();
-                self.devices.remove(node);
-            }
+            Operation::Kill(nodes) => self.end(&numbers(nodes), Node::kill),
+            Operation::Leave(nodes) => self.end(&numbers(nodes), Node::stop),
             Operation::Partition(groups) => {
-                let groups: Vec<&[u32]> = groups.iter().map(Vec::as_slice).collect();
+                let groups = Vec::from_iter(groups.iter().map(|group| numbers(group)));
+                let groups = Vec::from_iter(groups.iter().map(Vec::as_slice));
                 self.cluster.partition(&groups);
             }
             Operation::Heal => self.cluster.heal(),
-            Operation::Reload { on, nodes } => {
+            Operation::Reload(reload) => {
+                let (on, nodes) = reloaded(reload);
                 let quorum = self.configuration.quorum_section(nodes.len());
-                self.cluster.write_node_list(nodes, &quorum);
-                let command = self.cluster.node(*on).command("corosync-cfgtool");
-                let output = command.with_args(["-R"]).output().expect("it runs");
-                let done = if output.status.success() {
-                    "done"
-                } else {
-                    "refused"
-                };
-                return done.to_owned();
-            }
-            Operation::SetExpected { on, expected } => {
-                return self.change(*on, &[&"setexpected", expected]);
-            }
-            Operation::SetVotes { on, node, votes } => {
-                return self.change(*on, &[&"setvotes", node, votes]);
-            }
-            Operation::Register { on, vote } => {
-                let node = self.cluster.node(*on);
-                let device = Device::start(node, &self.device_program, *vote);
-                self.devices.insert(*on, device);
-            }
-            Operation::Vote { on, vote } => return self.run_on_device(*on, "vote", *vote),
-            Operation::MasterWins { on, allow } => {
-                assert_eq!(self.run_on_device(*on, "master", *allow), "1");
-            }
-            Operation::Unregister(on) => {
-                let device = self.devices.remove(on);
-                let mut device = device.expect("a device runs there");
-                assert_eq!(device.run("unregister"), "1");
-            }
-            Operation::LoseDevice { on, and } => {
-                self.devices.remove(on);
-                if let Some(node) = and {
-                    self.kill(*node);
+                self.cluster.write_node_list(&nodes, &quorum);
+                let command = self.cluster.node(on).command("corosync-cfgtool");
+                let output = command.with_args(["-R"]).output();
+                if !output.expect("corosync-cfgtool starts").status.success() {
+                    return "refused".to_owned();
                 }
             }
+            Operation::SetExpected(set) => {
+                return self.change(set.node.0, &[&"setexpected", &set.votes]);
+            }
+            Operation::SetVotes(set) => {
+                return self.change(set.sender().0, &[&"setvotes", &set.node.0, &set.votes]);
+            }
+            Operation::Qdevice(device) => self.operate_device(device.node.0, device.action),
+            other => panic!("histories have no '{other}'"),
         }
         "done".to_owned()
     }
 
-    fn kill(&mut self, node: u32) {
-        self.cluster.node(node).kill();
-        self.devices.remove(&node);
+    fn end(&mut self, nodes: &[u32], end: fn(&Node)) {
+        for node in nodes {
+            end(self.cluster.node(*node));
+            self.devices.remove(node);
+        }
     }
 
-    fn run_on_device(&mut self, on: u32, what: &str, yes: bool) -> String {
-        let device = self.devices.get_mut(&on).expect("a device runs there");
-        device.run(&format!("{what} {}", u32::from(yes)))
+    fn operate_device(&mut self, on: u32, action: DeviceAction) {
+        let mut device = match (self.devices.remove(&on), action) {
+            (Some(device), _) => device,
+            (None, DeviceAction::Start { vote }) => {
+                let device = Device::start(self.cluster.node(on), &self.device_program, vote);
+                self.devices.insert(on, device);
+                return;
+            }
+            (None, _) => panic!("node {on} has no device"),
+        };
+        match action {
+            DeviceAction::Start { vote } | DeviceAction::Vote(vote) => {
+                assert_eq!(device.run(&format!("vote {}", u32::from(vote))), "done");
+            }
+            DeviceAction::MasterWins(allow) => {
+                assert_eq!(device.run(&format!("master {}", u32::from(allow))), "1");
+            }
+            DeviceAction::Unregister => return assert_eq!(device.run("unregister"), "1"),
+            DeviceAction::Stop => return,
+        }
+        self.devices.insert(on, device);
     }
 
     /// Polls the nodes until their answers have been stable for [`Configuration::settle`]. Waits for the
     /// expected membership, but for no other value: those are compared.
-    fn settled(&mut self, operation: &Operation) -> Answers {
-        let settle = Duration::from_millis(self.configuration.settle(operation));
+    fn settled(&mut self, operations: &[Operation]) -> Answers {
+        let settle = Duration::from_millis(self.configuration.settle(operations));
         let mut last: Option<(Answers, Instant)> = None;
         wait_until("the nodes to settle", || match self.answers() {
             Err(why) => {

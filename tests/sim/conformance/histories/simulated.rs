@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use quorate_engine::{Compat, NodeId, Reply, Request};
+use quorate_engine::{Compat, NodeId};
+use quorate_scenario::Operation;
+use quorate_sim::Cluster;
 use quorate_sim::config::ClusterConfig;
-use quorate_sim::{Cluster, DeviceAction, OutputKind};
 
 use super::configurations::{Configuration, TOKEN};
-use super::history::Operation;
+use super::history::reloaded;
 use super::play::{Answers, Step};
 use super::rings::Ring;
 
@@ -38,35 +39,16 @@ fn file(configuration: &Configuration, nodes: &[u32]) -> String {
 }
 
 impl Simulated {
-    pub(crate) fn new(configuration: &Configuration, seed: u64) -> Self {
+    pub(crate) fn new(configuration: &Configuration) -> Self {
         let text = file(configuration, &configuration.first_nodes());
         let config = ClusterConfig::parse(configuration.name, text).expect("a good configuration");
-        let mut cluster = Cluster::new(config, Compat::COROSYNC_3_1, seed);
+        let mut cluster = Cluster::new(config, Compat::COROSYNC_3_1, 0);
         // Partitions name nodes that are not in the list yet.
         cluster.add_nodes((1..=configuration.nodes()).map(NodeId));
         Simulated {
             cluster,
             configuration: *configuration,
         }
-    }
-
-    /// Requests a change of votes and returns the result code.
-    fn ask(&mut self, on: u32, request: Request) -> String {
-        let client = self.cluster.connect(NodeId(on)).expect("the node is up");
-        self.cluster.take_outputs();
-        let asked = self.cluster.request(client, request);
-        asked.expect("the connection is open");
-        let status = self.cluster.take_outputs().into_iter().find_map(|output| {
-            let OutputKind::Reply { reply, .. } = output.kind else {
-                return None;
-            };
-            match reply {
-                Reply::Status(status) => Some(status as u32),
-                Reply::Info(_) | Reply::ExtraInfo(_) => None,
-            }
-        });
-        self.cluster.disconnect(client);
-        status.expect("it is answered at once").to_string()
     }
 
     fn answers(&self) -> Answers {
@@ -102,68 +84,36 @@ impl Simulated {
     }
 
     /// Plays a step in which exactly these rings form.
-    pub(crate) fn step(&mut self, operation: &Operation, rings: &[Ring]) -> Step {
+    pub(crate) fn step(&mut self, operations: &[Operation], rings: &[Ring]) -> Step {
         let rings = rings.iter().map(Ring::to_replay).collect();
         self.cluster.replay_rings(rings);
-        let result = self.perform(operation);
-        Step {
-            operation: operation.clone(),
-            result,
-            rings: Vec::new(),
-            missed_reload: Vec::new(),
-            answers: self.settled(operation),
+        let mut step = Step::default();
+        for operation in operations {
+            step.result = self.perform(operation.clone());
+        }
+        step.answers = self.settled(operations);
+        step
+    }
+
+    fn perform(&mut self, mut operation: Operation) -> String {
+        if let Operation::Reload(reload) = &mut operation {
+            let (on, nodes) = reloaded(reload);
+            let text = file(&self.configuration, &nodes);
+            let Ok(config) = self.cluster.config().reload(self.configuration.name, text) else {
+                return "refused".to_owned();
+            };
+            reload.loaded = Some((NodeId(on), Box::new(config)));
+        }
+        let status = self.cluster.operate(&operation);
+        let status = status.expect("the operation fits the state");
+        match operation {
+            Operation::SetExpected(_) | Operation::SetVotes(_) => (status as u32).to_string(),
+            _ => "done".to_owned(),
         }
     }
 
-    fn perform(&mut self, operation: &Operation) -> String {
-        let cluster = &mut self.cluster;
-        let done = match operation {
-            Operation::StartAll => cluster.start_all(),
-            Operation::Start(node) => cluster.up(NodeId(*node)),
-            Operation::Kill(node) => cluster.kill(NodeId(*node)),
-            Operation::Stop(node) => cluster.leave(NodeId(*node)),
-            Operation::Partition(groups) => {
-                let ids = |group: &Vec<u32>| group.iter().copied().map(NodeId).collect();
-                cluster.partition(&groups.iter().map(ids).collect::<Vec<_>>())
-            }
-            Operation::Heal => {
-                cluster.heal();
-                Ok(())
-            }
-            Operation::Reload { on, nodes } => {
-                let text = file(&self.configuration, nodes);
-                match cluster.config().reload(self.configuration.name, text) {
-                    Ok(config) => cluster.reload(NodeId(*on), config).map(drop),
-                    Err(_) => return "refused".to_owned(),
-                }
-            }
-            &Operation::SetExpected { on, expected } => {
-                let expected_votes = expected;
-                return self.ask(on, Request::SetExpected { expected_votes });
-            }
-            &Operation::SetVotes { on, node, votes } => {
-                let node = NodeId(node);
-                return self.ask(on, Request::SetVotes { node, votes });
-            }
-            &Operation::Register { on, vote } => {
-                cluster.device(NodeId(on), DeviceAction::Start { vote })
-            }
-            &Operation::Vote { on, vote } => cluster.device(NodeId(on), DeviceAction::Vote(vote)),
-            &Operation::MasterWins { on, allow } => {
-                cluster.device(NodeId(on), DeviceAction::MasterWins(allow))
-            }
-            &Operation::Unregister(on) => cluster.device(NodeId(on), DeviceAction::Unregister),
-            &Operation::LoseDevice { on, and } => {
-                let lost = cluster.device(NodeId(on), DeviceAction::Stop);
-                and.map_or(lost, |node| cluster.kill(NodeId(node)))
-            }
-        };
-        done.expect("the operation fits the state");
-        "done".to_owned()
-    }
-
-    fn settled(&mut self, operation: &Operation) -> Answers {
-        let settle = Duration::from_millis(self.configuration.settle(operation));
+    fn settled(&mut self, operations: &[Operation]) -> Answers {
+        let settle = Duration::from_millis(self.configuration.settle(operations));
         self.cluster.run_until_idle();
         let mut last = self.answers();
         loop {
