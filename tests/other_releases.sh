@@ -26,4 +26,5 @@ END
     export QUORATE_COROSYNC="$root/prefix"
     cargo test --workspace --test quorum --test cmap --test cfg --test cpg
     cargo test --workspace --test votequorum -- calls/
+    cargo test --workspace --test sim -- programs/notifyd
 done

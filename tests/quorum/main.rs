@@ -1,5 +1,5 @@
 //! Compares our libquorum with the original on private corosync clusters. `host_programs` has what all client
-//! libraries have in common, and `votequorum/quorumtool.rs` the tool that uses both.
+//! libraries have in common, and `sim/programs` corosync-quorumtool and corosync-notifyd.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -8,8 +8,6 @@ use quorate_testkit::compare::{assert_same, run_with_both};
 use quorate_testkit::{
     CProgram, Cluster, Library, Load, Node, Requirements, Suite, Watcher, add_tests,
 };
-
-mod notifyd;
 
 fn main() -> ExitCode {
     let mut suite = Suite::from_arguments();
@@ -24,7 +22,6 @@ fn main() -> ExitCode {
             daemon_exit_ends_dispatch_with_library_error
         ]
     );
-    notifyd::run_all(&mut suite, &needs);
     suite.run()
 }
 

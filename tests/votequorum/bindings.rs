@@ -1,10 +1,7 @@
-//! Programs that use the crate `rust-corosync`, and its answers beside those of `quorate-client`.
+//! `quorate-client` answers as the crate `rust-corosync` does with the original libraries.
 
-use quorate_testkit::compile::{bindings_program, rust_program};
-use quorate_testkit::library::LoaderTrace;
+use quorate_testkit::compile::rust_program;
 use quorate_testkit::{Cluster, Library, Load, Outcome, Requirements, Suite, add_tests};
-
-use crate::compare::assert_same;
 
 pub(crate) fn run_all(suite: &mut Suite) {
     let needs = ["cfg", "cmap", "cpg", "quorum", "votequorum"]
@@ -13,39 +10,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
             needs.header(&format!("corosync/{name}.h"))
         })
         .ours();
-    add_tests!(
-        suite,
-        &needs,
-        [
-            rust_corosync_output_is_identical,
-            quorate_client_answers_like_original
-        ]
-    );
-}
-
-fn rust_corosync_output_is_identical() -> Outcome {
-    let program = match bindings_program() {
-        Ok(program) => program,
-        Err(why) => return Outcome::Skipped(why),
-    };
-    let cluster = Cluster::builder().start();
-    let node = cluster.node(1);
-    let [original, ours] = Library::BOTH.map(|library| {
-        let trace = LoaderTrace::new(&node.directory().join(format!("trace-{library:?}")));
-        let mut command = node.command(&program);
-        library.apply(&mut command, Load::Path);
-        trace.apply(&mut command);
-        let output = command.output().expect("the program runs");
-        assert!(output.status.success(), "{library:?}: {output:?}");
-        trace.check(library);
-        String::from_utf8_lossy(&output.stdout).into_owned()
-    });
-    assert!(
-        original.contains("event quorum 0x4d true [nodeid: 1, state: Member]"),
-        "{original}"
-    );
-    assert_same("rust-corosync", &original, &ours);
-    Outcome::Passed
+    add_tests!(suite, &needs, [quorate_client_answers_like_original]);
 }
 
 /// The program compares the answers.

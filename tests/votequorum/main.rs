@@ -12,9 +12,6 @@ mod compare;
 mod daemon;
 mod model;
 mod page_size;
-mod qdevice;
-mod quorumtool;
-mod sbd;
 
 fn main() -> ExitCode {
     let mut suite = Suite::from_arguments();
@@ -24,9 +21,6 @@ fn main() -> ExitCode {
     page_size::run_all(&mut suite);
     callbacks::run_all(&mut suite);
     daemon::run_all(&mut suite);
-    quorumtool::run_all(&mut suite);
-    qdevice::run_all(&mut suite);
-    sbd::run_all(&mut suite);
     bindings::run_all(&mut suite);
     suite.run()
 }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::thread;
 
 use crate::any_cluster::{AnyCluster, RunningProgram};
-use crate::command::config;
+use crate::command::config_with;
 use crate::compare::assert_same;
 use crate::{Cluster, Library, Scratch, source_root, wait_until};
 
@@ -20,10 +20,15 @@ pub struct Setting {
 
 /// Plays a history in a real and a simulated cluster with both libraries, and compares the results.
 pub fn compare(nodes: usize, play: fn(&Setting) -> String) {
+    compare_with(nodes, "", play);
+}
+
+/// Like [`compare`], with additional lines in the section `quorum`.
+pub fn compare_with(nodes: usize, quorum: &str, play: fn(&Setting) -> String) {
     let scratch = Scratch::new("libraries");
-    let config = config(&scratch, nodes);
+    let config = config_with(&scratch, nodes, quorum);
     let real = |library| {
-        let cluster = AnyCluster::Real(Cluster::builder().nodes(nodes).start());
+        let cluster = AnyCluster::Real(Cluster::builder().nodes(nodes).quorum(quorum).start());
         play(&Setting { cluster, library })
     };
     let simulated = |library| {
@@ -54,9 +59,7 @@ pub fn compare(nodes: usize, play: fn(&Setting) -> String) {
 impl Setting {
     /// Starts a program on a node.
     pub fn start(&self, node: u32, words: &[&str]) -> RunningProgram {
-        let libraries = format!("LD_LIBRARY_PATH={}", self.libraries().display());
-        let words = [&["env", &libraries], words].concat();
-        self.cluster.start(node, &words)
+        self.cluster.start_with(self.library, node, words)
     }
 
     /// Starts a script of `tests/sim/programs`, which gets the number of the node, the directory of the cluster, and these
@@ -75,27 +78,19 @@ impl Setting {
         let program = [script.as_str(), &number, &directory];
         self.start(node, &[&unshare[..], &program, arguments].concat())
     }
+}
 
-    fn libraries(&self) -> PathBuf {
-        let directory = self.library.find().expect("checked before");
-        directory.canonicalize().expect("it exists")
+impl AnyCluster {
+    /// Starts a program on a node, with these client libraries.
+    pub fn start_with(&self, library: Library, node: u32, words: &[&str]) -> RunningProgram {
+        let libraries = format!("LD_LIBRARY_PATH={}", directory_of(library).display());
+        self.start(node, &[&["env", &libraries], words].concat())
     }
+}
 
-    /// Waits until a program and its child processes have loaded exactly these of corosync's client libraries, none from
-    /// the other implementation.
-    pub fn wait_loaded(&self, program: &RunningProgram, names: &[&str]) {
-        let file = |name: &&str| self.libraries().join(name).canonicalize();
-        let expected: Result<BTreeSet<_>, _> = names.iter().map(file).collect();
-        let expected = expected.expect("they are there");
-        wait_until(&format!("{expected:?} to be loaded"), || {
-            let mut loaded = mapped_files(program.process.id());
-            loaded.retain(|file| is_client_library(file));
-            match loaded == expected {
-                true => Ok(()),
-                false => Err(format!("{loaded:?}")),
-            }
-        });
-    }
+fn directory_of(library: Library) -> PathBuf {
+    let directory = library.find().expect("checked before");
+    directory.canonicalize().expect("it exists")
 }
 
 fn is_client_library(file: &Path) -> bool {
@@ -107,6 +102,22 @@ fn is_client_library(file: &Path) -> bool {
 }
 
 impl RunningProgram {
+    /// Waits until it and its child processes have loaded exactly these of corosync's client libraries, none from
+    /// the other implementation.
+    pub fn wait_loaded(&self, library: Library, names: &[&str]) {
+        let file = |name: &&str| directory_of(library).join(name).canonicalize();
+        let expected: Result<BTreeSet<_>, _> = names.iter().map(file).collect();
+        let expected = expected.expect("they are there");
+        wait_until(&format!("{expected:?} to be loaded"), || {
+            let mut loaded = mapped_files(self.process.id());
+            loaded.retain(|file| is_client_library(file));
+            match loaded == expected {
+                true => Ok(()),
+                false => Err(format!("{loaded:?}")),
+            }
+        });
+    }
+
     /// Whether it or a child process has mapped a file whose name starts like this.
     pub fn has_mapped(&self, name: &str) -> bool {
         let is_wanted = |file: &PathBuf| {

@@ -29,7 +29,7 @@ fn history(setting: &Setting) -> String {
         "libcpg.so.4",
         "libquorum.so.5",
     ];
-    setting.wait_loaded(&first, &libraries);
+    first.wait_loaded(setting.library, &libraries);
     assert_eq!(
         first.has_mapped("libqb.so"),
         setting.library == Library::Original

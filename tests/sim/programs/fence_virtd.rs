@@ -26,7 +26,7 @@ fn history(setting: &Setting) -> String {
     };
     let _second = start(2, &["status"]);
     let first = start(1, &["status", "off", "status"]);
-    setting.wait_loaded(&first, &["libcpg.so.4"]);
+    first.wait_loaded(setting.library, &["libcpg.so.4"]);
     assert_eq!(
         first.has_mapped("libqb.so"),
         setting.library == Library::Original

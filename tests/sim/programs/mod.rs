@@ -1,4 +1,4 @@
-//! Unmodified programs in simulated clusters: a file for each program.
+//! Unmodified programs in simulated and real clusters: a file for each program.
 
 mod dlm;
 mod examples;

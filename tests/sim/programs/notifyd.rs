@@ -23,6 +23,10 @@ fn notifyd_history(setting: &Setting) -> String {
     let cluster = &setting.cluster;
     let mut notifyd = setting.start(1, &["stdbuf", "-oL", "corosync-notifyd", "-f", "-o", "-n"]);
     says(&notifyd, "is now quorate", 1);
+    notifyd.wait_loaded(
+        setting.library,
+        &["libcfg.so.7", "libcmap.so.4", "libquorum.so.5"],
+    );
     cluster.kill(3);
     says(&notifyd, "[3] ip:10.77.0.3 left", 1);
     cluster.kill(2);

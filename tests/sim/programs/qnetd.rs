@@ -15,7 +15,7 @@ use quorate_testkit::compare::assert_same;
 use quorate_testkit::network::side_host_address;
 use quorate_testkit::wait::LIMIT;
 use quorate_testkit::{
-    Builder, Cluster, Node, Process, Random, Requirements, Scratch, Signal, Suite,
+    Builder, Cluster, Library, Node, Process, Random, Requirements, Scratch, Signal, Suite,
 };
 
 pub(crate) fn run_all(suite: &mut Suite) {
@@ -24,10 +24,12 @@ pub(crate) fn run_all(suite: &mut Suite) {
         cluster_with_device_has_its_vote();
     });
     let needs = requirements();
-    suite.test_with("ffsplit_votes_the_same", &needs, || {
-        both(2, "ffsplit", ffsplit)
+    suite.test_with("ffsplit_votes_the_same", &needs.clone().ours(), || {
+        both(2, "ffsplit", &Library::BOTH, ffsplit)
     });
-    suite.test_with("lms_votes_the_same", &needs, || both(3, "lms", lms));
+    suite.test_with("lms_votes_the_same", &needs, || {
+        both(3, "lms", &[Library::Original], lms)
+    });
     suite.test_with("heuristics_decide_the_same", &needs, || {
         ["ffsplit", "lms"].into_iter().for_each(failed_heuristics);
     });
@@ -97,6 +99,8 @@ impl Address {
 /// A cluster with `corosync-qnetd`, and the recorded output of `corosync-quorumtool`.
 pub(crate) struct QnetdCluster {
     pub(crate) cluster: AnyCluster,
+    /// The client libraries of `corosync-qdevice`.
+    library: Library,
     address: Address,
     qnetd: Option<Process>,
     text: String,
@@ -106,6 +110,7 @@ impl QnetdCluster {
     fn new(cluster: AnyCluster, address: Address) -> Self {
         let mut test = Self {
             cluster,
+            library: Library::Original,
             address,
             qnetd: None,
             text: String::new(),
@@ -142,6 +147,7 @@ impl QnetdCluster {
         }
         Self {
             cluster: AnyCluster::Real(cluster),
+            library: Library::Original,
             address,
             qnetd: None,
             text: String::new(),
@@ -211,8 +217,11 @@ impl QnetdCluster {
             own("qdevice.pid"),
             own("qdevice.socket")
         );
-        self.cluster
-            .start(node, &["corosync-qdevice", "-f", "-S", &settings])
+        self.cluster.start_with(
+            self.library,
+            node,
+            &["corosync-qdevice", "-f", "-S", &settings],
+        )
     }
 
     /// Waits until a node says so, these states of nodes' devices among it, and writes down all
@@ -240,8 +249,8 @@ impl QnetdCluster {
 pub(crate) const VOTES: &str = " A,V,NMW";
 pub(crate) const VOTES_NOT: &str = " A,NV,NMW";
 
-/// Plays it on both at once, and compares.
-fn both(nodes: usize, algorithm: &str, play: fn(&mut QnetdCluster)) {
+/// Plays a history in a simulated cluster and in a real one for each of these libraries, and compares.
+fn both(nodes: usize, algorithm: &str, libraries: &[Library], play: fn(&mut QnetdCluster)) {
     let scratch = Scratch::new("qnetd");
     let simulated = || {
         let address = Address::local();
@@ -251,14 +260,24 @@ fn both(nodes: usize, algorithm: &str, play: fn(&mut QnetdCluster)) {
         play(&mut test);
         test.text
     };
-    let real = || {
+    let real = |library| {
         let mut test = QnetdCluster::real(Cluster::builder().nodes(nodes), algorithm);
+        test.library = library;
         test.start_qnetd();
         play(&mut test);
         test.text
     };
-    let simulated = simulated();
-    assert_same(algorithm, &real(), &simulated);
+    std::thread::scope(|scope| {
+        let threads = libraries
+            .iter()
+            .map(|library| scope.spawn(|| real(*library)));
+        let threads = Vec::from_iter(threads);
+        let simulated = simulated();
+        for (library, thread) in libraries.iter().zip(threads) {
+            let real = thread.join().unwrap_or_else(|panic| resume_unwind(panic));
+            assert_same(&format!("{algorithm}, {library:?}"), &real, &simulated);
+        }
+    });
 }
 
 fn ffsplit(test: &mut QnetdCluster) {
@@ -266,6 +285,9 @@ fn ffsplit(test: &mut QnetdCluster) {
     let mut devices = [1, 2].map(|node| test.start_device(node));
     test.expect(1, true, 3, &both(VOTES));
     test.expect(2, true, 3, &both(VOTES));
+    for device in &devices {
+        device.wait_loaded(test.library, &["libcmap.so.4", "libvotequorum.so.8"]);
+    }
 
     // corosync-qnetd gives its vote to the half with the lowest node id.
     test.cluster.partition(&[&[1], &[2]]);

@@ -1,4 +1,5 @@
-//! The crate `rust-corosync` from the public registry, unmodified, in a simulated cluster.
+//! The crate `rust-corosync` from the public registry, unmodified, prints the same on a real and a simulated node,
+//! with both libraries.
 
 use std::ffi::OsString;
 use std::fs::{self, Permissions};
@@ -20,17 +21,23 @@ pub(crate) fn run_all(suite: &mut Suite) {
     add_tests!(suite, &needs, [rust_corosync_prints_same_output]);
 }
 
-/// Compares its output with that of the original library on a real node.
-/// `votequorum/bindings/rust_corosync` compares our library there.
 fn rust_corosync_prints_same_output() -> Outcome {
     let program = match bindings_program() {
         Ok(program) => program,
         Err(why) => return Outcome::Skipped(why),
     };
     let cluster = Cluster::builder().start();
-    let mut command = cluster.node(1).command(&program);
-    Library::Original.apply(&mut command, Load::Path);
-    let real = printed(&command.output().expect("it runs"));
+    let node = cluster.node(1);
+    let [real, ours] = Library::BOTH.map(|library| {
+        let trace = LoaderTrace::new(&node.directory().join(format!("trace-{library:?}")));
+        let mut command = node.command(&program);
+        library.apply(&mut command, Load::Path);
+        trace.apply(&mut command);
+        let text = printed(&command.output().expect("the program starts"));
+        trace.check(library);
+        text
+    });
+    assert_same("rust-corosync, real", &real, &ours);
     assert!(
         real.contains("event quorum 0x4d true [nodeid: 1, state: Member]"),
         "{real}"

@@ -1,50 +1,53 @@
-//! sbd receives the same replies in a real and a simulated cluster.
+//! sbd receives the same replies in a real and a simulated cluster, with both libraries.
 
-use std::fs;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
 
-use quorate_testkit::any_cluster::AnyCluster;
-use quorate_testkit::command::config_with;
-use quorate_testkit::compare::assert_same;
+use quorate_testkit::library::LoaderTrace;
+use quorate_testkit::setting::{Setting, compare_with};
 use quorate_testkit::wait::LIMIT;
-use quorate_testkit::{CProgram, Cluster, Requirements, Scratch, Signal, Suite, add_tests};
+use quorate_testkit::{CProgram, Requirements, Signal, Suite, add_tests};
 
 pub(crate) fn run_all(suite: &mut Suite) {
     let needs = Requirements::cluster()
         .program("corosync-quorumtool")
         .program("setpriv")
-        .program("sbd");
+        .program("sbd")
+        .ours();
     add_tests!(suite, &needs, [sbd_receives_same_replies]);
+}
+
+fn sbd_receives_same_replies() {
+    compare_with(2, "wait_for_all: 0", history);
 }
 
 /// Only sbd's cluster watcher, without disk, watchdog and pacemaker. At debug level 2 it logs
 /// instead of fencing. It only accepts a corosync that runs as root, so it runs as root of its own
 /// user namespace. It forks away, and `quorate exec` would end it with its parent.
-fn sbd_receives_same_replies() {
-    let scratch = Scratch::new("sbd");
-    let lines = "wait_for_all: 0";
-    let config = config_with(&scratch, 2, lines);
-    let real = Cluster::builder().nodes(2).quorum(lines).start();
-    let real = sbd(&AnyCluster::Real(real));
-    let simulated = sbd(&AnyCluster::simulated("sbd", &config));
-    assert_same("replies to sbd", &real, &simulated);
-}
-
-fn sbd(cluster: &AnyCluster) -> String {
+fn history(setting: &Setting) -> String {
+    let cluster = &setting.cluster;
     let logger = CProgram::new("log_calls.so")
-        .source("tests/votequorum/log_calls.c")
+        .source("tests/sim/programs/log_calls.c")
         .shared()
         .build();
     let calls = cluster.directory().join("calls");
+    let traces = cluster.directory().join("trace");
+    let trace = LoaderTrace::new(&traces);
+    // In a simulated cluster sbd runs as nobody, and the loader writes there.
+    fs::set_permissions(&traces, Permissions::from_mode(0o777)).expect("it is ours");
+    let tracing = trace.environment();
+    let tracing = tracing.map(|(name, value)| format!("{name}={}", value.to_string_lossy()));
     let script = format!(
         "LD_PRELOAD=\"{logger} $LD_PRELOAD\" QUORATE_CALL_LOG={calls} \\
-         SBD_SYNC_RESOURCE_STARTUP=no SBD_PACEMAKER=no \\
+         {tracing} SBD_SYNC_RESOURCE_STARTUP=no SBD_PACEMAKER=no \\
          sbd -w /dev/null -Z -Z -P -P -c -n node1 watch
          trap 'kill $!; exit 0' TERM
          sleep infinity & wait",
+        tracing = tracing.join(" "),
         logger = logger.display(),
         calls = calls.display()
     );
-    let mut started = cluster.start(1, &["unshare", "-r", "sh", "-c", &script]);
+    let mut started = setting.start(1, &["unshare", "-r", "sh", "-c", &script]);
     let wait_for_reply = |from: usize, part: &str| {
         quorate_testkit::wait_until(&format!("sbd to receive {part:?}"), || {
             let text = fs::read_to_string(&calls).unwrap_or_default();
@@ -75,5 +78,6 @@ fn sbd(cluster: &AnyCluster) -> String {
         .process
         .wait_for(LIMIT)
         .expect("it ends when asked to");
+    trace.check(setting.library);
     format!("{steady}\n{status}\n")
 }

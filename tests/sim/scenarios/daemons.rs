@@ -86,7 +86,7 @@ fn notifyd_reports_events() {
 /// It asks for the quorum state every second, and connects again to a restarted corosync.
 fn sbd_polls_every_second() {
     let logger = CProgram::new("log_calls.so")
-        .source("tests/votequorum/log_calls.c")
+        .source("tests/sim/programs/log_calls.c")
         .flag("-shared")
         .flag("-fPIC")
         .build();
