@@ -9,6 +9,7 @@ use std::time::Duration;
 use quorate_testkit::command::{
     errors, executable, finish, printed, quorate, quorate_command, spawn, unprivileged,
 };
+use quorate_testkit::random::is_long;
 use quorate_testkit::{CProgram, Process, Requirements, Scratch, Suite, add_tests, wait_until};
 
 use crate::commands::serve::ServedCluster;
@@ -96,8 +97,11 @@ fn daemon_reconnects_after_restart() {
     assert_eq!(text.matches("connected\n").count(), 2, "{text}");
 }
 
-/// Programs that compete for the processors until they are dropped.
+/// Programs that compete for the processors until they are dropped. In the short form, the other tests of the suite do that.
 pub(crate) fn keep_processors_busy() -> Vec<Process> {
+    if !is_long() {
+        return Vec::new();
+    }
     let processors = std::thread::available_parallelism().map_or(2, |count| count.get());
     let busy = |_| {
         let mut loops = Command::new("sh");
