@@ -1,0 +1,183 @@
+//! A program and a wall clock that exist only as data, beside a simulated cluster.
+
+use std::cell::RefCell;
+use std::collections::VecDeque;
+use std::rc::Rc;
+use std::time::{Duration, Instant};
+
+use quorate_run::{Driver, DriverError, EventLoop, Programs, Simulated, Stop};
+use quorate_scenario::Scenario;
+use quorate_schedule::{
+    Deadlines, Examined, Pace, Processes, Scheduler, Threads, WallClockProgram,
+};
+
+/// What one pass of the loop takes on the fake wall clock.
+pub(crate) const PASS: Duration = Duration::from_millis(100);
+
+/// What the program does next. After the last one it blocks for ever.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Does {
+    /// It runs for this number of passes.
+    Run(u32),
+    /// It is blocked for this number of passes before it registers its next deadline.
+    Hesitate(u32),
+    /// It waits by the wall clock for this number of passes.
+    WaitUnseen(u32),
+    /// It waits until this virtual time.
+    SleepUntil(Duration),
+}
+
+/// The program, the caller's plans, and what has happened to both.
+#[derive(Debug, Default)]
+pub(crate) struct World {
+    pub(crate) program: VecDeque<Does>,
+    /// The times at which the caller acts.
+    pub(crate) actions: VecDeque<Duration>,
+    /// The loop stops after this number of passes, unless the programs have settled after the last step.
+    pub(crate) max_passes: u32,
+    pub(crate) passes: u32,
+    /// The time that the program sees.
+    pub(crate) time: Duration,
+    /// `wake`, `action`, `step` and `settled`, each with that time.
+    pub(crate) history: Vec<(&'static str, Duration)>,
+}
+
+#[derive(Clone, Debug)]
+struct Fake {
+    world: Rc<RefCell<World>>,
+    began: Instant,
+}
+
+impl World {
+    fn note(&mut self, what: &'static str) {
+        self.history.push((what, self.time));
+    }
+}
+
+impl Threads for Fake {
+    fn wall_clock(&self) -> Instant {
+        self.began + PASS * self.world.borrow().passes
+    }
+
+    fn set_time(&mut self, now: Duration) -> std::io::Result<()> {
+        self.world.borrow_mut().time = now;
+        Ok(())
+    }
+
+    fn examine(&mut self, _: Processes) -> Examined {
+        match self.world.borrow().program.front() {
+            Some(Does::Run(_)) => Examined::Running,
+            _ => Examined::Blocked,
+        }
+    }
+
+    fn deadlines(&mut self) -> Deadlines {
+        let (process, call) = (0, Some("poll"));
+        match self.world.borrow().program.front() {
+            Some(Does::Hesitate(_)) => Deadlines::Awaited,
+            Some(Does::WaitUnseen(_)) => {
+                Deadlines::WallClock(WallClockProgram::Waits { process, call }, None)
+            }
+            _ => Deadlines::Known,
+        }
+    }
+
+    fn next_deadline(&self) -> Option<Duration> {
+        match self.world.borrow().program.front() {
+            Some(Does::SleepUntil(deadline)) => Some(*deadline),
+            _ => None,
+        }
+    }
+
+    fn wake_next(&mut self) {
+        let mut world = self.world.borrow_mut();
+        world.program.pop_front();
+        world.note("wake");
+    }
+}
+
+impl Programs for Fake {
+    fn collect(&mut self, _: &mut Driver<'_>, _: bool) -> Result<Option<Stop>, DriverError> {
+        let mut world = self.world.borrow_mut();
+        if let Some(("settled", _)) = world.history.last() {
+            return Ok(Some(Stop::Ended));
+        }
+        match world.program.front_mut() {
+            Some(Does::Run(0) | Does::Hesitate(0) | Does::WaitUnseen(0)) => {
+                world.program.pop_front();
+            }
+            Some(Does::Run(left) | Does::Hesitate(left) | Does::WaitUnseen(left)) => *left -= 1,
+            Some(Does::SleepUntil(_)) | None => {}
+        }
+        world.passes += 1;
+        Ok((world.passes > world.max_passes).then_some(Stop::TimedOut))
+    }
+
+    fn follow(&mut self, driver: &mut Driver<'_>) -> Result<Option<Duration>, DriverError> {
+        let mut world = self.world.borrow_mut();
+        let noted = world.history.iter().filter(|(what, _)| *what == "step");
+        if driver.player().position() > noted.count() {
+            world.note("step");
+        }
+        // The loop never waits for the machine's clock.
+        Ok(Some(Duration::ZERO))
+    }
+
+    fn next_action(&self, _: Duration) -> Option<Duration> {
+        self.world.borrow().actions.front().copied()
+    }
+
+    fn awaits_settling(&self, driver: &Driver<'_>) -> bool {
+        driver.player().unfinished().is_none()
+    }
+
+    fn act(
+        &mut self,
+        driver: &mut Driver<'_>,
+        is_settled: bool,
+    ) -> Result<Option<Duration>, DriverError> {
+        let has_settled = is_settled && self.awaits_settling(driver);
+        let mut world = self.world.borrow_mut();
+        if world.actions.front().is_some_and(|at| *at <= driver.now()) {
+            world.actions.pop_front();
+            world.note("action");
+        } else if has_settled {
+            world.note("settled");
+        } else {
+            return Ok(None);
+        }
+        Ok(Some(Duration::ZERO))
+    }
+}
+
+/// The result of [`run`].
+pub(crate) struct Outcome {
+    pub(crate) stop: Stop,
+    pub(crate) world: World,
+    /// The virtual time at which the cluster had formed.
+    pub(crate) began: Duration,
+    pub(crate) notices: Vec<String>,
+}
+
+/// Runs these steps on three nodes whose programs get two seconds to settle.
+pub(crate) fn run(pace: Pace, steps: &str, world: World) -> Outcome {
+    let text = format!("cluster.nodes = 3\nsettle = \"2s\"\nstep = [{steps}]");
+    let scenario = Scenario::parse("test", &text, &|name| Err(name.to_owned())).unwrap();
+    let mut fake = Fake {
+        world: Rc::new(RefCell::new(world)),
+        began: Instant::now(),
+    };
+    let nodes = Box::new(Simulated::new(&scenario, None).unwrap());
+    let scheduler = Scheduler::new(pace, Box::new(fake.clone()), None);
+    let driver = Driver::start(nodes, scheduler, &scenario, Box::new(|_| Ok(()))).unwrap();
+    let began = driver.now();
+    let mut event_loop = EventLoop::new(driver, None).unwrap();
+    let stop = event_loop.run(&mut fake).unwrap();
+    assert!(event_loop.driver.report(None).is_success());
+    Outcome {
+        stop,
+        world: fake.world.take(),
+        began,
+        notices: event_loop.driver.take_notices(),
+    }
+}
