@@ -60,7 +60,7 @@ fn play(scenario: &Scenario) {
             Due::Call | Due::Command | Due::Finished => break,
         };
         if steps {
-            cluster.step();
+            cluster.run_event();
         } else {
             player.run_step(&mut cluster);
         }

@@ -39,6 +39,10 @@ impl Text {
         self.0.push('\n');
     }
 
+    pub(crate) fn as_str(&self) -> &str {
+        &self.0
+    }
+
     /// Writes it to standard output.
     pub(crate) fn print(&self) -> Result<(), String> {
         print_bytes(self.0.as_bytes())
@@ -160,7 +164,7 @@ impl Console for Terminal {
         let mut text = Text::default();
         lines.iter().for_each(|line| text.line(line));
         // The run continues if standard output is closed.
-        let _ = write_all(io::stdout(), text.0.as_bytes());
+        let _ = write_all(io::stdout(), text.as_str().as_bytes());
     }
 }
 

@@ -137,7 +137,7 @@ impl Backend for Simulated {
 
     fn change(&mut self, run: &mut RunState<'_>, change: Change) -> Result<()> {
         match change {
-            Change::Event => self.apply(run, |cluster, _| _ = cluster.step()),
+            Change::Event => self.apply(run, |cluster, _| _ = cluster.run_event()),
             Change::Until(time) => self.apply(run, |cluster, _| cluster.run_until(time)),
             Change::Step => self.disturb(run, |cluster, player| player.start_step(cluster)),
             Change::WholeStep => self.disturb(run, |cluster, player| player.run_step(cluster)),

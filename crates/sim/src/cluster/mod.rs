@@ -191,7 +191,7 @@ impl Cluster {
     }
 
     /// Advances to the next scheduled event and runs it. Returns `false` if there is none.
-    pub fn step(&mut self) -> bool {
+    pub fn run_event(&mut self) -> bool {
         let Some(event) = self.timeline.pop() else {
             return false;
         };
@@ -235,33 +235,33 @@ impl Cluster {
     /// passed.
     pub fn run_until(&mut self, until: Duration) {
         while self.next_event_at().is_some_and(|at| at <= until) {
-            self.step();
+            self.run_event();
         }
         self.timeline.advance_to(until);
     }
 
     /// Runs events until the cluster [is idle](Self::is_idle).
     pub fn run_until_idle(&mut self) {
-        while !self.is_idle() && self.step() {}
+        while !self.is_idle() && self.run_event() {}
     }
 
-    /// Runs events until the cluster [is settled](Self::is_settled).
-    pub fn run_until_settled(&mut self) {
-        while !self.is_settled() && self.step() {}
+    /// Runs events until the cluster [is quiescent](Self::is_quiescent).
+    pub fn run_until_quiescent(&mut self) {
+        while !self.is_quiescent() && self.run_event() {}
     }
 
     /// Whether the state can't change without a further operation or request: the cluster is
-    /// [settled](Self::is_settled), and no `last_man_standing_window` is running.
+    /// [quiescent](Self::is_quiescent), and no `last_man_standing_window` is running.
     #[must_use]
     pub fn is_idle(&self) -> bool {
-        self.is_settled() && !self.services.awaits_last_man_standing()
+        self.is_quiescent() && !self.services.awaits_last_man_standing()
     }
 
     /// Whether all rings have formed and synchronized, all messages are delivered, no node is
     /// stopping, and no timeout of a disconnected quorum device or of a shutdown request is
     /// running. Timeouts of paused nodes do not count.
     #[must_use]
-    pub fn is_settled(&self) -> bool {
+    pub fn is_quiescent(&self) -> bool {
         self.waiting.wakeups == 0 && self.is_delivered() && self.has_formed()
     }
 
@@ -278,7 +278,7 @@ impl Cluster {
             && rings.all(|ring| self.delivery.is_synchronized(ring))
             && !self.delivery.has_filled_queue(self.now())
             && !self.services.awaits_timeout()
-            && self.devices.is_settled()
+            && self.devices.is_idle()
     }
 
     fn is_delivered(&self) -> bool {

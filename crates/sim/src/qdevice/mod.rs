@@ -171,7 +171,7 @@ impl Devices {
     }
 
     /// Whether no device is about to send a new vote, and no program waits to replace one.
-    pub(crate) fn is_settled(&self) -> bool {
+    pub(crate) fn is_idle(&self) -> bool {
         self.registrations.is_empty() && !self.devices.values().any(|device| device.vote_pending)
     }
 

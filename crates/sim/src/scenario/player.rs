@@ -488,7 +488,7 @@ impl<'a> Player<'a> {
         self.observe(cluster);
         while matches!((cluster.next_event_at(), self.due()), (Some(next), Due::At(at)) if next <= at)
         {
-            cluster.step();
+            cluster.run_event();
             self.observe(cluster);
         }
     }

@@ -215,7 +215,7 @@ fn flow_control_is_on_during_sync_and_with_full_queue() {
     assert!(!test.cluster.is_flow_controlled(node));
     test.cluster.kill(NodeId(3)).unwrap();
     let mut held = false;
-    while !test.cluster.is_idle() && test.cluster.step() {
+    while !test.cluster.is_idle() && test.cluster.run_event() {
         held |= test.cluster.is_flow_controlled(node);
     }
     assert!(held && !test.cluster.is_flow_controlled(node));
@@ -270,10 +270,10 @@ fn process_that_ends_during_sync_is_removed() {
         test.settle();
         test.cluster.heal();
         while !test.cluster.is_flow_controlled(NodeId(1)) {
-            assert!(test.cluster.step());
+            assert!(test.cluster.run_event());
         }
         for _ in 0..steps {
-            test.cluster.step();
+            test.cluster.run_event();
         }
         test.cluster.disconnect(three);
         let received = test.take(one);
@@ -318,7 +318,7 @@ fn aborted_sync_reports_lost_nodes_with_next_ring() {
     let (mut test, [one, ..]) = three_members();
     test.cluster.partition(&[ids(&[1, 2]), ids(&[3])]).unwrap();
     while !test.cluster.is_flow_controlled(NodeId(1)) {
-        assert!(test.cluster.step());
+        assert!(test.cluster.run_event());
     }
     test.collect_events();
     assert_eq!(
@@ -429,7 +429,7 @@ fn play_op(test: &mut TestCluster, members: &mut Vec<Member>, number: u32, op: &
         }
         Op::Heal => test.cluster.heal(),
         Op::Steps(steps) => (0..*steps).for_each(|_| {
-            test.cluster.step();
+            test.cluster.run_event();
         }),
         Op::Wait(wait) => test.cluster.run_until(test.cluster.now() + ms(*wait)),
         Op::Settle => test.cluster.run_until_idle(),

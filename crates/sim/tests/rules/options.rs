@@ -105,7 +105,7 @@ fn last_man_standing_stays_quorate_down_to_two_nodes() {
     let mut cluster = cluster(&[1; 4], &keys);
     for (leaver, expected) in [(4, 3), (3, 2)] {
         cluster.kill(NodeId(leaver)).unwrap();
-        cluster.run_until_settled();
+        cluster.run_until_quiescent();
         assert_eq!(votes(&cluster, 1).0, expected + 1, "during the window");
         cluster.run_until_idle();
         assert_eq!(votes(&cluster, 1).0, expected);

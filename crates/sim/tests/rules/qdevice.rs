@@ -176,7 +176,7 @@ fn registering_program_replaces_devices_that_follow_qnetd() {
         let name = b"other".to_vec();
         let register = Request::QdeviceRegister { name: name.clone() };
         cluster.request(client, register).unwrap();
-        cluster.run_until_settled();
+        cluster.run_until_quiescent();
         assert_eq!(votes(&cluster, 3), (5, 4, 3));
         let ring = cluster.engine(NodeId(2)).unwrap().ring();
         let cast_vote = true;

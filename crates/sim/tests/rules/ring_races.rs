@@ -345,7 +345,7 @@ fn run(nodes: usize, seed: u64, has_ring_races: bool, steps: &[(Op, Gap)]) -> Gr
             }
             Gap::Phases(count) => {
                 let end = phases(&group.cluster) + count;
-                while phases(&group.cluster) < end && group.cluster.step() {}
+                while phases(&group.cluster) < end && group.cluster.run_event() {}
             }
         }
     }

@@ -95,7 +95,7 @@ impl Candidate {
         for operation in operations {
             // A node that does not start leads to a deviation.
             let _ = self.cluster.operate(operation);
-            self.cluster.run_until_settled();
+            self.cluster.run_until_quiescent();
             self.setup.push(operation.clone());
         }
     }

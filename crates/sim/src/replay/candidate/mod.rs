@@ -222,7 +222,7 @@ impl Candidate {
         if operations.is_empty() {
             next.cluster.run_until(at + TIMER_TOLERANCE);
         }
-        next.cluster.run_until_settled();
+        next.cluster.run_until_quiescent();
         if next.view().is_none() {
             next.observer = None;
         } else if next.observer.is_none() {
@@ -245,7 +245,7 @@ impl Candidate {
             // `perform` reports errors.
             let _ = cluster.operate(operation);
         }
-        cluster.run_until_settled();
+        cluster.run_until_quiescent();
         let is_notified = |output: &Output| match output.kind {
             OutputKind::Notify { client, .. } => Some(client) == self.observer,
             _ => false,
