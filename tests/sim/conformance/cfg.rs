@@ -117,7 +117,7 @@ fn rejected_shutdown_returns_same() {
     }
 }
 
-/// In a script, `gone N` waits until node 1 has lost node N.
+/// In a script, `gone N` waits until node 1 has lost node N, and no longer refuses calls because it synchronizes.
 fn killed_and_stopped_nodes_return_same() {
     let clusters = Clusters::start();
     for (script, part, ends) in [
@@ -150,6 +150,8 @@ fn killed_and_stopped_nodes_return_same() {
     ] {
         let script = format!(
             "gone() {{ while corosync-cmapctl -g runtime.members.$1.status | grep -q joined
+                do sleep 0.02; done
+                while $cfg kill 9 unknown 2>&1 | grep -q TRY_AGAIN
                 do sleep 0.02; done; echo lost $1; }}
             until_down() {{ while corosync-quorumtool -s >/dev/null 2>&1
                 do sleep 0.02; done; echo down; }}
