@@ -54,7 +54,7 @@ pub(crate) fn run(suite: &mut Suite, needs: &Requirements, cluster: &SharedClust
         "register_without_daemon_returns_not_member",
         needs,
         |cluster| {
-            let command = cluster.switch().space().command(program("ncs_calls"));
+            let command = cluster.server().command(program("ncs_calls"));
             assert_eq!(register_error(cluster, command), "NCS_NOT_MEMBER");
         },
     );

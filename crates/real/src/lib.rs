@@ -36,4 +36,5 @@ pub use error::Error;
 pub use machine::Machine;
 pub use mounts::Mount;
 pub use namespaces::{Namespaces, Setup};
+pub use network::{Network, Rules};
 pub use programs::Corosync;

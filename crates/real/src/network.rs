@@ -48,12 +48,13 @@ pub(crate) const SERVER: NodeId = NodeId::QDEVICE;
 
 /// Which packets arrive.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Rules {
+pub struct Rules {
     /// The groups of a partition. The nodes that are in none form another one; the server then reaches all.
-    pub(crate) groups: Vec<Vec<NodeId>>,
+    pub groups: Vec<Vec<NodeId>>,
     /// Senders and the receivers that they do not reach.
     pub(crate) cuts: BTreeSet<(NodeId, NodeId)>,
-    pub(crate) links_down: BTreeSet<(NodeId, usize)>,
+    /// Nodes, and the numbers of their links that pass nothing.
+    pub links_down: BTreeSet<(NodeId, usize)>,
     /// The percentage of the packets from and to a node that is lost.
     pub(crate) loss: BTreeMap<NodeId, u8>,
 }
@@ -88,7 +89,7 @@ struct Switch {
 
 /// The network. Its thread ends when it is dropped.
 #[derive(Debug)]
-pub(crate) struct Network {
+pub struct Network {
     switch: Arc<Mutex<Switch>>,
     /// A byte makes the thread take note of new ports.
     changes: UnixStream,
@@ -96,7 +97,8 @@ pub(crate) struct Network {
 }
 
 impl Network {
-    pub(crate) fn new(seed: u64) -> io::Result<Self> {
+    /// A network without nodes. The seed selects the packets that are lost.
+    pub fn new(seed: u64) -> io::Result<Self> {
         let (ports, rules, rng) = (BTreeMap::new(), Rules::default(), Rng::new(seed));
         let switch = Arc::new(Mutex::new(Switch { ports, rules, rng }));
         let (changes, changed) = UnixStream::pair()?;
@@ -111,7 +113,7 @@ impl Network {
     }
 
     /// Connects a node, or gives one that is connected further addresses.
-    pub(crate) fn attach(
+    pub fn attach(
         &mut self,
         node: NodeId,
         namespaces: &Namespaces,
@@ -163,7 +165,8 @@ impl Network {
         self.switch.lock().rules.clone()
     }
 
-    pub(crate) fn change<T>(&self, change: impl FnOnce(&mut Rules) -> T) {
+    /// Changes the rules, at one instant for all nodes.
+    pub fn change<T>(&self, change: impl FnOnce(&mut Rules) -> T) {
         change(&mut self.switch.lock().rules);
     }
 }

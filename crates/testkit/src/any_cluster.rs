@@ -181,7 +181,7 @@ impl AnyCluster {
     /// Cuts or restores a knet link of a node.
     pub fn set_link(&self, node: u32, link: usize, up: bool) {
         match self {
-            Self::Real(cluster) => cluster.switch().set_link(node, link, up),
+            Self::Real(cluster) => cluster.set_link(node, link, up),
             Self::Simulated { .. } => {
                 let verb = if up { "link-up" } else { "link-down" };
                 self.ctl(&[verb, &node.to_string(), &link.to_string()]);

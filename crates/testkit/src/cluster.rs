@@ -1,18 +1,27 @@
 //! Private clusters of real daemons.
 
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use quorate_real::Mount;
+use quorate_engine::NodeId;
+use quorate_real::{Mount, Network};
 
 use crate::config::Settings;
 use crate::namespace::NodeSpace;
-use crate::network::Switch;
 use crate::node::Node;
 use crate::probe::State;
 use crate::requirements::Requirements;
 use crate::scratch::Scratch;
 use crate::wait::wait_until;
+
+/// The address of [`Cluster::server`].
+pub const SERVER_ADDRESS: IpAddr = address(1, 254);
+
+/// A node's address on one of its two links.
+pub(crate) const fn address(link: u8, node: u32) -> IpAddr {
+    IpAddr::V4(Ipv4Addr::new(10, 77, link, node as u8))
+}
 
 /// Transport between the daemons.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -126,20 +135,25 @@ impl Builder {
             panic!("no private cluster on this machine: {why}");
         }
         let scratch = Scratch::new("cluster");
-        let spaces: Vec<_> = (1..)
-            .take(self.settings.nodes)
-            .map(|id| NodeSpace::with_mounts(mounts(id)).map(Arc::new))
-            .collect::<Result<_, _>>()
-            .unwrap_or_else(|why| panic!("{why}"));
-        let switch = Switch::new(&spaces).unwrap_or_else(|why| panic!("{why}"));
-        let nodes = (1..)
-            .zip(spaces)
-            .map(|(id, space)| Node::new(id, scratch.path(), space, &self.settings))
-            .collect();
+        let mut network = Network::new(0).expect("the network's thread starts");
+        let mut connect = |id, mounts, addresses| {
+            let space = NodeSpace::with_mounts(mounts).unwrap_or_else(|why| panic!("{why}"));
+            let attached = network.attach(id, &space.namespaces, addresses, 24);
+            attached.unwrap_or_else(|why| panic!("{why}"));
+            Arc::new(space)
+        };
+        let server = connect(NodeId::QDEVICE, Vec::new(), vec![(1, SERVER_ADDRESS)]);
+        let node = |id| {
+            let addresses = vec![(0, address(0, id)), (1, address(1, id))];
+            let space = connect(NodeId(id), mounts(id), addresses);
+            Node::new(id, scratch.path(), space, &self.settings)
+        };
+        let nodes = (1..).take(self.settings.nodes).map(node).collect();
         Cluster {
             settings: self.settings,
             nodes,
-            switch,
+            server,
+            network,
             scratch,
         }
     }
@@ -150,7 +164,8 @@ impl Builder {
 pub struct Cluster {
     settings: Settings,
     nodes: Vec<Node>,
-    switch: Switch,
+    server: Arc<NodeSpace>,
+    network: Network,
     scratch: Scratch,
 }
 
@@ -196,10 +211,10 @@ impl Cluster {
         }
     }
 
-    /// The network between them.
+    /// A machine without corosync at [`SERVER_ADDRESS`], which all nodes reach, also during a partition.
     #[must_use]
-    pub fn switch(&self) -> &Switch {
-        &self.switch
+    pub fn server(&self) -> &Arc<NodeSpace> {
+        &self.server
     }
 
     /// A directory for the test's files, removed with the cluster.
@@ -210,12 +225,33 @@ impl Cluster {
 
     /// Partitions the network into these groups of node ids. A node in no group is isolated.
     pub fn partition(&self, groups: &[&[u32]]) {
-        self.switch.partition(groups);
+        let group = |group: &&[u32]| group.iter().copied().map(NodeId).collect();
+        let alone = self
+            .nodes
+            .iter()
+            .map(Node::id)
+            .filter(|id| !groups.concat().contains(id));
+        let groups = groups
+            .iter()
+            .map(group)
+            .chain(alone.map(|id| vec![NodeId(id)]));
+        self.network.change(|rules| rules.groups = groups.collect());
     }
 
     /// Heals all partitions.
     pub fn heal(&self) {
-        self.switch.heal();
+        self.network.change(|rules| rules.groups.clear());
+    }
+
+    /// Cuts one of a node's two links, or restores it.
+    pub fn set_link(&self, node: u32, link: usize, up: bool) {
+        self.network.change(|rules| {
+            if up {
+                rules.links_down.remove(&(NodeId(node), link));
+            } else {
+                rules.links_down.insert((NodeId(node), link));
+            }
+        });
     }
 
     /// Waits until exactly these nodes form a ring and all report this quorum state.

@@ -3,8 +3,7 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
-use crate::cluster::Transport;
-use crate::network::{main_address, side_address};
+use crate::cluster::{Transport, address};
 
 /// Settings of a cluster.
 #[derive(Clone, Debug)]
@@ -37,19 +36,19 @@ impl Settings {
             self.token, self.totem
         );
         let _ = writeln!(text, "nodelist {{");
-        for number in nodes.iter().map(|id| *id as usize) {
+        for &id in nodes {
             let votes = self
                 .votes
-                .get(number - 1)
+                .get(id as usize - 1)
                 .map_or(String::new(), |votes| format!("quorum_votes: {votes}\n"));
             let second = match self.two_links {
-                true => format!("ring1_addr: {}\n", side_address(number)),
+                true => format!("ring1_addr: {}\n", address(1, id)),
                 false => String::new(),
             };
             let _ = writeln!(
                 text,
-                "node {{\nname: node{number}\nnodeid: {number}\nring0_addr: {}\n{second}{votes}}}",
-                main_address(number)
+                "node {{\nname: node{id}\nnodeid: {id}\nring0_addr: {}\n{second}{votes}}}",
+                address(0, id)
             );
         }
         let _ = writeln!(text, "}}");

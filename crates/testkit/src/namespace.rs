@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::io;
 use std::ops::{Deref, DerefMut};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Output, Stdio};
 use std::sync::Arc;
 
@@ -34,7 +34,7 @@ pub fn in_own_network<T: Send>(act: impl FnOnce() -> T + Send) -> T {
 /// its privileges. They end with the test process at the latest.
 #[derive(Debug)]
 pub struct NodeSpace {
-    namespaces: Namespaces,
+    pub(crate) namespaces: Namespaces,
     processes: File,
     own_processes: File,
 }
@@ -50,7 +50,13 @@ impl NodeSpace {
     }
 
     /// The same with further mounts.
-    pub(crate) fn with_mounts(more: Vec<Mount>) -> Result<Self, String> {
+    pub(crate) fn with_mounts(mut more: Vec<Mount>) -> Result<Self, String> {
+        // The machine's name servers would be silent. Without any, a lookup fails at once.
+        let path = PathBuf::from("/etc/resolv.conf");
+        if path.symlink_metadata().is_ok_and(|file| file.is_file()) {
+            let source = "/dev/null".into();
+            more.push(Mount::Bind { source, path });
+        }
         let memory = ["/run", "/dev/shm"].map(|path| Mount::Memory(path.into()));
         let namespaces = Namespaces::new(&Setup {
             privileged: true,
@@ -69,7 +75,7 @@ impl NodeSpace {
         })
     }
 
-    /// Id of a process in the network namespace, for ip(8).
+    /// Id of the first process of the namespaces.
     #[must_use]
     pub fn pid(&self) -> Pid {
         Pid::from_raw(self.namespaces.id() as i32)

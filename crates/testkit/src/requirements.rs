@@ -122,7 +122,7 @@ fn has_user_namespaces() -> bool {
     })
 }
 
-/// Whether the process can create namespaces, bridges and veth pairs. Tried once.
+/// Whether the process can create namespaces and veth pairs. Tried once.
 fn namespaces() -> Result<(), String> {
     static ANSWER: OnceLock<Result<(), String>> = OnceLock::new();
     ANSWER
@@ -133,17 +133,14 @@ fn namespaces() -> Result<(), String> {
             let space = std::sync::Arc::new(NodeSpace::new()?);
             let output = space
                 .network_command("sh")
-                .args([
-                    "-ec",
-                    "ip link add name b0 type bridge; ip link add name v0 type veth peer name v1",
-                ])
+                .args(["-ec", "ip link add name v0 type veth peer name v1"])
                 .output()
                 .map_err(|why| why.to_string())?;
             if output.status.success() {
                 Ok(())
             } else {
                 let why = String::from_utf8_lossy(&output.stderr);
-                Err(format!("no bridge or veth: {}", why.trim()))
+                Err(format!("no veth: {}", why.trim()))
             }
         })
         .clone()

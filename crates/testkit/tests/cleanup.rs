@@ -44,7 +44,7 @@ struct Resources {
 
 impl Resources {
     fn of(cluster: &Cluster) -> Self {
-        let mut processes = vec![cluster.switch().space().pid().as_raw()];
+        let mut processes = vec![cluster.server().pid().as_raw()];
         for node in cluster.nodes() {
             let holder = node.space().pid().as_raw();
             let inside = members_of_namespace(holder);
@@ -107,11 +107,7 @@ fn visible() -> Vec<String> {
         .output()
         .expect("ip runs");
     let links = String::from_utf8_lossy(&output.stdout).into_owned();
-    let link = |line: &&str| {
-        [": main", ": side", ": br"]
-            .iter()
-            .any(|name| line.contains(name))
-    };
+    let link = |line: &&str| [": wire", "@wire"].iter().any(|name| line.contains(name));
     let mounts = fs::read_to_string("/proc/mounts").expect("mounts can be read");
     let places = [
         "/run",

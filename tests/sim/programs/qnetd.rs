@@ -10,9 +10,9 @@ use std::process::Stdio;
 use quorate_engine::{Compat, NodeFlags, NodeId};
 use quorate_sim::config::ClusterConfig;
 use quorate_testkit::any_cluster::{AnyCluster, RunningProgram};
+use quorate_testkit::cluster::SERVER_ADDRESS;
 use quorate_testkit::command::{as_nobody, config_with, printed, simulated};
 use quorate_testkit::compare::assert_same;
-use quorate_testkit::network::side_host_address;
 use quorate_testkit::wait::LIMIT;
 use quorate_testkit::{
     Builder, Cluster, Library, Node, Process, Random, Requirements, Scratch, Signal, Suite,
@@ -126,7 +126,7 @@ impl QnetdCluster {
 
     /// As [`real`](Self::real), with more lines in the section of the device.
     pub(crate) fn real_with(builder: Builder, algorithm: &str, lines: &str) -> Self {
-        let host = side_host_address();
+        let host = SERVER_ADDRESS.to_string();
         let address = Address { host, port: 5403 };
         let builder = match algorithm {
             "" => builder,
@@ -154,7 +154,7 @@ impl QnetdCluster {
         }
     }
 
-    /// On the network that is never cut. Does nothing if it runs.
+    /// On a machine that no partition cuts off. Does nothing if it runs.
     pub(crate) fn start_qnetd(&mut self) {
         if self.qnetd.is_some() {
             return;
@@ -182,7 +182,7 @@ impl QnetdCluster {
         ];
         let process = match &self.cluster {
             AnyCluster::Real(cluster) => {
-                let space = cluster.switch().space();
+                let space = cluster.server();
                 let mut command = space.command("corosync-qnetd").with_args(arguments);
                 command.stdout(Stdio::null()).stderr(Stdio::null());
                 command.spawn()
