@@ -66,7 +66,7 @@ PKGCONFIG := libvotequorum.pc libquorum.pc libcmap.pc libcfg.pc libcpg.pc libcor
 HEADERS := $(addprefix include/corosync/,votequorum.h quorum.h cmap.h cfg.h cpg.h corotypes.h corodefs.h hdb.h)
 
 .PHONY: all libraries clients command manual headers notices install install-command uninstall deb rpm dist wheel check-deb deps cargo-deny lint msrv advisories test-programs debug-programs test check \
-	check-glibc check-arch packages check-instrumented check-long fuzz bench bench-client bench-ncs bench-sim demo demo-real clean help FORCE
+	check-glibc check-arch packages check-instrumented check-long fuzz bench bench-client bench-sim demo demo-real clean help FORCE
 
 all: libraries command manual $(addprefix $(BUILD)/pkgconfig/,$(PKGCONFIG)) ## build everything
 
@@ -343,7 +343,7 @@ test: test-programs ## run the tests that need neither root nor packages that ar
 check: deps ## run the tests, the random ones in their short form; with QUORATE_REQUIRE_ALL=1 a skipped test is a failure
 	@$(MAKE) --no-print-directory test
 
-bench: bench-client bench-ncs bench-sim ## run all benchmarks and update the pages on performance
+bench: bench-client bench-sim ## run all benchmarks and update the pages on performance
 
 bench-client: libraries ## compare the client libraries with the originals on a real daemon
 	@$(CARGO) bench --quiet --package quorate --bench client
@@ -351,9 +351,6 @@ bench-client: libraries ## compare the client libraries with the originals on a 
 # A thousand clients exceed the default limit of file descriptors.
 bench-sim: libraries command ## compare the simulated cluster with corosync-vqsim and real daemons
 	@ulimit -n $$(ulimit -H -n) && $(CARGO) bench --quiet --package quorate --bench simulation
-
-bench-ncs: libraries ## measure libncssdk's locks and callbacks on three nodes
-	@$(CARGO) bench --quiet --package quorate --bench ncs
 
 check-instrumented: ## run the tests that compile the crates again: fuzz targets, loom models, sanitizers, miri
 	$(CARGO) test --test instrumented
@@ -365,7 +362,6 @@ check-long: ## run the long forms of all tests, check-instrumented, msrv, and ot
 	QUORATE_VQSIM_SEED=$$(date +%s)000000 QUORATE_VQSIM_STEPS=10000 $(CARGO) test --release --test sim -- vqsim/engine --nocapture
 	QUORATE_CONFIGURATIONS=20 $(CARGO) test --release -p quorate-conf --test verdicts -- random --nocapture
 	QUORATE_SIMULATION_SEED=$$(date +%s) QUORATE_SIMULATION_HISTORIES=200 $(CARGO) test --release --test sim -- histories/random
-	$(CARGO) bench -p quorate-sim --bench hostile
 	QUORATE_SOAK_SECONDS=60 $(CARGO) test --test host_programs -- soak
 	QUORATE_SOAK_SECONDS=60 $(CARGO) test --package quorate-cli --test sim -- soak
 	QUORATE_CPG_MESSAGES=10000000 $(CARGO) test --test cpg -- threads
