@@ -49,8 +49,8 @@ fn missing_program_fails_in_spite_of_restart() {
 }
 
 /// Signals quorate, the parent of its `quorate launch`, and exits with 0 at that signal.
-const INTERRUPTS: &str = r#"sh -c 'trap "exit 0" TERM; quorate status; sleep 1
-    kill $(cut -d " " -f 4 /proc/$PPID/stat); sleep 1000 & wait'"#;
+const INTERRUPTS: &str = r#"sh -c 'sleep 1000 & trap "exit 0" TERM; quorate status; sleep 1
+    kill $(cut -d " " -f 4 /proc/$PPID/stat); wait'"#;
 
 fn signal_before_expectations_fails() {
     for (scenario, options, reason) in [
