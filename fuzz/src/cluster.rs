@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use quorate_conf::ClusterConfig;
 use quorate_engine::{Compat, NodeId, Request, RingId};
-use quorate_sim::config::ClusterConfig;
-use quorate_sim::{Cluster, DaemonState, DeviceAction, ViolationKind};
+use quorate_scenario::{DaemonState, DeviceAction};
+use quorate_sim::{Cluster, ViolationKind};
 
 use crate::input::Input;
 

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use quorate_conf::ClusterConfig;
+use quorate_scenario::Scenario;
 use quorate_sim::Cluster;
-use quorate_sim::config::ClusterConfig;
-use quorate_sim::scenario::{Due, Player, Scenario};
+use quorate_sim::scenario::{Due, Player};
 
 const FILE: &str = "fuzz";
 
@@ -67,5 +68,8 @@ fn play(scenario: &Scenario) {
     }
     cluster.run_until(cluster.now() + Duration::from_millis(1));
     let report = player.finish(&cluster, Some(0));
-    report.checks.iter().for_each(|check| drop(check.to_string()));
+    report
+        .checks
+        .iter()
+        .for_each(|check| drop(check.to_string()));
 }

@@ -4,12 +4,12 @@ use std::io::{Read, Write};
 use std::os::unix::fs::FileExt;
 use std::time::Duration;
 
+use quorate_conf::ClusterConfig;
 use quorate_engine::{Compat, NodeId};
 use quorate_ipc::Service;
 use quorate_ipc::handshake::{ConnectionRequest, ConnectionResponse};
 use quorate_proto::votequorum::GetInfo;
 use quorate_sim::Cluster;
-use quorate_sim::config::ClusterConfig;
 use quorate_sim::daemon::SimDaemons;
 use zerocopy::{FromBytes, IntoBytes};
 

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::Command;
 use std::{env, fs};
 
-use quorate_sim::scenario::Operation;
+use quorate_scenario::Operation;
 use quorate_testkit::command::executable;
 use quorate_testkit::{Requirements, Scratch, Suite, add_tests, source_root};
 

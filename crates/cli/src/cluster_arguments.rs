@@ -5,13 +5,13 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
+use quorate_conf::input;
 use quorate_engine::Compat;
 use quorate_programs::{Setup, Spec};
-use quorate_schedule::Pace;
-use quorate_sim::input;
-use quorate_sim::scenario::{
+use quorate_scenario::{
     Allowed, Libraries, Scenario, ScenarioError, ScenarioErrorKind, add_compat,
 };
+use quorate_schedule::Pace;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct ClusterArguments {

@@ -9,8 +9,9 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use nix::unistd::{AccessFlags, access};
+use quorate_conf::input;
 use quorate_scenario::Scenario;
-use quorate_sim::{LogLine, LogReader, input};
+use quorate_scenario::log::{LogLine, LogReader};
 
 use crate::output;
 

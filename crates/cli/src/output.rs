@@ -6,9 +6,9 @@ use std::io::{self, ErrorKind, Write};
 use std::os::fd::AsFd;
 
 use anstream::{AutoStream, ColorChoice};
+use quorate_conf::escape;
 use quorate_programs::{Console, Stream, signals};
 use quorate_scenario::log::Record;
-use quorate_sim::escape;
 
 /// Lines for a terminal: their colors are the only escape sequences.
 #[derive(Debug, Default)]

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quick_junit::{NonSuccessKind, TestCase, TestCaseStatus, TestSuite};
 use quorate_conf::escape;
-use quorate_sim::scenario::{Check, CommandResult, Report};
+use quorate_scenario::{Check, CommandResult, Report};
 
 /// quick-junit drops tabs, and XML turns a line break in an attribute into a space. So each passes through it as a
 /// character that [`escape`] leaves in no text, and then becomes a character reference.
@@ -117,7 +117,7 @@ fn one_line(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use quorate_sim::scenario::Place;
+    use quorate_scenario::Place;
 
     fn report() -> Report {
         let check = |name: &str, failure: Option<&str>| Check {

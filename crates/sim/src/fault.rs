@@ -5,7 +5,7 @@
 use quorate_engine::NodeId;
 use quorate_ipc::Service;
 use quorate_random::Rng;
-pub use quorate_scenario::fault::*;
+use quorate_scenario::fault::{Action, Call, CallFilter, Fault};
 
 /// The faults of a cluster with their state.
 #[derive(Clone, Debug)]
@@ -82,6 +82,7 @@ impl Faults {
 mod tests {
     use super::*;
     use quorate_proto::CsError;
+    use quorate_scenario::fault::Function;
     use std::time::Duration;
 
     fn call(name: &str) -> Call {

@@ -9,7 +9,7 @@
 //! ```
 //! use quorate_engine::{Compat, NodeId};
 //! use quorate_sim::Cluster;
-//! use quorate_sim::config::ClusterConfig;
+//! use quorate_conf::ClusterConfig;
 //!
 //! let mut cluster = Cluster::new(ClusterConfig::with_nodes(1..=3), Compat::default(), 42);
 //! cluster.start_all()?;
@@ -33,8 +33,8 @@ mod cluster;
 pub mod daemon;
 mod delivery;
 pub mod failures;
-pub mod fault;
-mod log;
+mod fault;
+mod log_text;
 mod membership;
 mod network;
 mod node;
@@ -47,14 +47,9 @@ pub mod synchrony;
 mod timeline;
 
 pub use cluster::{
-    Cluster, DEVICE_NAME, DaemonState, DeviceAction, OperationError, Output, OutputKind, Violation,
-    ViolationKind,
+    Cluster, DEVICE_NAME, OperationError, Output, OutputKind, Violation, ViolationKind,
 };
-pub use log::format::notification;
-pub use log::{LogEvent, LogLine, LogReader, Record};
+pub use log_text::notification;
 pub use membership::RecordedRing;
-pub use quorate_conf::{self as config, escape, input};
-
-use quorate_scenario::client_event;
 pub use services::Progress;
 pub use services::cpg::CpgReply;

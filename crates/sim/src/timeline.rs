@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use quorate_engine::Timer;
 use quorate_random::Rng;
+use quorate_scenario::log::{LogEvent, Record};
 
-use crate::log::{LogEvent, Record};
 use crate::node::Node;
 
 /// A scheduled event. None is ever removed: its owner ignores one whose number is outdated.

@@ -1,6 +1,6 @@
 //! Files as people save them, nodes and times as they type them, and the limits of both.
 
-use quorate_sim::scenario::Scenario;
+use quorate_scenario::Scenario;
 use quorate_testkit::command::{config, errors, printed};
 use quorate_testkit::{Requirements, Shell, Suite, add_tests};
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
-use quorate_sim::scenario::Scenario;
+use quorate_scenario::Scenario;
 use quorate_testkit::command::{printed, quorate, quorate_command};
 use quorate_testkit::{Scratch, Suite, add_tests, source_root};
 

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::{Command, Output};
 
 use nix::sys::signal::Signal;
-use quorate_sim::scenario::{Operation, Scenario};
+use quorate_scenario::{Operation, Scenario};
 use quorate_testkit::command::{config, errors, executable, quorate, quorate_command, spawn};
 use quorate_testkit::random::rounds;
 use quorate_testkit::{

@@ -7,8 +7,8 @@ use std::net::TcpListener;
 use std::panic::resume_unwind;
 use std::process::Stdio;
 
+use quorate_conf::ClusterConfig;
 use quorate_engine::{Compat, NodeFlags, NodeId};
-use quorate_sim::config::ClusterConfig;
 use quorate_testkit::any_cluster::{AnyCluster, RunningProgram};
 use quorate_testkit::cluster::SERVER_ADDRESS;
 use quorate_testkit::command::{as_nobody, config_with, printed, simulated};

@@ -78,7 +78,7 @@ pub(super) fn seconds(milliseconds: u64) -> String {
 pub(super) fn name(failures: &Failures, id: u32) -> String {
     let node = failures.nodes.iter().find(|node| node.id == id);
     node.map_or(id.to_string(), |node| {
-        quorate_sim::escape(&node.name).to_string()
+        quorate_conf::escape(&node.name).to_string()
     })
 }
 

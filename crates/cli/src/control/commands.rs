@@ -188,7 +188,7 @@ pub(super) enum Switch {
 }
 
 fn time(text: &str) -> Result<u64, String> {
-    let time = quorate_sim::scenario::parse_time(text);
+    let time = quorate_scenario::parse_time(text);
     let micros = time.and_then(|time| u64::try_from(time.as_micros()).ok());
     micros.ok_or_else(|| "expected a time like 500ms, 1.5s or 2m".to_owned())
 }

@@ -7,9 +7,9 @@ use std::time::{Duration, SystemTime};
 
 use quorate_engine::{Compat, NodeId};
 use quorate_programs::{Ending, Spec, specs, validate_keep};
-use quorate_sim::LogEvent;
+use quorate_scenario::log::LogEvent;
+use quorate_scenario::{Allowed, Program, Scenario};
 use quorate_sim::replay::{Deviation, Replay, replay};
-use quorate_sim::scenario::{Allowed, Program, Scenario};
 
 use crate::cluster_arguments::ClusterArguments;
 use crate::confinement::Confinement;

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use quorate_programs::signals;
-use quorate_sim::Record;
+use quorate_scenario::log::Record;
 
 use crate::output;
 
@@ -34,7 +34,7 @@ impl EventLog {
             let failed = |error: io::Error| format!("{name}: {error}");
             let file = crate::files::create(path, true).map_err(failed)?;
             // The programs share the flags of standard output.
-            if !quorate_sim::input::is_standard(path) {
+            if !quorate_conf::input::is_standard(path) {
                 fcntl(&file, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))
                     .map_err(|error| failed(error.into()))?;
             }

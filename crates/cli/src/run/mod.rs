@@ -17,8 +17,8 @@ use nix::sys::prctl::set_child_subreaper;
 use nix::sys::signalfd::SignalFd;
 use quorate_programs::sweep::Sweeper;
 use quorate_programs::{Cluster, Exits, NotPreloaded, Setup, signals};
-use quorate_sim::Record;
-use quorate_sim::scenario::{Check, Report};
+use quorate_scenario::log::Record;
+use quorate_scenario::{Check, Report};
 pub(crate) use result::RunResult;
 
 use crate::exit::{CommandError, Exit};

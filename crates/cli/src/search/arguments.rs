@@ -154,7 +154,7 @@ impl Arguments {
         base_scenario::add_programs(&mut table, &scenario, &programs);
         base_scenario::set_properties(&mut table, &scenario.properties);
         let text = toml::to_string(&table).map_err(|error| error.to_string())?;
-        let read = |name: &str| quorate_sim::input::bytes(Path::new(name));
+        let read = |name: &str| quorate_conf::input::bytes(Path::new(name));
         let base =
             BaseScenario::parse(&scenario.file, &text, &read).map_err(|error| error.render())?;
         let words = main.iter().flat_map(|main| &main.words).map(AsRef::as_ref);

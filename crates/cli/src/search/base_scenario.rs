@@ -6,8 +6,8 @@ use std::ffi::OsString;
 use std::fmt::Write as _;
 use std::path::Path;
 
+use quorate_conf::input;
 use quorate_scenario::{Libraries, Main, Program, Properties, Scenario};
-use quorate_sim::input;
 use toml::{Table, Value};
 
 use crate::cluster_arguments::{ClusterArguments, Loaded};

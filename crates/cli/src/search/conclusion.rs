@@ -4,8 +4,8 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use quorate_conf::input::is_standard;
 use quorate_scenario::{Check, Report};
-use quorate_sim::input::is_standard;
 use quorate_sim::search::History;
 
 use super::arguments::Arguments;

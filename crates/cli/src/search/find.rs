@@ -4,8 +4,8 @@ use std::ffi::OsString;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
+use quorate_conf::escape;
 use quorate_scenario::Scenario;
-use quorate_sim::escape;
 use quorate_sim::search::History;
 use toml::Value;
 use toml::de::{DeTable, DeValue};

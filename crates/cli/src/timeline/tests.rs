@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use quorate_scenario::Scenario;
 use quorate_scenario::log::{Record, read_log};
-use quorate_sim::scenario::Scenario;
 use quorate_testkit::source_root;
 use roxmltree::Document;
 

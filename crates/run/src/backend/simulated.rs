@@ -6,12 +6,12 @@ use std::time::{Duration, SystemTime};
 use quorate_ipc::server::Server;
 use quorate_proto::CsError;
 use quorate_remote::{ClusterName, base};
+use quorate_scenario::fault::Call;
 use quorate_scenario::message::{Connection, Refusal};
 use quorate_scenario::{Nodes, Operation, Scenario};
 use quorate_schedule::{LinuxThreads, Pace, Processes, Release, Scheduler, process};
 use quorate_sim::Cluster;
 use quorate_sim::daemon::{DaemonError, SimDaemons};
-use quorate_sim::fault::Call;
 use quorate_sim::scenario::{Player, new_cluster, set_up};
 
 use super::{Backend, Change, Outlook};

@@ -2,15 +2,17 @@
 
 use std::time::Duration;
 
+use quorate_conf::NodeConfig;
 use quorate_engine::{ClientId, Input, NodeId, Request};
 use quorate_ipc::Service;
 use quorate_proto::cpg;
+use quorate_scenario::fault::Fault;
+use quorate_scenario::log::LogEvent;
 use quorate_scenario::{ProgramAction, Target};
 
 use super::{Cluster, OperationError, Output};
-use crate::config::NodeConfig;
-use crate::fault::{Fault, Faults};
-use crate::log::{LogEvent, format};
+use crate::fault::Faults;
+use crate::log_text;
 use crate::node::Node;
 use crate::services::Progress;
 use crate::services::cmap::statistics::Counters;
@@ -70,7 +72,7 @@ impl Cluster {
         self.invariants.request(&request);
         let event = LogEvent::Request {
             client: client.0,
-            request: format::request(&request),
+            request: log_text::request(&request),
         };
         self.timeline.record(node, event);
         if !self.with_devices(|devices, cx| devices.defers(client, &request, cx)) {

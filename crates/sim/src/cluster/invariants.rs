@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use quorate_engine::{Engine, NodeId, QuorumConfig, Request, RingId};
+use quorate_scenario::log::{LogEvent, Spaced};
 use thiserror::Error;
 
 use crate::delivery::Delivery;
-use crate::log::{LogEvent, Spaced};
 use crate::membership::{Membership, NewRing, Ring, RingKey};
 use crate::node::Node;
 use crate::services::Services;

@@ -17,17 +17,17 @@ pub use crate::qdevice::DEVICE_NAME;
 pub use crate::services::{Output, OutputKind};
 pub use invariants::{Violation, ViolationKind};
 pub use operations::OperationError;
-pub use quorate_scenario::{DaemonState, DeviceAction};
+use quorate_scenario::{DaemonState, DeviceAction};
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_conf::{ClusterConfig, Keys};
 use quorate_engine::{Compat, Engine, NodeId};
+use quorate_scenario::log::Record;
 
-use crate::config::{ClusterConfig, Keys};
 use crate::delivery::{self, Delivery};
 use crate::fault::Faults;
-use crate::log::Record;
 use crate::membership::{Membership, RecordedRing, Recording};
 use crate::network::Network;
 use crate::node::Node;

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use quorate_conf::Transport;
 use quorate_engine::{ConfigError, NodeId};
 use quorate_scenario::DaemonState::{self, Down, Leaving, Paused, Up};
+use quorate_scenario::log::LogEvent;
 use quorate_scenario::{ProgramAction, Target};
 use thiserror::Error;
 
 use super::Cluster;
-use crate::config::Transport;
-use crate::log::LogEvent;
 use crate::node::Node;
 use crate::services::Exit;
 

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_conf::{ClusterConfig, Keys, Value, is_read_only};
 use quorate_engine::{NodeId, Reply, Request};
 use quorate_proto::CsError;
 
 use super::{Cluster, DaemonState, OperationError, OutputKind};
-use crate::config::{ClusterConfig, Keys, Value, is_read_only};
 use crate::services::{ConfigFile, Message, Refusal, cfg};
 
 impl Cluster {

@@ -1,8 +1,8 @@
 //! Access control of connections, by corosync's rules.
 
+use quorate_conf::Value;
 use quorate_ipc::Credentials;
 
-use crate::config::Value;
 use crate::services::cmap::map::Map;
 
 /// Admits root (user or group), users and groups named in cmap, by their real ids, and `owner`, the

@@ -2,9 +2,9 @@
 
 use quorate_ipc::Service;
 use quorate_ipc::server::{ClientInfo, ConnId};
+use quorate_scenario::log::LogEvent;
 
 use super::{Client, Connection, DaemonError, SimDaemons};
-use crate::log::LogEvent;
 
 impl SimDaemons {
     pub(super) fn connected(&mut self, conn: ConnId, info: &ClientInfo) {

@@ -4,12 +4,11 @@ use std::collections::BTreeMap;
 
 use quorate_ipc::Service;
 use quorate_proto::CsError;
-use quorate_scenario::client_event::events_of;
+use quorate_scenario::client_event::{ClientEvent, events_of};
+use quorate_scenario::fault::Function;
 use quorate_scenario::{Counts, Coverage};
 
 use super::SimDaemons;
-use crate::client_event::ClientEvent;
-use crate::fault::Function;
 
 /// The counts of all nodes.
 #[derive(Debug, Default)]

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use quorate_ipc::Error;
 use quorate_ipc::server::{ClientInfo, ConnId, QUEUE_FULL, ServerEvent};
+use quorate_scenario::fault::{Call, Function};
 
 use super::{DaemonError, SimDaemons, access, fault_injection};
 use crate::Cluster;
-use crate::fault::{Call, Function};
 
 /// How long to wait for further connections of a process that exits.
 const EXIT_GRACE: Duration = Duration::from_millis(1);

@@ -10,11 +10,11 @@ use quorate_engine::NodeId;
 use quorate_ipc::Service;
 use quorate_ipc::server::{ConnId, Sent};
 use quorate_proto::status;
+use quorate_scenario::fault::{Action, Call, Function, connect_errno};
+use quorate_scenario::log::LogEvent;
 
 use super::{Connection, DaemonError, SimDaemons};
 use crate::Cluster;
-use crate::fault::{Action, Call, Function, connect_errno};
-use crate::log::LogEvent;
 
 /// Requests, replies and events that faults delay.
 #[derive(Debug, Default)]

@@ -4,7 +4,7 @@
 //! ```no_run
 //! use quorate_engine::{Compat, NodeId};
 //! use quorate_sim::Cluster;
-//! use quorate_sim::config::ClusterConfig;
+//! use quorate_conf::ClusterConfig;
 //! use quorate_sim::daemon::SimDaemons;
 //!
 //! # fn main() -> Result<(), Box<dyn std::error::Error>> {

@@ -1,5 +1,6 @@
 //! The services of one running node.
 
+use quorate_conf::{ClusterConfig, Keys, RELOADED, Value};
 use quorate_proto::CsError::*;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -8,7 +9,6 @@ use quorate_engine::{Compat, NodeId, RingId};
 use quorate_ipc::Error;
 use quorate_ipc::server::{ListenerId, Server};
 
-use crate::config::{ClusterConfig, Keys, RELOADED, Value};
 use crate::services::SERVICES;
 use crate::services::cfg::Cfg;
 use crate::services::cmap::Cmap;

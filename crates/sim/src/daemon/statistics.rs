@@ -2,10 +2,10 @@
 
 use std::time::{Duration, SystemTime};
 
+use quorate_conf::Value;
 use quorate_engine::NodeId;
 
 use super::SimDaemons;
-use crate::config::Value;
 use crate::services::cmap::statistics::{
     ConnectionStatistics, Statistics, TotemStatistics, add_connection, add_knet, add_link,
     add_scheduling_misses, add_totals, add_totem,

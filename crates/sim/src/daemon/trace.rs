@@ -6,12 +6,12 @@ use quorate_engine::NodeId;
 use quorate_ipc::Service;
 use quorate_ipc::server::{ConnId, Sent};
 use quorate_proto::{CsError, cmap, cpg, quorum, votequorum};
+use quorate_scenario::client_event::{ClientEvent, ClientTrace, Delivered};
+use quorate_scenario::fault::Function;
+use quorate_scenario::log::LogEvent;
 
 use super::coverage::Counters;
 use super::{Connection, SimDaemons};
-use crate::client_event::{ClientEvent, ClientTrace, Delivered};
-use crate::fault::Function;
-use crate::log::LogEvent;
 
 /// Events sent to clients, once tracing is on.
 #[derive(Debug, Default)]

@@ -14,12 +14,12 @@ pub use tolerance::{Limit, Survives};
 
 use std::collections::BTreeSet;
 
+use quorate_conf::ClusterConfig;
 use quorate_engine::NodeId;
 use quorate_scenario::Operation;
 use serde::Serialize;
 
 use crate::cluster::OperationError;
-use crate::config::ClusterConfig;
 use subject::Subject;
 
 /// A node of the node list.

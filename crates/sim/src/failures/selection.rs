@@ -3,8 +3,9 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use quorate_conf::{closest_to_half, quorum_config};
+
 use super::subject::Subject;
-use crate::config::{closest_to_half, quorum_config};
 
 /// The largest cluster of which every node is a class of its own.
 pub(super) const EXHAUSTIVE: usize = 8;

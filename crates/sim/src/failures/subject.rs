@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use quorate_conf::{Addresses, ClusterConfig, Device, Value, quorum_config};
 use quorate_engine::{Compat, Engine, NodeId};
 use quorate_scenario::{Heuristics, Link, Operation};
 
 use super::case::{Case, Failure};
 use crate::cluster::{Cluster, OperationError};
-use crate::config::{Addresses, ClusterConfig, Device, Value, quorum_config};
 use crate::node::ids;
 
 /// The cluster whose failures are simulated.

@@ -12,8 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use quorate_engine::{NodeId, RingId};
+use quorate_scenario::log::LogEvent;
 
-use crate::log::LogEvent;
 use crate::network::Network;
 use crate::node::{Node, PerNode};
 use crate::timeline::{Event, Timeline};

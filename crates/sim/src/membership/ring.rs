@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_conf::Timing;
 use quorate_engine::{NodeId, RingId};
 
-use crate::config::Timing;
 use crate::network::Network;
 use crate::node::Node;
 use crate::timeline::Timeline;

@@ -6,12 +6,12 @@ mod qnetd;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use quorate_conf::{Keys, quorum_config};
 use quorate_engine::{ClientId, Input, NodeId, Notification, Reply, Request, RingId, track};
 use quorate_proto::CsError;
 use quorate_scenario::DeviceAction;
+use quorate_scenario::log::LogEvent;
 
-use crate::config::{Keys, quorum_config};
-use crate::log::LogEvent;
 use crate::node::Node;
 use crate::services::{Corosync, OutputKind, Services};
 use crate::timeline::{Event, Timeline};

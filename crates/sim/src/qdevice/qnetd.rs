@@ -3,9 +3,8 @@
 //! The server only sees what the devices report: the ring and the members of their node, and that a
 //! connection has ended. It waits until the reports of all connected nodes fit together.
 
+use quorate_conf::{Keys, is_on, quorum_config};
 use quorate_engine::{NodeId, RingId};
-
-use crate::config::{Keys, is_on, quorum_config};
 
 /// `quorum.device.net.algorithm`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -7,11 +7,10 @@ use quorate_proto::votequorum::{
     VOTEQUORUM_INFO_QDEVICE_ALIVE as ALIVE, VOTEQUORUM_INFO_QDEVICE_CAST_VOTE as VOTES,
     VOTEQUORUM_INFO_QDEVICE_REGISTERED as REGISTERED,
 };
+use quorate_scenario::log::View;
+use quorate_scenario::{Device, DeviceAction, ExpectedVotes, Operation, Votes};
 
 use super::events::{EventKind, Observation, RecordedEvent};
-use crate::cluster::DeviceAction;
-use crate::log::View;
-use crate::scenario::{Device, ExpectedVotes, Operation, Votes};
 
 /// The maximum number of groups of returning nodes that are told apart.
 const GROUPS: usize = 3;

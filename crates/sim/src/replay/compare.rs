@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use quorate_scenario::log::{NodeView, View};
+
 use super::Deviation;
 use super::events::{Observation, RecordedEvent};
-use crate::log::format::{ParsedNotification as Parsed, parse_notification};
-use crate::log::{NodeView, View};
+use crate::log_text::{ParsedNotification as Parsed, parse_notification};
 
 /// The differences, in the order of the recording's lines.
 pub(super) fn deviations(

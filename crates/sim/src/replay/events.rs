@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quorate_engine::{NodeId, NodeState};
+use quorate_scenario::log::{LogError, LogEvent, LogLine, NodeView, View};
+use quorate_scenario::{Key, Operation, Reload};
 
 use super::config;
-use crate::log::format::{ParsedNotification as Parsed, parse_notification, ring_number};
-use crate::log::{LogError, LogEvent, LogLine, NodeView, View};
-use crate::scenario::{Key, Operation, Reload};
+use crate::log_text::{ParsedNotification as Parsed, parse_notification, ring_number};
 
 /// An event of the recorded node, and its first line in the recording.
 #[derive(Clone, PartialEq, Debug)]

@@ -30,11 +30,11 @@ mod events;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use quorate_conf::ClusterConfig;
 use quorate_engine::{Compat, NodeId};
+use quorate_scenario::log::{LogError, LogEvent, LogLine};
+use quorate_scenario::{Check, Operation, Place, SETTLE, Scenario};
 
-use crate::config::ClusterConfig;
-use crate::log::{LogError, LogEvent, LogLine};
-use crate::scenario::{Check, Operation, Place, SETTLE, Scenario};
 use candidate::{Archive, Candidate};
 use events::EventKind;
 

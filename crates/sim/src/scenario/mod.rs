@@ -6,7 +6,10 @@ mod player;
 mod trigger;
 
 pub use player::{Due, Player};
-pub use quorate_scenario::*;
+// These paths are released.
+pub use quorate_scenario::{Scenario, ScenarioError};
+
+use quorate_scenario::Report;
 
 use quorate_scenario::client_event::ClientTrace;
 

@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use quorate_engine::NodeId;
-
+use quorate_scenario::client_event::ClientTrace;
 use quorate_scenario::condition::{COMMAND_TIMEOUT, RETRY_INTERVAL};
+use quorate_scenario::fault::Call;
 use quorate_scenario::{
     Check, CheckCommand, CommandResult, Condition, ConditionKind, Counts, EventExpectation,
     EventTrigger, Nodes, Report, Scenario, Step, Trigger, When,
@@ -13,9 +14,7 @@ use quorate_scenario::{
 
 use super::compare::{differences, nodes_in};
 use super::trigger::Counter;
-use crate::client_event::ClientTrace;
 use crate::cluster::Cluster;
-use crate::fault::Call;
 
 /// When the next step is due.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use quorate_scenario::fault::Call;
 use quorate_scenario::{ClusterEvent, EVENT_TIMEOUT, EventTrigger, Trigger, When};
 
 use crate::cluster::Cluster;
-use crate::fault::Call;
 
 /// What has happened since the previous step.
 #[derive(Clone, Debug, Default)]

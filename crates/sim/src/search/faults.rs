@@ -2,8 +2,7 @@
 
 use quorate_engine::NodeId;
 use quorate_ipc::Service;
-
-use crate::fault::Function;
+use quorate_scenario::fault::Function;
 
 const TRY_AGAIN: &str = "error = \"CS_ERR_TRY_AGAIN\"";
 

@@ -7,6 +7,7 @@ use quorate_conf::Transport;
 use quorate_engine::NodeId;
 use quorate_ipc::Service;
 use quorate_random::Rng;
+use quorate_scenario::fault::Function;
 use quorate_scenario::{
     Coverage, Cut, DaemonState, ExpectedVotes, FlowControl, Operation, Program, RingSeq, Signal,
     Signalling, Step, Votes,
@@ -18,7 +19,6 @@ use super::history::History;
 use super::kind::StepKind;
 use super::state::{State, programs_on, start_programs, thaw};
 use super::timing::Timing;
-use crate::fault::Function;
 
 /// More than there are kinds of failures.
 const ALL_FAILURES: usize = 16;

@@ -10,7 +10,7 @@
 //! ```
 //! use quorate_sim::search::{BaseScenario, Generator, StepKind, shrink};
 //!
-//! # fn main() -> Result<(), quorate_sim::scenario::ScenarioError> {
+//! # fn main() -> Result<(), quorate_scenario::ScenarioError> {
 //! let base = BaseScenario::parse("base.toml", "[cluster]\nnodes = 3\n", &|_| Err("no".to_owned()))?;
 //! let generator = Generator::new(base, &StepKind::ALL, 8);
 //! // Stands for a program with a defect.

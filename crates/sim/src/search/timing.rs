@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use quorate_engine::NodeId;
 use quorate_random::Rng;
+use quorate_scenario::fault::Function;
 use quorate_scenario::{ClusterEvent, EventTrigger, Operation, Trigger, When};
 
 use super::state::victims;
-use crate::fault::Function;
 
 /// The timing of one history's steps.
 pub(super) struct Timing<'a> {

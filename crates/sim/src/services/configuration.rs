@@ -3,9 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use quorate_conf::{ClusterConfig, Keys, NodeConfig, quorum_config};
 use quorate_engine::{NodeId, QuorumConfig};
-
-use crate::config::{ClusterConfig, Keys, NodeConfig, quorum_config};
 
 /// The corosync.conf on every node's disk.
 #[derive(Clone, Debug)]

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
+use quorate_conf::Keys;
 use quorate_engine::NodeId;
 
 use super::cpg;
-use crate::config::Keys;
 
 /// A message on a ring.
 #[derive(Clone, Debug)]

@@ -3,9 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_conf::{Keys, Value};
 use quorate_engine::{ClientId, NodeId, Notification, Reply, RingId};
-
-use crate::config::{Keys, Value};
 
 /// An output of a node.
 #[derive(Clone, PartialEq, Eq, Debug)]

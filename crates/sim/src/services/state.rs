@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use quorate_conf::Timing;
 use quorate_engine::{ClientId, Compat, Engine, NodeId, Timer};
 
 use super::configuration::{ConfigFile, RunningConfig};
 use super::message::Message;
 use super::output::{Output, OutputKind};
 use super::process::Process;
-use crate::config::Timing;
 use crate::node::{Node, PerNode};
 use crate::synchrony::{self, Checker};
 

@@ -10,7 +10,7 @@ use zerocopy::IntoBytes;
 use engine::{NodeId, Notification, Reply};
 
 use super::ring_id;
-use crate::log::format;
+use crate::log_text;
 
 /// Decodes a client's request for the engine.
 pub(crate) fn decode(bytes: &[u8]) -> Result<engine::Request, BadRequest> {
@@ -110,7 +110,9 @@ fn info_reply(info: &engine::NodeInfo) -> InfoReply {
 
 /// The notification's text in a log.
 pub(crate) fn notification_text(context: u64, notification: &Notification) -> String {
-    with_event(context, notification, |event| format::notification(&event))
+    with_event(context, notification, |event| {
+        log_text::notification(&event)
+    })
 }
 
 /// Calls a function with the event for a client's notification.

@@ -6,10 +6,10 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
+use quorate_conf::ClusterConfig;
 use quorate_engine::{Compat, NodeId};
 use quorate_ipc::{Endpoint, Service};
 use quorate_sim::Cluster;
-use quorate_sim::config::ClusterConfig;
 use quorate_sim::daemon::SimDaemons;
 use quorate_testkit::hostile::raw_client::RawClient;
 

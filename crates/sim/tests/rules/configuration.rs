@@ -1,7 +1,7 @@
 //! Clusters that start from a corosync.conf.
 
+use quorate_conf::ClusterConfig;
 use quorate_engine::{Compat, NodeId};
-use quorate_sim::config::ClusterConfig;
 
 use crate::{cluster_of, votes};
 

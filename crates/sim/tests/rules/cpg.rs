@@ -7,7 +7,8 @@ use proptest::prelude::*;
 use quorate_engine::{ClientId, Compat, NodeId};
 use quorate_proto::CsError::{self, *};
 use quorate_proto::cpg::{Event, Request};
-use quorate_sim::{Cluster, DaemonState, OutputKind};
+use quorate_scenario::DaemonState;
+use quorate_sim::{Cluster, OutputKind};
 
 use crate::{cluster, cluster_of, config, ids, ms};
 

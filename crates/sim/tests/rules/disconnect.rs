@@ -3,11 +3,12 @@
 use std::thread::spawn;
 use std::time::Duration;
 
+use quorate_conf::ClusterConfig;
 use quorate_engine::{Compat, NodeId};
 use quorate_ipc::{Connection, Endpoint, Options, Service};
-use quorate_sim::config::ClusterConfig;
+use quorate_scenario::log::LogEvent;
+use quorate_sim::Cluster;
 use quorate_sim::daemon::SimDaemons;
-use quorate_sim::{Cluster, LogEvent};
 
 const LIMIT: Duration = Duration::from_secs(60);
 

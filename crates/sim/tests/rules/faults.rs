@@ -1,7 +1,8 @@
 //! Faults in scenarios: what is refused, and where the error points.
 
-use quorate_sim::fault::{Action, CallFilter, Function};
-use quorate_sim::scenario::{Due, Player, When};
+use quorate_scenario::When;
+use quorate_scenario::fault::{Action, CallFilter, Function};
+use quorate_sim::scenario::{Due, Player};
 
 use crate::scenarios::parse;
 

@@ -2,9 +2,10 @@
 
 use proptest::collection::vec;
 use proptest::prelude::*;
+use quorate_conf::ClusterConfig;
 use quorate_engine::{Compat, NodeId, Request};
-use quorate_sim::config::ClusterConfig;
-use quorate_sim::{Cluster, DaemonState, DeviceAction, Violation};
+use quorate_scenario::{DaemonState, DeviceAction};
+use quorate_sim::{Cluster, Violation};
 use quorate_testkit::random::rounds;
 
 use crate::{config, ids, ms};

@@ -1,8 +1,9 @@
 //! Cuts, a partitioned `corosync-qnetd`, and nodes with their own corosync.conf.
 
+use quorate_conf::ClusterConfig;
 use quorate_engine::{Compat, NodeId};
-use quorate_sim::config::ClusterConfig;
-use quorate_sim::{Cluster, DaemonState};
+use quorate_scenario::DaemonState;
+use quorate_sim::Cluster;
 
 use crate::{quorate, view};
 

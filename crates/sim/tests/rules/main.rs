@@ -21,9 +21,9 @@ mod votequorum_clients;
 
 use std::time::Duration;
 
+use quorate_conf::ClusterConfig;
 use quorate_engine::{Compat, NodeId};
 use quorate_sim::Cluster;
-use quorate_sim::config::ClusterConfig;
 
 /// Milliseconds of virtual time.
 pub(crate) fn ms(ms: u64) -> Duration {

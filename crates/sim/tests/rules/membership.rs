@@ -1,7 +1,9 @@
 //! Formation of rings, and detection times.
 
 use quorate_engine::NodeId;
-use quorate_sim::{DaemonState, LogEvent, OperationError};
+use quorate_scenario::DaemonState;
+use quorate_scenario::log::LogEvent;
+use quorate_sim::OperationError;
 
 use crate::{cluster, config, down, heal, ids, ms, quorate, split, up, view, votes};
 
@@ -49,7 +51,7 @@ fn detection_uses_configured_timeouts() {
     let text = "totem {\n version: 2\n token: 1000\n consensus: 1500\n}\nquorum {\n provider: corosync_votequorum\n}\n\
         nodelist {\n node {\n nodeid: 1\n ring0_addr: 10.0.0.1\n }\n \
         node {\n nodeid: 2\n ring0_addr: 10.0.0.2\n }\n}\n";
-    let config = quorate_sim::config::ClusterConfig::parse("corosync.conf", text).unwrap();
+    let config = quorate_conf::ClusterConfig::parse("corosync.conf", text).unwrap();
     let mut cluster = crate::cluster_of(config, quorate_engine::Compat::default());
     let start = cluster.now();
     cluster.kill(NodeId(2)).unwrap();
@@ -63,7 +65,7 @@ fn detection_uses_configured_timeouts() {
 fn token_set_in_cmap_applies_to_its_node() {
     let mut cluster = cluster(&[1, 1, 1], &[]);
     for node in [1, 2] {
-        let token = Some(quorate_sim::config::Value::U32(19_350));
+        let token = Some(quorate_conf::Value::U32(19_350));
         cluster.set_key(NodeId(node), "totem.token", token).unwrap();
     }
     let start = cluster.now();

@@ -1,9 +1,9 @@
 //! votequorum's options in the simulated cluster, as observed on corosync.
 
+use quorate_conf::Value;
 use quorate_engine::{Compat, NodeId};
 use quorate_proto::CsError;
 use quorate_sim::ViolationKind;
-use quorate_sim::config::Value;
 
 use crate::{cluster, cluster_of, config, down, heal, ms, quorate, split, up, view, votes};
 

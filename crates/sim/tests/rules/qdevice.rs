@@ -1,7 +1,9 @@
 //! The simulated quorum device.
 
 use quorate_engine::{Compat, NodeId, Request};
-use quorate_sim::{Cluster, DeviceAction, LogEvent, OperationError};
+use quorate_scenario::DeviceAction;
+use quorate_scenario::log::LogEvent;
+use quorate_sim::{Cluster, OperationError};
 
 use crate::{cluster_of, config, down, ms, quorate, view, votes};
 

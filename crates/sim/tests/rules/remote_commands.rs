@@ -1,8 +1,9 @@
 //! Commands over the ring, service timers, and reloads.
 
+use quorate_conf::Value;
 use quorate_engine::NodeId;
-use quorate_sim::config::Value;
-use quorate_sim::{DaemonState, OperationError, OutputKind};
+use quorate_scenario::DaemonState;
+use quorate_sim::{OperationError, OutputKind};
 
 use crate::{cluster, config, ms, split, view};
 

@@ -7,9 +7,10 @@ use proptest::prelude::*;
 use quorate_conf::ClusterConfig;
 use quorate_engine::{ClientId, Compat, NodeId, Request};
 use quorate_scenario::log::{LogEvent, LogLine, Record, View};
+use quorate_scenario::{DaemonState, ExpectedVotes, Operation, Votes};
+use quorate_sim::Cluster;
 use quorate_sim::replay::{Replay, replay};
-use quorate_sim::scenario::{ExpectedVotes, Operation, Player, Votes};
-use quorate_sim::{Cluster, DaemonState};
+use quorate_sim::scenario::Player;
 use quorate_testkit::random::is_long;
 
 /// The recorded node.

@@ -7,7 +7,9 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use quorate_engine::{ClientId, Compat, NodeId};
 use quorate_proto::cpg::{Event, Request};
-use quorate_sim::{Cluster, DaemonState, LogEvent, OutputKind};
+use quorate_scenario::DaemonState;
+use quorate_scenario::log::LogEvent;
+use quorate_sim::{Cluster, OutputKind};
 use quorate_testkit::random::rounds;
 
 use crate::histories::{Op, apply, op, restore};

@@ -2,7 +2,8 @@
 
 use proptest::prelude::*;
 use quorate_engine::NodeId;
-use quorate_sim::scenario::{Due, Player, Scenario, ScenarioError};
+use quorate_scenario::{Scenario, ScenarioError};
+use quorate_sim::scenario::{Due, Player};
 
 use crate::ms;
 
@@ -45,7 +46,7 @@ pub(crate) fn parse(text: &str) -> Result<Scenario, ScenarioError> {
 fn failures(text: &str) -> Vec<String> {
     let scenario = parse(text).unwrap_or_else(|error| panic!("{}", error.render()));
     let (report, _) = quorate_sim::scenario::run(&scenario).expect("a valid configuration");
-    let line = |check: &quorate_sim::scenario::Check| {
+    let line = |check: &quorate_scenario::Check| {
         format!(
             "{:?} {}: {}",
             check.place.as_ref().map(|place| place.line),

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_scenario::{Coverage, DaemonState};
-use quorate_sim::scenario::{Operation, Scenario};
+use quorate_scenario::{Coverage, DaemonState, Operation, Scenario};
 use quorate_sim::search::{BaseScenario, Generator, History, StepKind, shrink};
 use quorate_testkit::random::is_long;
 

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use quorate_engine::{Compat, NodeId, RingId};
-use quorate_sim::{Cluster, LogEvent, RecordedRing};
+use quorate_scenario::log::LogEvent;
+use quorate_sim::{Cluster, RecordedRing};
 use quorate_testkit::random::rounds;
 
 use crate::{config, ids, ms, view};

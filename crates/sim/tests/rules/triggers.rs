@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
-use quorate_sim::scenario::{Report, run};
-use quorate_sim::{Cluster, LogEvent};
+use quorate_scenario::Report;
+use quorate_scenario::log::LogEvent;
+use quorate_sim::Cluster;
+use quorate_sim::scenario::run;
 
 use crate::scenarios::parse;
 

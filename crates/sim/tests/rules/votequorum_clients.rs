@@ -2,7 +2,8 @@
 
 use quorate_engine::{ClientId, NodeId, NodeState, Notification, Reply, Request, track};
 use quorate_proto::CsError;
-use quorate_sim::{Cluster, DaemonState, OutputKind};
+use quorate_scenario::DaemonState;
+use quorate_sim::{Cluster, OutputKind};
 
 use crate::{cluster, down, ms};
 

@@ -3,13 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_engine::{NodeId, NodeState};
+use quorate_scenario::{DaemonState, Operation, RingSeq};
 
 use super::{Candidate, TimeOffset};
-use crate::cluster::DaemonState;
 use crate::node::ids;
 use crate::replay::causes;
 use crate::replay::events::{Observation, RecordedEvent};
-use crate::scenario::{Operation, RingSeq};
 
 impl Candidate {
     /// The initial states that match the first observation.

@@ -6,15 +6,15 @@ use std::collections::BTreeMap;
 use std::mem::take;
 use std::time::Duration;
 
+use quorate_conf::ClusterConfig;
 use quorate_engine::{ClientId, Compat, NodeId, Request, track};
+use quorate_scenario::log::View;
+use quorate_scenario::{DaemonState, Expectation, Operation, RingSeq, Step, When};
 
 use super::events::{EventKind, Observation, RecordedEvent};
 use super::{Deviation, compare};
-use crate::cluster::{Cluster, DaemonState, Output, OutputKind};
-use crate::config::ClusterConfig;
-use crate::log::View;
+use crate::cluster::{Cluster, Output, OutputKind};
 use crate::node::ids;
-use crate::scenario::{Expectation, Operation, RingSeq, Step, When};
 use crate::services::votequorum::notification_text;
 
 /// The time between steps. Programs that act in between change random decisions, but not the order

@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use quorate_conf::{NodeConfig, Transport};
 use quorate_engine::NodeId;
 use quorate_proto::CsError::{self, *};
 use quorate_proto::cfg::{
@@ -10,7 +11,6 @@ use quorate_proto::cfg::{
 };
 
 use super::Context;
-use crate::config::{NodeConfig, Transport};
 
 const AF_INET: u32 = libc::AF_INET as u32;
 const AF_INET6: u32 = libc::AF_INET6 as u32;

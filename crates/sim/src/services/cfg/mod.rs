@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
+use quorate_conf::{ClusterConfig, Keys, Value};
 use quorate_engine::NodeId;
 use quorate_ipc::server::{ConnId, Server};
 use quorate_proto::CsError::{self, *};
@@ -15,7 +16,6 @@ use quorate_proto::{BadRequest, WordReply, status};
 use shutdown::{Action, Shutdown};
 use zerocopy::IntoBytes;
 
-use crate::config::{ClusterConfig, Keys, Value};
 use crate::services::cmap::map::Map;
 
 /// Default of `cfg.shutdown_timeout` in milliseconds.

@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
+use quorate_conf::Value;
 use quorate_ipc::server::{ConnId, Server};
 use quorate_proto::cmap::{Event, Value as Encoded, track};
-
-use crate::config::Value;
 
 /// A `cmap_track_add`.
 #[derive(Clone, Debug)]

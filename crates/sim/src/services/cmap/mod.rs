@@ -6,6 +6,7 @@ pub(crate) mod statistics;
 
 use std::collections::BTreeMap;
 
+use quorate_conf::{Value, is_read_only};
 use quorate_ipc::server::{ConnId, Server};
 use quorate_proto::CsError::{self, *};
 use quorate_proto::cmap::{
@@ -15,7 +16,6 @@ use quorate_proto::{BadRequest, HandleReply, status};
 use zerocopy::IntoBytes;
 
 use super::corosync::FORCE_GATHER;
-use crate::config::{Value, is_read_only};
 use map::{Map, Tracker};
 use statistics::{Cleared, Statistics};
 

@@ -2,11 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use quorate_conf::{ClusterConfig, Keys, NodeConfig, Value};
 use quorate_engine::{Compat, NodeId};
 use quorate_ipc::Service;
 use quorate_proto::cmap::value_type;
-
-use crate::config::{ClusterConfig, Keys, NodeConfig, Value};
 
 /// A key and its value.
 type Entry = (String, Value);

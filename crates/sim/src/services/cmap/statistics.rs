@@ -6,10 +6,10 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
+use quorate_conf::Value;
 use quorate_ipc::Service;
 use quorate_proto::cmap::value_type as kind;
 
-use crate::config::Value;
 use crate::services::cfg::link_status::KnetLink;
 
 pub(crate) type Statistics = BTreeMap<Vec<u8>, Value>;

@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
+use quorate_conf::Value;
 use quorate_engine::{ClientId, Effect, Input, NodeId, Request};
 use quorate_ipc::Service;
 use quorate_scenario::client_event::ClientEvent;
+use quorate_scenario::log::LogEvent;
 
 use super::Corosync;
-use crate::config::Value;
-use crate::log::{LogEvent, format};
+use crate::log_text;
 use crate::services::message::Message;
 use crate::services::output::{Output, OutputKind};
 use crate::services::process::slot;
@@ -65,7 +66,7 @@ impl Corosync<'_> {
     pub(super) fn apply(&mut self, effect: Effect) {
         match effect {
             Effect::Multicast(message) => {
-                let text = format::message(&message);
+                let text = log_text::message(&message);
                 self.record(LogEvent::Multicast { message: text });
                 self.multicast(Message::VoteQuorum(message));
             }
@@ -90,7 +91,7 @@ impl Corosync<'_> {
             Effect::Reply { client, reply } => {
                 self.record(LogEvent::Reply {
                     client: client.0,
-                    reply: format::reply(&reply),
+                    reply: log_text::reply(&reply),
                 });
                 self.send_to(client, OutputKind::Reply { client, reply });
             }
@@ -130,7 +131,7 @@ impl Corosync<'_> {
             Effect::SetRuntimeKey { name, value } => {
                 self.publish_key(format!("runtime.votequorum.{name}"), Some(value.into()));
             }
-            Effect::Log(line) => self.log(format::level(line.level), line.text),
+            Effect::Log(line) => self.log(log_text::level(line.level), line.text),
         }
     }
 

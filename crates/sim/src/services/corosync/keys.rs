@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
+use quorate_conf::Value;
 use quorate_engine::Input;
+use quorate_scenario::log::LogEvent;
 
 use super::Corosync;
-use crate::config::Value;
-use crate::log::LogEvent;
 use crate::node::Node;
 use crate::services::{Exit, Message};
 

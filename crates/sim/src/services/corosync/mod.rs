@@ -11,13 +11,14 @@ use std::time::Duration;
 
 use quorate_engine::{ClientId, Compat, ConfigError, Engine, Input, Timer};
 use quorate_ipc::Service;
+use quorate_scenario::log::LogEvent;
 
 use super::configuration::{ConfigFile, RunningConfig};
 use super::cpg;
 use super::output::OutputKind;
 use super::process::{Deferred, Process, slot};
 use super::state::{Exit, NodeState, Outbox, Services};
-use crate::log::{LogEvent, format};
+use crate::log_text;
 use crate::node::Node;
 use crate::synchrony::Checker;
 use crate::timeline::{Event, Timeline};
@@ -60,7 +61,7 @@ impl Corosync<'_> {
         let started = Engine::start(id, config, self.compat, self.state.stored_barrier);
         let (engine, effects) = started.map_err(|refused| {
             for line in refused.log {
-                self.log(format::level(line.level), line.text);
+                self.log(log_text::level(line.level), line.text);
             }
             let reason = refused.error.to_string();
             self.record(LogEvent::StartFailed { reason });
@@ -167,7 +168,7 @@ impl Corosync<'_> {
         let armed = &mut self.state.process.timers[slot(timer)];
         if armed.take_if(|armed| *armed == number).is_some() {
             if !self.is_paused() {
-                let timer = format::timer(timer).into();
+                let timer = log_text::timer(timer).into();
                 self.record(LogEvent::Timer { timer });
             }
             self.handle_when_resumed(Input::TimerExpired(timer));

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use quorate_engine::{Engine, Input, NodeId, RingId};
+use quorate_scenario::log::LogEvent;
 
 use super::Corosync;
-use crate::log::LogEvent;
 use crate::node::Node;
 use crate::services::message::{Message, Phase, Refusal};
 use crate::services::output::OutputKind;

@@ -3,7 +3,7 @@
 use quorate_engine::{LogLevel, Message, NodeFlags, NodeId, Reconfigure, Reply, Request, Timer};
 use quorate_proto::votequorum::Event;
 
-use super::Spaced;
+use quorate_scenario::log::Spaced;
 
 fn lossy(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
