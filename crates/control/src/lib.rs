@@ -7,7 +7,9 @@ mod deprecated;
 mod test_cluster;
 
 pub use deprecated::*;
-pub use quorate_remote::{Client, ClientError, ClusterName, ClusterNameError, SOCKET, base};
+pub use quorate_remote::{
+    CONNECT_INTERVAL, Client, ClientError, ClusterName, ClusterNameError, SOCKET, base,
+};
 pub use quorate_run::DriverError;
 pub use quorate_scenario::message::{
     Connection, ErrorKind, Event, NodeStatus, Qdevice, Refusal, Reply, Request, RingId, Status,

@@ -6,10 +6,11 @@ use std::path::PathBuf;
 use std::{fs, io};
 
 use quorate_scenario::NodeId;
+use quorate_schedule::process::{
+    ancestors, exit_descriptor, freeze_all, run_dir_of, send, with_descendants,
+};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use rustix::process::{Pid, Signal, kill_process};
-
-use quorate_schedule::process::{ancestors, exit_descriptor, run_dir_of, with_descendants};
+use rustix::process::Signal;
 
 /// The attached processes. Dropping it kills them.
 #[derive(Debug, Default)]
@@ -57,16 +58,7 @@ impl Attached {
     /// Stops all processes of these nodes (SIGSTOP), so that none reacts to the end of another.
     pub(crate) fn freeze(&mut self, nodes: &[NodeId]) -> Frozen {
         self.remove_exited();
-        let mut frozen = Frozen(Vec::new());
-        loop {
-            let mut new = with_descendants(self.roots(nodes));
-            new.retain(|process| !frozen.0.contains(process));
-            if new.is_empty() {
-                return frozen;
-            }
-            send(&new, Signal::STOP);
-            frozen.0.extend(new);
-        }
+        Frozen(freeze_all(|| with_descendants(self.roots(nodes))))
     }
 
     /// The attached processes of these nodes, and the daemons that have forked away from them.
@@ -102,12 +94,5 @@ pub(crate) struct Frozen(Vec<u32>);
 impl Drop for Frozen {
     fn drop(&mut self) {
         send(&self.0, Signal::KILL);
-    }
-}
-
-fn send(processes: &[u32], signal: Signal) {
-    for process in processes.iter().filter_map(|&id| Pid::from_raw(id as i32)) {
-        // It may have ended.
-        let _ = kill_process(process, signal);
     }
 }

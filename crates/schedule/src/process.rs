@@ -41,21 +41,27 @@ pub fn with_descendants(processes: impl IntoIterator<Item = u32>) -> Vec<u32> {
 
 /// Stops all descendants of a process (SIGSTOP), parents first, so that none sees another stop.
 pub fn freeze(process: u32) {
-    let mut stopped = vec![process];
+    freeze_all(|| with_descendants([process]).split_off(1));
+}
+
+/// Stops the processes that `find` lists, and again until none has begun meanwhile. Returns all of them.
+pub fn freeze_all(find: impl Fn() -> Vec<u32>) -> Vec<u32> {
+    let mut stopped = Vec::new();
     loop {
-        let mut new = with_descendants([process]);
+        let mut new = find();
         new.retain(|process| !stopped.contains(process));
         if new.is_empty() {
-            return;
+            return stopped;
         }
-        for process in new
-            .iter()
-            .filter_map(|&process| Pid::from_raw(process as i32))
-        {
-            // It may have ended.
-            let _ = kill_process(process, Signal::STOP);
-        }
+        send(&new, Signal::STOP);
         stopped.extend(new);
+    }
+}
+
+/// Sends a signal to those of the processes that have not ended.
+pub fn send(processes: &[u32], signal: Signal) {
+    for process in processes.iter().filter_map(|&id| Pid::from_raw(id as i32)) {
+        let _ = kill_process(process, signal);
     }
 }
 
@@ -133,7 +139,7 @@ pub(crate) fn status(process: u32, thread: u32, field: &str) -> Option<String> {
 }
 
 /// Whether a signal is in a set of a thread's file `status`, such as `SigPnd`.
-pub(crate) fn has_signal(process: u32, thread: u32, set: &str, signal: u32) -> bool {
+pub fn has_signal(process: u32, thread: u32, set: &str, signal: u32) -> bool {
     let set = status(process, thread, set).and_then(|set| u64::from_str_radix(&set, 16).ok());
     set.and_then(|set| set.checked_shr(signal.checked_sub(1)?))
         .is_some_and(|set| set & 1 == 1)

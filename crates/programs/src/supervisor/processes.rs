@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use quorate_schedule::process::{ancestors, children, is_zombie, with_descendants};
+use quorate_schedule::process::{ancestors, children, has_signal, is_zombie, with_descendants};
 
 use crate::launch::{LAUNCH, SELF};
 
@@ -42,10 +42,7 @@ pub(super) fn to_terminate(launch: u32, connected: &BTreeSet<u32>) -> Vec<u32> {
 
 /// Whether SIGTERM cannot be the reason for a later end of this process.
 pub(super) fn ignores_sigterm(process: u32) -> bool {
-    let status = std::fs::read_to_string(format!("/proc/{process}/status")).unwrap_or_default();
-    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    let mask = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
-    mask.is_some_and(|mask| mask >> (Signal::SIGTERM as u32 - 1) & 1 == 1)
+    has_signal(process, process, "SigIgn", Signal::SIGTERM as u32)
 }
 
 /// The first of the ancestors below `launch` that run the same executable: a program may connect to corosync in
