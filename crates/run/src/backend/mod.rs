@@ -47,7 +47,7 @@ pub struct Outlook {
     pub delayed_until: Option<Duration>,
 }
 
-/// The nodes, as the loop needs them. Each method that changes them lets the [`RunState`] follow. The defaults describe
+/// The nodes, as the loop needs them. Each method that changes them lets `run` follow. The defaults describe
 /// daemons that serve their programs by themselves.
 pub trait Backend {
     /// The nodes, as a scenario sees them.
