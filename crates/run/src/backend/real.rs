@@ -142,7 +142,8 @@ impl Backend for Real {
 
     fn outlook(&self) -> Outlook {
         Outlook {
-            event: Some(self.cluster.now() + INTERVAL),
+            // Each pass polls. Counting from the last poll would keep the loop from its other work if polls are slow.
+            event: Some(self.created.elapsed() + INTERVAL),
             is_event_awaited: true,
             is_stable: self.cluster.is_idle(),
             ..Outlook::default()
