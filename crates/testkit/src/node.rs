@@ -191,15 +191,7 @@ impl Node {
             Some(prefix) => prefix.join("sbin/corosync"),
             None => "corosync".into(),
         };
-        // Locking its memory is most of what a daemon costs. Benchmarks, which are optimized, measure one that does.
-        let unlocked = "setpriv --bounding-set=-ipc_lock,-sys_resource prlimit --memlock=0";
-        let wrappers = unlocked.split(' ').filter(|_| cfg!(debug_assertions));
-        let mut words = wrappers.map(PathBuf::from).chain([corosync]);
-        let program = words.next().expect("corosync is the last word");
-        let mut command = self
-            .command(program)
-            .with_args(words)
-            .with_args(["-f", "-c"]);
+        let mut command = self.command(corosync).with_args(["-f", "-c"]);
         command
             .arg(self.config_path())
             // Timestamps in the log are in UTC.
