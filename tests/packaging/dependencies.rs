@@ -66,26 +66,40 @@ const LIBRARIES: [(&str, &str, &[&str]); 3] = [
 
 pub(crate) fn run(suite: &mut Suite) {
     suite.test("libraries_contain_only_known_packages", libraries);
+    suite.test("control_clients_do_not_link_simulator", control_clients);
+}
+
+fn control_clients() {
+    for (package, has_simulator) in [
+        ("libquorate", false),
+        ("quorate-spawn", false),
+        ("quorate-control", true),
+    ] {
+        let found = packages_of(package, "").contains("quorate-sim");
+        assert_eq!(found, has_simulator, "{package}");
+    }
+}
+
+fn libraries() {
+    for (package, features, known) in LIBRARIES {
+        let mut found = packages_of(package, features);
+        found.retain(|name| !name.contains("quorate"));
+        assert_eq!(Vec::from_iter(found), known, "{package}");
+    }
 }
 
 /// `cargo tree` selects the features of a build of that package alone.
-fn libraries() {
-    for (package, features, known) in LIBRARIES {
-        let cargo = env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
-        let output = Command::new(cargo)
-            .args(["tree", "--offline", "--locked", "--edges", "normal"])
-            .args(["--target", "x86_64-unknown-linux-gnu", "--prefix", "none"])
-            .args(["--package", package, "--features", features])
-            .current_dir(source_root())
-            .output()
-            .expect("cargo starts");
-        assert!(output.status.success(), "{output:?}");
-        let tree = String::from_utf8(output.stdout).expect("names are text");
-        let found: BTreeSet<&str> = tree
-            .lines()
-            .filter_map(|line| line.split(' ').next())
-            .filter(|name| !name.contains("quorate"))
-            .collect();
-        assert_eq!(Vec::from_iter(found), known, "{package}");
-    }
+fn packages_of(package: &str, features: &str) -> BTreeSet<String> {
+    let cargo = env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
+    let output = Command::new(cargo)
+        .args(["tree", "--offline", "--locked", "--edges", "normal"])
+        .args(["--target", "x86_64-unknown-linux-gnu", "--prefix", "none"])
+        .args(["--package", package, "--features", features])
+        .current_dir(source_root())
+        .output()
+        .expect("cargo starts");
+    assert!(output.status.success(), "{output:?}");
+    let tree = String::from_utf8(output.stdout).expect("names are text");
+    let names = tree.lines().filter_map(|line| line.split(' ').next());
+    names.map(str::to_owned).collect()
 }

@@ -2,7 +2,7 @@
 //!
 //! Each pass serves the programs' requests, and then lets one thing happen that can wake a program: a held reply or event
 //! is released, the caller acts, a step runs, or time advances. The scheduler decides which, and whether the programs have to
-//! block first. Nothing else in Quorate waits for a cluster that it runs.
+//! block first.
 
 use std::time::Duration;
 

@@ -45,8 +45,10 @@ impl Stall {
         } else if self.unbounded_since.is_none() && self.is_unbounded(driver) {
             self.unbounded_since = Some(Instant::now());
         }
-        let since = self.unbounded_since.filter(|_| !self.is_reported)?;
-        let rest = REPORT_AFTER.saturating_sub(since.elapsed());
+        if self.is_reported {
+            return None;
+        }
+        let rest = REPORT_AFTER.saturating_sub(self.unbounded_since?.elapsed());
         if rest.is_zero() {
             self.is_reported = true;
             let remedy = match due {

@@ -1,4 +1,4 @@
-//! What the scheduler is told before each decision, and what it decides.
+//! The input and the result of the scheduler's decisions.
 
 use std::time::Duration;
 

@@ -21,7 +21,7 @@ pub struct WallClockNotice {
     pub what: String,
 }
 
-/// What the user is told about such programs.
+/// The notices to the user about such programs.
 #[derive(Debug, Default)]
 pub struct Notices {
     processes: BTreeSet<u32>,
