@@ -117,8 +117,13 @@ fn agrees(directory: &Scratch, scenario: &str) {
 fn printed(log: &[Record]) -> String {
     let mut outputs = BTreeMap::<_, String>::new();
     for record in log {
-        if let LogEvent::Output { program, text } = &record.event {
-            *outputs.entry((record.node, &program[..])).or_default() += &format!("{text}\n");
+        match &record.event {
+            // corosync's libcpg prints this whenever the daemon is slower than the sender of a large message.
+            LogEvent::Output { text, .. } if text.starts_with("sleep. counter=") => {}
+            LogEvent::Output { program, text } => {
+                *outputs.entry((record.node, &program[..])).or_default() += &format!("{text}\n");
+            }
+            _ => {}
         }
     }
     let mut all = String::new();
