@@ -66,7 +66,7 @@ PKGCONFIG := libvotequorum.pc libquorum.pc libcmap.pc libcfg.pc libcpg.pc libcor
 HEADERS := $(addprefix include/corosync/,votequorum.h quorum.h cmap.h cfg.h cpg.h corotypes.h corodefs.h hdb.h)
 
 .PHONY: all libraries clients command manual headers notices install install-command uninstall deb rpm dist wheel check-deb deps cargo-deny lint msrv advisories test-programs debug-programs test check \
-	check-glibc check-arch packages check-instrumented check-long fuzz bench bench-client bench-sim demo demo-real clean help FORCE
+	check-glibc check-old-kernel check-arch packages check-instrumented check-long fuzz bench bench-client bench-sim demo demo-real clean help FORCE
 
 all: libraries command manual $(addprefix $(BUILD)/pkgconfig/,$(PKGCONFIG)) ## build everything
 
@@ -314,6 +314,9 @@ msrv: ## compile and test with the oldest supported Rust in a chroot; requires r
 check-glibc: ## build and run with glibc 2.31 in a chroot; requires root and debootstrap
 	.ci/glibc
 
+check-old-kernel: command ## check virtual time on Linux 5.10 in a virtual machine; requires root and debootstrap
+	tests/old_kernel.sh $(QUORATE)
+
 check-arch: ## build and test for ARCH (arm64, ppc64el or s390x) in a chroot; requires root and debootstrap
 	.ci/arch $(ARCH)
 
@@ -355,9 +358,9 @@ bench-sim: libraries command ## compare the simulated cluster with corosync-vqsi
 check-instrumented: ## run the tests that compile the crates again: fuzz targets, loom models, sanitizers, miri
 	$(CARGO) test --test instrumented
 
-check-long: ## run the long forms of all tests, check-instrumented, msrv, and other releases of corosync
+check-long: ## run the long forms of all tests, check-instrumented, msrv, check-old-kernel, and other releases of corosync
 	QUORATE_LONG=1 $(MAKE) check
-	$(MAKE) check-instrumented msrv
+	$(MAKE) check-instrumented msrv check-old-kernel
 	QUORATE_NCS_HISTORIES=100000 $(CARGO) test --release -p quorate-ncs --test histories -- --nocapture
 	QUORATE_VQSIM_SEED=$$(date +%s)000000 QUORATE_VQSIM_STEPS=10000 $(CARGO) test --release --test sim -- vqsim/engine --nocapture
 	QUORATE_CONFIGURATIONS=20 $(CARGO) test --release -p quorate-conf --test verdicts -- random --nocapture
