@@ -3,6 +3,44 @@
 use super::{Mapping, Until};
 use crate::error::Error;
 use std::fs::File;
+use std::sync::LazyLock;
+
+/// The operations of `FUTEX_WAKE_OP` that add their operand, and the bit with its number.
+const ADD: u32 = 1 << 28;
+const ADD_BIT: u32 = ADD | 8 << 28;
+const OPERAND_BITS: u32 = 12;
+
+/// Whether the kernel extends the sign of an operand. gVisor does not, so that the upper bits are added one by one.
+static EXTENDS_SIGN: LazyLock<bool> = LazyLock::new(|| {
+    let mut word = 1;
+    // SAFETY: a local variable.
+    unsafe { change_and_wake(&raw mut word, add(-1)) };
+    word != 1 << OPERAND_BITS
+});
+
+fn add(delta: i8) -> u32 {
+    ADD | (i32::from(delta) as u32 & ((1 << OPERAND_BITS) - 1)) << OPERAND_BITS
+}
+
+/// # Safety
+///
+/// The kernel may write to the word.
+unsafe fn change_and_wake(word: *mut u32, operation: u32) -> bool {
+    // The number of second waiters to wake takes the place of the timeout.
+    let none = std::ptr::null::<libc::timespec>();
+    // SAFETY: by the contract.
+    unsafe {
+        libc::syscall(
+            libc::SYS_futex,
+            word,
+            libc::FUTEX_WAKE_OP,
+            1,
+            none,
+            word,
+            operation,
+        ) >= 0
+    }
+}
 
 /// The beginning of a shared file, mapped so that the kernel can change and wait for words in it.
 ///
@@ -21,24 +59,16 @@ impl SharedFutex {
     /// before it.
     pub(crate) fn add_and_wake(&self, offset: usize, delta: i8) -> bool {
         let word = self.0.address(offset);
-        // FUTEX_OP(FUTEX_OP_ADD, delta, FUTEX_OP_CMP_EQ, 0) with a sign-extended
-        // operand of twelve bits.
-        const ADD: u32 = 1 << 28;
-        let operation = ADD | (i32::from(delta) as u32 & 0xFFF) << 12;
-        // SAFETY: the word is inside the mapping, which lives as long as `self`; the timeout's argument
-        // is the number of second waiters to wake, 0.
-        let done = unsafe {
-            libc::syscall(
-                libc::SYS_futex,
-                word,
-                libc::FUTEX_WAKE_OP,
-                1,
-                std::ptr::null::<libc::timespec>(),
-                word,
-                operation,
-            )
+        let lacking = if delta < 0 && !*EXTENDS_SIGN {
+            OPERAND_BITS..32
+        } else {
+            0..0
         };
-        done >= 0
+        let mut operations = lacking
+            .map(|bit| ADD_BIT | bit << OPERAND_BITS)
+            .chain([add(delta)]);
+        // SAFETY: the word is inside the mapping, which lives as long as `self`.
+        operations.all(|operation| unsafe { change_and_wake(word.cast(), operation) })
     }
 
     /// A wait until the word at a byte offset no longer has this value.
