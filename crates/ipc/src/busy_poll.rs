@@ -12,6 +12,9 @@ const IN_A_ROW: u32 = 4;
 const BACKOFF: u32 = 4;
 const MOST_IN_A_ROW: u32 = 4096;
 
+/// After so many looks in no time the clock is virtual, and the peer answers only when this thread blocks.
+const LOOKS_IN_NO_TIME: u64 = 32;
+
 /// Decides whether the next wait spins. It does not while the peer is idle, or where both sides share a
 /// processor.
 #[derive(Debug)]
@@ -68,12 +71,15 @@ impl BusyPoll {
         mut look: impl FnMut() -> Result<Option<T>, E>,
     ) -> Result<Option<T>, E> {
         let (start, limit) = (Instant::now(), limit.min(self.longest).min(SPIN));
+        let mut looks = 0;
         loop {
             if let Some(found) = look()? {
                 self.needed = (self.needed / 2).max(IN_A_ROW);
                 return Ok(Some(found));
             }
-            if start.elapsed() >= limit {
+            looks += 1;
+            let spun = start.elapsed();
+            if spun >= limit || (spun.is_zero() && looks == LOOKS_IN_NO_TIME) {
                 self.pause();
                 self.needed = (self.needed * BACKOFF).min(MOST_IN_A_ROW);
                 return Ok(None);
