@@ -56,7 +56,7 @@ cp "$preload" lib/quorate
 printf '%s\n' '#include <unistd.h>' 'int main(void) { return sleep(1); }' | "${CC:-cc}" -static -x c - -o bin/static-sleep
 printf '%s\n' '[cluster]' 'nodes = 3' '[expect]' 'allow = ["no-connection"]' > cluster.toml
 printf '%s\n' '[[step]]' 'after = "600s"' 'kill = 3' | cat cluster.toml - > late.toml
-echo 'random = "seeded"' | cat - cluster.toml > seeded.toml
+echo 'schedule = "seeded"' | cat - cluster.toml > seeded.toml
 
 # Process 1. The results go to the second serial port, apart from the messages of the kernel.
 cat > all <<'END'
@@ -93,7 +93,7 @@ static_sleep_is_short() {
 # Six processes print their names when they start, and again when their equally long sleeps end.
 order() {
     run --scenario seeded.toml --seed 1 -- sh -c \
-        'for name in a b c d e f; do sh -c "printf $name; sleep 1; printf $name" & done; wait'
+        'for name in a b c d e f; do sh -c "printf $name; sleep 1; printf $name" & done; wait' | awk '{ print $NF }'
 }
 order_repeats() {
     first=$(order); second=$(order); third=$(order)

@@ -4,7 +4,7 @@
 //! call of a program is a connection to [`SOCKET`](crate::SOCKET) with one [`Request`] and one [`Reply`]. If the simulation does not know
 //! the timer, it closes the connection without a reply.
 
-/// The size of a request and of a reply, which is not that of the [request of a wait](crate::Request).
+/// The size of a request and of a reply, which is not that of the [request of a wait](crate::waits::Request).
 pub const LEN: usize = 8 * WORDS;
 
 const WORDS: usize = 6;

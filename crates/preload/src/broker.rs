@@ -3,57 +3,37 @@
 //! Such a program can no longer reach the cluster's directory. So before the change it maps the clock and opens a
 //! [broker connection](quorate_clock::BROKER), through which it passes its later connections.
 
-use std::sync::atomic::{AtomicU64, Ordering};
-
 use libc::{c_char, c_int, uid_t};
-use quorate_clock::{BROKER, SOCKET};
+use quorate_clock::BROKER;
 
-use crate::cleanup::without_cancellation;
 use crate::clock::Clock;
-use crate::environment::run_dir;
+use crate::connection;
 use crate::errno::{errno, fail, set_errno};
-use crate::node_socket::{self, close, inode, send_with_descriptor};
+use crate::node_socket::{Private, close, send_with_descriptor};
 use crate::original::interpose;
-
-/// The lowest descriptor for the connection, which programs do not expect to be in use.
-const HIGH: c_int = 250;
+use crate::syscall::kernel;
 
 const KIND: c_int = libc::SOCK_SEQPACKET | libc::SOCK_CLOEXEC;
 
-/// The inode of the connection in the upper half and its descriptor in the lower one, or 0.
-static CONNECTION: AtomicU64 = AtomicU64::new(0);
-
-/// The connection, unless the program has closed it.
-fn connection() -> Option<c_int> {
-    let both = CONNECTION.load(Ordering::Relaxed);
-    (both != 0 && inode(both as c_int) == (both >> 32) as u32).then_some(both as c_int)
-}
+static CONNECTION: Private = Private::new();
 
 /// Opens the connection if there is none. Keeps `errno`, and returns `None` so that the original is called.
 pub(crate) fn prepare() -> Option<c_int> {
-    let (dir, reason) = (Clock::current().and(run_dir())?, errno());
-    // SAFETY: the message is a constant of this size; the other calls take no pointers.
-    without_cancellation(|| unsafe {
-        if connection().is_some() {
-            return;
-        }
-        let socket = libc::socket(libc::AF_UNIX, KIND, 0);
-        if node_socket::connect(socket, dir, true, SOCKET.as_bytes()) == 0
-            && libc::send(
-                socket,
-                BROKER.as_ptr().cast(),
-                BROKER.len(),
-                libc::MSG_NOSIGNAL,
-            ) >= 0
-        {
-            let high = libc::fcntl(socket, libc::F_DUPFD_CLOEXEC, HIGH);
-            CONNECTION.store(
-                u64::from(inode(high)) << 32 | u64::from(high as u32),
-                Ordering::Relaxed,
-            );
-        }
-        close(socket);
-    });
+    let (clock, reason) = (Clock::current()?, errno());
+    if let Some(socket) = CONNECTION
+        .get()
+        .map_or_else(|| connection::open(clock), |_| None)
+    {
+        let (message, flags) = (BROKER.as_ptr() as usize, libc::MSG_NOSIGNAL as usize);
+        let socket = CONNECTION.set(socket) as usize;
+        // SAFETY: the message is a constant of this size.
+        unsafe {
+            kernel(
+                libc::SYS_sendto,
+                [socket, message, BROKER.len(), flags, 0, 0],
+            )
+        };
+    }
     set_errno(reason);
     None
 }
@@ -61,7 +41,7 @@ pub(crate) fn prepare() -> Option<c_int> {
 /// Replaces a socket by a connection to the simulation. Keeps `errno`.
 pub(crate) fn connect(socket: c_int) -> bool {
     let (reason, mut ends) = (errno(), [0; 2]);
-    let connected = connection().is_some_and(|broker| {
+    let connected = CONNECTION.get().is_some_and(|broker| {
         // SAFETY: the array has two descriptors; the socket belongs to the caller.
         unsafe {
             if libc::socketpair(libc::AF_UNIX, KIND, 0, ends.as_mut_ptr()) < 0 {

@@ -11,11 +11,14 @@
 
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
-use quorate_clock::RequestKind;
+use quorate_clock::waits::Kind;
 
+use crate::cleanup::without_cancellation;
 use crate::clock::{Clock, timespec_of};
-use crate::deadline::{Registration, poll_real, readable, register};
 use crate::errno::{errno, set_errno};
+use crate::syscall::yield_processor;
+use crate::turns;
+use crate::wait::{Wait, poll_real, readable};
 
 /// Successive calls that do not count as busy waiting.
 const CALLS: u32 = 2000;
@@ -30,7 +33,7 @@ const PAUSES: u32 = 20;
 const STEP_NS: u64 = 1_000_000;
 
 /// The longest real time for which the thread waits for that: a test may control virtual time, and have stopped it.
-/// In lockstep there is no limit, which would let the number of calls depend on real time.
+/// In turns there is no limit, which would let the number of calls depend on real time.
 const LIMIT_NS: u64 = 10_000_000;
 
 /// The virtual time of the last call, and the number of calls and pauses since.
@@ -55,7 +58,7 @@ pub(crate) fn count(clock: Clock) {
         let reason = errno();
         if PAUSED.fetch_add(1, Ordering::Relaxed) < PAUSES {
             // A sleep would look like a wait in real time.
-            std::thread::yield_now();
+            yield_processor();
         } else {
             step(clock, now + STEP_NS);
         }
@@ -64,14 +67,17 @@ pub(crate) fn count(clock: Clock) {
 }
 
 fn step(clock: Clock, deadline: u64) {
-    let wait = |registration: Registration| {
-        let fds = &mut [readable(registration.fd())];
-        let limit = (!clock.is_in_lockstep()).then(|| timespec_of(LIMIT_NS));
-        if poll_real(fds, limit, None) > 0 {
-            registration.is_over(clock);
-        }
+    let limit = (!turns::are_taken()).then(|| timespec_of(LIMIT_NS));
+    let block = |socket, timeout: Option<_>| match poll_real(
+        &mut [readable(socket)],
+        timeout.or(limit),
+        None,
+    ) {
+        0 => 1,
+        other => other.min(0),
     };
-    if register(clock, RequestKind::BusyWait, deadline, wait).is_some() {
+    if !clock.has_ended() {
+        without_cancellation(|| Wait::new(clock, Kind::Busy, "a loop", deadline).once(block));
         // A program that waits by the clock continues to do so.
         TIME.store(clock.now(), Ordering::Relaxed);
     }

@@ -9,7 +9,7 @@ use quorate_clock::{ClockPage, NEVER, PAGE};
 use crate::cleanup::without_cancellation;
 use crate::clock_gettime::clock_gettime;
 use crate::errno::{errno, set_errno};
-use crate::{environment, node_socket};
+use crate::{environment, node_socket, turns};
 
 const SECOND: u64 = 1_000_000_000;
 
@@ -19,10 +19,10 @@ static CURRENT: AtomicPtr<ClockPage> = AtomicPtr::new(std::ptr::null_mut());
 /// Stands for a missing page.
 static NO_PAGE: ClockPage = ClockPage {
     time: AtomicU64::new(0),
-    time_again: AtomicU64::new(0),
     monotonic: AtomicU64::new(0),
     realtime: AtomicU64::new(0),
-    batches: AtomicU64::new(0),
+    turn: AtomicU64::new(0),
+    load: AtomicU64::new(0),
 };
 
 /// `CLOCK_MONOTONIC` of virtual time 0 after the simulation has ended; 0 before.
@@ -36,7 +36,7 @@ pub(crate) enum Epoch {
 }
 
 impl Epoch {
-    /// `None` for clocks of processor time and of devices, which stay real.
+    /// `None` for clocks of processor time and of devices, which have none.
     pub(crate) fn of(clock: clockid_t) -> Option<Self> {
         match clock {
             libc::CLOCK_MONOTONIC
@@ -70,16 +70,26 @@ impl Clock {
         let mut page = CURRENT.load(Ordering::Acquire).cast_const();
         if page.is_null() {
             let reason = errno();
-            page = without_cancellation(look_up);
+            page = turns::unscheduled(|| without_cancellation(look_up));
             set_errno(reason);
         }
         // SAFETY: a static or a mapping that is never removed.
         (page != &raw const NO_PAGE).then(|| Self(unsafe { &*page }))
     }
 
+    /// As [`Self::current`], once it is the thread's turn.
+    pub(crate) fn regained() -> Option<Self> {
+        turns::regain().or_else(Self::current)
+    }
+
+    /// The deadline of a timeout.
+    pub(crate) fn after(self, timeout: u64) -> u64 {
+        self.now().saturating_add(timeout)
+    }
+
     pub(crate) fn now(self) -> u64 {
         match ENDED.load(Ordering::Relaxed) {
-            0 => self.0.now(),
+            0 => self.0.time.load(Ordering::Acquire),
             start => real_now(libc::CLOCK_MONOTONIC).saturating_sub(start),
         }
     }
@@ -113,7 +123,7 @@ impl Clock {
 
     /// A program's timeout for descriptors in nanoseconds; `None` if the original has to handle it.
     pub(crate) fn timeout_ms(self, timeout: c_int) -> Option<u64> {
-        milliseconds(timeout).or_else(|| self.forever())
+        milliseconds(timeout).or_else(forever)
     }
 
     /// As [`Self::timeout_ms`].
@@ -123,38 +133,44 @@ impl Clock {
     /// `timeout` is null or valid.
     pub(crate) unsafe fn timeout_at(self, timeout: *const timespec) -> Option<u64> {
         // SAFETY: see above.
-        unsafe { timeout.as_ref() }.map_or_else(|| self.forever(), nanoseconds)
+        unsafe { timeout.as_ref() }.map_or_else(forever, nanoseconds)
     }
 
-    /// The time until a deadline.
+    /// The time until a deadline, in whole microseconds.
     pub(crate) fn until(self, deadline: u64) -> timespec {
-        timespec_of(deadline.saturating_sub(self.now()))
+        timespec_of(
+            deadline
+                .saturating_sub(self.now())
+                .div_ceil(1000)
+                .saturating_mul(1000),
+        )
     }
 
     /// Continues in real time, because the simulation has ended.
     pub(crate) fn end_simulation(self) {
-        let start = real_now(libc::CLOCK_MONOTONIC).saturating_sub(self.0.now());
+        let start = real_now(libc::CLOCK_MONOTONIC).saturating_sub(self.now());
         // If another thread was faster, its value is as good.
         let _ = ENDED.compare_exchange(0, start.max(1), Ordering::Relaxed, Ordering::Relaxed);
     }
 
-    /// See [`ClockPage::batches`].
-    pub(crate) fn batches(self) -> u64 {
-        self.0.batches.load(Ordering::Acquire)
+    /// See [`ClockPage::turn`].
+    pub(crate) fn turn(self) -> u64 {
+        self.0.turn.load(Ordering::Acquire)
     }
 
-    pub(crate) fn is_in_lockstep(self) -> bool {
-        self.batches() != 0 && !self.has_ended()
-    }
-
-    /// The timeout of a wait for descriptors that has none, if this library has to see it.
-    pub(crate) fn forever(self) -> Option<u64> {
-        self.is_in_lockstep().then_some(NEVER)
+    /// See [`ClockPage::load`].
+    pub(crate) fn load(self) -> u64 {
+        self.0.load.load(Ordering::Relaxed)
     }
 
     pub(crate) fn has_ended(self) -> bool {
         ENDED.load(Ordering::Relaxed) != 0
     }
+}
+
+/// The timeout of a wait that has none, if this library has to see it.
+pub(crate) fn forever() -> Option<u64> {
+    turns::are_taken().then_some(NEVER)
 }
 
 /// Maps the page. Of several threads that do so at once, the first one's mapping remains.

@@ -2,10 +2,11 @@
 
 use libc::{c_int, c_void, clock_t, clockid_t, time_t, timespec, timeval, timex, tms};
 
-use crate::busy_wait;
 use crate::clock::{Clock, Epoch, timespec_of, timeval_of};
+use crate::cpu_time::Owner;
 use crate::errno::fail;
 use crate::original::interpose;
+use crate::{busy_wait, turns};
 
 /// The unit of `times`, in nanoseconds: a constant of Linux.
 const TICK: u64 = 10_000_000;
@@ -15,7 +16,7 @@ const TIME_UTC: c_int = 1;
 
 /// Reads a clock for the program.
 pub(crate) fn read(epoch: Epoch) -> Option<timespec> {
-    let clock = Clock::current()?;
+    let clock = Clock::regained()?;
     busy_wait::count(clock);
     Some(timespec_of(clock.read(epoch)))
 }
@@ -105,13 +106,19 @@ interpose! {
             if result == 0 {
                 // Rounded up, as Linux does.
                 (*info).uptime = time.tv_sec + time_t::from(time.tv_nsec > 0);
+                if let Some(clock) = turns::clock() {
+                    (*info).loads = [(clock.load() << libc::SI_LOAD_SHIFT) / 100; 3];
+                }
             }
             Some(result)
         }
     }
 
     fn clock_gettime(clock: clockid_t, now: *mut timespec) -> c_int {
-        let time = read(Epoch::of(clock)?)?;
+        let time = match Owner::of(clock) {
+            Some(owner) => timespec_of(owner.read()?),
+            None => read(Epoch::of(clock)?)?,
+        };
         // SAFETY: the caller's own argument.
         unsafe { now.write(time) };
         Some(0)
@@ -141,9 +148,16 @@ interpose! {
     }
 
     fn times(used: *mut tms) -> clock_t {
-        let (clock, original) = (Clock::current()?, times::original()?);
-        // SAFETY: the caller's own argument. The processor time remains real.
-        unsafe { original(used) };
+        let (clock, original) = (Clock::regained()?, times::original()?);
+        let ticks = |owner: Owner| Some((owner.read()? / TICK) as clock_t);
+        match (ticks(Owner::Process), ticks(Owner::Children)) {
+            // SAFETY: the caller's own argument, not null.
+            (Some(tms_utime), Some(tms_cutime)) if !used.is_null() => unsafe {
+                used.write(tms { tms_utime, tms_stime: 0, tms_cutime, tms_cstime: 0 });
+            },
+            // SAFETY: the caller's own argument.
+            _ => _ = unsafe { original(used) },
+        }
         busy_wait::count(clock);
         Some((clock.read(Epoch::Boot) / TICK) as clock_t)
     }

@@ -1,126 +1,166 @@
-//! Timed waits for condition variables.
+//! Condition variables.
 //!
-//! **Context.** A timed wait is a series of [short ones](crate::deadline::wait_in_slices). A signal between two of
-//! them would be lost. Only the C library knows which clock a condition variable uses.
-//!
-//! **Decision.** While a thread is in a timed wait, signals are counted. If the count has changed after a short wait,
-//! the whole wait ends: at worst that is a spurious wakeup, which programs must expect. The deadline tells
-//! which clock is used ([`Clock::epoch_of`]).
-//!
-//! **Consequence.** Condition variables are unchanged, and can be shared with other processes. A signal of another
-//! process can be missed until the deadline.
+//! A wait with a timeout, and in turns every wait, is [parked](crate::parking). With a mutex that processes share, the C
+//! library has to keep the waiter: a timed wait is then a series of slices, between which a signal of another process can
+//! be missed. Only the C library knows which clock a condition variable uses, so the deadline
+//! [tells](crate::clock::Clock::epoch_of).
 
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::cell::Cell;
+use std::ffi::c_void;
 
-use libc::{c_int, c_void, clockid_t, pthread_cond_t, pthread_mutex_t, timespec};
+use libc::{c_int, clockid_t, pthread_cond_t, pthread_mutex_t, timespec};
+use quorate_clock::waits::Kind;
 
-use crate::clock::{Clock, Epoch, nanoseconds_at};
-use crate::deadline;
-use crate::errno::{error_of_c11, result_of_c11};
+use crate::cleanup::with_cleanup;
+use crate::clock::{Clock, Epoch, nanoseconds_at, real_now, timespec_of};
+use crate::errno::result_of_c11;
+use crate::locks::{Lock as _, lock_mutex, unlock_mutex};
 use crate::original::interpose;
+use crate::wait::{Wait, slices};
+use crate::{objects, parking, turns};
 
-/// Counters of the condition variables with the same hash.
-struct Slot {
-    /// Threads in a timed wait.
-    waiters: AtomicU32,
-    /// Signals while there were any.
-    signals: AtomicU32,
+/// A mutex that a wait has released, and the error of releasing it or of taking it again.
+struct Released {
+    mutex: *mut pthread_mutex_t,
+    error: Cell<Option<c_int>>,
 }
 
-static SLOTS: [Slot; 64] = [const {
-    Slot {
-        waiters: AtomicU32::new(0),
-        signals: AtomicU32::new(0),
-    }
-}; 64];
-
-fn slot(condition: *const c_void) -> &'static Slot {
-    &SLOTS[(condition as usize >> 4) % SLOTS.len()]
-}
-
-fn count_signal(condition: *const c_void) {
-    let slot = slot(condition);
-    if slot.waiters.load(Ordering::SeqCst) > 0 {
-        slot.signals.fetch_add(1, Ordering::SeqCst);
+/// The mutex is also held again when the cleanup handlers of a cancelled thread run.
+extern "C-unwind" fn lock_again(released: *mut c_void) {
+    // SAFETY: the variable of `park`, whose frame still exists when this is called.
+    let released = unsafe { &*released.cast::<Released>() };
+    if released.error.get() == Some(0) {
+        // SAFETY: the program's own mutex.
+        released.error.set(unsafe { lock_mutex(released.mutex) });
     }
 }
 
-/// As [`deadline::wait_until`], but returns 0 if the condition variable was signalled between two attempts.
+/// Waits for a condition; `None` if the C library has to.
 ///
 /// # Safety
 ///
-/// `until` is null or valid.
-unsafe fn wait_until(
-    condition: *const c_void,
-    epoch: Option<Epoch>,
-    until: *const timespec,
-    attempt: impl Fn(&timespec) -> c_int,
+/// As for `pthread_cond_wait`.
+unsafe fn park(
+    wait: Wait<'_>,
+    condition: *mut pthread_cond_t,
+    mutex: *mut pthread_mutex_t,
 ) -> Option<c_int> {
-    let slot = slot(condition);
-    // The program holds the mutex, so that signals for this wait come later. A cancelled wait stays
-    // counted, which costs signals a little time.
-    slot.waiters.fetch_add(1, Ordering::SeqCst);
-    let before = slot.signals.load(Ordering::SeqCst);
-    let attempt = |until: &timespec| match attempt(until) {
-        libc::ETIMEDOUT if slot.signals.load(Ordering::SeqCst) != before => 0,
-        other => other,
-    };
-    // SAFETY: see above.
-    let result = unsafe { deadline::wait_until(epoch, until, attempt) };
-    slot.waiters.fetch_sub(1, Ordering::SeqCst);
-    result
-}
-
-macro_rules! interpose_signals {
-    ($($name:ident($type:ty);)*) => {
-        interpose! {
-            missing libc::ENOSYS;
-            $(fn $name(condition: *mut $type) -> c_int {
-                count_signal(condition.cast());
-                None
-            })*
+    // SAFETY: by the contract.
+    if unsafe { pthread_mutex_t::is_private(mutex) } == Some(false) {
+        return None;
+    }
+    let (wait, error) = (wait.uninterruptible(), Cell::new(None));
+    let released = Released { mutex, error };
+    let attempt = |is_woken: bool| {
+        if released.error.get().is_none() {
+            // SAFETY: by the contract.
+            released.error.set(unsafe { unlock_mutex(mutex) });
         }
+        (is_woken || released.error.get() != Some(0)).then_some(())
     };
+    let result = with_cleanup(lock_again, (&raw const released).cast_mut().cast(), || {
+        parking::until(wait, condition.addr(), attempt, |socket, timeout| {
+            wait.park(socket, timeout)
+        })
+    });
+    let error = released.error.get().filter(|error| *error != 0);
+    Some(error.or(result.err()).unwrap_or(0))
 }
 
-interpose_signals! {
-    pthread_cond_signal(pthread_cond_t);
-    pthread_cond_broadcast(pthread_cond_t);
-    cnd_signal(c_void);
-    cnd_broadcast(c_void);
+/// Waits for a condition until a program's time. `original` does so until a time of the real clock.
+///
+/// # Safety
+///
+/// As for `pthread_cond_timedwait`.
+unsafe fn wait_until(
+    (condition, mutex): (*mut pthread_cond_t, *mut pthread_mutex_t),
+    epoch: Epoch,
+    until: *const timespec,
+    original: impl Fn(&timespec) -> c_int,
+) -> Option<c_int> {
+    // SAFETY: by the contract.
+    let wait = unsafe { objects::timed("pthread_cond_timedwait", epoch, until) }?;
+    // SAFETY: by the contract.
+    unsafe { park(wait, condition, mutex) }.or_else(|| {
+        let (kind, result) = (Kind::Sliced, Cell::new(None));
+        let slice = |length: u64| {
+            let error = original(&timespec_of(real_now(epoch.real_clock()) + length));
+            result.set((error != libc::ETIMEDOUT).then_some(error));
+            result.get().is_some()
+        };
+        let attempt = |is_woken: bool| result.get().or(is_woken.then_some(0));
+        let result = parking::until(
+            Wait { kind, ..wait }.uninterruptible(),
+            condition.addr(),
+            attempt,
+            slices(slice),
+        );
+        Some(result.unwrap_or_else(|error| error))
+    })
 }
 
 interpose! {
     missing libc::ENOSYS;
+
+    fn pthread_cond_wait(condition: *mut pthread_cond_t, mutex: *mut pthread_mutex_t) -> c_int {
+        turns::may_stall("pthread_cond_wait")?;
+        let (wait, original) = (objects::untimed("pthread_cond_wait")?, pthread_cond_wait::original()?);
+        // SAFETY: the caller's own arguments.
+        let error = unsafe { park(wait, condition, mutex).unwrap_or_else(|| original(condition, mutex)) };
+        turns::regain();
+        Some(error)
+    }
 
     fn pthread_cond_timedwait(
         condition: *mut pthread_cond_t, mutex: *mut pthread_mutex_t, until: *const timespec
     ) -> c_int {
         let original = pthread_cond_timedwait::original()?;
         // SAFETY: the caller's own arguments, but for the time.
-        let attempt = |until: &timespec| unsafe { original(condition, mutex, until) };
-        // SAFETY: the caller's own argument.
         unsafe {
-            let epoch = Some(Clock::current()?.epoch_of(nanoseconds_at(until)?));
-            wait_until(condition.cast(), epoch, until, attempt)
+            let epoch = Clock::current()?.epoch_of(nanoseconds_at(until)?);
+            wait_until((condition, mutex), epoch, until, |until| original(condition, mutex, until))
         }
     }
 
     fn pthread_cond_clockwait(
         condition: *mut pthread_cond_t, mutex: *mut pthread_mutex_t, clock: clockid_t, until: *const timespec
     ) -> c_int {
-        let original = pthread_cond_clockwait::original()?;
+        let (original, epoch) = (pthread_cond_clockwait::original()?, Epoch::of(clock)?);
         // SAFETY: the caller's own arguments, but for the time.
-        let attempt = |until: &timespec| unsafe { original(condition, mutex, clock, until) };
-        // SAFETY: the caller's own argument.
-        unsafe { wait_until(condition.cast(), Epoch::of(clock), until, attempt) }
+        unsafe { wait_until((condition, mutex), epoch, until, |until| original(condition, mutex, clock, until)) }
     }
 
-    fn cnd_timedwait(condition: *mut c_void, mutex: *mut c_void, until: *const timespec) -> c_int {
-        let original = cnd_timedwait::original()?;
-        // SAFETY: the caller's own arguments, but for the time.
-        let attempt = |until: &timespec| error_of_c11(unsafe { original(condition, mutex, until) });
+    fn pthread_cond_signal(condition: *mut pthread_cond_t) -> c_int {
+        turns::may_stall("pthread_cond_signal");
+        (parking::wake(condition.addr(), 1) > 0).then(|| {
+            turns::may_stall("pthread_cond_signal");
+            0
+        })
+    }
+
+    fn pthread_cond_broadcast(condition: *mut pthread_cond_t) -> c_int {
+        turns::may_stall("pthread_cond_broadcast");
+        parking::wake(condition.addr(), usize::MAX);
+        None
+    }
+
+    fn cnd_wait(condition: *mut pthread_cond_t, mutex: *mut pthread_mutex_t) -> c_int {
+        // SAFETY: the caller's own arguments.
+        Some(result_of_c11(unsafe { pthread_cond_wait(condition, mutex) }))
+    }
+
+    fn cnd_timedwait(condition: *mut pthread_cond_t, mutex: *mut pthread_mutex_t, until: *const timespec) -> c_int {
+        // SAFETY: the caller's own arguments.
+        Some(result_of_c11(unsafe { pthread_cond_timedwait(condition, mutex, until) }))
+    }
+
+    fn cnd_signal(condition: *mut pthread_cond_t) -> c_int {
         // SAFETY: the caller's own argument.
-        unsafe { wait_until(condition, Some(Epoch::Unix), until, attempt) }.map(result_of_c11)
+        Some(result_of_c11(unsafe { pthread_cond_signal(condition) }))
+    }
+
+    fn cnd_broadcast(condition: *mut pthread_cond_t) -> c_int {
+        // SAFETY: the caller's own argument.
+        Some(result_of_c11(unsafe { pthread_cond_broadcast(condition) }))
     }
 }

@@ -5,11 +5,11 @@
 
 use libc::{c_int, epoll_event, sigset_t, timespec};
 
-use crate::busy_wait;
 use crate::clock::Clock;
-use crate::deadline::wait_readable;
 use crate::errno::fail;
 use crate::original::interpose;
+use crate::poll::wait_of;
+use crate::wait::{count_of, readable};
 
 /// Waits for at most `timeout` nanoseconds.
 ///
@@ -24,35 +24,22 @@ unsafe fn wait_for(
     timeout: u64,
     mask: *const sigset_t,
 ) -> c_int {
-    let deadline = clock.now().saturating_add(timeout);
     let Some(epoll_pwait) = epoll_pwait::original() else {
         return fail(libc::ENOSYS);
     };
-    loop {
-        // SAFETY: the caller's own arguments.
-        let ready = unsafe { epoll_pwait(epoll, events, size, 0, mask) };
-        if ready != 0 {
-            return ready;
-        }
-        if timeout == 0 {
-            busy_wait::count(clock);
-        }
-        if clock.now() >= deadline {
-            return 0;
-        }
-        // SAFETY: the caller's own mask, which was just accepted.
-        let ready = wait_readable(clock, epoll, deadline, unsafe { mask.as_ref() });
-        if ready < 0 {
-            return ready;
-        }
-    }
+    // SAFETY: by the contract.
+    let wait = unsafe { wait_of(clock, "epoll_wait", timeout, mask) };
+    // SAFETY: the caller's own arguments.
+    let attempt =
+        || Some(unsafe { epoll_pwait(epoll, events, size, 0, mask) }).filter(|ready| *ready != 0);
+    count_of(wait.until_ready(readable(epoll), attempt))
 }
 
 interpose! {
     missing fail(libc::ENOSYS);
 
     fn epoll_wait(epoll: c_int, events: *mut epoll_event, size: c_int, timeout: c_int) -> c_int {
-        let clock = Clock::current()?;
+        let clock = Clock::regained()?;
         let timeout = clock.timeout_ms(timeout)?;
         // SAFETY: the caller's own arguments.
         Some(unsafe { wait_for(clock, epoll, events, size, timeout, std::ptr::null()) })
@@ -61,7 +48,7 @@ interpose! {
     fn epoll_pwait(
         epoll: c_int, events: *mut epoll_event, size: c_int, timeout: c_int, mask: *const sigset_t
     ) -> c_int {
-        let clock = Clock::current()?;
+        let clock = Clock::regained()?;
         let timeout = clock.timeout_ms(timeout)?;
         // SAFETY: the caller's own arguments.
         Some(unsafe { wait_for(clock, epoll, events, size, timeout, mask) })
@@ -70,7 +57,7 @@ interpose! {
     fn epoll_pwait2(
         epoll: c_int, events: *mut epoll_event, size: c_int, timeout: *const timespec, mask: *const sigset_t
     ) -> c_int {
-        let clock = Clock::current()?;
+        let clock = Clock::regained()?;
         // SAFETY: the caller's own arguments.
         Some(unsafe { wait_for(clock, epoll, events, size, clock.timeout_at(timeout)?, mask) })
     }

@@ -28,20 +28,13 @@ pub(crate) fn result_of(error: c_int) -> c_int {
     if error == 0 { 0 } else { fail(error) }
 }
 
-const THRD_TIMEDOUT: c_int = 4;
-
-/// The error of a function of `threads.h`, as functions of pthreads return it.
-pub(crate) fn error_of_c11(result: c_int) -> c_int {
-    match result {
-        THRD_TIMEDOUT => libc::ETIMEDOUT,
-        other => other,
-    }
-}
-
-/// The reverse of [`error_of_c11`].
+/// The result of a function of `threads.h` for the error of a function of pthreads.
 pub(crate) fn result_of_c11(error: c_int) -> c_int {
+    const THRD_ERROR: c_int = 2;
+    const THRD_TIMEDOUT: c_int = 4;
     match error {
+        0 => 0,
         libc::ETIMEDOUT => THRD_TIMEDOUT,
-        other => other,
+        _ => THRD_ERROR,
     }
 }

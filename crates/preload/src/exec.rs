@@ -3,14 +3,27 @@
 //! The C library calls its own `execve` directly, so every function is interposed.
 
 use libc::{FILE, c_char, c_int, c_void, pid_t};
+use quorate_clock::waits::Kind;
 
 use crate::argument_list::with_list;
 use crate::environment::{self, Strings, current};
 use crate::errno::fail;
 use crate::not_preloaded::{examine, examine_in_path};
 use crate::original::interpose;
-use crate::random_stream;
-use crate::timers::during_exec;
+use crate::timers;
+use crate::{random_stream, turns, unannounced};
+
+/// Calls a function that replaces the program.
+fn during_exec<R>(exec: impl FnOnce() -> R) -> R {
+    timers::during_exec(|| turns::during_exec(exec))
+}
+
+/// The result of a function that starts a process. It returns while the child is still being executed, so the turn ends.
+fn spawned<R>(call: &'static str, result: R) -> R {
+    turns::ask(Kind::Turn, call);
+    turns::may_stall(call);
+    result
+}
 
 /// Calls `start` with the environment of a new program. `None` if there is no memory.
 ///
@@ -71,7 +84,7 @@ interpose! {
         // SAFETY: the caller's own arguments.
         unsafe {
             examine(libc::AT_FDCWD, path);
-            start!(posix_spawn(pid, path, actions, attributes, argv; envp), c_int::from)
+            spawned("posix_spawn", start!(posix_spawn(pid, path, actions, attributes, argv; envp), c_int::from))
         }
     }
 
@@ -79,7 +92,7 @@ interpose! {
         // SAFETY: the caller's own arguments.
         unsafe {
             examine_in_path(file);
-            start!(posix_spawnp(pid, file, actions, attributes, argv; envp), c_int::from)
+            spawned("posix_spawnp", start!(posix_spawnp(pid, file, actions, attributes, argv; envp), c_int::from))
         }
     }
 
@@ -87,7 +100,7 @@ interpose! {
         // SAFETY: the caller's own arguments.
         unsafe {
             examine(libc::AT_FDCWD, path);
-            start!(pidfd_spawn(fd, path, actions, attributes, argv; envp), c_int::from)
+            spawned("pidfd_spawn", start!(pidfd_spawn(fd, path, actions, attributes, argv; envp), c_int::from))
         }
     }
 
@@ -95,7 +108,7 @@ interpose! {
         // SAFETY: the caller's own arguments.
         unsafe {
             examine_in_path(file);
-            start!(pidfd_spawnp(fd, file, actions, attributes, argv; envp), c_int::from)
+            spawned("pidfd_spawnp", start!(pidfd_spawnp(fd, file, actions, attributes, argv; envp), c_int::from))
         }
     }
 }
@@ -105,7 +118,9 @@ interpose! {
 
     fn system(command: *const c_char) -> c_int {
         random_stream::with_variable(environment::restore);
-        None
+        let original = system::original()?;
+        // SAFETY: the caller's own argument.
+        Some(unannounced::call(|| unsafe { original(command) }))
     }
 
     fn wordexp(words: *const c_char, result: *mut c_void, flags: c_int) -> c_int {
@@ -119,7 +134,8 @@ interpose! {
 
     fn popen(command: *const c_char, mode: *const c_char) -> *mut FILE {
         random_stream::with_variable(environment::restore);
-        None
+        // SAFETY: the caller's own arguments.
+        Some(spawned("popen", unsafe { popen::original()?(command, mode) }))
     }
 }
 

@@ -1,13 +1,19 @@
-//! The timed futex operations, which Rust, C++ and GLib call by [`syscall`](crate::syscall).
+//! The futex operations, which Rust, C++ and GLib call by [`syscall`](crate::syscall).
 
 use std::cell::Cell;
+use std::sync::atomic::{AtomicU32, Ordering};
 
 use libc::{c_int, c_long, clockid_t, timespec};
+use quorate_clock::NEVER;
+use quorate_clock::waits::Kind;
 
+use crate::cleanup::without_cancellation;
 use crate::clock::{Clock, Epoch, nanoseconds_at};
-use crate::deadline::{time_until, wait_in_slices};
 use crate::errno::{errno, fail};
-use crate::syscall::syscall;
+use crate::objects::{self, Object, time_until};
+use crate::syscall::kernel;
+use crate::wait::Wait;
+use crate::{parking, turns};
 
 const FUTEX_LOCK_PI2: c_int = 13;
 
@@ -37,23 +43,69 @@ fn timeout_of(number: c_long, arguments: [usize; 6]) -> Option<(usize, Epoch, bo
     }
 }
 
-/// A system call that waits for a futex with a timeout. `None` for others, in real time, and if the kernel refuses the
-/// timeout.
+/// A system call for a futex. `None` for others, and if the kernel can have it.
 ///
 /// # Safety
 ///
 /// As for the system call.
-pub(crate) unsafe fn wait(number: c_long, arguments: [usize; 6]) -> Option<c_long> {
-    let (position, epoch, is_relative) = timeout_of(number, arguments)?;
-    // SAFETY: these operations have a time here.
-    let time = unsafe { nanoseconds_at(arguments[position] as *const timespec) }?;
-    let (clock, original) = (Clock::current()?, syscall::original()?);
-    let deadline = match is_relative {
-        true => clock.now().saturating_add(time),
-        false => clock.time_of(epoch, time),
+pub(crate) unsafe fn call(number: c_long, arguments: [usize; 6]) -> Option<c_long> {
+    // SAFETY: by the contract.
+    unsafe { wake(number, arguments).or_else(|| wait(number, arguments)) }
+}
+
+/// # Safety
+///
+/// As for the system call.
+unsafe fn wake(number: c_long, mut arguments: [usize; 6]) -> Option<c_long> {
+    let [address, operation, count, _, second, bits] = arguments;
+    let operation =
+        (number == libc::SYS_futex).then_some(operation as c_int & libc::FUTEX_CMD_MASK)?;
+    let is_plain = match operation {
+        libc::FUTEX_WAKE => true,
+        libc::FUTEX_WAKE_BITSET => bits as u32 == u32::MAX,
+        libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE | libc::FUTEX_WAKE_OP => false,
+        _ => return None,
     };
+    turns::regain();
+    let (count, mut parked) = ((count as c_int).max(1) as usize, 0);
+    if is_plain {
+        parked = parking::wake(address, count);
+        arguments[2] = count - parked;
+    }
+    let others = if parked < count {
+        // SAFETY: the caller's own arguments, but for the count.
+        unsafe { kernel(number, arguments) }
+    } else {
+        0
+    };
+    if !is_plain {
+        // A waiter has to expect that it is woken without a reason.
+        parked = parking::wake(address, usize::MAX) + parking::wake(second, usize::MAX);
+    }
+    turns::may_stall("futex");
+    Some(if others < 0 {
+        others
+    } else {
+        others + parked as c_long
+    })
+}
+
+/// # Safety
+///
+/// As for the system call.
+unsafe fn wait(number: c_long, arguments: [usize; 6]) -> Option<c_long> {
+    let (position, epoch, is_relative) = timeout_of(number, arguments)?;
+    let (clock, time) = (Clock::regained()?, arguments[position] as *const timespec);
+    // SAFETY: these operations have a time here.
+    let deadline = match unsafe { nanoseconds_at(time) } {
+        Some(time) if is_relative => clock.after(time),
+        Some(time) => clock.time_of(epoch, time),
+        None if time.is_null() && turns::are_taken() => NEVER,
+        None => return None,
+    };
+    let wait = Wait::new(clock, Kind::Parked, "futex", deadline).restarting();
     let result = Cell::new(0);
-    let error = wait_in_slices(clock, epoch, deadline, |until| {
+    let attempt = |until: &timespec| {
         let until = if is_relative {
             time_until(epoch, until)
         } else {
@@ -61,14 +113,59 @@ pub(crate) unsafe fn wait(number: c_long, arguments: [usize; 6]) -> Option<c_lon
         };
         let mut arguments = arguments;
         arguments[position] = (&raw const until).expose_provenance();
-        let [a, b, c, d, e, f] = arguments;
         // SAFETY: the caller's own arguments, but for the time.
-        result.set(unsafe { original(number, a, b, c, d, e, f) });
+        result.set(unsafe { kernel(number, arguments) });
         if result.get() < 0 { errno() } else { 0 }
-    });
+    };
+    let error = without_cancellation(|| {
+        // SAFETY: by the contract.
+        let parked = (number == libc::SYS_futex)
+            .then(|| unsafe { park(wait, arguments) })
+            .flatten();
+        parked.or_else(|| {
+            (deadline != NEVER).then(|| objects::wait(wait, Object::Other, epoch, attempt))
+        })
+    })?;
     Some(if error == 0 {
         result.get()
     } else {
         fail(error).into()
     })
+}
+
+/// Waits without the kernel, and returns an error code. `None` if only the kernel would see the end of the wait.
+///
+/// # Safety
+///
+/// As for the system call.
+unsafe fn park(
+    wait: Wait<'_>,
+    [address, operation, value, _, _, bits]: [usize; 6],
+) -> Option<c_int> {
+    let is_plain = match operation as c_int & libc::FUTEX_CMD_MASK {
+        libc::FUTEX_WAIT => true,
+        libc::FUTEX_WAIT_BITSET => bits as u32 == u32::MAX,
+        _ => false,
+    };
+    let kind = match operation as c_int & libc::FUTEX_PRIVATE_FLAG {
+        _ if !is_plain || address == 0 || address % 4 != 0 => return None,
+        0 => turns::clock().map(|_| Kind::Retrying)?,
+        _ => Kind::Parked,
+    };
+    // SAFETY: the program's own word, which is aligned.
+    let word = unsafe { AtomicU32::from_ptr(address as *mut u32) };
+    let mut is_first = true;
+    let attempt = |is_woken: bool| {
+        let has_changed = || word.load(Ordering::SeqCst) != value as u32;
+        match std::mem::take(&mut is_first) {
+            _ if is_woken => Some(0),
+            true => has_changed().then_some(libc::EAGAIN),
+            false => (kind == Kind::Retrying && has_changed()).then_some(0),
+        }
+    };
+    let wait = Wait { kind, ..wait };
+    let result = parking::until(wait, address, attempt, |socket, timeout| {
+        wait.park(socket, timeout)
+    });
+    Some(result.unwrap_or_else(|error| error))
 }

@@ -6,7 +6,9 @@
 //! * `connect` interposes `connect`, so that corosync's own C libraries find the simulated daemons.
 //! * `exec` interposes the functions that start a program, so that it stays in the cluster.
 //! * `clock_gettime` interposes the functions that read a clock.
-//! * `poll`, `select`, `sleep`, `socket_timeouts` and others interpose the functions that wait with a timeout.
+//! * `poll`, `select`, `sleep`, `locks`, `futex` and others interpose the functions that wait; `wait` does that for all.
+//! * `turns` lets one thread run at a time, with `threads` for new ones and `handlers` for signals.
+//! * `cpu_time` interposes the CPU time and the load average.
 //! * `alarm`, `timers` and `timerfd` interpose timers, which the simulation keeps.
 //! * `broker` interposes the functions after which a program cannot reach the cluster's directory.
 //! * `hostname` and `random` interpose the host name and random numbers, if their variables are set.
@@ -35,34 +37,46 @@ mod clock;
 mod clock_gettime;
 mod condvar;
 mod connect;
-mod deadline;
+mod connection;
+mod cpu_time;
+mod descriptors;
 mod environment;
 mod epoll;
 mod errno;
 mod exec;
 mod futex;
+mod handlers;
 mod hostname;
+mod libqb;
+mod locks;
 mod node_socket;
 mod not_preloaded;
+mod objects;
 mod open;
 mod original;
 mod overruns;
+mod parking;
 mod poll;
 mod random;
 mod random_stream;
+mod rare_waits;
 mod read;
 mod rings;
 mod sanitizers;
 mod scratch;
 mod select;
+mod semaphores;
 mod sigtimedwait;
 mod sleep;
 mod socket_timeouts;
 mod stdout;
 mod syscall;
 mod tcp;
-mod timed_locks;
+mod threads;
 mod timer_requests;
 mod timer_thread;
 mod timerfd;
 mod timers;
+mod turns;
+mod unannounced;
+mod wait;

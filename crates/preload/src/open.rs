@@ -1,4 +1,4 @@
-//! `open` and `fopen`, for the files whose data this library changes: `/proc/uptime` and devices of random numbers.
+//! `open` and `fopen`, for the files whose data this library changes: `/proc/uptime`, `/proc/loadavg` and devices of random numbers.
 
 use std::ffi::CStr;
 use std::io::Write as _;
@@ -9,26 +9,32 @@ use crate::cleanup::without_cancellation;
 use crate::clock::Epoch;
 use crate::errno::{errno, fail, set_errno};
 use crate::original::interpose;
-use crate::{clock_gettime, node_socket, random};
+use crate::{clock_gettime, node_socket, random, turns};
 
-/// Replaces a new descriptor of `/proc/uptime` by a file with the virtual time of this moment. Returns the descriptor.
+/// Replaces a new descriptor of such a file in `/proc` by one with the text of this moment. Returns the descriptor.
 ///
 /// # Safety
 ///
 /// `path` is a string if the descriptor is valid.
 unsafe fn opened(path: *const c_char, fd: c_int) -> c_int {
+    // Opening a FIFO blocks.
+    turns::regain();
     // SAFETY: by the contract.
-    if fd >= 0 && unsafe { CStr::from_ptr(path) } == c"/proc/uptime" {
-        let reason = errno();
-        without_cancellation(|| replace_uptime(fd));
-        set_errno(reason);
-    }
+    let write = match (fd >= 0).then(|| unsafe { CStr::from_ptr(path) }.to_bytes()) {
+        Some(b"/proc/uptime") => write_uptime,
+        Some(b"/proc/loadavg") => write_load,
+        _ => return fd,
+    };
+    let (reason, mut text) = (errno(), Text::new([0; 128]));
+    without_cancellation(|| write(fd, &mut text).map(|()| replace(fd, &text)));
+    set_errno(reason);
     fd
 }
 
-fn replace_uptime(fd: c_int) -> Option<()> {
-    let now = clock_gettime::read(Epoch::Boot)?;
-    let (mut real, mut text) = ([0_u8; 64], std::io::Cursor::new([0_u8; 128]));
+type Text = std::io::Cursor<[u8; 128]>;
+
+fn write_uptime(fd: c_int, text: &mut Text) -> Option<()> {
+    let (now, mut real) = (clock_gettime::read(Epoch::Boot)?, [0_u8; 64]);
     // SAFETY: a local variable of this size.
     let size = unsafe { libc::pread(fd, real.as_mut_ptr().cast(), real.len(), 0) };
     // The second number is the idle time of the CPUs.
@@ -37,10 +43,22 @@ fn replace_uptime(fd: c_int) -> Option<()> {
         .rsplit(|byte| *byte == b' ')
         .next()?;
     write!(text, "{}.{:02} ", now.tv_sec, now.tv_nsec / 10_000_000).ok()?;
-    text.write_all(idle).ok()?;
+    text.write_all(idle).ok()
+}
+
+fn write_load(_: c_int, text: &mut Text) -> Option<()> {
+    let load = turns::clock()?.load();
+    (0..3)
+        .try_for_each(|_| write!(text, "{}.{:02} ", load / 100, load % 100))
+        .ok()?;
+    // The numbers of threads, and the last process id.
+    text.write_all(b"1/1 1\n").ok()
+}
+
+fn replace(fd: c_int, text: &Text) {
     // SAFETY: the name is terminated, and the text has this size.
     unsafe {
-        let file = libc::memfd_create(c"uptime".as_ptr(), libc::MFD_CLOEXEC);
+        let file = libc::memfd_create(c"proc".as_ptr(), libc::MFD_CLOEXEC);
         if libc::pwrite(
             file,
             text.get_ref().as_ptr().cast(),
@@ -57,7 +75,6 @@ fn replace_uptime(fd: c_int) -> Option<()> {
         }
         node_socket::close(file);
     }
-    Some(())
 }
 
 /// A variadic function expects `mode` where it is declared here, and does not use it if the program has passed none.

@@ -3,6 +3,7 @@
 //! `dlsym` may allocate and lock, which a signal handler must not do. Therefore all originals are looked up when this
 //! library is initialized. Only earlier calls, from constructors of other libraries, look up their own.
 
+use std::cell::Cell;
 use std::ffi::CStr;
 use std::sync::atomic::{AtomicPtr, Ordering};
 
@@ -37,14 +38,41 @@ fn find(name: &CStr) -> *mut c_void {
     address
 }
 
-/// As [`find`], once for each `cache`.
+thread_local! {
+    static IS_FINDING: Cell<bool> = const { Cell::new(false) };
+}
+
+/// As [`find`], once for each `cache`. Null for the calls of an allocator that `dlsym` has called.
+#[inline]
 pub(crate) fn find_cached(name: &CStr, cache: &AtomicPtr<c_void>) -> *mut c_void {
     let mut address = cache.load(Ordering::Relaxed);
-    if address.is_null() {
+    if address.is_null() && !IS_FINDING.replace(true) {
         address = find(name);
         cache.store(address, Ordering::Relaxed);
+        IS_FINDING.set(false);
     }
     address
+}
+
+/// As [`find_cached`], for a function of one of these libraries. A program may have opened it with `RTLD_LOCAL`; it then
+/// stays loaded.
+pub(crate) fn find_in_library(
+    libraries: &[&CStr],
+    name: &CStr,
+    cache: &AtomicPtr<c_void>,
+) -> *mut c_void {
+    for library in libraries {
+        // SAFETY: both names are terminated, and no code is loaded.
+        unsafe {
+            if cache.load(Ordering::Relaxed).is_null() {
+                let handle = libc::dlopen(library.as_ptr(), libc::RTLD_LAZY | libc::RTLD_NOLOAD);
+                if !handle.is_null() {
+                    cache.store(libc::dlsym(handle, name.as_ptr()), Ordering::Relaxed);
+                }
+            }
+        }
+    }
+    find_cached(name, cache)
 }
 
 /// Defines `NAME::original()`: the C library's function, or `None` if the library is too old to have it.

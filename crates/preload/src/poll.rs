@@ -3,86 +3,105 @@
 //! The thread waits for the program's descriptors and the simulation's socket, on a copy of the array: the
 //! program sees neither the additional entry nor, after a signal, a change.
 
-use libc::{c_int, nfds_t, pollfd, sigset_t, size_t, timespec};
-use quorate_clock::{NEVER, RequestKind};
+use libc::{c_int, c_short, nfds_t, pollfd, sigset_t, size_t, timespec};
+use quorate_clock::waits::Kind;
 
 use crate::clock::{Clock, timespec_of};
-use crate::deadline::{Registration, poll_real_raw, readable, register, whole_batch};
 use crate::errno::fail;
 use crate::original::interpose;
+use crate::wait::{Wait, count_of, poll_real_raw, readable};
 use crate::{busy_wait, scratch};
 
 const _: () = assert!(size_of::<pollfd>() == size_of::<u64>());
 
-/// Polls for at most `timeout` nanoseconds.
+/// The wait of a function like `ppoll`, for at most `timeout` nanoseconds.
 ///
 /// # Safety
 ///
+/// `mask` is null or valid.
+pub(crate) unsafe fn wait_of<'a>(
+    clock: Clock,
+    call: &'static str,
+    timeout: u64,
+    mask: *const sigset_t,
+) -> Wait<'a> {
+    if timeout == 0 {
+        busy_wait::count(clock);
+    }
+    Wait {
+        // SAFETY: by the contract.
+        mask: unsafe { mask.as_ref() },
+        ..Wait::new(
+            clock,
+            Kind::Polling,
+            call,
+            if timeout == 0 {
+                0
+            } else {
+                clock.after(timeout)
+            },
+        )
+    }
+}
+
+/// # Safety
+///
 /// As for `ppoll`.
-pub(crate) unsafe fn poll_for(
+unsafe fn poll_for(
     clock: Clock,
     fds: *mut pollfd,
     count: usize,
     timeout: u64,
     mask: *const sigset_t,
 ) -> c_int {
-    // SAFETY: the caller's own arguments.
-    let poll_own = |timeout| unsafe { poll_real_raw(fds, count, timeout, mask) };
-    if timeout == NEVER {
-        return whole_batch(clock, || poll_own(None));
-    }
-    let at_once = timespec_of(0);
-    let ready = poll_own(Some(at_once));
-    if ready != 0 || timeout == 0 {
-        if ready == 0 {
-            busy_wait::count(clock);
-        }
-        return ready;
-    }
-    let deadline = clock.now().saturating_add(timeout);
-    let wait = |registration: Registration| {
-        scratch::with_words(count + 1, |copy| {
-            let copy = copy.cast::<pollfd>();
-            // SAFETY: the copy has room for `count + 1` entries; the array is the caller's, and of this
-            // length, since the kernel has just accepted it.
-            unsafe {
-                (0..count).for_each(|at| copy.add(at).write(fds.add(at).read()));
-                copy.add(count).write(readable(registration.fd()));
-            }
-            // SAFETY: the copy has these entries, and the mask is the caller's own.
-            let ready = whole_batch(clock, || unsafe {
-                poll_real_raw(copy, count + 1, None, mask)
-            });
-            if ready < 0 {
-                return Some(ready);
-            }
-            // SAFETY: as above.
-            let over = unsafe { (*copy.add(count)).revents } != 0;
-            // SAFETY: as above.
-            (0..count).for_each(|at| unsafe { (*fds.add(at)).revents = (*copy.add(at)).revents });
-            let ready = ready - c_int::from(over);
-            let over = over && registration.is_over(clock);
-            let ended = over && clock.now() < deadline;
-            (ready > 0 || !ended).then_some(ready)
-        })
-        .flatten()
+    // SAFETY: by the contract.
+    let wait = unsafe { wait_of(clock, "poll", timeout, mask) };
+    let attempt = || {
+        // SAFETY: the caller's own arguments.
+        Some(unsafe { poll_real_raw(fds, count, Some(timespec_of(0)), wait.mask) })
+            .filter(|ready| *ready != 0)
     };
-    let ready = register(clock, RequestKind::Wait, deadline, wait).flatten();
-    ready.unwrap_or_else(|| poll_own(Some(clock.until(deadline))))
+    let block = |socket, timeout| {
+        // SAFETY: the copy has room for `count + 1` entries; the array is the caller's, and of this length, since the kernel
+        // has just accepted it.
+        let ready = scratch::with_words(count + 1, |copy| unsafe {
+            let copy = copy.cast::<pollfd>();
+            (0..count).for_each(|at| copy.add(at).write(fds.add(at).read()));
+            copy.add(count).write(readable(socket));
+            poll_real_raw(copy, count + 1, timeout, wait.mask)
+                - c_int::from((*copy.add(count)).revents != 0)
+        });
+        ready.unwrap_or_else(|| fail(libc::ENOMEM))
+    };
+    let list = |each: &mut dyn FnMut(c_int, c_short)| {
+        // SAFETY: as above.
+        let entries = (0..count).map(|at| unsafe { fds.add(at).read() });
+        entries
+            .filter(|entry| entry.fd >= 0)
+            .for_each(|entry| each(entry.fd, entry.events));
+        true
+    };
+    count_of(
+        Wait {
+            descriptors: Some(&list),
+            ..wait
+        }
+        .until(attempt, block),
+    )
 }
 
 interpose! {
     missing fail(libc::ENOSYS);
 
     fn poll(fds: *mut pollfd, count: nfds_t, timeout: c_int) -> c_int {
-        let clock = Clock::current()?;
+        let clock = Clock::regained()?;
         let timeout = clock.timeout_ms(timeout)?;
         // SAFETY: the caller's own arguments.
         Some(unsafe { poll_for(clock, fds, count as usize, timeout, std::ptr::null()) })
     }
 
     fn ppoll(fds: *mut pollfd, count: nfds_t, timeout: *const timespec, mask: *const sigset_t) -> c_int {
-        let clock = Clock::current()?;
+        let clock = Clock::regained()?;
         // SAFETY: the caller's own arguments.
         Some(unsafe { poll_for(clock, fds, count as usize, clock.timeout_at(timeout)?, mask) })
     }

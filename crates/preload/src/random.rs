@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicPtr, Ordering};
 
-use libc::{FILE, c_int, c_uint, c_void, pid_t, size_t, ssize_t};
+use libc::{FILE, c_int, c_uint, c_void, size_t, ssize_t};
 
 use crate::errno::{errno, fail, set_errno};
 use crate::node_socket::status;
@@ -80,12 +80,6 @@ interpose! {
             fill(buffer, if result == 0 { size } else { 0 });
             Some(result)
         }
-    }
-
-    fn _Fork() -> pid_t {
-        let original = _Fork::original().filter(|_| is_seeded())?;
-        // SAFETY: no arguments.
-        Some(random_stream::fork_with(|| unsafe { original() }))
     }
 }
 

@@ -29,34 +29,15 @@ thread_local! {
     static CHILD_KEY: Cell<u64> = const { Cell::new(0) };
 }
 
-#[used]
-#[unsafe(link_section = ".init_array")]
-static WATCH_FORKS: extern "C" fn() = watch_forks;
-
-extern "C" fn watch_forks() {
+pub(crate) fn before_fork() {
     if is_seeded() {
-        // SAFETY: the handlers live as long as the process.
-        unsafe { libc::pthread_atfork(Some(before_fork), None, Some(in_child)) };
+        CHILD_KEY.set(next_key());
     }
 }
 
-extern "C" fn before_fork() {
-    CHILD_KEY.set(next_key());
-}
-
-extern "C" fn in_child() {
+pub(crate) fn in_child() {
     KEY.store(CHILD_KEY.get(), Ordering::Relaxed);
     USES.store(0, Ordering::Relaxed);
-}
-
-/// Forks by a function that runs no handlers.
-pub(crate) fn fork_with<R: Copy + Into<i64>>(fork: impl FnOnce() -> R) -> R {
-    before_fork();
-    let process = fork();
-    if process.into() == 0 {
-        in_child();
-    }
-    process
 }
 
 /// Whether there is a seed. Constructors of other libraries may ask before this library's has run.

@@ -1,11 +1,64 @@
-//! `read` and `readv`, for the descriptors whose data or timeout this library changes.
+//! `read` and `readv`, for the descriptors whose data or timeout this library changes, and in turns.
 
 use libc::{c_int, c_void, iovec, size_t, ssize_t};
+use quorate_clock::NEVER;
+use quorate_clock::waits::Kind;
 
-use crate::errno::fail;
+use crate::cleanup::without_cancellation;
+use crate::clock::timespec_of;
+use crate::errno::{errno, fail, set_errno};
+use crate::node_socket::status;
 use crate::original::interpose;
-use crate::socket_timeouts::{Direction, transfer_parts};
-use crate::{overruns, random, timerfd};
+use crate::socket_timeouts::{Direction, option, transfer_parts};
+use crate::wait::{Wait, poll_real, readable};
+use crate::{busy_wait, overruns, random, timerfd, turns, unannounced};
+
+/// In turns, waits until a descriptor is readable. Returns the result of the call if that is known instead.
+///
+/// `attempt` makes the call without blocking. A descriptor that does not poll as readable may have a result nevertheless, as a
+/// FIFO without a writer does.
+pub(crate) fn await_input(
+    call: &'static str,
+    fd: c_int,
+    attempt: impl FnOnce() -> Option<ssize_t>,
+) -> Option<ssize_t> {
+    let (clock, reason) = (turns::regain()?, errno());
+    let is_readable =
+        || (poll_real(&mut [readable(fd)], Some(timespec_of(0)), None) != 0).then_some(());
+    if is_readable().is_some() {
+        return None;
+    }
+    // SAFETY: no pointers.
+    if unsafe { libc::fcntl(fd, libc::F_GETFL) } & libc::O_NONBLOCK != 0 {
+        busy_wait::count(clock);
+        return None;
+    }
+    // Terminals and inherited sockets may have a timeout of their own.
+    let timeout = option(fd, libc::SO_RCVTIMEO, [0_i64; 2]);
+    if status(fd).st_mode & libc::S_IFMT == libc::S_IFCHR || timeout != [0; 2] {
+        return None;
+    }
+    attempt().or_else(|| {
+        set_errno(reason);
+        let wait = Wait::new(clock, Kind::Polling, call, NEVER).restarting();
+        let waited = wait.until_ready(readable(fd), is_readable);
+        waited.err().map(|error| fail(error) as ssize_t)
+    })
+}
+
+/// Reads by `original`, in turns only when there is something to read.
+fn read_by(fd: c_int, original: impl Fn() -> ssize_t) -> ssize_t {
+    // SAFETY: no pointers. No other thread runs, which could notice the flag.
+    let attempt = || unsafe {
+        let flags = libc::fcntl(fd, libc::F_GETFL);
+        libc::fcntl(fd, libc::F_SETFL, flags | libc::O_NONBLOCK);
+        let (size, reason) = (without_cancellation(&original), errno());
+        libc::fcntl(fd, libc::F_SETFL, flags);
+        set_errno(reason);
+        (size >= 0 || reason != libc::EAGAIN).then_some(size)
+    };
+    await_input("read", fd, attempt).unwrap_or_else(|| unannounced::call(&original))
+}
 
 /// Changes the bytes that a call has read into a buffer, and returns its result.
 ///
@@ -38,7 +91,7 @@ interpose! {
         // SAFETY: the caller's own arguments.
         unsafe {
             let timed = (size > 0).then(|| transfer_parts(Direction::Receive, fd, &part, 1)).flatten();
-            Some(timed.unwrap_or_else(|| completed(fd, part, original(fd, buffer, size))))
+            Some(timed.unwrap_or_else(|| completed(fd, part, read_by(fd, || original(fd, buffer, size)))))
         }
     }
 
@@ -53,7 +106,7 @@ interpose! {
         let original = readv::original()?;
         // SAFETY: the caller's own arguments; there is a first part if bytes were read.
         unsafe {
-            transfer_parts(Direction::Receive, fd, parts, count).or_else(|| match original(fd, parts, count) {
+            transfer_parts(Direction::Receive, fd, parts, count).or_else(|| match read_by(fd, || original(fd, parts, count)) {
                 result @ 1.. => Some(completed(fd, *parts, result)),
                 result => Some(result),
             })

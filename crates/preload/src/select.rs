@@ -3,14 +3,14 @@
 //! As for [`poll`](crate::poll), the thread waits on copies, whose size depends on the highest
 //! descriptor and not on `FD_SETSIZE`.
 
-use libc::{c_int, fd_set, sigset_t, timespec, timeval};
-use quorate_clock::RequestKind;
+use libc::{c_int, c_short, fd_set, sigset_t, timespec, timeval};
 
-use crate::clock::{Clock, timespec_of, timeval_of};
-use crate::deadline::{Registration, register, whole_batch};
+use crate::clock::{Clock, forever, timespec_of, timeval_of};
 use crate::errno::fail;
 use crate::original::interpose;
-use crate::{busy_wait, scratch};
+use crate::poll::wait_of;
+use crate::scratch;
+use crate::wait::{Wait, count_of, pointer};
 
 const BITS: usize = u64::BITS as usize;
 
@@ -45,6 +45,31 @@ impl Sets {
         copies
     }
 
+    /// Lists the first `count` descriptors as [`Descriptors`](crate::descriptors::Descriptors) does. `poll` reports the end of
+    /// any connection, and `select` only of one that is read.
+    ///
+    /// # Safety
+    ///
+    /// The sets are valid.
+    unsafe fn list(self, count: usize, each: &mut dyn FnMut(c_int, c_short)) -> bool {
+        (0..count).all(|fd| {
+            // SAFETY: inside of the set.
+            let word =
+                |set: *mut fd_set| unsafe { set.cast::<u64>().add(fd / BITS).read_unaligned() };
+            let sets = self
+                .sets
+                .into_iter()
+                .zip([libc::POLLIN, libc::POLLOUT, libc::POLLPRI]);
+            let chosen =
+                sets.filter(|(set, _)| !set.is_null() && word(*set) >> (fd % BITS) & 1 != 0);
+            let events = chosen.fold(0, |events, (_, event)| events | event);
+            if events != 0 {
+                each(fd as c_int, events);
+            }
+            events == 0 || events & libc::POLLIN != 0
+        })
+    }
+
     /// Copies the results back.
     ///
     /// # Safety
@@ -72,9 +97,7 @@ fn select_real(
     let Some(pselect) = pselect::original() else {
         return fail(libc::ENOSYS);
     };
-    let timeout = timeout
-        .as_ref()
-        .map_or(std::ptr::null(), std::ptr::from_ref);
+    let timeout = pointer(timeout.as_ref());
     // SAFETY: callers pass sets of this size.
     unsafe { pselect(count as c_int, read, write, except, timeout, mask) }
 }
@@ -95,62 +118,45 @@ unsafe fn select_for(
         sets,
         words: count.div_ceil(BITS),
     };
-    let deadline = clock.now().saturating_add(timeout);
-    let look = scratch::with_words(3 * sets.words, |copy| {
+    // SAFETY: by the contract.
+    let wait = unsafe { wait_of(clock, "select", timeout, mask) };
+    let attempt = || {
         // SAFETY: the caller's own sets; the copy has this size.
-        let copies = unsafe { sets.copy_to(copy, sets.words) };
-        let ready = select_real(count, copies, Some(timespec_of(0)), mask);
-        if ready > 0 || (ready == 0 && timeout == 0) {
-            // SAFETY: as above.
-            unsafe { sets.copy_from(copies) };
-        }
-        ready
-    });
-    match look {
-        Some(0) if timeout > 0 => {}
-        Some(ready) => {
-            if ready == 0 {
-                busy_wait::count(clock);
+        let ready = scratch::with_words(3 * sets.words, |copy| unsafe {
+            let copies = sets.copy_to(copy, sets.words);
+            let ready = select_real(count, copies, Some(timespec_of(0)), mask);
+            let is_over = ready > 0 || (ready == 0 && clock.now() >= wait.deadline);
+            if is_over {
+                sets.copy_from(copies);
             }
-            return ready;
-        }
-        None => return fail(libc::ENOMEM),
-    }
-    let wait = |registration: Registration| {
-        let socket = registration.fd() as usize;
-        let highest = count.max(socket + 1);
-        let words = highest.div_ceil(BITS);
-        scratch::with_words(3 * words, |copy| {
-            // SAFETY: the socket's bit is inside of the copy.
-            let (word, bit) = (unsafe { copy.add(socket / BITS) }, 1_u64 << (socket % BITS));
-            let mut copies = [std::ptr::null_mut(); 3];
-            let ready = whole_batch(clock, || {
-                // SAFETY: as above.
-                copies = unsafe { sets.copy_to(copy, words) };
-                // SAFETY: as above.
-                unsafe { *word |= bit };
-                select_real(highest, copies, None, mask)
-            });
-            if ready < 0 {
-                return Some(ready);
-            }
-            // SAFETY: as above.
-            let over = unsafe { *word } & bit != 0;
-            // SAFETY: as above.
-            unsafe { *word &= !bit };
-            let ready = ready - c_int::from(over);
-            let over = over && registration.is_over(clock);
-            if ready == 0 && over && clock.now() < deadline {
-                return None;
-            }
-            // SAFETY: as above.
-            unsafe { sets.copy_from(copies) };
-            Some(ready)
-        })
-        .flatten()
+            (is_over || ready < 0).then_some(ready)
+        });
+        ready.unwrap_or_else(|| Some(fail(libc::ENOMEM)))
     };
-    let ready = register(clock, RequestKind::Wait, deadline, wait).flatten();
-    ready.unwrap_or_else(|| select_real(count, sets.sets, Some(clock.until(deadline)), mask))
+    let block = |socket: c_int, timeout| {
+        let (at, bit) = usize::try_from(socket).map_or((0, 0), |at| (at, 1_u64 << (at % BITS)));
+        let highest = count.max(at + 1);
+        let words = highest.div_ceil(BITS);
+        // SAFETY: as above; the socket's bit is inside of the copy.
+        let ready = scratch::with_words(3 * words, |copy| unsafe {
+            let (copies, word) = (sets.copy_to(copy, words), copy.add(at / BITS));
+            *word |= bit;
+            match select_real(highest, copies, timeout, mask) {
+                ready @ 1.. => ready - c_int::from(*word & bit != 0),
+                other => other,
+            }
+        });
+        ready.unwrap_or_else(|| fail(libc::ENOMEM))
+    };
+    // SAFETY: the caller's own sets.
+    let list = |each: &mut dyn FnMut(c_int, c_short)| unsafe { sets.list(count, each) };
+    count_of(
+        Wait {
+            descriptors: Some(&list),
+            ..wait
+        }
+        .until(attempt, block),
+    )
 }
 
 interpose! {
@@ -159,18 +165,18 @@ interpose! {
     fn select(
         count: c_int, read: *mut fd_set, write: *mut fd_set, except: *mut fd_set, timeout: *mut timeval
     ) -> c_int {
-        let (clock, sets) = (Clock::current()?, [read, write, except]);
+        let (clock, sets) = (Clock::regained()?, [read, write, except]);
         let count = usize::try_from(count).ok()?;
         // SAFETY: the caller's own argument.
         let Some(limit) = (unsafe { timeout.as_ref() }) else {
             // SAFETY: the caller's own arguments.
-            return Some(unsafe { select_for(clock, count, sets, clock.forever()?, std::ptr::null()) });
+            return Some(unsafe { select_for(clock, count, sets, forever()?, std::ptr::null()) });
         };
         // Linux accepts more than a second's microseconds.
         let seconds = u64::try_from(limit.tv_sec).ok()?.saturating_mul(1_000_000_000);
         let rest = u64::try_from(limit.tv_usec).ok()?.saturating_mul(1000);
         let limit = seconds.saturating_add(rest);
-        let deadline = clock.now().saturating_add(limit);
+        let deadline = clock.after(limit);
         // SAFETY: the caller's own arguments.
         let ready = unsafe { select_for(clock, count, sets, limit, std::ptr::null()) };
         // SAFETY: as above.
@@ -182,7 +188,7 @@ interpose! {
         count: c_int, read: *mut fd_set, write: *mut fd_set, except: *mut fd_set,
         timeout: *const timespec, mask: *const sigset_t
     ) -> c_int {
-        let (clock, count) = (Clock::current()?, usize::try_from(count).ok()?);
+        let (clock, count) = (Clock::regained()?, usize::try_from(count).ok()?);
         let sets = [read, write, except];
         // SAFETY: the caller's own arguments.
         Some(unsafe { select_for(clock, count, sets, clock.timeout_at(timeout)?, mask) })

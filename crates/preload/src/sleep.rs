@@ -1,22 +1,30 @@
 //! `sleep`, `nanosleep` and their variants.
 
 use libc::{c_int, c_uint, clockid_t, timespec, useconds_t};
+use quorate_clock::waits::Kind;
 
+use crate::busy_wait;
 use crate::clock::{Clock, Epoch, nanoseconds_at, timespec_of};
-use crate::deadline::sleep_until;
-use crate::errno::{errno, fail, result_of, set_errno};
+use crate::errno::{fail, result_of};
 use crate::original::interpose;
+use crate::wait::Wait;
+
+/// Sleeps until a deadline, or a signal: returns 0 or `EINTR`.
+pub(crate) fn sleep_until(clock: Clock, deadline: u64) -> c_int {
+    if clock.now() >= deadline {
+        busy_wait::count(clock);
+    }
+    Wait::new(clock, Kind::Parked, "sleep", deadline).sleep()
+}
 
 /// Sleeps for a relative time. Returns an error code and, with `EINTR`, writes the remaining time.
 fn sleep_for(clock: Clock, time: u64, rest: *mut timespec) -> c_int {
-    let before = errno();
-    let deadline = clock.now().saturating_add(time);
+    let deadline = clock.after(time);
     let error = sleep_until(clock, deadline);
     if error != 0 && !rest.is_null() {
         // SAFETY: the caller's own argument, not null.
         unsafe { rest.write(clock.until(deadline)) };
     }
-    set_errno(before);
     error
 }
 
@@ -25,17 +33,17 @@ interpose! {
 
     fn sleep(seconds: c_uint) -> c_uint {
         let mut rest = timespec_of(0);
-        sleep_for(Clock::current()?, u64::from(seconds) * 1_000_000_000, &mut rest);
+        sleep_for(Clock::regained()?, u64::from(seconds) * 1_000_000_000, &mut rest);
         Some(rest.tv_sec as c_uint)
     }
 
     fn usleep(time: useconds_t) -> c_int {
         let time = u64::from(time) * 1000;
-        Some(result_of(sleep_for(Clock::current()?, time, std::ptr::null_mut())))
+        Some(result_of(sleep_for(Clock::regained()?, time, std::ptr::null_mut())))
     }
 
     fn nanosleep(time: *const timespec, rest: *mut timespec) -> c_int {
-        let clock = Clock::current()?;
+        let clock = Clock::regained()?;
         // SAFETY: the caller's own argument.
         Some(result_of(sleep_for(clock, unsafe { nanoseconds_at(time) }?, rest)))
     }
@@ -45,16 +53,13 @@ interpose! {
     missing libc::ENOSYS;
 
     fn clock_nanosleep(id: clockid_t, flags: c_int, time: *const timespec, rest: *mut timespec) -> c_int {
-        let (clock, epoch) = (Clock::current()?, Epoch::of(id)?);
+        let (clock, epoch) = (Clock::regained()?, Epoch::of(id)?);
         // SAFETY: the caller's own argument.
         let time = unsafe { nanoseconds_at(time) }?;
         if flags & libc::TIMER_ABSTIME == 0 {
             return Some(sleep_for(clock, time, rest));
         }
-        let before = errno();
-        let error = sleep_until(clock, clock.time_of(epoch, time));
-        set_errno(before);
-        Some(error)
+        Some(sleep_until(clock, clock.time_of(epoch, time)))
     }
 }
 
@@ -62,7 +67,7 @@ interpose! {
     missing -2;
 
     fn thrd_sleep(time: *const timespec, rest: *mut timespec) -> c_int {
-        let clock = Clock::current()?;
+        let clock = Clock::regained()?;
         // SAFETY: the caller's own argument.
         let error = sleep_for(clock, unsafe { nanoseconds_at(time) }?, rest);
         Some(if error == 0 { 0 } else { -1 })

@@ -9,12 +9,14 @@ use libc::{
     c_int, c_uint, c_void, iovec, mmsghdr, msghdr, size_t, sockaddr, socklen_t, ssize_t, timespec,
     timeval,
 };
+use quorate_clock::waits::Kind;
 
-use crate::clock::{Clock, nanoseconds_at};
-use crate::deadline::sleep_until;
+use crate::clock::{Clock, nanoseconds_at, timespec_of};
 use crate::errno::{errno, fail, set_errno};
 use crate::original::interpose;
-use crate::poll::poll_for;
+use crate::sleep::sleep_until;
+use crate::wait::{Wait, count_of, poll_real};
+use crate::{read, turns, unannounced};
 
 /// The virtual time between attempts if a socket polls as ready although the call would block.
 const RETRY_NS: u64 = 1_000_000;
@@ -68,7 +70,7 @@ impl TimedCall {
         if !HAS_TIMEOUTS.load(Ordering::Relaxed) || flags & (libc::MSG_DONTWAIT | special) != 0 {
             return None;
         }
-        let clock = Clock::current()?;
+        let clock = Clock::regained()?;
         let name = if direction == Send {
             libc::SO_SNDTIMEO
         } else {
@@ -103,14 +105,20 @@ impl TimedCall {
         } else {
             libc::POLLIN
         };
-        let mut socket = libc::pollfd {
+        let own = libc::pollfd {
             fd: self.fd,
             events,
             revents: 0,
         };
-        let rest = self.deadline.saturating_sub(self.clock.now());
-        // SAFETY: one local entry.
-        let ready = unsafe { poll_for(self.clock, &mut socket, 1, rest, std::ptr::null()) };
+        let wait = Wait::new(
+            self.clock,
+            Kind::Polling,
+            "a call on a socket",
+            self.deadline,
+        );
+        let attempt =
+            || Some(poll_real(&mut [own], Some(timespec_of(0)), None)).filter(|ready| *ready != 0);
+        let ready = count_of(wait.until_ready(own, attempt));
         if ready == 0 {
             set_errno(libc::EAGAIN);
         }
@@ -246,9 +254,37 @@ unsafe fn transfer_many(
 
 /// The result of `accept` if no connection arrives in time.
 fn await_connection(fd: c_int) -> Option<c_int> {
-    let call =
-        TimedCall::new(Receive, fd, 0).filter(|_| option(fd, libc::SO_ACCEPTCONN, 0) != 0)?;
-    (!call.wait()).then_some(-1)
+    let listens = || option(fd, libc::SO_ACCEPTCONN, 0) != 0;
+    match TimedCall::new(Receive, fd, 0) {
+        Some(call) => (listens() && !call.wait()).then_some(-1),
+        None => (turns::are_taken() && listens())
+            .then(|| read::await_input("accept", fd, || None))?
+            .map(|_| -1),
+    }
+}
+
+/// Receives in turns; `None` if the original can be called.
+fn receive(
+    call: &'static str,
+    fd: c_int,
+    flags: c_int,
+    original: impl Fn(c_int) -> ssize_t,
+) -> Option<ssize_t> {
+    turns::may_stall(call)?;
+    if flags & (libc::MSG_DONTWAIT | libc::MSG_OOB | libc::MSG_ERRQUEUE) != 0 {
+        return None;
+    }
+    let attempt = || {
+        Some(original(flags | libc::MSG_DONTWAIT))
+            .filter(|size| *size >= 0 || errno() != libc::EAGAIN)
+    };
+    read::await_input(call, fd, attempt).or_else(|| Some(unannounced::call(|| original(flags))))
+}
+
+/// Sends in turns; `None` if the original can be called.
+fn send_by(call: &'static str, original: impl FnOnce() -> ssize_t) -> Option<ssize_t> {
+    turns::may_stall(call)?;
+    Some(unannounced::call(original))
 }
 
 interpose! {
@@ -270,12 +306,20 @@ interpose! {
     }
 
     fn recv(fd: c_int, buffer: *mut c_void, size: size_t, flags: c_int) -> ssize_t {
+        let original = recv::original()?;
         // SAFETY: the caller's own arguments.
-        unsafe { transfer(Receive, fd, &mut message_of(&part_of(buffer, size), 1), flags) }
+        unsafe {
+            transfer(Receive, fd, &mut message_of(&part_of(buffer, size), 1), flags)
+                .or_else(|| receive("recv", fd, flags, |flags| original(fd, buffer, size, flags)))
+        }
     }
 
     fn recvfrom(fd: c_int, buffer: *mut c_void, size: size_t, flags: c_int, address: *mut sockaddr, len: *mut socklen_t) -> ssize_t {
-        TimedCall::new(Receive, fd, flags)?;
+        if TimedCall::new(Receive, fd, flags).is_none() {
+            let original = recvfrom::original()?;
+            // SAFETY: the caller's own arguments.
+            return receive("recvfrom", fd, flags, |flags| unsafe { original(fd, buffer, size, flags, address, len) });
+        }
         let part = part_of(buffer, size);
         let mut message = message_of(&part, 1);
         // SAFETY: the caller's own arguments.
@@ -308,8 +352,9 @@ interpose! {
     }
 
     fn recvmsg(fd: c_int, message: *mut msghdr, flags: c_int) -> ssize_t {
+        let original = recvmsg::original()?;
         // SAFETY: the caller's own arguments.
-        unsafe { transfer(Receive, fd, message, flags) }
+        unsafe { transfer(Receive, fd, message, flags).or_else(|| receive("recvmsg", fd, flags, |flags| original(fd, message, flags))) }
     }
 
     fn recvmmsg(fd: c_int, messages: *mut mmsghdr, count: c_uint, flags: c_int, timeout: *mut timespec) -> c_int {
@@ -335,31 +380,39 @@ interpose! {
     }
 
     fn write(fd: c_int, buffer: *const c_void, size: size_t) -> ssize_t {
+        let original = write::original()?;
         // SAFETY: the caller's own arguments.
-        unsafe { transfer_parts(Send, fd, &part_of(buffer, size), 1) }
+        unsafe { transfer_parts(Send, fd, &part_of(buffer, size), 1).or_else(|| Some(unannounced::call(|| original(fd, buffer, size)))) }
     }
 
     fn writev(fd: c_int, parts: *const iovec, count: c_int) -> ssize_t {
+        let original = writev::original()?;
         // SAFETY: the caller's own arguments.
-        unsafe { transfer_parts(Send, fd, parts, count) }
+        unsafe { transfer_parts(Send, fd, parts, count).or_else(|| Some(unannounced::call(|| original(fd, parts, count)))) }
     }
 
     fn send(fd: c_int, buffer: *const c_void, size: size_t, flags: c_int) -> ssize_t {
+        let original = send::original()?;
         // SAFETY: the caller's own arguments.
-        unsafe { transfer(Send, fd, &mut message_of(&part_of(buffer, size), 1), flags) }
+        unsafe {
+            transfer(Send, fd, &mut message_of(&part_of(buffer, size), 1), flags)
+                .or_else(|| send_by("send", || original(fd, buffer, size, flags)))
+        }
     }
 
     fn sendto(fd: c_int, buffer: *const c_void, size: size_t, flags: c_int, address: *const sockaddr, len: socklen_t) -> ssize_t {
         let part = part_of(buffer, size);
         let mut message = message_of(&part, 1);
         (message.msg_name, message.msg_namelen) = (address.cast_mut().cast(), len);
+        let original = sendto::original()?;
         // SAFETY: the caller's own arguments.
-        unsafe { transfer(Send, fd, &mut message, flags) }
+        unsafe { transfer(Send, fd, &mut message, flags).or_else(|| send_by("sendto", || original(fd, buffer, size, flags, address, len))) }
     }
 
     fn sendmsg(fd: c_int, message: *const msghdr, flags: c_int) -> ssize_t {
+        let original = sendmsg::original()?;
         // SAFETY: the caller's own arguments, which are not written.
-        unsafe { transfer(Send, fd, message.cast_mut(), flags) }
+        unsafe { transfer(Send, fd, message.cast_mut(), flags).or_else(|| send_by("sendmsg", || original(fd, message, flags))) }
     }
 
     fn sendmmsg(fd: c_int, messages: *mut mmsghdr, count: c_uint, flags: c_int) -> c_int {

@@ -8,8 +8,8 @@ use crate::exec::completed;
 use crate::not_preloaded::examine;
 use crate::original::declare_original;
 use crate::{
-    alarm, broker, clock_gettime, epoll, exec, futex, hostname, poll, random, random_stream,
-    select, sigtimedwait, sleep, timed_locks, timerfd, timers,
+    alarm, broker, clock_gettime, cpu_time, epoll, exec, futex, handlers, hostname, locks, poll,
+    random, rare_waits, select, sigtimedwait, sleep, threads, timerfd, timers,
 };
 
 /// Calls a function with arguments of a system call, and returns its result as one.
@@ -20,6 +20,25 @@ macro_rules! call {
 }
 
 declare_original!(syscall(c_long, usize, usize, usize, usize, usize, usize) -> c_long);
+
+/// A system call that nothing intercepts, and that is no cancellation point.
+///
+/// # Safety
+///
+/// As for the system call.
+pub(crate) unsafe fn kernel(number: c_long, [a, b, c, d, e, f]: [usize; 6]) -> c_long {
+    match syscall::original() {
+        // SAFETY: by the contract.
+        Some(original) => unsafe { original(number, a, b, c, d, e, f) },
+        None => fail(libc::ENOSYS).into(),
+    }
+}
+
+/// Lets the kernel run another thread, without giving up the turn.
+pub(crate) fn yield_processor() {
+    // SAFETY: no arguments.
+    unsafe { kernel(libc::SYS_sched_yield, [0; 6]) };
+}
 
 /// Declared with all arguments that a system call can have. Callers pass fewer; where a variadic function
 /// expects the first seven integers does not depend on their number.
@@ -37,15 +56,12 @@ pub(crate) unsafe extern "C-unwind" fn syscall(
     e: usize,
     f: usize,
 ) -> c_long {
-    let Some(original) = syscall::original() else {
-        return fail(libc::ENOSYS).into();
-    };
     // SAFETY: the caller's own arguments, or others of the same types.
-    let kernel = |[a, b, c, d, e, f]: [usize; 6]| unsafe { original(number, a, b, c, d, e, f) };
+    let kernel = |arguments| unsafe { kernel(number, arguments) };
     let arguments = [a, b, c, d, e, f];
     // SAFETY: the caller's own arguments.
     let result = unsafe {
-        futex::wait(number, arguments)
+        futex::call(number, arguments)
             .or_else(|| of_process(number, arguments, kernel))
             .or_else(|| of_posix_timer(number, arguments, kernel))
             .or_else(|| of_time(number, arguments))
@@ -74,11 +90,18 @@ unsafe fn of_process(
                 completed(d as *const _, start).unwrap_or_else(|| fail(libc::ENOMEM).into())
             }
             // A fork: one of the two is the flags, and the other a null stack.
-            libc::SYS_clone
-                if random_stream::is_seeded() && (a | b) & libc::CLONE_VM as usize == 0 =>
-            {
-                random_stream::fork_with(|| kernel(arguments))
+            libc::SYS_clone if (a | b) & libc::CLONE_VM as usize == 0 => {
+                threads::fork_with(|| kernel(arguments))
             }
+            libc::SYS_kill
+            | libc::SYS_tkill
+            | libc::SYS_tgkill
+            | libc::SYS_rt_sigqueueinfo
+            | libc::SYS_rt_tgsigqueueinfo
+            | libc::SYS_pidfd_send_signal => handlers::announce(true)?,
+            libc::SYS_signalfd4 => crate::descriptors::expect_signalfd()?,
+            libc::SYS_sched_yield => call!(locks::sched_yield()),
+            libc::SYS_getrusage => call!(cpu_time::getrusage(a, b)),
             libc::SYS_chroot
             | libc::SYS_pivot_root
             | libc::SYS_setns
@@ -167,10 +190,10 @@ unsafe fn of_time(number: c_long, [a, b, c, d, e, f]: [usize; 6]) -> Option<c_lo
             libc::SYS_rt_sigtimedwait if c != 0 => {
                 virtual_call!(sigtimedwait::sigtimedwait(a, b, c))
             }
-            libc::SYS_mq_timedreceive => virtual_call!(timed_locks::mq_timedreceive(a, b, c, d, e)),
-            libc::SYS_mq_timedsend => virtual_call!(timed_locks::mq_timedsend(a, b, c, d, e)),
+            libc::SYS_mq_timedreceive => virtual_call!(rare_waits::mq_timedreceive(a, b, c, d, e)),
+            libc::SYS_mq_timedsend => virtual_call!(rare_waits::mq_timedsend(a, b, c, d, e)),
             #[cfg(not(any(target_arch = "powerpc64", target_arch = "s390x")))]
-            libc::SYS_semtimedop => virtual_call!(timed_locks::semtimedop(a, b, c, d)),
+            libc::SYS_semtimedop => virtual_call!(rare_waits::semtimedop(a, b, c, d)),
             libc::SYS_setitimer => virtual_call!(alarm::setitimer(a, b, c)),
             libc::SYS_getitimer => virtual_call!(alarm::getitimer(a, b)),
             libc::SYS_timerfd_create => virtual_call!(timerfd::timerfd_create(a, b)),

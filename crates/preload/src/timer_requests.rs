@@ -9,7 +9,7 @@ use quorate_clock::timers::{Action, LEN, Reply, Request, TimerId};
 use crate::cleanup::without_cancellation;
 use crate::clock::{Clock, Epoch, nanoseconds, real_now, timespec_of};
 use crate::errno::{errno, set_errno};
-use crate::{deadline, node_socket};
+use crate::{connection, node_socket, turns};
 
 /// Calls `act` as if it were one system call: without signal handlers and cancellation. Keeps `errno`.
 pub(crate) fn atomically<R>(act: impl FnOnce() -> R) -> R {
@@ -20,7 +20,7 @@ pub(crate) fn atomically<R>(act: impl FnOnce() -> R) -> R {
         libc::sigfillset(all.as_mut_ptr());
         libc::pthread_sigmask(libc::SIG_BLOCK, all.as_ptr(), before.as_mut_ptr());
     }
-    let result = without_cancellation(act);
+    let result = turns::unscheduled(|| without_cancellation(act));
     let (how, size) = (libc::SIG_SETMASK as usize, size_of::<u64>());
     // SAFETY: as above. `pthread_sigmask` would unblock the signal of the thread in `timer_thread`.
     unsafe {
@@ -38,9 +38,8 @@ pub(crate) fn atomically<R>(act: impl FnOnce() -> R) -> R {
 
 /// Sends the request for a new connection, and returns that with the reply. Call it [`atomically`].
 pub(crate) fn open(clock: Clock, request: impl FnOnce(c_int) -> Request) -> Option<(c_int, Reply)> {
-    let socket = deadline::new_socket(clock)?;
-    let reply = deadline::connect(clock, socket).then(|| exchange(socket, request(socket)));
-    let reply = reply.flatten();
+    let socket = connection::open(clock)?;
+    let reply = exchange(socket, request(socket));
     if reply.is_none() {
         node_socket::close(socket);
     }
@@ -66,7 +65,7 @@ fn exchange(socket: c_int, request: Request) -> Option<Reply> {
 
 /// The reply to a request; `None` in real time, and if the timer is the kernel's.
 pub(crate) fn request(timer: TimerId, action: Action) -> Option<Reply> {
-    let clock = Clock::current()?;
+    let clock = Clock::regained()?;
     atomically(|| {
         let (socket, reply) = open(clock, |_| Request(timer, action))?;
         node_socket::close(socket);

@@ -11,6 +11,7 @@ use libc::{c_int, itimerspec, siginfo_t, timer_t};
 use quorate_clock::timers::{Action, Notification, TimerId};
 
 use crate::clock::timespec_of;
+use crate::syscall::yield_processor;
 use crate::timer_requests::{atomically, request};
 use crate::timers::{timer_gettime, timer_settime};
 
@@ -33,7 +34,7 @@ pub(crate) fn exclusively<R>(act: impl FnOnce() -> R) -> R {
         // SAFETY: no arguments.
         let process = unsafe { libc::getpid() };
         while LOCK.swap(process, Ordering::Acquire) == process {
-            std::thread::yield_now();
+            yield_processor();
         }
         let result = act();
         LOCK.store(0, Ordering::Release);
@@ -78,7 +79,7 @@ fn start() -> Option<()> {
         error
     };
     while error == 0 && THREAD.load(Ordering::Acquire) == 0 {
-        std::thread::yield_now();
+        yield_processor();
     }
     (error == 0).then_some(())
 }

@@ -161,7 +161,7 @@ fn library_exports_only_functions_of_the_c_library() -> Outcome {
     };
     let libc = symbols(Path::new(libc)).unwrap();
     assert!(exported.iter().any(|name| name == "connect"));
-    // Of glibc 2.34 to 2.39, of the sanitizers' runtimes, and the one that libquorate looks for.
+    // Of glibc 2.34 to 2.39, of the sanitizers' runtimes, of libqb, and the one that libquorate looks for.
     let known = [
         "_Fork",
         "arc4random",
@@ -172,6 +172,7 @@ fn library_exports_only_functions_of_the_c_library() -> Outcome {
         "__asan_default_options",
         "__sanitizer_report_error_summary",
         "__ubsan_on_report",
+        "qb_ipcc_sendv",
         "quorate_is_preloaded",
     ];
     let others: Vec<_> = exported

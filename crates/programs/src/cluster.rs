@@ -66,7 +66,9 @@ impl<'a> Cluster<'a> {
         } = setup;
         let (nodes, machines) = nodes(&setup)?;
         let mut scheduler = nodes.scheduler(scenario, setup.pace)?;
-        scheduler.activities = setup.records_activities.then(Vec::new);
+        if let Some(activities) = scheduler.threads_mut().activities() {
+            *activities = setup.records_activities.then(Vec::new);
+        }
         let mode = if scenario.options.program_events {
             Mode::Labelled
         } else if setup.reports_output {

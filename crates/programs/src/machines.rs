@@ -16,6 +16,7 @@ use quorate_random::Rng;
 use quorate_real::{Child, Corosync, Machine, RealCluster};
 use quorate_run::Driver;
 use quorate_scenario::{NodeId, Private, Scenario};
+use quorate_schedule::Origin;
 use quorate_sim::daemon::run_dir;
 
 use crate::launch::{self, Options};
@@ -159,20 +160,28 @@ impl Machines {
     }
 
     /// Starts a process on a node, with a `quorate launch` as its parent.
-    pub(crate) fn spawn(&mut self, driver: &Driver<'_>, start: Start<'_>) -> io::Result<Child> {
+    pub(crate) fn spawn(&mut self, driver: &mut Driver<'_>, start: Start<'_>) -> io::Result<Child> {
         let mut variables = self.variables(driver, start.node)?.clone();
-        if let Some(seed) = self.seed {
-            let parts = [start.node.0.into(), start.stream[0], start.stream[1]];
-            let own = parts
+        let parts = [start.node.0.into(), start.stream[0], start.stream[1]];
+        let own = |seed| {
+            parts
                 .into_iter()
-                .fold(seed, |seed, part: u64| Rng::new(seed).next_u64() ^ part);
-            variables.push(("QUORATE_RANDOM_SEED", own.to_string().into()));
-        }
+                .fold(seed, |seed, part: u64| Rng::new(seed).next_u64() ^ part)
+        };
+        variables.extend(
+            self.seed
+                .map(|seed| ("QUORATE_RANDOM_SEED", own(seed).to_string().into())),
+        );
+        driver.expect_process(Origin {
+            key: own(0),
+            is_check: start.role == Role::Check,
+        });
         let options = Options {
             node: Some(start.node.0).filter(|_| start.role == Role::Foreground),
             follow: start.role == Role::Service,
             confine: self.confines,
             repeat: start.repeat.is_some(),
+            same_addresses: driver.scheduler().is_in_lockstep(),
             is_private: self.is_private(start.node),
         };
         let mut command = launch::command(options, &variables, start.words);

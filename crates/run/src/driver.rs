@@ -14,7 +14,7 @@ use quorate_scenario::{
     Scenario, Target,
 };
 use quorate_schedule::{
-    Activity, Agenda, FIRST_POLL, Next, Outputs, Release, Scheduler, State, StepDue, process,
+    Activity, Agenda, Deed, Next, Origin, Outputs, Release, Scheduler, State, StepDue, process,
 };
 use quorate_sim::daemon::{ClientProcess, DaemonError, Overflow, SimDaemons};
 use quorate_sim::scenario::{Due, Player};
@@ -28,6 +28,9 @@ use crate::log::EventLog;
 use crate::node_programs::NodeProgram;
 use crate::run_state::RunState;
 
+/// How long a step or a check waits for a moment at which no thread waits for its turn. A thread may keep yielding.
+pub const LONGEST_LULL_WAIT: Duration = Duration::from_secs(1);
+
 /// A cluster with its scenario, its scheduler and its log.
 pub struct Driver<'a> {
     /// They are killed before the daemons end.
@@ -36,6 +39,8 @@ pub struct Driver<'a> {
     state: RunState<'a>,
     /// Whether a notice has named a full queue.
     has_overflowed: bool,
+    /// When the caller has last started a program.
+    started_at: Option<Duration>,
 }
 
 impl fmt::Debug for Driver<'_> {
@@ -66,6 +71,7 @@ impl<'a> Driver<'a> {
             backend,
             state,
             has_overflowed: false,
+            started_at: None,
         })
     }
 
@@ -86,7 +92,7 @@ impl<'a> Driver<'a> {
                 .is_some(),
             ..wishes
         };
-        let has_traffic = outlook.has_traffic || self.scheduler().next_output().is_some();
+        let has_traffic = outlook.has_traffic || self.scheduler().has_traffic();
         let wake_ups = [self.scheduler().next_wake_up(&agenda), agenda.action];
         let wake_up = wake_ups.into_iter().flatten().min();
         agenda.is_settled = outlook.is_stable
@@ -95,6 +101,12 @@ impl<'a> Driver<'a> {
                 .settling
                 .is_over(agenda.now, has_traffic, wake_up);
         agenda.step = match due {
+            // A step does not overtake the start of a program, which takes some turns.
+            Due::At(at)
+                if Some(at) == self.started_at && self.scheduler().threads().has_ready() =>
+            {
+                StepDue::At(at + LONGEST_LULL_WAIT)
+            }
             Due::At(at) => StepDue::At(at),
             Due::Idle if outlook.is_stable && !agenda.is_settled => {
                 StepDue::Settled(self.player().latest())
@@ -128,8 +140,11 @@ impl<'a> Driver<'a> {
             ..
         } = &mut self.state;
         scheduler.accept_waits()?;
+        if scheduler.is_in_lockstep() && programs.commands().is_empty() {
+            scheduler.threads_mut().end_checks();
+        }
         self.backend.delay_retries(scheduler.is_skipping(agenda));
-        let state = scheduler.examine(agenda, || {
+        let state = scheduler.examine(agenda, &|| {
             let mut processes = self.backend.processes();
             processes.supervisors = own.processes().collect();
             processes.started = programs.commands();
@@ -139,6 +154,12 @@ impl<'a> Driver<'a> {
             processes.ignored = control.waiting_processes();
             processes
         })?;
+        if let Some(program) = scheduler.threads_mut().take_concurrent_sender() {
+            let failure = "two threads have called cpg_mcast_joined on one handle at once. corosync's libcpg has no lock for \
+                           that, so that messages can be corrupted";
+            let name = format!("{program}: one thread at a time sends on a handle");
+            self.add_check(Check::new(name, agenda.now, Some(failure.to_owned())));
+        }
         // A control client may be waiting for the exit of an attached program.
         if state == State::Blocked && (self.attached.remove_exited() || self.backend.has_input()?) {
             return Ok(State::Running);
@@ -152,7 +173,7 @@ impl<'a> Driver<'a> {
         let has_served = self.serve()?;
         if let Some(process) = self.backend.take_woken() {
             self.state.scheduler.woken(process);
-            return Ok(Some(FIRST_POLL));
+            return Ok(Some(Duration::ZERO));
         }
         // The caller carries out its part of a step before a program continues.
         let has_stepped = position != self.player().position() || self.state.programs.has_actions();
@@ -160,7 +181,9 @@ impl<'a> Driver<'a> {
         if has_stepped || self.backend.take_activity() || may_notice {
             return Ok(Some(Duration::ZERO));
         }
-        Ok(self.release(Outputs::choose_reply)?.then_some(FIRST_POLL))
+        Ok(self
+            .release(Outputs::choose_reply)?
+            .then_some(Duration::ZERO))
     }
 
     /// In lockstep, sends the outputs that `choose` takes, which wake one process. Returns whether there were any.
@@ -188,7 +211,7 @@ impl<'a> Driver<'a> {
     /// Records a moment at which all programs are blocked, for the decision whether they have settled.
     pub(crate) fn observe_traffic(&mut self) {
         let outlook = self.backend.outlook();
-        let has_traffic = outlook.has_traffic || self.scheduler().next_output().is_some();
+        let has_traffic = outlook.has_traffic || self.scheduler().has_traffic();
         let now = self.now();
         self.state
             .settling
@@ -207,6 +230,11 @@ impl<'a> Driver<'a> {
             Next::Step => Change::Step,
             Next::WholeStep => Change::WholeStep,
         };
+        if self.scheduler().is_in_lockstep()
+            && self.started_at.map(Due::At) == Some(self.player().due())
+        {
+            self.excuse_steps();
+        }
         let is_activity = matches!(next, Next::Event | Next::Time(_) | Next::Deadline(_));
         if is_activity || programs != State::Blocked {
             self.state.player.activity();
@@ -309,6 +337,12 @@ impl<'a> Driver<'a> {
         self.backend.operate(&mut self.state, operation)
     }
 
+    /// See [`Player::excuse`].
+    pub fn excuse_steps(&mut self) {
+        let now = self.now();
+        self.state.player.excuse(now);
+    }
+
     /// See [`Player::expect_interference`].
     pub fn expect_interference(&mut self) {
         self.state.player.expect_interference();
@@ -355,6 +389,9 @@ impl<'a> Driver<'a> {
 
     /// What operations have done to programs since the last call, which the caller has to carry out.
     pub fn take_program_actions(&mut self) -> Vec<(Target, ProgramAction)> {
+        if self.state.programs.has_actions() {
+            self.disturb();
+        }
         std::mem::take(&mut self.state.programs.actions)
     }
 
@@ -403,6 +440,13 @@ impl<'a> Driver<'a> {
     /// New messages to the user: one for each program that does not run in virtual time, and one about a full queue.
     pub fn take_notices(&mut self) -> Vec<String> {
         let mut notices = std::mem::take(&mut self.state.scheduler.notices.messages);
+        notices.extend(
+            self.state
+                .scheduler
+                .threads_mut()
+                .take_warning()
+                .map(str::to_owned),
+        );
         if let (Some(overflow), false) = (self.overflow(), self.has_overflowed) {
             notices.push(overflow.to_string());
             self.has_overflowed = true;
@@ -410,16 +454,35 @@ impl<'a> Driver<'a> {
         notices
     }
 
+    /// Takes note that the caller sends a signal.
+    pub fn disturb(&mut self) {
+        self.state.scheduler.threads_mut().disturb();
+    }
+
+    /// Takes note that the caller starts a process.
+    pub fn expect_process(&mut self, origin: Origin) {
+        if !origin.is_check {
+            self.started_at = Some(self.now());
+        }
+        self.state.scheduler.threads_mut().expect_process(origin);
+    }
+
+    /// What programs have done, if the scheduler has recorded it.
+    pub fn take_activities(&mut self) -> Vec<Activity> {
+        let activities = self.state.scheduler.threads_mut().activities();
+        activities.and_then(Option::take).unwrap_or_default()
+    }
+
     /// The processes that have connected since the last call, if the daemons record them.
     pub fn take_new_processes(&mut self) -> Vec<u32> {
         let daemons = self.backend.daemons();
         let new = daemons.map_or(Vec::new(), SimDaemons::take_new_processes);
         let at = self.now();
-        if let Some(activities) = &mut self.state.scheduler.activities {
+        if let Some(Some(activities)) = self.state.scheduler.threads_mut().activities() {
             activities.extend(new.iter().map(|&process| Activity {
                 at,
                 program: process::name(process),
-                waits_until: None,
+                deed: Deed::Connects,
             }));
         }
         new

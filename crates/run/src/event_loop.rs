@@ -146,6 +146,10 @@ impl<'a> EventLoop<'a> {
     /// Lets one thing after another happen, until one may have woken a program.
     fn advance(&mut self, programs: &mut dyn Programs, state: State) -> Result<Timeout> {
         self.driver.take_activity();
+        if self.driver.scheduler_mut().threads_mut().wake_urgent() {
+            self.driver.scheduler_mut().expect_activity();
+            return Ok(Some(self.driver.scheduler_mut().next_poll()));
+        }
         for _ in 0..BATCH {
             if state == State::Blocked {
                 self.driver.observe_traffic();
@@ -155,7 +159,7 @@ impl<'a> EventLoop<'a> {
                 .driver
                 .release(|outputs: &mut Outputs| outputs.choose_events(now))?
             {
-                return Ok(Some(FIRST_POLL));
+                return Ok(AT_ONCE);
             }
 
             let agenda = self.agenda(programs);
@@ -165,6 +169,7 @@ impl<'a> EventLoop<'a> {
             }
             if let Some(timeout) = programs.act(&mut self.driver, is_settled)? {
                 self.driver.scheduler_mut().expect_activity();
+                self.driver.scheduler_mut().threads_mut().caller_has_acted();
                 return Ok(Some(timeout));
             }
             assert!(
@@ -177,7 +182,7 @@ impl<'a> EventLoop<'a> {
             match next {
                 Next::Event | Next::Time(_) if !self.driver.take_activity() => {}
                 Next::Event | Next::Time(_) | Next::Step | Next::WholeStep => break,
-                Next::Deadline(_) => return Ok(Some(FIRST_POLL)),
+                Next::Deadline(_) => return Ok(Some(self.driver.scheduler_mut().next_poll())),
                 Next::Wait(_, timeout) => return Ok(timeout),
             }
         }

@@ -1,6 +1,5 @@
 //! What has to follow each change of the nodes, before a program can notice that change.
 
-use std::io;
 use std::time::Duration;
 
 use quorate_scenario::{Nodes, Scenario};
@@ -38,11 +37,11 @@ impl<'a> RunState<'a> {
     }
 
     /// Halts the programs that lose their power, writes the log, and shows programs the time.
-    pub(crate) fn follow(&mut self, nodes: &mut dyn Nodes) -> io::Result<()> {
+    pub(crate) fn follow(&mut self, nodes: &mut dyn Nodes) {
         self.programs.take(nodes.take_program_actions());
         self.player.verify_if_idle(nodes);
         self.log.write(&nodes.take_log());
-        self.scheduler.set_time(nodes.now())
+        self.scheduler.set_time(nodes.now());
     }
 
     pub(crate) fn log_new_checks(&mut self, now: Duration) {

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use quorate_schedule::{Agenda, Pace, process};
+use quorate_schedule::{Agenda, Pace};
 use quorate_sim::scenario::Due;
 
 use crate::driver::Driver;
@@ -12,6 +12,9 @@ const REPORT_AFTER: Duration = Duration::from_secs(5);
 
 /// The virtual time after which a cluster that keeps changing may never become idle.
 const LONGEST_CHANGE: Duration = Duration::from_secs(600);
+
+/// The most threads that an explanation lists.
+const LISTED_THREADS: usize = 40;
 
 /// How long the scenario has stayed at one step.
 #[derive(Debug, Default)]
@@ -78,6 +81,21 @@ impl Stall {
         }
     }
 
+    /// As [`Self::explain`], with a line for each thread unless one of them holds time.
+    #[must_use]
+    pub fn explain_fully(driver: &Driver<'_>) -> String {
+        let (text, threads) = (Self::explain(driver), driver.scheduler().threads());
+        let mut lines = threads
+            .holder()
+            .map_or_else(|| threads.describe(), |holder| vec![holder]);
+        lines.retain(|line| !text.contains(line));
+        if lines.len() > LISTED_THREADS {
+            let more = lines.drain(LISTED_THREADS..).count();
+            lines.push(format!("and {more} more threads"));
+        }
+        lines.iter().fold(text, |text, line| text + "\n  " + line)
+    }
+
     /// What the scenario waits for, and what keeps it waiting: `the step at FILE:LINE waits for …`.
     #[must_use]
     pub fn explain(driver: &Driver<'_>) -> String {
@@ -105,10 +123,8 @@ fn has_had_time_to_settle(driver: &Driver<'_>) -> bool {
 
 fn obstacle(driver: &Driver<'_>) -> String {
     let follows_wall_clock = driver.scheduler().follows_wall_clock();
-    match driver.scheduler().threads().running_process() {
-        Some(process) if !follows_wall_clock => {
-            format!("{} (pid {process}) to block", process::name(process))
-        }
+    match driver.scheduler().threads().holder() {
+        Some(thread) if !follows_wall_clock => format!("a program to block: {thread}"),
         _ if !driver.is_stable() => "the cluster to finish a change".into(),
         _ if follows_wall_clock => "virtual time, which passes as real time does".into(),
         _ if matches!(driver.player().due(), Due::Idle | Due::Finished) => {

@@ -26,6 +26,7 @@ pub(super) struct RawScenario {
     pub(super) settle: Option<Spanned<Word>>,
     pub(super) schedule: Option<Spanned<Word>>,
     pub(super) random: Option<Spanned<Word>>,
+    pub(super) stalls: Option<bool>,
     pub(super) libraries: Option<Spanned<Word>>,
     pub(super) date: Option<Spanned<Value>>,
     pub(super) invariant: Option<Spanned<Value>>,
@@ -200,12 +201,13 @@ pub(super) fn gather_operations(step: &mut DeTable<'_>) {
 }
 
 /// Keys of the file that no table has. `[cluster.quorum]` and `[files]` would accept them without an effect.
-const KEYS_OF_FILE: [&str; 7] = [
+const KEYS_OF_FILE: [&str; 8] = [
     "invariant",
     "eventually",
     "settle",
     "schedule",
     "random",
+    "stalls",
     "libraries",
     "date",
 ];

@@ -191,6 +191,8 @@ pub struct RunOptions {
     pub lockstep: bool,
     /// Programs start, receive signals and end one at a time, in an order that the seed chooses.
     pub ordered_programs: bool,
+    /// In lockstep, a thread is sometimes held at a lock, a `fork` or a call of corosync.
+    pub stalls: bool,
     /// The seed decides what corosync leaves open when a ring breaks.
     pub ring_races: bool,
     /// The starts, ends and output of programs are events of the log.
@@ -206,6 +208,7 @@ impl RunOptions {
     pub const SEEDED: Self = Self {
         lockstep: true,
         ordered_programs: true,
+        stalls: false,
         ring_races: true,
         program_events: true,
         host_names: true,
@@ -260,7 +263,10 @@ impl Scenario {
 
     /// Adds a program, which makes the schedule [seeded](RunOptions::SEEDED).
     pub fn add_program(&mut self, program: Program) {
-        self.options = RunOptions::SEEDED;
+        self.options = RunOptions {
+            stalls: self.options.stalls,
+            ..RunOptions::SEEDED
+        };
         self.programs.push(program);
     }
 

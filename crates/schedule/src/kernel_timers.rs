@@ -7,28 +7,29 @@
 //! Reading all that costs as much as a wait. So a process that has run is scanned again after 1, 2, 3, 4, 8, 16… runs,
 //! and before virtual time is [`LONGEST_GAP`] past its last scan.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::os::unix::fs::MetadataExt as _;
-use std::path::Path;
-use std::sync::LazyLock;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use quorate_clock::programs::{LIBRARY, Obstacle};
+use rustix::fs::{Dir, readlinkat};
 
-use crate::process::has_signal;
+use crate::process::{FileId, executable, has_signal};
 use crate::sys::after_each;
 use crate::threads::{Deadlines, WallClockProgram};
 use crate::timers::Timers;
 
 const LONGEST_GAP: Duration = Duration::from_secs(5);
 
-/// A device and an inode.
-type FileId = (u64, u64);
-
 /// What is known of the processes of the programs.
 #[derive(Debug, Default)]
-pub(crate) struct KernelTimers(BTreeMap<u32, Process>);
+pub(crate) struct KernelTimers {
+    processes: BTreeMap<u32, Process>,
+    /// Those that are scanned next: they have a timer, or have run often enough.
+    due: BTreeSet<u32>,
+    /// Those that have run since their last scan, with the virtual time of that.
+    unscanned: BTreeSet<(Duration, u32)>,
+}
 
 #[derive(Debug, Default)]
 struct Process {
@@ -36,41 +37,54 @@ struct Process {
     program: Option<FileId>,
     is_preloaded: bool,
     can_set_alarm: bool,
-    /// A moment after it last ran, and how often it has run this program.
-    ran_at: Option<Instant>,
+    /// How often it has run this program.
     runs: u32,
-    /// The virtual time of the last scan, if it has run since then.
-    unscanned_since: Option<Duration>,
     scanned_at: Duration,
     timer: Option<&'static str>,
 }
 
 impl KernelTimers {
-    /// Whether virtual time may skip from `now` to `until`. `processes` are blocked, each since this moment.
-    pub(crate) fn deadlines(
-        &mut self,
-        processes: impl Iterator<Item = (u32, Instant)>,
-        timers: &Timers,
-        [now, until]: [Duration; 2],
-    ) -> Deadlines {
-        let mut before = std::mem::take(&mut self.0);
+    /// Whether the last scans have found a timer.
+    pub(crate) fn has_any(&self) -> bool {
+        !self.due.is_empty()
+    }
+
+    /// Takes note that a process no longer counts.
+    pub(crate) fn forget(&mut self, id: u32) {
+        self.processes.remove(&id);
+    }
+
+    /// Takes note that a process has run. It `is_connected` if it has announced a wait.
+    pub(crate) fn has_run(&mut self, id: u32, may_have_executed: bool, is_connected: bool) {
+        let process = self.processes.entry(id).or_default();
+        if may_have_executed || process.runs == 0 {
+            process.identify(id, is_connected);
+        }
+        process.runs = process.runs.saturating_add(1);
+        self.due
+            .extend((process.runs < 4 || process.runs.is_power_of_two()).then_some(id));
+        self.unscanned.insert((process.scanned_at, id));
+    }
+
+    /// Whether virtual time may skip from `now` to `until`, while all processes are blocked.
+    pub(crate) fn deadlines(&mut self, timers: &Timers, [now, until]: [Duration; 2]) -> Deadlines {
+        while self
+            .unscanned
+            .first()
+            .is_some_and(|(since, _)| until > *since + LONGEST_GAP)
+        {
+            self.due
+                .extend(self.unscanned.pop_first().map(|(_, id)| id));
+        }
         let mut deadlines = Deadlines::Known;
-        for (id, ran_at) in processes {
-            let process = self
-                .0
-                .entry(id)
-                .or_insert(before.remove(&id).unwrap_or_default());
+        for id in std::mem::take(&mut self.due) {
+            let Some(process) = self.processes.get_mut(&id) else {
+                continue;
+            };
             let had_timer = process.timer.is_some();
-            let is_due = process.ran_at.replace(ran_at) != Some(ran_at) && process.count_run(id);
-            if is_due
-                || had_timer
-                || process
-                    .unscanned_since
-                    .is_some_and(|since| until > since + LONGEST_GAP)
-            {
-                process.timer = process.scan(id, timers);
-                (process.unscanned_since, process.scanned_at) = (None, now);
-            }
+            self.unscanned.remove(&(process.scanned_at, id));
+            (process.timer, process.scanned_at) = (process.scan(id, timers), now);
+            self.due.extend(process.timer.map(|_| id));
             match process.timer {
                 Some(timer) => {
                     deadlines = Deadlines::WallClock(
@@ -91,23 +105,20 @@ impl KernelTimers {
 }
 
 impl Process {
-    /// Returns whether a scan is due.
-    fn count_run(&mut self, id: u32) -> bool {
+    /// Finds out which program it runs.
+    fn identify(&mut self, id: u32, is_connected: bool) {
         let path = format!("/proc/{id}/exe");
         // The helpers of this command have no timers.
-        static OWN: LazyLock<Option<FileId>> = LazyLock::new(|| file_id("/proc/self/exe"));
-        let program = file_id(&path).filter(|program| Some(*program) != *OWN);
+        let program = executable(id);
         if program.is_some() && program != self.program {
-            let maps = fs::read(format!("/proc/{id}/maps")).unwrap_or_default();
-            self.is_preloaded = after_each(&maps, LIBRARY.as_bytes()).next().is_some();
+            let maps = || fs::read(format!("/proc/{id}/maps")).unwrap_or_default();
+            self.is_preloaded =
+                is_connected || after_each(&maps(), LIBRARY.as_bytes()).next().is_some();
             self.can_set_alarm =
                 !self.is_preloaded && fs::read(path).is_ok_and(|file| can_set_alarm(&file));
             self.runs = 0;
         }
         self.program = program;
-        self.runs = self.runs.saturating_add(1);
-        self.unscanned_since = Some(self.scanned_at);
-        self.runs < 4 || self.runs.is_power_of_two()
     }
 
     fn scan(&self, id: u32, timers: &Timers) -> Option<&'static str> {
@@ -124,33 +135,32 @@ impl Process {
     }
 }
 
-fn file_id(path: &str) -> Option<FileId> {
-    fs::metadata(path).ok().map(|meta| (meta.dev(), meta.ino()))
-}
-
 /// A timerfd that is running, or an io_uring with an unfinished request, which may be a timeout.
 fn descriptor_with_timer(process: u32) -> Option<&'static str> {
-    let mut descriptors = fs::read_dir(format!("/proc/{process}/fd")).ok()?.flatten();
-    descriptors.find_map(|entry| {
-        let field = |name: &str| {
-            let path = Path::new(&format!("/proc/{process}/fdinfo")).join(entry.file_name());
-            let info = fs::read_to_string(path).ok()?;
-            Some(
-                info.lines()
-                    .find_map(|line| line.strip_prefix(name))?
-                    .trim()
-                    .to_owned(),
-            )
-        };
-        let count = |name| field(name)?.parse::<u32>().ok();
-        match fs::read_link(entry.path()).ok()?.to_str()? {
-            "anon_inode:[timerfd]" => (field("it_value:")? != "(0, 0)").then_some("a timerfd"),
-            "anon_inode:[io_uring]" => {
-                (count("SqHead:")? > count("CqTail:")?).then_some("io_uring")
+    let directory = fs::File::open(format!("/proc/{process}/fd")).ok()?;
+    Dir::read_from(&directory)
+        .ok()?
+        .flatten()
+        .find_map(|entry| {
+            let fd = entry.file_name().to_str().ok()?;
+            let field = |name: &str| {
+                let info = fs::read_to_string(format!("/proc/{process}/fdinfo/{fd}")).ok()?;
+                Some(
+                    info.lines()
+                        .find_map(|line| line.strip_prefix(name))?
+                        .trim()
+                        .to_owned(),
+                )
+            };
+            let count = |name| field(name)?.parse::<u32>().ok();
+            match readlinkat(&directory, fd, Vec::new()).ok()?.to_str().ok()? {
+                "anon_inode:[timerfd]" => (field("it_value:")? != "(0, 0)").then_some("a timerfd"),
+                "anon_inode:[io_uring]" => {
+                    (count("SqHead:")? > count("CqTail:")?).then_some("io_uring")
+                }
+                _ => None,
             }
-            _ => None,
-        }
-    })
+        })
 }
 
 /// The number of a process's POSIX timers in the kernel, but for those of CPU time, whose clocks are negative.

@@ -9,10 +9,12 @@
 mod agenda;
 mod block_detector;
 mod broker;
+mod descriptors;
 mod kernel_timers;
 mod linux_threads;
 mod notices;
 mod outputs;
+mod page;
 pub mod process;
 mod scheduler;
 mod sys;
@@ -20,11 +22,14 @@ mod thread_state;
 mod threads;
 mod timed_calls;
 mod timers;
+mod turns;
 mod virtual_clock;
+mod waits;
 
 pub use agenda::{Agenda, Goal, Next, Pace, StepDue};
 pub use linux_threads::LinuxThreads;
 pub use notices::{Notices, WallClockNotice};
 pub use outputs::{Outputs, Release};
 pub use scheduler::{FIRST_POLL, POLL, Scheduler, State};
-pub use threads::{Activity, Deadlines, Examined, Processes, Threads, WallClockProgram};
+pub use threads::{Activity, Deadlines, Deed, Examined, Processes, Threads, WallClockProgram};
+pub use turns::{Origin, Seeded};

@@ -1,25 +1,34 @@
 //! The threads of real programs, as `/proc` and the preload library show them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 use quorate_ipc::server::Shortage;
 
 use crate::agenda::Pace;
 use crate::block_detector::BlockDetector;
 use crate::kernel_timers::KernelTimers;
-use crate::process::{is_running, program_of};
+use crate::page::nanoseconds;
+use crate::process::{self, is_running, program_of};
+use crate::scheduler::{PATIENT_POLL, POLL};
 use crate::threads::{Activity, Deadlines, Examined, Processes, Threads};
+use crate::turns::{Origin, Seeded};
 use crate::virtual_clock::VirtualClock;
+use crate::waits::{Announced, ThreadId, Waits};
+
+/// The CPU time after which a thread may be spinning for another one of its process, which is then released beside it. It
+/// halves with each time that this happens.
+const FIRST_PATIENCE: Duration = Duration::from_millis(400);
+const LEAST_PATIENCE: Duration = Duration::from_millis(2);
 
 /// The programs of a simulated cluster.
 #[derive(Debug)]
 pub struct LinuxThreads {
     pace: Pace,
-    is_in_lockstep: bool,
+    is_in_turns: bool,
     directory: PathBuf,
     detector: BlockDetector,
     kernel_timers: KernelTimers,
@@ -27,11 +36,19 @@ pub struct LinuxThreads {
     clock: Option<VirtualClock>,
     /// With [`Pace::Manual`]: the programs that other processes have started on a node.
     foreign: BTreeSet<u32>,
+    /// When a thread was last woken, or has last said something.
+    active_at: Instant,
+    /// The processes with a thread that has been spinning, and their patience.
+    spinners: BTreeMap<u32, Duration>,
+    /// Whether a thread runs that time does not wait for.
+    is_one_running: bool,
+    /// Whether the caller has started a process since the last turn.
+    has_started: bool,
 }
 
 impl LinuxThreads {
-    /// Creates the clock's files in the cluster's directory. `date` is what programs see at virtual time 0. `lockstep` has the
-    /// seed that chooses among equal deadlines.
+    /// Creates the clock's files in the cluster's directory. `date` is what programs see at virtual time 0. Threads run in
+    /// turns if they are `seeded`.
     ///
     /// # Errors
     ///
@@ -40,21 +57,33 @@ impl LinuxThreads {
         directory: &Path,
         pace: Pace,
         date: Option<SystemTime>,
-        lockstep: Option<u64>,
+        seeded: Option<Seeded>,
     ) -> io::Result<Self> {
         let clock = match pace {
             Pace::Real(_) => None,
-            Pace::Idle | Pace::Manual => Some(VirtualClock::create(directory, date, lockstep)?),
+            Pace::Idle | Pace::Manual => Some(VirtualClock::create(directory, date, seeded)?),
         };
         Ok(Self {
             pace,
-            is_in_lockstep: lockstep.is_some(),
+            is_in_turns: seeded.is_some(),
             directory: directory.to_owned(),
             detector: BlockDetector::new(),
             kernel_timers: KernelTimers::default(),
             clock,
             foreign: BTreeSet::new(),
+            active_at: Instant::now(),
+            spinners: BTreeMap::new(),
+            is_one_running: false,
+            has_started: false,
         })
+    }
+
+    fn waits(&self) -> Option<&Waits> {
+        Some(&self.clock.as_ref()?.waits)
+    }
+
+    fn waits_mut(&mut self) -> Option<&mut Waits> {
+        Some(&mut self.clock.as_mut()?.waits)
     }
 
     /// The processes whose descendants are examined, ascending.
@@ -63,7 +92,7 @@ impl LinuxThreads {
         let waiting = self
             .clock
             .iter()
-            .flat_map(|all| all.processes().into_keys());
+            .flat_map(|all| all.waits.processes().chain(all.timers.processes()));
         let known = processes.connected.iter().copied().chain(waiting);
         let mut roots: Vec<u32> = known.filter(counts).collect();
         if self.pace == Pace::Manual {
@@ -80,6 +109,71 @@ impl LinuxThreads {
         roots.dedup();
         roots
     }
+
+    /// In turns, what can be said from the announced waits and a look at the threads that the kernel may have woken.
+    fn examine_turn(&mut self) -> Option<Examined> {
+        let waits = &mut self.clock.as_mut()?.waits;
+        self.detector.suspects.append(&mut waits.suspects);
+        if !self.is_in_turns {
+            return None;
+        }
+        let holder = waits.holder();
+        let is_silent = holder.is_some_and(|holder| waits.announced(holder) == Announced::Nothing);
+        match (!is_silent)
+            .then(|| self.detector.is_still_blocked(waits))
+            .flatten()
+        {
+            Some(true) => Some(Examined::Blocked),
+            // It is about to say that it was woken.
+            Some(false) if self.active_at.elapsed() < POLL => Some(Examined::Running),
+            _ if self.expects_announcement() && self.active_at.elapsed() < PATIENT_POLL => {
+                Some(Examined::Running)
+            }
+            _ => self
+                .detector
+                .is_still_running()
+                .then_some(Examined::Running),
+        }
+    }
+
+    /// Releases the threads that the running one may be waiting for: its debugger, or those whose memory it can spin on.
+    fn help_running(&mut self) {
+        let Some(VirtualClock { waits, page, .. }) =
+            self.clock.as_mut().filter(|_| self.is_in_turns)
+        else {
+            return;
+        };
+        if let Some(tracer) = self.detector.tracer() {
+            let is_traced = |process| {
+                process::status(process, process, "TracerPid").is_some_and(|id| id != "0")
+            };
+            waits.release_early(page, |process| {
+                process::ancestors(process).contains(&tracer) && !is_traced(process)
+            });
+        } else if let Some((spinner, used)) = self.detector.running() {
+            let patience = self
+                .spinners
+                .get(&spinner)
+                .copied()
+                .unwrap_or(FIRST_PATIENCE);
+            if used > patience && waits.release_early(page, |process| process == spinner) {
+                self.spinners
+                    .insert(spinner, (patience / 2).max(LEAST_PATIENCE));
+            }
+        }
+    }
+
+    fn released(&mut self, thread: ThreadId) {
+        self.detector.woken(thread);
+        self.active_at = Instant::now();
+        if let Some(clock) = self
+            .clock
+            .as_ref()
+            .filter(|_| self.is_one_running && self.is_in_turns)
+        {
+            clock.page.suspend_turns();
+        }
+    }
 }
 
 impl Threads for LinuxThreads {
@@ -87,70 +181,176 @@ impl Threads for LinuxThreads {
         self.clock.as_ref().map(VirtualClock::fd)
     }
 
-    fn set_time(&mut self, now: Duration) -> io::Result<()> {
-        self.clock.as_mut().map_or(Ok(()), |clock| clock.set(now))
+    fn set_time(&mut self, now: Duration) {
+        if let Some(clock) = &mut self.clock {
+            clock.page.set(nanoseconds(now));
+        }
     }
 
-    fn accept_waits(&mut self, record: Option<&mut Vec<Activity>>) -> io::Result<bool> {
-        let clock = self.clock.as_mut();
-        let has_changed = clock.map_or(Ok(false), |clock| clock.serve(record))?;
+    fn accept_waits(&mut self) -> io::Result<bool> {
+        let has_changed = self.clock.as_mut().map_or(Ok(false), VirtualClock::serve)?;
         if has_changed {
             self.detector.waits_changed();
+            self.active_at = Instant::now();
         }
         Ok(has_changed)
     }
 
-    fn examine(&mut self, processes: Processes) -> Examined {
+    fn examine(&mut self, processes: &dyn Fn() -> Processes) -> Examined {
+        if let Some(examined) = self.examine_turn() {
+            return examined;
+        }
+        let processes = processes();
         let roots = self.roots(&processes);
-        self.detector.supervisors = processes.supervisors;
-        let examined = self.detector.examine_all(&roots, &processes.refused);
-        if examined == Examined::Spinning && self.is_in_lockstep {
+        self.detector.supervisors = processes.supervisors.into_iter().collect();
+        let waits = self
+            .clock
+            .as_ref()
+            .map(|clock| &clock.waits)
+            .filter(|_| self.is_in_turns);
+        let examined = self.detector.examine_all(&roots, &processes.refused, waits);
+        match examined {
             // It has to notice each change before the next one, or else the run would not repeat.
-            self.detector.restart_spinning();
+            Examined::Spinning if self.is_in_turns => self.detector.restart_spinning(),
+            Examined::Running | Examined::Computing(_) => self.help_running(),
+            Examined::Spinning | Examined::Blocked => {}
         }
         examined
     }
 
+    fn end_turn(&mut self, is_one_running: bool) {
+        (self.is_one_running, self.has_started) = (is_one_running, false);
+        if let Some(VirtualClock { waits, page, .. }) =
+            self.clock.as_mut().filter(|_| self.is_in_turns)
+        {
+            if is_one_running {
+                waits.admit_all(page);
+                page.suspend_turns();
+            } else {
+                waits.end_turn(page);
+            }
+        }
+    }
+
+    fn has_ready(&self) -> bool {
+        self.waits().is_some_and(Waits::has_ready)
+    }
+
+    fn wake_urgent(&mut self) -> bool {
+        let thread = self
+            .clock
+            .as_mut()
+            .and_then(|all| all.waits.release_urgent(&mut all.page));
+        thread.inspect(|thread| self.released(*thread)).is_some()
+    }
+
     fn deadlines(&mut self) -> Deadlines {
-        let registered = self.clock.as_ref().map(VirtualClock::processes);
-        registered.map_or(Deadlines::Known, |all| self.detector.deadlines(&all))
+        let clock = self.clock.as_ref();
+        clock.map_or(Deadlines::Known, |clock| {
+            self.detector.deadlines(&clock.waits)
+        })
     }
 
     fn kernel_timers(&mut self, now: Duration, until: Duration) -> Deadlines {
-        let (Some(clock), Pace::Idle) = (&self.clock, self.pace) else {
-            return Deadlines::Known;
-        };
-        let blocked = self.detector.blocked_processes();
-        self.kernel_timers
-            .deadlines(blocked, &clock.timers, [now, until])
+        match (&self.clock, self.pace) {
+            // The next turn is only a moment away.
+            (Some(clock), Pace::Idle)
+                if !clock.waits.has_ready() || self.kernel_timers.has_any() =>
+            {
+                for (process, may_have_executed) in std::mem::take(&mut self.detector.ran) {
+                    if self.detector.contains(process) {
+                        let is_connected = clock.waits.threads_of(process).next().is_some();
+                        self.kernel_timers
+                            .has_run(process, may_have_executed, is_connected);
+                    } else {
+                        self.kernel_timers.forget(process);
+                    }
+                }
+                self.kernel_timers.deadlines(&clock.timers, [now, until])
+            }
+            (_, Pace::Idle) => Deadlines::Known,
+            _ => {
+                self.detector.ran.clear();
+                Deadlines::Known
+            }
+        }
     }
 
     fn next_deadline(&self) -> Option<Duration> {
-        self.clock.as_ref()?.next_deadline()
+        self.clock
+            .as_ref()?
+            .next_deadline()
+            .map(Duration::from_nanos)
     }
 
     fn wake_next(&mut self) {
-        if let Some(process) = self.clock.as_mut().and_then(VirtualClock::wake_next) {
-            self.detector.woken(process);
+        if let Some(thread) = self.clock.as_mut().and_then(VirtualClock::wake_next) {
+            self.released(thread);
         }
     }
 
     fn woken(&mut self, process: u32) {
-        self.detector.woken(process);
+        self.waits_mut()
+            .into_iter()
+            .for_each(|waits| waits.answered(process));
+        self.released((process, process));
     }
 
-    fn toggle_batch(&mut self) -> io::Result<()> {
-        self.clock
-            .as_mut()
-            .map_or(Ok(()), VirtualClock::toggle_batch)
+    fn disturb(&mut self) {
+        self.waits_mut().into_iter().for_each(Waits::disturb);
+    }
+
+    fn caller_has_acted(&mut self) {
+        if !std::mem::take(&mut self.has_started) {
+            self.disturb();
+        }
+    }
+
+    fn expect_process(&mut self, origin: Origin) {
+        self.has_started = true;
+        if let Some(clock) = &mut self.clock {
+            clock.waits.expect_process(origin, &clock.page);
+        }
+    }
+
+    fn expects_announcement(&self) -> bool {
+        let is_plain = |waits: &Waits| !waits.suspects.has_changed && waits.holder_announces();
+        !self.detector.suspects.has_changed && self.waits().is_some_and(is_plain)
+    }
+
+    fn watches_descriptors(&self) -> bool {
+        self.waits()
+            .is_some_and(|waits| !waits.descriptors.is_empty())
+    }
+
+    fn end_checks(&mut self) {
+        self.waits_mut().into_iter().for_each(Waits::end_checks);
+    }
+
+    fn activities(&mut self) -> Option<&mut Option<Vec<Activity>>> {
+        Some(&mut self.waits_mut()?.activities)
+    }
+
+    fn take_concurrent_sender(&mut self) -> Option<String> {
+        self.waits_mut()?.take_concurrent_sender()
+    }
+
+    fn take_warning(&mut self) -> Option<&'static str> {
+        self.detector
+            .take_warning()
+            .filter(|_| self.clock.is_some())
     }
 
     fn take_busy_process(&mut self) -> Option<u32> {
-        self.clock.as_mut()?.take_busy_process()
+        self.waits_mut()?.take_busy_process()
     }
 
-    fn running_process(&self) -> Option<u32> {
-        self.detector.running_process()
+    fn holder(&self) -> Option<String> {
+        self.detector.holder()
+    }
+
+    fn describe(&self) -> Vec<String> {
+        self.detector.describe(self.waits())
     }
 
     fn shortage(&self) -> Option<&Shortage> {

@@ -5,7 +5,7 @@ use std::fs;
 
 use quorate_clock::PAGE;
 
-use crate::process::{self, run_dir_of};
+use crate::process;
 use crate::sys::after_each;
 use crate::threads::WallClockProgram;
 
@@ -67,11 +67,15 @@ fn notice(process: u32, program: WallClockProgram) -> WallClockNotice {
 }
 
 /// The message for the first process that a notice is about.
-fn message(WallClockNotice { program, what }: &WallClockNotice, process: u32) -> String {
-    let node = node_of(process).map_or(String::new(), |node| format!("node {node}: "));
-    format!(
-        "{node}{program} (pid {process}) {what}; meanwhile virtual time passes as real time does"
-    )
+fn message(WallClockNotice { what, .. }: &WallClockNotice, process: u32) -> String {
+    let title = process::title(process);
+    format!("{title} (pid {process}) {what}; meanwhile virtual time passes as real time does")
+}
+
+/// Whether the preload library sees the waits of a process.
+pub(crate) fn is_reached(process: u32) -> bool {
+    let maps = fs::read_to_string(format!("/proc/{process}/maps")).unwrap_or_default();
+    maps.contains(&format!("/{PAGE}\n")) && !is_go(process)
 }
 
 /// Whether a process's program has the build information that Go's linker writes.
@@ -102,15 +106,4 @@ fn reason(process: u32) -> &'static str {
         Ok(_) => "it was started without libquorate_preload.so",
         Err(_) => "it runs with another user's rights, as set-user-ID programs do",
     }
-}
-
-/// The node on which a process runs.
-fn node_of(process: u32) -> Option<u32> {
-    let directory = run_dir_of(process)?;
-    directory
-        .file_name()?
-        .to_str()?
-        .strip_prefix("node")?
-        .parse()
-        .ok()
 }

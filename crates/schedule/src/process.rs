@@ -1,12 +1,17 @@
 //! Relations, names and exits of processes, from `/proc`.
 
 use std::ffi::OsStr;
+use std::io::Read as _;
 use std::os::fd::OwnedFd;
 use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::fs::{FileExt as _, MetadataExt as _};
+use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
+use std::time::Duration;
 use std::{fs, io};
 
+use rustix::io::Errno;
 use rustix::process::{Pid, PidfdFlags, Signal, kill_process, pidfd_open};
 
 /// The numbers in a list of processes or threads.
@@ -71,6 +76,45 @@ pub fn name(process: u32) -> String {
     name.trim_end().to_owned()
 }
 
+/// A device and an inode.
+pub(crate) type FileId = (u64, u64);
+
+/// The file that a process runs; `None` for the helpers of this command, for a zombie, and for another user's process.
+pub(crate) fn executable(process: u32) -> Option<FileId> {
+    fn file_id(path: &str) -> Option<FileId> {
+        fs::metadata(path).ok().map(|meta| (meta.dev(), meta.ino()))
+    }
+    static OWN: LazyLock<Option<FileId>> = LazyLock::new(|| file_id("/proc/self/exe"));
+    file_id(&format!("/proc/{process}/exe")).filter(|file| Some(*file) != *OWN)
+}
+
+/// Whether a process is the daemon of a FUSE file system.
+pub(crate) fn serves_fuse(process: u32) -> bool {
+    let mut descriptors = fs::read_dir(format!("/proc/{process}/fd"))
+        .into_iter()
+        .flatten()
+        .flatten();
+    descriptors
+        .any(|entry| fs::read_link(entry.path()).is_ok_and(|file| file == Path::new("/dev/fuse")))
+}
+
+/// The node on which a process runs.
+fn node_of(process: u32) -> Option<u32> {
+    let directory = run_dir_of(process)?;
+    directory
+        .file_name()?
+        .to_str()?
+        .strip_prefix("node")?
+        .parse()
+        .ok()
+}
+
+/// `node 1: NAME`, or the name alone for a process outside of the nodes.
+pub(crate) fn title(process: u32) -> String {
+    let node = node_of(process).map_or(String::new(), |node| format!("node {node}: "));
+    node + &name(process)
+}
+
 /// A descriptor that is readable once the process has exited.
 ///
 /// # Errors
@@ -78,7 +122,27 @@ pub fn name(process: u32) -> String {
 /// If there is no such process.
 pub fn exit_descriptor(process: i32) -> io::Result<OwnedFd> {
     let process = Pid::from_raw(process).ok_or(io::ErrorKind::InvalidInput)?;
-    Ok(pidfd_open(process, PidfdFlags::empty())?)
+    match pidfd_open(process, PidfdFlags::empty()) {
+        // Before Linux 5.3, and in some sandboxes.
+        Err(Errno::NOSYS | Errno::PERM) => watch_exit(process.as_raw_nonzero().get() as u32),
+        result => Ok(result?),
+    }
+}
+
+/// As [`exit_descriptor`], by a thread that looks at the process until it has exited or the descriptor is closed.
+fn watch_exit(process: u32) -> io::Result<OwnedFd> {
+    const INTERVAL: Duration = Duration::from_millis(5);
+    // Reading fails once the process is gone, also if its id is used again.
+    let stat = fs::File::open(format!("/proc/{process}/stat"))?;
+    let (ours, mut theirs) = UnixStream::pair()?;
+    theirs.set_read_timeout(Some(INTERVAL))?;
+    let mut is_open = move || theirs.read(&mut [0]).is_err();
+    crate::sys::without_signals(|| {
+        std::thread::Builder::new().spawn(move || {
+            while stat.read_at(&mut [0], 0).is_ok() && !is_zombie(process) && is_open() {}
+        })
+    })?;
+    Ok(ours.into())
 }
 
 /// A process and its ancestors.
@@ -103,7 +167,7 @@ pub(crate) fn program_of(process: u32, cluster: &Path, except: &[u32]) -> u32 {
 
 /// Whether a process exists and has not exited.
 pub fn is_running(process: u32) -> bool {
-    read(process, process, "wchan").is_some() && run_dir_of(process).is_some()
+    run_dir_of(process).is_some()
 }
 
 /// Whether all threads of a process have exited, and its parent has not waited for it.
@@ -121,7 +185,13 @@ pub fn run_dir_of(process: u32) -> Option<PathBuf> {
 }
 
 fn parent_of(process: u32) -> Option<u32> {
-    status(process, process, "PPid")?
+    // The file `status` takes several times as long. The name of the program need not be text.
+    let stat = fs::read(format!("/proc/{process}/task/{process}/stat")).ok()?;
+    let stat = String::from_utf8_lossy(&stat);
+    stat.rsplit_once(") ")?
+        .1
+        .split(' ')
+        .nth(1)?
         .parse()
         .ok()
         .filter(|parent| *parent > 0)
@@ -154,9 +224,11 @@ pub(crate) fn own_id(process: u32, thread: u32) -> u32 {
 
 /// The reverse of [`own_id`].
 pub(crate) fn thread_with_own_id(process: u32, id: u32) -> Option<u32> {
-    threads(process)
-        .into_iter()
-        .find(|&thread| own_id(process, thread) == id)
+    let has_id = |&thread: &u32| own_id(process, thread) == id;
+    let same = Some(id)
+        .filter(|&id| read(process, id, "comm").is_some())
+        .filter(has_id);
+    same.or_else(|| threads(process).into_iter().find(has_id))
 }
 
 /// The threads of a process, none if it has ended.
@@ -168,7 +240,7 @@ pub(crate) fn threads(process: u32) -> Vec<u32> {
         .collect()
 }
 
-fn read(process: u32, thread: u32, file: &str) -> Option<String> {
+pub(crate) fn read(process: u32, thread: u32, file: &str) -> Option<String> {
     fs::read_to_string(format!("/proc/{process}/task/{thread}/{file}")).ok()
 }
 
@@ -184,6 +256,19 @@ mod tests {
         let mut child = Command::new("sleep").arg("60").spawn().unwrap();
         assert_eq!(ancestors(child.id())[1..], own);
         child.kill().unwrap();
+        child.wait().unwrap();
+    }
+
+    #[test]
+    fn exit_is_seen_without_pidfd() {
+        let mut child = Command::new("sleep").arg("60").spawn().unwrap();
+        let mut exit = UnixStream::from(watch_exit(child.id()).unwrap());
+        exit.set_read_timeout(Some(Duration::from_millis(30)))
+            .unwrap();
+        assert!(exit.read(&mut [0]).is_err());
+        child.kill().unwrap();
+        exit.set_read_timeout(None).unwrap();
+        assert_eq!(exit.read(&mut [0]).unwrap(), 0);
         child.wait().unwrap();
     }
 }

@@ -7,22 +7,29 @@
 //!
 //! **Order.** What runs at the same time has an order only by the wall clock: the requests of two programs, or a program and
 //! the next event that it is sent. In lockstep, the caller therefore reads requests only while all threads are blocked, and
-//! the daemons hold their [outputs](Outputs), of which the seed chooses those that wake one process. A call then costs an
-//! examination of all threads, and threads that wake each other still race.
+//! the daemons hold their [outputs](Outputs), of which the seed chooses those that wake one process. Threads run in turns:
+//! one that is woken continues some microseconds later, as after a wait with that deadline.
 
 use std::io;
 use std::time::{Duration, Instant};
 
 use crate::agenda::{Agenda, Goal, Next, Pace, StepDue};
 use crate::notices::Notices;
-use crate::outputs::{Outputs, Release};
-use crate::threads::{Activity, Deadlines, Examined, Processes, Threads, WallClockProgram};
+use crate::outputs::Outputs;
+use crate::threads::{Deadlines, Examined, Processes, Threads, WallClockProgram};
 
 /// The longest interval between examinations of running programs.
 pub const POLL: Duration = Duration::from_millis(1);
 
 /// The first interval. A program that was woken usually sends its next request earlier.
 pub const FIRST_POLL: Duration = Duration::from_micros(30);
+
+/// The interval for a thread that will most likely say that it blocks. For a shorter one the kernel would program the
+/// processor's timer, which takes longer than a turn.
+pub(crate) const PATIENT_POLL: Duration = Duration::from_millis(4);
+
+/// The interval in which programs in turns get input from outside, while nothing else is due.
+const INPUT_POLL: Duration = Duration::from_millis(10);
 
 /// What the programs are doing, as far as it matters to time.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -55,8 +62,6 @@ pub struct Scheduler {
     poll: Duration,
     /// The programs that have made virtual time follow the wall clock.
     pub notices: Notices,
-    /// What programs have done, if the caller records it.
-    pub activities: Option<Vec<Activity>>,
 }
 
 #[derive(Debug)]
@@ -82,7 +87,6 @@ impl Scheduler {
             examined: Examined::Running,
             poll: FIRST_POLL,
             notices: Notices::default(),
-            activities: None,
         }
     }
 
@@ -119,6 +123,11 @@ impl Scheduler {
         &*self.threads
     }
 
+    /// The same, to tell them what the caller does.
+    pub fn threads_mut(&mut self) -> &mut dyn Threads {
+        &mut *self.threads
+    }
+
     /// What the daemons hold, in lockstep.
     pub fn outputs(&mut self) -> Option<&mut Outputs> {
         self.outputs.as_mut()
@@ -134,6 +143,12 @@ impl Scheduler {
     #[must_use]
     pub fn next_output(&self) -> Option<Duration> {
         self.outputs.as_ref()?.next()
+    }
+
+    /// Whether an output is held, or a thread waits for its turn.
+    #[must_use]
+    pub fn has_traffic(&self) -> bool {
+        self.next_output().is_some() || self.threads.has_ready()
     }
 
     /// The earliest time at which a blocked program may continue by itself.
@@ -163,16 +178,12 @@ impl Scheduler {
     }
 
     /// Shows programs the time. This has to precede everything that they are sent at that time.
-    ///
-    /// # Errors
-    ///
-    /// If the clock's file cannot be written.
-    pub fn set_time(&mut self, now: Duration) -> io::Result<()> {
+    pub fn set_time(&mut self, now: Duration) {
         if self.anchor.is_some() && now > self.wall_time(now) {
             // Time has skipped, and continues from there.
             self.anchor = Some((self.threads.wall_clock(), now));
         }
-        self.threads.set_time(now)
+        self.threads.set_time(now);
     }
 
     /// Registers the new waits of programs, and returns whether any wait has begun or ended.
@@ -181,7 +192,7 @@ impl Scheduler {
     ///
     /// If the system refuses their connections.
     pub fn accept_waits(&mut self) -> io::Result<bool> {
-        let has_changed = self.threads.accept_waits(self.activities.as_mut())?;
+        let has_changed = self.threads.accept_waits()?;
         if has_changed {
             self.expect_activity();
         }
@@ -195,7 +206,15 @@ impl Scheduler {
 
     /// The time until programs are examined again, which grows while they run.
     pub fn next_poll(&mut self) -> Duration {
-        let next = (self.poll * 2).min(POLL);
+        if self.threads.expects_announcement() {
+            return PATIENT_POLL;
+        }
+        let longest = if self.is_in_lockstep() {
+            PATIENT_POLL
+        } else {
+            POLL
+        };
+        let next = (self.poll * 2).min(longest);
         std::mem::replace(&mut self.poll, next)
     }
 
@@ -207,7 +226,7 @@ impl Scheduler {
     pub fn examine(
         &mut self,
         agenda: &Agenda,
-        processes: impl FnOnce() -> Processes,
+        processes: &dyn Fn() -> Processes,
     ) -> io::Result<State> {
         let is_real_pace = matches!(self.pace, Pace::Real(_));
         let is_skipping = self.is_skipping(agenda);
@@ -218,10 +237,13 @@ impl Scheduler {
         if let Some(process) = self.threads.take_busy_process() {
             self.notices.add(WallClockProgram::Computes { process });
         }
-        self.examined = self.threads.examine(processes());
+        self.examined = self.threads.examine(processes);
         let is_blocked = matches!(self.examined, Examined::Blocked | Examined::Spinning);
         if is_blocked && !self.accept_waits()? {
             return Ok(State::Blocked);
+        }
+        if let Examined::Computing(_) = self.examined {
+            self.threads.end_turn(true);
         }
         Ok(match self.examined {
             _ if is_real_pace => State::Busy,
@@ -239,7 +261,11 @@ impl Scheduler {
         if let Pace::Real(_) = self.pace {
             return State::WallClock;
         }
-        let deadlines = match self.threads.deadlines() {
+        let deadlines = self.threads.deadlines();
+        if !matches!(deadlines, Deadlines::Awaited) {
+            self.threads.end_turn(self.has_spinning());
+        }
+        let deadlines = match deadlines {
             Deadlines::Known => self.threads.kernel_timers(agenda.now, agenda.now),
             other => other,
         };
@@ -314,7 +340,10 @@ impl Scheduler {
                 let rest = first.map(|(at, _)| (at - horizon).div_f64(speed));
                 Next::Wait(horizon, rest.into_iter().chain(poll).min())
             }
-            (None, _, State::Blocked) if horizon == Duration::MAX => Next::Wait(now, None),
+            (None, _, State::Blocked) if horizon == Duration::MAX => Next::Wait(
+                now,
+                self.threads.watches_descriptors().then_some(INPUT_POLL),
+            ),
             (None, _, State::Blocked) => Next::Wait(horizon, Some(Duration::ZERO)),
             (None, ..) => Next::Wait(horizon, Some(POLL)),
         }
@@ -379,21 +408,5 @@ impl Scheduler {
     pub fn woken(&mut self, process: u32) {
         self.threads.woken(process);
         self.expect_activity();
-    }
-
-    /// Wakes a process by `send`, which sends it these outputs. It continues only when it has all of them.
-    ///
-    /// # Errors
-    ///
-    /// As [`Self::set_time`].
-    pub fn release(&mut self, release: &Release, send: impl FnOnce()) -> io::Result<()> {
-        self.woken(release.process);
-        if release.outputs.len() == 1 {
-            send();
-            return Ok(());
-        }
-        self.threads.toggle_batch()?;
-        send();
-        self.threads.toggle_batch()
     }
 }

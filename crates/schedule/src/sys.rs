@@ -4,6 +4,46 @@
 use std::os::fd::{AsRawFd as _, BorrowedFd};
 
 use libc::{c_int, c_long};
+use quorate_clock::ClockPage;
+use rustix::mm::{MapFlags, ProtFlags, mmap, munmap};
+
+/// A file of the size of a [`ClockPage`], which others only read.
+#[derive(Debug)]
+pub(crate) struct MappedPage(*mut ClockPage);
+
+impl MappedPage {
+    pub(crate) fn new(file: &std::fs::File) -> std::io::Result<Self> {
+        let (size, access) = (size_of::<ClockPage>(), ProtFlags::READ | ProtFlags::WRITE);
+        // SAFETY: a new mapping.
+        let page = unsafe {
+            mmap(
+                std::ptr::null_mut(),
+                size,
+                access,
+                MapFlags::SHARED,
+                file,
+                0,
+            )
+        }?;
+        Ok(Self(page.cast()))
+    }
+}
+
+impl std::ops::Deref for MappedPage {
+    type Target = ClockPage;
+
+    fn deref(&self) -> &ClockPage {
+        // SAFETY: the mapping lives as long as this, and all its bytes are valid for atomic integers.
+        unsafe { &*self.0 }
+    }
+}
+
+impl Drop for MappedPage {
+    fn drop(&mut self) {
+        // SAFETY: the mapping of `new`, to which no reference is left.
+        let _ = unsafe { munmap(self.0.cast(), size_of::<ClockPage>()) };
+    }
+}
 
 /// The `siginfo_t` of a POSIX timer on 64-bit Linux.
 #[repr(C)]
@@ -34,19 +74,11 @@ impl TimerInfo {
         }
     }
 
-    /// Sends the signal to the process of a pidfd, unless it has exited.
-    pub(crate) fn send_to_process(&self, process: BorrowedFd<'_>) {
-        let (process, signal) = (c_long::from(process.as_raw_fd()), c_long::from(self.signal));
+    /// Sends the signal to a process, unless it has exited.
+    pub(crate) fn send_to_process(&self, process: u32) {
+        let (process, signal) = (c_long::from(process), c_long::from(self.signal));
         // SAFETY: the kernel reads a siginfo_t, which this is.
-        unsafe {
-            libc::syscall(
-                libc::SYS_pidfd_send_signal,
-                process,
-                signal,
-                &raw const *self,
-                0_usize,
-            )
-        };
+        unsafe { libc::syscall(libc::SYS_rt_sigqueueinfo, process, signal, &raw const *self) };
     }
 
     /// Sends the signal to a thread, unless it has exited.
@@ -103,4 +135,17 @@ pub(crate) fn after_each<'a>(bytes: &'a [u8], pattern: &[u8]) -> impl Iterator<I
         (!found.is_null()).then(|| &rest[found.addr() - rest.as_ptr().addr() + pattern.len()..])
     };
     std::iter::successors(Some(bytes), next).skip(1)
+}
+
+/// Calls `start`, so that a thread which it starts receives no signals.
+pub(crate) fn without_signals<R>(start: impl FnOnce() -> R) -> R {
+    // SAFETY: the sets are plain data, and local variables.
+    unsafe {
+        let [mut all, mut before]: [libc::sigset_t; 2] = std::mem::zeroed();
+        libc::sigfillset(&mut all);
+        libc::pthread_sigmask(libc::SIG_BLOCK, &all, &mut before);
+        let result = start();
+        libc::pthread_sigmask(libc::SIG_SETMASK, &before, std::ptr::null_mut());
+        result
+    }
 }

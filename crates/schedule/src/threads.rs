@@ -7,6 +7,8 @@ use std::time::{Duration, Instant};
 
 use quorate_ipc::server::Shortage;
 
+use crate::turns::Origin;
+
 /// The threads of all programs. The defaults describe programs that cannot be observed, as those of real daemons.
 pub trait Threads: Debug {
     /// The machine's monotonic clock.
@@ -20,18 +22,29 @@ pub trait Threads: Debug {
     }
 
     /// Shows programs a new virtual time. The waits that it ends continue until [`Self::wake_next`].
-    fn set_time(&mut self, _now: Duration) -> io::Result<()> {
-        Ok(())
-    }
+    fn set_time(&mut self, _now: Duration) {}
 
     /// Registers new waits and timers, and removes those that have ended. Returns whether there were any.
-    fn accept_waits(&mut self, _record: Option<&mut Vec<Activity>>) -> io::Result<bool> {
+    fn accept_waits(&mut self) -> io::Result<bool> {
         Ok(false)
     }
 
     /// Finds out whether all threads of these processes, of those with a wait, and of their descendants are blocked.
-    fn examine(&mut self, _processes: Processes) -> Examined {
+    fn examine(&mut self, _processes: &dyn Fn() -> Processes) -> Examined {
         Examined::Blocked
+    }
+
+    /// Ends the present turn: the threads that were woken in it get their times. One that cannot be waited for may still run.
+    fn end_turn(&mut self, _is_one_running: bool) {}
+
+    /// Whether a thread waits for its turn.
+    fn has_ready(&self) -> bool {
+        false
+    }
+
+    /// Releases a thread that continues without a delay, for a check. Returns whether there was one.
+    fn wake_urgent(&mut self) -> bool {
+        false
     }
 
     /// Finds out whether the deadline of each blocked thread is known.
@@ -55,9 +68,41 @@ pub trait Threads: Debug {
     /// Takes note that the caller has woken a process, or is about to.
     fn woken(&mut self, _process: u32) {}
 
-    /// Begins or ends a batch. A thread that is woken from `poll` and the like during a batch continues only afterwards.
-    fn toggle_batch(&mut self) -> io::Result<()> {
-        Ok(())
+    /// Takes note that the caller may have woken any thread, as by a signal.
+    fn disturb(&mut self) {}
+
+    /// As [`Self::disturb`], unless the caller has started a process since the last turn, which wakes no other.
+    fn caller_has_acted(&mut self) {}
+
+    /// Takes note that the caller starts a process.
+    fn expect_process(&mut self, _origin: Origin) {}
+
+    /// Whether a thread has its turn, and will most likely say when it blocks.
+    fn expects_announcement(&self) -> bool {
+        false
+    }
+
+    /// Whether a thread waits for descriptors that only [`Self::end_turn`] polls.
+    fn watches_descriptors(&self) -> bool {
+        false
+    }
+
+    /// Takes note that no check runs.
+    fn end_checks(&mut self) {}
+
+    /// What programs have done, which is recorded while this is not `None`.
+    fn activities(&mut self) -> Option<&mut Option<Vec<Activity>>> {
+        None
+    }
+
+    /// A program in which two threads have sent on one handle of corosync's libcpg at once; each process once.
+    fn take_concurrent_sender(&mut self) -> Option<String> {
+        None
+    }
+
+    /// What the kernel does not show, once.
+    fn take_warning(&mut self) -> Option<&'static str> {
+        None
     }
 
     /// A process that has polled the clock for a second without blocking, once.
@@ -65,9 +110,14 @@ pub trait Threads: Debug {
         None
     }
 
-    /// The process that the last examination found running, unless it had only just been woken.
-    fn running_process(&self) -> Option<u32> {
+    /// The thread that keeps time from advancing, with its node, program, state and call.
+    fn holder(&self) -> Option<String> {
         None
+    }
+
+    /// The same for all threads.
+    fn describe(&self) -> Vec<String> {
+        Vec::new()
     }
 
     /// What the machine lacks, if threads could not be examined because of it.
@@ -139,6 +189,17 @@ pub struct Activity {
     pub at: Duration,
     /// The name of the program.
     pub program: String,
-    /// The end of a wait that it began; `None` if it connected to corosync for the first time.
-    pub waits_until: Option<Duration>,
+    /// What it did.
+    pub deed: Deed,
+}
+
+/// The kinds of [activities](Activity).
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Deed {
+    /// It connected to corosync for the first time.
+    Connects,
+    /// Without turns: it began a wait with this end.
+    WaitsUntil(Duration),
+    /// In turns: it was released from this call.
+    Continues(String),
 }

@@ -109,6 +109,43 @@ pub(crate) fn timed_call(process: u32, syscall: &str) -> Option<&'static str> {
     is_timed.then_some(name)
 }
 
+/// Other calls in which threads often block.
+const UNTIMED_CALLS: &[(i64, &str)] = &[
+    (libc::SYS_wait4, "waitpid"),
+    (libc::SYS_waitid, "waitid"),
+    (libc::SYS_rt_sigsuspend, "sigsuspend"),
+    (libc::SYS_openat, "open"),
+    (libc::SYS_flock, "flock"),
+    (libc::SYS_fcntl, "fcntl"),
+    (libc::SYS_fsync, "fsync"),
+    (libc::SYS_fdatasync, "fdatasync"),
+    #[cfg(target_arch = "x86_64")]
+    (libc::SYS_pause, "pause"),
+];
+
+fn number_of(syscall: &str) -> Option<i64> {
+    syscall.split_whitespace().next()?.parse().ok()
+}
+
+/// The name of the call in a thread's file `syscall`, if it is a common one.
+pub(crate) fn call_name(syscall: &str) -> Option<&'static str> {
+    let timed = CALLS.iter().map(|call| (call.0, call.1));
+    let mut all = timed
+        .chain(SOCKET_CALLS.iter().map(|call| (call.0, call.1)))
+        .chain(UNTIMED_CALLS.iter().copied());
+    let number = number_of(syscall)?;
+    all.find_map(|call| (call.0 == number).then_some(call.1))
+}
+
+/// Whether that call starts a process, and so waits for the child if it blocks for long.
+pub(crate) fn is_vfork(syscall: &str) -> bool {
+    match number_of(syscall) {
+        #[cfg(not(target_arch = "aarch64"))]
+        Some(libc::SYS_vfork) => true,
+        number => matches!(number, Some(libc::SYS_clone | libc::SYS_clone3)),
+    }
+}
+
 /// Whether a thread writes to this process's standard output or error. Their reader, such as a pager, lives in real time.
 pub(crate) fn awaits_reader(process: u32, syscall: &str) -> bool {
     let identity = |path: String| fs::metadata(path).ok().map(|it| (it.dev(), it.ino()));

@@ -33,6 +33,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
         &needs(Requirements::none()),
         [
             fenced_node_reboots_and_takes_resource_back,
+            runs_with_one_seed_have_one_log,
             search_without_fencing_finds_resource_active_twice
         ]
     );
@@ -124,6 +125,22 @@ fn fenced_node_reboots_and_takes_resource_back() {
         power.iter().all(|line| line.contains(r#""node":3"#)),
         "{power:?}"
     );
+}
+
+fn runs_with_one_seed_have_one_log() {
+    let example = Example::new(FENCING);
+    let steps =
+        "[[step]]\nafter = '5s'\npartition = [[1, 2], [3]]\n[[step]]\nafter = '20s'\nheal = true\n";
+    let head = "schedule = 'seeded'\nrandom = 'seeded'\ndate = '2030-01-31T12:00:00Z'\n";
+    let scenario = format!("{head}{}{steps}", example.scenario);
+    let _busy = crate::virtual_time::keep_processors_busy();
+    for _ in 0..if is_long() { 10 } else { 1 } {
+        printed(&example.quorate(
+            "run --quiet --check-determinism",
+            &scenario,
+            Library::Original,
+        ));
+    }
 }
 
 fn search_without_fencing_finds_resource_active_twice() {

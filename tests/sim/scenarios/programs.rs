@@ -156,7 +156,9 @@ fn restart_follows_kill_but_not_term_or_power_off() {
     let directory = Directory::new(&[SERVICE, "restart_after = '1500ms'\n", &steps(&history)]);
     let output = printed(&directory.run(&[]));
     assert!(
-        output.contains("11.500000  node 1     service: start 0"),
+        output
+            .lines()
+            .any(|line| line.contains(" 11.500") && line.ends_with("node 1     service: start 0")),
         "{output}"
     );
     assert_eq!(

@@ -38,7 +38,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
     );
 }
 
-fn assert_exact(header: &str, wrapper: &[&str], seeds: u32) {
+fn assert_exact(header: &str, wrapper: &[&str], seeds: u32, lateness_ns: &str) {
     static PROGRAM: LazyLock<std::path::PathBuf> = LazyLock::new(|| {
         let program = CProgram::new("random_waits").flag("-pthread");
         program
@@ -53,7 +53,7 @@ fn assert_exact(header: &str, wrapper: &[&str], seeds: u32) {
     let factor = std::env::var_os("QUORATE_LONG").map_or(1, |_| 25);
     for seed in (0..seeds * factor).map(|seed| seed.to_string()) {
         let options = ["--quiet", "--timeout", "60", "--scenario", &file, "--"];
-        let output = quorate(&[&options, wrapper, &[&program, &seed]].concat());
+        let output = quorate(&[&options, wrapper, &[&program, &seed, lateness_ns]].concat());
         let (printed, errors) = (printed(&output), errors(&output));
         let is_exact = !printed.is_empty() && printed.lines().all(|line| line.ends_with("ok"));
         assert!(is_exact, "seed {seed}: {printed}");
@@ -62,14 +62,14 @@ fn assert_exact(header: &str, wrapper: &[&str], seeds: u32) {
 }
 
 fn random_waits_end_at_their_deadlines() {
-    assert_exact("", &[], 12);
+    assert_exact("", &[], 12, "999");
 }
 
 fn random_waits_in_lockstep_end_at_their_deadlines() {
-    assert_exact("schedule = \"seeded\"", &[], 4);
+    assert_exact("schedule = \"seeded\"", &[], 4, "200000");
 }
 
 /// A thread has another id there than in the simulation's `/proc`.
 fn random_waits_in_pid_namespace_end_at_their_deadlines() {
-    assert_exact("", &["unshare", "--pid", "--fork"], 4);
+    assert_exact("", &["unshare", "--pid", "--fork"], 4, "999");
 }

@@ -5,14 +5,18 @@ mod ending;
 mod member;
 mod runtimes;
 mod schedule;
+mod turns;
 pub(crate) mod waits;
 mod ways;
+
+pub(crate) use waits::keep_processors_busy;
 
 pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     deadlines::run_all(suite);
     ending::run_all(suite);
     runtimes::run_all(suite);
     schedule::run_all(suite);
+    turns::run_all(suite);
     waits::run_all(suite);
     ways::run_all(suite);
 }

@@ -1,6 +1,6 @@
 /*
- * random_waits SEED - several processes with several threads, each of which waits in random ways for random times.
- * Prints every wait that does not end at exactly its deadline, and "ok" for each process.
+ * random_waits SEED LATENESS - several processes with several threads, each of which waits in random ways for random times.
+ * Prints every wait that does not end within LATENESS nanoseconds after its deadline, and "ok" for each process.
  */
 #include <errno.h>
 #include <linux/futex.h>
@@ -25,6 +25,8 @@ enum { WAITS = 6, MAX_THREADS = 4, MAX_PROCESSES = 3 };
 
 /* The main thread holds the first for ever. The second belongs to an idle worker's condition variable. */
 static pthread_mutex_t locked = PTHREAD_MUTEX_INITIALIZER, workers = PTHREAD_MUTEX_INITIALIZER;
+
+static long long lateness;
 
 static long long now(clockid_t clock)
 {
@@ -177,7 +179,7 @@ static void *wait_randomly(void *argument)
 
 		ways[way].wait(ms);
 		time = now(CLOCK_MONOTONIC) - start;
-		if (time != ms * MS) {
+		if (time <= ms * MS || time > ms * MS + lateness) {
 			printf("%s: %d ms took %lld ns\n", ways[way].name, ms, time);
 		}
 	}
@@ -204,8 +206,9 @@ static void run_threads(unsigned int seed)
 
 int main(int argc, char **argv)
 {
-	unsigned int seed = argc == 2 ? (unsigned int)atoi(argv[1]) : 0;
+	unsigned int seed = argc == 3 ? (unsigned int)atoi(argv[1]) : 0;
 
+	lateness = argc == 3 ? atoll(argv[2]) : 0;
 	for (int left = rand_r(&seed) % MAX_PROCESSES; left >= 0; left--) {
 		unsigned int own = (unsigned int)rand_r(&seed);
 

@@ -562,7 +562,8 @@ static void wait_interrupted(void)
 		_exit(0);
 	}
 	CHECK(nanosleep(&time, &rest) == -1 && errno == EINTR);
-	CHECK(rest.tv_sec == 7 && rest.tv_nsec == 0);
+	/* In turns, the child starts and signals some microseconds late. */
+	CHECK(labs((rest.tv_sec - 7) * 1000000000L + rest.tv_nsec) < 1000000);
 }
 
 /* Without sleeping */

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use quorate_schedule::{Activity, WallClockNotice};
+use quorate_schedule::{Activity, Deed, WallClockNotice};
 
 /// What two runs are compared by.
 #[derive(Debug, Default)]
@@ -36,6 +36,9 @@ fn cause(runs: &mut [Trace; 2], at: Duration) -> String {
     if let Some(WallClockNotice { program, what }) = real_time.next() {
         return format!("{program} {what}");
     }
+    if let Some(turn) = first_different_turn(runs) {
+        return turn;
+    }
     runs.iter_mut().for_each(|run| run.activities.sort());
     let [first, second] = &*runs;
     let longest = first.activities.len().max(second.activities.len());
@@ -45,17 +48,14 @@ fn cause(runs: &mut [Trace; 2], at: Duration) -> String {
         both.into_iter().flatten().min()
     });
     if let Some(activity) = differing.filter(|activity| activity.at <= at) {
-        let what = match activity.waits_until {
-            Some(until) => format!("waits until {until:?}"),
-            None => "connects to corosync".to_owned(),
-        };
+        let what = deed(activity);
         let (program, at) = (&activity.program, activity.at);
         return format!(
             "at {at:?}, {program} {what} in one run only; it depends on a program or thread that runs at the same time"
         );
     }
     // Programs that wait are woken one after another.
-    let is_active = |activity: &&Activity| activity.at == at && activity.waits_until.is_none();
+    let is_active = |activity: &&Activity| activity.at == at && activity.deed == Deed::Connects;
     let active = first.activities.iter().filter(is_active);
     let active: BTreeSet<&str> = active.map(|activity| activity.program.as_str()).collect();
     match active.len() {
@@ -65,6 +65,38 @@ fn cause(runs: &mut [Trace; 2], at: Duration) -> String {
             format!("{} run at the same time", names.join(" and "))
         }
     }
+}
+
+fn deed(activity: &Activity) -> String {
+    match &activity.deed {
+        Deed::Connects => "connects to corosync".to_owned(),
+        Deed::WaitsUntil(until) => format!("waits until {until:?}"),
+        Deed::Continues(call) => format!("continues after {call}"),
+    }
+}
+
+/// With a seeded schedule, the first wake-up in which the runs differ.
+fn first_different_turn(runs: &[Trace; 2]) -> Option<String> {
+    let is_turn = |activity: &&Activity| matches!(activity.deed, Deed::Continues(_));
+    let [first, second] = runs
+        .each_ref()
+        .map(|run| Vec::from_iter(run.activities.iter().filter(is_turn)));
+    let differs = (0..first.len().max(second.len())).find(|&n| first.get(n) != second.get(n))?;
+    let describe = |turn: Option<&&Activity>| {
+        turn.map_or("none".to_owned(), |turn| {
+            format!("at {:?}, {} {}", turn.at, turn.program, deed(turn))
+        })
+    };
+    let before = differs
+        .checked_sub(1)
+        .map(|n| format!("; the last equal one: {}", describe(first.get(n))));
+    Some(format!(
+        "wake-up {} is the first that differs: {}; in the second run: {}{}",
+        differs + 1,
+        describe(first.get(differs)),
+        describe(second.get(differs)),
+        before.unwrap_or_default()
+    ))
 }
 
 #[cfg(test)]
@@ -85,7 +117,9 @@ mod tests {
         Activity {
             at: Duration::ZERO,
             program: program.to_owned(),
-            waits_until: waits_until.map(Duration::from_secs),
+            deed: waits_until.map_or(Deed::Connects, |at| {
+                Deed::WaitsUntil(Duration::from_secs(at))
+            }),
         }
     }
 

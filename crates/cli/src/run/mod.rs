@@ -75,7 +75,10 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> Result<Exit, Failure> {
         .then(result::take_standard_output)
         .transpose()?;
     // Adopts the programs of a launch process that was killed.
-    set_child_subreaper(true)?;
+    set_child_subreaper(true).map_err(|error| {
+        Failure(format!("the programs' processes cannot be followed: the kernel refuses PR_SET_CHILD_SUBREAPER, \
+            as old releases of gVisor do: {error}"))
+    })?;
     let signals = signals::block(&signals::termination_and_children())?;
     let outcome = run_once(arguments, plan, &signals, log, arguments.keep.as_deref());
     let mut outcome = outcome.inspect_err(|Failure(message)| {
@@ -215,7 +218,7 @@ fn run_once(
         log_is_complete: driver.log_error().is_none(),
         trace: Trace {
             events: events.take(),
-            activities: driver.scheduler().activities.clone().unwrap_or_default(),
+            activities: driver.take_activities(),
             notices: driver.scheduler().notices.all.iter().cloned().collect(),
         },
     })

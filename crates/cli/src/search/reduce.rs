@@ -73,7 +73,7 @@ pub(super) fn replay(trial: &Trial, found: &Found) -> Result<(), Stop> {
     report(format_args!("{times} of {replays} replays failed"));
     if times < replays {
         report(
-            "the failure is not deterministic: the seed does not decide races of threads, or of processes that a program starts",
+            "the failure is not deterministic: `quorate run --check-determinism` names the first wake-up that differs",
         );
     }
     Ok(())

@@ -18,6 +18,7 @@ use std::os::unix::process::ExitStatusExt as _;
 use std::process::{Command, ExitStatus};
 use std::time::Duration;
 
+use nix::sys::personality::{self, Persona};
 use nix::sys::prctl::{set_child_subreaper, set_pdeathsig};
 use nix::sys::signal::{SigSet, Signal, kill};
 use nix::sys::signalfd::SignalFd;
@@ -75,6 +76,9 @@ pub struct Options {
     /// Write the exit status to standard input, a socket, and run the program again for each byte from there
     #[arg(long)]
     pub repeat: bool,
+    /// Do not randomize the addresses of the program
+    #[arg(long)]
+    pub same_addresses: bool,
     /// The parent is outside of the PID namespace, and so has the id 0.
     #[arg(skip)]
     pub is_private: bool,
@@ -93,6 +97,7 @@ pub fn command_line(options: Options, variables: &[Variable], words: &[OsString]
     line.extend(options.follow.then(|| "--follow".into()));
     line.extend(options.confine.then(|| "--confine".into()));
     line.extend(options.repeat.then(|| "--repeat".into()));
+    line.extend(options.same_addresses.then(|| "--same-addresses".into()));
     for (name, value) in variables {
         let mut variable = OsString::from(format!("--env={name}="));
         variable.push(value);
@@ -125,6 +130,11 @@ pub fn launch(arguments: &Launch, console: &dyn Console) -> io::Result<u8> {
         env,
         words,
     } = arguments;
+    if options.same_addresses {
+        // Containers often refuse it.
+        let _ =
+            personality::get().and_then(|own| personality::set(own | Persona::ADDR_NO_RANDOMIZE));
+    }
     let run = || run(words, env, Some(*parent), *options, console);
     if !options.repeat {
         return Ok(run()?.unwrap_or(NOT_RUNNABLE));

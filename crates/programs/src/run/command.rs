@@ -12,6 +12,7 @@ use quorate_real::Child;
 use quorate_run::Driver;
 use quorate_scenario::CommandResult;
 use quorate_scenario::NodeId;
+use quorate_schedule::Origin;
 
 use crate::launch::{self, code};
 use crate::machines::{Machines, Role, Start};
@@ -37,7 +38,7 @@ impl RunningCommand {
     /// Runs a shell command on a node.
     pub(super) fn start(
         machines: &mut Machines,
-        driver: &Driver<'_>,
+        driver: &mut Driver<'_>,
         node: NodeId,
         command: &str,
     ) -> io::Result<Self> {
@@ -48,7 +49,7 @@ impl RunningCommand {
     /// watched descriptor is readable.
     pub(super) fn start_repeatable(
         machines: &mut Machines,
-        driver: &Driver<'_>,
+        driver: &mut Driver<'_>,
         node: NodeId,
         command: &str,
     ) -> io::Result<Self> {
@@ -66,7 +67,7 @@ impl RunningCommand {
 
     fn launch(
         machines: &mut Machines,
-        driver: &Driver<'_>,
+        driver: &mut Driver<'_>,
         node: NodeId,
         command: &str,
         repeat: Option<OwnedFd>,
@@ -93,8 +94,13 @@ impl RunningCommand {
     }
 
     /// Runs this command again after it has ended; `None` if it has to be started anew.
-    pub(super) fn repeat(mut self) -> Option<Self> {
+    pub(super) fn repeat(mut self, driver: &mut Driver<'_>) -> Option<Self> {
         self.status.take()?;
+        let key = driver.now().as_micros() as u64;
+        driver.expect_process(Origin {
+            key,
+            is_check: true,
+        });
         self.output.set_len(0).ok()?;
         self.output.rewind().ok()?;
         self.socket.as_ref()?.write_all(&[0]).ok()?;
@@ -120,7 +126,7 @@ impl RunningCommand {
     pub(super) fn result(
         &mut self,
         machines: &mut Machines,
-        driver: &Driver<'_>,
+        driver: &mut Driver<'_>,
     ) -> io::Result<Option<CommandResult>> {
         self.receive();
         if let Some(status) = self.status {

@@ -2,6 +2,7 @@
 
 mod command;
 mod exits;
+mod lull;
 mod phases;
 mod properties;
 mod repairs;

@@ -11,6 +11,7 @@ use quorate_sim::scenario::Due;
 
 use super::Ending;
 use super::command::RunningCommand;
+use super::lull::Lull;
 use super::properties::Properties;
 use super::repairs::repairs;
 use crate::launch::{self, TERMINATION_TIMEOUT};
@@ -65,6 +66,7 @@ pub(super) struct Run<'a, 'b> {
     phase: Phase,
     /// The command that the scenario waits for.
     command: Option<RunningCommand>,
+    lull: Lull,
     stall: Stall,
     /// The programs that misused corosync until the scenario ended.
     pub(super) misuse: Option<Vec<Check>>,
@@ -201,6 +203,7 @@ impl<'a, 'b> Run<'a, 'b> {
             purpose: Purpose::Programs,
             phase: Phase::Steps,
             command: None,
+            lull: Lull::default(),
             stall: Stall::default(),
             misuse: None,
             deadline: scenario.timeout.map(|limit| Instant::now() + limit),
@@ -228,6 +231,7 @@ impl<'a, 'b> Run<'a, 'b> {
                 self.programs.signal(signal);
             }
             self.programs.resume();
+            driver.disturb();
         }
         self.programs.collect(driver)
     }
@@ -235,7 +239,7 @@ impl<'a, 'b> Run<'a, 'b> {
     /// Looks at the wall clock, and returns what cuts the run short, if anything does.
     fn failure(&mut self, driver: &Driver<'_>) -> Option<Stop> {
         if self.timed_out.is_none() && self.deadline.is_some_and(|end| Instant::now() >= end) {
-            self.timed_out = Some(Stall::explain(driver));
+            self.timed_out = Some(Stall::explain_fully(driver));
         }
         let timed_out = self.timed_out.is_some().then_some(Stop::TimedOut);
         timed_out.or(self.properties.has_failed().then_some(Stop::PropertyFailed))
@@ -380,6 +384,12 @@ impl<'a, 'b> Run<'a, 'b> {
 
     /// Starts the command that the scenario waits for, and returns whether there is one.
     fn start_command(&mut self, driver: &mut Driver<'_>) -> Result<bool> {
+        if driver.player().due() == Due::Command
+            && self.command.is_none()
+            && self.lull.awaited(driver).is_some()
+        {
+            return Ok(false);
+        }
         let Some(check) = driver.start_command() else {
             return Ok(false);
         };

@@ -19,6 +19,7 @@ use quorate_scenario::condition::COMMAND_TIMEOUT;
 use quorate_scenario::{Check, CommandResult, Property, Scenario};
 
 use super::command::RunningCommand;
+use super::lull::Lull;
 use crate::machines::Machines;
 use crate::signals::is_crash;
 
@@ -53,6 +54,9 @@ pub(super) struct Properties<'a> {
     unmet: &'a [Property],
     attempts: Option<Attempts>,
     running: Option<Running<'a>>,
+    /// No command starts before this time.
+    not_before: Duration,
+    lull: Lull,
     /// Commands that have ended, which are repeated faster than they are started.
     ended: BTreeMap<&'a str, RunningCommand>,
     has_failed: bool,
@@ -117,6 +121,8 @@ impl<'a> Properties<'a> {
             unmet: &scenario.properties.eventually,
             attempts: None,
             running: None,
+            not_before: now,
+            lull: Lull::default(),
             ended: BTreeMap::new(),
             has_failed: false,
         }
@@ -205,8 +211,15 @@ impl<'a> Properties<'a> {
         match &self.running {
             _ if self.has_failed => None,
             Some(running) => Some(running.poll),
-            None if !self.due.is_empty() => Some(now),
-            None => self.moments.next.into_iter().chain(attempt).min(),
+            None if !self.due.is_empty() => Some(now.max(self.not_before)),
+            None => Some(
+                self.moments
+                    .next
+                    .into_iter()
+                    .chain(attempt)
+                    .min()?
+                    .max(self.not_before),
+            ),
         }
     }
 
@@ -233,6 +246,10 @@ impl<'a> Properties<'a> {
             }
             return Ok(());
         }
+        if let Some(later) = self.lull.awaited(driver) {
+            self.not_before = later;
+            return Ok(());
+        }
         if self.due.is_empty() && self.moments.next.is_some_and(|next| next <= now) {
             self.examine_invariants();
             self.moments.choose(now);
@@ -245,7 +262,11 @@ impl<'a> Properties<'a> {
         });
         if let Some(property) = self.due.pop_front().or(attempt) {
             let text = property.command.as_str();
-            let command = match self.ended.remove(text).and_then(RunningCommand::repeat) {
+            let command = match self
+                .ended
+                .remove(text)
+                .and_then(|ended| ended.repeat(driver))
+            {
                 Some(command) => command,
                 None => RunningCommand::start_repeatable(machines, driver, self.node, text)?,
             };

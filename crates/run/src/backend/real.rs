@@ -65,7 +65,7 @@ impl Real {
         let now = self.cluster.now();
         let changed_at = self.cluster.changed_at().max(run.settling.changed_at());
         run.settling.changed(changed_at);
-        run.follow(&mut self.cluster)?;
+        run.follow(&mut self.cluster);
         let nodes = || {
             self.connections()
                 .iter()

@@ -9,7 +9,7 @@ use quorate_remote::{ClusterName, base};
 use quorate_scenario::fault::Call;
 use quorate_scenario::message::{Connection, Refusal};
 use quorate_scenario::{Nodes, Operation, Scenario};
-use quorate_schedule::{LinuxThreads, Pace, Processes, Release, Scheduler, process};
+use quorate_schedule::{LinuxThreads, Pace, Processes, Release, Scheduler, Seeded, process};
 use quorate_sim::Cluster;
 use quorate_sim::daemon::{DaemonError, SimDaemons};
 use quorate_sim::scenario::{Player, new_cluster, set_up};
@@ -50,8 +50,9 @@ impl Simulated {
             if was_changing {
                 run.settling.changed(cluster.now());
             }
-            run.follow(cluster).map(|()| result)
-        })??;
+            run.follow(cluster);
+            result
+        })?;
         let now = self.0.cluster().now();
         if let Some(outputs) = run.scheduler.outputs() {
             for output in self.0.take_outputs() {
@@ -75,6 +76,7 @@ impl Simulated {
     ) -> Result<R> {
         let result = self.apply(run, change)?;
         run.settling.changed(self.0.cluster().now());
+        run.scheduler.threads_mut().disturb();
         Ok(result)
     }
 
@@ -100,7 +102,9 @@ impl Backend for Simulated {
     fn scheduler(&self, scenario: &Scenario, pace: Pace) -> io::Result<Scheduler> {
         let lockstep = (scenario.options.lockstep && pace == Pace::Idle).then_some(scenario.seed);
         let directory = self.server().runtime_dir();
-        let threads = LinuxThreads::new(directory, pace, scenario.date, lockstep)?;
+        let has_stalls = scenario.options.stalls;
+        let seeded = lockstep.map(|seed| Seeded { seed, has_stalls });
+        let threads = LinuxThreads::new(directory, pace, scenario.date, seeded)?;
         Ok(Scheduler::new(pace, Box::new(threads), lockstep))
     }
 
@@ -184,7 +188,7 @@ impl Backend for Simulated {
             if run.player.on_call(cluster, call) {
                 run.player.run_step(cluster);
                 run.settling.changed(cluster.now());
-                run.follow(cluster)?;
+                run.follow(cluster);
             }
             Ok::<_, DriverError>(())
         };
@@ -200,13 +204,10 @@ impl Backend for Simulated {
     }
 
     fn release(&mut self, run: &mut RunState<'_>, release: &Release) -> Result<()> {
-        let send = || {
-            release
-                .outputs
-                .iter()
-                .for_each(|&conn| self.0.release(conn))
-        };
-        run.scheduler.release(release, send)?;
+        run.scheduler.woken(release.process);
+        for &conn in &release.outputs {
+            self.0.release(conn);
+        }
         // A fault may have reacted to a reply.
         self.follow_programs(run)
     }

@@ -59,12 +59,11 @@ impl Threads for Fake {
         self.began + PASS * self.world.borrow().passes
     }
 
-    fn set_time(&mut self, now: Duration) -> std::io::Result<()> {
+    fn set_time(&mut self, now: Duration) {
         self.world.borrow_mut().time = now;
-        Ok(())
     }
 
-    fn examine(&mut self, _: Processes) -> Examined {
+    fn examine(&mut self, _: &dyn Fn() -> Processes) -> Examined {
         match self.world.borrow().program.front() {
             Some(Does::Run(_)) => Examined::Running,
             _ => Examined::Blocked,

@@ -30,8 +30,12 @@ pub(super) fn add(
         Some(word) if &**word.get_ref() != "seeded" => source.fail(word, "expected \"seeded\""),
         word => Ok(word.is_some()),
     };
-    if is_seeded(&raw.schedule)? {
-        scenario.options = RunOptions::SEEDED;
+    let stalls = raw.stalls == Some(true);
+    if is_seeded(&raw.schedule)? || stalls {
+        scenario.options = RunOptions {
+            stalls,
+            ..RunOptions::SEEDED
+        };
     }
     scenario.seeded_random = is_seeded(&raw.random)?;
     if let Some(word) = &raw.libraries {

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use quorate_clock::NEVER;
 use quorate_clock::timers::{Notification, Reply, TimerId};
 use rustix::net::{SendFlags, send};
-use rustix::process::{Signal, pidfd_send_signal};
+use rustix::process::Signal;
 
 use crate::process::has_signal;
 use crate::sys::{TimerInfo, has_unread};
@@ -25,7 +25,7 @@ pub(super) struct Timer {
     /// Its position among the timers in the order of their creation.
     pub(super) serial: u64,
     pub(super) is_date: bool,
-    /// The connection that is the program's timerfd, or a pidfd.
+    /// The connection that is the program's timerfd, or the [exit descriptor](crate::process::exit_descriptor) of its process.
     target: Arc<OwnedFd>,
     /// With the thread in this PID namespace.
     notification: Notification,
@@ -167,10 +167,10 @@ impl Timer {
         } = self.notification;
         match self.id {
             _ if self.is_queued => return false,
-            TimerId::Alarm => drop(pidfd_send_signal(&self.target, Signal::ALARM)),
+            TimerId::Alarm => crate::process::send(&[self.process], Signal::ALARM),
             TimerId::Posix(_) if signal < FIRST_QUEUED_SIGNAL && self.is_pending() => return false,
             TimerId::Posix(id) => match (TimerInfo::new(signal, id, value), thread) {
-                (info, 0) => info.send_to_process(self.target.as_fd()),
+                (info, 0) => info.send_to_process(self.process),
                 (info, _) => info.send_to_thread(self.process, thread),
             },
             TimerId::Descriptor(_) => {

@@ -78,6 +78,8 @@ pub struct Player<'a> {
     state: State<'a>,
     /// Expected events of the last step that have not been checked.
     unchecked: &'a [EventExpectation],
+    /// A step that runs at this time is not late.
+    excused: Option<Duration>,
     /// The number of events that have been checked.
     checked_events: usize,
     final_events_checked: bool,
@@ -100,6 +102,7 @@ impl<'a> Player<'a> {
             triggers: Counts::default(),
             state: State::Step,
             unchecked: &[],
+            excused: None,
             checked_events: 0,
             final_events_checked: false,
             is_lenient: false,
@@ -450,6 +453,11 @@ impl<'a> Player<'a> {
         }
     }
 
+    /// Takes note that the scenario has waited for the turns of programs until now, which makes no step late.
+    pub fn excuse(&mut self, now: Duration) {
+        self.excused = Some(now);
+    }
+
     /// As [`start_step`](Self::start_step), for nodes whose calls and events cannot be observed.
     pub fn start_unobserved_step(&mut self, nodes: &mut dyn Nodes) {
         if let Some(step) = self.reach_step(nodes) {
@@ -464,7 +472,9 @@ impl<'a> Player<'a> {
             return None;
         }
         let late = match self.due() {
-            Due::At(at) => (!cluster.reach(at)).then_some(at),
+            Due::At(at) => {
+                (!cluster.reach(at) && Some(cluster.now()) != self.excused).then_some(at)
+            }
             Due::Idle | Due::Call | Due::Command | Due::Finished => None,
         };
         if let State::Condition(..) = self.state {

@@ -110,13 +110,16 @@ impl BaseScenario {
         state
     }
 
-    /// The scenario with this seed, these faults and these steps.
-    pub(super) fn with(&self, seed: u64, faults: &str, steps: &str) -> String {
+    /// The scenario with this seed, these faults and these steps; with `stalls` unless it has that key.
+    pub(super) fn with(&self, seed: u64, stalls: bool, faults: &str, steps: &str) -> String {
         let mut base = self.clone();
         // TOML's integers are signed.
         let seed = i64::try_from(seed).unwrap_or(i64::MAX);
         if let Some(value) = base.value("cluster", "seed", 0.into()) {
             *value = seed.into();
+        }
+        if stalls {
+            base.table.entry("stalls").or_insert(true.into());
         }
         let expect = base.table.remove("expect");
         let mut text = toml::to_string(&base.table).unwrap_or_default();

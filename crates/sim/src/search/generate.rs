@@ -102,6 +102,7 @@ impl Generator {
         History {
             base: Arc::clone(&self.base),
             seed: self.base.scenario().seed,
+            stalls: false,
             steps: Vec::new(),
         }
     }
@@ -136,6 +137,9 @@ impl Generator {
         let mut history = self.nothing();
         // TOML's integers are signed.
         history.seed = seed >> 1;
+        // In half of the histories: other bugs need programs to be quick.
+        history.stalls =
+            scenario.options.lockstep && !self.is_for_real_daemons && Rng::new(!seed).one_in(2);
         let mut state = self.base.state();
         let steps = 1 + random.rng.below(self.steps.max(1));
         let mut last_kind = None;

@@ -22,6 +22,8 @@ pub struct History {
     pub(super) base: Arc<BaseScenario>,
     /// The cluster's seed.
     pub(super) seed: u64,
+    /// Whether threads stall, unless the scenario decides that.
+    pub(super) stalls: bool,
     pub(super) steps: Vec<Step>,
 }
 
@@ -115,8 +117,12 @@ impl History {
             steps.push(text);
         }
         steps.extend(command.map(|command| format!("[[step]]\ncheck = {command}\n")));
-        self.base
-            .with(self.seed, &tables.join("\n"), &steps.join("\n"))
+        self.base.with(
+            self.seed,
+            self.stalls,
+            &tables.join("\n"),
+            &steps.join("\n"),
+        )
     }
 
     fn ending(&self) -> Vec<Step> {

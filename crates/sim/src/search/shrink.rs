@@ -92,6 +92,7 @@ impl Shrinking<'_> {
     }
 
     fn simplify(&mut self) {
+        self.attempt(|history| history.stalls = false);
         self.attempt(|history| history.seed = 0);
         let mut at = 0;
         while at < self.best.steps.len() {

@@ -1,0 +1,228 @@
+//! The messages on a thread's connection.
+//!
+//! Before a thread blocks, it announces its wait by a [`Request`] with a new number. It then blocks without a timeout, until
+//! the [`Reply`] with that number arrives or the kernel wakes it. In the latter case it says that it has [left](Kind::Left)
+//! the wait, or, in turns, that it was [woken](Kind::Woken), and continues to wait for the reply.
+
+/// Kinds of requests. Those up to [`Self::Stall`] begin a wait.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[repr(u8)]
+pub enum Kind {
+    /// Only the deadline, a signal, [`Self::Wake`] or what the simulation [watches](Self::Watches) ends the wait.
+    Parked,
+    /// A descriptor may end it as well.
+    Polling,
+    /// The thread cannot wait for its object and the connection at once. It looks at the connection after each
+    /// [slice](slice_ns), and time stops until it has noticed the reply.
+    Sliced,
+    /// In turns: nothing announces a change of the object, so the thread tries again whenever something else has happened.
+    /// That takes no time and is no turn, so that an attempt in vain has no effect.
+    Retrying,
+    /// As [`Self::Parked`], for a thread that would read the clock or poll in a loop instead of waiting.
+    Busy,
+    /// The thread is new, or was woken from a wait that it had not announced. It asks for a turn.
+    Turn,
+    /// It gives up its turn, and asks for another.
+    Yield,
+    /// It has reached the point at which it is to [stall](Reply::points).
+    Stall,
+    /// The wait of this number is over. The reply comes at once if there has been one before.
+    Woken,
+    /// The thread continues without a reply.
+    Left,
+    /// Another thread of the process ends the present wait, whatever its number is.
+    Wake,
+    /// The thread has begun a multicast on a handle of corosync's libcpg, on which another one is sending.
+    SendsConcurrently,
+    /// The message comes with an epoll instance. An event of that ends the wait whose number is its data.
+    Watches,
+    /// The thread is about to send a signal, which can wake any thread.
+    Signals,
+}
+
+const KINDS: [Kind; 14] = [
+    Kind::Parked,
+    Kind::Polling,
+    Kind::Sliced,
+    Kind::Retrying,
+    Kind::Busy,
+    Kind::Turn,
+    Kind::Yield,
+    Kind::Stall,
+    Kind::Woken,
+    Kind::Left,
+    Kind::Wake,
+    Kind::SendsConcurrently,
+    Kind::Watches,
+    Kind::Signals,
+];
+
+/// The name of a function of the C library.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Call([u8; 34]);
+
+impl Call {
+    /// Cuts a name that is too long.
+    #[must_use]
+    pub fn new(name: &str) -> Self {
+        let mut call = Self([0; 34]);
+        let length = name.len().min(call.0.len());
+        call.0[..length].copy_from_slice(&name.as_bytes()[..length]);
+        call
+    }
+
+    /// The name; empty if a program has sent no text.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        let name = core::str::from_utf8(&self.0).unwrap_or_default();
+        name.trim_end_matches('\0')
+    }
+}
+
+/// A thread's message.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Request {
+    /// What it says.
+    pub kind: Kind,
+    /// Whether this is the previous wait again: the thread has found nothing, and changed nothing.
+    pub is_repeated: bool,
+    /// The function that waits.
+    pub call: Call,
+    /// The id of the thread, in its own PID namespace; 0 for the first thread of a process.
+    pub thread: u32,
+    /// The number of the wait, which grows.
+    pub number: u64,
+    /// When the wait ends, in virtual nanoseconds.
+    pub deadline: u64,
+}
+
+impl Request {
+    /// The size of a message.
+    pub const LEN: usize = 56;
+
+    /// The message.
+    #[must_use]
+    pub fn to_bytes(&self) -> [u8; Self::LEN] {
+        let mut bytes = [0; Self::LEN];
+        bytes[..2].copy_from_slice(&[self.kind as u8, self.is_repeated.into()]);
+        bytes[2..36].copy_from_slice(&self.call.0);
+        bytes[36..40].copy_from_slice(&self.thread.to_le_bytes());
+        bytes[40..48].copy_from_slice(&self.number.to_le_bytes());
+        bytes[48..].copy_from_slice(&self.deadline.to_le_bytes());
+        bytes
+    }
+
+    /// Reads a message; `None` if it is malformed.
+    #[must_use]
+    pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
+        let bytes: &[u8; Self::LEN] = bytes.try_into().ok()?;
+        Some(Self {
+            kind: *KINDS.get(usize::from(bytes[0]))?,
+            is_repeated: bytes[1] != 0,
+            call: Call(*bytes[2..].first_chunk()?),
+            thread: u32::from_le_bytes(*bytes[36..].first_chunk()?),
+            number: u64::from_le_bytes(*bytes[40..].first_chunk()?),
+            deadline: u64::from_le_bytes(*bytes[48..].first_chunk()?),
+        })
+    }
+}
+
+// The size tells the two kinds of connections apart.
+const _: () = assert!(Request::LEN != crate::timers::LEN);
+
+/// The end of a wait.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Reply {
+    /// The number of the wait.
+    pub number: u64,
+    /// The [turn](crate::ClockPage::turn) that begins.
+    pub turn: u64,
+    /// The thread stalls at this one of the next points at which it can, counted from 1; 0 for none.
+    pub points: u32,
+    /// The microseconds of CPU time that this turn costs.
+    pub cpu_time: u32,
+}
+
+impl Reply {
+    /// The size of a message.
+    pub const LEN: usize = 24;
+
+    /// The message.
+    #[must_use]
+    pub fn to_bytes(&self) -> [u8; Self::LEN] {
+        let mut bytes = [0; Self::LEN];
+        bytes[..8].copy_from_slice(&self.number.to_le_bytes());
+        bytes[8..16].copy_from_slice(&self.turn.to_le_bytes());
+        bytes[16..20].copy_from_slice(&self.points.to_le_bytes());
+        bytes[20..].copy_from_slice(&self.cpu_time.to_le_bytes());
+        bytes
+    }
+
+    /// Reads a message; `None` if it is too short.
+    #[must_use]
+    pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
+        Some(Self {
+            number: u64::from_le_bytes(*bytes.first_chunk()?),
+            turn: u64::from_le_bytes(*bytes.get(8..)?.first_chunk()?),
+            points: u32::from_le_bytes(*bytes.get(16..)?.first_chunk()?),
+            cpu_time: u32::from_le_bytes(*bytes.get(20..)?.first_chunk()?),
+        })
+    }
+}
+
+/// The first slice of a [sliced](Kind::Sliced) wait, in real nanoseconds. For a shorter one the kernel would program the
+/// processor's timer, which takes longer than a reply of corosync.
+const SLICE_NS: u64 = 4_000_000;
+
+/// The longest slice.
+pub const LONGEST_SLICE_NS: u64 = 16 * SLICE_NS;
+
+/// The length of the next slice of a wait that began at the real time `start`, by `CLOCK_MONOTONIC`.
+///
+/// Time advances only if no thread runs while the simulation examines all of them, which many threads that poll would
+/// prevent. So slices double whenever a wait has lasted four times as long, and those of all threads end together.
+#[must_use]
+pub fn slice_ns(start: u64, now: u64) -> u64 {
+    let waited = now.saturating_sub(start) / (4 * SLICE_NS);
+    let period = (SLICE_NS << (waited.max(1).ilog2() / 2)).min(LONGEST_SLICE_NS);
+    period - now % period
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn messages_survive_encoding() {
+        for kind in KINDS {
+            let request = Request {
+                kind,
+                is_repeated: true,
+                call: Call::new("pthread_rwlock_timedrdlock"),
+                thread: 7,
+                number: 8,
+                deadline: u64::MAX - 1,
+            };
+            assert_eq!(Request::from_bytes(&request.to_bytes()), Some(request));
+            assert_eq!(Request::from_bytes(&request.to_bytes()[1..]), None);
+        }
+        assert_eq!(Request::from_bytes(&[255; Request::LEN]), None);
+        let reply = Reply {
+            number: 1,
+            turn: 2,
+            points: 3,
+            cpu_time: 4,
+        };
+        assert_eq!(Reply::from_bytes(&reply.to_bytes()), Some(reply));
+    }
+
+    #[test]
+    fn slices_grow_and_end_together() {
+        let end = |start, now| (now + slice_ns(start * SLICE_NS, now)) / SLICE_NS;
+        let now = 128_000 * SLICE_NS + 7;
+        assert_eq!(end(128_000, now), 128_001);
+        assert_eq!(end(127_984, now), 128_002);
+        assert_eq!(end(126_000, now), 128_016);
+        assert_eq!(end(126_000, now + 15 * SLICE_NS), 128_016);
+    }
+}

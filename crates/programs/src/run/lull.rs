@@ -1,0 +1,27 @@
+//! A check begins when no thread waits for its turn, so that it sees the programs' whole reaction to what has happened.
+
+use std::time::Duration;
+
+use quorate_run::{Driver, LONGEST_LULL_WAIT};
+
+const FIRST_INTERVAL: Duration = Duration::from_micros(100);
+
+/// Since when a check has been waiting.
+#[derive(Debug, Default)]
+pub(super) struct Lull(Option<Duration>);
+
+impl Lull {
+    /// When to ask again; `None` if the check begins now.
+    pub(super) fn awaited(&mut self, driver: &mut Driver<'_>) -> Option<Duration> {
+        let now = driver.now();
+        let waited = now - *self.0.get_or_insert(now);
+        if waited < LONGEST_LULL_WAIT && driver.scheduler().threads().has_ready() {
+            return Some(now + FIRST_INTERVAL.max(waited / 4));
+        }
+        if !waited.is_zero() {
+            driver.excuse_steps();
+        }
+        self.0 = None;
+        None
+    }
+}

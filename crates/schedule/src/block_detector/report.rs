@@ -1,0 +1,51 @@
+//! Says what the threads do, and what the kernel hides of that.
+
+use super::{BlockDetector, SPINNING_LIMIT, WatchedThread};
+use crate::process;
+use crate::waits::{ThreadId, Waits};
+
+const CALLS_ARE_HIDDEN: &str = "the kernel hides the system calls of the programs, as with Yama's ptrace_scope or gVisor: a timeout in a \
+    call that libquorate_preload.so does not know is not seen, and virtual time passes it";
+
+impl BlockDetector {
+    /// Describes that thread, unless it has only just been woken.
+    pub(crate) fn holder(&self) -> Option<String> {
+        let (id, thread) = self.running_thread()?;
+        (self.computing.get(&id)?.1.elapsed() > SPINNING_LIMIT)
+            .then(|| describe(id, &thread.describe()))
+    }
+
+    /// Describes the threads of the programs.
+    pub(crate) fn describe(&self, waits: Option<&Waits>) -> Vec<String> {
+        let programs = self
+            .processes
+            .iter()
+            .filter(|(id, _)| process::executable(**id).is_some());
+        let threads =
+            programs.flat_map(|(&process, found)| found.ids(process).zip(found.threads.values()));
+        let state = |id, watched: &WatchedThread| {
+            waits
+                .and_then(|all| all.describe(id))
+                .unwrap_or_else(|| watched.thread.describe())
+        };
+        threads
+            .map(|(id, watched)| describe(id, &state(id, watched)))
+            .collect()
+    }
+
+    /// What the kernel does not show, once.
+    pub(crate) fn take_warning(&mut self) -> Option<&'static str> {
+        (self.hides_calls && !std::mem::replace(&mut self.has_warned, true))
+            .then_some(CALLS_ARE_HIDDEN)
+    }
+}
+
+/// `node 1: NAME (pid 7), thread 8 (NAME), is running`.
+fn describe((process, thread): ThreadId, state: &str) -> String {
+    let name = process::read(process, thread, "comm").unwrap_or_default();
+    format!(
+        "{} (pid {process}), thread {thread} ({}), {state}",
+        process::title(process),
+        name.trim_end()
+    )
+}

@@ -1,0 +1,86 @@
+//! The descriptors that waiting threads have the simulation [watch](quorate_clock::waits::Kind::Watches).
+
+use std::collections::BTreeMap;
+use std::io;
+use std::os::fd::OwnedFd;
+
+use rustix::event::epoll::{self, CreateFlags, Event, EventData, EventFlags};
+use rustix::io::Errno;
+
+use crate::waits::WaitId;
+
+/// The epoll instances of the threads.
+#[derive(Debug)]
+pub(crate) struct Descriptors {
+    /// Polls them. The loop does not poll this in turn, since the kernel limits how deeply a program's instances nest.
+    all: OwnedFd,
+    pollers: BTreeMap<WaitId, OwnedFd>,
+}
+
+impl Descriptors {
+    pub(crate) fn new() -> io::Result<Self> {
+        Ok(Self {
+            all: epoll::create(CreateFlags::CLOEXEC)?,
+            pollers: BTreeMap::new(),
+        })
+    }
+
+    pub(crate) fn add(&mut self, id: WaitId, poller: OwnedFd) -> io::Result<()> {
+        self.remove(id);
+        epoll::add(&self.all, &poller, EventData::new_u64(id), EventFlags::IN)?;
+        self.pollers.insert(id, poller);
+        Ok(())
+    }
+
+    pub(crate) fn remove(&mut self, id: WaitId) {
+        // The thread may still have its copy.
+        if let Some(poller) = self.pollers.remove(&id) {
+            let _ = epoll::delete(&self.all, poller);
+        }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.pollers.is_empty()
+    }
+
+    /// The threads with a descriptor that has become ready, each with the number of the wait for it.
+    pub(crate) fn take_ready(&self) -> Vec<(WaitId, u64)> {
+        let mut ready = Vec::new();
+        while !self.is_empty() {
+            let threads = pending(&self.all).unwrap_or_default();
+            for (id, poller) in threads
+                .iter()
+                .filter_map(|id| self.pollers.get_key_value(id))
+            {
+                loop {
+                    let numbers = pending(poller).unwrap_or_default();
+                    ready.extend(numbers.iter().map(|number| (*id, *number)));
+                    if numbers.len() < BATCH {
+                        break;
+                    }
+                }
+            }
+            if threads.len() < BATCH {
+                break;
+            }
+        }
+        ready
+    }
+}
+
+/// The most events of one call.
+const BATCH: usize = 64;
+
+/// The data of the events that an epoll instance has now.
+pub(crate) fn pending(poller: &OwnedFd) -> Result<Vec<u64>, Errno> {
+    let mut events = [Event {
+        flags: EventFlags::empty(),
+        data: EventData::new_u64(0),
+    }; BATCH];
+    let at_once = rustix::event::Timespec::default();
+    let count = rustix::io::retry_on_intr(|| epoll::wait(poller, &mut events[..], Some(&at_once)))?;
+    Ok(events[..count]
+        .iter()
+        .map(|event| event.data.u64())
+        .collect())
+}

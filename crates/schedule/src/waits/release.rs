@@ -1,0 +1,142 @@
+//! Gives the threads their times at the end of a turn, and releases them.
+
+use std::time::Duration;
+
+use quorate_clock::{NEVER, NO_TURNS};
+
+use super::{Phase, ThreadId, WaitId, Waits};
+use crate::page::Page;
+use crate::process;
+use crate::threads::{Activity, Deed};
+
+impl Waits {
+    /// Gives the threads that have blocked or were woken during this turn their times.
+    pub(crate) fn end_turn(&mut self, page: &mut Page) {
+        page.next_turn();
+        self.admit_all(page);
+    }
+
+    /// As [`Self::end_turn`], while the turn continues.
+    pub(crate) fn admit_all(&mut self, page: &Page) {
+        let holder = self
+            .holder
+            .take()
+            .and_then(|holder| self.by_thread.get(&holder));
+        if let Some(waiter) = holder
+            .and_then(|id| self.waiters.get_mut(id))
+            .filter(|it| it.phase == Phase::Running)
+        {
+            waiter.was_silent = true;
+            self.something_happened();
+        }
+        self.poll_descriptors();
+        while let Some((_, id)) = self.changed.pop_first() {
+            self.admit(id, page);
+        }
+    }
+
+    fn poll_descriptors(&mut self) {
+        for (id, number) in self.descriptors.take_ready() {
+            let Some(waiter) = self.waiters.get_mut(&id) else {
+                continue;
+            };
+            waiter.ready_for = waiter.ready_for.max(number);
+            if waiter.phase == Phase::Waiting && waiter.wait.number == number {
+                self.end(id);
+            }
+        }
+    }
+
+    fn admit(&mut self, id: WaitId, page: &Page) {
+        let (Some(turns), Some(waiter), now) =
+            (&mut self.turns, self.waiters.get_mut(&id), page.now())
+        else {
+            return;
+        };
+        let stream = waiter
+            .stream
+            .get_or_insert_with(|| turns.stream(waiter.id.0));
+        turns.draw(waiter.id.0, stream, &waiter.wait, now);
+        let (key, delay) = (stream.key, if stream.is_check { 0 } else { stream.delay });
+        // A check that yields again and again waits for something.
+        let is_urgent = turns.is_exempt(stream, now) && !stream.keeps_yielding();
+        match waiter.phase {
+            Phase::Ready if is_urgent => self.urgent.push_back(id),
+            Phase::Ready => {
+                let at = now + stream.delay;
+                self.place((at, key, id));
+            }
+            _ if waiter.wait.deadline == NEVER => {}
+            _ => {
+                let at = page.due(waiter.wait.deadline).saturating_add(delay);
+                self.place((at, key, id));
+            }
+        }
+    }
+
+    /// Ends the first wait, whose time has come.
+    pub(crate) fn release_next(&mut self, page: &mut Page) -> Option<ThreadId> {
+        let &(.., id) = self.order.first()?;
+        let waiter = self.waiters.get(&id)?;
+        if waiter.phase == Phase::Waiting {
+            page.pass(waiter.wait.deadline);
+        }
+        self.release(id, page)
+    }
+
+    /// Releases a thread that continues without a delay, or else lets one retry.
+    pub(crate) fn release_urgent(&mut self, page: &mut Page) -> Option<ThreadId> {
+        if let Some(id) = self.urgent.pop_front() {
+            return self.release(id, page);
+        }
+        let due = self.retrying.iter().filter(|(_, is_due)| **is_due);
+        let due = due.filter_map(|(id, _)| self.waiters.get_key_value(id));
+        let due = due.filter(|(_, waiter)| waiter.wait.deadline > page.shown());
+        let (&id, waiter) = due.min_by_key(|(_, it)| it.stream.as_ref().map(|it| it.key))?;
+        self.holder = Some(waiter.id);
+        self.send_reply(id, NO_TURNS, (0, 0));
+        self.holder
+    }
+
+    /// Releases the ready threads of some processes, although another thread runs. Returns whether there were any.
+    pub(crate) fn release_early(
+        &mut self,
+        page: &mut Page,
+        mut is_chosen: impl FnMut(u32) -> bool,
+    ) -> bool {
+        self.poll_descriptors();
+        let mut chosen = Vec::from_iter(self.ready.iter().copied());
+        chosen.retain(|id| {
+            self.waiters
+                .get(id)
+                .is_some_and(|waiter| is_chosen(waiter.id.0))
+        });
+        for &id in &chosen {
+            self.admit(id, page);
+            self.send_reply(id, NO_TURNS, (0, 0));
+            page.suspend_turns();
+            self.disturb();
+        }
+        !chosen.is_empty()
+    }
+
+    fn release(&mut self, id: WaitId, page: &mut Page) -> Option<ThreadId> {
+        let waiter = self.waiters.get_mut(&id)?;
+        let thread @ (process, _) = waiter.id;
+        let (Some(turns), Some(stream)) = (&mut self.turns, &mut waiter.stream) else {
+            self.send_reply(id, NO_TURNS, (0, 0));
+            return Some(thread);
+        };
+        if let Some(activities) = &mut self.activities {
+            activities.push(Activity {
+                at: Duration::from_nanos(page.now()),
+                program: format!("{}, thread {}", process::title(process), stream.ordinal),
+                deed: Deed::Continues(waiter.wait.call.name().to_owned()),
+            });
+        }
+        let choices = turns.begin(process, stream, page.now());
+        self.holder = Some(thread);
+        self.send_reply(id, page.next_turn(), choices);
+        Some(thread)
+    }
+}
