@@ -3,6 +3,7 @@
 mod commands;
 mod conformance;
 mod programs;
+mod races;
 mod scenarios;
 mod virtual_time;
 
@@ -17,5 +18,6 @@ fn main() -> ExitCode {
     conformance::run_all(&mut suite);
     virtual_time::run_all(&mut suite);
     programs::run_all(&mut suite);
+    races::run_all(&mut suite);
     suite.run()
 }
