@@ -351,9 +351,16 @@ bench: bench-client bench-sim ## run all benchmarks and update the pages on perf
 bench-client: libraries ## compare the client libraries with the originals on a real daemon
 	@$(CARGO) bench --quiet --package quorate --bench client
 
+EARLIER = $(abspath $(BUILD))/d12952db
+
+$(EARLIER)/target/release/quorate:
+	mkdir -p $(EARLIER)
+	git archive d12952db | tar -x -C $(EARLIER)
+	env -u CARGO_TARGET_DIR -u MAKEFLAGS make -C $(EARLIER) command
+
 # A thousand clients exceed the default limit of file descriptors.
-bench-sim: libraries command ## compare the simulated cluster with corosync-vqsim and real daemons
-	@ulimit -n $$(ulimit -H -n) && $(CARGO) bench --quiet --package quorate --bench simulation
+bench-sim: libraries command $(EARLIER)/target/release/quorate ## compare the simulated cluster with corosync-vqsim, real daemons and d12952db
+	@ulimit -n $$(ulimit -H -n) && QUORATE_EARLIER=$(EARLIER)/target/release/quorate $(CARGO) bench --quiet --package quorate --bench simulation
 
 check-instrumented: ## run the tests that compile the crates again: fuzz targets, loom models, sanitizers, miri
 	$(CARGO) test --test instrumented

@@ -8,6 +8,7 @@ mod files;
 mod growth;
 mod search;
 mod startup;
+mod turns;
 mod virtual_time;
 mod vqsim;
 
@@ -29,7 +30,7 @@ fn main() {
     }
     let needs = Requirements::cluster()
         .program("corosync-vqsim")
-        .program("cc")
+        .programs(&["cc", "pacemakerd"])
         .header("corosync/cpg.h");
     // A single measurement is printed, not written to the document.
     if arguments.iter().any(|argument| argument == "cpg") {
@@ -53,6 +54,9 @@ fn main() {
     if arguments.iter().any(|argument| argument == search::MODE) {
         return println!("{}", search::measure());
     }
+    if arguments.iter().any(|argument| argument == turns::MODE) {
+        return println!("{}", turns::measure());
+    }
     if let Err(why) = needs.check() {
         eprintln!("nothing was measured: {why}");
         std::process::exit(1);
@@ -71,6 +75,8 @@ fn main() {
     text.push_str(&virtual_time::measure());
     text.push_str("\n### Histories of a search\n\n");
     text.push_str(&search::measure());
+    text.push_str("\n### CPU time of turns\n\n");
+    text.push_str(&turns::measure());
     text.push_str("\n### CPG messages\n\n");
     let (cpg_table, cpg_rows) = cpg::measure();
     text.push_str(&cpg_table);

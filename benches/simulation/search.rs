@@ -101,7 +101,7 @@ fn search(directory: &Path, scenario: &str) -> Command {
     command
 }
 
-fn prepare_replicated(directory: &Path) {
+pub(crate) fn prepare_replicated(directory: &Path) {
     let program = CProgram::new("replicated")
         .source("examples/replicated/replicated.c")
         .source("examples/replicated/log.c")

@@ -1,0 +1,114 @@
+//! The CPU time of seeded runs beside that of an earlier release, and with ten times as many nodes or programs.
+
+use std::fmt::Write as _;
+use std::path::Path;
+use std::process::Command;
+use std::{env, fs};
+
+use quorate_testkit::{CProgram, Scratch, source_root};
+
+use crate::figures::median;
+use crate::files::children_time;
+use crate::search::prepare_replicated;
+use crate::startup::quorate;
+
+/// The argument that selects this measurement.
+pub(crate) const MODE: &str = "turns";
+
+/// Names the command of the earlier release, which `make bench-sim` builds.
+const EARLIER: &str = "QUORATE_EARLIER";
+
+const ROUNDS: usize = 3;
+
+/// Two tables.
+pub(crate) fn measure() -> String {
+    let scratch = Scratch::new("turns");
+    let (here, pacemaker) = (scratch.path(), source_root().join("examples/pacemaker"));
+    prepare_replicated(here);
+    let build = |name: &str, library| {
+        let program = CProgram::new(name).source(&format!("benches/simulation/{name}.c"));
+        program.link(library).build()
+    };
+    let (timers, client) = (build("qb_timers", "qb"), build("client", "quorum"));
+    let run = |program: &Path, nodes: u32, programs: u32| {
+        let mut text = format!("[cluster]\nnodes = {nodes}\n[expect]\nallow = ['no-connection']\n");
+        for number in 0..programs {
+            text += &format!("[[program]]\nname = 'p{number}'\ncommand = [{program:?}]\n");
+        }
+        fs::write(here.join("test.toml"), text).expect("the scenario can be written");
+        cpu_times(here, "run --quiet --scenario test.toml")
+    };
+    let search = |directory: &Path, name: &str, runs: u32| {
+        let words = format!("search --timeout 300 --scenario {name}.toml --seed 1 --runs {runs}");
+        cpu_times(directory, &words).map(|time| time / f64::from(runs))
+    };
+
+    let mut text = String::from("| three nodes | d12952db | now | ratio |\n|---|---|---|---|\n");
+    // Writing to a string does not fail.
+    for (name, [before, now]) in [
+        (
+            "a history of examples/pacemaker",
+            search(&pacemaker, "pacemaker", 4),
+        ),
+        (
+            "a history of examples/replicated",
+            search(here, "replicated", 100),
+        ),
+        ("a minute of libqb's timers", run(&timers, 3, 1)),
+    ] {
+        let _ = writeln!(
+            text,
+            "| {name} | {before:.0} ms | {now:.0} ms | {:.2} |",
+            now / before
+        );
+    }
+    text += "\n| a minute of clients that call five times a second | factor at d12952db | now |\n|---|---|---|\n";
+    for (name, few, many) in [
+        (
+            "from 3 to 30 nodes",
+            run(&client, 3, 1),
+            run(&client, 30, 1),
+        ),
+        (
+            "from 10 to 100 nodes",
+            run(&client, 10, 1),
+            run(&client, 100, 1),
+        ),
+        (
+            "from 10 to 100 programs on a node",
+            run(&client, 1, 10),
+            run(&client, 1, 100),
+        ),
+    ] {
+        let _ = writeln!(
+            text,
+            "| {name} | {:.1} | {:.1} |",
+            many[0] / few[0],
+            many[1] / few[1]
+        );
+    }
+    text
+}
+
+/// The medians of the earlier command and of this one, in milliseconds. They alternate.
+fn cpu_times(directory: &Path, words: &str) -> [f64; 2] {
+    let earlier =
+        env::var_os(EARLIER).unwrap_or_else(|| panic!("{EARLIER} names the earlier command"));
+    let mut times = [Vec::new(), Vec::new()];
+    for _ in 0..ROUNDS {
+        for (mut command, times) in [Command::new(&earlier), quorate()]
+            .into_iter()
+            .zip(&mut times)
+        {
+            command.args(words.split(' ')).current_dir(directory);
+            let before = children_time();
+            let output = command
+                .env_remove("LD_LIBRARY_PATH")
+                .output()
+                .expect("quorate starts");
+            assert!(output.status.success(), "{command:?}: {output:?}");
+            times.push(children_time() - before);
+        }
+    }
+    times.map(|times| median(&times))
+}
