@@ -7,6 +7,7 @@ import os
 import subprocess
 from collections.abc import Sequence
 from contextlib import AbstractContextManager
+from pathlib import Path
 from typing import Any, Union
 
 from ._block import block
@@ -51,6 +52,13 @@ class Node:
 
     def __repr__(self) -> str:
         return f"<node {self.id}>"
+
+    @property
+    def directory(self) -> Path:
+        """The directory for its files, which programs have in `QUORATE_NODE_DIR`. Lost writes and disk errors happen there."""
+        directory = self._server.connection.directory / "files" / f"node{self.id}"
+        directory.mkdir(exist_ok=True)
+        return directory
 
     def status(self) -> NodeStatus:
         """The node as it sees itself and its partition."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import json
 import os
 from collections.abc import Iterable, Mapping
@@ -159,6 +160,19 @@ class Operations:
     def flow_control(self, *nodes: int, seconds: float) -> None:
         """Makes nodes refuse multicasts by flow control for some virtual time."""
         self._apply("flow_control", {"node": nodes, "for": f"{seconds:.6f}s"})
+
+    def lose_writes(self, on: bool = True) -> None:
+        """Lets later power cuts lose what programs have not synced in `Node.directory`. What is there now stays."""
+        self._apply("lose_writes", on)
+
+    def disk_error(self, node: int, error: str | int = "ENOSPC", *, seconds: float) -> None:
+        """Makes writes and syncs in `Node.directory` fail with ENOSPC or EIO for some virtual time."""
+        name = errno.errorcode.get(error, str(error)) if isinstance(error, int) else error
+        self._apply("disk_error", {"node": node, "error": name, "for": f"{seconds:.6f}s"})
+
+    def clock_step(self, node: int, seconds: float) -> None:
+        """Steps a node's date; backwards if `seconds` is negative."""
+        self._apply("clock_step", {"node": node, "by": f"{seconds:.6f}s"})
 
     def fault_on(self, name: str) -> None:
         """Switches the scenario's faults of this name on."""

@@ -7,6 +7,7 @@
 //!
 //! **Decision.** The cluster's directory has two files. Programs map [`PAGE`], which contains the [time](ClockPage),
 //! read-only. [`SOCKET`] accepts a connection for each thread that [waits], and for each request about a [timer](timers).
+//! Messages about [disks] may arrive on any connection.
 //!
 //! **Consequence.** The kernel closes a connection when its process exits, so that nothing has to be cleaned up, and it
 //! attests the process (`SO_PEERCRED`). If the connection closes, the simulation has ended, and the program continues
@@ -14,11 +15,13 @@
 #![no_std]
 #![forbid(unsafe_code)]
 
+pub mod disks;
 pub mod programs;
 pub mod timers;
 pub mod waits;
+mod words;
 
-use core::sync::atomic::AtomicU64;
+use core::sync::atomic::{AtomicI32, AtomicI64, AtomicU32, AtomicU64, Ordering::Acquire};
 
 /// The name of the file with the [`ClockPage`].
 pub const PAGE: &str = "clock";
@@ -40,7 +43,7 @@ pub const NO_TURNS: u64 = 0;
 pub const ANY_TURN: u64 = u64::MAX;
 
 /// What the simulation shows to all programs.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 #[repr(C)]
 pub struct ClockPage {
     /// Virtual nanoseconds since the start of the cluster.
@@ -53,4 +56,31 @@ pub struct ClockPage {
     pub turn: AtomicU64,
     /// The load average in hundredths, if threads run in turns.
     pub load: AtomicU64,
+    /// The nanoseconds that a sync takes; 0 while power cuts lose nothing, and programs need not report their writes.
+    pub sync_time: AtomicU64,
+    /// The nodes whose dates or disks a step has changed, followed by unused entries.
+    pub machines: [MachinePage; 2048],
+}
+
+impl ClockPage {
+    /// The entry of a node, or else the first unused one.
+    #[must_use]
+    pub fn machine(&self, node: u32) -> Option<&MachinePage> {
+        let mut all = self.machines.iter();
+        all.find(|machine| [node, 0].contains(&machine.node.load(Acquire)))
+    }
+}
+
+/// What the simulation shows to the programs of one node.
+#[derive(Debug)]
+#[repr(C)]
+pub struct MachinePage {
+    /// The node's id; 0 in an unused entry, whose other fields are 0 as well.
+    pub node: AtomicU32,
+    /// The `errno` of its disk until `error_end`.
+    pub error: AtomicI32,
+    /// In virtual nanoseconds.
+    pub error_end: AtomicU64,
+    /// The nanoseconds by which its `CLOCK_REALTIME` is ahead.
+    pub skew: AtomicI64,
 }

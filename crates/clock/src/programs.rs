@@ -11,6 +11,12 @@ pub const ONLY_CONNECTING: &str = "/./libquorate_preload.so";
 /// byte of an [`Obstacle`], the path, and a NUL.
 pub const NOT_PRELOADED: &str = "not-preloaded";
 
+/// The directory in the cluster's that has `QUORATE_SHARED_DIR` and each `QUORATE_NODE_DIR`, or a link to it.
+pub const FILES: &str = "files";
+
+/// What precedes a node's id in the names of its directories: that of its sockets, and that of its files.
+pub const NODE_PREFIX: &str = "node";
+
 /// The `SOCK_SEQPACKET` socket in the cluster's directory that connects a confined program to an abstract socket of
 /// another one. A request is the abstract name, with the program's socket as `SCM_RIGHTS`; the reply is an errno.
 pub const CONNECTOR: &str = "connector";
@@ -24,7 +30,7 @@ pub const SERVICES: [&str; 5] = ["cmap", "cfg", "cpg", "quorum", "votequorum"];
 /// The directories of these sockets if libqb is configured to have them in the file system.
 pub const SOCKET_DIRECTORIES: [&str; 3] = ["/var/run/", "/run/", "/tmp/"];
 
-/// Why the dynamic linker does not load the library into a program.
+/// Why the library does not see a program's calls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(u8)]
 pub enum Obstacle {
@@ -34,17 +40,36 @@ pub enum Obstacle {
     SetId = b'u',
     /// It is for another CPU.
     Foreign = b'f',
+    /// The library is loaded, but the program is written in Go, and makes system calls without the C library.
+    Go = b'g',
 }
 
 /// Bytes of a program that contain its program headers.
 pub const HEAD_LEN: usize = 1024;
 
 impl Obstacle {
-    /// The reverse of `as u8`.
-    #[must_use]
-    pub fn from_byte(byte: u8) -> Option<Self> {
-        let all = [Self::Static, Self::SetId, Self::Foreign];
+    fn from_byte(byte: u8) -> Option<Self> {
+        let all = [Self::Static, Self::SetId, Self::Foreign, Self::Go];
         all.into_iter().find(|obstacle| *obstacle as u8 == byte)
+    }
+
+    /// The entries of the file [`NOT_PRELOADED`], each with its path.
+    pub fn entries(file: &[u8]) -> impl Iterator<Item = (Self, &[u8])> {
+        let entries = file
+            .split(|byte| *byte == 0)
+            .filter_map(<[u8]>::split_first);
+        entries.filter_map(|(byte, path)| Some((Self::from_byte(*byte)?, path)))
+    }
+
+    /// `it is a static program`
+    #[must_use]
+    pub const fn reason(self) -> &'static str {
+        match self {
+            Self::Static => "it is a static program",
+            Self::SetId => "it is set-user-ID or set-group-ID",
+            Self::Foreign => "it is for another CPU",
+            Self::Go => "it is written in Go",
+        }
     }
 
     /// The obstacle of a file with this mode and these first bytes. `owners` says whether the file's user and its group

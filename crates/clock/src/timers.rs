@@ -4,10 +4,10 @@
 //! call of a program is a connection to [`SOCKET`](crate::SOCKET) with one [`Request`] and one [`Reply`]. If the simulation does not know
 //! the timer, it closes the connection without a reply.
 
-/// The size of a request and of a reply, which is not that of the [request of a wait](crate::waits::Request).
-pub const LEN: usize = 8 * WORDS;
+use crate::words::{decode, encode};
 
-const WORDS: usize = 6;
+/// The size of a request and of a reply, which is not that of the [request of a wait](crate::waits::Request).
+pub const LEN: usize = 48;
 
 /// A timer of the process that sends the request.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -50,6 +50,10 @@ pub enum Action {
         date_deadline: u64,
         /// The period, or 0.
         interval: u64,
+        /// If the time is absolute, the node whose date it refers to; else 0.
+        node: u32,
+        /// Whether a step of that date cancels it: `TFD_TIMER_CANCEL_ON_SET`.
+        cancels: bool,
     },
     /// Only asks for the reply.
     Get,
@@ -78,20 +82,8 @@ pub struct Reply {
     pub signal: u32,
     /// Whether the program has not received the last expiration yet.
     pub is_queued: bool,
-}
-
-fn encode(words: [u64; WORDS]) -> [u8; LEN] {
-    let mut bytes = [0; LEN];
-    for (slot, word) in bytes.chunks_exact_mut(8).zip(words) {
-        slot.copy_from_slice(&word.to_le_bytes());
-    }
-    bytes
-}
-
-fn decode(bytes: &[u8]) -> Option<[u64; WORDS]> {
-    let bytes: &[u8; LEN] = bytes.try_into().ok()?;
-    let word = |at: usize| core::array::from_fn(|byte| bytes[8 * at + byte]);
-    Some(core::array::from_fn(|at| u64::from_le_bytes(word(at))))
+    /// Whether a step of the date has cancelled it, which the program has not learnt yet.
+    pub is_cancelled: bool,
 }
 
 impl Request {
@@ -126,7 +118,12 @@ impl Request {
                 deadline,
                 date_deadline,
                 interval,
-            } => [timer, 2, deadline, date_deadline, interval, 0],
+                node,
+                cancels,
+            } => {
+                let date = u64::from(cancels) << 32 | u64::from(node);
+                [timer, 2, deadline, date_deadline, interval, date]
+            }
             Action::Get => [timer, 3, 0, 0, 0, 0],
             Action::Received => [timer, 4, 0, 0, 0, 0],
             Action::Delete => [timer, 5, 0, 0, 0, 0],
@@ -157,6 +154,8 @@ impl Request {
                 deadline: a,
                 date_deadline: b,
                 interval: c,
+                node: d as u32,
+                cancels: d >> 32 != 0,
             },
             3 => Action::Get,
             4 => Action::Received,
@@ -178,20 +177,21 @@ impl Reply {
             self.overrun,
             self.signal.into(),
             self.is_queued.into(),
-            0,
+            self.is_cancelled.into(),
         ])
     }
 
     /// Reads a message; `None` if it is malformed.
     #[must_use]
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
-        let [rest, interval, overrun, signal, is_queued, _] = decode(bytes)?;
+        let [rest, interval, overrun, signal, is_queued, is_cancelled] = decode(bytes)?;
         Some(Self {
             rest,
             interval,
             overrun,
             signal: signal as u32,
             is_queued: is_queued != 0,
+            is_cancelled: is_cancelled != 0,
         })
     }
 }
@@ -215,6 +215,8 @@ mod tests {
             deadline: 1,
             date_deadline: 2,
             interval: 3,
+            node: 4,
+            cancels: true,
         };
         for timer in [
             TimerId::Alarm,

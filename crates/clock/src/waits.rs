@@ -59,13 +59,13 @@ const KINDS: [Kind; 14] = [
 
 /// The name of a function of the C library.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Call([u8; 34]);
+pub struct Call([u8; 30]);
 
 impl Call {
     /// Cuts a name that is too long.
     #[must_use]
     pub fn new(name: &str) -> Self {
-        let mut call = Self([0; 34]);
+        let mut call = Self([0; 30]);
         let length = name.len().min(call.0.len());
         call.0[..length].copy_from_slice(&name.as_bytes()[..length]);
         call
@@ -88,6 +88,8 @@ pub struct Request {
     pub is_repeated: bool,
     /// The function that waits.
     pub call: Call,
+    /// The node whose date the deadline refers to, or 0. A step of that date ends the wait, and the thread begins another.
+    pub date_of: u32,
     /// The id of the thread, in its own PID namespace; 0 for the first thread of a process.
     pub thread: u32,
     /// The number of the wait, which grows.
@@ -105,7 +107,8 @@ impl Request {
     pub fn to_bytes(&self) -> [u8; Self::LEN] {
         let mut bytes = [0; Self::LEN];
         bytes[..2].copy_from_slice(&[self.kind as u8, self.is_repeated.into()]);
-        bytes[2..36].copy_from_slice(&self.call.0);
+        bytes[2..32].copy_from_slice(&self.call.0);
+        bytes[32..36].copy_from_slice(&self.date_of.to_le_bytes());
         bytes[36..40].copy_from_slice(&self.thread.to_le_bytes());
         bytes[40..48].copy_from_slice(&self.number.to_le_bytes());
         bytes[48..].copy_from_slice(&self.deadline.to_le_bytes());
@@ -120,6 +123,7 @@ impl Request {
             kind: *KINDS.get(usize::from(bytes[0]))?,
             is_repeated: bytes[1] != 0,
             call: Call(*bytes[2..].first_chunk()?),
+            date_of: u32::from_le_bytes(*bytes[32..].first_chunk()?),
             thread: u32::from_le_bytes(*bytes[36..].first_chunk()?),
             number: u64::from_le_bytes(*bytes[40..].first_chunk()?),
             deadline: u64::from_le_bytes(*bytes[48..].first_chunk()?),
@@ -127,8 +131,8 @@ impl Request {
     }
 }
 
-// The size tells the two kinds of connections apart.
-const _: () = assert!(Request::LEN != crate::timers::LEN);
+// The size tells the kinds of messages apart.
+const _: () = assert!(Request::LEN > crate::timers::LEN && crate::timers::LEN > crate::disks::LEN);
 
 /// The end of a wait.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -199,6 +203,7 @@ mod tests {
                 kind,
                 is_repeated: true,
                 call: Call::new("pthread_rwlock_timedrdlock"),
+                date_of: 6,
                 thread: 7,
                 number: 8,
                 deadline: u64::MAX - 1,

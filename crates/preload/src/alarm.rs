@@ -19,6 +19,7 @@ fn set(value: u64, interval: u64) -> Option<Reply> {
         value,
         interval,
         is_absolute: false,
+        cancels: false,
     }
     .apply(TimerId::Alarm);
     if before.is_none() && value != 0 {

@@ -4,7 +4,7 @@ use std::ffi::CStr;
 use std::sync::atomic::{AtomicPtr, AtomicU64, Ordering};
 
 use libc::{c_int, clockid_t, timespec, timeval};
-use quorate_clock::{ClockPage, NEVER, PAGE};
+use quorate_clock::{ClockPage, MachinePage, NEVER, PAGE};
 
 use crate::cleanup::without_cancellation;
 use crate::clock_gettime::clock_gettime;
@@ -17,13 +17,7 @@ const SECOND: u64 = 1_000_000_000;
 static CURRENT: AtomicPtr<ClockPage> = AtomicPtr::new(std::ptr::null_mut());
 
 /// Stands for a missing page.
-static NO_PAGE: ClockPage = ClockPage {
-    time: AtomicU64::new(0),
-    monotonic: AtomicU64::new(0),
-    realtime: AtomicU64::new(0),
-    turn: AtomicU64::new(0),
-    load: AtomicU64::new(0),
-};
+const NO_PAGE: *mut ClockPage = std::ptr::dangling_mut();
 
 /// `CLOCK_MONOTONIC` of virtual time 0 after the simulation has ended; 0 before.
 static ENDED: AtomicU64 = AtomicU64::new(0);
@@ -73,8 +67,8 @@ impl Clock {
             page = turns::unscheduled(|| without_cancellation(look_up));
             set_errno(reason);
         }
-        // SAFETY: a static or a mapping that is never removed.
-        (page != &raw const NO_PAGE).then(|| Self(unsafe { &*page }))
+        // SAFETY: a mapping that is never removed.
+        (page != NO_PAGE).then(|| Self(unsafe { &*page }))
     }
 
     /// As [`Self::current`], once it is the thread's turn.
@@ -96,12 +90,12 @@ impl Clock {
 
     /// The current time of a clock, in nanoseconds since its epoch.
     pub(crate) fn read(self, epoch: Epoch) -> u64 {
-        self.start(epoch).saturating_add(self.now())
+        saturated(self.start(epoch) + i128::from(self.now()))
     }
 
     /// Converts a time of a clock to virtual time.
     pub(crate) fn time_of(self, epoch: Epoch, shown: u64) -> u64 {
-        shown.saturating_sub(self.start(epoch))
+        saturated(i128::from(shown) - self.start(epoch))
     }
 
     /// Guesses the epoch of an absolute time, if only the C library or the kernel knows its clock: it is the one whose
@@ -113,12 +107,31 @@ impl Clock {
         }
     }
 
-    fn start(self, epoch: Epoch) -> u64 {
-        let start = match epoch {
-            Epoch::Boot => &self.0.monotonic,
-            Epoch::Unix => &self.0.realtime,
-        };
-        start.load(Ordering::Relaxed)
+    fn start(self, epoch: Epoch) -> i128 {
+        match epoch {
+            Epoch::Boot => self.0.monotonic.load(Ordering::Relaxed).into(),
+            Epoch::Unix => {
+                let skew = self
+                    .machine()
+                    .map_or(0, |own| own.skew.load(Ordering::Acquire));
+                i128::from(self.0.realtime.load(Ordering::Relaxed)) + i128::from(skew)
+            }
+        }
+    }
+
+    /// What steps have done to this node's date and disk, if anything.
+    pub(crate) fn machine(self) -> Option<&'static MachinePage> {
+        if self.0.machines[0].node.load(Ordering::Acquire) == 0 {
+            return None;
+        }
+        let node = environment::node();
+        let own = self.0.machine(node)?;
+        (own.node.load(Ordering::Acquire) == node).then_some(own)
+    }
+
+    /// See [`ClockPage::sync_time`].
+    pub(crate) fn sync_time(self) -> u64 {
+        self.0.sync_time.load(Ordering::Acquire)
     }
 
     /// A program's timeout for descriptors in nanoseconds; `None` if the original has to handle it.
@@ -168,6 +181,10 @@ impl Clock {
     }
 }
 
+fn saturated(time: i128) -> u64 {
+    time.clamp(0, u64::MAX.into()) as u64
+}
+
 /// The timeout of a wait that has none, if this library has to see it.
 pub(crate) fn forever() -> Option<u64> {
     turns::are_taken().then_some(NEVER)
@@ -179,10 +196,7 @@ fn look_up() -> *const ClockPage {
         Some(dir) if !environment::is_only_connecting() => map(dir),
         _ => std::ptr::null_mut(),
     };
-    let new = match found.is_null() {
-        true => (&raw const NO_PAGE).cast_mut(),
-        false => found,
-    };
+    let new = if found.is_null() { NO_PAGE } else { found };
     let first = std::ptr::null_mut();
     match CURRENT.compare_exchange(first, new, Ordering::AcqRel, Ordering::Acquire) {
         Ok(_) => new,

@@ -135,10 +135,13 @@ impl Connection {
 
     /// Sends a request. If the simulation has ended, [`Self::receive`] notices that.
     pub(crate) fn send(self, request: Request) {
-        let bytes = request.to_bytes();
+        self.send_bytes(&request.to_bytes());
+    }
+
+    pub(crate) fn send_bytes(self, bytes: &[u8]) {
         let (start, flags) = (bytes.as_ptr() as usize, libc::MSG_NOSIGNAL as usize);
         let arguments = [self.0 as usize, start, bytes.len(), flags, 0, 0];
-        // SAFETY: the buffer is a local variable of this size.
+        // SAFETY: the buffer has this size.
         while unsafe { kernel(libc::SYS_sendto, arguments) } < 0 && errno() == libc::EINTR {}
     }
 
@@ -171,6 +174,7 @@ pub(crate) fn request(kind: Kind, number: u64) -> Request {
         kind,
         is_repeated: false,
         call: Call::new(""),
+        date_of: 0,
         thread: IDS.get().1,
         number,
         deadline: NEVER,

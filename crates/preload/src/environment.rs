@@ -6,7 +6,7 @@
 use std::ffi::{CStr, c_char};
 use std::sync::atomic::{AtomicPtr, Ordering};
 
-use quorate_clock::programs::{LIBRARY, ONLY_CONNECTING};
+use quorate_clock::programs::{LIBRARY, NODE_PREFIX, ONLY_CONNECTING};
 
 use crate::scratch::with_words;
 
@@ -84,6 +84,17 @@ pub(crate) fn variable(name: &CStr) -> Option<&'static CStr> {
 /// The node's directory; `None` without one, and in a set-user-ID program.
 pub(crate) fn run_dir() -> Option<&'static CStr> {
     RUN_DIR.get()
+}
+
+/// The id of the node; 0 without one.
+pub(crate) fn node() -> u32 {
+    let id = || {
+        let mut parts = run_dir()?.to_bytes().rsplit(|byte| *byte == b'/');
+        let name = parts.find(|part| !part.is_empty())?;
+        let id = name.strip_prefix(NODE_PREFIX.as_bytes())?;
+        std::str::from_utf8(id).ok()?.parse().ok()
+    };
+    id().unwrap_or(0)
 }
 
 /// Whether this library was loaded under a path that ends with [`ONLY_CONNECTING`]. Constructors of other libraries can

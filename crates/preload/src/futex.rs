@@ -97,13 +97,13 @@ unsafe fn wait(number: c_long, arguments: [usize; 6]) -> Option<c_long> {
     let (position, epoch, is_relative) = timeout_of(number, arguments)?;
     let (clock, time) = (Clock::regained()?, arguments[position] as *const timespec);
     // SAFETY: these operations have a time here.
-    let deadline = match unsafe { nanoseconds_at(time) } {
-        Some(time) if is_relative => clock.after(time),
-        Some(time) => clock.time_of(epoch, time),
-        None if time.is_null() && turns::are_taken() => NEVER,
+    let wait = match unsafe { nanoseconds_at(time) } {
+        Some(time) if is_relative => Wait::new(clock, Kind::Parked, "futex", clock.after(time)),
+        Some(time) => Wait::absolute(clock, "futex", epoch, time),
+        None if time.is_null() => objects::untimed("futex")?,
         None => return None,
-    };
-    let wait = Wait::new(clock, Kind::Parked, "futex", deadline).restarting();
+    }
+    .restarting();
     let result = Cell::new(0);
     let attempt = |until: &timespec| {
         let until = if is_relative {
@@ -123,7 +123,7 @@ unsafe fn wait(number: c_long, arguments: [usize; 6]) -> Option<c_long> {
             .then(|| unsafe { park(wait, arguments) })
             .flatten();
         parked.or_else(|| {
-            (deadline != NEVER).then(|| objects::wait(wait, Object::Other, epoch, attempt))
+            (wait.deadline != NEVER).then(|| objects::wait(wait, Object::Other, epoch, attempt))
         })
     })?;
     Some(if error == 0 {

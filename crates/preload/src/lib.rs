@@ -10,6 +10,7 @@
 //! * `turns` lets one thread run at a time, with `threads` for new ones and `handlers` for signals.
 //! * `cpu_time` interposes the CPU time and the load average.
 //! * `alarm`, `timers` and `timerfd` interpose timers, which the simulation keeps.
+//! * `syncs` and `writes` interpose the functions that change files, for the node's `disk`.
 //! * `broker` interposes the functions after which a program cannot reach the cluster's directory.
 //! * `hostname` and `random` interpose the host name and random numbers, if their variables are set.
 //! * `tcp` interposes `socket`, so that no message is on its way while all programs are blocked.
@@ -40,6 +41,7 @@ mod connect;
 mod connection;
 mod cpu_time;
 mod descriptors;
+mod disk;
 mod environment;
 mod epoll;
 mod errno;
@@ -70,6 +72,7 @@ mod sigtimedwait;
 mod sleep;
 mod socket_timeouts;
 mod stdout;
+mod syncs;
 mod syscall;
 mod tcp;
 mod threads;
@@ -80,3 +83,4 @@ mod timers;
 mod turns;
 mod unannounced;
 mod wait;
+mod writes;

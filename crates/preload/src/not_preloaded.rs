@@ -1,4 +1,4 @@
-//! Records the programs that this library cannot be loaded into, for the command to report.
+//! Records the programs whose calls this library cannot see, for the command to report.
 
 use std::ffi::CStr;
 
@@ -8,6 +8,46 @@ use quorate_clock::programs::{HEAD_LEN, NOT_PRELOADED, Obstacle};
 use crate::cleanup::without_cancellation;
 use crate::environment::run_dir;
 use crate::node_socket::{close, open_in_cluster};
+
+#[used]
+#[unsafe(link_section = ".init_array")]
+static EXAMINE_SELF: extern "C" fn() = examine_self;
+
+/// Records this program if it is written in Go. It then has Go's build id as a note.
+extern "C" fn examine_self() {
+    unsafe extern "C" fn has_note(
+        info: *mut libc::dl_phdr_info,
+        _: usize,
+        _: *mut libc::c_void,
+    ) -> c_int {
+        // SAFETY: the dynamic linker describes the program, whose notes are mapped.
+        unsafe {
+            let headers = std::slice::from_raw_parts((*info).dlpi_phdr, (*info).dlpi_phnum.into());
+            let mut notes = headers
+                .iter()
+                .filter(|header| header.p_type == libc::PT_NOTE);
+            let is_go = notes.any(|header| {
+                let start = ((*info).dlpi_addr + header.p_vaddr) as *const u8;
+                let bytes = std::slice::from_raw_parts(start, header.p_memsz as usize);
+                bytes
+                    .windows(8)
+                    .any(|note| note[..4] == 4_u32.to_ne_bytes() && note[4..] == *b"Go\0\0")
+            });
+            // Any result but 0 stops before the libraries.
+            if is_go { 1 } else { -1 }
+        }
+    }
+    let Some(run_dir) = run_dir() else {
+        return;
+    };
+    // SAFETY: the callback ignores its data; the kernel has left the program's path as a string.
+    unsafe {
+        let path = libc::getauxval(libc::AT_EXECFN) as *const c_char;
+        if libc::dl_iterate_phdr(Some(has_note), std::ptr::null_mut()) == 1 && !path.is_null() {
+            record(run_dir, Obstacle::Go, CStr::from_ptr(path));
+        }
+    }
+}
 
 /// Examines the program at `path`, relative to the directory `dir`. Returns whether it is an executable file.
 ///

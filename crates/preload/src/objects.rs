@@ -39,8 +39,8 @@ pub(crate) unsafe fn timed(
 ) -> Option<Wait<'static>> {
     let clock = Clock::regained()?;
     // SAFETY: by the contract.
-    let deadline = clock.time_of(epoch, unsafe { nanoseconds_at(until) }?);
-    Some(Wait::new(clock, Kind::Parked, call, deadline))
+    let time = unsafe { nanoseconds_at(until) }?;
+    Some(Wait::absolute(clock, call, epoch, time))
 }
 
 /// The wait of a function without a timeout. `None` if the original can have it.

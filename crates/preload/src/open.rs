@@ -9,6 +9,7 @@ use crate::cleanup::without_cancellation;
 use crate::clock::Epoch;
 use crate::errno::{errno, fail, set_errno};
 use crate::original::interpose;
+use crate::writes::after_creating;
 use crate::{clock_gettime, node_socket, random, turns};
 
 /// Replaces a new descriptor of such a file in `/proc` by one with the text of this moment. Returns the descriptor.
@@ -84,7 +85,8 @@ macro_rules! interpose_opens {
             missing fail(libc::ENOSYS);
             $(fn $name($($dir: c_int,)? path: *const c_char, flags: c_int $(; ... $mode: mode_t)?) -> c_int {
                 // SAFETY: the caller's own arguments.
-                Some(unsafe { opened(path, $name::original()?($($dir,)? path, flags $(, $mode)?)) })
+                let fd = unsafe { opened(path, $name::original()?($($dir,)? path, flags $(, $mode)?)) };
+                Some(if flags & (libc::O_CREAT | libc::O_TRUNC) == 0 { fd } else { after_creating(fd) })
             })*
         }
     };
@@ -104,6 +106,9 @@ interpose! {
             let stream = fopen::original()?(path, mode);
             if !stream.is_null() {
                 random::after_fopen(opened(path, libc::fileno(stream)), stream);
+                if *mode as u8 != b'r' {
+                    after_creating(libc::fileno(stream));
+                }
             }
             Some(stream)
         }

@@ -71,8 +71,8 @@ unsafe fn completed(fd: c_int, buffer: iovec, result: ssize_t) -> ssize_t {
     };
     // SAFETY: the buffer has at least this size.
     unsafe {
-        if size == size_of::<u64>() {
-            timerfd::after_read(fd, buffer.iov_base);
+        if size == size_of::<u64>() && !timerfd::after_read(fd, buffer.iov_base) {
+            return fail(libc::ECANCELED) as ssize_t;
         }
         // A device of random numbers fills the buffer.
         if size == buffer.iov_len {

@@ -8,16 +8,17 @@ use libc::{c_int, off_t};
 use crate::environment::run_dir;
 use crate::errno::{errno, set_errno};
 use crate::original::interpose;
+use crate::writes::allocation_error;
 
 interpose! {
     missing libc::ENOSYS;
 
     fn posix_fallocate(fd: c_int, offset: off_t, len: off_t) -> c_int {
-        is_ring(fd).then_some(0)
+        is_ring(fd).then_some(0).or_else(|| allocation_error(fd))
     }
 
     fn posix_fallocate64(fd: c_int, offset: off_t, len: off_t) -> c_int {
-        is_ring(fd).then_some(0)
+        is_ring(fd).then_some(0).or_else(|| allocation_error(fd))
     }
 }
 

@@ -11,10 +11,14 @@ use crate::wait::Wait;
 
 /// Sleeps until a deadline, or a signal: returns 0 or `EINTR`.
 pub(crate) fn sleep_until(clock: Clock, deadline: u64) -> c_int {
-    if clock.now() >= deadline {
-        busy_wait::count(clock);
+    sleep_in(Wait::new(clock, Kind::Parked, "sleep", deadline))
+}
+
+fn sleep_in(wait: Wait<'_>) -> c_int {
+    if wait.clock.now() >= wait.deadline {
+        busy_wait::count(wait.clock);
     }
-    Wait::new(clock, Kind::Parked, "sleep", deadline).sleep()
+    wait.sleep()
 }
 
 /// Sleeps for a relative time. Returns an error code and, with `EINTR`, writes the remaining time.
@@ -59,7 +63,7 @@ interpose! {
         if flags & libc::TIMER_ABSTIME == 0 {
             return Some(sleep_for(clock, time, rest));
         }
-        Some(sleep_until(clock, clock.time_of(epoch, time)))
+        Some(sleep_in(Wait::absolute(clock, "sleep", epoch, time)))
     }
 }
 

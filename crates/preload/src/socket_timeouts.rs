@@ -12,10 +12,12 @@ use libc::{
 use quorate_clock::waits::Kind;
 
 use crate::clock::{Clock, nanoseconds_at, timespec_of};
+use crate::disk::Disk;
 use crate::errno::{errno, fail, set_errno};
 use crate::original::interpose;
 use crate::sleep::sleep_until;
 use crate::wait::{Wait, count_of, poll_real};
+use crate::writes::Write;
 use crate::{read, turns, unannounced};
 
 /// The virtual time between attempts if a socket polls as ready although the call would block.
@@ -382,13 +384,21 @@ interpose! {
     fn write(fd: c_int, buffer: *const c_void, size: size_t) -> ssize_t {
         let original = write::original()?;
         // SAFETY: the caller's own arguments.
-        unsafe { transfer_parts(Send, fd, &part_of(buffer, size), 1).or_else(|| Some(unannounced::call(|| original(fd, buffer, size)))) }
+        unsafe {
+            let original = || unannounced::call(|| original(fd, buffer, size));
+            let written = (size > 0).then(|| Write::new(fd, buffer, size).make(original)).flatten();
+            Some(written.or_else(|| transfer_parts(Send, fd, &part_of(buffer, size), 1)).unwrap_or_else(original))
+        }
     }
 
     fn writev(fd: c_int, parts: *const iovec, count: c_int) -> ssize_t {
         let original = writev::original()?;
         // SAFETY: the caller's own arguments.
-        unsafe { transfer_parts(Send, fd, parts, count).or_else(|| Some(unannounced::call(|| original(fd, parts, count)))) }
+        unsafe {
+            let original = || unannounced::call(|| original(fd, parts, count));
+            let written = Disk::current().and_then(|_| Write::of_parts(fd, parts, count).make(original));
+            Some(written.or_else(|| transfer_parts(Send, fd, parts, count)).unwrap_or_else(original))
+        }
     }
 
     fn send(fd: c_int, buffer: *const c_void, size: size_t, flags: c_int) -> ssize_t {

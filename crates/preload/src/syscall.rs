@@ -3,13 +3,15 @@
 use libc::{c_int, c_long, timer_t};
 
 use crate::clock::Clock;
+use crate::disk::Disk;
 use crate::errno::{fail, result_of};
 use crate::exec::completed;
 use crate::not_preloaded::examine;
 use crate::original::declare_original;
 use crate::{
     alarm, broker, clock_gettime, cpu_time, epoll, exec, futex, handlers, hostname, locks, poll,
-    random, rare_waits, select, sigtimedwait, sleep, threads, timerfd, timers,
+    random, rare_waits, select, sigtimedwait, sleep, socket_timeouts, syncs, threads, timerfd,
+    timers, writes,
 };
 
 /// Calls a function with arguments of a system call, and returns its result as one.
@@ -65,6 +67,7 @@ pub(crate) unsafe extern "C-unwind" fn syscall(
             .or_else(|| of_process(number, arguments, kernel))
             .or_else(|| of_posix_timer(number, arguments, kernel))
             .or_else(|| of_time(number, arguments))
+            .or_else(|| of_disk(number, arguments))
     };
     result.unwrap_or_else(|| kernel(arguments))
 }
@@ -152,6 +155,35 @@ unsafe fn of_posix_timer(
             _ => None,
         }
     }
+}
+
+/// The calls that write or sync files.
+///
+/// # Safety
+///
+/// As for the system call.
+unsafe fn of_disk(number: c_long, [a, b, c, d, ..]: [usize; 6]) -> Option<c_long> {
+    let is_stored = || Disk::with_file(a as c_int).is_some();
+    // SAFETY: the arguments of a call that is known have its types.
+    Some(unsafe {
+        match number {
+            libc::SYS_write if is_stored() => call!(socket_timeouts::write(a, b, c)),
+            libc::SYS_pwrite64 if is_stored() => call!(writes::pwrite(a, b, c, d)),
+            libc::SYS_fsync if is_stored() => call!(syncs::fsync(a)),
+            libc::SYS_fdatasync if is_stored() => call!(syncs::fdatasync(a)),
+            libc::SYS_syncfs if is_stored() => call!(syncs::syncfs(a)),
+            libc::SYS_msync if Disk::current().is_some() => call!(syncs::msync(a, b, c)),
+            libc::SYS_sync if Disk::current().is_some() => {
+                syncs::sync();
+                0
+            }
+            // Its syncs cannot be seen, and programs are prepared for a kernel without it.
+            libc::SYS_io_uring_setup if Disk::current()?.loses_writes() => {
+                fail(libc::ENOSYS).into()
+            }
+            _ => return None,
+        }
+    })
 }
 
 /// The calls that read a clock, wait, or use another timer.

@@ -9,7 +9,7 @@ use quorate_clock::timers::{Action, LEN, Reply, Request, TimerId};
 use crate::cleanup::without_cancellation;
 use crate::clock::{Clock, Epoch, nanoseconds, real_now, timespec_of};
 use crate::errno::{errno, set_errno};
-use crate::{connection, node_socket, turns};
+use crate::{connection, environment, node_socket, turns};
 
 /// Calls `act` as if it were one system call: without signal handlers and cancellation. Keeps `errno`.
 pub(crate) fn atomically<R>(act: impl FnOnce() -> R) -> R {
@@ -39,25 +39,32 @@ pub(crate) fn atomically<R>(act: impl FnOnce() -> R) -> R {
 /// Sends the request for a new connection, and returns that with the reply. Call it [`atomically`].
 pub(crate) fn open(clock: Clock, request: impl FnOnce(c_int) -> Request) -> Option<(c_int, Reply)> {
     let socket = connection::open(clock)?;
-    let reply = exchange(socket, request(socket));
+    let reply = exchange::<LEN>(socket, &request(socket).to_bytes());
     if reply.is_none() {
         node_socket::close(socket);
     }
-    Some((socket, reply?))
+    Some((socket, Reply::from_bytes(&reply?)?))
 }
 
-fn exchange(socket: c_int, request: Request) -> Option<Reply> {
-    let mut bytes = request.to_bytes();
-    // SAFETY: the buffer is a local variable of this size.
+/// Sends a request, and returns the reply if that has the expected size. Call it [`atomically`].
+pub(crate) fn exchange<const N: usize>(socket: c_int, request: &[u8]) -> Option<[u8; N]> {
+    let mut bytes = [0; N];
+    // SAFETY: the buffers have these sizes.
     unsafe {
-        if libc::send(socket, bytes.as_ptr().cast(), LEN, libc::MSG_NOSIGNAL) < 0 {
+        if libc::send(
+            socket,
+            request.as_ptr().cast(),
+            request.len(),
+            libc::MSG_NOSIGNAL,
+        ) < 0
+        {
             return None;
         }
         loop {
-            match libc::recv(socket, bytes.as_mut_ptr().cast(), LEN, 0) {
+            match libc::recv(socket, bytes.as_mut_ptr().cast(), N, 0) {
                 // The C library's own signals cannot be blocked.
                 -1 if errno() == libc::EINTR => {}
-                count => return Reply::from_bytes(bytes.get(..usize::try_from(count).ok()?)?),
+                count => return (usize::try_from(count) == Ok(N)).then_some(bytes),
             }
         }
     }
@@ -80,6 +87,8 @@ pub(crate) struct Setting {
     pub(crate) value: u64,
     pub(crate) interval: u64,
     pub(crate) is_absolute: bool,
+    /// `TFD_TIMER_CANCEL_ON_SET`
+    pub(crate) cancels: bool,
 }
 
 impl Setting {
@@ -96,6 +105,7 @@ impl Setting {
             value,
             interval,
             is_absolute,
+            cancels: false,
         })
     }
 
@@ -114,6 +124,12 @@ impl Setting {
             deadline: self.deadline(clock, Epoch::Boot),
             date_deadline: self.deadline(clock, Epoch::Unix),
             interval: self.interval,
+            node: if self.is_absolute {
+                environment::node()
+            } else {
+                0
+            },
+            cancels: self.cancels,
         };
         request(timer, set)
     }

@@ -29,17 +29,19 @@ fn timer(fd: c_int) -> Option<TimerId> {
     (option(fd, libc::SO_RCVLOWAT, 0) == MARK).then(|| id(fd))
 }
 
-/// Completes a number that was read, if it came from a timerfd.
+/// Completes a number that was read, if it came from a timerfd. Returns false if a step of the date has cancelled that.
 ///
 /// # Safety
 ///
 /// The buffer has 8 bytes.
-pub(crate) unsafe fn after_read(fd: c_int, buffer: *mut c_void) {
-    if let Some(reply) = timer(fd).and_then(|timer| request(timer, Action::Received)) {
-        let count = buffer.cast::<u64>();
-        // SAFETY: by the contract.
-        unsafe { count.write_unaligned(count.read_unaligned().saturating_add(reply.overrun)) };
-    }
+pub(crate) unsafe fn after_read(fd: c_int, buffer: *mut c_void) -> bool {
+    let Some(reply) = timer(fd).and_then(|timer| request(timer, Action::Received)) else {
+        return true;
+    };
+    let count = buffer.cast::<u64>();
+    // SAFETY: by the contract.
+    unsafe { count.write_unaligned(count.read_unaligned().saturating_add(reply.overrun)) };
+    !reply.is_cancelled
 }
 
 interpose! {
@@ -65,6 +67,7 @@ interpose! {
         let is_known = flags & !(libc::TFD_TIMER_ABSTIME | libc::TFD_TIMER_CANCEL_ON_SET) == 0;
         // SAFETY: the caller's own argument.
         let setting = unsafe { Setting::at(new, flags & libc::TFD_TIMER_ABSTIME != 0) }.filter(|_| is_known)?;
+        let setting = Setting { cancels: setting.is_absolute && flags & libc::TFD_TIMER_CANCEL_ON_SET != 0, ..setting };
         let Some(timer) = timer(fd) else {
             // SAFETY: the caller's own arguments, but for the time.
             return Some(unsafe { timerfd_settime::original()?(fd, flags, &setting.in_real_time(clock)?, old) });
@@ -77,8 +80,12 @@ interpose! {
             }
             Some(before)
         });
-        // SAFETY: the caller's own argument.
-        Some(before.map_or_else(|| fail(libc::EIO), |before| unsafe { write_setting(before, old) }))
+        Some(match before {
+            None => fail(libc::EIO),
+            Some(before) if before.is_cancelled && setting.cancels && setting.value != 0 => fail(libc::ECANCELED),
+            // SAFETY: the caller's own argument.
+            Some(before) => unsafe { write_setting(before, old) },
+        })
     }
 
     fn timerfd_gettime(fd: c_int, now: *mut itimerspec) -> c_int {

@@ -11,12 +11,12 @@ use quorate_clock::NEVER;
 use quorate_clock::waits::{Call, Kind, Request, slice_ns};
 
 use crate::cleanup::{with_cleanup, without_cancellation};
-use crate::clock::{Clock, real_now, timespec_of};
+use crate::clock::{Clock, Epoch, real_now, timespec_of};
 use crate::connection::{Connection, Slot, request};
 use crate::descriptors::Descriptors;
 use crate::errno::{errno, fail, set_errno};
 use crate::poll::ppoll;
-use crate::{handlers, turns};
+use crate::{environment, handlers, turns};
 
 /// The real time after which a thread that cannot reach the simulation repeats its attempt.
 const UNCONNECTED_NS: u64 = 1_000_000;
@@ -38,6 +38,8 @@ pub(crate) struct Wait<'a> {
     /// The function, for reports.
     pub(crate) call: &'static str,
     pub(crate) deadline: u64,
+    /// The time of `CLOCK_REALTIME` that the deadline stands for, if it does.
+    pub(crate) date: Option<u64>,
     pub(crate) on_signal: OnSignal,
     /// The signal mask during the wait.
     pub(crate) mask: Option<&'a sigset_t>,
@@ -69,11 +71,26 @@ impl Wait<'_> {
             kind,
             call,
             deadline,
+            date: None,
             on_signal: OnSignal::Ends,
             mask: None,
             descriptors: None,
             is_repeated: false,
         }
+    }
+
+    /// As [`Self::new`], for a thread that is parked until a clock shows this time.
+    pub(crate) fn absolute(clock: Clock, call: &'static str, epoch: Epoch, time: u64) -> Self {
+        Self {
+            date: (epoch == Epoch::Unix).then_some(time),
+            ..Self::new(clock, Kind::Parked, call, clock.time_of(epoch, time))
+        }
+    }
+
+    /// The deadline after the steps of the date so far.
+    fn present_deadline(self) -> u64 {
+        let of_date = |date| self.clock.time_of(Epoch::Unix, date);
+        self.date.map_or(self.deadline, of_date)
     }
 
     /// As [`Self::new`] for a call that the kernel restarts if it has no timeout.
@@ -110,6 +127,7 @@ impl Wait<'_> {
                     break Ok(result);
                 }
             }
+            self.deadline = self.present_deadline();
             if error != 0 || self.clock.now() >= self.deadline {
                 set_errno(reason);
                 break Err(if error == 0 { libc::ETIMEDOUT } else { error });
@@ -162,8 +180,12 @@ impl Wait<'_> {
                 is_repeated: self.is_repeated,
                 call: Call::new(self.call),
                 deadline: self.deadline,
+                date_of: self.date.map_or(0, |_| environment::node()),
                 ..request(if is_watched { Kind::Parked } else { self.kind }, number)
             });
+            if self.deadline != self.present_deadline() {
+                return 0;
+            }
             loop {
                 let ready = if is_watched {
                     self.park(connection.0, None)

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::rc::Rc;
 
+use quorate_clock::programs::FILES;
 use quorate_conf::ClusterConfig;
 use quorate_ipc::server::Shortage;
 use quorate_random::Rng;
@@ -21,9 +22,7 @@ use quorate_sim::daemon::run_dir;
 
 use crate::launch::{self, Options};
 use crate::{private, real};
-use quorate_spawn::environment::{self, Variable};
-
-const SHARED: &str = "shared";
+use quorate_spawn::environment::{self, SHARED, Variable};
 
 /// The machines of a cluster's nodes.
 #[derive(Debug)]
@@ -75,11 +74,14 @@ impl Machines {
         corosync: Option<&Corosync>,
         keep: Option<&Path>,
     ) -> io::Result<Self> {
-        let own = cluster.join("files");
+        let own = cluster.join(FILES);
         let failed =
             |error| io::Error::other(format!("{}: {error}", keep.unwrap_or(&own).display()));
         let files = std::path::absolute(keep.unwrap_or(&own)).map_err(failed)?;
         std::fs::create_dir_all(files.join(SHARED)).map_err(failed)?;
+        if keep.is_some() {
+            std::os::unix::fs::symlink(&files, &own).map_err(failed)?;
+        }
         quorate_spawn::libraries::choose(cluster, scenario.libraries).map_err(failed)?;
         let mut machines = Self {
             files,
@@ -228,11 +230,6 @@ impl Machines {
         let mut variables =
             environment::of_program(&driver.run_dir(node), None).map_err(io::Error::other)?;
         real::adapt(&mut variables, &driver.run_dir(node));
-        variables.extend([
-            ("QUORATE_NODE", node.to_string().into()),
-            ("QUORATE_NODE_DIR", directory.into()),
-            ("QUORATE_SHARED_DIR", self.files.join(SHARED).into()),
-        ]);
         if self.has_host_names {
             // Output is labelled with the time at which it is written.
             variables.extend([

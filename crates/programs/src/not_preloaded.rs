@@ -57,33 +57,27 @@ impl NotPreloaded {
     /// Reports each recorded program once.
     pub fn report(&self, console: &dyn Console) {
         let bytes = std::fs::read(&self.file).unwrap_or_default();
-        let entries = bytes
-            .get(self.start..)
-            .unwrap_or_default()
-            .split(|byte| *byte == 0);
-        for (obstacle, path) in BTreeSet::from_iter(entries.filter_map(<[u8]>::split_first)) {
-            if let Some(obstacle) = Obstacle::from_byte(*obstacle) {
-                console.report(&message(Path::new(OsStr::from_bytes(path)), obstacle));
+        let entries = Obstacle::entries(bytes.get(self.start..).unwrap_or_default());
+        for (obstacle, path) in BTreeSet::from_iter(entries) {
+            if let Some(message) = message(Path::new(OsStr::from_bytes(path)), obstacle) {
+                console.report(&message);
             }
         }
     }
 }
 
-fn message(program: &Path, obstacle: Obstacle) -> String {
-    let why = match obstacle {
-        Obstacle::Static => "it is a static program",
-        Obstacle::SetId => "it is set-user-ID or set-group-ID",
-        Obstacle::Foreign => "it is for another CPU",
-    };
+fn message(program: &Path, obstacle: Obstacle) -> Option<String> {
+    let why = obstacle.reason();
     let result = match obstacle {
+        Obstacle::Go => return None,
         Obstacle::Static => "it finds its node only if it has Quorate's client libraries",
         Obstacle::SetId if confinement::withholds_privileges() => {
             "it gains no privileges while programs are confined from this machine's corosync; --no-confine lifts that"
         }
         Obstacle::SetId | Obstacle::Foreign => "it does not find its node",
     };
-    format!(
+    Some(format!(
         "{}: the preload library cannot be loaded, because {why}; {result}",
         program.display()
-    )
+    ))
 }

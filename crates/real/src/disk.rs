@@ -28,7 +28,7 @@ impl Disk {
     ///
     /// # Errors
     ///
-    /// If one of them is a file on the machine.
+    /// If one of them is a file on the machine, or its directory cannot be created.
     pub fn new(directory: &Path, paths: &[PathBuf]) -> Result<Self, Error> {
         if let Some(file) = paths.iter().find(|path| path.exists() && !path.is_dir()) {
             return Err(Error::new(
@@ -39,11 +39,14 @@ impl Disk {
         let mut paths: Vec<_> = paths.iter().map(|path| resolve(path)).collect();
         paths.sort_unstable();
         paths.dedup();
-        Ok(Self {
+        let disk = Self {
             directory: directory.to_owned(),
             paths,
             files: Vec::new(),
-        })
+        };
+        // Their directories are older than any write that a power cut can lose.
+        disk.mounts()?;
+        Ok(disk)
     }
 
     /// Gives the node its own version of a file.

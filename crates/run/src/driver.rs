@@ -25,6 +25,7 @@ use crate::control::Control;
 use crate::error::Result;
 use crate::event_loop::Programs;
 use crate::log::EventLog;
+use crate::machines::{self, Machines};
 use crate::node_programs::NodeProgram;
 use crate::run_state::RunState;
 
@@ -64,6 +65,11 @@ impl<'a> Driver<'a> {
         log: EventLog<'a>,
     ) -> Result<Self> {
         let mut state = RunState::new(scenario, scheduler, log);
+        let mut operations = scenario.operations();
+        if let Some(reason) = operations.find_map(|it| machines::refusal(it, &mut state.scheduler))
+        {
+            return Err(std::io::Error::other(format!("{}: {reason}", scenario.file)).into());
+        }
         backend.start(&mut state)?;
         state.player.begin(backend.nodes().now());
         Ok(Self {
@@ -261,6 +267,15 @@ impl<'a> Driver<'a> {
         self.backend.wait(timeout)
     }
 
+    /// Fails if the disks or dates have not done what they should. At the end, this includes all programs that have run.
+    pub(crate) fn validate_machines(&mut self, is_end: bool) -> Result<()> {
+        let scheduler = &mut self.state.scheduler;
+        if let (Some(disks), true) = (machines::disks(scheduler), is_end) {
+            disks.examine_programs();
+        }
+        Ok(self.state.machines.validate(scheduler)?)
+    }
+
     pub(crate) fn scheduler_mut(&mut self) -> &mut Scheduler {
         &mut self.state.scheduler
     }
@@ -403,6 +418,11 @@ impl<'a> Driver<'a> {
 
     /// Writes events to the log.
     pub fn log(&mut self, records: &[Record]) {
+        // They may be a program's reaction to an error of its disk.
+        let errors = self.state.machines.take_events(&mut self.state.scheduler);
+        if !errors.is_empty() {
+            self.state.log.write(&errors);
+        }
         self.state.log.write(records);
     }
 
@@ -503,20 +523,30 @@ impl<'a> Driver<'a> {
         since.is_none_or(|since| self.now() < since + self.state.scenario.settle)
     }
 
+    /// Whether a node's disk has made a call fail since this time.
+    pub fn has_disk_failed(&mut self, node: NodeId, since: Duration) -> bool {
+        let at = machines::disks(&mut self.state.scheduler).and_then(|all| all.failed_at(node.0));
+        at.is_some_and(|at| Duration::from_nanos(at) >= since)
+    }
+
     /// The results of the scenario, given the exit status of the program.
     pub fn report(&mut self, exit_code: Option<i32>) -> Report {
         let trace = self.backend.daemons().map(SimDaemons::client_trace);
         let mut player = self.player().clone();
         player.check_final_events(self.now(), &trace.unwrap_or_default());
-        player.finish(self.nodes(), exit_code)
+        let mut report = player.finish(self.nodes(), exit_code);
+        report
+            .checks
+            .extend(Machines::unexamined(self.now(), &mut self.state.scheduler));
+        report
     }
 
     /// What has reached the programs so far, without the operations.
     pub fn coverage(&mut self) -> Coverage {
         let reached = self.backend.daemons().map(|daemons| daemons.coverage());
-        Coverage {
-            triggers: self.player().triggers().clone(),
-            ..reached.unwrap_or_default()
-        }
+        let mut coverage = self.state.machines.coverage.clone();
+        coverage.merge(reached.unwrap_or_default());
+        coverage.triggers = self.player().triggers().clone();
+        coverage
     }
 }

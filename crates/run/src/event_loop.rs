@@ -93,7 +93,9 @@ impl<'a> EventLoop<'a> {
     pub fn run(&mut self, programs: &mut dyn Programs) -> Result<Stop> {
         let mut is_readable = true;
         loop {
-            if let Some(stop) = programs.collect(&mut self.driver, is_readable)? {
+            let stop = programs.collect(&mut self.driver, is_readable)?;
+            self.driver.validate_machines(stop.is_some())?;
+            if let Some(stop) = stop {
                 return Ok(stop);
             }
             let timeouts = [
@@ -102,6 +104,7 @@ impl<'a> EventLoop<'a> {
                 programs.follow(&mut self.driver)?,
             ];
             if self.control.is_stopping() {
+                self.driver.validate_machines(true)?;
                 return Ok(Stop::Requested);
             }
             is_readable = self.driver.wait(timeouts.into_iter().flatten().min())?;

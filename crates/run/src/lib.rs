@@ -14,6 +14,7 @@ mod driver;
 mod error;
 mod event_loop;
 mod log;
+mod machines;
 mod node_programs;
 mod run_state;
 mod settle;

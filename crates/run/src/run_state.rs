@@ -7,6 +7,7 @@ use quorate_schedule::Scheduler;
 use quorate_sim::scenario::Player;
 
 use crate::log::{EventLog, Log};
+use crate::machines::Machines;
 use crate::node_programs::NodePrograms;
 use crate::settle::Settling;
 
@@ -18,16 +19,18 @@ pub struct RunState<'a> {
     pub(crate) scheduler: Scheduler,
     pub(crate) settling: Settling,
     pub(crate) programs: NodePrograms,
+    pub(crate) machines: Machines,
     pub(crate) log: Log<'a>,
     /// The number of the player's checks that the log has.
     checks_logged: usize,
 }
 
 impl<'a> RunState<'a> {
-    pub(crate) fn new(scenario: &'a Scenario, scheduler: Scheduler, log: EventLog<'a>) -> Self {
+    pub(crate) fn new(scenario: &'a Scenario, mut scheduler: Scheduler, log: EventLog<'a>) -> Self {
         Self {
             scenario,
             player: Player::new(scenario),
+            machines: Machines::new(scenario, &mut scheduler),
             scheduler,
             settling: Settling::new(scenario.settle),
             programs: NodePrograms::default(),
@@ -36,12 +39,20 @@ impl<'a> RunState<'a> {
         }
     }
 
-    /// Halts the programs that lose their power, writes the log, and shows programs the time.
+    /// Halts the programs that lose their power, writes the log, and shows programs the time, their dates and their disks.
     pub(crate) fn follow(&mut self, nodes: &mut dyn Nodes) {
         self.programs.take(nodes.take_program_actions());
         self.player.verify_if_idle(nodes);
-        self.log.write(&nodes.take_log());
-        self.scheduler.set_time(nodes.now());
+        let (now, scheduler) = (nodes.now(), &mut self.scheduler);
+        let mut records = self.machines.take_events(scheduler);
+        records.append(&mut nodes.take_log());
+        self.log.write(&records);
+        scheduler.set_time(now);
+        let operations = nodes.take_machine_operations();
+        if !operations.is_empty() {
+            self.log
+                .write(&self.machines.follow(now, &operations, scheduler));
+        }
     }
 
     pub(crate) fn log_new_checks(&mut self, now: Duration) {

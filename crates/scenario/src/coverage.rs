@@ -1,6 +1,6 @@
 //! What runs have covered, so that a search without a failure says what it has tried.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -34,10 +34,12 @@ pub struct Coverage {
     pub errors: Counts,
     /// Events that programs were sent: `cpg deliver`. Those of a service that they use are listed even with 0.
     pub events: Counts,
+    /// The files that have lost writes, as the key `lose_writes` names them.
+    pub losses: BTreeSet<String>,
 }
 
 impl Coverage {
-    /// Adds the counts of another run.
+    /// Adds the counts of another run, without its files.
     pub fn merge(&mut self, other: Self) {
         self.operations.merge(other.operations);
         self.triggers.merge(other.triggers);

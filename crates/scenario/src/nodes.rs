@@ -42,6 +42,10 @@ pub trait Nodes {
     fn take_log(&mut self) -> Vec<Record>;
     /// Removes and returns what operations have done to programs, which the caller has to carry out.
     fn take_program_actions(&mut self) -> Vec<(Target, ProgramAction)>;
+    /// Removes and returns the operations on disks and dates, and the power cuts, which the caller has to carry out.
+    fn take_machine_operations(&mut self) -> Vec<Operation> {
+        Vec::new()
+    }
     /// What decides which operations are possible now.
     fn situation(&self) -> Situation;
     /// Runs an operation. Returns the answer of votequorum, if the operation is a request to it.
@@ -89,7 +93,7 @@ impl Operation {
                 | Self::FlowControl(_)
                 | Self::FaultOn(_)
                 | Self::FaultOff(_)
-        )
+        ) || self.requires_virtual_time()
     }
 }
 
@@ -98,11 +102,7 @@ impl Scenario {
     #[must_use]
     pub fn simulated_only(&self) -> Option<String> {
         let key = |text: String| text.split(' ').next().unwrap_or_default().to_owned();
-        let of_operation = |operation: &Operation| {
-            operation
-                .is_simulated_only()
-                .then(|| key(operation.to_string()))
-        };
+        let of_operation = |it: &Operation| it.is_simulated_only().then(|| it.key());
         let of_step = self.steps.iter().find_map(|step| {
             let trigger = matches!(step.when, When::Call(_) | When::Event(_))
                 .then(|| key(step.when.to_string()));

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::error::ScenarioErrorKind;
 use crate::incident::{Cut, Heuristics, OwnConfig, PacketLoss};
+use crate::machine::{ClockStep, DiskError, Losses};
 use crate::program::{Signalling, Target};
 use crate::state::DaemonState::{self, Down, Leaving, Paused, Up};
 use crate::values::{self, Literal, groups, node, nodes, only_true, optional_node};
@@ -78,6 +79,12 @@ pub enum Operation {
     StartProgram(Target),
     /// Refuses multicasts by flow control for some time.
     FlowControl(FlowControl),
+    /// Says which files lose writes in later power cuts. A scenario has it as a key of the file.
+    LoseWrites(Losses),
+    /// Lets the writes and syncs of a node fail for some time.
+    DiskError(DiskError),
+    /// Steps the date of a node.
+    ClockStep(ClockStep),
     /// Switches the faults of this name on.
     FaultOn(String),
     /// Switches them off.
@@ -126,6 +133,8 @@ impl Operation {
             | Self::PacketLoss(PacketLoss { node, .. })
             | Self::Heuristics(Heuristics { node, .. })
             | Self::OwnConfig(OwnConfig { node, .. })
+            | Self::DiskError(DiskError { node, .. })
+            | Self::ClockStep(ClockStep { node, .. })
             | Self::RingSeq(RingSeq { node, .. }) => (vec![*node], ANY, None),
             Self::SetVotes(votes) => (vec![votes.sender()], ANSWERING, None),
             Self::SetExpected(ExpectedVotes { node, .. })
@@ -135,6 +144,7 @@ impl Operation {
             | Self::QnetdDown
             | Self::QnetdUp
             | Self::Reload(_)
+            | Self::LoseWrites(_)
             | Self::FaultOn(_)
             | Self::FaultOff(_) => (Vec::new(), ANY, None),
         };
@@ -153,27 +163,23 @@ impl Operation {
             | Self::Pause(nodes)
             | Self::Resume(nodes)
             | Self::FlowControl(FlowControl { node: nodes, .. }) => Some(nodes),
-            Self::Partition(_)
-            | Self::Cut(_)
-            | Self::PacketLoss(_)
-            | Self::Heal
-            | Self::QnetdDown
-            | Self::QnetdUp
-            | Self::Heuristics(_)
-            | Self::OwnConfig(_)
-            | Self::LinkDown(_)
-            | Self::LinkUp(_)
-            | Self::SetVotes(_)
-            | Self::SetExpected(_)
-            | Self::Qdevice(_)
-            | Self::Reload(_)
-            | Self::SetKey(_)
-            | Self::RingSeq(_)
-            | Self::Signal(_)
-            | Self::StartProgram(_)
-            | Self::FaultOn(_)
-            | Self::FaultOff(_) => None,
+            _ => None,
         }
+    }
+
+    /// Whether it concerns disks or dates, which only programs in virtual time follow.
+    #[must_use]
+    pub fn requires_virtual_time(&self) -> bool {
+        matches!(
+            self,
+            Self::LoseWrites(_) | Self::DiskError(_) | Self::ClockStep(_)
+        )
+    }
+
+    /// Its key in a scenario: `kill`.
+    #[must_use]
+    pub fn key(&self) -> String {
+        self.to_string().chars().take_while(|c| *c != ' ').collect()
     }
 
     /// The programs that it requires to exist.

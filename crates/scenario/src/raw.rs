@@ -10,6 +10,7 @@ use serde::{Deserialize, Deserializer};
 use toml::de::{DeTable, DeValue};
 use toml::{Spanned, Value};
 
+use crate::machine::Losses;
 use crate::operation::Operation;
 use crate::values::{Id, Ids, Word};
 
@@ -27,6 +28,7 @@ pub(super) struct RawScenario {
     pub(super) schedule: Option<Spanned<Word>>,
     pub(super) random: Option<Spanned<Word>>,
     pub(super) stalls: Option<bool>,
+    pub(super) lose_writes: Option<Spanned<Losses>>,
     pub(super) libraries: Option<Spanned<Word>>,
     pub(super) date: Option<Spanned<Value>>,
     pub(super) invariant: Option<Spanned<Value>>,
@@ -201,13 +203,14 @@ pub(super) fn gather_operations(step: &mut DeTable<'_>) {
 }
 
 /// Keys of the file that no table has. `[cluster.quorum]` and `[files]` would accept them without an effect.
-const KEYS_OF_FILE: [&str; 8] = [
+const KEYS_OF_FILE: [&str; 9] = [
     "invariant",
     "eventually",
     "settle",
     "schedule",
     "random",
     "stalls",
+    "lose_writes",
     "libraries",
     "date",
 ];

@@ -23,13 +23,17 @@ pub fn parse(text: &str) -> Option<Duration> {
 }
 
 /// Writes a time in the largest of `s`, `ms` and `us` that is exact.
-pub(crate) fn serialize<S: serde::Serializer>(time: &Duration, to: S) -> Result<S::Ok, S::Error> {
+pub(crate) fn text(time: Duration) -> String {
     let micros = time.as_micros();
-    to.serialize_str(&match (micros % 1_000_000, micros % 1000) {
+    match (micros % 1_000_000, micros % 1000) {
         (0, _) => format!("{}s", micros / 1_000_000),
         (_, 0) => format!("{}ms", micros / 1000),
         _ => format!("{micros}us"),
-    })
+    }
+}
+
+pub(crate) fn serialize<S: serde::Serializer>(time: &Duration, to: S) -> Result<S::Ok, S::Error> {
+    to.serialize_str(&text(*time))
 }
 
 pub(crate) fn deserialize<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Duration, D::Error> {

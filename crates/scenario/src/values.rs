@@ -13,7 +13,7 @@ use super::error::ScenarioErrorKind;
 /// A keyword. A value of another type becomes the empty string, so that the check of the keyword
 /// reports the permitted ones.
 #[derive(Debug)]
-pub(super) struct Word(String);
+pub struct Word(String);
 
 /// A node id.
 #[derive(Clone, Copy, Debug)]

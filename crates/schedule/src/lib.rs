@@ -12,6 +12,7 @@ mod broker;
 mod descriptors;
 mod kernel_timers;
 mod linux_threads;
+mod machines;
 mod notices;
 mod outputs;
 mod page;
@@ -28,6 +29,7 @@ mod waits;
 
 pub use agenda::{Agenda, Goal, Next, Pace, StepDue};
 pub use linux_threads::LinuxThreads;
+pub use machines::Machines;
 pub use notices::{Notices, WallClockNotice};
 pub use outputs::{Outputs, Release};
 pub use scheduler::{FIRST_POLL, POLL, Scheduler, State};

@@ -11,6 +11,7 @@ use quorate_ipc::server::Shortage;
 use crate::agenda::Pace;
 use crate::block_detector::BlockDetector;
 use crate::kernel_timers::KernelTimers;
+use crate::machines::Machines;
 use crate::page::nanoseconds;
 use crate::process::{self, is_running, program_of};
 use crate::scheduler::{PATIENT_POLL, POLL};
@@ -183,8 +184,13 @@ impl Threads for LinuxThreads {
 
     fn set_time(&mut self, now: Duration) {
         if let Some(clock) = &mut self.clock {
+            clock.disks.advance(nanoseconds(now));
             clock.page.set(nanoseconds(now));
         }
+    }
+
+    fn machines(&mut self) -> Option<Machines<'_>> {
+        self.clock.as_mut().map(Machines)
     }
 
     fn accept_waits(&mut self) -> io::Result<bool> {

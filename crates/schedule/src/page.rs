@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::atomic::Ordering::Release;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use quorate_clock::{ANY_TURN, ClockPage, NO_TURNS, PAGE};
+use quorate_clock::{ANY_TURN, ClockPage, MachinePage, NO_TURNS, PAGE};
 use quorate_random::Rng;
 use rustix::time::{ClockId, clock_gettime};
 
@@ -54,12 +54,14 @@ impl Page {
         };
         // Under its name the file is complete.
         let unfinished = directory.join("clock.new");
-        let mut file = File::options()
+        let file = File::options()
             .read(true)
             .write(true)
             .create_new(true)
             .open(&unfinished)?;
-        io::Write::write_all(&mut file, &[0; size_of::<ClockPage>()])?;
+        // A full file system refuses this write, where it would answer a store to the mapping with SIGBUS.
+        io::Write::write_all(&mut &file, &[0; 4096])?;
+        file.set_len(size_of::<ClockPage>() as u64)?;
         let (mapped, turn) = (
             MappedPage::new(&file)?,
             NO_TURNS + u64::from(seed.is_some()),
@@ -112,6 +114,20 @@ impl Page {
             .lead
             .max(deadline.saturating_add(1).saturating_sub(self.now));
         self.set(self.now);
+    }
+
+    /// The entry of a node, which gets one if it has none.
+    pub(crate) fn machine(&self, node: u32) -> io::Result<&MachinePage> {
+        let too_many = || io::Error::other("too many nodes have dates or disk errors of their own");
+        let machine = self.mapped.machine(node).ok_or_else(too_many)?;
+        machine.node.store(node, Release);
+        Ok(machine)
+    }
+
+    /// See [`ClockPage::sync_time`].
+    pub(crate) fn set_sync_time(&self, time: Option<Duration>) {
+        let time = time.map_or(0, nanoseconds);
+        self.mapped.sync_time.store(time, Release);
     }
 
     /// Ends the present turn, and returns the number of the next.

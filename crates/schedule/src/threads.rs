@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use quorate_ipc::server::Shortage;
 
+use crate::machines::Machines;
 use crate::turns::Origin;
 
 /// The threads of all programs. The defaults describe programs that cannot be observed, as those of real daemons.
@@ -23,6 +24,11 @@ pub trait Threads: Debug {
 
     /// Shows programs a new virtual time. The waits that it ends continue until [`Self::wake_next`].
     fn set_time(&mut self, _now: Duration) {}
+
+    /// The dates and disks of the nodes; `None` if programs use the machine's clocks.
+    fn machines(&mut self) -> Option<Machines<'_>> {
+        None
+    }
 
     /// Registers new waits and timers, and removes those that have ended. Returns whether there were any.
     fn accept_waits(&mut self) -> io::Result<bool> {

@@ -1,4 +1,5 @@
-//! Serves the clock's files: accepts the connections of programs, and passes their requests to the waits and the timers.
+//! Serves the clock's files: accepts the connections of programs, and passes their requests to the waits, the timers and
+//! the disks.
 //!
 //! [`quorate_clock`] describes the files and their protocol.
 
@@ -11,13 +12,15 @@ use std::path::Path;
 use std::time::SystemTime;
 
 use quorate_clock::waits::{Kind, Request};
-use quorate_clock::{BROKER, SOCKET, timers};
+use quorate_clock::{BROKER, SOCKET, disks, timers};
+use quorate_disk::Disks;
 use quorate_random::Rng;
 use rustix::event::epoll::{self, CreateFlags, EventData, EventFlags};
 use rustix::io::Errno;
 use rustix::net::sockopt::{set_socket_passcred, socket_peercred};
 use rustix::net::{
-    AddressFamily, SocketAddrUnix, SocketFlags, SocketType, accept_with, bind, listen, socket_with,
+    AddressFamily, SendFlags, SocketAddrUnix, SocketFlags, SocketType, accept_with, bind, listen,
+    send, socket_with,
 };
 
 use crate::broker::{self, Message};
@@ -40,6 +43,7 @@ pub(crate) struct VirtualClock {
     pub(crate) page: Page,
     pub(crate) waits: Waits,
     pub(crate) timers: Timers,
+    pub(crate) disks: Disks,
     listener: OwnedFd,
     /// Polls the listener, the timers and all connections.
     poller: OwnedFd,
@@ -88,6 +92,7 @@ impl VirtualClock {
             page,
             waits: Waits::new(seeded)?,
             timers,
+            disks: Disks::new(directory),
             listener,
             poller,
             new: BTreeMap::new(),
@@ -171,6 +176,17 @@ impl VirtualClock {
             received => received.unwrap_or_default(),
         };
         let message = &bytes[..size];
+        if let Some(request) = disks::Request::from_bytes(message) {
+            let known = self
+                .waits
+                .process(id)
+                .or_else(|| Some(self.new.get(&id)?.1));
+            if let Some(reply) = self.disks.handle(sender.or(known).unwrap_or(0), request) {
+                // The process may have been killed.
+                let _ = send(fd, &reply.to_le_bytes(), SendFlags::NOSIGNAL);
+            }
+            return Ok(());
+        }
         let wait = Request::from_bytes(message);
         if wait.is_none() && message != BROKER {
             // A child that is being started may have a copy of the descriptor.

@@ -85,6 +85,9 @@ impl Cluster {
                     cluster.flow_control(node, fault.time)
                 })?;
             }
+            Operation::LoseWrites(_) | Operation::DiskError(_) | Operation::ClockStep(_) => {
+                self.act_on_machines(operation.clone())
+            }
             Operation::FaultOn(name) => self.switch_fault(name, true),
             Operation::FaultOff(name) => self.switch_fault(name, false),
         }

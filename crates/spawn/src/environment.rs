@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
 use nix::unistd::{AccessFlags, access};
-use quorate_clock::programs::LIBRARY;
+use quorate_clock::programs::{FILES, LIBRARY, NODE_PREFIX};
 use quorate_scenario::Libraries;
 use quorate_schedule::process::{ancestors, run_dir_of};
 
@@ -16,6 +16,9 @@ use crate::preload::{self, own_directory};
 
 /// The directory of the node's sockets.
 pub const RUN_DIR: &str = "QUORATE_RUN_DIR";
+
+/// The name of `QUORATE_SHARED_DIR`, which is beside the directories of the nodes.
+pub const SHARED: &str = "shared";
 
 /// A variable and its value.
 pub type Variable = (&'static str, OsString);
@@ -55,7 +58,30 @@ pub fn of_program(run_dir: &Path, libraries: Option<Libraries>) -> Result<Vec<Va
         "",
         ["verify_asan_link_order=0".into()],
     ));
+    let (directory, name) = (node_dir(run_dir), run_dir.file_name().unwrap_or_default());
+    let (node, shared) = (
+        name.to_string_lossy().replace(NODE_PREFIX, ""),
+        directory.with_file_name(SHARED),
+    );
+    variables.extend([
+        ("QUORATE_NODE", node.into()),
+        ("QUORATE_NODE_DIR", directory.into()),
+        ("QUORATE_SHARED_DIR", shared.into()),
+    ]);
     Ok(variables)
+}
+
+/// The directory of the files of the node that has these sockets. It is created with the shared one, unless the cluster belongs
+/// to another user.
+pub fn node_dir(run_dir: &Path) -> PathBuf {
+    let files = run_dir.with_file_name(FILES);
+    let files = files.read_link().unwrap_or(files);
+    let directory = files.join(run_dir.file_name().unwrap_or_default());
+    // Unlike `create_dir_all`, this does not bring back the directory of a cluster that has ended.
+    for new in [&files, &files.join(SHARED), &directory] {
+        let _ = std::fs::create_dir(new);
+    }
+    directory
 }
 
 /// A variable that is a list with colons, with those of `more` at its end that it lacks.

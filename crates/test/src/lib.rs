@@ -18,4 +18,4 @@ pub use operations::QNETD;
 pub use program::Program;
 pub use quorate_client as client;
 pub use quorate_control::{ClientError, ErrorKind, NodeStatus, Refusal, Status};
-pub use quorate_scenario::Signal;
+pub use quorate_scenario::{Errno, Signal};

@@ -51,6 +51,11 @@ impl<'a> Node<'a> {
         self.connection.run_dir(self.id)
     }
 
+    /// The directory for its files, which programs have in `QUORATE_NODE_DIR`. Lost writes and disk errors happen there.
+    pub fn directory(&self) -> Result<PathBuf> {
+        Ok(environment::node_dir(&self.run_dir()?))
+    }
+
     /// The options that connect a session of [`client`](crate::client) to this node.
     ///
     /// From now on virtual time also passes with real time, so that blocking calls, polling loops and futures see the cluster change.
@@ -79,7 +84,8 @@ impl<'a> Node<'a> {
                     let value = libraries::search_path(cluster, None, &own);
                     command.env(name, value.map_err(Error::Setup)?)
                 }
-                (environment::RUN_DIR, _) | (_, None) => command.env(name, value),
+                (_, None) => command.env(name, value),
+                _ if name.starts_with("QUORATE_") => command.env(name, value),
                 (_, Some(_)) => command,
             };
         }

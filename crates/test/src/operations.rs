@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use quorate_control::Request;
 use quorate_scenario::{
-    Cut, Device, DeviceAction, ExpectedVotes, FlowControl, Heuristics, Key, Link, NodeId,
-    Operation, PacketLoss, RingSeq, Signal, Votes,
+    Cut, Device, DeviceAction, DiskError, Errno, ExpectedVotes, FlowControl, Heuristics, Key, Link,
+    Losses, NodeId, Operation, PacketLoss, RingSeq, Signal, Votes,
 };
 
 use crate::cluster::Cluster;
@@ -198,6 +198,25 @@ impl Cluster {
     pub fn flow_control(&self, nodes: &[u32], time: Duration) -> Result {
         let node = ids(nodes);
         self.apply(Operation::FlowControl(FlowControl { node, time }))
+    }
+
+    /// Says whether later power cuts lose what programs have not synced in [`Node::directory`](crate::Node::directory). What
+    /// is there now stays.
+    pub fn lose_writes(&self, on: bool) -> Result {
+        self.apply(Operation::LoseWrites(Losses::All(on)))
+    }
+
+    /// Makes writes and syncs in that directory fail for some virtual time.
+    pub fn disk_error(&self, node: u32, error: Errno, time: Duration) -> Result {
+        let node = NodeId(node);
+        self.apply(Operation::DiskError(DiskError { node, error, time }))
+    }
+
+    /// Steps a node's date; backwards if `seconds` is negative.
+    pub fn clock_step(&self, node: u32, seconds: f64) -> Result {
+        self.r#do(&format!(
+            "clock_step = {{ node = {node}, by = \"{seconds:.6}s\" }}"
+        ))
     }
 
     /// Switches the scenario's faults of this name on.

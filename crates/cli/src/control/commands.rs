@@ -102,6 +102,29 @@ pub(super) enum Command {
         #[arg(value_parser = time)]
         time: u64,
     },
+    /// Lets later power cuts lose what programs have not synced in $QUORATE_NODE_DIR
+    LoseWrites {
+        #[arg(value_enum, default_value = "on")]
+        state: Switch,
+    },
+    /// Lets writes and syncs in a node's $QUORATE_NODE_DIR fail for some time
+    DiskError {
+        /// The node
+        node: String,
+        /// ENOSPC or EIO
+        error: quorate_scenario::Errno,
+        /// Virtual time, such as 5s; 0s ends an earlier error
+        #[arg(value_parser = time)]
+        time: u64,
+    },
+    /// Steps a node's date
+    ClockStep {
+        /// The node
+        node: String,
+        /// A time such as -30s or +1h
+        #[arg(allow_hyphen_values = true)]
+        by: quorate_scenario::Offset,
+    },
     /// Enables or disables a fault of the scenario
     Fault {
         /// The fault's name

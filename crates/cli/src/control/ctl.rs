@@ -181,6 +181,20 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
                 time: std::time::Duration::from_micros(*time),
             }))
         }
+        Command::LoseWrites { state } => change(Operation::LoseWrites(scenario::Losses::All(
+            *state == Switch::On,
+        ))),
+        Command::DiskError { node, error, time } => {
+            change(Operation::DiskError(scenario::DiskError {
+                node: nodes.one(node)?,
+                error: *error,
+                time: std::time::Duration::from_micros(*time),
+            }))
+        }
+        Command::ClockStep { node, by } => change(Operation::ClockStep(scenario::ClockStep {
+            node: nodes.one(node)?,
+            by: *by,
+        })),
         Command::Fault { fault, state } => change(match state {
             Switch::On => Operation::FaultOn(fault.clone()),
             Switch::Off => Operation::FaultOff(fault.clone()),

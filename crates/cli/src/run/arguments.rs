@@ -8,7 +8,7 @@ use std::time::{Duration, SystemTime};
 use quorate_engine::{Compat, NodeId};
 use quorate_programs::{Ending, Spec, specs, validate_keep};
 use quorate_scenario::log::LogEvent;
-use quorate_scenario::{Allowed, Program, Scenario};
+use quorate_scenario::{Allowed, Operation, Program, Scenario};
 use quorate_sim::replay::{Deviation, Replay, replay};
 
 use crate::cluster_arguments::ClusterArguments;
@@ -247,7 +247,9 @@ impl Arguments {
         if let Some(keep) = &self.keep {
             validate_keep(keep, &scenario, self.real.real)?;
         }
-        let pace = if (has_steps || scenario.options.lockstep) && !self.real.real {
+        let is_virtual = scenario.options.lockstep
+            || scenario.operations().any(Operation::requires_virtual_time);
+        let pace = if (has_steps || is_virtual) && !self.real.real {
             Pace::Idle
         } else {
             Pace::Real

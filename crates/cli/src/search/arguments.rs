@@ -97,10 +97,12 @@ Operations:
   power_off, sigkill, sigterm, sigstop        of programs on several nodes; added by default for them
   flow_control, late_reader, ring_seq         CS_ERR_TRY_AGAIN, late events, rings near 2^32; likewise
   cut                                         of one node, mostly in one direction; a default with --real
+  lose_writes, disk_error, clock_step         power cuts that lose what was not synced, ENOSPC and EIO, wrong dates
   set_votes, set_expected                     of an administrator
+  default, all                                as in 'default,lose_writes'; all changes votes only in safe ways
 
 Run N of seed S is run 0 of seed S + N: '--seed S+N --runs 1' repeats it. Without --seed, a random one
-is chosen and printed. With set_votes or set_expected, two quorate partitions are not a failure, because
+is chosen and printed. If set_votes or set_expected is named, two quorate partitions are not a failure, because
 administrators can cause them.
 
 --check looks at what the program did, as in --check 'grep -q stopped state'. At the end, corosync runs on the
@@ -176,6 +178,15 @@ impl Arguments {
         let base = match check {
             Some(check) => base.with_check(check),
             None => base,
+        };
+        let mut named = self
+            .operations
+            .iter()
+            .filter_map(|name| StepKind::named(name));
+        let base = if named.any(StepKind::changes_votes) {
+            base
+        } else {
+            base.with_safe_votes()
         };
         self.real.corosync(&scenario)?;
         let mut generator = Generator::new(base, &kinds, self.steps.into());
@@ -267,31 +278,50 @@ impl Arguments {
         Ok((first, main, programs))
     }
 
-    fn kinds(&self, scenario: &Scenario) -> Result<Vec<StepKind>, String> {
-        let named = self.operations.iter().map(|name| match StepKind::named(name) {
-            None => Err(format!("--operations {name}: unknown operation; see --help")),
-            Some(kind) if kind.requires_programs() && scenario.programs.is_empty() => Err(format!(
-                "--operations {name}: requires [[program]], --on, or several nodes in --node"
-            )),
-            Some(kind) if kind.is_simulated_only() && self.real.real => Err(format!("--operations {name}: only the simulation can do this; remove it, or --real")),
-            Some(kind) => Ok(kind),
-        });
-        let mut kinds = named.collect::<Result<Vec<_>, _>>()?;
-        if kinds.is_empty() {
-            kinds.extend(
-                StepKind::ALL
-                    .into_iter()
-                    .filter(|kind| match self.real.real {
-                        true => {
-                            *kind == StepKind::Cut
-                                || (kind.is_default(scenario) && !kind.is_simulated_only())
-                        }
-                        false => kind.is_default(scenario),
-                    }),
-            );
+    /// The kinds of steps that are possible with this scenario and these daemons.
+    pub(super) fn possible_kinds(&self, scenario: &Scenario) -> Vec<StepKind> {
+        let all = StepKind::ALL.into_iter();
+        all.filter(|kind| self.obstacle(*kind, scenario).is_none())
+            .collect()
+    }
+
+    fn obstacle(&self, kind: StepKind, scenario: &Scenario) -> Option<&'static str> {
+        if kind.is_simulated_only() && self.real.real {
+            Some("only the simulation can do this; remove it, or --real")
+        } else if kind.requires_programs() && scenario.programs.is_empty() {
+            Some("requires [[program]], --on, or several nodes in --node")
+        } else {
+            None
         }
-        if self.faults && !kinds.contains(&StepKind::Fault) {
-            kinds.push(StepKind::Fault);
+    }
+
+    fn kinds(&self, scenario: &Scenario) -> Result<Vec<StepKind>, String> {
+        let all = self.possible_kinds(scenario);
+        let mut default = all.clone();
+        default
+            .retain(|kind| kind.is_default(scenario) || (self.real.real && *kind == StepKind::Cut));
+        let mut kinds = if self.operations.is_empty() {
+            default.clone()
+        } else {
+            Vec::new()
+        };
+        let faults = self.faults.then_some("fault");
+        for name in self.operations.iter().map(String::as_str).chain(faults) {
+            let mut named = match (name, StepKind::named(name)) {
+                ("default", _) => default.clone(),
+                ("all", _) => all.clone(),
+                (_, None) => {
+                    return Err(format!(
+                        "--operations {name}: unknown operation; see --help"
+                    ));
+                }
+                (_, Some(kind)) => match self.obstacle(kind, scenario) {
+                    Some(reason) => return Err(format!("--operations {name}: {reason}")),
+                    None => vec![kind],
+                },
+            };
+            named.retain(|kind| !kinds.contains(kind));
+            kinds.append(&mut named);
         }
         Ok(kinds)
     }

@@ -22,6 +22,7 @@ use arguments::Plan;
 use explore::{Explored, Found, explore};
 use interrupt::Interrupt;
 use quorate_scenario::Check;
+use quorate_sim::search::StepKind;
 use test_run::{Failed, Stop, Trial};
 
 use crate::exit::{CommandError, Exit};
@@ -177,6 +178,7 @@ impl Search<'_> {
             )),
             None => {
                 report(format_args!("none of {runs} runs failed"));
+                self.report_untried();
                 let skip = |name, reason| Check::skipped(name, Duration::ZERO, reason);
                 let checks = skipped
                     .into_iter()
@@ -192,6 +194,22 @@ impl Search<'_> {
         }
         self.found = found.map(|(_, found)| found);
         stop.map_or(Ok(()), Err)
+    }
+
+    /// Names the kinds of steps that the search has left out.
+    fn report_untried(&self) {
+        let generator = &self.plan.generator;
+        let mut untried = self.arguments.possible_kinds(generator.scenario());
+        untried.retain(|kind| !generator.kinds().contains(kind));
+        if generator.nothing().loses_writes() && generator.kinds().contains(&StepKind::PowerOff) {
+            untried.retain(|kind| *kind != StepKind::LoseWrites);
+        }
+        if !untried.is_empty() {
+            let names = Vec::from_iter(untried.iter().map(ToString::to_string)).join(", ");
+            report(format_args!(
+                "not tried: {names}; add them by --operations all"
+            ));
+        }
     }
 
     fn show_output(&self, failed: &Failed) {

@@ -1,6 +1,6 @@
 //! Shrinks a history that fails, and replays the result.
 
-use quorate_sim::search::{History, shrink};
+use quorate_sim::search::{History, shrink, shrink_losses};
 
 use super::explore::Found;
 use super::progress::Progress;
@@ -21,7 +21,7 @@ pub(super) fn shrink_failure(trial: &Trial, found: &mut Found) -> Result<(), Sto
         false => (2, 5),
     };
     let (progress, mut runs, mut stop) = (Progress::spinner(), 0, None);
-    let mut fails = |history: &History| {
+    let mut fails = |history: &History, found: &mut Found| {
         let mut failures = 0;
         for left in (1..=attempts).rev() {
             if failures + left < required {
@@ -43,9 +43,12 @@ pub(super) fn shrink_failure(trial: &Trial, found: &mut Found) -> Result<(), Sto
         }
         Ok(false)
     };
-    let _ = shrink(&original, &mut |history| {
-        stop.is_none() && fails(history).map_err(|error| stop = Some(error)) == Ok(true)
-    });
+    let mut attempt = |history: &History, found: &mut Found| {
+        stop.is_none() && fails(history, found).map_err(|error| stop = Some(error)) == Ok(true)
+    };
+    let shortest = shrink(&original, &mut |history| attempt(history, found));
+    let lost = found.failed.lost.clone();
+    shrink_losses(&shortest, &lost, &mut |history| attempt(history, found));
     drop(progress);
     // Another expectation may fail first now.
     found.failed.why.sort_by_key(|other| *other != why);

@@ -1,5 +1,6 @@
 //! Runs one history by `quorate run`, so that the printed scenario reproduces the result.
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, BufReader, Seek as _, Write as _};
@@ -46,6 +47,8 @@ pub(super) struct Failed {
     pub(super) check_output: String,
     /// Whether it took until the timeout, as each repetition will.
     pub(super) hung: bool,
+    /// The files that have lost writes.
+    pub(super) lost: BTreeSet<String>,
 }
 
 impl Failed {
@@ -156,6 +159,7 @@ impl Trial {
                 .collect(),
             output: printed,
             hung: has_timed_out,
+            lost: coverage.losses.clone(),
         });
         Ok(Outcome {
             failed,

@@ -1,8 +1,9 @@
 //! Makes a cluster whole again after the last step, which is when the time of `eventually` begins.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
-use quorate_scenario::{DaemonState, Nodes, Operation, Scenario};
+use quorate_scenario::{DaemonState, DiskError, Nodes, Operation, Scenario};
 
 use crate::supervisor::Supervisor;
 
@@ -21,6 +22,10 @@ pub(super) fn repairs(
             Operation::Partition(_) | Operation::Cut(_) | Operation::PacketLoss(_) => {
                 Operation::Heal
             }
+            Operation::DiskError(error) => Operation::DiskError(DiskError {
+                time: Duration::ZERO,
+                ..*error
+            }),
             Operation::QnetdDown => Operation::QnetdUp,
             other => {
                 undo.remove(&other.to_string());

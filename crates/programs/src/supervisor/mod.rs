@@ -313,6 +313,7 @@ impl<'a> Supervisor<'a> {
         program.starts += 1;
         program.restart_at = None;
         program.life = Life {
+            began_at: driver.now(),
             began_without_corosync: driver.nodes().daemon_state(node) != Some(DaemonState::Up),
             ..Life::default()
         };
@@ -366,7 +367,8 @@ impl<'a> Supervisor<'a> {
             ending: &self.ending,
             may_exit: program.spec.restart_after.is_some()
                 && (self.scenario.allow.contains(&Allowed::Restart)
-                    || usage::lacks_corosync(driver, program)),
+                    || usage::lacks_corosync(driver, program)
+                    || driver.has_disk_failed(program.spec.node, program.life.began_at)),
         };
         let verdict = Verdict::of(ended, circumstances);
         let failed = verdict.is_failure();

@@ -60,6 +60,7 @@ pub(super) struct Life {
     pub(super) connected: BTreeSet<u32>,
     /// The processes that have received SIGTERM at the end of the run.
     pub(super) terminated: BTreeSet<u32>,
+    pub(super) began_at: Duration,
     pub(super) began_without_corosync: bool,
     /// Whether a step has stopped it.
     pub(super) is_stopped: bool,

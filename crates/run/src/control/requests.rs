@@ -14,6 +14,7 @@ use super::{Control, done};
 use crate::driver::Driver;
 use crate::error::Result;
 use crate::log::micros;
+use crate::machines;
 
 /// The maximum for [`Request::Advance`].
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
@@ -166,13 +167,20 @@ fn change(driver: &mut Driver<'_>, step: &str, files: &BTreeMap<String, Vec<u8>>
     if let Some(Err(reason)) = operation.target().map(|target| programs.find(&target)) {
         return Ok(Reply::refused(ErrorKind::Invalid, reason));
     }
+    if let Some(reason) = machines::refusal(&operation, driver.scheduler_mut()) {
+        return Ok(Reply::refused(ErrorKind::State, reason));
+    }
     // They are killed after the operation, so that corosync does not see them end.
     let _frozen = match &operation {
         Operation::PowerOff(nodes) => Some(driver.attached().freeze(nodes)),
         _ => None,
     };
     driver.expect_interference();
-    Ok(match driver.operate(&operation)? {
+    let result = driver.operate(&operation)?;
+    if let Err(error) = driver.validate_machines(false) {
+        return Ok(Reply::refused(ErrorKind::State, error.to_string()));
+    }
+    Ok(match result {
         Ok(CsError::CS_OK) => done(driver, true),
         // Unlike in a scenario, this is an error.
         Ok(refused) => Reply::refused(

@@ -70,6 +70,13 @@ pub enum LogEvent {
     PoweredOff,
     /// It has power again.
     PoweredOn,
+    /// The power cut has changed a file.
+    WritesLost {
+        /// Its path below the node's directory.
+        file: String,
+        /// How: `is missing`, `has lost the last 8 of 24 bytes`.
+        text: String,
+    },
     /// A program was started on the node.
     ProgramStarted {
         /// Its name.
@@ -376,6 +383,7 @@ impl fmt::Display for LogEvent {
             LogEvent::Resumed => write!(f, "resumed"),
             LogEvent::PoweredOff => write!(f, "powered off"),
             LogEvent::PoweredOn => write!(f, "powered on"),
+            LogEvent::WritesLost { file, text } => write!(f, "lost writes: {file} {text}"),
             LogEvent::ProgramStarted { program } => write!(f, "{program} started"),
             LogEvent::ProgramSignalled { program, signal } => {
                 write!(f, "{program} receives {signal}")

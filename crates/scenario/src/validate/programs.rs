@@ -12,6 +12,8 @@ use toml::{Spanned, Value};
 use super::source::Source;
 use crate::condition::is_empty_command;
 use crate::error::{ScenarioError, ScenarioErrorKind};
+use crate::machine::Losses;
+use crate::operation::Operation;
 use crate::program::{Main, Private, Program, Property};
 use crate::raw::{RawMain, RawProgram, RawScenario};
 use crate::scenario::{RunOptions, Scenario};
@@ -68,6 +70,17 @@ pub(super) fn add(
         scenario.properties.within = source.time(within)?;
     }
     let (nodes, mut named) = (scenario.nodes(), BTreeSet::new());
+    if let Some(raw) = raw
+        .lose_writes
+        .as_ref()
+        .filter(|raw| *raw.get_ref() != Losses::All(false))
+    {
+        let losses = raw.get_ref().clone();
+        losses
+            .validate(&nodes)
+            .or_else(|reason| source.fail(raw, reason))?;
+        scenario.setup.insert(0, Operation::LoseWrites(losses));
+    }
     scenario.directory.clone_from(&raw.directory);
     scenario.timeout = positive_time(source, &raw.timeout)?;
     scenario.main = raw

@@ -118,6 +118,12 @@ impl Situation {
             Operation::PacketLoss(loss) if loss.percent > 100 => {
                 return source.fail(written, "expected a percentage from 0 to 100");
             }
+            Operation::LoseWrites(losses) => {
+                let nodes = Vec::from_iter(self.nodes.keys().copied());
+                losses
+                    .validate(&nodes)
+                    .map_err(|reason| placed(reason.into()))?;
+            }
             Operation::SetKey(key) => drop(key.typed().map_err(placed)?),
             Operation::FaultOn(name) | Operation::FaultOff(name) => {
                 if name.is_empty() || !self.faults.iter().any(|fault| fault.name == *name) {
@@ -140,6 +146,8 @@ impl Situation {
             | Operation::SetExpected(_)
             | Operation::Qdevice(_)
             | Operation::FlowControl(_)
+            | Operation::DiskError(_)
+            | Operation::ClockStep(_)
             | Operation::RingSeq(_) => {}
             // The command line may add programs.
             Operation::Signal(_) | Operation::StartProgram(_) => {}

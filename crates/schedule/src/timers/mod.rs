@@ -19,7 +19,7 @@ use rustix::net::{RecvFlags, SendFlags, recv, send};
 
 use crate::process;
 use table::{Name, Table, name};
-use timer::Timer;
+use timer::{Date, Timer};
 
 /// The timers of all programs, and their connections.
 #[derive(Debug)]
@@ -135,6 +135,13 @@ impl Timers {
         self.table.refresh(now)
     }
 
+    /// Moves the timers that are set to a date of this node, which has advanced by some nanoseconds.
+    pub(crate) fn step_date(&mut self, node: u32, by: i64, now: u64) {
+        for name in self.table.dated(node) {
+            self.table.update(name, |timer| timer.step_date(by, now));
+        }
+    }
+
     /// The earliest deadline.
     pub(crate) fn next_deadline(&self) -> Option<u64> {
         self.table.next_deadline()
@@ -231,13 +238,20 @@ fn perform(timer: &mut Timer, action: Action, now: u64) -> Reply {
     match action {
         Action::Create { is_date, .. } => timer.is_date = is_date,
         Action::Set {
+            deadline,
             date_deadline,
             interval,
-            ..
-        } if timer.is_date => timer.set(now, date_deadline, interval),
-        Action::Set {
-            deadline, interval, ..
-        } => timer.set(now, deadline, interval),
+            node,
+            cancels,
+        } => {
+            let deadline = if timer.is_date {
+                date_deadline
+            } else {
+                deadline
+            };
+            timer.date = (timer.is_date && node != 0).then_some(Date { node, cancels });
+            timer.set(now, deadline, interval);
+        }
         Action::Received => return timer.acknowledge(now),
         Action::Get | Action::Delete | Action::Exec => {}
     }

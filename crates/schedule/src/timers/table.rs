@@ -83,6 +83,13 @@ impl Table {
         }
     }
 
+    /// The timers that are set to a date of this node.
+    pub(super) fn dated(&self, node: u32) -> Vec<Name> {
+        let all = self.timers.iter();
+        let dated = all.filter(|(_, timer)| timer.date.is_some_and(|date| date.node == node));
+        dated.map(|(name, _)| *name).collect()
+    }
+
     pub(super) fn next_deadline(&self) -> Option<u64> {
         self.order.first().map(|position| position.0)
     }

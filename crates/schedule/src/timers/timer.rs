@@ -17,6 +17,14 @@ use crate::sys::{TimerInfo, has_unread};
 /// The kernel keeps one instance of a lower signal that a process sends.
 const FIRST_QUEUED_SIGNAL: u32 = 32;
 
+/// The date to which a timer is set.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Date {
+    pub(super) node: u32,
+    /// Whether a step of the date makes the timerfd readable, with `ECANCELED`.
+    pub(super) cancels: bool,
+}
+
 #[derive(Debug)]
 pub(super) struct Timer {
     id: TimerId,
@@ -25,12 +33,16 @@ pub(super) struct Timer {
     /// Its position among the timers in the order of their creation.
     pub(super) serial: u64,
     pub(super) is_date: bool,
+    pub(super) date: Option<Date>,
+    is_cancelled: bool,
     /// The connection that is the program's timerfd, or the [exit descriptor](crate::process::exit_descriptor) of its process.
     target: Arc<OwnedFd>,
     /// With the thread in this PID namespace.
     notification: Notification,
     /// The next expiration, or the one that the program has not received yet.
     deadline: u64,
+    /// How much earlier the deadline is, if a step of the date has moved it before time 0.
+    before_start: u64,
     interval: u64,
     /// `deadline` has expired.
     has_expired: bool,
@@ -52,9 +64,12 @@ impl Timer {
             process,
             serial,
             is_date: false,
+            date: None,
+            is_cancelled: false,
             target,
             notification,
             deadline: NEVER,
+            before_start: 0,
             interval: 0,
             has_expired: false,
             is_queued: false,
@@ -92,6 +107,7 @@ impl Timer {
             overrun: self.overrun,
             signal: self.notification.signal,
             is_queued: self.is_queued,
+            is_cancelled: self.is_cancelled,
         }
     }
 
@@ -99,11 +115,33 @@ impl Timer {
         let keeps_interval = deadline != NEVER || self.is_descriptor();
         self.interval = if keeps_interval { interval } else { 0 };
         (self.deadline, self.has_expired, self.overrun) = (deadline, false, 0);
+        (self.before_start, self.is_cancelled) = (0, false);
         // The program discards what it has not read.
         self.is_queued &= !self.is_descriptor();
         if self.next_deadline().is_some_and(|deadline| deadline <= now) {
             self.expire(now);
         }
+    }
+
+    /// Follows its date, which has advanced by some nanoseconds.
+    pub(super) fn step_date(&mut self, by: i64, now: u64) {
+        self.refresh(now);
+        if self.deadline != NEVER {
+            self.set_deadline(self.exact_deadline() - i128::from(by));
+        }
+        if self.date.is_some_and(|date| date.cancels) {
+            self.is_cancelled = true;
+            self.send();
+        }
+    }
+
+    fn exact_deadline(&self) -> i128 {
+        i128::from(self.deadline) - i128::from(self.before_start)
+    }
+
+    fn set_deadline(&mut self, deadline: i128) {
+        [self.deadline, self.before_start] =
+            [deadline, -deadline].map(|time| time.clamp(0, NEVER.into()) as u64);
     }
 
     pub(super) fn expire(&mut self, now: u64) {
@@ -132,7 +170,7 @@ impl Timer {
         }
         let reply = self.reply(now);
         if self.is_descriptor() {
-            self.overrun = 0;
+            (self.overrun, self.is_cancelled) = (0, false);
         }
         reply
     }
@@ -140,12 +178,12 @@ impl Timer {
     fn received(&mut self, now: u64) {
         self.is_queued = false;
         if std::mem::take(&mut self.has_expired) {
-            let missed = now.saturating_sub(self.deadline).checked_div(self.interval);
-            self.overrun = missed.unwrap_or(0);
-            self.deadline = missed.map_or(NEVER, |missed| {
-                self.deadline
-                    .saturating_add(self.interval.saturating_mul(missed + 1))
-            });
+            let (deadline, interval) = (self.exact_deadline(), i128::from(self.interval));
+            let missed = (i128::from(now) - deadline).max(0).checked_div(interval);
+            self.overrun = missed.unwrap_or(0) as u64;
+            self.set_deadline(
+                missed.map_or(NEVER.into(), |missed| deadline + interval * (missed + 1)),
+            );
         }
     }
 

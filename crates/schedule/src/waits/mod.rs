@@ -129,6 +129,19 @@ impl Waits {
         Some(&self.waiters.get(&id)?.fd)
     }
 
+    pub(crate) fn process(&self, id: WaitId) -> Option<u32> {
+        Some(self.waiters.get(&id)?.id.0)
+    }
+
+    /// Ends the waits for a date of this node, whose threads then wait for the new one.
+    pub(crate) fn step_date(&mut self, node: u32) {
+        let all = self.waiters.iter();
+        let dated = all.filter(|(_, it)| it.phase == Phase::Waiting && it.wait.date_of == node);
+        for id in Vec::from_iter(dated.map(|(id, _)| *id)) {
+            self.end(id);
+        }
+    }
+
     /// Adds the connection on which a process has sent its first request, and handles that.
     pub(crate) fn add(
         &mut self,

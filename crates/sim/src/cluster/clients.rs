@@ -8,7 +8,7 @@ use quorate_ipc::Service;
 use quorate_proto::cpg;
 use quorate_scenario::fault::Fault;
 use quorate_scenario::log::LogEvent;
-use quorate_scenario::{ProgramAction, Target};
+use quorate_scenario::{Operation, ProgramAction, Target};
 
 use super::{Cluster, OperationError, Output};
 use crate::fault::Faults;
@@ -24,6 +24,7 @@ use crate::timeline::Event;
 pub(super) struct Waiting {
     pub(super) new_nodes: Vec<NodeId>,
     pub(super) program_actions: Vec<(Target, ProgramAction)>,
+    pub(super) machine_operations: Vec<Operation>,
     /// The number of scheduled [`Event::Wakeup`].
     pub(super) wakeups: usize,
     pub(super) has_tick: bool,
@@ -132,6 +133,14 @@ impl Cluster {
     /// Removes and returns what operations have done to programs, which the caller has to carry out.
     pub fn take_program_actions(&mut self) -> Vec<(Target, ProgramAction)> {
         std::mem::take(&mut self.waiting.program_actions)
+    }
+
+    pub(crate) fn take_machine_operations(&mut self) -> Vec<Operation> {
+        std::mem::take(&mut self.waiting.machine_operations)
+    }
+
+    pub(crate) fn act_on_machines(&mut self, operation: Operation) {
+        self.waiting.machine_operations.push(operation);
     }
 
     pub(crate) fn warn(&mut self, node: NodeId, text: String) {

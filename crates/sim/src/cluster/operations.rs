@@ -6,7 +6,7 @@ use quorate_conf::Transport;
 use quorate_engine::{ConfigError, NodeId};
 use quorate_scenario::DaemonState::{self, Down, Leaving, Paused, Up};
 use quorate_scenario::log::LogEvent;
-use quorate_scenario::{ProgramAction, Target};
+use quorate_scenario::{Operation, ProgramAction, Target};
 use thiserror::Error;
 
 use super::Cluster;
@@ -173,6 +173,7 @@ impl Cluster {
         let known = self.known(node)?;
         self.timeline.record(known, LogEvent::PoweredOff);
         self.act_on_programs(Target::all(node), ProgramAction::PowerOff);
+        self.act_on_machines(Operation::PowerOff(vec![node]));
         match self.network.state(known) {
             Down => Ok(()),
             _ => self.kill(node),

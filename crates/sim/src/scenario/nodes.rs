@@ -71,6 +71,10 @@ impl Nodes for Cluster {
         self.take_program_actions()
     }
 
+    fn take_machine_operations(&mut self) -> Vec<Operation> {
+        self.take_machine_operations()
+    }
+
     fn situation(&self) -> Situation {
         self.situation()
     }

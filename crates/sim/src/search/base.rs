@@ -3,7 +3,9 @@
 use quorate_engine::NodeId;
 use quorate_scenario::{DaemonState, Scenario, ScenarioError};
 
+use super::history::History;
 use super::state::State;
+use super::votes::SafeVotes;
 
 /// The date of all runs, unless the scenario has one.
 const DATE: &str = "2026-01-01T00:00:00Z";
@@ -14,6 +16,7 @@ pub struct BaseScenario {
     table: toml::Table,
     scenario: Scenario,
     pub(super) check: Option<HistoryCheck>,
+    pub(super) has_safe_votes: bool,
 }
 
 /// A shell command that must succeed in every history.
@@ -51,6 +54,7 @@ impl BaseScenario {
             table,
             scenario,
             check: None,
+            has_safe_votes: false,
         };
         base.value("expect", "exit_code", 0.into());
         Ok(base)
@@ -60,6 +64,13 @@ impl BaseScenario {
     #[must_use]
     pub fn with_check(mut self, check: HistoryCheck) -> Self {
         self.check = Some(check);
+        self
+    }
+
+    /// Permits only the changes of votes after which no two disjoint sets of nodes are ever quorate.
+    #[must_use]
+    pub fn with_safe_votes(mut self) -> Self {
+        self.has_safe_votes = true;
         self
     }
 
@@ -103,6 +114,9 @@ impl BaseScenario {
         }
         // The scenario's own faults stay as they are.
         state.faults.clear();
+        state.votes = self
+            .has_safe_votes
+            .then(|| SafeVotes::new(&self.scenario.config));
         if self.scenario.programs.is_empty() {
             // Only `up` follows a power cut then.
             state.powered_off.clear();
@@ -110,15 +124,20 @@ impl BaseScenario {
         state
     }
 
-    /// The scenario with this seed, these faults and these steps; with `stalls` unless it has that key.
-    pub(super) fn with(&self, seed: u64, stalls: bool, faults: &str, steps: &str) -> String {
+    /// The scenario with the keys of a history, these faults and these steps. Its own key `stalls` stays.
+    pub(super) fn with(&self, history: &History, faults: &str, steps: &str) -> String {
         let mut base = self.clone();
         // TOML's integers are signed.
-        let seed = i64::try_from(seed).unwrap_or(i64::MAX);
+        let seed = i64::try_from(history.seed).unwrap_or(i64::MAX);
         if let Some(value) = base.value("cluster", "seed", 0.into()) {
             *value = seed.into();
         }
-        if stalls {
+        if !history.loses_writes() {
+            base.table.remove("lose_writes");
+        } else if let Some(Ok(losses)) = history.losses.as_ref().map(toml::Value::try_from) {
+            base.table.insert("lose_writes".to_owned(), losses);
+        }
+        if history.stalls {
             base.table.entry("stalls").or_insert(true.into());
         }
         let expect = base.table.remove("expect");

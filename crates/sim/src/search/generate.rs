@@ -9,8 +9,8 @@ use quorate_ipc::Service;
 use quorate_random::Rng;
 use quorate_scenario::fault::Function;
 use quorate_scenario::{
-    Coverage, Cut, DaemonState, ExpectedVotes, FlowControl, Operation, Program, RingSeq, Signal,
-    Signalling, Step, Votes,
+    ClockStep, Coverage, Cut, DaemonState, DiskError, Errno, ExpectedVotes, FlowControl, Losses,
+    Offset, Operation, Program, RingSeq, Signal, Signalling, Step, Votes,
 };
 
 use super::base::BaseScenario;
@@ -22,6 +22,9 @@ use super::timing::Timing;
 
 /// More than there are kinds of failures.
 const ALL_FAILURES: usize = 16;
+
+/// The sizes of steps of a date, in milliseconds: below and above common timeouts, and a wrong time zone.
+const CLOCK_STEPS: [i64; 5] = [500, 5000, 30_000, 600_000, 7_200_000];
 
 /// A generator of random histories.
 #[derive(Clone, Debug)]
@@ -42,10 +45,7 @@ impl Generator {
     /// make two partitions quorate.
     #[must_use]
     pub fn new(mut base: BaseScenario, kinds: &[StepKind], steps: usize) -> Self {
-        if kinds
-            .iter()
-            .any(|kind| matches!(kind, StepKind::SetVotes | StepKind::SetExpected))
-        {
+        if !base.has_safe_votes && kinds.iter().any(|kind| kind.changes_votes()) {
             base.allow_violations();
         }
         Generator {
@@ -88,6 +88,12 @@ impl Generator {
         }
     }
 
+    /// Its kinds of steps.
+    #[must_use]
+    pub fn kinds(&self) -> &[StepKind] {
+        &self.kinds
+    }
+
     /// The names in [`History::operations`] that its kinds of steps stand for.
     pub fn operations(&self) -> impl Iterator<Item = String> {
         self.kinds.iter().map(|kind| match kind {
@@ -103,6 +109,7 @@ impl Generator {
             base: Arc::clone(&self.base),
             seed: self.base.scenario().seed,
             stalls: false,
+            losses: None,
             steps: Vec::new(),
         }
     }
@@ -160,6 +167,14 @@ impl Generator {
                 history.steps.push(Step::new(0, when, Some(operation)));
                 last_kind = kind;
             }
+        }
+        let cuts_power = |step: &Step| matches!(step.operation, Some(Operation::PowerOff(_)));
+        let mut steps = scenario.steps.iter().chain(&history.steps);
+        if self.kinds.contains(&StepKind::LoseWrites)
+            && steps.any(cuts_power)
+            && !history.loses_writes()
+        {
+            history.losses = Some(Losses::All(true));
         }
         history.possible()
     }
@@ -268,8 +283,25 @@ impl RandomSteps<'_> {
             StepKind::Partition => self.partition(&state.all())?,
             StepKind::Cut => self.cut(state.all())?,
             _ if kind.requires_programs() && self.programs.is_empty() => return None,
-            StepKind::PowerOff if self.undoes(&off) => Operation::PowerOn(self.some(&off)?),
-            StepKind::PowerOff => Operation::PowerOff(self.some(&state.powered())?),
+            StepKind::PowerOff | StepKind::LoseWrites if self.undoes(&off) => {
+                Operation::PowerOn(self.some(&off)?)
+            }
+            // A replicated service repairs the losses of a few nodes.
+            StepKind::LoseWrites if self.rng.one_in(3) => Operation::PowerOff(state.powered()),
+            StepKind::PowerOff | StepKind::LoseWrites => {
+                Operation::PowerOff(self.some(&state.powered())?)
+            }
+            StepKind::DiskError => Operation::DiskError(DiskError {
+                node: self.node(&state.powered())?,
+                error: self.rng.pick(&[Errno::NoSpace, Errno::Io]),
+                time: Duration::from_millis(self.rng.pick(&[50, 2000, 5000, 12_000, 30_000])),
+            }),
+            StepKind::ClockStep => Operation::ClockStep(ClockStep {
+                node: self.node(&state.powered())?,
+                by: Offset {
+                    micros: self.rng.pick(&CLOCK_STEPS) * self.rng.pick(&[-1000, 1000]),
+                },
+            }),
             StepKind::Sigkill => self.end_or_start(Signal::Kill, state, &ended)?,
             StepKind::Sigterm => self.end_or_start(Signal::Term, state, &ended)?,
             StepKind::Sigstop if self.undoes(&frozen) => thaw(self.node(&frozen)?),

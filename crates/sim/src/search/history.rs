@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_engine::NodeId;
-use quorate_scenario::{DaemonState, Operation, Step, When};
+use quorate_scenario::{DaemonState, DiskError, Errno, Losses, Operation, Step, When};
 
 use super::base::BaseScenario;
 use super::faults;
@@ -24,6 +24,8 @@ pub struct History {
     pub(super) seed: u64,
     /// Whether threads stall, unless the scenario decides that.
     pub(super) stalls: bool,
+    /// What replaces the scenario's key `lose_writes`.
+    pub(super) losses: Option<Losses>,
     pub(super) steps: Vec<Step>,
 }
 
@@ -49,17 +51,27 @@ impl History {
     /// The operations of the random steps, by their keys; signals and late readers by their own names.
     pub fn operations(&self) -> impl Iterator<Item = String> {
         let operations = self.steps.iter().filter_map(|step| step.operation.as_ref());
-        operations.map(|operation| match operation {
+        let cuts = operations
+            .clone()
+            .filter(|it| self.loses_writes() && matches!(it, Operation::PowerOff(_)));
+        let names = operations.map(|operation| match operation {
             Operation::Signal(sent) => sent.signal.to_string().to_lowercase(),
             Operation::FaultOn(name) if faults::as_late_reader(name).is_some() => {
                 "late_reader".to_owned()
             }
-            _ => operation
-                .to_string()
-                .chars()
-                .take_while(|c| *c != ' ')
-                .collect(),
-        })
+            _ => operation.key(),
+        });
+        names.chain(cuts.map(|_| "lose_writes".to_owned()))
+    }
+
+    /// Whether its power cuts lose writes.
+    #[must_use]
+    pub fn loses_writes(&self) -> bool {
+        let mut own = self.base.scenario().setup.iter();
+        let by_itself = own.any(|operation| matches!(operation, Operation::LoseWrites(_)));
+        self.losses
+            .as_ref()
+            .map_or(by_itself, |losses| *losses != Losses::All(false))
     }
 
     /// Removes steps that are not possible in the state of the nodes.
@@ -117,12 +129,7 @@ impl History {
             steps.push(text);
         }
         steps.extend(command.map(|command| format!("[[step]]\ncheck = {command}\n")));
-        self.base.with(
-            self.seed,
-            self.stalls,
-            &tables.join("\n"),
-            &steps.join("\n"),
-        )
+        self.base.with(self, &tables.join("\n"), &steps.join("\n"))
     }
 
     fn ending(&self) -> Vec<Step> {
@@ -136,6 +143,12 @@ impl History {
             state.carry_out(operation);
         }
         let mut repairs = Vec::from_iter(state.faults.iter().cloned().map(Operation::FaultOff));
+        let (error, time) = (Errno::Io, Duration::ZERO);
+        let ends = state
+            .failing
+            .iter()
+            .map(|&node| DiskError { node, error, time });
+        repairs.extend(ends.map(Operation::DiskError));
         repairs.push(Operation::Resume(state.all()));
         if scenario.programs.is_empty() {
             repairs.extend(check.map(|check| Operation::Up(vec![check.node])));

@@ -23,6 +23,12 @@ pub enum StepKind {
     Cut,
     /// Powers nodes off or on.
     PowerOff,
+    /// The same, and the power cuts of the history lose what was not synced.
+    LoseWrites,
+    /// Lets a disk fail for some time.
+    DiskError,
+    /// Steps a node's date.
+    ClockStep,
     /// Kills a program, or starts it again.
     Sigkill,
     /// Asks a program to end, or starts it again.
@@ -45,7 +51,7 @@ pub enum StepKind {
 
 impl StepKind {
     /// All kinds.
-    pub const ALL: [Self; 17] = [
+    pub const ALL: [Self; 20] = [
         Self::Up,
         Self::Kill,
         Self::Leave,
@@ -63,6 +69,9 @@ impl StepKind {
         Self::SetVotes,
         Self::SetExpected,
         Self::Fault,
+        Self::LoseWrites,
+        Self::DiskError,
+        Self::ClockStep,
     ];
 
     /// The kind with this name.
@@ -76,22 +85,32 @@ impl StepKind {
     pub fn requires_programs(self) -> bool {
         matches!(
             self,
-            Self::PowerOff | Self::Sigkill | Self::Sigterm | Self::Sigstop
+            Self::PowerOff | Self::LoseWrites | Self::Sigkill | Self::Sigterm | Self::Sigstop
         )
     }
 
     /// Whether it does little by itself, and makes the next failure harder to handle.
     pub(super) fn is_handicap(self) -> bool {
-        self.is_simulated_only()
+        matches!(
+            self,
+            Self::FlowControl | Self::LateReader | Self::RingSeq | Self::Fault
+        )
+    }
+
+    fn concerns_machine(self) -> bool {
+        matches!(self, Self::LoseWrites | Self::DiskError | Self::ClockStep)
+    }
+
+    /// Whether it changes votes, as an administrator does.
+    #[must_use]
+    pub fn changes_votes(self) -> bool {
+        matches!(self, Self::SetVotes | Self::SetExpected)
     }
 
     /// Whether real daemons cannot do it.
     #[must_use]
     pub fn is_simulated_only(self) -> bool {
-        matches!(
-            self,
-            Self::FlowControl | Self::LateReader | Self::RingSeq | Self::Fault
-        )
+        self.is_handicap() || self.concerns_machine()
     }
 
     /// Whether histories of this scenario have it, unless the user chooses the kinds.
@@ -99,6 +118,7 @@ impl StepKind {
     pub fn is_default(self, scenario: &Scenario) -> bool {
         match self {
             Self::Cut | Self::SetVotes | Self::SetExpected | Self::Fault => false,
+            _ if self.concerns_machine() => false,
             Self::FlowControl | Self::LateReader | Self::RingSeq => scenario.options.swarm,
             _ => !self.requires_programs() || !scenario.programs.is_empty(),
         }
@@ -115,6 +135,9 @@ impl StepKind {
             Self::Partition => ("partition", 4),
             Self::Cut => ("cut", 2),
             Self::PowerOff => ("power_off", 4),
+            Self::LoseWrites => ("lose_writes", 4),
+            Self::DiskError => ("disk_error", 3),
+            Self::ClockStep => ("clock_step", 3),
             Self::Sigkill => ("sigkill", 3),
             Self::Sigterm => ("sigterm", 1),
             Self::Sigstop => ("sigstop", 2),

@@ -31,9 +31,10 @@ mod shrink;
 mod simplify;
 mod state;
 mod timing;
+mod votes;
 
 pub use base::{BaseScenario, HistoryCheck};
 pub use generate::Generator;
 pub use history::History;
 pub use kind::StepKind;
-pub use shrink::shrink;
+pub use shrink::{shrink, shrink_losses};

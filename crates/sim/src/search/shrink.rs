@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use quorate_scenario::Losses;
+
 use super::history::History;
 use super::simplify::{merged, simpler};
 
@@ -26,6 +28,36 @@ pub fn shrink(history: &History, fails: &mut dyn FnMut(&History) -> bool) -> His
         if search.best.to_toml() == before && !search.remove_with_other_seed() {
             return search.best;
         }
+    }
+}
+
+/// Lets as few of the files that have `lost` writes suffer as possible, while `fails` returns `true`.
+pub fn shrink_losses(
+    history: &History,
+    lost: &BTreeSet<String>,
+    fails: &mut dyn FnMut(&History) -> bool,
+) {
+    let mut fails_with = |files: &[String]| {
+        let losses = Some(Losses::Only(files.to_vec()));
+        fails(&History {
+            losses,
+            ..history.clone()
+        })
+    };
+    let mut files = Vec::from_iter(lost.iter().cloned());
+    if !history.loses_writes() || !fails_with(&files) {
+        return;
+    }
+    let mut count = files.len();
+    while count > 0 {
+        for start in (0..files.len()).step_by(count).rev() {
+            let end = files.len().min(start + count);
+            let fewer = [&files[..start], &files[end..]].concat();
+            if fails_with(&fewer) {
+                files = fewer;
+            }
+        }
+        count /= 2;
     }
 }
 
@@ -93,6 +125,9 @@ impl Shrinking<'_> {
 
     fn simplify(&mut self) {
         self.attempt(|history| history.stalls = false);
+        if self.best.loses_writes() {
+            self.attempt(|history| history.losses = Some(Losses::All(false)));
+        }
         self.attempt(|history| history.seed = 0);
         let mut at = 0;
         while at < self.best.steps.len() {

@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_engine::NodeId;
 use quorate_scenario::{DaemonState, Operation, Program, Signal, Signalling, Target, Transition};
 
+use super::votes::SafeVotes;
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct State {
     pub(super) nodes: BTreeMap<NodeId, DaemonState>,
@@ -16,6 +18,10 @@ pub(super) struct State {
     pub(super) partitioned: bool,
     /// The search's faults that are on.
     pub(super) faults: Vec<String>,
+    /// Nodes whose disks may still fail.
+    pub(super) failing: BTreeSet<NodeId>,
+    /// Present if only safe changes of votes are possible.
+    pub(super) votes: Option<SafeVotes>,
 }
 
 impl State {
@@ -41,9 +47,17 @@ impl State {
         if let Some((name, on)) = switch(operation) {
             return (self.faults.contains(name) != on).then(|| operation.clone());
         }
+        if self
+            .votes
+            .as_ref()
+            .is_some_and(|votes| votes.after(operation).is_none())
+        {
+            return None;
+        }
         let transition = operation.transition();
         let has_effect = |node: &NodeId| match operation {
             Operation::Partition(_) | Operation::Cut(_) => true,
+            Operation::DiskError(error) if error.time.is_zero() => true,
             Operation::PowerOn(_) => self.powered_off.contains(node),
             Operation::StartProgram(_) => self.ended.contains(node),
             Operation::Signal(sent) if sent.signal == Signal::Cont => self.frozen.contains(node),
@@ -73,6 +87,10 @@ impl State {
         match operation {
             Operation::Partition(_) | Operation::Cut(_) => self.partitioned = true,
             Operation::Heal => self.partitioned = false,
+            Operation::DiskError(_) => self.failing.extend(&nodes),
+            Operation::SetVotes(_) | Operation::SetExpected(_) => {
+                self.votes = self.votes.as_ref().and_then(|votes| votes.after(operation));
+            }
             Operation::PowerOff(_) => {
                 self.powered_off.extend(&nodes);
                 self.frozen.retain(|node| !nodes.contains(node));

@@ -1,0 +1,175 @@
+//! Carries out the operations on the disks and dates of nodes, and logs their effects.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::time::Duration;
+
+use quorate_disk::{Disks, Event};
+use quorate_scenario::log::{LogEvent, Record};
+use quorate_scenario::{Check, Coverage, Errno, Losses, NodeId, Operation, Private, Scenario};
+use quorate_schedule::Scheduler;
+use rustix::io::Errno as SystemError;
+
+/// What a private node keeps in memory, below its directory.
+const VOLATILE: [&str; 2] = ["run", "dev/shm"];
+
+/// The disks and dates of the nodes.
+#[derive(Debug)]
+pub(crate) struct Machines {
+    losses: Losses,
+    /// The last error of each node's disk.
+    errors: BTreeMap<NodeId, Errno>,
+    /// The errors and the losses that programs have met.
+    pub(crate) coverage: Coverage,
+    error: Option<io::Error>,
+}
+
+/// Why programs at this pace cannot follow an operation, if they cannot.
+pub(crate) fn refusal(operation: &Operation, scheduler: &mut Scheduler) -> Option<String> {
+    let is_impossible = operation.requires_virtual_time() && disks(scheduler).is_none();
+    let advice = "use 'run --pace idle' or 'serve --pace manual'";
+    is_impossible.then(|| {
+        format!(
+            "{} requires simulated nodes and virtual time; {advice}",
+            operation.key()
+        )
+    })
+}
+
+pub(crate) fn disks(scheduler: &mut Scheduler) -> Option<&mut Disks> {
+    Some(scheduler.threads_mut().machines()?.disks())
+}
+
+impl Machines {
+    pub(crate) fn new(scenario: &Scenario, scheduler: &mut Scheduler) -> Self {
+        if let Some(disks) = disks(scheduler) {
+            let nodes = scenario.nodes().into_iter();
+            let private =
+                nodes.filter(|node| Private::of_node(&scenario.programs, *node).is_some());
+            disks
+                .volatile
+                .extend(private.map(|node| (node.0, VOLATILE.map(Into::into).into())));
+            disks.seed = scenario.seed;
+        }
+        Self {
+            losses: Losses::All(false),
+            errors: BTreeMap::new(),
+            coverage: Coverage::default(),
+            error: None,
+        }
+    }
+
+    /// Carries out operations, after the programs that lose their power have been halted. Returns the events of the log.
+    pub(crate) fn follow(
+        &mut self,
+        now: Duration,
+        operations: &[Operation],
+        scheduler: &mut Scheduler,
+    ) -> Vec<Record> {
+        let mut records = Vec::new();
+        for operation in operations {
+            match self.operate(operation, scheduler) {
+                Ok(Some((node, text))) => records.push(Record {
+                    at: now,
+                    node: Some(node),
+                    event: LogEvent::Fault { client: None, text },
+                }),
+                Ok(None) => records.extend(self.take_events(scheduler)),
+                Err(error) => self.error = Some(error),
+            }
+        }
+        records
+    }
+
+    /// Returns what the log says of the operation.
+    fn operate(
+        &mut self,
+        operation: &Operation,
+        scheduler: &mut Scheduler,
+    ) -> io::Result<Option<(NodeId, String)>> {
+        let Some(mut machines) = scheduler.threads_mut().machines() else {
+            return Ok(None);
+        };
+        match operation {
+            Operation::LoseWrites(losses) => {
+                self.losses = losses.clone();
+                machines.set_losing(*losses != Losses::All(false));
+            }
+            Operation::PowerOff(nodes) if self.losses != Losses::All(false) => {
+                for &node in nodes {
+                    machines.cut_power(node.0, |path| self.losses.include(node, path))?;
+                }
+            }
+            Operation::DiskError(disk) => {
+                let number = match disk.error {
+                    Errno::NoSpace => SystemError::NOSPC,
+                    Errno::Io => SystemError::IO,
+                };
+                let was_failing =
+                    machines.fail_disk(disk.node.0, number.raw_os_error(), disk.time)?;
+                self.errors.insert(disk.node, disk.error);
+                let text = match disk.time {
+                    Duration::ZERO => was_failing.then(|| "the disk works again".to_owned()),
+                    time => Some(format!("the disk fails with {} for {time:?}", disk.error)),
+                };
+                return Ok(text.map(|text| (disk.node, text)));
+            }
+            Operation::ClockStep(step) => {
+                machines.step_clock(step.node.0, step.by.micros.saturating_mul(1000))?;
+                return Ok(Some((step.node, format!("the date steps by {}", step.by))));
+            }
+            _ => {}
+        }
+        Ok(None)
+    }
+
+    /// What has happened to files since the last call.
+    pub(crate) fn take_events(&mut self, scheduler: &mut Scheduler) -> Vec<Record> {
+        let events = disks(scheduler).map(|disks| std::mem::take(&mut disks.events));
+        let records = events
+            .into_iter()
+            .flatten()
+            .map(|(at, node, event)| Record {
+                at: Duration::from_nanos(at),
+                node: Some(NodeId(node)),
+                event: self.describe(NodeId(node), event),
+            });
+        records.collect()
+    }
+
+    fn describe(&mut self, node: NodeId, event: Event) -> LogEvent {
+        match event {
+            Event::Lost(path, loss) => {
+                self.coverage.losses.insert(Losses::name(node, &path));
+                self.coverage.errors.add("lost writes", 1);
+                let (file, text) = (path.display().to_string(), loss.to_string());
+                LogEvent::WritesLost { file, text }
+            }
+            Event::Failed(path, part) => {
+                let (file, error) = (path.display(), self.errors[&node]);
+                self.coverage.errors.add(error.to_string(), 1);
+                let text = match part {
+                    Some((part, size)) => {
+                        format!("{file} takes {part} of {size} bytes, then fails with {error}")
+                    }
+                    None => format!("{file} fails with {error}"),
+                };
+                LogEvent::Fault { client: None, text }
+            }
+        }
+    }
+
+    /// Fails if the disks or dates have not done what the scenario says.
+    pub(crate) fn validate(&mut self, scheduler: &mut Scheduler) -> io::Result<()> {
+        let failure = disks(scheduler).and_then(|disks| disks.failure().map(io::Error::other));
+        self.error.take().or(failure).map_or(Ok(()), Err)
+    }
+
+    /// Says so if power cuts had nothing to lose, as when a program keeps its files elsewhere.
+    pub(crate) fn unexamined(now: Duration, scheduler: &mut Scheduler) -> Option<Check> {
+        let reason =
+            "no node that lost its power had a file in $QUORATE_NODE_DIR or a private path";
+        (disks(scheduler)?.had_files == Some(false))
+            .then(|| Check::skipped("lose_writes", now, reason))
+    }
+}

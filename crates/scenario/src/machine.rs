@@ -1,0 +1,178 @@
+//! The arguments of operations on a node's disk and date.
+
+use std::fmt;
+use std::path::Path;
+use std::time::Duration;
+
+use quorate_engine::NodeId;
+use serde::{Deserialize, Serialize};
+
+use crate::values::node;
+
+/// The files that lose in a power cut what was not synced.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(
+    untagged,
+    expecting = "expected true, false, or a list of files like [\"node1/log\"]"
+)]
+pub enum Losses {
+    /// All or none.
+    All(bool),
+    /// These, as [`Self::name`] writes them, and those below them.
+    Only(Vec<String>),
+}
+
+impl Losses {
+    /// The name of a path below a node's directory: `node1/log`.
+    #[must_use]
+    pub fn name(node: NodeId, path: &Path) -> String {
+        format!("node{node}/{}", path.display())
+    }
+
+    /// Whether they include a path below a node's directory.
+    #[must_use]
+    pub fn include(&self, node: NodeId, path: &Path) -> bool {
+        match self {
+            Self::All(all) => *all,
+            Self::Only(files) => {
+                let name = Self::name(node, path);
+                files.iter().any(|file| Path::new(&name).starts_with(file))
+            }
+        }
+    }
+
+    /// Fails with a file that is on none of these nodes.
+    pub(crate) fn validate(&self, nodes: &[NodeId]) -> Result<(), String> {
+        let Self::Only(files) = self else {
+            return Ok(());
+        };
+        let is_known = |file: &&String| {
+            let mut directories = nodes.iter().map(|node| Self::name(*node, Path::new("")));
+            directories.any(|directory| Path::new(file).starts_with(directory))
+        };
+        match files.iter().find(|file| !is_known(file)) {
+            Some(file) => Err(format!(
+                "'{file}' is on no node; expected the directory of a node and a path below it, like \"node1/log\""
+            )),
+            None => Ok(()),
+        }
+    }
+}
+
+/// A disk that refuses writes and syncs for some time.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(
+    deny_unknown_fields,
+    expecting = "a table like { node = 1, error = \"ENOSPC\", for = \"5s\" }"
+)]
+pub struct DiskError {
+    /// The node.
+    #[serde(with = "node")]
+    pub node: NodeId,
+    /// What the calls fail with.
+    pub error: Errno,
+    /// For how long, in virtual time. It replaces an earlier error, which 0 therefore ends.
+    #[serde(rename = "for", with = "crate::time")]
+    pub time: Duration,
+}
+
+/// The errors of a disk.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(try_from = "String")]
+pub enum Errno {
+    /// `ENOSPC`
+    #[serde(rename = "ENOSPC")]
+    NoSpace,
+    /// `EIO`
+    #[serde(rename = "EIO")]
+    Io,
+}
+
+impl fmt::Display for Errno {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::NoSpace => "ENOSPC",
+            Self::Io => "EIO",
+        })
+    }
+}
+
+impl std::str::FromStr for Errno {
+    type Err = &'static str;
+
+    fn from_str(name: &str) -> Result<Self, Self::Err> {
+        let mut all = [Self::NoSpace, Self::Io].into_iter();
+        let found = all.find(|error| error.to_string().eq_ignore_ascii_case(name));
+        found.ok_or("expected \"ENOSPC\" or \"EIO\"")
+    }
+}
+
+impl TryFrom<String> for Errno {
+    type Error = &'static str;
+
+    fn try_from(name: String) -> Result<Self, Self::Error> {
+        name.parse()
+    }
+}
+
+/// A step of a node's `CLOCK_REALTIME`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(
+    deny_unknown_fields,
+    expecting = "a table like { node = 1, by = \"-30s\" }"
+)]
+pub struct ClockStep {
+    /// The node.
+    #[serde(with = "node")]
+    pub node: NodeId,
+    /// What is added to its date.
+    pub by: Offset,
+}
+
+/// A time with a sign: `-30s`, `+1h` or `1h`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(try_from = "crate::values::Word", into = "String")]
+pub struct Offset {
+    /// Microseconds; negative for a step back.
+    pub micros: i64,
+}
+
+impl Offset {
+    /// Fifty years, so that today's date stays after 1970.
+    const LONGEST: Duration = Duration::from_secs(50 * 365 * 24 * 3600);
+}
+
+impl fmt::Display for Offset {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let sign = if self.micros < 0 { "-" } else { "+" };
+        let time = Duration::from_micros(self.micros.unsigned_abs());
+        write!(f, "{sign}{}", crate::time::text(time))
+    }
+}
+
+impl std::str::FromStr for Offset {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let time = crate::time::parse(text.strip_prefix(['-', '+']).unwrap_or(text));
+        let time = time.filter(|time| *time <= Self::LONGEST);
+        let time = time.ok_or("expected a time like \"-30s\" or \"+1h\", of less than 50 years")?;
+        let sign = if text.starts_with('-') { -1 } else { 1 };
+        let micros = sign * time.as_micros() as i64;
+        Ok(Self { micros })
+    }
+}
+
+impl TryFrom<crate::values::Word> for Offset {
+    type Error = &'static str;
+
+    fn try_from(word: crate::values::Word) -> Result<Self, Self::Error> {
+        word.parse()
+    }
+}
+
+impl From<Offset> for String {
+    fn from(offset: Offset) -> Self {
+        offset.to_string()
+    }
+}
