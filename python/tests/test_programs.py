@@ -1,5 +1,6 @@
 """`run` and `spawn` follow subprocess, in virtual time."""
 
+import errno
 import signal
 import subprocess
 from pathlib import Path
@@ -78,3 +79,18 @@ def test_power_off_and_stop_kill_programs_and_their_daemons():
         assert pipe.read() == b""
     assert not cluster._server.files.exists()
     assert not cluster._connection.directory.exists()
+
+
+def test_disk_and_date_of_a_node_fail(cluster):
+    one, two = cluster.node(1), cluster.node(2)
+    cluster.clock_step(2, -30)
+    dates = [int(node.run(["date", "+%s"], stdout=PIPE).stdout) for node in (one, two)]
+    assert dates[0] - dates[1] == 30
+    cluster.disk_error(1, errno.EIO, seconds=5)
+    assert b"Input/output error" in one.run("env printf n >file", shell=True, cwd=one.directory, stderr=PIPE).stderr
+    cluster.advance(5)
+    cluster.lose_writes()
+    one.run('cd "$QUORATE_NODE_DIR"; for n in $(seq 40); do printf n >$n; done; sync 1', shell=True, check=True)
+    cluster.power_off(1)
+    assert (one.directory / "1").read_text() == "n"
+    assert sum(file.stat().st_size for file in one.directory.iterdir()) < 40

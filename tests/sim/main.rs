@@ -2,6 +2,7 @@
 
 mod commands;
 mod conformance;
+mod machines;
 mod programs;
 mod races;
 mod scenarios;
@@ -17,6 +18,7 @@ fn main() -> ExitCode {
     scenarios::run_all(&mut suite);
     conformance::run_all(&mut suite);
     virtual_time::run_all(&mut suite);
+    machines::run_all(&mut suite);
     programs::run_all(&mut suite);
     races::run_all(&mut suite);
     suite.run()

@@ -136,7 +136,8 @@ impl Disk {
             &present,
             spared.filter(|id| !exposed.contains(id)).collect(),
         );
-        let after = names.paths();
+        let mut after = names.paths();
+        after.retain(|path, _| !self.tree.mounts.iter().any(|mount| path.starts_with(mount)));
 
         let (mut contents, mut losses) = (BTreeMap::new(), BTreeMap::new());
         let files = after.iter().filter(|(_, inode)| inode.kind == Kind::File);

@@ -39,6 +39,8 @@ pub struct Disks {
     pub volatile: BTreeMap<u32, Vec<PathBuf>>,
     /// What has happened and has not been taken, each with its time and node.
     pub events: Vec<(u64, u32, Event)>,
+    /// The nodes of the syncs that have begun and have not been taken.
+    pub syncs: Vec<u32>,
     /// Whether any node had a file when it lost its power; `None` before the first power cut.
     pub had_files: Option<bool>,
     /// Present while power cuts lose writes.
@@ -87,6 +89,9 @@ impl Disks {
             Action::AsksMapping(range) => {
                 let inodes = mapped_inodes(process, range).unwrap_or_default();
                 return Some(self.fail(node, |id| inodes.contains(&id.1), 0));
+            }
+            Action::Syncs(..) | Action::SyncsMapping(..) | Action::SyncsAll(_) => {
+                self.syncs.push(node)
             }
             _ => {}
         }

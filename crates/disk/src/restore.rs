@@ -41,6 +41,7 @@ pub(crate) fn restore(
         let mut all = after.iter();
         let twin = all.find(|(name, other)| other.id == inode.id && present.contains_key(*name));
         let new = in_directory(&present, path, |name| {
+            remove_special(name)?;
             match &twin {
                 Some((twin, _)) => in_directory(&present, twin, |twin| fs::hard_link(twin, name))?,
                 None => create(name, inode, contents.get(&inode.id))?,
@@ -71,18 +72,20 @@ fn remove(name: &Path, inode: &Inode) -> io::Result<()> {
         return fs::remove_file(name);
     }
     inode.with_access(|directory| {
-        for entry in fs::read_dir(directory)?.flatten() {
-            let kind = entry.file_type()?;
-            if kind.is_socket() || kind.is_fifo() {
-                fs::remove_file(entry.path())?;
-            }
-        }
-        Ok(())
+        fs::read_dir(directory)?.try_for_each(|entry| remove_special(&entry?.path()))
     })?;
     match fs::remove_dir(name) {
         // It has a mount point, which stays.
         Err(error) if error.kind() == io::ErrorKind::DirectoryNotEmpty => Ok(()),
         result => result,
+    }
+}
+
+/// Removes a socket or a FIFO, if the name is that of one.
+fn remove_special(name: &Path) -> io::Result<()> {
+    match name.symlink_metadata().map(|metadata| metadata.file_type()) {
+        Ok(kind) if kind.is_socket() || kind.is_fifo() => fs::remove_file(name),
+        _ => Ok(()),
     }
 }
 

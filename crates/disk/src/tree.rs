@@ -116,6 +116,8 @@ pub(crate) struct Tree {
     mount: u64,
     /// The directories below it that are in memory on a real machine.
     volatile: Vec<PathBuf>,
+    /// The mount points that the last walk has found.
+    pub(crate) mounts: Vec<PathBuf>,
     known: BTreeMap<FileId, Weak<Inode>>,
     /// Files that were synced while they had no name in the tree, as one of `O_TMPFILE` is.
     pub(crate) synced_elsewhere: BTreeSet<FileId>,
@@ -132,6 +134,7 @@ impl Tree {
             mount: root.mount(),
             root,
             volatile,
+            mounts: Vec::new(),
             known: BTreeMap::new(),
             synced_elsewhere: BTreeSet::new(),
             size: 0,
@@ -156,7 +159,7 @@ impl Tree {
     /// The present names.
     pub(crate) fn walk(&mut self) -> io::Result<Names> {
         self.known.retain(|_, inode| inode.strong_count() > 0);
-        (self.size, self.largest) = Default::default();
+        (self.size, self.largest, self.mounts) = Default::default();
         let mut names = Names::new(self.root.id);
         let mut visited = BTreeSet::from([self.root.id]);
         let mut directories = vec![(PathBuf::new(), Rc::clone(&self.root))];
@@ -198,9 +201,13 @@ impl Tree {
         let mut inode = self.known.get(&id_of(&metadata)).and_then(Weak::upgrade);
         if inode.is_none() {
             let new = directory.with_access(|path| Inode::open(&path.join(entry.file_name())))?;
-            let Some(new) = new.filter(|new| new.mount() == self.mount) else {
+            let Some(new) = new else {
                 return Ok(None);
             };
+            if new.mount() != self.mount {
+                self.mounts.push(path.to_owned());
+                return Ok(None);
+            }
             // The content of a file that comes from outside may be of any age.
             let is_old = self.synced_elsewhere.remove(&new.id) || metadata.nlink() > 1;
             if new.kind == Kind::File && is_old {

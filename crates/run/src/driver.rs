@@ -166,6 +166,11 @@ impl<'a> Driver<'a> {
             let name = format!("{program}: one thread at a time sends on a handle");
             self.add_check(Check::new(name, agenda.now, Some(failure.to_owned())));
         }
+        let syncs =
+            machines::disks(&mut self.state.scheduler).map(|it| std::mem::take(&mut it.syncs));
+        for node in syncs.into_iter().flatten() {
+            self.backend.count_fsync(&mut self.state, NodeId(node))?;
+        }
         // A control client may be waiting for the exit of an attached program.
         if state == State::Blocked && (self.attached.remove_exited() || self.backend.has_input()?) {
             return Ok(State::Running);

@@ -46,7 +46,7 @@ pub struct EventTrigger {
     pub or_after: Option<Duration>,
 }
 
-/// What happens on a node, whatever its programs do.
+/// What happens on a node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ClusterEvent {
@@ -56,11 +56,18 @@ pub enum ClusterEvent {
     Membership,
     /// A phase of its ring's synchronization ends.
     SyncPhase,
+    /// A program begins to sync files, while power cuts lose writes.
+    Fsync,
 }
 
 impl ClusterEvent {
     /// All of them.
-    pub const ALL: [Self; 3] = [Self::Delivery, Self::Membership, Self::SyncPhase];
+    pub const ALL: [Self; 4] = [
+        Self::Delivery,
+        Self::Membership,
+        Self::SyncPhase,
+        Self::Fsync,
+    ];
 }
 
 impl fmt::Display for ClusterEvent {

@@ -193,3 +193,35 @@ fn errors_name_their_cause() -> Result {
     assert!(text(Cluster::start(Builder::config("absent.conf")).map(drop)).contains("absent.conf"));
     Ok(())
 }
+
+#[test]
+fn disk_and_date_of_node_fail() -> Result {
+    let cluster = Cluster::start(2)?;
+    let shell = |node, script: &str| {
+        let script = format!("cd \"$QUORATE_NODE_DIR\"; {script}");
+        cluster
+            .node(node)
+            .run(Command::new("sh").args(["-c", &script]))
+    };
+    let date = |node| {
+        String::from_utf8_lossy(&shell(node, "date +%s").unwrap().stdout)
+            .trim()
+            .parse::<i64>()
+            .unwrap()
+    };
+    cluster.clock_step(2, -30.0)?;
+    assert_eq!(date(1) - date(2), 30);
+    cluster.disk_error(1, quorate_test::Errno::NoSpace, Duration::from_secs(5))?;
+    assert!(!shell(1, "printf n >file")?.status.success());
+    cluster.advance(Duration::from_secs(5))?;
+    cluster.lose_writes(true)?;
+    assert!(
+        shell(1, "for n in $(seq 40); do printf n >$n; done; sync 1")?
+            .status
+            .success()
+    );
+    cluster.power_off(&[1])?;
+    assert_eq!(std::fs::read(cluster.node(1).directory()?.join("1"))?, b"n");
+    assert!(shell(1, "cat *")?.stdout.len() < 40);
+    Ok(())
+}

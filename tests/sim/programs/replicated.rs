@@ -1,12 +1,13 @@
 //! `examples/replicated` with bugs that programs on corosync have had: the search finds each one, and its find replays.
 //!
-//! `replicated/BUG.patch` plants a bug, and `replicated/BUG.toml` is what `quorate search` printed for it.
+//! `replicated/BUG.patch` plants a bug, and `replicated/BUG.toml` is what `quorate search` printed for it. A line
+//! `Operations:` in the patch names the kinds of steps, if the default ones do not find it.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::{env, fs};
 
-use quorate_scenario::Scenario;
+use quorate_scenario::{Losses, Operation, Scenario};
 use quorate_testkit::command::{errors, executable};
 use quorate_testkit::random::is_long;
 use quorate_testkit::{Requirements, Scratch, Suite, add_tests, source_root};
@@ -15,7 +16,7 @@ const EXAMPLE: &str = "examples/replicated";
 const BUGS: &str = "tests/sim/programs/replicated";
 
 /// The bugs that the short form searches for.
-const ALWAYS_SEARCHED: [&str; 2] = ["lost-voter", "frozen-corosync"];
+const ALWAYS_SEARCHED: [&str; 3] = ["lost-voter", "frozen-corosync", "acknowledged-before-sync"];
 
 const FAILED: Option<i32> = Some(123);
 
@@ -93,7 +94,7 @@ impl Service {
         output.expect("the command starts")
     }
 
-    fn search(&self, seed: u64, runs: u64) -> Output {
+    fn search(&self, seed: u64, runs: u64, operations: &str) -> Output {
         let mut command = Command::new(executable());
         command.args([
             "search",
@@ -101,6 +102,8 @@ impl Service {
             "replicated.toml",
             "-o",
             "found.toml",
+            "--operations",
+            operations,
         ]);
         self.output(command.args([format!("--seed={seed}"), format!("--runs={runs}")]))
     }
@@ -118,19 +121,33 @@ impl Service {
 }
 
 fn correct_service_passes_random_histories() {
-    let runs = if is_long() { 5000 } else { 25 };
     let service = Service::build(None);
-    let output = service.search(1, runs);
-    let found = fs::read_to_string(service.0.path().join("found.toml"));
-    let shown = errors(&output) + &found.unwrap_or_default();
-    assert!(output.status.success(), "{shown}");
-    assert!(shown.contains(&format!("none of {runs} runs failed")));
-    for covered in ["power_off", "flow_control", "on_event", "cpg deliver"] {
-        let never = format!("{covered} 0");
-        assert!(
-            shown.contains(covered) && !shown.contains(&never),
-            "{covered}: {shown}"
+    for (operations, runs, covered) in [
+        (
+            "default",
+            5000,
+            "power_off,flow_control,on_event,cpg deliver,not tried: cut",
+        ),
+        ("all", 2000, "lose_writes,disk_error,clock_step"),
+    ] {
+        let runs = if is_long() { runs } else { 25 };
+        let output = service.search(1, runs, operations);
+        let found = fs::read_to_string(service.0.path().join("found.toml"));
+        let shown = errors(&output) + &found.unwrap_or_default();
+        assert!(output.status.success(), "{shown}");
+        assert!(shown.contains(&format!("none of {runs} runs failed")));
+        assert_eq!(
+            shown.contains("not tried"),
+            operations == "default",
+            "{shown}"
         );
+        for covered in covered.split(',') {
+            let never = format!("{covered} 0");
+            assert!(
+                shown.contains(covered) && !shown.contains(&never),
+                "{covered}: {shown}"
+            );
+        }
     }
 }
 
@@ -153,7 +170,7 @@ fn service_terminated_while_stopped_is_started_again() {
     service.assert_passes(&scenario);
 }
 
-/// A property fails, twice with the same output.
+/// A property fails or the service gives up, twice with the same output.
 fn stored_find_fails(bug: &str) {
     let (service, find) = (Service::build(Some(bug)), file_of(bug, "toml"));
     let first = service.run(&find);
@@ -163,20 +180,33 @@ fn stored_find_fails(bug: &str) {
         QUORATE_RECORD=1 cargo test --test sim -- search_finds_short_history/{bug}"
     );
     assert_eq!(first.status.code(), FAILED, "{}", errors(&first));
-    assert!(errors(&first).contains(".awk"), "{}", errors(&first));
+    let shown = errors(&first) + &String::from_utf8_lossy(&first.stdout);
+    assert!(
+        shown.contains(".awk") || shown.contains("replicated: replicated: "),
+        "{shown}"
+    );
     assert_eq!(service.run(&find), first);
 }
 
 fn search_finds_short_history(bug: &str) {
     let (service, correct) = (Service::build(Some(bug)), Service::build(None));
+    let patch = fs::read_to_string(file_of(bug, "patch")).expect("the patch is readable");
+    let named = patch
+        .lines()
+        .find_map(|line| line.strip_prefix("Operations: "));
+    let (operations, runs) = named.map_or(("default", 500), |named| (named, 200));
     let seeds = if is_long() { 3 } else { 1 };
     for seed in [1000, 2000, 3000].into_iter().take(seeds) {
-        let output = service.search(seed, 500);
+        let output = service.search(seed, runs, operations);
         let shown = errors(&output);
         assert_eq!(output.status.code(), FAILED, "seed {seed}: {shown}");
         assert!(shown.contains("10 of 10 replays failed"), "{shown}");
         let found = service.0.path().join("found.toml");
-        let steps = Scenario::load(&found).expect("a find is valid").steps;
+        let Scenario { steps, setup, .. } = Scenario::load(&found).expect("a find is valid");
+        if operations.contains("lose_writes") {
+            let is_shrunk = matches!(&setup[..], [Operation::LoseWrites(Losses::Only(files))] if files.len() <= 3);
+            assert!(is_shrunk, "{setup:?}");
+        }
         assert!((1..=5).contains(&steps.len()), "seed {seed}: {steps:#?}");
         assert_eq!(service.run(&found).status.code(), FAILED);
         correct.assert_passes(&found);

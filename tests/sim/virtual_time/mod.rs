@@ -10,6 +10,7 @@ pub(crate) mod waits;
 mod ways;
 
 pub(crate) use waits::keep_processors_busy;
+pub(crate) use ways::build;
 
 pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     deadlines::run_all(suite);

@@ -44,7 +44,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
 }
 
 /// Builds a source of this directory under a name of its own.
-pub(super) fn build(source: &str, name: &str, flags: &[&str]) -> String {
+pub(crate) fn build(source: &str, name: &str, flags: &[&str]) -> String {
     let program = CProgram::new(name).source(&format!("tests/sim/virtual_time/{source}.c"));
     let program = flags
         .iter()

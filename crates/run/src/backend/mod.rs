@@ -106,6 +106,11 @@ pub trait Backend {
         Ok(false)
     }
 
+    /// Takes note that a program begins to sync files.
+    fn count_fsync(&mut self, _run: &mut RunState<'_>, _node: NodeId) -> Result<()> {
+        Ok(())
+    }
+
     /// In lockstep, the process that serving has woken.
     fn take_woken(&mut self) -> Option<u32> {
         None

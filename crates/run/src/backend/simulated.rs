@@ -8,7 +8,7 @@ use quorate_proto::CsError;
 use quorate_remote::{ClusterName, base};
 use quorate_scenario::fault::Call;
 use quorate_scenario::message::{Connection, Refusal};
-use quorate_scenario::{Nodes, Operation, Scenario};
+use quorate_scenario::{NodeId, Nodes, Operation, Scenario};
 use quorate_schedule::{LinuxThreads, Pace, Processes, Release, Scheduler, Seeded, process};
 use quorate_sim::Cluster;
 use quorate_sim::daemon::{DaemonError, SimDaemons};
@@ -197,6 +197,10 @@ impl Backend for Simulated {
             self.follow_programs(run)?;
         }
         Ok(has_served)
+    }
+
+    fn count_fsync(&mut self, run: &mut RunState<'_>, node: NodeId) -> Result<()> {
+        self.apply(run, |cluster, _| cluster.count_fsync(node))
     }
 
     fn take_woken(&mut self) -> Option<u32> {

@@ -193,7 +193,7 @@ impl FaultChecker<'_> {
     ) -> Result<EventTrigger, ScenarioError> {
         let mut events = ClusterEvent::ALL.into_iter();
         let event = events.find(|event| event.to_string() == **raw.event.get_ref());
-        let reason = "expected \"delivery\", \"membership\" or \"sync_phase\"";
+        let reason = "expected \"delivery\", \"membership\", \"sync_phase\" or \"fsync\"";
         Ok(EventTrigger {
             event: self.source.require(event, &raw.event, reason)?,
             nth: self.nth(raw.nth.as_ref())?,

@@ -190,6 +190,13 @@ impl Cluster {
         progress.unwrap_or_default()
     }
 
+    /// Takes note that a program begins to sync files, which a step may wait for.
+    pub fn count_fsync(&mut self, node: NodeId) {
+        if let Ok(node) = self.known(node) {
+            self.services.count_fsync(node);
+        }
+    }
+
     /// Starts a timer of a service and returns its number for [`TimerExpired`](super::OutputKind::TimerExpired). A
     /// stopped node loses it; a paused node gets it when it is resumed.
     ///

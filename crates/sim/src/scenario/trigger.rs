@@ -40,6 +40,7 @@ impl Counter {
                 ClusterEvent::Delivery => progress.deliveries,
                 ClusterEvent::Membership => progress.membership_changes,
                 ClusterEvent::SyncPhase => progress.sync_phases,
+                ClusterEvent::Fsync => progress.fsyncs,
             })
             .sum();
         self.count = total - *self.start.get_or_insert(total);

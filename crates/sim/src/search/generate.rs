@@ -24,7 +24,7 @@ use super::timing::Timing;
 const ALL_FAILURES: usize = 16;
 
 /// The sizes of steps of a date, in milliseconds: below and above common timeouts, and a wrong time zone.
-const CLOCK_STEPS: [i64; 5] = [500, 5000, 30_000, 600_000, 7_200_000];
+const CLOCK_STEPS: [i64; 6] = [500, 5000, 30_000, 60_000, 600_000, 7_200_000];
 
 /// A generator of random histories.
 #[derive(Clone, Debug)]
@@ -127,6 +127,8 @@ impl Generator {
             cuts_one_way: self.is_for_real_daemons
                 || scenario.config.transport() == Transport::Knet,
             target: None,
+            keeps_target: false,
+            all_kinds: &self.kinds,
             has_raised_ring: false,
         };
         let (mut kinds, mut timing) = (self.kinds.clone(), Timing::BY_CLOCK);
@@ -142,6 +144,8 @@ impl Generator {
             );
         }
         let mut history = self.nothing();
+        let loses_writes = self.kinds.contains(&StepKind::LoseWrites) || history.loses_writes();
+        timing.aims_at_syncs = loses_writes && scenario.options.swarm;
         // TOML's integers are signed.
         history.seed = seed >> 1;
         // In half of the histories: other bugs need programs to be quick.
@@ -170,10 +174,7 @@ impl Generator {
         }
         let cuts_power = |step: &Step| matches!(step.operation, Some(Operation::PowerOff(_)));
         let mut steps = scenario.steps.iter().chain(&history.steps);
-        if self.kinds.contains(&StepKind::LoseWrites)
-            && steps.any(cuts_power)
-            && !history.loses_writes()
-        {
+        if loses_writes && steps.any(cuts_power) && !history.loses_writes() {
             history.losses = Some(Losses::All(true));
         }
         history.possible()
@@ -182,6 +183,8 @@ impl Generator {
 
 struct RandomSteps<'a> {
     rng: Rng,
+    /// The kinds of the search, of which a history of a swarm has only some.
+    all_kinds: &'a [StepKind],
     programs: &'a [Program],
     services: &'a [Service],
     is_swarm: bool,
@@ -190,6 +193,8 @@ struct RandomSteps<'a> {
     cuts_one_way: bool,
     /// The node that the last step chose.
     target: Option<NodeId>,
+    /// Whether the next step chooses it again.
+    keeps_target: bool,
     has_raised_ring: bool,
 }
 
@@ -214,6 +219,15 @@ impl RandomSteps<'_> {
         let (mut failures, mut chosen): (Vec<_>, Vec<_>) =
             kinds.iter().copied().partition(is_failure);
         chosen.retain(|kind| *kind == StepKind::Up || failures.is_empty() || self.rng.one_in(3));
+        // The user has asked for these by name, or for all.
+        let asked = kinds.iter().filter(|kind| kind.concerns_machine());
+        let count = asked.clone().count() as u64;
+        chosen.extend(asked.filter(|_| self.rng.below(count + 2) < 2));
+        // A lease by the date fails on a node that is frozen while its date steps.
+        if chosen.contains(&StepKind::ClockStep) && failures.contains(&StepKind::Pause) && self.rng.one_in(2) {
+            chosen.push(StepKind::Pause);
+        }
+        failures.retain(|kind| !matches!(kind, StepKind::DiskError | StepKind::ClockStep));
         for _ in 0..self.rng.pick(&[1, 1, 2, 2, 2, 3, 4, ALL_FAILURES]) {
             failures.retain(|kind| !chosen.contains(kind));
             chosen.extend(self.kind(&failures));
@@ -227,6 +241,24 @@ impl RandomSteps<'_> {
         if self.is_swarm && !self.has_raised_ring && kinds.contains(&StepKind::RingSeq) {
             return Some(StepKind::RingSeq);
         }
+        // A wrong date matters most from the start, and while a node has no contact with the others.
+        let is_aimed = previous.is_none_or(|kind| {
+            matches!(
+                kind,
+                StepKind::Pause | StepKind::Sigstop | StepKind::Partition
+            )
+        });
+        if self.is_swarm && is_aimed && kinds.contains(&StepKind::ClockStep) && self.rng.one_in(2) {
+            self.keeps_target = true;
+            return Some(StepKind::ClockStep);
+        }
+        // What a failing disk has done shows when its program reads the files again.
+        let restarts = [StepKind::Sigkill, StepKind::PowerOff].into_iter();
+        let restarts = Vec::from_iter(restarts.filter(|kind| self.all_kinds.contains(kind)));
+        if previous == Some(StepKind::DiskError) && !restarts.is_empty() && self.rng.one_in(3) {
+            self.keeps_target = true;
+            return self.one(&restarts);
+        }
         let kind = self.kind(kinds)?;
         let repeats = kind.is_handicap() && previous.is_some_and(StepKind::is_handicap);
         (!(self.is_swarm && repeats) || self.rng.one_in(4)).then_some(kind)
@@ -237,9 +269,11 @@ impl RandomSteps<'_> {
         let again = self
             .target
             .filter(|node| self.is_swarm && nodes.contains(node));
-        let node = again
-            .filter(|_| self.rng.chance(35))
-            .or_else(|| self.one(nodes))?;
+        let is_kept = std::mem::take(&mut self.keeps_target);
+        let node = match again {
+            Some(again) if is_kept || self.rng.chance(35) => again,
+            _ => self.one(nodes)?,
+        };
         self.target = Some(node);
         Some(node)
     }

@@ -97,7 +97,7 @@ impl StepKind {
         )
     }
 
-    fn concerns_machine(self) -> bool {
+    pub(super) fn concerns_machine(self) -> bool {
         matches!(self, Self::LoseWrites | Self::DiskError | Self::ClockStep)
     }
 

@@ -12,6 +12,13 @@ use quorate_scenario::{ClusterEvent, EventTrigger, Operation, Trigger, When};
 
 use super::state::victims;
 
+/// The events of every cluster.
+const EVENTS: [ClusterEvent; 3] = [
+    ClusterEvent::Delivery,
+    ClusterEvent::Membership,
+    ClusterEvent::SyncPhase,
+];
+
 /// The timing of one history's steps.
 pub(super) struct Timing<'a> {
     /// The percentage of steps that wait for a call or an event.
@@ -24,6 +31,8 @@ pub(super) struct Timing<'a> {
     functions: &'a [Function],
     /// The longest wait for a call or an event.
     or_after: Duration,
+    /// Whether power cuts lose writes, and so are aimed at syncs.
+    pub(super) aims_at_syncs: bool,
 }
 
 impl<'a> Timing<'a> {
@@ -34,6 +43,7 @@ impl<'a> Timing<'a> {
         units: &[1000, 10_000, 100_000, 1_000_000],
         functions: &[],
         or_after: Duration::ZERO,
+        aims_at_syncs: false,
     };
 
     /// A random mixture. `detection` is the time that the others take to drop a failed node.
@@ -44,6 +54,7 @@ impl<'a> Timing<'a> {
             units: &[100, 1000, 10_000, 100_000, 1_000_000, 2_000_000],
             functions,
             or_after: Duration::from_secs(detection.as_secs() + 2),
+            aims_at_syncs: false,
         }
     }
 
@@ -62,8 +73,15 @@ impl<'a> Timing<'a> {
             // It has no effect before the next ring.
             return When::After(Duration::ZERO);
         }
+        if matches!((previous, operation), (None, Operation::ClockStep(_))) && rng.chance(80) {
+            // The node begins with a wrong date.
+            return When::After(Duration::ZERO);
+        }
+        if self.aims_at_syncs && matches!(operation, Operation::PowerOff(_)) && rng.chance(50) {
+            return self.trigger(rng, &victims(operation), &[ClusterEvent::Fsync]);
+        }
         if rng.chance(self.triggered) {
-            return self.trigger(rng, &victims(operation));
+            return self.trigger(rng, &victims(operation), &EVENTS);
         }
         if rng.chance(self.idle) {
             return When::Idle;
@@ -73,7 +91,7 @@ impl<'a> Timing<'a> {
         ))
     }
 
-    fn trigger(&self, rng: &mut Rng, nodes: &[NodeId]) -> When {
+    fn trigger(&self, rng: &mut Rng, nodes: &[NodeId], events: &[ClusterEvent]) -> When {
         let nodes = match nodes {
             [_, ..] if rng.chance(50) => vec![rng.pick(nodes)],
             _ => Vec::new(),
@@ -81,7 +99,7 @@ impl<'a> Timing<'a> {
         let or_after = Some(self.or_after);
         let limit = rng.pick(&[1_u64, 1, 2, 4, 8, 32]);
         let nth = 1 + rng.below(limit);
-        if !self.functions.is_empty() && rng.chance(45) {
+        if events == EVENTS && !self.functions.is_empty() && rng.chance(45) {
             let function = rng.pick(self.functions);
             // Others are called once for each connection.
             let nth = if function.connects() || function.subscribes().is_some() {
@@ -96,7 +114,7 @@ impl<'a> Timing<'a> {
                 or_after,
             });
         }
-        let event = rng.pick(&ClusterEvent::ALL);
+        let event = rng.pick(events);
         let (nth, delay) = match event {
             // Programs that send all the time use up any number of calls and deliveries before the ring changes.
             ClusterEvent::Membership => (
@@ -104,6 +122,7 @@ impl<'a> Timing<'a> {
                 rng.below(10_u64) * rng.pick(&[0, 200, 1000, 10_000]),
             ),
             ClusterEvent::SyncPhase => (1 + rng.below(limit.clamp(3, 9)), 0),
+            ClusterEvent::Fsync => (nth, 0),
             // Without a delay, the program has not read the message.
             ClusterEvent::Delivery => (nth, rng.pick(&[0, 0, 100, 1000])),
         };

@@ -40,7 +40,7 @@ pub(super) struct NodeState {
     pub(super) progress: Progress,
 }
 
-/// What a node has received. The numbers only rise, also over restarts.
+/// What has happened on a node. The numbers only rise, also over restarts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Progress {
     /// Messages of cpg's clients on any node: multicasts, joins and leaves.
@@ -50,6 +50,8 @@ pub struct Progress {
     /// Completed phases of synchronizations. A ring has three: the lists of services, cpg, and
     /// votequorum. The last two send their clients the new membership.
     pub sync_phases: u64,
+    /// Syncs of files that its programs have begun.
+    pub fsyncs: u64,
 }
 
 /// The results of calls, by their receivers.
@@ -134,6 +136,10 @@ impl Services {
 
     pub(crate) fn scheduling_misses(&self, node: Node) -> &[(Duration, Duration)] {
         &self.nodes[node].process.scheduling_misses
+    }
+
+    pub(crate) fn count_fsync(&mut self, node: Node) {
+        self.nodes[node].progress.fsyncs += 1;
     }
 
     pub(crate) fn progress(&self, node: Node) -> Progress {

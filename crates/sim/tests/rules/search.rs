@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_scenario::{Coverage, DaemonState, Operation, Scenario};
+use quorate_scenario::{Coverage, DaemonState, Nodes, Operation, Scenario};
 use quorate_sim::search::{BaseScenario, Generator, History, StepKind, shrink};
 use quorate_testkit::random::is_long;
 
@@ -205,4 +205,47 @@ fn history_keeps_base_scenario() {
             (Some(4), "")
         );
     }
+}
+
+/// Any two sets of nodes that were ever quorate have a node in common, and the whole cluster is quorate in the end.
+#[test]
+fn safe_votes_never_make_disjoint_sets_quorate() {
+    use StepKind::{Kill, Partition, SetExpected, SetVotes, Up};
+    let mut changes = 0;
+    for cluster in [
+        "nodes = 3",
+        "nodes = 4",
+        "nodes = 5\nvotes = [3, 1, 2, 1, 1]",
+    ] {
+        let text = format!("[cluster]\n{cluster}\n[[program]]\ncommand = 'a'\n");
+        let base = BaseScenario::parse("base.toml", &text, &|_| Err("no file".to_owned()));
+        let kinds = [Up, Kill, Partition, SetVotes, SetExpected];
+        let generator = Generator::new(base.unwrap().with_safe_votes(), &kinds, 12);
+        for history in (0..150).map(|seed| generator.history(seed)) {
+            changes += history
+                .operations()
+                .filter(|name| name.starts_with("set_"))
+                .count();
+            let scenario = scenario(&history);
+            let mut cluster = quorate_sim::scenario::start(&scenario).unwrap();
+            let mut quorate: BTreeSet<BTreeSet<u32>> = BTreeSet::new();
+            for operation in scenario.operations() {
+                cluster.operate(operation).unwrap();
+                cluster.run_until_idle();
+                let all = cluster
+                    .nodes()
+                    .filter_map(|node| Nodes::votequorum(&cluster, node));
+                quorate.extend(
+                    all.filter(|it| it.quorate)
+                        .map(|it| BTreeSet::from_iter(it.members)),
+                );
+            }
+            let meets_all =
+                |one: &BTreeSet<u32>| quorate.iter().all(|other| !one.is_disjoint(other));
+            assert!(quorate.iter().all(meets_all), "{}", history.to_toml());
+            let is_quorate = |node| Nodes::votequorum(&cluster, node).unwrap().quorate;
+            assert!(cluster.nodes().all(is_quorate), "{}", history.to_toml());
+        }
+    }
+    assert!(changes > 300, "{changes}");
 }
