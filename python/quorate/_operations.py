@@ -113,6 +113,10 @@ class Operations:
         """Sets `votequorum_qdevice_master_wins` on a node."""
         self._apply("qdevice", {"node": node, "master_wins": allow})
 
+    def qdevice_hang(self, node: int, hangs: bool = True) -> None:
+        """Freezes a node's quorum device (SIGSTOP), or lets it continue."""
+        self._apply("qdevice", {"node": node, "hang": hangs})
+
     def qdevice_stop(self, node: int) -> None:
         """Kills a node's quorum device; it stays registered."""
         self._apply("qdevice", {"node": node, "stop": True})

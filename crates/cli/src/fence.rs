@@ -126,11 +126,7 @@ fn act(arguments: &Arguments) -> Result<Exit, CommandError> {
             node if node.powered_off => ask(Operation::PowerOn, node.id)?,
             _ => {}
         },
-        Action::Reboot => {
-            let node = node()?.id;
-            ask(Operation::PowerOff, node)?;
-            ask(Operation::PowerOn, node)?;
-        }
+        Action::Reboot => _ = client.ask(&Request::Reboot { node: node()?.id })?,
         Action::Status => {
             let (text, exit) = match node()?.powered_off {
                 true => ("Status: OFF\n", Exit::PoweredOff),

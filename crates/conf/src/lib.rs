@@ -20,6 +20,7 @@ mod finding;
 pub mod input;
 mod keys;
 mod known_keys;
+mod liveness;
 mod logging;
 mod machine;
 mod parser;
@@ -41,6 +42,7 @@ pub use error::ConfigError;
 pub use escape::{escape, escape_xml};
 pub use finding::Advice;
 pub use keys::{Keys, RELOADED, Value, is_read_only};
+pub use liveness::{Heartbeat, Pings};
 pub use machine::Machine;
 pub use review::Review;
 pub use source_span::SourceSpan;
@@ -270,6 +272,20 @@ impl ClusterConfig {
     #[must_use]
     pub fn node(&self, id: NodeId) -> Option<&NodeConfig> {
         self.nodes.iter().find(|node| node.id == id)
+    }
+
+    /// A bit for each link on which another configuration gives a node another address.
+    #[must_use]
+    pub fn moved_links(&self, other: &Self, node: NodeId) -> u8 {
+        let both = self.node(node).zip(other.node(node));
+        let Some((one, other)) = both.filter(|_| !self.made_up && !other.made_up) else {
+            return 0;
+        };
+        let has_moved =
+            |(link, address): &_| other.links().any(|it| it.0 == *link && it.1 != *address);
+        one.links()
+            .filter(has_moved)
+            .fold(0, |bits, (link, _)| bits | 1 << link)
     }
 
     /// Where its files and host names are.

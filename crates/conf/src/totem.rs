@@ -2,9 +2,11 @@
 //! corosync 3.1.7).
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::time::Duration;
 
 use super::error::Failure;
 use super::keys::{Keys, Value, node_key};
+use super::liveness::Pings;
 use super::machine::{IpVersion, KeyFileError, Machine};
 use super::problem::Problem;
 use super::timeouts::{MIN_HOLD, MIN_TIMEOUT, Parameters};
@@ -161,19 +163,39 @@ impl Totem {
     /// `runtime.config.totem.*`.
     pub(super) fn runtime_keys(&self) -> Vec<(String, Value)> {
         let mut keys = self.parameters.runtime_keys();
-        let token = self.parameters.get("token");
         for (number, link) in self.configured() {
             let mut set = |name, value| {
                 let key = format!("runtime.config.totem.interface.{number}.{name}");
                 keys.push((key, Value::U32(value)));
             };
-            let or = |value, default| if value == 0 { default } else { value };
-            let pongs = or(link.pong_count, 2);
-            set("knet_ping_timeout", or(link.ping_timeout, token / pongs));
-            let interval = token.checked_div(pongs.wrapping_mul(2)).unwrap_or(0);
-            set("knet_ping_interval", or(link.ping_interval, interval));
+            let [interval, timeout, _] = self.ping_values(link);
+            set("knet_ping_timeout", timeout);
+            set("knet_ping_interval", interval);
         }
         keys
+    }
+
+    /// The interval and the timeout of a link's pings in milliseconds, and the count of its pongs.
+    fn ping_values(&self, link: &Link) -> [u32; 3] {
+        let or = |value, default| if value == 0 { default } else { value };
+        let (token, pongs) = (self.parameters.get("token"), or(link.pong_count, 2));
+        let interval = token.checked_div(pongs.wrapping_mul(2)).unwrap_or(0);
+        [
+            or(link.ping_interval, interval),
+            or(link.ping_timeout, token / pongs),
+            pongs,
+        ]
+    }
+
+    pub(super) fn pings(&self, link: usize) -> Option<Pings> {
+        let link = self.links.get(link)?;
+        let [interval, timeout, pongs] = self.ping_values(link);
+        (link.configured && self.transport == Transport::Knet).then(|| Pings {
+            interval: Duration::from_millis(interval.into()),
+            timeout: Duration::from_millis(timeout.into()),
+            pongs,
+            priority: link.priority,
+        })
     }
 
     /// The first address that a running cluster can't change to `new`, with its link and node.

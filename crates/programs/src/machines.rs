@@ -21,7 +21,8 @@ use quorate_schedule::Origin;
 use quorate_sim::daemon::run_dir;
 
 use crate::launch::{self, Options};
-use crate::{private, real};
+use crate::private::{self, Syslog};
+use crate::real;
 use quorate_spawn::environment::{self, SHARED, Variable};
 
 /// The machines of a cluster's nodes.
@@ -37,6 +38,7 @@ pub(crate) struct Machines {
     variables: BTreeMap<NodeId, Vec<Variable>>,
     /// Shared with the real daemons, if the cluster has those.
     private: BTreeMap<NodeId, Rc<RefCell<Machine>>>,
+    pub(crate) syslogs: BTreeMap<NodeId, Syslog>,
     is_real: bool,
 }
 
@@ -90,6 +92,7 @@ impl Machines {
             confines: false,
             variables: BTreeMap::new(),
             private: BTreeMap::new(),
+            syslogs: BTreeMap::new(),
             is_real: corosync.is_some(),
         };
         let server = corosync.map(|_| NodeId::QDEVICE);
@@ -105,7 +108,10 @@ impl Machines {
                 let run_dir = run_dir(cluster, node);
                 let name = host_name(&scenario.config, node);
                 let new = std::fs::create_dir_all(&run_dir).and_then(|()| {
-                    private::machine(&private, name, &machines.node_dir(node), &run_dir)
+                    machines.syslogs.insert(node, Syslog::new(&run_dir)?);
+                    let mut new =
+                        private::machine(&private, name, &machines.node_dir(node), &run_dir)?;
+                    new.install(&scenario.config).map(|()| new)
                 });
                 let new = new.map_err(on(node))?;
                 machines.private.insert(node, Rc::new(RefCell::new(new)));
@@ -209,6 +215,14 @@ impl Machines {
         let private = self.private.get(&node).filter(|_| !self.is_real);
         private
             .map_or(Ok(()), |machine| machine.borrow_mut().power_off())
+            .map_err(on(node))
+    }
+
+    /// Replaces the corosync.conf of a private node, and its hosts file.
+    pub(crate) fn install(&mut self, node: NodeId, config: &ClusterConfig) -> io::Result<()> {
+        let private = self.private.get(&node);
+        private
+            .map_or(Ok(()), |machine| machine.borrow_mut().install(config))
             .map_err(on(node))
     }
 

@@ -174,6 +174,34 @@ impl ProgramOutput {
         lines
     }
 
+    /// Prints the messages of a node's syslog, and returns them for the log.
+    pub(crate) fn label_syslog(
+        &self,
+        at: Duration,
+        node: NodeId,
+        messages: Vec<String>,
+    ) -> Vec<Record> {
+        let (program, node) = ("syslog".to_owned(), Some(node));
+        let event = |text| LogEvent::Output {
+            program: program.clone(),
+            text,
+        };
+        let lines = Vec::from_iter(messages.into_iter().map(|text| Record {
+            at,
+            node,
+            event: event(text),
+        }));
+        if self.mode == Mode::Labelled {
+            self.console.print(&lines);
+        } else {
+            // Standard output belongs to the program.
+            lines
+                .iter()
+                .for_each(|line| self.console.report(line.to_string().trim_start()));
+        }
+        lines
+    }
+
     /// What each program printed last.
     pub(crate) fn last(&self) -> String {
         let printed = self

@@ -67,6 +67,7 @@ impl Programs for Service<'_, '_> {
     }
 
     fn act(&mut self, driver: &mut Driver<'_>, _: bool) -> Result<Option<Duration>> {
+        self.programs.show_syslog(driver);
         Ok(self.programs.wake_next(driver)?.then_some(Duration::ZERO))
     }
 }

@@ -49,16 +49,33 @@ impl Disk {
         Ok(disk)
     }
 
-    /// Gives the node its own version of a file.
+    /// Gives the node its own version of a file, or changes that. Below a private path it is an ordinary file, which programs may
+    /// replace.
     ///
     /// # Errors
     ///
     /// If it cannot be written.
     pub fn add_file(&mut self, path: &Path, content: &[u8], mode: u32) -> Result<(), Error> {
-        self.write(path, content, mode)?;
-        let (source, path) = (self.stored(path), path.to_owned());
-        self.files.push(Mount::Bind { source, path });
+        self.write(&resolve_directory(path), content, mode)?;
+        if !self
+            .paths
+            .iter()
+            .any(|above| resolve_directory(path).starts_with(above))
+        {
+            self.share(self.stored(&resolve_directory(path)), path);
+        }
         Ok(())
+    }
+
+    /// Shows a file of the machine at another path on the node.
+    pub fn share(&mut self, source: PathBuf, path: &Path) {
+        let mount = Mount::Bind {
+            source,
+            path: path.to_owned(),
+        };
+        if !self.files.contains(&mount) {
+            self.files.push(mount);
+        }
     }
 
     /// Makes accounts, `USER` or `USER:GROUP`, further names of root on the node. The machine need not have them.
@@ -112,6 +129,18 @@ impl Disk {
     /// Writes a file below a private path, or one that was added.
     pub(crate) fn write(&self, path: &Path, content: &[u8], mode: u32) -> Result<(), Error> {
         let source = self.stored(path);
+        // A program may have left a link, which would lead to a file of the machine from here.
+        for part in source
+            .ancestors()
+            .take_while(|part| *part != self.directory)
+        {
+            if part.is_symlink() {
+                return Err(Error::new(
+                    path.display(),
+                    "a program has replaced it, or its directory, by a link",
+                ));
+            }
+        }
         fs::create_dir_all(source.parent().unwrap_or(&source))
             .and_then(|()| fs::write(&source, content))
             .and_then(|()| fs::set_permissions(&source, Permissions::from_mode(mode)))
@@ -125,4 +154,9 @@ impl Disk {
     pub(crate) fn stored(&self, path: &Path) -> PathBuf {
         self.directory.join(path.strip_prefix("/").unwrap_or(path))
     }
+}
+
+/// A file's path without the machine's links in its directory. A private path hides the link that the file itself may be.
+fn resolve_directory(path: &Path) -> PathBuf {
+    resolve(path.parent().unwrap_or(path)).join(path.file_name().unwrap_or_default())
 }

@@ -1,4 +1,4 @@
-//! The corosync.conf and the hosts of a real node.
+//! The corosync.conf and the hosts of a node with namespaces.
 //!
 //! The file is written from the keys of the user's, so that a scenario's settings apply too. It differs only where a daemon
 //! would otherwise need or change something outside its namespaces:

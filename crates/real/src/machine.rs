@@ -4,8 +4,11 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::{fs, io};
 
+use quorate_conf::ClusterConfig;
+
 use crate::child::Child;
 use crate::disk::Disk;
+use crate::files;
 use crate::mounts::Mount;
 use crate::namespaces::{Namespaces, Setup};
 
@@ -32,6 +35,18 @@ impl Machine {
             address,
             namespaces: None,
         }
+    }
+
+    /// Gives the node this corosync.conf, and a hosts file with its names. The first call precedes the first boot.
+    pub fn install(&mut self, config: &ClusterConfig) -> io::Result<()> {
+        let texts = [
+            (files::CONFIG, files::config(config.keys())),
+            (files::HOSTS, files::hosts(config)),
+        ];
+        for (path, text) in texts {
+            self.disk.add_file(path.as_ref(), text.as_bytes(), 0o644)?;
+        }
+        Ok(())
     }
 
     /// Its root directory, as this process reaches it.

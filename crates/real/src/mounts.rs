@@ -91,7 +91,7 @@ pub(crate) fn plan(mounts: &[Mount]) -> Result<Vec<Call>, Error> {
         calls.bind(root, root)?;
     }
     for directory in &rebuilt {
-        calls.rebuild(directory)?;
+        calls.rebuild(directory, &mounted)?;
     }
     let flags = MS_NOSUID | MS_NODEV | MS_NOEXEC;
     calls.mount("proc".as_ref(), "/proc".as_ref(), c"proc", flags, c"")?;
@@ -174,12 +174,21 @@ impl Calls {
         Ok(())
     }
 
-    /// Replaces a directory with a tmpfs that has the same entries.
-    fn rebuild(&mut self, directory: &Path) -> Result<(), Error> {
+    /// Replaces a directory with a tmpfs that has the same entries, but for those that are `mounted` later.
+    fn rebuild(&mut self, directory: &Path, mounted: &[(PathBuf, &Mount)]) -> Result<(), Error> {
         self.memory(directory)?;
         for entry in fs::read_dir(directory).map_err(Error::at(directory))? {
             let path = entry.map_err(Error::at(directory))?.path();
-            if let Ok(content) = fs::read_link(&path) {
+            if path.is_symlink() && mounted.iter().any(|(other, _)| *other == path) {
+                continue;
+            } else if path == Path::new("/dev/pts") {
+                self.mount_point(directory, &path, true)?;
+                self.mount("devpts".as_ref(), &path, c"devpts", 0, c"ptmxmode=666")?;
+            } else if path == Path::new("/dev/ptmx") {
+                // The device finds no terminals if it is mounted by itself.
+                let (content, path) = (c"pts/ptmx".to_owned(), inside(&path)?);
+                self.0.push(Call::Symlink { content, path });
+            } else if let Ok(content) = fs::read_link(&path) {
                 let (content, path) = (text(&content)?, inside(&path)?);
                 self.0.push(Call::Symlink { content, path });
             } else if let Ok(metadata) = path.metadata() {

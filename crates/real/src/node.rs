@@ -41,6 +41,7 @@ pub(crate) struct Node {
     corosync: Option<Child>,
     agent: Option<(Child, Observations)>,
     qdevice: Option<Child>,
+    is_qdevice_frozen: bool,
     pub(crate) qnetd: Option<Child>,
 }
 
@@ -50,10 +51,6 @@ impl Node {
         config: &ClusterConfig,
         key: &[u8],
     ) -> io::Result<Self> {
-        machine
-            .borrow_mut()
-            .disk
-            .add_file(files::HOSTS.as_ref(), b"", 0o644)?;
         // The machine's name servers would be silent. Without any, a lookup fails at once.
         let resolver = Path::new("/etc/resolv.conf");
         if resolver.symlink_metadata().is_ok_and(|file| file.is_file()) {
@@ -69,6 +66,7 @@ impl Node {
             corosync: None,
             agent: None,
             qdevice: None,
+            is_qdevice_frozen: false,
             qnetd: None,
         };
         node.install(config)?;
@@ -78,19 +76,10 @@ impl Node {
     /// Replaces its corosync.conf.
     pub(crate) fn install(&mut self, config: &ClusterConfig) -> io::Result<()> {
         self.config = config.clone();
-        let disk = &self.machine.borrow().disk;
+        let machine = &mut *self.machine.borrow_mut();
         let key = files::key(&self.key, config.keys());
-        disk.write(files::KEY.as_ref(), &key, 0o600)?;
-        disk.write(
-            files::CONFIG.as_ref(),
-            files::config(config.keys()).as_bytes(),
-            0o644,
-        )?;
-        Ok(disk.write(
-            files::HOSTS.as_ref(),
-            files::hosts(config).as_bytes(),
-            0o644,
-        )?)
+        machine.disk.write(files::KEY.as_ref(), &key, 0o600)?;
+        machine.install(config)
     }
 
     pub(crate) fn start(&mut self, corosync: &Corosync, agent: &[OsString]) -> io::Result<()> {
@@ -180,6 +169,7 @@ impl Node {
             "corosync-qdevice",
         )?;
         daemon.arg("-f");
+        self.is_qdevice_frozen = false;
         fs::create_dir_all(
             self.machine
                 .borrow()
@@ -190,8 +180,22 @@ impl Node {
         Ok(())
     }
 
+    /// Whether corosync-qdevice runs.
     pub(crate) fn has_qdevice(&self) -> bool {
-        self.qdevice.is_some()
+        self.qdevice.is_some() && !self.is_qdevice_frozen
+    }
+
+    pub(crate) fn signal_qdevice(&mut self, signal: Signal) -> io::Result<()> {
+        let missing = || io::Error::other("no quorum device runs");
+        kill(
+            Pid::from_raw(self.qdevice.as_ref().ok_or_else(missing)?.id() as i32),
+            signal,
+        )?;
+        self.is_qdevice_frozen = signal == Signal::SIGSTOP;
+        if signal == Signal::SIGKILL {
+            self.qdevice.take().into_iter().for_each(end);
+        }
+        Ok(())
     }
 
     /// Whether corosync-qdevice has ended since the last call.
@@ -265,42 +269,29 @@ impl Node {
         else {
             return Vec::new();
         };
-        let names = |directory: &Path| {
-            let entries = fs::read_dir(directory).into_iter().flatten().flatten();
-            Vec::from_iter(entries.filter_map(|entry| entry.file_name().into_string().ok()))
-        };
         let own = [
             self.agent.as_ref().map(|(agent, _)| agent),
             self.qdevice.as_ref(),
             self.corosync.as_ref(),
         ];
         let [agent, qdevice, corosync] = own.map(|child| child.and_then(Child::inner_id));
-        // libqb names the directory of a connection qb-SERVER-CLIENT-…, and its files after the service.
-        let client = |directory: String| {
-            let mut numbers = directory
-                .strip_prefix("qb-")?
-                .split('-')
-                .map(|number| number.parse().ok());
-            let (server, process) = (numbers.next()?, numbers.next()??);
-            let files = names(&root.join("dev/shm").join(&directory));
-            let file = files.iter().find_map(|file| {
-                file.strip_prefix("qb-request-")
-                    .or(file.strip_prefix("qb-control-"))
-            })?;
+        // Quorate's libraries unlink the files of a connection, but corosync has them mapped. libqb names them
+        // qb-SERVER-CLIENT-…/qb-request-SERVICE-header, or with sockets …/qb-control-SERVICE.
+        let maps = fs::read_to_string(root.join(format!("proc/{}/maps", corosync.unwrap_or(0))));
+        let maps = maps.unwrap_or_default();
+        let client = |line: &str| {
+            let (directory, file) = line.split_once("/dev/shm/qb-")?.1.split_once('/')?;
+            let file = file.trim_end_matches(" (deleted)");
+            let request = file
+                .strip_prefix("qb-request-")
+                .and_then(|rest| rest.strip_suffix("-header"));
+            let service = request.or(file.strip_prefix("qb-control-"))?;
+            let process = directory.split('-').nth(1)?.parse().ok()?;
             let name = fs::read_to_string(root.join(format!("proc/{process}/comm"))).ok()?;
-            let is_program = server == corosync && ![agent, qdevice].contains(&Some(process));
-            is_program.then(|| {
-                (
-                    file.split('-').next().unwrap_or_default().to_owned(),
-                    process,
-                    name.trim_end().to_owned(),
-                )
-            })
+            let is_program = ![agent, qdevice].contains(&Some(process));
+            is_program.then(|| (service.to_owned(), process, name.trim_end().to_owned()))
         };
-        names(&root.join("dev/shm"))
-            .into_iter()
-            .filter_map(client)
-            .collect()
+        maps.lines().filter_map(client).collect()
     }
 }
 

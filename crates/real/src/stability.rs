@@ -108,10 +108,8 @@ fn later(config: &ClusterConfig) -> Duration {
     let keys = config.keys();
     let milliseconds =
         |key, default| Duration::from_millis(keys.u32(key).unwrap_or(default).into());
-    // The server gives up on a client after one and a half of its heartbeats, which are 0.8 of this timeout.
-    let device = keys
-        .str("quorum.device.model")
-        .map(|_| milliseconds("quorum.device.timeout", 10_000) * 3 / 2);
+    let has_device = keys.str("quorum.device.model").is_some();
+    let device = has_device.then(|| config.heartbeat().device_timeout());
     let window = keys.u8("quorum.last_man_standing").filter(|on| *on != 0);
     let window = window.map(|_| milliseconds("quorum.last_man_standing_window", 10_000) + BRIEF);
     device.max(window).unwrap_or_default()

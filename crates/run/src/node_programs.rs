@@ -44,7 +44,7 @@ impl NodePrograms {
             match action {
                 ProgramAction::PowerOff => drop(self.powered_off.insert(target.node)),
                 ProgramAction::Start => drop(self.powered_off.remove(&target.node)),
-                ProgramAction::Signal(_) => {}
+                ProgramAction::Signal(_) | ProgramAction::Configure => {}
             }
             self.actions.push((target, action));
         }

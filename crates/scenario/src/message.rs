@@ -22,6 +22,11 @@ pub enum Request {
         #[serde(default)]
         files: BTreeMap<String, Vec<u8>>,
     },
+    /// Powers a node off and on, also if that ends the requesting process.
+    Reboot {
+        /// The node.
+        node: u32,
+    },
     /// Requests the [`Status`].
     Status {
         /// Return only events with a higher number than this.

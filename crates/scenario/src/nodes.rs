@@ -20,6 +20,10 @@ pub trait Nodes {
     fn now(&self) -> Duration;
     /// The last corosync.conf.
     fn config(&self) -> &ClusterConfig;
+    /// The corosync.conf on a node's disk.
+    fn file_of(&self, _node: NodeId) -> &ClusterConfig {
+        self.config()
+    }
     /// All nodes, ascending.
     fn ids(&self) -> Vec<NodeId>;
     /// The state of a node's corosync; `None` if there is no such node.
@@ -86,14 +90,11 @@ impl Operation {
     /// Whether only the simulation can do it.
     #[must_use]
     pub fn is_simulated_only(&self) -> bool {
-        matches!(
-            self,
-            Self::Qdevice(_)
-                | Self::RingSeq(_)
-                | Self::FlowControl(_)
-                | Self::FaultOn(_)
-                | Self::FaultOff(_)
-        ) || self.requires_virtual_time()
+        match self {
+            Self::Qdevice(device) => !device.action.is_failure(),
+            Self::RingSeq(_) | Self::FlowControl(_) | Self::FaultOn(_) | Self::FaultOff(_) => true,
+            other => other.requires_virtual_time(),
+        }
     }
 }
 

@@ -379,10 +379,20 @@ pub enum DeviceAction {
     Vote(bool),
     /// Sets `votequorum_qdevice_master_wins`.
     MasterWins(bool),
+    /// Freezes the device (SIGSTOP), or lets it continue.
+    Hang(bool),
     /// Kills the device; it stays registered.
     Stop,
     /// Unregisters and stops the device.
     Unregister,
+}
+
+impl DeviceAction {
+    /// Whether it can happen to a `corosync-qdevice`. The others require devices that the scenario controls.
+    #[must_use]
+    pub fn is_failure(self) -> bool {
+        matches!(self, Self::Hang(_) | Self::Stop)
+    }
 }
 
 /// A [`Device`] in a scenario, with one of the optional keys.
@@ -396,6 +406,7 @@ struct DeviceTable {
     node: NodeId,
     vote: Option<bool>,
     master_wins: Option<bool>,
+    hang: Option<bool>,
     stop: Option<bool>,
     unregister: Option<bool>,
 }
@@ -404,16 +415,20 @@ impl TryFrom<DeviceTable> for Device {
     type Error = ScenarioErrorKind;
 
     fn try_from(table: DeviceTable) -> Result<Self, Self::Error> {
-        let action = match (table.vote, table.master_wins, table.stop, table.unregister) {
-            (Some(vote), None, None, None) => DeviceAction::Start { vote },
-            (None, Some(allow), None, None) => DeviceAction::MasterWins(allow),
-            (None, None, Some(true), None) => DeviceAction::Stop,
-            (None, None, None, Some(true)) => DeviceAction::Unregister,
-            _ => {
-                return Err(
-                    "requires exactly one of vote, master_wins, stop and unregister".into(),
-                );
-            }
+        let flag = |key: Option<bool>, action| key.map(|is_set| is_set.then_some(action));
+        let given = [
+            table.vote.map(|vote| Some(DeviceAction::Start { vote })),
+            table
+                .master_wins
+                .map(|on| Some(DeviceAction::MasterWins(on))),
+            table.hang.map(|on| Some(DeviceAction::Hang(on))),
+            flag(table.stop, DeviceAction::Stop),
+            flag(table.unregister, DeviceAction::Unregister),
+        ];
+        let [Some(action)] = Vec::from_iter(given.into_iter().flatten())[..] else {
+            return Err(
+                "requires exactly one of vote, master_wins, hang, stop and unregister".into(),
+            );
         };
         let node = table.node;
         Ok(Self { node, action })
@@ -429,6 +444,7 @@ impl From<Device> for DeviceTable {
         match action {
             DeviceAction::Start { vote } | DeviceAction::Vote(vote) => table.vote = Some(vote),
             DeviceAction::MasterWins(allow) => table.master_wins = Some(allow),
+            DeviceAction::Hang(hangs) => table.hang = Some(hangs),
             DeviceAction::Stop => table.stop = Some(true),
             DeviceAction::Unregister => table.unregister = Some(true),
         }

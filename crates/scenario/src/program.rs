@@ -259,4 +259,6 @@ pub enum ProgramAction {
     Start,
     /// Sends a signal to those that run.
     Signal(Signal),
+    /// Shows them a new corosync.conf, if their node is private.
+    Configure,
 }

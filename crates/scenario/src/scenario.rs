@@ -37,6 +37,8 @@ pub struct Scenario {
     pub start: bool,
     /// Whether a quorum device of model `net` votes as `corosync-qnetd` decides.
     pub qnetd: bool,
+    /// Whether knet's links follow the network at once, as in a replay.
+    pub has_instant_links: bool,
     /// Operations before programs start, each on an idle cluster.
     pub setup: Vec<Operation>,
     /// Faults for the requests of programs.

@@ -54,8 +54,8 @@ impl Cluster {
                 self.set_own_config(own.node, *config)?;
             }
             Operation::Heal => self.heal(),
-            Operation::LinkDown(link) => self.set_link(link.node, link.link, false)?,
-            Operation::LinkUp(link) => self.set_link(link.node, link.link, true)?,
+            Operation::LinkDown(link) => self.change_link(*link, false)?,
+            Operation::LinkUp(link) => self.change_link(*link, true)?,
             Operation::SetVotes(set) => return self.set_votes(set.sender(), set.node, set.votes),
             Operation::SetExpected(set) => return self.set_expected(set.node, set.votes),
             Operation::Qdevice(device) => self.device(device.node, device.action)?,

@@ -34,6 +34,7 @@ pub mod daemon;
 mod delivery;
 pub mod failures;
 mod fault;
+mod knet;
 mod log_text;
 mod membership;
 mod network;

@@ -1,18 +1,23 @@
 //! Which nodes reach each other: partitions, links, and node lists.
 //!
 //! Two nodes are connected if they are in the same partition, if each knows the other from its
-//! node list, and if they have a common link that is up on both. If A reaches B and B reaches C, but A
+//! node list, and if they have a common link that is up on both and whose addresses they agree on. If A reaches B and B reaches C, but A
 //! does not reach C, corosync may form one ring after another. Here nodes with the same list and the
 //! same links stay together, and those with the lowest ids get the nodes that all of them reach.
+//!
+//! With knet, nodes that packets pass between may still be [held apart](crate::knet).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_conf::ClusterConfig;
 use quorate_engine::NodeId;
 use quorate_scenario::DaemonState;
 
+use crate::knet::{Knet, Outage};
 use crate::node::{Node, PerNode};
+use crate::services::RunningConfig;
 
 /// A node as the others see it.
 #[derive(Clone, Debug, Default)]
@@ -21,7 +26,10 @@ struct Endpoint {
     partition: usize,
     /// Cuts separate nodes with different numbers.
     island: usize,
+    /// The nodes that packets pass between have the same side, and those that exchange data the same group.
+    side: usize,
     group: usize,
+    config: Arc<ClusterConfig>,
     /// A bit for each link that it has, and for each that is cut.
     links: u8,
     cut_links: u8,
@@ -42,6 +50,7 @@ impl Endpoint {
                 of.island,
                 of.links_up(),
                 Arc::as_ptr(&of.known),
+                Arc::as_ptr(&of.config),
             )
         };
         parts(self) == parts(other)
@@ -52,15 +61,17 @@ impl Endpoint {
         (self.partition, self.island) == (other.partition, other.island)
             && self.links_up() & 1 << link != 0
             && self.known.contains(&id)
+            && self.config.moved_links(&other.config, id) & 1 << link == 0
             && self.state.is_reachable()
     }
 }
 
-/// Nodes with the same node list and the same links.
+/// Nodes with the same configuration and the same links.
 #[derive(Debug)]
 struct Class {
     island: usize,
     known: Arc<BTreeSet<NodeId>>,
+    config: Arc<ClusterConfig>,
     links: u8,
     members: Vec<Node>,
 }
@@ -71,10 +82,13 @@ impl Class {
             let mut members = other.members.iter();
             members.all(|member| one.known.contains(&member.id()))
         };
-        self.island == other.island
-            && self.links & other.links != 0
-            && knows(self, other)
-            && knows(other, self)
+        let mut common = self.links & other.links;
+        if !Arc::ptr_eq(&self.config, &other.config) {
+            for member in self.members.iter().chain(&other.members) {
+                common &= !self.config.moved_links(&other.config, member.id());
+            }
+        }
+        self.island == other.island && common != 0 && knows(self, other) && knows(other, self)
     }
 }
 
@@ -91,9 +105,17 @@ pub(crate) struct Network {
     last_island: usize,
     /// The partition of `corosync-qnetd`; `None` if all nodes reach it.
     pub(crate) qnetd_partition: Option<usize>,
+    pub(crate) knet: Knet,
 }
 
 impl Network {
+    pub(crate) fn new(seed: u64) -> Self {
+        Self {
+            knet: Knet::new(seed),
+            ..Self::default()
+        }
+    }
+
     pub(crate) fn add(&mut self, id: NodeId) -> Node {
         let endpoint = Endpoint {
             partition: self.last_partition,
@@ -124,6 +146,11 @@ impl Network {
 
     pub(crate) fn group(&self, node: Node) -> usize {
         self.endpoints[node].group
+    }
+
+    /// As [`Self::group`], whatever knet has found out.
+    pub(crate) fn side(&self, node: Node) -> usize {
+        self.endpoints[node].side
     }
 
     /// Whether the nodes of a group get replies from this one.
@@ -194,20 +221,48 @@ impl Network {
         self.nodes().filter(is_cut_off).collect()
     }
 
-    pub(crate) fn set_link(&mut self, node: Node, link: u8, up: bool) {
+    pub(crate) fn set_link(&mut self, node: Node, link: u8, up: bool, now: Duration) {
+        let own = &self.endpoints[node];
+        let pings = own.config.pings(link.into());
+        if let Some(pings) = pings.filter(|_| own.state != DaemonState::Down) {
+            let is_in_use = |other: &Endpoint| {
+                let common = (0..8)
+                    .rev()
+                    .filter(|it| own.links_up() & other.links_up() & 1 << it != 0);
+                let priority = |link: &u8| own.config.pings((*link).into()).map(|it| it.priority);
+                common.clone().count() > 1 && common.max_by_key(priority) == Some(link)
+            };
+            let others = self
+                .nodes()
+                .filter(|other| *other != node && self.reaches(own.group, *other));
+            let carries_traffic = { others }.any(|other| is_in_use(&self.endpoints[other]));
+            if !up && own.config.is_passive() && carries_traffic {
+                self.knet.fail_over(node, pings, now);
+            }
+            self.knet.link_changed(pings, now);
+        }
         let cut = &mut self.endpoints[node].cut_links;
         *cut = *cut & !(1 << link) | u8::from(!up) << link;
     }
 
-    /// Whether a link between two running nodes works.
-    pub(crate) fn is_link_up(&self, one: Node, other: Node, link: usize) -> bool {
-        is_link_up(
-            [one, other].map(|node| (node.id(), &self.endpoints[node])),
-            link,
-        )
+    /// After this change of a link, one of these nodes that reaches two others which have no common link.
+    pub(crate) fn bridge(&self, changed: Node, link: u8, up: bool, all: &[Node]) -> Option<Node> {
+        let links_of = |node: Node| {
+            let own = &self.endpoints[node];
+            let bit = if node == changed { 1 << link } else { 0 };
+            own.links_up() & !bit | if up { own.links & bit } else { 0 }
+        };
+        let sets = BTreeMap::from_iter(all.iter().rev().map(|node| (links_of(*node), *node)));
+        let is_bridge = |middle: u8| {
+            let reached = || sets.keys().filter(|links| *links & middle != 0);
+            reached().any(|one| reached().any(|other| one & other == 0))
+        };
+        sets.iter()
+            .find(|(links, _)| is_bridge(**links))
+            .map(|(_, node)| *node)
     }
 
-    /// Starts [`link_counts`](Self::link_counts) again with the last change of each node.
+    /// Starts [`link_status`](Self::link_status) again with the last change of each node.
     pub(crate) fn forget_history(&mut self) {
         for node in self.nodes.values() {
             let history = &mut self.history[*node];
@@ -215,15 +270,14 @@ impl Network {
         }
     }
 
-    /// How often a link has gone down and come up since the first node started. As in knet, it starts
-    /// down, and an interruption shorter than `timeout` does not count.
-    pub(crate) fn link_counts(
+    /// Whether the first node has a link to the second one up, and how often that has gone down and come up since its start. As
+    /// in knet, it starts down.
+    pub(crate) fn link_status(
         &self,
         nodes: [Node; 2],
         link: usize,
-        timeout: Duration,
         now: Duration,
-    ) -> (u32, u32) {
+    ) -> (bool, u32, u32) {
         let histories = nodes.map(|node| &self.history[node]);
         let running = histories[0]
             .rsplit(|(_, end)| end.state == DaemonState::Down)
@@ -241,29 +295,50 @@ impl Network {
                 is_link_up([(nodes[0].id(), one), (nodes[1].id(), other)], link)
             })
         };
-        let (mut ups, mut down_since) = (0, Some(start));
+        let pings = self.endpoints[nodes[0]].config.pings(link);
+        // Without pings, and for the first connection, the link is as the network is.
+        let down_and_up = |ups: u32, lost_at, answered_from| match pings.filter(|_| ups > 0) {
+            Some(pings) => {
+                let outage = Outage {
+                    lost_at,
+                    answered_from,
+                    backoff_from: None,
+                };
+                self.knet.down_and_up(nodes[0], pings, outage)
+            }
+            None => Some([lost_at, answered_from]),
+        };
+        let (mut ups, mut is_down, mut lost_at) = (0, false, Some(start));
         for time in BTreeSet::from_iter(changes) {
             if !is_up(time) {
-                down_since.get_or_insert(time);
-            } else if let Some(since) = down_since.take() {
-                ups += u32::from(ups == 0 || time - since >= timeout);
+                lost_at.get_or_insert(time);
+            } else if let Some([down, up]) =
+                lost_at.take().and_then(|at| down_and_up(ups, at, time))
+            {
+                is_down = (down..up).contains(&now);
+                ups += u32::from(up <= now);
             }
         }
-        let is_down = down_since.is_some_and(|since| ups == 0 || now - since >= timeout);
-        (ups + u32::from(is_down), ups)
+        let has_stopped = self.state(nodes[1]) == DaemonState::Down;
+        let goes_down = |at| down_and_up(ups, at, now).is_some_and(|[down, _]| down <= now);
+        is_down |= lost_at.is_some_and(|at| has_stopped || goes_down(at));
+        (!is_down, ups + u32::from(is_down), ups)
     }
 
-    /// Divides the running nodes into groups, given a bit for each link of a node and the nodes
-    /// that it knows. Returns whether a node is in another group than before.
-    pub(crate) fn regroup(
+    /// Divides the running nodes into groups, given the configuration that each runs with. Returns whether a node is in another
+    /// group than before.
+    pub(crate) fn regroup<'a>(
         &mut self,
         now: Duration,
-        links_of: impl Fn(Node) -> (u8, Arc<BTreeSet<NodeId>>),
+        config_of: impl Fn(Node) -> &'a RunningConfig,
     ) -> bool {
         let mut partitions: BTreeMap<usize, Vec<Class>> = BTreeMap::new();
         for &node in self.nodes.values() {
             let endpoint = &mut self.endpoints[node];
-            (endpoint.links, endpoint.known) = links_of(node);
+            let running = config_of(node);
+            endpoint.links = running.links();
+            (endpoint.known, endpoint.config) =
+                (Arc::clone(&running.known), Arc::clone(&running.config));
             let history = &mut self.history[node];
             if history
                 .last()
@@ -272,26 +347,30 @@ impl Network {
                 history.push((now, endpoint.clone()));
             }
             if endpoint.state == DaemonState::Down {
-                endpoint.group = endpoint.partition;
+                (endpoint.side, endpoint.group) = (endpoint.partition, endpoint.partition);
                 continue;
             }
             let classes = partitions.entry(endpoint.partition).or_default();
             let (list, links) = (&endpoint.known, endpoint.links_up());
             let is_same = |class: &&mut Class| {
                 let same_list = Arc::ptr_eq(&class.known, list) || class.known == *list;
-                same_list && class.island == endpoint.island && class.links == links && links != 0
+                same_list
+                    && Arc::ptr_eq(&class.config, &endpoint.config)
+                    && class.island == endpoint.island
+                    && class.links == links
+                    && links != 0
             };
             match classes.iter_mut().find(is_same) {
                 Some(class) => class.members.push(node),
                 None => classes.push(Class {
                     island: endpoint.island,
                     known: Arc::clone(list),
+                    config: Arc::clone(&endpoint.config),
                     links,
                     members: vec![node],
                 }),
             }
         }
-        let mut changed = false;
         let mut last = self.last_partition + 1;
         for (partition, classes) in partitions {
             // The first group has the number of the partition.
@@ -310,12 +389,36 @@ impl Network {
             }
             for (number, classes) in groups {
                 for node in classes.into_iter().flat_map(|class| class.members) {
-                    let group = &mut self.endpoints[node].group;
-                    changed |= std::mem::replace(group, number) != number;
+                    self.endpoints[node].side = number;
                 }
             }
         }
-        changed
+        self.hold_apart(now, last)
+    }
+
+    /// Divides the sides into groups, from this number on. Returns whether a node is in another group than before.
+    fn hold_apart(&mut self, now: Duration, first: usize) -> bool {
+        let all = self
+            .nodes
+            .values()
+            .map(|node| (*node, &self.endpoints[*node]));
+        let running = all.filter(|(_, it)| it.state != DaemonState::Down);
+        let facts =
+            running.map(|(node, it)| (node, (it.state, it.side, &*it.config, it.links_up())));
+        let facts = BTreeMap::from_iter(facts);
+        self.knet.update(now, &facts);
+        let (mut numbers, mut has_changed) = (BTreeMap::new(), false);
+        for node in Vec::from_iter(facts.into_keys()) {
+            let (endpoint, holds) = (&mut self.endpoints[node], self.knet.holds_of(node, now));
+            let next = first + numbers.len();
+            let group = if holds.is_empty() {
+                endpoint.side
+            } else {
+                *numbers.entry((endpoint.side, holds)).or_insert(next)
+            };
+            has_changed |= std::mem::replace(&mut endpoint.group, group) != group;
+        }
+        has_changed
     }
 }
 

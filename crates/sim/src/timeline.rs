@@ -16,6 +16,8 @@ pub(crate) enum Event {
     Rotate(u64),
     /// The nodes of a group form a ring.
     Form { group: usize },
+    /// A link of knet goes down or comes up.
+    Link,
     /// A recorded ring forms.
     Recorded(u64),
     /// A timer of votequorum expires.
@@ -26,6 +28,8 @@ pub(crate) enum Event {
     Stop(Node, u64),
     /// The simulated quorum device polls.
     Poll(Node, u64),
+    /// A quorum device or its server may give the other up, or the device connects.
+    Heartbeat(Node),
     /// Programs can register quorum devices.
     Register,
     /// A fault's delay ends.

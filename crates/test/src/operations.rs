@@ -128,6 +128,11 @@ impl Cluster {
         self.qdevice(node, DeviceAction::MasterWins(allow))
     }
 
+    /// Freezes a node's quorum device (SIGSTOP), or lets it continue.
+    pub fn qdevice_hang(&self, node: u32, hangs: bool) -> Result {
+        self.qdevice(node, DeviceAction::Hang(hangs))
+    }
+
     /// Kills a node's quorum device; it stays registered.
     pub fn qdevice_stop(&self, node: u32) -> Result {
         self.qdevice(node, DeviceAction::Stop)

@@ -61,7 +61,7 @@ pub(super) enum Command {
         #[arg(long, value_name = "NODE")]
         on: Option<String>,
     },
-    /// Controls a node's simulated quorum device
+    /// Controls a node's quorum device
     Qdevice {
         /// The node
         node: String,
@@ -198,6 +198,10 @@ pub(super) enum Device {
     Vote,
     /// Does not vote; starts if necessary
     Abstain,
+    /// Its process is frozen (SIGSTOP)
+    Hang,
+    /// It continues after hang (SIGCONT)
+    Continue,
     /// Its process exits without unregistering
     Stop,
     /// Unregisters and exits

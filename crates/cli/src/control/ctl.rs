@@ -155,6 +155,8 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
             action: match action {
                 Device::Vote => DeviceAction::Start { vote: true },
                 Device::Abstain => DeviceAction::Start { vote: false },
+                Device::Hang => DeviceAction::Hang(true),
+                Device::Continue => DeviceAction::Hang(false),
                 Device::Stop => DeviceAction::Stop,
                 Device::Unregister => DeviceAction::Unregister,
             },

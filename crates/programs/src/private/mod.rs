@@ -2,9 +2,11 @@
 
 mod exec;
 mod machine;
+mod syslog;
 
 pub use exec::{entrance, is_private, run_inside};
 pub(crate) use machine::machine;
+pub(crate) use syslog::Syslog;
 
 /// The file beside a private node's sockets that has the address of its namespaces. It is empty while there are none.
 pub(crate) const ADDRESS: &str = "namespaces";

@@ -176,6 +176,7 @@ impl Programs for Run<'_, '_> {
     }
 
     fn act(&mut self, driver: &mut Driver<'_>, is_settled: bool) -> Result<Option<Duration>> {
+        self.programs.show_syslog(driver);
         if self.is_action_due(driver) {
             return self.run_action(driver).map(Some);
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use quorate_scenario::{DaemonState, DiskError, Nodes, Operation, Scenario};
+use quorate_scenario::{DaemonState, Device, DeviceAction, DiskError, Nodes, Operation, Scenario};
 
 use crate::supervisor::Supervisor;
 
@@ -26,6 +26,10 @@ pub(super) fn repairs(
                 time: Duration::ZERO,
                 ..*error
             }),
+            Operation::Qdevice(device) if device.action == DeviceAction::Hang(true) => {
+                let action = DeviceAction::Hang(false);
+                Operation::Qdevice(Device { action, ..*device })
+            }
             Operation::QnetdDown => Operation::QnetdUp,
             other => {
                 undo.remove(&other.to_string());

@@ -11,6 +11,7 @@ mod verdict;
 use std::cell::RefCell;
 use std::collections::{BTreeSet, VecDeque};
 use std::io;
+use std::os::fd::AsFd as _;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -31,6 +32,7 @@ use quorate_schedule::process::ancestors;
 use crate::launch::{self, code};
 use crate::machines::{Machines, Role, Start};
 use crate::output::ProgramOutput;
+use crate::private::Syslog;
 use crate::signals;
 use program::Life;
 use verdict::{Circumstances, NOT_EXECUTED, Verdict};
@@ -112,6 +114,11 @@ impl<'a> Supervisor<'a> {
             spec.role == Role::Service && driver.nodes().config().node(spec.node).is_none()
         };
         self.queue.retain(|(at, _)| !is_absent(&self.all[*at].spec));
+        for syslog in self.machines.syslogs.values() {
+            driver
+                .watch_fd(syslog.socket.as_fd())
+                .map_err(io::Error::other)?;
+        }
         let setup = driver.take_program_actions();
         if self.scenario.options.ordered_programs {
             for (target, action) in setup {
@@ -162,6 +169,7 @@ impl<'a> Supervisor<'a> {
     /// Collects output and exit statuses.
     pub(crate) fn collect(&mut self, driver: &mut Driver<'_>) -> io::Result<()> {
         self.forward(driver);
+        self.machines.syslogs.values_mut().for_each(Syslog::receive);
         for at in 0..self.all.len() {
             let child = self.all[at].child.as_mut();
             if let Some(status) = child.map_or(Ok(None), |child| child.try_wait())? {
@@ -218,6 +226,11 @@ impl<'a> Supervisor<'a> {
             ProgramAction::PowerOff => self.powered_off.insert(target.node),
             ProgramAction::Start => self.powered_off.remove(&target.node),
             ProgramAction::Signal(_) => false,
+            ProgramAction::Configure => {
+                return self
+                    .machines
+                    .install(target.node, driver.nodes().file_of(target.node));
+            }
         };
         if is_cut {
             self.machines.power_off(target.node)?;
@@ -245,6 +258,7 @@ impl<'a> Supervisor<'a> {
                 self.all[at].restart_at = None;
                 return Ok(());
             }
+            ProgramAction::Configure => return Ok(()),
             ProgramAction::Signal(_) if program.child.is_none() => return Ok(()),
             ProgramAction::Signal(signal) => signal,
         };
@@ -355,6 +369,8 @@ impl<'a> Supervisor<'a> {
     fn ended(&mut self, driver: &mut Driver<'_>, at: usize, code: i32) {
         self.output.borrow_mut().close(at);
         self.forward(driver);
+        self.machines.syslogs.values_mut().for_each(Syslog::receive);
+        self.show_syslog(driver);
         let program = &mut self.all[at];
         let ended = Ended {
             code,
@@ -412,6 +428,20 @@ impl<'a> Supervisor<'a> {
         // The log borrows the output as well.
         let lines = self.output.borrow_mut().take_lines(driver.now());
         driver.log(&lines);
+    }
+
+    /// Shows what programs have sent to syslog. Its order among their other output repeats only if they are blocked.
+    pub(crate) fn show_syslog(&mut self, driver: &mut Driver<'_>) {
+        for (&node, syslog) in &mut self.machines.syslogs {
+            let messages = std::mem::take(&mut syslog.messages);
+            if !messages.is_empty() {
+                let lines = self
+                    .output
+                    .borrow()
+                    .label_syslog(driver.now(), node, messages);
+                driver.log(&lines);
+            }
+        }
     }
 
     /// The programs that have misused corosync; see [`usage::failures`].

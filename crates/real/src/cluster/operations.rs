@@ -7,7 +7,7 @@ use quorate_conf::ClusterConfig;
 use quorate_proto::CsError;
 use quorate_scenario::log::LogEvent;
 use quorate_scenario::{
-    DaemonState, KNET_BACKOFF, NodeId, Nodes as _, Operation, ProgramAction, Target,
+    DaemonState, DeviceAction, KNET_BACKOFF, NodeId, Nodes as _, Operation, ProgramAction, Target,
 };
 
 use super::RealCluster;
@@ -129,6 +129,17 @@ impl RealCluster {
                 self.is_server_up = *operation == Operation::QnetdUp;
                 self.node(host)?.qnetd.take().into_iter().for_each(end);
                 self.start_server()?;
+                self.fault(operation);
+            }
+            Operation::Qdevice(device) if device.action.is_failure() => {
+                let signal = match device.action {
+                    DeviceAction::Hang(true) => Signal::SIGSTOP,
+                    DeviceAction::Hang(false) => Signal::SIGCONT,
+                    _ => Signal::SIGKILL,
+                };
+                self.on_each(&[device.node], |cluster, id| {
+                    cluster.node(id)?.signal_qdevice(signal)
+                })?;
                 self.fault(operation);
             }
             Operation::Heuristics(result) => {

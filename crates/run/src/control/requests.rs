@@ -32,6 +32,13 @@ impl Control {
         let now = driver.now();
         let until = match request {
             Request::Change { step, files } => return change(driver, &step, &files).map(Some),
+            Request::Reboot { node } => {
+                let mut change = |key| change(driver, &format!("{key} = {node}"), &BTreeMap::new());
+                return Ok(Some(match change("power_off")? {
+                    Reply::Done { .. } => change("power_on")?,
+                    refusal => refusal,
+                }));
+            }
             Request::Status { events_after } => return Ok(Some(self.status(driver, events_after))),
             Request::Step if !driver.scheduler().can_skip() => {
                 return refuse(ErrorKind::State, "real daemons do not run step by step");

@@ -131,7 +131,8 @@ fn scenario(file: &str, text: &str, read: Read<'_>) -> Result<Scenario, Scenario
     let mut operations = setup
         .iter()
         .chain(steps.iter().filter_map(|step| step.operation.as_ref()));
-    let has_device_step = operations.any(|operation| matches!(operation, Operation::Qdevice(_)));
+    let has_device_step = operations
+        .any(|operation| matches!(operation, Operation::Qdevice(it) if !it.action.is_failure()));
     let mut scenario = Scenario {
         name: raw.name.clone().unwrap_or_else(|| file.to_owned()),
         file: file.to_owned(),

@@ -92,7 +92,10 @@ impl Situation {
             Operation::Reload(reload) => self.load(source, reload, &span)?,
             Operation::OwnConfig(own) => {
                 let text = source.content(&Spanned::new(span.clone(), own.file.clone()))?;
-                let config = self.config.reload(&own.file, text)?;
+                // A node may start with a file that it could not reload.
+                let config = self.config.reload(&own.file, text.clone());
+                let config = config
+                    .or_else(|_| ClusterConfig::parse_on(self.config.machine(), &own.file, text))?;
                 let reason = format!("node {} is not in the node list of this file", own.node);
                 source.require(config.node(own.node), written, reason)?;
                 own.loaded = Some(Box::new(config));

@@ -167,6 +167,11 @@ impl Cluster {
             .is_ok_and(|node| self.delivery.is_flow_controlled(node, self.now()))
     }
 
+    pub(crate) fn has_full_queue(&self, node: NodeId) -> bool {
+        self.known(node)
+            .is_ok_and(|node| self.delivery.is_full(node, self.now()))
+    }
+
     /// Lets a node behave for this time as if its send queue were full: it [refuses cpg
     /// requests](Self::is_flow_controlled), and still delivers messages. A stop ends that.
     ///

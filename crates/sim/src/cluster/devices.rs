@@ -34,9 +34,9 @@ impl Cluster {
         self.devices.has_qnetd()
     }
 
-    /// Disconnects all devices from the simulated `corosync-qnetd`, or connects them again.
+    /// Kills the simulated `corosync-qnetd`, or starts it again.
     pub fn set_qnetd_reachable(&mut self, reachable: bool) {
-        self.with_devices(|devices, cx| devices.set_qnetd_reachable(reachable, cx));
+        self.with_devices(|devices, cx| devices.set_qnetd_running(reachable, cx));
     }
 
     /// Sets the result of the heuristics of a node's device, which may be down. At first they pass.

@@ -63,13 +63,13 @@ impl Cluster {
         let mut cluster = Cluster {
             seed,
             timeline: Timeline::new(seed),
-            network: Network::default(),
+            network: Network::new(seed),
             membership: Membership::default(),
             recording: None,
             delivery: Delivery::new(seed),
             invariants: Invariants::new(&file.quorum, seed),
             services: Services::new(file, compat),
-            devices: Devices::default(),
+            devices: Devices::new(seed),
             faults: Faults::new(Vec::new(), seed),
             waiting: Waiting::default(),
         };
@@ -82,6 +82,11 @@ impl Cluster {
     /// members receive a message or none, and all sides notice as soon as the timeouts allow.
     pub fn set_ring_races(&mut self, on: bool) {
         self.timeline.has_ring_races = on;
+    }
+
+    /// Lets knet's links follow the network at once, for a replay: the recording has the times of their changes.
+    pub fn set_instant_links(&mut self, on: bool) {
+        self.network.knet.is_instant = on;
     }
 
     /// Adds nodes that a later corosync.conf has, so that programs on them can start earlier.
@@ -119,6 +124,15 @@ impl Cluster {
     #[must_use]
     pub fn config(&self) -> &ClusterConfig {
         &self.services.file().config
+    }
+
+    /// The configuration on one node's disk.
+    pub(crate) fn file_of(&self, node: NodeId) -> &ClusterConfig {
+        let own = self
+            .network
+            .node(node)
+            .and_then(|node| self.services.own_files.get(&node));
+        own.map_or(self.config(), |file| &file.config)
     }
 
     /// The configuration that a node runs with; that on the disks if it is down or unknown.
@@ -208,6 +222,15 @@ impl Cluster {
                     self.update_rings();
                 }
             }
+            Event::Link => {
+                if self.regroup() {
+                    self.update_rings();
+                }
+            }
+            Event::Heartbeat(node) => {
+                self.with_devices(|devices, cx| devices.update(node, cx));
+                self.invariants.changed();
+            }
             Event::Recorded(number) => self.form_recorded(number),
             Event::Timer(node, timer, number) => self.on(node, |c| c.timer_expired(timer, number)),
             Event::ServiceTimer(node, number) => self.on(node, |c| c.service_timer_expired(number)),
@@ -274,6 +297,7 @@ impl Cluster {
     fn has_formed(&self) -> bool {
         let mut rings = self.membership.working_rings();
         self.membership.is_stable()
+            && self.network.knet.is_settled(self.now())
             && self.recording.as_ref().is_none_or(Recording::is_over)
             && rings.all(|ring| self.delivery.is_synchronized(ring))
             && !self.delivery.has_filled_queue(self.now())
@@ -294,6 +318,7 @@ impl Cluster {
     /// nodes that are stopping. Nodes that are down or unknown are left out.
     pub fn replay_rings(&mut self, rings: Vec<RecordedRing>) {
         self.membership.cancel_next_rings();
+        self.set_instant_links(true);
         self.delivery.forget_sent_before();
         // A recording has neither all rings nor who received the last messages of each.
         (self.timeline.has_ring_races, self.services.checker) = (false, None);
@@ -408,10 +433,17 @@ impl Cluster {
 
     /// Returns whether a node is in another group than before.
     fn regroup(&mut self) -> bool {
-        let has_changed = self.network.regroup(self.timeline.now(), |node| {
-            let config = self.services.config(node);
-            (config.links(), Arc::clone(&config.known))
-        });
+        let now = self.timeline.now();
+        let has_changed = self.network.regroup(now, |node| self.services.config(node));
+        for at in self
+            .network
+            .knet
+            .take_changes()
+            .into_iter()
+            .filter(|at| *at > now)
+        {
+            self.timeline.at(at, Event::Link);
+        }
         if has_changed {
             self.membership.cancel_next_rings();
         }
@@ -439,6 +471,10 @@ impl Cluster {
         }
         if std::mem::take(&mut self.services.outbox.has_quorum_changed) {
             self.invariants.changed();
+        }
+        // Until its timeouts expire, a device keeps a vote that the server may have given to others.
+        if self.devices.may_be_outdated(&self.services) {
+            return;
         }
         self.invariants.check(
             &self.membership,

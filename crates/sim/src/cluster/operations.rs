@@ -6,7 +6,7 @@ use quorate_conf::Transport;
 use quorate_engine::{ConfigError, NodeId};
 use quorate_scenario::DaemonState::{self, Down, Leaving, Paused, Up};
 use quorate_scenario::log::LogEvent;
-use quorate_scenario::{Operation, ProgramAction, Target};
+use quorate_scenario::{Link, Operation, ProgramAction, Target};
 use thiserror::Error;
 
 use super::Cluster;
@@ -174,6 +174,7 @@ impl Cluster {
         self.timeline.record(known, LogEvent::PoweredOff);
         self.act_on_programs(Target::all(node), ProgramAction::PowerOff);
         self.act_on_machines(Operation::PowerOff(vec![node]));
+        self.with_devices(|devices, cx| devices.power_off(known, cx));
         match self.network.state(known) {
             Down => Ok(()),
             _ => self.kill(node),
@@ -215,6 +216,7 @@ impl Cluster {
         let node = self.in_state(node, &[Up])?;
         self.network.set_state(node, Paused);
         self.on(node, |corosync| corosync.pause());
+        self.with_devices(|devices, cx| devices.update(node, cx));
         self.network_changed();
         Ok(())
     }
@@ -228,6 +230,7 @@ impl Cluster {
         let node = self.in_state(node, &[Paused])?;
         self.network.set_state(node, Up);
         self.on(node, |corosync| corosync.resume());
+        self.with_devices(|devices, cx| devices.update(node, cx));
         self.network_changed();
         Ok(())
     }
@@ -317,6 +320,22 @@ impl Cluster {
         self.network_changed();
     }
 
+    /// As [`Self::set_link`], unless corosync may then form one ring after another.
+    pub(crate) fn change_link(
+        &mut self,
+        Link { node, link }: Link,
+        up: bool,
+    ) -> Result<(), OperationError> {
+        let all = Vec::from_iter(self.listed_or_running());
+        if let Some(bridge) = self.network.bridge(self.known(node)?, link % 8, up, &all) {
+            return Err(OperationError::NotSimulated(format!(
+                "two nodes without a common link that both reach node {}",
+                bridge.id()
+            )));
+        }
+        self.set_link(node, link, up)
+    }
+
     /// Cuts a link of a node, or restores it. A node is only lost when it has no link left.
     ///
     /// # Errors
@@ -328,7 +347,7 @@ impl Cluster {
         if links.checked_shr(link.into()).unwrap_or(0) & 1 == 0 {
             return Err(OperationError::NoLink { node, link });
         }
-        self.network.set_link(known, link, up);
+        self.network.set_link(known, link, up, self.now());
         let event = if up {
             LogEvent::LinkUp { link }
         } else {
@@ -345,7 +364,7 @@ impl Cluster {
         let mut groups: BTreeMap<usize, Vec<NodeId>> = BTreeMap::new();
         for node in self.listed_or_running() {
             groups
-                .entry(self.network.group(node))
+                .entry(self.network.side(node))
                 .or_default()
                 .push(node.id());
         }

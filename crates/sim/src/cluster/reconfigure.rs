@@ -6,6 +6,7 @@ use std::time::Duration;
 use quorate_conf::{ClusterConfig, Keys, Value, is_read_only};
 use quorate_engine::{NodeId, Reply, Request};
 use quorate_proto::CsError;
+use quorate_scenario::{ProgramAction, Target};
 
 use super::{Cluster, DaemonState, OperationError, OutputKind};
 use crate::services::{ConfigFile, Message, Refusal, cfg};
@@ -110,6 +111,9 @@ impl Cluster {
         self.services
             .replace_file(file, self.network.nodes().filter(is_down));
         self.add_nodes(ids.iter().copied());
+        for node in Vec::from_iter(self.known_nodes()) {
+            self.act_on_programs(Target::all(node), ProgramAction::Configure);
+        }
     }
 
     /// Replaces corosync.conf on one node, which reads it at its next start or reload.
@@ -146,6 +150,7 @@ impl Cluster {
         if self.network.state(node) == DaemonState::Down {
             self.services.read_file(node);
         }
+        self.act_on_programs(Target::all(node.id()), ProgramAction::Configure);
         Ok(())
     }
 
@@ -218,18 +223,10 @@ impl cfg::Totem for Cluster {
         Cluster::running_config(self, node)
     }
 
-    fn is_link_up(&self, one: NodeId, other: NodeId, link: usize) -> bool {
+    fn link_status(&self, one: NodeId, other: NodeId, link: usize) -> (bool, u32, u32) {
         let both = self.network.node(one).zip(self.network.node(other));
-        both.is_some_and(|(one, other)| self.network.is_link_up(one, other, link))
-    }
-
-    fn link_counts(&self, one: NodeId, other: NodeId, link: usize) -> (u32, u32) {
-        let both = self.network.node(one).zip(self.network.node(other));
-        both.map_or((0, 0), |(one, other)| {
-            // knet's default ping timeout.
-            let timeout = self.services.timing(one).token / 2;
-            self.network
-                .link_counts([one, other], link, timeout, self.now())
+        both.map_or((false, 0, 0), |(one, other)| {
+            self.network.link_status([one, other], link, self.now())
         })
     }
 

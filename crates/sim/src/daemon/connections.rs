@@ -20,9 +20,7 @@ impl SimDaemons {
             Service::Cpg => client = self.cluster.connect_cpg(*node).ok(),
             Service::Quorum | Service::Cmap | Service::Cfg => {}
         }
-        if service != Service::VoteQuorum {
-            self.flow_control.connected(conn, *node);
-        }
+        self.flow_control.connected(conn, *node, service);
         if let Some(client) = client {
             self.client_conns.insert(client, conn);
         }

@@ -84,14 +84,22 @@ impl SimDaemons {
                     server.event(*conn, message);
                 }
             }
-            OutputKind::Quorum {
+            OutputKind::NodeList {
                 ring,
                 members,
                 stayed,
+            } => {
+                services
+                    .quorum
+                    .synchronized(server, ring, &members, &stayed);
+            }
+            OutputKind::Quorum {
+                ring,
+                members,
                 quorate,
             } => {
                 let config = self.cluster.running_config(node);
-                services.update_membership(server, config, (ring, &members, quorate), &stayed);
+                services.update_membership(server, config, (ring, &members, quorate));
             }
             OutputKind::Key { key, value } => services.cmap.map.set(server, key.as_bytes(), value),
             OutputKind::Reloaded {

@@ -1,7 +1,7 @@
 //! Flow control: corosync reads no requests while its node synchronizes or its send queue is full.
 //!
-//! This concerns the connections that exist when flow control begins, except those to votequorum.
-//! On newer ones, corosync answers the requests that need no message to other nodes, and the others
+//! This concerns the connections that exist when flow control begins. Only a full queue stops those to votequorum, so that a
+//! quorum device can vote during a synchronization. On newer connections, corosync answers the requests that need no message to other nodes, and the others
 //! with `CS_ERR_TRY_AGAIN`.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -19,12 +19,14 @@ use crate::Cluster;
 const ON: u32 = 2;
 const OFF: u32 = 0;
 
+/// The connections that have flow control together: a node, and whether they are those to votequorum.
+type Scope = (NodeId, bool);
+
 /// Flow control of all nodes, and requests that it delays.
 #[derive(Debug, Default)]
 pub(super) struct FlowControl {
-    /// Connections by node.
-    connections: BTreeMap<NodeId, BTreeSet<ConnId>>,
-    active: BTreeSet<NodeId>,
+    connections: BTreeMap<Scope, BTreeSet<ConnId>>,
+    active: BTreeSet<Scope>,
     /// How often it began on a node with clients.
     pub(super) periods: u64,
     /// The connections whose requests wait.
@@ -36,17 +38,20 @@ pub(super) struct FlowControl {
 }
 
 impl FlowControl {
-    pub(super) fn connected(&mut self, conn: ConnId, node: NodeId) {
-        self.connections.entry(node).or_default().insert(conn);
+    pub(super) fn connected(&mut self, conn: ConnId, node: NodeId, service: Service) {
+        let scope = (node, service == Service::VoteQuorum);
+        self.connections.entry(scope).or_default().insert(conn);
     }
 
     pub(super) fn disconnected(&mut self, conn: ConnId, node: NodeId) {
         self.held.remove(&conn);
         self.paused.remove(&conn);
-        if let Some(here) = self.connections.get_mut(&node) {
-            here.remove(&conn);
-            if here.is_empty() {
-                self.connections.remove(&node);
+        for scope in [(node, false), (node, true)] {
+            if let Some(here) = self.connections.get_mut(&scope) {
+                here.remove(&conn);
+                if here.is_empty() {
+                    self.connections.remove(&scope);
+                }
             }
         }
     }
@@ -66,7 +71,8 @@ impl FlowControl {
 
     /// Makes the requests of a node wait that have been read already, or ends that.
     pub(super) fn pause(&mut self, node: NodeId, is_paused: bool) {
-        for conn in self.connections.get(&node).into_iter().flatten() {
+        // votequorum keeps its own.
+        for conn in self.connections.get(&(node, false)).into_iter().flatten() {
             match is_paused {
                 true => self.paused.insert(*conn),
                 false => self.paused.remove(conn),
@@ -76,7 +82,7 @@ impl FlowControl {
 
     /// Whether a request on a connection that is not held has to be repeated later.
     pub(super) fn refuses(&self, node: NodeId, service: Service, bytes: &[u8]) -> bool {
-        self.active.contains(&node) && is_flow_controlled(service, bytes)
+        self.active.contains(&(node, false)) && is_flow_controlled(service, bytes)
     }
 
     /// Takes the next queued request of a connection, or without one of any whose flow control is
@@ -95,15 +101,19 @@ impl FlowControl {
     pub(super) fn update(&mut self, server: &mut Server, cluster: &Cluster) -> bool {
         let mut has_ended = false;
         self.active
-            .retain(|node| self.connections.contains_key(node));
-        for (node, connections) in &self.connections {
-            let is_flow_controlled = cluster.is_flow_controlled(*node);
-            let changed = if is_flow_controlled {
-                self.active.insert(*node)
+            .retain(|scope| self.connections.contains_key(scope));
+        for (&scope @ (node, is_votequorum), connections) in &self.connections {
+            let is_flow_controlled = if is_votequorum {
+                cluster.has_full_queue(node)
             } else {
-                self.active.remove(node)
+                cluster.is_flow_controlled(node)
             };
-            self.periods += u64::from(changed && is_flow_controlled);
+            let changed = if is_flow_controlled {
+                self.active.insert(scope)
+            } else {
+                self.active.remove(&scope)
+            };
+            self.periods += u64::from(changed && is_flow_controlled && !is_votequorum);
             for conn in connections.iter().filter(|_| changed) {
                 if is_flow_controlled {
                     self.held.insert(*conn);

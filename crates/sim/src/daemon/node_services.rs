@@ -74,7 +74,6 @@ impl NodeServices {
         server: &mut Server,
         config: &ClusterConfig,
         (ring, members, quorate): (RingId, &[NodeId], bool),
-        stayed: &[u32],
     ) {
         if members.is_empty() {
             // votequorum is starting.
@@ -97,7 +96,7 @@ impl NodeServices {
             self.cmap.map.set(server, key.as_bytes(), Some(value));
         }
         self.members = members.to_vec();
-        self.quorum.update(server, ring, members, stayed, quorate);
+        self.quorum.update(server, ring, members, quorate);
     }
 
     /// Updates cmap after a reload; `None` if corosync.conf is invalid.

@@ -107,6 +107,10 @@ impl Delivery {
         self.queues[node].is_flow_controlled(now)
     }
 
+    pub(crate) fn is_full(&self, node: Node, now: Duration) -> bool {
+        self.queues[node].is_full(now)
+    }
+
     /// Lets a node's queue count as full until this time, or until the node stops.
     pub(crate) fn fill_queue(&mut self, node: Node, until: Duration) {
         let full_until = &mut self.queues[node].full_until;

@@ -59,7 +59,11 @@ impl SendQueue {
 
     /// Whether the node refuses cpg requests.
     pub(super) fn is_flow_controlled(&self, now: Duration) -> bool {
-        self.is_synchronizing || self.bytes >= CRITICAL || now < self.full_until
+        self.is_synchronizing || self.is_full(now)
+    }
+
+    pub(super) fn is_full(&self, now: Duration) -> bool {
+        self.bytes >= CRITICAL || now < self.full_until
     }
 
     /// Removes the messages that are sent with the current token.

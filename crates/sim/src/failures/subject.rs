@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use quorate_conf::{Addresses, ClusterConfig, Device, Value, quorum_config};
+use quorate_conf::{Addresses, ClusterConfig, Device, quorum_config};
 use quorate_engine::{Compat, Engine, NodeId};
 use quorate_scenario::{Heuristics, Link, Operation};
 
@@ -27,7 +27,11 @@ pub(super) struct Subject<'a> {
 /// Runs operations at once, and waits until nothing changes without a further one.
 fn operate(cluster: &mut Cluster, operations: &[Operation]) -> Result<(), OperationError> {
     for operation in operations {
-        cluster.operate(operation)?;
+        match operation {
+            // It would refuse the moments at which a link has failed on only some of the nodes.
+            Operation::LinkDown(link) => cluster.set_link(link.node, link.link, false)?,
+            _ => _ = cluster.operate(operation)?,
+        }
     }
     cluster.run_until_idle();
     cluster.take_log();
@@ -251,15 +255,13 @@ impl<'a> Subject<'a> {
         let Some(device) = device.filter(|_| self.device.is_some()) else {
             return membership;
         };
-        let heartbeat =
-            Duration::from_millis((u64::from(device.timeout) * 4 / 5).clamp(1000, 120_000));
+        let heartbeat = self.config.heartbeat();
         let misses_server = self.loses_server(failures)
             || has(|failure| matches!(failure, Failure::CutFromServer(_)))
             || self.server().is_some() && (splits || is_cut);
-        // A device gives its server up after at most two heartbeats, the server a device after one and a half.
         let decided = match (misses_server, loses_node) {
-            (true, _) => heartbeat * 2,
-            (false, true) => heartbeat * 3 / 2,
+            (true, _) => heartbeat.device_timeout(),
+            (false, true) => heartbeat.server_timeout(),
             (false, false) => Duration::ZERO,
         };
         decided.clamp(
@@ -270,18 +272,11 @@ impl<'a> Subject<'a> {
 
     /// Unless knet sends on all links, it uses one until its pings time out.
     fn link_stall(&self, failure: &Failure) -> Duration {
-        let is_active = self.config.keys().str("totem.link_mode") == Some("active");
-        let (Failure::Link(link), false) = (failure, is_active) else {
-            return Duration::ZERO;
-        };
-        let key = format!("runtime.config.totem.interface.{link}.knet_ping_timeout");
-        match self
-            .config
-            .runtime_keys()
-            .into_iter()
-            .find(|(other, _)| *other == key)
-        {
-            Some((_, Value::U32(timeout))) => Duration::from_millis(timeout.into()),
+        match failure {
+            Failure::Link(link) if self.config.is_passive() => {
+                let pings = self.config.pings((*link).into());
+                pings.map_or(Duration::ZERO, |pings| pings.timeout)
+            }
             _ => Duration::ZERO,
         }
     }

@@ -1,27 +1,29 @@
 //! The simulated quorum devices, which are clients of votequorum: a scenario decides on their
 //! votes, or a simulated `corosync-qnetd`.
 
+mod network;
 mod qnetd;
+mod session;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use quorate_conf::{Keys, quorum_config};
 use quorate_engine::{ClientId, Input, NodeId, Notification, Reply, Request, RingId, track};
 use quorate_proto::CsError;
+use quorate_random::Rng;
 use quorate_scenario::DeviceAction;
 use quorate_scenario::log::LogEvent;
 
 use crate::node::Node;
 use crate::services::{Corosync, OutputKind, Services};
 use crate::timeline::{Event, Timeline};
-use qnetd::{Algorithm, Qnetd, Votes};
+use qnetd::Qnetd;
+use session::Session;
 
 /// The name under which `corosync-qdevice` registers.
 pub const DEVICE_NAME: &[u8] = b"Qdevice";
 
-/// The delay between a membership change and the device's poll. A real device asks its server
-/// first, which takes from milliseconds to its timeouts.
+/// The delay between a membership change and the device's poll, if its server answers.
 const DECISION_TIME: Duration = Duration::from_millis(10);
 
 /// The interval in which programs try to replace the devices.
@@ -41,6 +43,11 @@ struct Device {
     quorate: bool,
     /// The number of the scheduled poll; others are ignored.
     next_poll: u64,
+    poll_at: Duration,
+    is_hung: bool,
+    /// When it last tried to connect to `corosync-qnetd` or will next, and whether it will succeed then.
+    attempt_at: Option<Duration>,
+    is_connecting: bool,
     /// The vote has changed and has not been sent.
     vote_pending: bool,
 }
@@ -69,11 +76,15 @@ impl Context<'_> {
     }
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub(crate) struct Devices {
     devices: BTreeMap<Node, Device>,
     qnetd: Option<Qnetd>,
-    is_qnetd_reachable: bool,
+    is_qnetd_running: bool,
+    sessions: BTreeMap<Node, Session>,
+    /// The nodes that have lost their power while the server still has their session.
+    without_power: BTreeSet<Node>,
+    rng: Rng,
     /// Nodes in another partition than `corosync-qnetd`, and those whose heuristics fail.
     cut_off: BTreeSet<Node>,
     failing: BTreeSet<Node>,
@@ -82,6 +93,20 @@ pub(crate) struct Devices {
 }
 
 impl Devices {
+    pub(crate) fn new(seed: u64) -> Self {
+        Self {
+            devices: BTreeMap::new(),
+            qnetd: None,
+            is_qnetd_running: false,
+            sessions: BTreeMap::new(),
+            without_power: BTreeSet::new(),
+            rng: Rng::new(seed ^ u64::from_be_bytes(*b"qdevices")),
+            cut_off: BTreeSet::new(),
+            failing: BTreeSet::new(),
+            registrations: Vec::new(),
+        }
+    }
+
     /// Returns false if the action requires a device, and none runs.
     pub(crate) fn act(&mut self, node: Node, action: DeviceAction, cx: &mut Context<'_>) -> bool {
         match (action, self.devices.contains_key(&node)) {
@@ -98,6 +123,7 @@ impl Devices {
                 let name = DEVICE_NAME.to_vec();
                 self.request(node, Request::QdeviceMasterWins { name, allow }, cx);
             }
+            (DeviceAction::Hang(hangs), true) => self.hang(node, hangs, cx),
             (DeviceAction::Stop, true) => {
                 cx.record(node, "stops");
                 self.remove(node, cx);
@@ -107,72 +133,30 @@ impl Devices {
         true
     }
 
-    pub(crate) fn start_qnetd(&mut self, keys: &Keys) {
-        self.qnetd = Qnetd::new(keys);
-        self.is_qnetd_reachable = true;
-    }
-
-    pub(crate) fn has_qnetd(&self) -> bool {
-        self.qnetd.is_some()
-    }
-
-    pub(crate) fn set_qnetd_reachable(&mut self, reachable: bool, cx: &mut Context<'_>) {
-        if self.qnetd.is_none() || reachable == self.is_qnetd_reachable {
+    /// To votequorum, a device that hangs is one that has disconnected: it stays registered, and does not poll.
+    fn hang(&mut self, node: Node, hangs: bool, cx: &mut Context<'_>) {
+        let Some(device) = self.devices.get_mut(&node).filter(|it| it.is_hung != hangs) else {
             return;
-        }
-        self.is_qnetd_reachable = reachable;
-        self.qnetd = Qnetd::new(&cx.services.file().keys);
-        let mut nodes = self.nodes_with(Device::is_client);
-        nodes.retain(|node| !self.cut_off.contains(node));
-        nodes
-            .into_iter()
-            .for_each(|node| self.set_connected(node, reachable, cx));
-    }
-
-    /// The nodes that a partition separates from `corosync-qnetd` have changed.
-    pub(crate) fn set_cut_off(&mut self, cut_off: BTreeSet<Node>, cx: &mut Context<'_>) {
-        let before = std::mem::replace(&mut self.cut_off, cut_off);
-        for node in self.nodes_with(Device::is_client) {
-            let is_connected = !self.cut_off.contains(&node);
-            if self.is_qnetd_reachable && is_connected == before.contains(&node) {
-                let verb = if is_connected { "reaches" } else { "loses" };
-                cx.record(node, &format!("{verb} corosync-qnetd"));
-                self.set_connected(node, is_connected, cx);
-            }
-        }
-    }
-
-    fn set_connected(&mut self, node: Node, is_connected: bool, cx: &mut Context<'_>) {
-        if is_connected {
-            self.report_members(node, cx);
-            return self.report_quorum(node, cx);
-        }
-        let votes = self.qnetd.as_mut().map(|qnetd| qnetd.disconnect(node.id()));
-        self.apply_votes(votes.unwrap_or_default(), cx);
-        if !self.votes_without_qnetd(node, &cx.services.config(node).keys) {
-            self.change_vote(node, false, Duration::ZERO, cx);
-        }
-    }
-
-    /// With `mode: sync`, a device reports the result only with its next ring.
-    pub(crate) fn set_heuristics(&mut self, node: Node, pass: bool, cx: &mut Context<'_>) {
-        let verb = if pass { "passes" } else { "fails" };
-        cx.record(node, &format!("{verb} its heuristics"));
-        match pass {
-            true => self.failing.remove(&node),
-            false => self.failing.insert(node),
         };
-        let keys = &cx.services.config(node).keys;
-        let is_regular = keys.str("quorum.device.heuristics.mode") != Some("sync");
-        if let Some(qnetd) = self.qnetd.as_mut().filter(|_| is_regular) {
-            let votes = qnetd.heuristics(node.id(), pass);
-            self.apply_votes(votes, cx);
+        cx.record(node, if hangs { "hangs" } else { "continues" });
+        device.is_hung = hangs;
+        if hangs {
+            cx.on(node).disconnect(device.client);
+            return self.update(node, cx);
         }
+        device.client = cx.on(node).connect_device();
+        self.update(node, cx);
+        self.track(node, cx);
     }
 
-    /// Whether no device is about to send a new vote, and no program waits to replace one.
+    /// Whether no device is about to send a new vote, to connect or to lose its connection, and no program waits to replace one.
     pub(crate) fn is_idle(&self) -> bool {
-        self.registrations.is_empty() && !self.devices.values().any(|device| device.vote_pending)
+        self.registrations.is_empty()
+            && !self
+                .devices
+                .values()
+                .any(|it| it.vote_pending || it.is_connecting)
+            && self.sessions.values().all(|it| it.deadline().is_none())
     }
 
     /// A device that follows `corosync-qnetd` starts with its node.
@@ -245,7 +229,7 @@ impl Devices {
             return;
         };
         device.vote_pending = false;
-        let Some(cast_vote) = device.vote else {
+        let Some(cast_vote) = device.vote.filter(|_| !device.is_hung) else {
             return;
         };
         // While the node is paused, the device waits for its last reply.
@@ -261,69 +245,12 @@ impl Devices {
                 cx,
             );
         }
-        let config = quorum_config(&cx.services.config(node).keys).device;
-        let timeout = Duration::from_millis(config.unwrap_or_default().timeout.into());
-        self.schedule_poll(node, timeout / 2, cx);
+        self.schedule_poll(node, cx.services.config(node).config.heartbeat().poll, cx);
     }
 
     fn nodes_with(&self, is_wanted: impl Fn(&Device) -> bool) -> Vec<Node> {
         let wanted = self.devices.iter().filter(|(_, device)| is_wanted(device));
         wanted.map(|(node, _)| *node).collect()
-    }
-
-    /// With lms and `wait_for_all`, a device of a quorate node continues to vote until the next
-    /// notification.
-    fn votes_without_qnetd(&self, node: Node, keys: &Keys) -> bool {
-        let is_lms = self
-            .qnetd
-            .iter()
-            .any(|qnetd| qnetd.algorithm == Algorithm::Lms);
-        is_lms && self.devices[&node].quorate && keys.u8("quorum.wait_for_all") == Some(1)
-    }
-
-    /// The device of a node no longer follows `corosync-qnetd`.
-    fn leave_qnetd(&mut self, node: Node, cx: &mut Context<'_>) {
-        let device = self.devices.get_mut(&node);
-        let follows = device.is_some_and(|device| std::mem::take(&mut device.follows_qnetd));
-        if let Some(qnetd) = self.qnetd.as_mut().filter(|_| follows) {
-            let votes = qnetd.disconnect(node.id());
-            self.apply_votes(votes, cx);
-        }
-    }
-
-    fn report_members(&mut self, node: Node, cx: &mut Context<'_>) {
-        let (Some(qnetd), Some(device)) = (&mut self.qnetd, self.devices.get_mut(&node)) else {
-            return;
-        };
-        device.vote = None;
-        device.vote_pending = false;
-        let listed = quorum_config(&cx.services.config(node).keys).nodelist;
-        let listed = listed.into_iter().map(|entry| entry.node).collect();
-        let votes = qnetd.membership(
-            node.id(),
-            listed,
-            device.ring,
-            device.members.clone(),
-            !self.failing.contains(&node),
-        );
-        self.apply_votes(votes, cx);
-    }
-
-    fn report_quorum(&mut self, node: Node, cx: &mut Context<'_>) {
-        if let Some(qnetd) = &mut self.qnetd {
-            let votes = qnetd.quorum(node.id());
-            self.apply_votes(votes, cx);
-        }
-    }
-
-    /// As ffsplit does, first takes votes, and then gives them.
-    fn apply_votes(&mut self, votes: Votes, cx: &mut Context<'_>) {
-        for (id, vote) in votes {
-            let wait = DECISION_TIME * if vote { 2 } else { 1 };
-            if let Some(&node) = self.devices.keys().find(|node| node.id() == id) {
-                self.change_vote(node, vote, wait, cx);
-            }
-        }
     }
 
     fn change_vote(&mut self, node: Node, vote: bool, wait: Duration, cx: &mut Context<'_>) {
@@ -354,6 +281,10 @@ impl Devices {
             members: Vec::new(),
             quorate: false,
             next_poll: 0,
+            poll_at: Duration::ZERO,
+            is_hung: false,
+            attempt_at: None,
+            is_connecting: false,
             vote_pending: false,
         };
         self.devices.insert(node, device);
@@ -382,6 +313,11 @@ impl Devices {
         }
     }
 
+    fn track(&mut self, node: Node, cx: &mut Context<'_>) {
+        let (context, flags) = (0, track::CHANGES);
+        self.request(node, Request::TrackStart { context, flags }, cx);
+    }
+
     fn on_reply(&mut self, node: Node, reply: &Reply, cx: &mut Context<'_>) {
         // A poll with an outdated ring id fails; the device polls again for the new ring.
         let Some(device) = self
@@ -393,8 +329,7 @@ impl Devices {
         };
         if *reply == Reply::Status(CsError::CS_OK) {
             device.registered = true;
-            let (context, flags) = (0, track::CHANGES);
-            self.request(node, Request::TrackStart { context, flags }, cx);
+            self.track(node, cx);
         } else {
             cx.record(node, "is refused and gives up");
             self.remove(node, cx);
@@ -402,11 +337,10 @@ impl Devices {
     }
 
     fn on_notification(&mut self, node: Node, notification: Notification, cx: &mut Context<'_>) {
+        let is_connected = self.is_connected(node);
         let Some(device) = self.devices.get_mut(&node) else {
             return;
         };
-        let is_connected =
-            device.follows_qnetd && self.is_qnetd_reachable && !self.cut_off.contains(&node);
         match notification {
             Notification::NodeList { ring, members } => {
                 (device.ring, device.members) = (ring, members);
@@ -418,11 +352,12 @@ impl Devices {
                 }
                 device.vote_pending = true;
                 self.schedule_poll(node, DECISION_TIME, cx);
+                self.update(node, cx);
             }
             Notification::Quorum { quorate, .. } => {
                 device.quorate = quorate;
                 if is_connected {
-                    self.report_quorum(node, cx);
+                    self.report(node, cx, |qnetd| qnetd.quorum(node.id()));
                 } else if device.follows_qnetd {
                     self.change_vote(node, false, DECISION_TIME, cx);
                 }
@@ -433,7 +368,7 @@ impl Devices {
 
     fn schedule_poll(&mut self, node: Node, wait: Duration, cx: &mut Context<'_>) {
         if let Some(device) = self.devices.get_mut(&node) {
-            device.next_poll = cx.timeline.number();
+            (device.next_poll, device.poll_at) = (cx.timeline.number(), cx.timeline.now() + wait);
             cx.timeline.after(wait, Event::Poll(node, device.next_poll));
         }
     }

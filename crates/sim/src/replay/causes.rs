@@ -138,6 +138,7 @@ mod tests {
             notifications: Vec::new(),
             members: members.to_vec(),
             number: None,
+            restarted: Vec::new(),
             view: None,
         };
         RecordedEvent {

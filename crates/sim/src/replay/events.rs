@@ -37,6 +37,8 @@ pub(super) struct Observation {
     pub(super) members: Vec<u32>,
     /// The ring's sequence number, if there was a node list.
     pub(super) number: Option<u64>,
+    /// The members that libquorum reported as both left and joined.
+    pub(super) restarted: Vec<u32>,
     /// The state that votequorum reported, if it was queried in time.
     pub(super) view: Option<(usize, View)>,
 }
@@ -91,6 +93,7 @@ struct Parser<'a> {
     notifications: Vec<(usize, String)>,
     members: Vec<u32>,
     number: Option<u64>,
+    restarted: Vec<u32>,
     /// A node list was received, but no quorum notification after it.
     open: bool,
     /// The sequence number of the connection's last node list.
@@ -131,6 +134,13 @@ impl Parser<'_> {
             LogEvent::Key { key, value } => self.key(number, at, key, value.as_deref())?,
             LogEvent::Notification { notification, .. } => {
                 self.notification(number, at, notification)?
+            }
+            LogEvent::ServiceEvent {
+                service,
+                notification,
+            } if service == "quorum" => {
+                self.restarted
+                    .extend(left_and_joined(notification).unwrap_or_default());
             }
             LogEvent::View(view) if !self.is_synchronizing(view) => {
                 self.began.get_or_insert((number, at));
@@ -191,6 +201,7 @@ impl Parser<'_> {
             notifications: std::mem::take(&mut self.notifications),
             members: self.members.clone(),
             number: self.number.take(),
+            restarted: std::mem::take(&mut self.restarted),
             view,
         };
         let event = match std::mem::take(&mut self.new_connection) {
@@ -231,4 +242,16 @@ impl Parser<'_> {
         self.operation(line, at, Operation::SetKey(key));
         Ok(())
     }
+}
+
+/// The nodes in both lists of libquorum's `nodelist 1.d: 1 2 3; joined 3; left 3`.
+fn left_and_joined(notification: &str) -> Option<Vec<u32>> {
+    let (joined, left) = notification
+        .split_once("; joined")?
+        .1
+        .split_once("; left")?;
+    let both = joined
+        .split_whitespace()
+        .filter(|node| left.split_whitespace().any(|it| it == *node));
+    both.map(|node| node.parse().ok()).collect()
 }

@@ -10,6 +10,7 @@
 //! - nodes that are lost and return were either partitioned or restarted. Both are simulated, and
 //!   the one that matches the recording is chosen: a restarted node has its configured votes, and
 //!   its rings have odd sequence numbers. If both match, the nodes were partitioned;
+//! - members that libquorum reports as left and joined have restarted; other rings of the same nodes are forced;
 //! - changes of votes are requested on the recorded node, because the real one is unknown;
 //! - a loss happens earlier than its detection by the detection time. If events are too close for
 //!   the simulation, the later one is delayed; their order is kept;
@@ -129,6 +130,7 @@ pub fn replay(file: &str, lines: &[LogLine], compat: Compat) -> Result<Replay, L
         steps,
         violations: Some(best.cluster.violations().len()),
         settle: SETTLE,
+        has_instant_links: true,
         // The recording has the votes.
         ..Scenario::default()
     };

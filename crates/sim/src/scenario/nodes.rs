@@ -24,6 +24,10 @@ impl Nodes for Cluster {
         self.config()
     }
 
+    fn file_of(&self, node: NodeId) -> &ClusterConfig {
+        self.file_of(node)
+    }
+
     fn ids(&self) -> Vec<NodeId> {
         self.nodes().collect()
     }

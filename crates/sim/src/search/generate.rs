@@ -224,7 +224,10 @@ impl RandomSteps<'_> {
         let count = asked.clone().count() as u64;
         chosen.extend(asked.filter(|_| self.rng.below(count + 2) < 2));
         // A lease by the date fails on a node that is frozen while its date steps.
-        if chosen.contains(&StepKind::ClockStep) && failures.contains(&StepKind::Pause) && self.rng.one_in(2) {
+        if chosen.contains(&StepKind::ClockStep)
+            && failures.contains(&StepKind::Pause)
+            && self.rng.one_in(2)
+        {
             chosen.push(StepKind::Pause);
         }
         failures.retain(|kind| !matches!(kind, StepKind::DiskError | StepKind::ClockStep));

@@ -15,7 +15,7 @@ pub(crate) mod quorum;
 mod state;
 pub(crate) mod votequorum;
 
-pub(crate) use configuration::ConfigFile;
+pub(crate) use configuration::{ConfigFile, RunningConfig};
 pub(crate) use corosync::Corosync;
 pub(crate) use message::{Message, Phase, Refusal};
 pub use output::{Output, OutputKind};

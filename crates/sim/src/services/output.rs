@@ -44,14 +44,21 @@ pub enum OutputKind {
         /// The encoded message.
         message: Vec<u8>,
     },
-    /// A notification for clients of the quorum service.
-    Quorum {
+    /// The quorum service has synchronized, which it does before votequorum.
+    NodeList {
         /// The ring.
         ring: RingId,
         /// Its members.
         members: Vec<NodeId>,
         /// Those that come from the same ring as this node: corosync's transitional ring.
         stayed: Vec<u32>,
+    },
+    /// votequorum's decision, for clients of the quorum service.
+    Quorum {
+        /// The ring.
+        ring: RingId,
+        /// Its members.
+        members: Vec<NodeId>,
         /// Whether they are quorate.
         quorate: bool,
     },

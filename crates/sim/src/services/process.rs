@@ -6,14 +6,17 @@ use std::time::Duration;
 use quorate_engine::{ClientId, Engine, Input, Timer};
 
 use super::cpg;
+use super::output::OutputKind;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Process {
     /// Both are `None` while the node is down.
     pub(super) engine: Option<Engine>,
     pub(super) cpg: Option<cpg::Node>,
-    /// The members of its ring that come from the same ring as this node.
-    pub(super) stayed: Vec<u32>,
+    /// Whether its ring follows another one.
+    pub(super) has_had_ring: bool,
+    /// What libquorum's nodelist callback is going to report of the new ring.
+    pub(super) node_list: Option<OutputKind>,
     /// votequorum's phase has begun, and this node has not finished it.
     pub(super) owes_barrier: bool,
     /// The `totem.config_version` that it has sent last, and the highest one of its ring.

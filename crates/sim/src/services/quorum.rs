@@ -22,9 +22,10 @@ const TRACK_CHANGES: u32 = 2 | 4;
 #[derive(Debug, Default)]
 pub(crate) struct Quorum {
     quorate: bool,
-    /// The last ring whose synchronization has completed.
+    /// The ring and the members of votequorum's last decision, and of this service's last synchronization.
     ring: RingId,
     members: Vec<u32>,
+    node_list: (RingId, Vec<u32>),
     /// corosync notifies the newest first.
     clients: BTreeMap<ConnId, Client>,
 }
@@ -91,34 +92,47 @@ impl Quorum {
         Ok(())
     }
 
+    fn trackers(&self) -> impl Iterator<Item = (ConnId, Client)> {
+        let all = self
+            .clients
+            .iter()
+            .rev()
+            .map(|(conn, client)| (*conn, *client));
+        all.filter(|(_, client)| client.tracking)
+    }
+
+    /// Notifies tracking clients of a new ring.
+    pub(crate) fn synchronized(
+        &mut self,
+        server: &mut Server,
+        ring: engine::RingId,
+        members: &[NodeId],
+        stayed: &[u32],
+    ) {
+        let members = members.iter().map(|node| node.0).collect();
+        let (_, before) = std::mem::replace(&mut self.node_list, (ring_id(ring), members));
+        // A node outside the transitional ring has left, and has joined if it is a member again.
+        let has_stayed = |node: &u32| stayed.contains(node) && before.contains(node);
+        let others =
+            |list: &[u32]| Vec::from_iter(list.iter().copied().filter(|node| !has_stayed(node)));
+        let (joined, left) = (others(&self.node_list.1), others(&before));
+        for (conn, client) in self.trackers() {
+            self.notify_members(server, conn, client, &joined, &left);
+        }
+    }
+
     /// Applies votequorum's decision and notifies tracking clients.
     pub(crate) fn update(
         &mut self,
         server: &mut Server,
         ring: engine::RingId,
         members: &[NodeId],
-        stayed: &[u32],
         quorate: bool,
     ) {
-        let now = ring_id(ring);
-        let members: Vec<u32> = members.iter().map(|node| node.0).collect();
-        let before = std::mem::replace(&mut self.members, members);
-        self.quorate = quorate;
-        let new_ring = std::mem::replace(&mut self.ring, now) != now;
-        // A node outside the transitional ring has left, and has joined if it is a member again.
-        let has_stayed = |node: &u32| stayed.contains(node) && before.contains(node);
-        let others =
-            |list: &[u32]| Vec::from_iter(list.iter().copied().filter(|node| !has_stayed(node)));
-        let (joined, left) = (others(&self.members), others(&before));
-        let trackers = || (self.clients.iter().rev()).filter(|(_, client)| client.tracking);
-        // The quorum service synchronizes before votequorum.
-        if new_ring {
-            for (conn, client) in trackers() {
-                self.notify_members(server, *conn, *client, &joined, &left);
-            }
-        }
-        for (conn, client) in trackers() {
-            self.notify_quorum(server, *conn, *client);
+        (self.ring, self.quorate) = (ring_id(ring), quorate);
+        self.members = members.iter().map(|node| node.0).collect();
+        for (conn, client) in self.trackers() {
+            self.notify_quorum(server, conn, client);
         }
     }
 
@@ -132,8 +146,8 @@ impl Quorum {
     ) {
         if client.model == 1 {
             let event = Event::NodeList {
-                ring: self.ring,
-                members: &self.members,
+                ring: self.node_list.0,
+                members: &self.node_list.1,
                 joined,
                 left,
             };

@@ -206,6 +206,7 @@ impl Real {
             }
             DeviceAction::Unregister => return assert_eq!(device.run("unregister"), "1"),
             DeviceAction::Stop => return,
+            DeviceAction::Hang(_) => unreachable!("only timed histories let a device hang"),
         }
         self.devices.insert(on, device);
     }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_engine::{NodeId, NodeState};
-use quorate_scenario::{DaemonState, Operation, RingSeq};
+use quorate_scenario::{DaemonState, Key, Operation, RingSeq};
 
 use super::{Candidate, TimeOffset};
 use crate::node::ids;
@@ -156,10 +156,28 @@ impl Candidate {
             .filter(|node| is_up(*node) && !was_leaving(node))
             .collect();
         let devices = causes::devices(&view, observation);
+        let is_other = |node: &u32| is_up(*node) && *node != self.node.0 && before.contains(node);
+        let restarted = BTreeSet::from_iter(observation.restarted.iter().copied().filter(is_other));
+        let restart =
+            Vec::from_iter((!restarted.is_empty()).then(|| Operation::Restart(ids(&restarted))));
         if before == members && leaving.is_empty() {
-            let candidates = causes::votes(self.node, &view, observation).into_iter();
-            let candidates = candidates.map(|votes| [votes, devices.clone()].concat());
-            return candidates
+            let mut rings = vec![restart.clone()];
+            // A ring of the same nodes, none of which has restarted, follows a lost token.
+            if observation.number.is_some() && restart.is_empty() {
+                let gather = Key::new(self.node, "runtime.force_gather", Some("yes"));
+                rings.push(vec![Operation::SetKey(gather)]);
+            }
+            let votes = causes::votes(self.node, &view, observation);
+            let with_votes = |ring: &Vec<Operation>| {
+                Vec::from_iter(
+                    votes
+                        .iter()
+                        .map(|votes| [&ring[..], votes, &devices].concat()),
+                )
+            };
+            return rings
+                .iter()
+                .flat_map(with_votes)
                 .map(|candidate| self.perform(offset, event, candidate, Some(observation)))
                 .collect();
         }
@@ -169,7 +187,7 @@ impl Candidate {
         let lost = lost.copied().collect();
         let candidates = causes::node_losses(&lost, rest).into_iter().map(|loss| {
             let mut candidate = self.clone();
-            let mut operations = Vec::new();
+            let mut operations = restart.clone();
             if !leaving.is_empty() {
                 operations.push(Operation::Leave(ids(&leaving)));
             }

@@ -89,6 +89,7 @@ impl Candidate {
         added: Vec<NodeId>,
     ) -> Self {
         let mut cluster = Cluster::new(config, compat, 0);
+        cluster.set_instant_links(true);
         cluster.add_nodes(added);
         Self {
             cluster,

@@ -17,9 +17,11 @@ const AF_INET6: u32 = libc::AF_INET6 as u32;
 
 /// Size of a link's status string in a reply, with its NUL.
 const STATE_LEN: usize = 512;
-/// MTUs that corosync 3.1.7 reports on Ethernet without encryption.
-const MTU_IPV4: u32 = 1446;
-const MTU_IPV6: u32 = 1426;
+/// The MTU of Ethernet, and what the headers of IP, UDP and knet take of it without encryption.
+const MTU: u32 = 1500;
+const HEADERS_IPV4: u32 = 54;
+const HEADERS_IPV6: u32 = 74;
+/// Other MTUs that corosync 3.1.7 reports.
 const MTU_UDPU: u32 = 1410;
 const MTU_LOCAL: u32 = 65535;
 
@@ -103,10 +105,7 @@ impl Context<'_> {
             self.fill_knet(&mut status, entry);
             for (number, link) in status.links.iter().enumerate() {
                 if link.enabled != 0 {
-                    let (down_count, up_count) = match entry.id == self.local {
-                        true => (0, 1),
-                        false => self.cluster.link_counts(self.local, entry.id, number),
-                    };
+                    let (_, down_count, up_count) = self.link_status(entry.id, number);
                     links.push(KnetLink {
                         down_count,
                         up_count,
@@ -125,17 +124,19 @@ impl Context<'_> {
         let Some(own) = self.config().node(self.local) else {
             return;
         };
+        let on_wire = self.config().keys().u32("totem.knet_mtu");
+        let on_wire = on_wire.filter(|mtu| *mtu != 0).unwrap_or(MTU);
         for (number, from) in own.links().filter(|(number, _)| *number < LINKS_MAX) {
             let Some((_, to)) = entry.links().find(|(other, _)| *other == number) else {
                 continue;
             };
             let mtu = match from {
                 _ if entry.id == self.local => MTU_LOCAL,
-                IpAddr::V6(_) => MTU_IPV6,
-                IpAddr::V4(_) => MTU_IPV4,
+                IpAddr::V6(_) => on_wire.saturating_sub(HEADERS_IPV6),
+                IpAddr::V4(_) => on_wire.saturating_sub(HEADERS_IPV4),
             };
             let [from, to] = [from, to].map(|address| address.to_string());
-            let connected = self.cluster.is_link_up(self.local, entry.id, number);
+            let connected = self.link_status(entry.id, number).0;
             status.reachable |= u8::from(connected);
             status.links[number] = Link::new(connected, mtu, from.as_bytes(), to.as_bytes());
             if entry.id == self.local {
@@ -161,10 +162,17 @@ impl Context<'_> {
         let letter = |entry: &NodeConfig| match entry.links().nth(link) {
             _ if entry.id == self.local => 'n',
             None => 'd',
-            Some((number, _)) if self.cluster.is_link_up(self.local, entry.id, number) => '3',
+            Some((number, _)) if self.link_status(entry.id, number).0 => '3',
             Some(_) => '1',
         };
         nodes.into_iter().map(letter).collect()
+    }
+
+    fn link_status(&self, node: NodeId, link: usize) -> (bool, u32, u32) {
+        if node == self.local {
+            return (true, 0, 1);
+        }
+        self.cluster.link_status(self.local, node, link)
     }
 
     fn is_knet(&self) -> bool {

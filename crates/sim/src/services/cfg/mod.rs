@@ -24,9 +24,8 @@ const SHUTDOWN_TIMEOUT: u32 = 5000;
 /// What the service asks of the cluster. Functions that send fail if the node is down or paused.
 pub(crate) trait Totem {
     fn running_config(&self, node: NodeId) -> &ClusterConfig;
-    fn is_link_up(&self, one: NodeId, other: NodeId, link: usize) -> bool;
-    /// How often the link has gone down, and come up.
-    fn link_counts(&self, one: NodeId, other: NodeId, link: usize) -> (u32, u32);
+    /// Whether the link is up, and how often it has gone down and come up.
+    fn link_status(&self, one: NodeId, other: NodeId, link: usize) -> (bool, u32, u32);
     fn send_kill(&mut self, at: NodeId, node: NodeId, reason: &str) -> bool;
     fn send_shutdown(&mut self, at: NodeId);
     /// Reloads this file, or the one on the disks, and returns the number of the reload.

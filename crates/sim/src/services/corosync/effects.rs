@@ -102,11 +102,9 @@ impl Corosync<'_> {
             } => {
                 self.record_quorum(members.len(), quorate);
                 self.outbox.has_quorum_changed = true;
-                let stayed = self.state.process.stayed.clone();
                 self.publish(OutputKind::Quorum {
                     ring,
                     members,
-                    stayed,
                     quorate,
                 });
             }

@@ -75,7 +75,7 @@ impl Corosync<'_> {
     /// As in `cmap.c`, a node stops if its second ring has a member with a higher version.
     pub(super) fn compare_config_versions(&mut self) {
         let process = &mut self.state.process;
-        if process.stayed.is_empty()
+        if !process.has_had_ring
             || std::mem::replace(&mut process.has_compared_config_versions, true)
         {
             return;

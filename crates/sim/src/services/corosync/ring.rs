@@ -34,8 +34,13 @@ impl Corosync<'_> {
         self.with_cpg(|cpg, _| cpg.ring_changed(ring_id(ring), &ids, &stayed));
         self.check(|checker, node| checker.ring(node, ring, &ids, &stayed));
         self.state.progress.membership_changes += 1;
-        self.state.process.stayed = stayed;
+        self.state.process.has_had_ring = !stayed.is_empty();
         let members = members.to_vec();
+        self.state.process.node_list = Some(OutputKind::NodeList {
+            ring,
+            members: members.clone(),
+            stayed,
+        });
         self.handle(Input::SyncInit { ring, members });
         self.sync_process(Phase::ServiceLists);
     }
@@ -67,6 +72,9 @@ impl Corosync<'_> {
             Phase::ServiceLists => self.compare_config_versions(),
             Phase::Cpg => {
                 self.with_cpg(cpg::Node::sync_activated);
+                if let Some(node_list) = self.state.process.node_list.take() {
+                    self.publish(node_list);
+                }
                 self.state.process.owes_barrier = true;
             }
             Phase::VoteQuorum => self.handle(Input::SyncActivate),
@@ -136,7 +144,19 @@ impl Corosync<'_> {
             "notice",
             format!("Config reload requested by node {}", from.id()),
         );
-        let mut is_readable = true;
+        let (running, file) = (&self.state.config.config, &self.file.config);
+        let has_moved = |node: &NodeId| running.moved_links(file, *node) != 0;
+        let moved = self
+            .file
+            .ids
+            .iter()
+            .copied()
+            .find(has_moved)
+            .map(|node| Refusal {
+                error: format!("the address of node {node} has changed, which requires a restart"),
+                keys: Some(Arc::clone(&self.file.keys)),
+            });
+        let (refusal, mut is_readable) = (refusal.or(moved.as_ref()), true);
         if let Some(Refusal { error, keys }) = refusal {
             self.log("error", format!("Unable to reload config file: {error}"));
             match keys {
