@@ -60,6 +60,7 @@ pub(crate) struct Knet {
     seed: u64,
     /// Whether links follow the network at once.
     pub(crate) is_instant: bool,
+    pub(crate) has_ring_races: bool,
     pingers: BTreeMap<Node, Pinger>,
     /// Also those that have ended within [`KNET_BACKOFF`].
     holds: Vec<Hold>,
@@ -79,6 +80,11 @@ impl Knet {
     /// Whether no link is going to change.
     pub(crate) fn is_settled(&self, now: Duration) -> bool {
         now >= self.last_change
+    }
+
+    /// Whether links have changed so recently that the cluster may just have become idle again.
+    pub(crate) fn has_just_changed(&self, now: Duration) -> bool {
+        !self.last_change.is_zero() && now <= self.last_change + Duration::from_secs(1)
     }
 
     pub(crate) fn take_changes(&mut self) -> Vec<Duration> {
@@ -168,6 +174,7 @@ impl Knet {
         let has_resumed = all()
             .flatten()
             .any(|pinger| pinger.state == DaemonState::Paused);
+        let mut holds = Vec::new();
         for part in parts {
             let mut earlier = self.holds.iter().rev();
             let backoff_from = earlier
@@ -217,14 +224,19 @@ impl Knet {
             let resent =
                 now + Rng::new(self.seed ^ now.as_micros() as u64).below(timing.hold * 5 / 4);
             let from = if resent < down { down } else { down.min(now) };
-            // Totem's timeouts run from the last token, which an idle ring may have held since before the outage.
-            // After a pause, all nodes ping at once.
-            let margin = if has_resumed {
+            // Totem's timeouts run from the last token, which an idle ring may have held since before the outage. Without
+            // ring races they run from the outage, so that it must be longer to have the same effect.
+            let margin = if self.has_ring_races {
                 Duration::ZERO
             } else {
                 timing.hold
             };
-            self.hold(part.clone(), from, up + margin);
+            holds.push((part.clone(), from, up + margin));
+        }
+        // Only ring races let some parts merge before the others.
+        let last = holds.iter().map(|hold| hold.2).max().unwrap_or(now);
+        for (part, from, until) in holds {
+            self.hold(part, from, if self.has_ring_races { until } else { last });
         }
     }
 

@@ -243,7 +243,8 @@ fn invalid_recording_is_rejected() {
     }
 }
 
-/// Corosync restarted, restarted with another configuration, and a third node was added to two. A deviation
+/// Corosync restarted, restarted with another configuration, a third node was added to two, and a
+/// peer restarted within the token timeout. A deviation
 /// from the recording is a failure, and so is a program that does not connect again.
 fn restarts_and_growth_are_reproduced() {
     let recordings = source_root().join("tests/sim/commands/recordings");
@@ -251,6 +252,7 @@ fn restarts_and_growth_are_reproduced() {
         ("restart", "Quorate:          Yes"),
         ("restart_with_new_config", "Quorate:          No"),
         ("growth", "Nodes:            3"),
+        ("quick_restart", "Nodes:            3"),
     ] {
         let file = recordings.join(format!("{name}.jsonl"));
         let file = file.to_str().expect("text");

@@ -1,6 +1,6 @@
 //! Scenarios that run in the simulation and with `--real`: the files in `both`, and random ones.
 //!
-//! Their expectations hold on both back ends, and their programs print the same. A scenario without programs gets a
+//! Their expectations hold on both back ends, and their programs print the same, on real daemons with either set of libraries. A scenario without programs gets a
 //! [witness] on every node.
 
 mod witness;
@@ -23,7 +23,12 @@ use super::votequorum::without_rings;
 use witness::{missed_message_is_detected, passing_states_are_left_out};
 
 /// The programs of the scenarios: name, source below `tests`, libraries.
-const PROGRAMS: [(&str, &str, &[&str]); 4] = [
+const PROGRAMS: [(&str, &str, &[&str]); 5] = [
+    (
+        "flood",
+        "sim/conformance/both/flood.c",
+        &["cpg", "votequorum"],
+    ),
     (
         "witness",
         "sim/conformance/both/witness.c",
@@ -91,12 +96,18 @@ fn agrees(directory: &Scratch, scenario: &str) {
         true => scenario.to_owned(),
         false => witness::added_to(scenario),
     };
-    fs::write(directory.path().join("test.toml"), &scenario).expect("it can be written");
-    let [simulated, real] = ["--compat=corosync-3.1", "--real"].map(|daemons| {
+    let run = |directory: &Scratch, daemons: &str, libraries: &str| {
+        fs::write(directory.path().join("test.toml"), &scenario).expect("it can be written");
         let mut command = as_nobody(executable());
+        command.env("LD_LIBRARY_PATH", directory.path().join(libraries));
         command.args(["run", daemons, "--scenario=test.toml", "--log=log.jsonl"]);
         let output = finish(spawn(command.current_dir(directory.path())));
-        let failure = |text: &str| format!("{daemons}: {text}\n{scenario}\n{}", errors(&output));
+        let failure = |text: &str| {
+            format!(
+                "{daemons}, {libraries}: {text}\n{scenario}\n{}",
+                errors(&output)
+            )
+        };
         assert!(output.status.success(), "{}", failure("the run fails"));
         let log = fs::read_to_string(directory.path().join("log.jsonl")).expect("a log");
         let record = |line| serde_json::from_str(line).expect("a record");
@@ -108,9 +119,18 @@ fn agrees(directory: &Scratch, scenario: &str) {
             let text = format!("{error}\n{}", String::from_utf8_lossy(&output.stdout));
             panic!("{}", failure(&text))
         })
+    };
+    let simulated = run(directory, "--compat=corosync-3.1", "theirs");
+    let (real, with_ours) = std::thread::scope(|scope| {
+        let ours = scope.spawn(|| run(&self::directory(), "--real", "ours"));
+        (
+            run(directory, "--real", "theirs"),
+            ours.join().expect("it passes with our libraries"),
+        )
     });
     assert!(real.lines().count() > 2, "{real}");
     assert_same(&scenario, &real, &simulated);
+    assert_same(&scenario, &real, &with_ours);
 }
 
 /// The output of each program, without ring numbers. A program `NAME-ours` must have printed the same as `NAME`.

@@ -14,6 +14,7 @@ mod links;
 mod ncssdk;
 mod qdevice_extra_info;
 mod synchronization;
+mod timed;
 mod tools;
 mod users;
 pub(crate) mod votequorum;
@@ -34,6 +35,7 @@ pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     ncssdk::run_all(suite);
     qdevice_extra_info::run_all(suite);
     synchronization::run_all(suite);
+    timed::run_all(suite);
     tools::run_all(suite);
     users::run_all(suite);
     votequorum::run_all(suite);

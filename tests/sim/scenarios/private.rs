@@ -27,7 +27,10 @@ pub(crate) fn run_all(suite: &mut Suite) {
             run_directories_stay_visible_below_private_paths,
             killed_run_leaves_nothing,
             refusal_names_setting,
-            exec_enters_namespaces
+            exec_enters_namespaces,
+            node_has_names_configuration_and_terminals,
+            syslog_appears_in_output,
+            node_that_fences_itself_comes_back
         ]
     );
     add_tests!(suite, &needs.program("cc"), [reboot_restarts_only_its_node]);
@@ -334,4 +337,54 @@ fn corosync_of_machine_is_out_of_reach() {
     let output = command.output().expect("it runs");
     printed(&output);
     assert_eq!(errors(&output), "");
+}
+
+/// With `/etc` among the private paths it stays writable, and the machine's files stay as they are.
+fn node_has_names_configuration_and_terminals() {
+    let files = || ["/etc/hosts", "/etc/corosync/corosync.conf"].map(|file| fs::read(file).ok());
+    let before = files();
+    for (private, write) in [
+        ("", "true"),
+        (
+            "'/etc/corosync'",
+            "echo mine > /etc/corosync/own; echo >> /etc/corosync/corosync.conf",
+        ),
+    ] {
+        let facts = format!(
+            "getent -s files hosts $(uname -n) node1 localhost; test $(grep -c nodeid /etc/corosync/corosync.conf) = 2
+            script -qc tty /dev/null | grep /dev/pts/; {write}"
+        );
+        let test = Test::new(
+            "true",
+            &format!("private = [{private}]\n{}", check(2, &facts)),
+        );
+        printed(&test.run());
+    }
+    assert_eq!(files(), before);
+}
+
+fn syslog_appears_in_output() {
+    let test = Test::new("logger -t marker of $QUORATE_NODE", "private = []");
+    let output = test.run();
+    let text = printed(&output) + &errors(&output);
+    for node in [1, 2] {
+        let is_line = |line: &&str| {
+            line.contains(&format!("node {node}")) && line.ends_with(&format!("marker: of {node}"))
+        };
+        assert_eq!(text.lines().filter(is_line).count(), 1, "{text}");
+    }
+}
+
+fn node_that_fences_itself_comes_back() {
+    let script = "echo boot >> boots$QUORATE_NODE
+        if test $QUORATE_NODE$(wc -l < boots$QUORATE_NODE) = 11; then fence_quorate -o reboot -n node1; fi";
+    let test = Test::new(
+        script,
+        "private = []\n[[step]]\nat = '1m'\nexpect = { members = [1, 2] }",
+    );
+    printed(&test.run());
+    assert_eq!(
+        [test.read("boots1"), test.read("boots2")],
+        ["boot\nboot\n", "boot\n"]
+    );
 }

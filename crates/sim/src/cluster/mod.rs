@@ -82,6 +82,11 @@ impl Cluster {
     /// members receive a message or none, and all sides notice as soon as the timeouts allow.
     pub fn set_ring_races(&mut self, on: bool) {
         self.timeline.has_ring_races = on;
+        self.network.knet.has_ring_races = on;
+    }
+
+    pub(crate) fn have_links_just_changed(&self) -> bool {
+        self.network.knet.has_just_changed(self.now())
     }
 
     /// Lets knet's links follow the network at once, for a replay: the recording has the times of their changes.

@@ -42,7 +42,9 @@ struct Contact {
     presence: Presence,
     /// When it last lost a member, or was resumed. Its consensus timeout starts no sooner.
     lost_at: Duration,
-    /// How much longer than the timeouts it takes to notice that.
+    /// How long before the ring broke it has last seen the token.
+    lead: Duration,
+    /// How much longer than the timeouts it takes to notice a loss.
     lag: Duration,
 }
 
@@ -87,6 +89,7 @@ impl Ring {
             side: Some(0),
             presence: Presence::InRing,
             lost_at: Duration::ZERO,
+            lead: Duration::ZERO,
             lag: Duration::ZERO,
         };
         Ring {
@@ -173,15 +176,15 @@ impl Ring {
         let is_whole = self
             .with_contacts()
             .all(|(member, contact)| contact.is_in_ring() && network.reaches(group, member));
+        let was_stalled = self.is_stalled();
         match (is_whole, self.broken) {
             (true, None) => return,
             (true, Some(_)) => (self.token_lost, self.broken) = (self.has_lost_token(now), None),
             (false, None) => {
-                let token = self
-                    .remaining()
-                    .map(|(member, _)| timing(member).token)
-                    .min();
-                self.broken = Some((now, now + token.unwrap_or_default()));
+                let timings = self.remaining().map(|(member, _)| timing(member));
+                let first = timings.min_by_key(|timing| timing.token);
+                let rest = first.map(|timing| timing.token - lead(timing, timeline));
+                self.broken = Some((now, now + rest.unwrap_or_default()));
             }
             (false, Some(_)) => {}
         }
@@ -198,14 +201,19 @@ impl Ring {
                 .or_default()
                 .insert(side_of(member));
         }
-        let mut lags = BTreeMap::new();
+        let mut drawn = BTreeMap::new();
         for (&member, contact) in self.members.iter().zip(&mut self.contacts) {
             let before = std::mem::replace(&mut contact.side, side_of(member));
             if contact.side.is_some() && (before.is_none() || parts[&before].len() > 1) {
                 contact.lost_at = now;
-                contact.lag = *lags
+                let (own, draw): (_, fn(Timing, &mut Timeline) -> Duration) = if was_stalled {
+                    (&mut contact.lag, lag)
+                } else {
+                    (&mut contact.lead, lead)
+                };
+                *own = *drawn
                     .entry(contact.side)
-                    .or_insert_with(|| lag(timing(member), timeline));
+                    .or_insert_with(|| draw(timing(member), timeline));
             }
         }
     }
@@ -254,19 +262,27 @@ impl Ring {
                 .unwrap_or_default()
         };
         let last = here()
-            .map(|(_, contact)| (contact.lost_at, contact.lag))
+            .map(|(_, contact)| (contact.lost_at, contact.lag, contact.lead))
             .max();
-        let (lost_at, lag) = last.unwrap_or_default();
+        let (lost_at, lag, lead) = last.unwrap_or_default();
         Outlook::Drops {
-            token_timeout: since + shortest(|timing| timing.token),
+            token_timeout: since + shortest(|timing| timing.token).saturating_sub(lead),
             lost_at,
             consensus: shortest(|timing| timing.consensus) + lag,
         }
     }
 }
 
-/// A side notices a loss later if it had the last token, and up to one consensus timeout later if a
-/// join message from the other side has restarted that timer.
+/// The token timeout runs from the last token, which an idle ring may have held for some time.
+fn lead(timing: Timing, timeline: &mut Timeline) -> Duration {
+    if !timeline.has_ring_races {
+        return Duration::ZERO;
+    }
+    timeline.rng.below(timing.hold.min(timing.token))
+}
+
+/// In a ring that is broken already, a side notices a further loss up to one consensus timeout
+/// later if a join message from the other side has restarted that timer.
 fn lag(timing: Timing, timeline: &mut Timeline) -> Duration {
     if !timeline.has_ring_races {
         return Duration::ZERO;

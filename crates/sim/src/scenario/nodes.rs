@@ -95,7 +95,8 @@ impl Nodes for Cluster {
     }
 
     fn reach(&mut self, time: Duration) -> bool {
-        let is_on_time = self.now() <= time;
+        // The wait for links depends on their pings, which no scenario can foresee.
+        let is_on_time = self.now() <= time || self.have_links_just_changed();
         self.run_until(time);
         is_on_time
     }

@@ -8,6 +8,7 @@ mod histories;
 mod incidents;
 mod membership;
 mod options;
+mod outages;
 mod qdevice;
 mod remote_commands;
 mod replay;

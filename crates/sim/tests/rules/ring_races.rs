@@ -166,12 +166,12 @@ fn partition_either_side_may_notice_first() {
     let first = BTreeSet::from_iter((0..30).map(|seed| {
         let mut cluster = started(3, seed, true);
         let timing = cluster.config().timing();
-        let earliest = cluster.now() + timing.token + timing.consensus;
+        let latest = cluster.now() + timing.token + timing.consensus;
         split(&mut cluster, &[&[3]]);
         let [(one, members), (other, _)] = &rings(&cluster)[..] else {
             panic!("two rings form");
         };
-        assert!(earliest <= *one && one < other && *other < earliest + timing.consensus);
+        assert!(latest - timing.hold <= *one && one < other && *other <= latest);
         members.clone()
     }));
     assert_eq!(first, [vec![1, 2], vec![3]].into());
@@ -210,7 +210,7 @@ fn resume_with_stale_ring_does_not_hasten_a_drop() {
         cluster.partition(&[ids(&[1, 3]), ids(&[2])]).unwrap();
         cluster.run_until(cut + ms(1));
         cluster.resume(NodeId(1)).unwrap();
-        cluster.run_until(cut + timing.token + timing.consensus - ms(1));
+        cluster.run_until(cut + timing.token + timing.consensus - timing.hold);
         assert_eq!(view(&cluster, 3).1, [2, 3], "seed {seed}");
         cluster.run_until_idle();
         assert_eq!(view(&cluster, 3).1, [1, 3]);
@@ -261,6 +261,8 @@ struct Contacts {
     last: BTreeMap<(u32, u32), Duration>,
     rings: BTreeMap<u32, Vec<u32>>,
     leaving: BTreeSet<u32>,
+    /// With knet, nodes that reach each other may still have their links down.
+    has_knet: bool,
 }
 
 impl Contacts {
@@ -298,7 +300,9 @@ impl Contacts {
                 .flat_map(|one| group.iter().map(move |other| (one.0, other.0)))
             {
                 // Links that have just come up may not work yet.
-                if self.rings.get(&one) == self.rings.get(&other) {
+                let is_up =
+                    !self.has_knet || cluster.is_idle() || !self.last.contains_key(&(one, other));
+                if is_up && self.rings.get(&one) == self.rings.get(&other) {
                     self.last.insert((one, other), cluster.now());
                 }
             }
@@ -328,8 +332,11 @@ fn run(nodes: usize, seed: u64, has_ring_races: bool, steps: &[(Op, Gap)]) -> Gr
     let mut group = Group::new(started(nodes, seed, has_ring_races));
     let all: Vec<u32> = (1..).take(nodes).collect();
     let rings = all.iter().map(|&node| (node, all.clone())).collect();
+    let has_knet = seed % 2 == 0;
+    group.cluster.set_instant_links(!has_knet);
     let mut contacts = Contacts {
         rings,
+        has_knet,
         ..Contacts::default()
     };
     let phases = |cluster: &Cluster| {

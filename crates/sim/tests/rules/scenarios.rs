@@ -256,10 +256,15 @@ fn scenario_node_without_links_is_lost() {
         [[step]]\nlink_down = { node = 2, link = 0 }\nexpect = [\
         { node = [1, 3], quorate = true, members = [1, 3] },\
         { node = 2, quorate = false, members = [2] }]\n\
-        [[step]]\nlink_up = { node = 2, link = 1 }\nexpect = { members = [1, 2, 3] }\n\
-        [[step]]\nlink_down = { node = 3, link = 1 }\nexpect = [\
-        { node = [1, 2], members = [1, 2] }, { node = 3, members = [3] }]\n";
+        [[step]]\nlink_up = { node = 2, link = 1 }\nexpect = { members = [1, 2, 3] }\n";
     assert_eq!(failures(text), [""; 0]);
+    let refused = failures(&format!(
+        "{text}[[step]]\nlink_down = {{ node = 3, link = 1 }}"
+    ));
+    assert!(
+        refused[0].contains("that both reach node 1; use --real"),
+        "{refused:?}"
+    );
     let error = parse("[cluster]\nnodes = 2\n[[step]]\nlink_down = { node = 2, link = 1 }\n");
     let error = error.unwrap_err().to_string();
     assert!(error.contains("node 2 has no link 1"), "{error}");
@@ -517,7 +522,7 @@ fn parse_errors_name_place_and_key() {
         ),
         (
             step("pace = \"idle\"\nqdevice = { node = 1 }\n"),
-            "5:11: qdevice: requires exactly one of vote, master_wins, stop and unregister",
+            "5:11: qdevice: requires exactly one of vote, master_wins, hang, stop and unregister",
         ),
         (
             step("pace = \"idle\"\nset_key = { node = 1, key = \"a.b\" }\n"),
@@ -696,7 +701,7 @@ fn operation_parse_checks_state_of_cluster() {
         (words.first(), words.last()),
         (Some(&"up"), Some(&"fault_off"))
     );
-    assert_eq!(words.len(), 29, "{words:?}");
+    assert_eq!(words.len(), 32, "{words:?}");
     for word in &words {
         // The key is known, whatever its value.
         let error = act(&format!("{word} = 1.5")).unwrap_err();

@@ -13,6 +13,8 @@
 #include <corosync/quorum.h>
 #include <corosync/votequorum.h>
 
+#pragma GCC diagnostic ignored "-Wunused-parameter"
+
 #define INTERVAL_MS 250
 
 static long long now_ms(void)
