@@ -78,8 +78,10 @@ fn compare(seed: u64) {
 
 fn replay(recording: &str) {
     let parts = Vec::from_iter(recording.split("\n\n"));
-    let real = [1, 2, 3].map(|at| Seen::parse(parts[at]));
-    Judge::new().assert_agrees(&History::parse(parts[0]), &real);
+    let history = History::parse(parts[0]);
+    let variants = history.variants();
+    let real = [0, 1, 2].map(|at| Seen::parse(parts[at + 1]).with_starts(&variants[at].starts()));
+    Judge::new().assert_agrees(&history, &real);
 }
 
 /// A directory with the program.
@@ -147,16 +149,19 @@ impl Judge {
             "--log=log.jsonl",
             &daemons,
         ]);
-        let output = finish(spawn(command.current_dir(path)));
+        let mut outputs = (0..5).map(|_| finish(spawn(command.current_dir(path))));
+        let output = outputs
+            .find(|output| !errors(output).contains("Assertion `sender_node != NULL' failed"));
+        let output = output.expect("real corosync starts at last");
         assert!(
             output.status.success(),
             "{daemons}\n{history}{}",
             errors(&output)
         );
         let log = fs::read_to_string(path.join("log.jsonl")).expect("a log");
-        Seen::of_log(
-            log.lines()
-                .map(|line| serde_json::from_str(line).expect("a record")),
-        )
+        let records = log
+            .lines()
+            .map(|line| serde_json::from_str(line).expect("a record"));
+        Seen::of_log(records).with_starts(&history.starts())
     }
 }

@@ -34,11 +34,10 @@ const PAUSE: [&str; 2] = ["pause = 3", "resume = 3"];
 /// The durations and results are those of real daemons with the default timeouts.
 #[test]
 fn outage_with_knet_lasts_until_links_are_up() {
-    let (all, rest) = (vec![1, 2, 3], vec![1, 2]);
     for (outage, short) in [(CUT, "100ms"), (PAUSE, "700ms")] {
         assert_eq!(rings("", outage, short), [[0; 0]; 0]);
-        assert_eq!(rings("", outage, "2500ms"), [all.clone()]);
-        assert_eq!(rings("", outage, "6s"), [rest.clone(), all.clone()]);
+        assert_eq!(rings("", outage, "2500ms"), [[1, 2, 3]]);
+        assert_eq!(rings("", outage, "6s"), [vec![1, 2], vec![1, 2, 3]]);
     }
 }
 

@@ -4,6 +4,7 @@ use std::fmt::{self, Write as _};
 use std::time::Duration;
 
 use quorate_random::Rng;
+use quorate_scenario::KNET_BACKOFF;
 
 /// `quorum.device.timeout`. The heartbeat is four fifths of it.
 const DEVICE_TIMEOUT: u64 = 5_000;
@@ -41,7 +42,9 @@ impl History {
             let gap = if history.steps.is_empty() {
                 0
             } else {
-                history.recovery()
+                history
+                    .recovery()
+                    .max(KNET_BACKOFF.as_millis() as u64 + 1_000)
             };
             let [begin, end] = history.outage(&mut rng);
             let duration = rng.pick(&history.timeouts()) * (70 + rng.below(60u64)) / 100;
@@ -136,6 +139,18 @@ impl History {
             }
             variant
         })
+    }
+
+    /// The nodes that it starts, and when.
+    pub(super) fn starts(&self) -> Vec<(&str, u64)> {
+        let (mut starts, mut at) = (Vec::new(), 0);
+        for (after, operation) in &self.steps {
+            at += after;
+            if let Some(("up" | "power_on", node)) = operation.split_once(" = ") {
+                starts.push((node, at));
+            }
+        }
+        starts
     }
 
     /// Its steps begin at `start`, and stand between two checks.

@@ -8,11 +8,16 @@ use quorate_scenario::log::{LogEvent, Record};
 /// A state that lasts no longer than these milliseconds may be missing in the other run: links come up one by one.
 const BRIEF: u64 = 400;
 
+/// Real corosync takes up to these milliseconds to start and accept a program, which may miss what happens until then.
+const STARTUP: u64 = 2_500;
+
 /// A line of `probe.c`, and the milliseconds since the first step.
 #[derive(Clone, Debug)]
 struct Event {
     text: String,
     at: u64,
+    /// Whether its node has just started.
+    is_early: bool,
 }
 
 impl Event {
@@ -61,6 +66,7 @@ impl Seen {
                     let event = Event {
                         text,
                         at: (time - start).as_millis() as u64,
+                        is_early: false,
                     };
                     let library = match event.kind() {
                         "cpg" => "libcpg",
@@ -88,6 +94,7 @@ impl Seen {
             Event {
                 text: text.to_owned(),
                 at: at.parse().expect("a time"),
+                is_early: false,
             }
         };
         let lines = text.lines().filter_map(|line| line.split_once(": "));
@@ -96,6 +103,18 @@ impl Seen {
                 .map(|(name, events)| (name.to_owned(), events.split(", ").map(event).collect()))
                 .collect(),
         )
+    }
+
+    /// Takes note of the nodes that were started, and when.
+    pub(super) fn with_starts(mut self, starts: &[(&str, u64)]) -> Self {
+        for (node, at) in starts {
+            let own = self.0.iter_mut().filter(|(name, _)| name.starts_with(node));
+            for event in own.flat_map(|(_, events)| events) {
+                let began = event.at.saturating_sub(event.wait().unwrap_or(0));
+                event.is_early |= (*at..at + STARTUP).contains(&began);
+            }
+        }
+        self
     }
 
     pub(super) fn is_like(&self, other: &Self, tolerance: u64) -> bool {
@@ -133,15 +152,16 @@ fn are_alike(one: &[Event], two: &[Event], tolerance: u64) -> bool {
         || (is_optional(two, tolerance) && are_alike(one, &two[1..], tolerance))
 }
 
-/// Whether the first event is a short wait or a brief state.
+/// Whether the first event is early, a short wait or a brief state.
 fn is_optional(events: &[Event], tolerance: u64) -> bool {
     let Some((first, rest)) = events.split_first() else {
         return false;
     };
     let ends_it = |next: &Event| next.kind() == first.kind() && next.at - first.at <= BRIEF;
-    first
-        .wait()
-        .map_or_else(|| rest.iter().any(ends_it), |wait| wait <= tolerance)
+    first.is_early
+        || first
+            .wait()
+            .map_or_else(|| rest.iter().any(ends_it), |wait| wait <= tolerance)
 }
 
 impl fmt::Display for Seen {
