@@ -1,4 +1,4 @@
-//! The CPU time of seeded runs beside that of an earlier release, and with ten times as many nodes or programs.
+//! The CPU time of seeded runs beside that of an earlier release, with lost writes, and with ten times as many nodes or programs.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -20,7 +20,7 @@ const EARLIER: &str = "QUORATE_EARLIER";
 
 const ROUNDS: usize = 3;
 
-/// Two tables.
+/// Three tables.
 pub(crate) fn measure() -> String {
     let scratch = Scratch::new("turns");
     let (here, pacemaker) = (scratch.path(), source_root().join("examples/pacemaker"));
@@ -62,6 +62,7 @@ pub(crate) fn measure() -> String {
             now / before
         );
     }
+    text += &cost_of_lost_writes(here);
     text += "\n| a minute of clients that call five times a second | factor at d12952db | now |\n|---|---|---|\n";
     for (name, few, many) in [
         (
@@ -90,22 +91,48 @@ pub(crate) fn measure() -> String {
     text
 }
 
-/// The medians of the earlier command and of this one, in milliseconds. They alternate.
+/// The same histories of `examples/replicated`, which this directory has, without and with `lose_writes`.
+fn cost_of_lost_writes(directory: &Path) -> String {
+    let scenario = fs::read_to_string(directory.join("replicated.toml")).expect("it was copied");
+    fs::write(
+        directory.join("losing.toml"),
+        format!("lose_writes = true\n{scenario}"),
+    )
+    .expect("it can be written");
+    let commands = ["replicated", "losing"].map(|name| {
+        let mut command = quorate();
+        command.args(
+            format!("search --timeout 300 --scenario {name}.toml --seed 1 --runs 100").split(' '),
+        );
+        command
+    });
+    let [without, with] = alternate(directory, commands).map(|time| time / 100.0);
+    format!(
+        "\n| three nodes | without `lose_writes` | with it | ratio |\n|---|---|---|---|\n\
+         | a history of examples/replicated | {without:.0} ms | {with:.0} ms | {:.2} |\n",
+        with / without
+    )
+}
+
+/// The CPU times of the earlier command and of this one.
 fn cpu_times(directory: &Path, words: &str) -> [f64; 2] {
     let earlier =
         env::var_os(EARLIER).unwrap_or_else(|| panic!("{EARLIER} names the earlier command"));
+    let mut commands = [Command::new(earlier), quorate()];
+    for command in &mut commands {
+        command.args(words.split(' '));
+    }
+    alternate(directory, commands)
+}
+
+/// The medians of the CPU times of two commands that take turns, in milliseconds.
+fn alternate(directory: &Path, mut commands: [Command; 2]) -> [f64; 2] {
     let mut times = [Vec::new(), Vec::new()];
     for _ in 0..ROUNDS {
-        for (mut command, times) in [Command::new(&earlier), quorate()]
-            .into_iter()
-            .zip(&mut times)
-        {
-            command.args(words.split(' ')).current_dir(directory);
+        for (command, times) in commands.iter_mut().zip(&mut times) {
+            command.current_dir(directory).env_remove("LD_LIBRARY_PATH");
             let before = children_time();
-            let output = command
-                .env_remove("LD_LIBRARY_PATH")
-                .output()
-                .expect("quorate starts");
+            let output = command.output().expect("quorate starts");
             assert!(output.status.success(), "{command:?}: {output:?}");
             times.push(children_time() - before);
         }

@@ -54,6 +54,10 @@ pub trait Nodes {
     fn situation(&self) -> Situation;
     /// Runs an operation. Returns the answer of votequorum, if the operation is a request to it.
     fn apply(&mut self, operation: &Operation) -> Result<CsError, Refusal>;
+    /// As [`Self::apply`], for an operation that another one of links follows at the same instant.
+    fn apply_passing(&mut self, operation: &Operation) -> Result<CsError, Refusal> {
+        self.apply(operation)
+    }
     /// Writes a warning to the log.
     fn warn(&mut self, node: NodeId, text: String);
     /// Skips to the time of a step. Returns false if it has passed, although time can be stopped.

@@ -140,6 +140,9 @@ fn printed(log: &[Record]) -> String {
         match &record.event {
             // corosync's libcpg prints this whenever the daemon is slower than the sender of a large message.
             LogEvent::Output { text, .. } if text.starts_with("sleep. counter=") => {}
+            // It names the library's file, or is of a daemon.
+            LogEvent::Output { program, text }
+                if text.starts_with("library: ") || program == "syslog" => {}
             LogEvent::Output { program, text } => {
                 *outputs.entry((record.node, &program[..])).or_default() += &format!("{text}\n");
             }

@@ -88,6 +88,12 @@ fn counters_show_the_same() {
         });
         shell(cluster, 2, clear);
         text += &shell(cluster, 2, misses);
+        // The pause may have taken the link down.
+        shell(
+            cluster,
+            1,
+            "sleep 2; until corosync-cfgtool -n | grep -q ' connected'; do sleep 0.1; done",
+        );
         cluster.wait_members(&[1, 2], true);
         shell(cluster, 1, clear);
         cluster.kill(2);

@@ -185,7 +185,15 @@ fn stored_find_fails(bug: &str) {
         shown.contains(".awk") || shown.contains("replicated: replicated: "),
         "{shown}"
     );
-    assert_eq!(service.run(&find), first);
+    // An error of the service names its file, whose path is the run's own.
+    let without_paths = |output: &Output| {
+        let text = errors(output) + &String::from_utf8_lossy(&output.stdout);
+        let words = text
+            .split(' ')
+            .map(|word| word.split_once("/files/").map_or(word, |(_, file)| file));
+        (output.status, Vec::from_iter(words).join(" "))
+    };
+    assert_eq!(without_paths(&service.run(&find)), without_paths(&first));
 }
 
 fn search_finds_short_history(bug: &str) {

@@ -89,8 +89,8 @@ fn flow_control_of_other_node_refuses_nothing() {
 fn ring_numbers_pass_32_bits() {
     let steps = "[[step]]\nat = \"1s\"\nring_seq = { node = 2, seq = 4294967288 }\n\
         [[step]]\nat = \"2500ms\"\nleave = 3\n[[step]]\nat = \"4500ms\"\nup = 3\n\
-        [[step]]\nat = \"6500ms\"\nleave = 2\n\
-        [[step]]\nat = \"8s\"\nexpect = { node = 1, members = [1, 3] }\n";
+        [[step]]\nat = \"9500ms\"\nleave = 2\n\
+        [[step]]\nat = \"11s\"\nexpect = { node = 1, members = [1, 3] }\n";
     let output = output(steps, "sleep");
     for service in ["cpg ", "quorum ", "votequorum "] {
         let mut rings: Vec<_> = output

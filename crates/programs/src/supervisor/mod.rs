@@ -434,7 +434,8 @@ impl<'a> Supervisor<'a> {
     pub(crate) fn show_syslog(&mut self, driver: &mut Driver<'_>) {
         for (&node, syslog) in &mut self.machines.syslogs {
             let messages = std::mem::take(&mut syslog.messages);
-            if !messages.is_empty() {
+            // The machine of corosync-qnetd has the id 0, and is no node of the log.
+            if !messages.is_empty() && node != NodeId(0) {
                 let lines = self
                     .output
                     .borrow()

@@ -90,6 +90,18 @@ impl Nodes for Cluster {
         })
     }
 
+    /// The links may pass through a state that the simulation does not model.
+    fn apply_passing(&mut self, operation: &Operation) -> Result<CsError, Refusal> {
+        let (Operation::LinkDown(link) | Operation::LinkUp(link)) = operation else {
+            return self.apply(operation);
+        };
+        let is_up = matches!(operation, Operation::LinkUp(_));
+        let result = self.set_link(link.node, link.link, is_up);
+        result
+            .map(|()| CsError::CS_OK)
+            .map_err(|error| Refusal::new(ErrorKind::State, error.to_string()))
+    }
+
     fn warn(&mut self, node: NodeId, text: String) {
         self.warn(node, text);
     }

@@ -9,7 +9,7 @@ use quorate_scenario::condition::{COMMAND_TIMEOUT, RETRY_INTERVAL};
 use quorate_scenario::fault::Call;
 use quorate_scenario::{
     Check, CheckCommand, CommandResult, Condition, ConditionKind, Counts, EventExpectation,
-    EventTrigger, Nodes, Report, Scenario, Step, Trigger, When,
+    EventTrigger, Nodes, Operation, Report, Scenario, Step, Trigger, When,
 };
 
 use super::compare::{differences, nodes_in};
@@ -546,7 +546,19 @@ impl<'a> Player<'a> {
     fn carry_out(&mut self, cluster: &mut dyn Nodes, step: &'a Step) {
         self.state = State::Idle(step);
         if let Some(operation) = &step.operation {
-            let result = if self.is_lenient {
+            let is_link =
+                |it: &Operation| matches!(it, Operation::LinkDown(_) | Operation::LinkUp(_));
+            let next = self
+                .scenario
+                .steps
+                .get(self.next)
+                .filter(|next| next.when == When::After(Duration::ZERO));
+            let is_followed = next
+                .and_then(|next| next.operation.as_ref())
+                .is_some_and(is_link);
+            let result = if is_link(operation) && is_followed && step.expect.is_empty() {
+                cluster.apply_passing(operation)
+            } else if self.is_lenient {
                 cluster.apply_where_possible(operation)
             } else {
                 cluster.apply(operation)

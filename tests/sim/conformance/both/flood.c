@@ -19,6 +19,7 @@ int main(void)
 	    cpg_join(cpg, &group) != CS_OK || votequorum_getinfo(votes, 0, &info) != CS_OK)
 		return 1;
 	printf("%u votes at first\n", info.total_votes);
+	fflush(stdout);
 	while (unlink("broken") != 0)
 		usleep(50000);
 	for (int refusals = 0; refusals < 20;) {

@@ -29,7 +29,12 @@ pub(super) fn summary(log: &[Record]) -> Result<String, Error> {
     // Afterwards the witnesses are ended.
     let end = log.iter().rposition(is_mark).expect("it has a mark");
     for record in &log[..=end] {
-        if let (Some(NodeId(node)), LogEvent::Output { text, .. }) = (record.node, &record.event) {
+        if let (Some(NodeId(node)), LogEvent::Output { text, program }) =
+            (record.node, &record.event)
+        {
+            if program == "syslog" {
+                continue;
+            }
             let words = Vec::from_iter(text.split(' '));
             changes.entry(node).or_default().add(&words);
             let group = groups.entry(node).or_default();
