@@ -55,7 +55,7 @@ class Node:
 
     @property
     def directory(self) -> Path:
-        """The directory for its files, which programs have in `QUORATE_NODE_DIR`. Lost writes and disk errors happen there."""
+        """Its `QUORATE_NODE_DIR`, in which writes get lost or fail."""
         directory = self._server.connection.directory / "files" / f"node{self.id}"
         directory.mkdir(exist_ok=True)
         return directory

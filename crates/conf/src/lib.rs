@@ -277,8 +277,10 @@ impl ClusterConfig {
     /// A bit for each link on which another configuration gives a node another address.
     #[must_use]
     pub fn moved_links(&self, other: &Self, node: NodeId) -> u8 {
-        let both = self.node(node).zip(other.node(node));
-        let Some((one, other)) = both.filter(|_| !self.made_up && !other.made_up) else {
+        if self.made_up || other.made_up {
+            return 0;
+        }
+        let Some((one, other)) = self.node(node).zip(other.node(node)) else {
             return 0;
         };
         let has_moved =

@@ -138,7 +138,7 @@ impl Knet {
                 lost_at: now,
                 pinged_at: None,
             });
-            let former = side(pinger.state, pinger.group).filter(|_| before.contains_key(&node));
+            let former = before.get(&node).and_then(|it| side(it.state, it.group));
             let has_lost = former.is_some() && (went[&former].len() > 1 || !state.is_reachable());
             // Links that are still down stay so, however short the next outage is.
             if has_lost && self.holds_of(node, now).is_empty() {

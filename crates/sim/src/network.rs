@@ -224,7 +224,7 @@ impl Network {
     pub(crate) fn set_link(&mut self, node: Node, link: u8, up: bool, now: Duration) {
         let own = &self.endpoints[node];
         let pings = own.config.pings(link.into());
-        if let Some(pings) = pings.filter(|_| own.state != DaemonState::Down) {
+        if let (Some(pings), false) = (pings, own.state == DaemonState::Down) {
             let is_in_use = |other: &Endpoint| {
                 let common = (0..8)
                     .rev()
@@ -297,8 +297,8 @@ impl Network {
         };
         let pings = self.endpoints[nodes[0]].config.pings(link);
         // Without pings, and for the first connection, the link is as the network is.
-        let down_and_up = |ups: u32, lost_at, answered_from| match pings.filter(|_| ups > 0) {
-            Some(pings) => {
+        let down_and_up = |ups: u32, lost_at, answered_from| match pings {
+            Some(pings) if ups > 0 => {
                 let outage = Outage {
                     lost_at,
                     answered_from,
@@ -306,7 +306,7 @@ impl Network {
                 };
                 self.knet.down_and_up(nodes[0], pings, outage)
             }
-            None => Some([lost_at, answered_from]),
+            _ => Some([lost_at, answered_from]),
         };
         let (mut ups, mut is_down, mut lost_at) = (0, false, Some(start));
         for time in BTreeSet::from_iter(changes) {

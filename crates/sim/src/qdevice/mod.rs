@@ -229,7 +229,7 @@ impl Devices {
             return;
         };
         device.vote_pending = false;
-        let Some(cast_vote) = device.vote.filter(|_| !device.is_hung) else {
+        let (Some(cast_vote), false) = (device.vote, device.is_hung) else {
             return;
         };
         // While the node is paused, the device waits for its last reply.

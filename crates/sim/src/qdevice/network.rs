@@ -238,7 +238,7 @@ impl Devices {
         });
     }
 
-    /// Sends a message to the server, if that hears the device.
+    /// Sends a message to the server, if the session works.
     pub(super) fn report(
         &mut self,
         node: Node,
@@ -258,14 +258,14 @@ impl Devices {
 
     /// As ffsplit does, first takes votes, and gives them when each device has confirmed that.
     fn apply_votes(&mut self, votes: Votes, cx: &mut Context<'_>) {
-        let mut heard = Vec::new();
+        let mut votes_sent = Vec::new();
         let mut is_confirmed = true;
         for (node, session) in &mut self.sessions {
             let Some(&(_, vote)) = votes.iter().rfind(|(id, _)| *id == node.id()) else {
                 continue;
             };
             if session.works() {
-                heard.push((*node, vote));
+                votes_sent.push((*node, vote));
             } else if self
                 .devices
                 .get(node)
@@ -275,7 +275,10 @@ impl Devices {
                 is_confirmed &= vote || self.qnetd.iter().any(|it| it.algorithm == Algorithm::Lms);
             }
         }
-        for (node, vote) in heard.into_iter().filter(|(_, vote)| is_confirmed || !vote) {
+        for (node, vote) in votes_sent
+            .into_iter()
+            .filter(|(_, vote)| is_confirmed || !vote)
+        {
             self.change_vote(node, vote, DECISION_TIME * if vote { 2 } else { 1 }, cx);
         }
     }

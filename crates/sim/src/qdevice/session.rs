@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_conf::Heartbeat;
 
-/// What keeps the two ends from hearing each other.
+/// What keeps messages from passing.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Obstacles {
     /// Whether packets are dropped, or the node has no power.
@@ -30,7 +30,7 @@ pub(super) struct Session {
     pub(super) reported_at: Duration,
     pub(super) has_server: bool,
     pub(super) has_device: bool,
-    /// When each end gives the other up, while it does not hear it.
+    /// When each end gives the other up, while that is silent.
     server_deadline: Option<Duration>,
     device_deadline: Option<Duration>,
     /// Whether a report or a vote waits for the end of a silence.
@@ -51,7 +51,7 @@ impl Session {
         }
     }
 
-    /// Whether both ends hear each other.
+    /// Whether messages pass in both directions.
     pub(super) fn works(&self) -> bool {
         self.has_server && self.has_device && self.server_deadline.is_none()
     }
@@ -77,7 +77,11 @@ impl Session {
         };
         let of_server =
             |from| self.last_echo(from).max(self.reported_at) + self.heartbeat.server_timeout();
-        let of_server = silent_from.filter(|_| self.has_server).map(of_server);
+        let of_server = if self.has_server {
+            silent_from.map(of_server)
+        } else {
+            None
+        };
         let notices = self.has_device && blocked_from.is_none();
         let of_device =
             (notices && is_cut).then(|| self.last_echo(now) + self.heartbeat.device_timeout());

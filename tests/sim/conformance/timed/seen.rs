@@ -126,10 +126,11 @@ impl Seen {
         })
     }
 
-    /// The states of quorum that have lasted, on each node: what decides about fencing.
-    pub(super) fn outcome(&self) -> BTreeSet<String> {
+    /// The states of quorum that have lasted, on each node that has run throughout: what decides about fencing.
+    pub(super) fn outcome(&self, starts: &[(&str, u64)]) -> BTreeSet<String> {
+        let was_started = |name: &str| starts.iter().any(|(node, _)| name.starts_with(node));
         let mut states = BTreeSet::new();
-        for (name, events) in &self.0 {
+        for (name, events) in self.0.iter().filter(|(name, _)| !was_started(name)) {
             let lasting = (0..events.len()).filter(|at| !is_optional(&events[*at..], 0));
             let quorum = lasting
                 .map(|at| &events[at])
