@@ -26,6 +26,9 @@ const CALLS: u32 = 2000;
 /// The same for a program that has waited in this way before.
 const CALLS_WHILE_WAITING: u32 = 100;
 
+/// Successive empty rounds of an event loop that do not count as busy waiting.
+const EMPTY_ROUNDS: u32 = 200;
+
 /// Pauses before virtual time advances.
 const PAUSES: u32 = 20;
 
@@ -62,6 +65,23 @@ pub(crate) fn count(clock: Clock) {
         } else {
             step(clock, now + STEP_NS);
         }
+        set_errno(reason);
+    }
+}
+
+/// Counts a round of an event loop that has neither waited nor found an event. Keeps `errno`.
+///
+/// libqb's loop spins in this way through the last fraction of a millisecond before each timer. In turns no other process can
+/// reply meanwhile, so pauses would only cost time.
+pub(crate) fn count_empty_round(clock: Clock) {
+    static LAST: AtomicU64 = AtomicU64::new(0);
+    static ROUNDS: AtomicU32 = AtomicU32::new(0);
+    let now = clock.now();
+    if LAST.swap(now, Ordering::Relaxed) != now {
+        ROUNDS.store(0, Ordering::Relaxed);
+    } else if ROUNDS.fetch_add(1, Ordering::Relaxed) >= EMPTY_ROUNDS && turns::are_taken() {
+        let reason = errno();
+        step(clock, now + STEP_NS);
         set_errno(reason);
     }
 }

@@ -5,6 +5,7 @@
 
 use libc::{c_int, epoll_event, sigset_t, timespec};
 
+use crate::busy_wait;
 use crate::clock::Clock;
 use crate::errno::fail;
 use crate::original::interpose;
@@ -32,7 +33,11 @@ unsafe fn wait_for(
     // SAFETY: the caller's own arguments.
     let attempt =
         || Some(unsafe { epoll_pwait(epoll, events, size, 0, mask) }).filter(|ready| *ready != 0);
-    count_of(wait.until_ready(readable(epoll), attempt))
+    let ready = count_of(wait.until_ready(readable(epoll), attempt));
+    if ready == 0 && timeout == 0 {
+        busy_wait::count_empty_round(clock);
+    }
+    ready
 }
 
 interpose! {
