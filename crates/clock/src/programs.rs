@@ -72,6 +72,19 @@ impl Obstacle {
         }
     }
 
+    /// Whether the program at this path is static only because it loads another one, and the library with it: the dynamic
+    /// linker, which `ldd` runs, or a tool of valgrind.
+    #[must_use]
+    pub fn is_loader(self, path: &[u8]) -> bool {
+        let mut parts = path.rsplit(|byte| *byte == b'/');
+        let name = parts.next().unwrap_or_default();
+        let is_linker = [&b"ld-linux"[..], b"ld64.so", b"ld.so"]
+            .iter()
+            .any(|start| name.starts_with(start));
+        let is_tool = name.ends_with(b"-linux") && parts.next() == Some(b"valgrind");
+        matches!(self, Self::Static | Self::Foreign) && (is_linker || is_tool)
+    }
+
     /// The obstacle of a file with this mode and these first bytes. `owners` says whether the file's user and its group
     /// are the real ones of the process.
     #[must_use]

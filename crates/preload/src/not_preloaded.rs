@@ -73,8 +73,12 @@ pub(crate) unsafe fn examine(dir: c_int, path: *const c_char) -> bool {
             close(file);
         }
         let owners = [meta.st_uid == libc::getuid(), meta.st_gid == libc::getgid()];
-        if let Some(obstacle) = Obstacle::of(meta.st_mode, owners, &head) {
-            record(run_dir, obstacle, CStr::from_ptr(path));
+        let (obstacle, path) = (
+            Obstacle::of(meta.st_mode, owners, &head),
+            CStr::from_ptr(path),
+        );
+        if let Some(obstacle) = obstacle.filter(|it| !it.is_loader(path.to_bytes())) {
+            record(run_dir, obstacle, path);
         }
         true
     })

@@ -43,7 +43,9 @@ impl NotPreloaded {
             meta.uid() == getuid().as_raw(),
             meta.gid() == getgid().as_raw(),
         ];
-        let Some(obstacle) = Obstacle::of(meta.mode(), owners, &head) else {
+        let obstacle = Obstacle::of(meta.mode(), owners, &head);
+        let Some(obstacle) = obstacle.filter(|it| !it.is_loader(program.as_os_str().as_bytes()))
+        else {
             return Ok(());
         };
         let entry = [&[obstacle as u8], program.as_os_str().as_bytes(), b"\0"].concat();

@@ -6,7 +6,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Output;
 
-use quorate_testkit::command::{errors, executable, printed};
+use quorate_testkit::command::{errors, executable, printed, quorate};
 use quorate_testkit::{CProgram, Cluster, Requirements, Suite, add_tests};
 
 const SIMULATED: &str = "Total votes:      3";
@@ -41,6 +41,8 @@ pub(crate) fn run_all(suite: &mut Suite) {
     );
     let pcs = machine.clone().program("pcs");
     add_tests!(suite, &pcs, [pcs_reads_simulated_cluster]);
+    let loaders = Requirements::none().programs(&["valgrind", "ldd", "corosync-quorumtool"]);
+    add_tests!(suite, &loaders, [loaders_are_not_reported_as_static]);
     let sudo = machine.program("sudo");
     add_tests!(suite, &sudo, [sudo_is_confined]);
 }
@@ -203,6 +205,15 @@ fn static_program_is_refused_and_reported() {
     }
     let check = r#"PROGRAM=$1 "$quorate" run -q --scenario check.toml"#;
     printed(&machine.untouched(check, &[&program]));
+}
+
+fn loaders_are_not_reported_as_static() {
+    for (loader, expected) in [("valgrind -q", SIMULATED), ("ldd", "libquorate_preload.so")] {
+        let command = format!("{loader} $(command -v corosync-quorumtool) 2>&1 | cat");
+        let output = quorate(&["-q", "--", "sh", "-c", &command]);
+        assert!(printed(&output).contains(expected), "{output:?}");
+        assert!(!errors(&output).contains("cannot be loaded"), "{output:?}");
+    }
 }
 
 fn sudo_is_confined() {
