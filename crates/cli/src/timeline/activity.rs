@@ -183,6 +183,8 @@ pub(super) struct Activity {
     nodes: BTreeMap<u32, Node>,
     /// The first program that printed. Only the lines of others have their program's name.
     first_program: Option<String>,
+    /// The last two different lines that a node has printed and not just repeated, each with the number of its record.
+    news: [(u64, String); 2],
     /// The clients that are programs, by node, and when they sent their last request.
     clients: BTreeMap<(u32, u64), Duration>,
 }
@@ -206,15 +208,27 @@ impl Activity {
         }
         let node = self.nodes.entry(node).or_default();
         node.end_burst();
+        let news = self.news.iter().find(|(_, other)| *other != text);
         match node
             .output
             .items
             .back_mut()
             .filter(|last| last.text == text)
         {
-            Some(same) => (same.times, same.last) = (same.times + 1, self.now.at),
-            None => node.output.push(Item::new(self.now, Kind::Output, text)),
+            // That a node goes on as before after another one has said something new may be the failure.
+            Some(same) if news.is_none_or(|(number, _)| *number < same.first.number) => {
+                (same.times, same.last) = (same.times + 1, self.now.at);
+                return;
+            }
+            Some(_) => {}
+            None => {
+                if self.news[0].1 != text {
+                    self.news.swap(0, 1);
+                }
+                self.news[0] = (self.now.number, text.clone());
+            }
         }
+        node.output.push(Item::new(self.now, Kind::Output, text));
     }
 
     fn record_client(&mut self, id: u32, event: &LogEvent) -> Option<()> {

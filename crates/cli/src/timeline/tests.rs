@@ -407,6 +407,35 @@ fn programs_have_lines_output_and_failures() {
 }
 
 #[test]
+fn repeated_line_is_not_folded_past_news_of_another_node() {
+    let lines = [
+        (1, "leads"),
+        (1, "leads"),
+        (2, "takes over"),
+        (1, "leads"),
+        (2, "takes over"),
+        (1, "leads"),
+    ];
+    let prints = |(second, (node, text)): (u64, (u32, &str))| {
+        line(
+            second * 1000,
+            node,
+            &format!(r#""output","program":"d","text":"{text}""#),
+        )
+    };
+    let rows = texts(&String::from_iter((1..).zip(lines).map(prints)));
+    let rows = rows.iter().map(|row| row.split(" until").next().unwrap());
+    assert_eq!(
+        Vec::from_iter(rows),
+        [
+            "node 1> leads (2 times",
+            "node 2> takes over (2 times",
+            "node 1> leads (2 times"
+        ]
+    );
+}
+
+#[test]
 fn output_with_rare_identifier_of_failed_check_is_marked() {
     let prints = |number: u64| {
         let text = format!("wrote entry{number} in round77 quickly");
