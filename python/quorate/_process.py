@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import errno
+import fcntl
 import io
 import itertools
 import os
@@ -25,6 +26,12 @@ else:
 #: The virtual seconds of one request while the test waits for the end of a program, and while it waits for a pipe.
 _EXIT_SLICE = 10.0
 _PIPE_SLICE = 0.1
+
+#: While the pipes of `communicate` are silent, a request grows to this part of the silence.
+_GROWTH = 0.25
+
+#: The most that Linux gives any user by default. A program that fills its pipe during a request waits until that ends.
+_PIPE_SIZE = 1 << 20
 
 _numbers = itertools.count()
 
@@ -116,6 +123,8 @@ class Process(_Popen):
             spawned.output = Path(output.name)
         for name in ("stdout", "stderr"):
             if (stream := getattr(self, name)) is not None:
+                with contextlib.suppress(OSError):
+                    fcntl.fcntl(stream, getattr(fcntl, "F_SETPIPE_SZ", 1031), _PIPE_SIZE)
                 pipe: Any = io.BufferedReader(_Pipe(stream, server))
                 if isinstance(stream, io.TextIOWrapper):
                     pipe = io.TextIOWrapper(pipe, stream.encoding, stream.errors)
@@ -197,6 +206,7 @@ class Process(_Popen):
             return
         now, _ = self._server.connection.advance(0)
         end = float("inf") if timeout is None else now + timeout
+        received, silent_since = 0, now
         while not is_done():
             if end - now < 1e-6:
                 stdout, stderr = (bytes(self._received.get(name, b"")) or None for name in ("stdout", "stderr"))
@@ -204,7 +214,9 @@ class Process(_Popen):
             # A descendant may have the pipes for longer.
             exit = self.pid if self.poll() is None else None
             # Time skips while a program waits for space in a pipe.
-            step = _PIPE_SLICE if self._received else _EXIT_SLICE
+            if (length := sum(map(len, self._received.values()))) > received:
+                received, silent_since = length, now
+            step = min(max(_PIPE_SLICE, _GROWTH * (now - silent_since)), _EXIT_SLICE) if self._received else _EXIT_SLICE
             now, _ = self._server.connection.advance(min(step, end - now), exit)
 
     def _release(self) -> None:

@@ -52,6 +52,17 @@ def test_reading_a_pipe_advances_time(cluster):
     assert process.wait() == -signal.SIGTERM
 
 
+def test_captured_silence_takes_few_requests_and_no_extra_time(cluster, monkeypatch):
+    connection, slices = type(cluster._connection), []
+    advance = connection.advance
+    monkeypatch.setattr(connection, "advance", lambda *words: slices.append(words) or advance(*words))
+    start = cluster.time()
+    result = cluster.node(1).run("sleep 300; head -c 500000 /dev/zero", shell=True, capture_output=True)
+    assert len(result.stdout) == 500000
+    assert cluster.time() - start == pytest.approx(300)
+    assert 0 < len(slices) < 100
+
+
 def test_computing_program_does_not_use_up_its_timeout(cluster):
     script = "import time\nwhile time.process_time() < 1.5: pass"
     cluster.node(1).run(["python3", "-c", script], timeout=600, check=True)
