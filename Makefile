@@ -66,7 +66,7 @@ PKGCONFIG := libvotequorum.pc libquorum.pc libcmap.pc libcfg.pc libcpg.pc libcor
 HEADERS := $(addprefix include/corosync/,votequorum.h quorum.h cmap.h cfg.h cpg.h corotypes.h corodefs.h hdb.h)
 
 .PHONY: all libraries clients command manual headers notices install install-command uninstall deb rpm dist wheel check-deb deps cargo-deny lint msrv advisories test-programs debug-programs test check \
-	check-glibc check-old-kernel check-arch packages check-instrumented check-long fuzz bench bench-client bench-sim demo demo-real clean help FORCE
+	check-glibc check-old-kernel check-arch packages check-instrumented check-long fuzz bench bench-client bench-sim bench-search demo demo-real clean help FORCE
 
 all: libraries command manual $(addprefix $(BUILD)/pkgconfig/,$(PKGCONFIG)) ## build everything
 
@@ -346,7 +346,7 @@ test: test-programs ## run the tests that need neither root nor packages that ar
 check: deps ## run the tests, the random ones in their short form; with QUORATE_REQUIRE_ALL=1 a skipped test is a failure
 	@$(MAKE) --no-print-directory test
 
-bench: bench-client bench-sim ## run all benchmarks and update the pages on performance
+bench: bench-client bench-sim bench-search ## run all benchmarks and update the pages on performance
 
 bench-client: libraries ## compare the client libraries with the originals on a real daemon
 	@$(CARGO) bench --quiet --package quorate --bench client
@@ -361,6 +361,9 @@ $(EARLIER)/target/release/quorate:
 # A thousand clients exceed the default limit of file descriptors.
 bench-sim: libraries command $(EARLIER)/target/release/quorate ## compare the simulated cluster with corosync-vqsim, real daemons and d12952db
 	@ulimit -n $$(ulimit -H -n) && QUORATE_EARLIER=$(EARLIER)/target/release/quorate $(CARGO) bench --quiet --package quorate --bench simulation
+
+bench-search: command $(EARLIER)/target/release/quorate ## count the runs to each planted bug, beside d12952db and the search without feedback
+	@QUORATE_EARLIER=$(EARLIER)/target/release/quorate $(CARGO) bench --quiet --package quorate --bench simulation -- finds
 
 check-instrumented: ## run the tests that compile the crates again: fuzz targets, loom models, sanitizers, miri
 	$(CARGO) test --test instrumented

@@ -14,6 +14,15 @@ inputs:
   options:
     description: Further options of `quorate run`, separated by spaces
     default: --stop-at-end --timeout 300
+  search:
+    description: Options of `quorate search`, such as "--duration 5h"; with them, the action searches in place of one run
+    required: false
+  shard:
+    description: The part of the search that this job makes, such as 3/20
+    default: 1/1
+  finds:
+    description: Directory for the failures that the search finds; it tries those that are there first
+    default: finds
   junit:
     description: File for the JUnit report
     default: quorate.xml
@@ -49,10 +58,18 @@ runs:
         SCENARIO: ${{ inputs.scenario }}
         PROGRAM: ${{ inputs.program }}
         OPTIONS: ${{ inputs.options }}
+        SEARCH: ${{ inputs.search }}
+        SHARD: ${{ inputs.shard }}
+        FINDS: ${{ inputs.finds }}
         JUNIT: ${{ inputs.junit }}
       run: |
         if [ ! -e "$SCENARIO" ]; then
           echo "$SCENARIO" > "$RUNNER_TEMP/scenario.toml"
           SCENARIO=$RUNNER_TEMP/scenario.toml
         fi
-        quorate run --scenario "$SCENARIO" --junit "$JUNIT" $OPTIONS ${PROGRAM:+-- sh -c "$PROGRAM"}
+        if [ -n "$SEARCH" ]; then
+          set -- search --shard "$SHARD" --finds "$FINDS" $SEARCH
+        else
+          set -- run $OPTIONS
+        fi
+        quorate "$@" --scenario "$SCENARIO" --junit "$JUNIT" ${PROGRAM:+-- sh -c "$PROGRAM"}

@@ -5,6 +5,7 @@ mod check;
 mod clients;
 mod cpg;
 mod files;
+mod finds;
 mod growth;
 mod search;
 mod startup;
@@ -53,6 +54,13 @@ fn main() {
     }
     if arguments.iter().any(|argument| argument == search::MODE) {
         return println!("{}", search::measure());
+    }
+    if arguments.iter().any(|argument| argument == finds::MODE) {
+        let (table, is_complete) = finds::measure();
+        if is_complete {
+            document::replace(document::BENCHMARKS, finds::MODE, &table);
+        }
+        return println!("{table}");
     }
     if arguments.iter().any(|argument| argument == turns::MODE) {
         return println!("{}", turns::measure());

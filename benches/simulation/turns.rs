@@ -114,11 +114,16 @@ fn cost_of_lost_writes(directory: &Path) -> String {
     )
 }
 
+/// The command of the earlier release.
+pub(crate) fn earlier() -> Command {
+    Command::new(
+        env::var_os(EARLIER).unwrap_or_else(|| panic!("{EARLIER} names the earlier command")),
+    )
+}
+
 /// The CPU times of the earlier command and of this one.
 fn cpu_times(directory: &Path, words: &str) -> [f64; 2] {
-    let earlier =
-        env::var_os(EARLIER).unwrap_or_else(|| panic!("{EARLIER} names the earlier command"));
-    let mut commands = [Command::new(earlier), quorate()];
+    let mut commands = [earlier(), quorate()];
     for command in &mut commands {
         command.args(words.split(' '));
     }

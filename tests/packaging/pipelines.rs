@@ -36,7 +36,8 @@ pub(crate) fn run(suite: &mut Suite) {
         [
             action_program_may_set_variables,
             action_program_may_change_directory,
-            action_without_program_checks_scenario
+            action_without_program_checks_scenario,
+            action_searches_and_keeps_finds
         ]
     );
 }
@@ -55,6 +56,31 @@ fn action_without_program_checks_scenario() {
         assert_eq!(status, Some(expected), "{output}");
         assert_eq!(report.contains("<failure"), expected != 0, "{report}");
     }
+}
+
+/// The job of `search.yml`, for 20 runs.
+fn action_searches_and_keeps_finds() {
+    let workflow = file("search.yml").replace("--duration 5h", "--runs 80");
+    let workflow = workflow
+        .replace("${{ github.run_id }}", "1")
+        .replace("${{ matrix.job }}", "3");
+    let step = action_step(1, &parse(&workflow)["jobs"]["cluster"]["steps"][3]["with"]);
+    let script = format!(
+        "make my_daemon; mkdir bin; ln -s '{}' bin/quorate; export RUNNER_TEMP=$PWD PATH=$PWD/bin:$PATH\n\
+        trap 'ls finds/*/scenario.toml || :' EXIT\n{step}",
+        executable()
+    );
+    let (status, output, _) = run_pipeline(&script, Path::new(""), DAEMON);
+    assert_eq!(status, Some(0), "{output}");
+    assert!(output.contains("none of 20 runs failed"), "{output}");
+
+    let (status, output, report) = run_pipeline(&script, Path::new(""), &broken_daemon());
+    assert_eq!(status, Some(123), "{output}");
+    assert!(
+        output.lines().any(|line| line.starts_with("finds/")),
+        "{output}"
+    );
+    assert!(report.contains("<failure"), "{report}");
 }
 
 /// The program prints `line`, follows the scenario, and decides the result.

@@ -88,6 +88,11 @@ pub(crate) fn truncate(text: &str, width: usize) -> String {
     start.chain(['…']).collect()
 }
 
+/// `1 run`, `2 runs`
+pub(crate) fn plural(count: u64, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
 /// Breaks text between words into lines of a width.
 pub(crate) fn wrap(text: &str, width: usize) -> Vec<String> {
     let mut lines = vec![String::new()];

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_scenario::{Properties, Property};
+use quorate_scenario::{Properties, Property, PropertyNodes};
 
 use crate::values;
 
@@ -11,31 +11,46 @@ pub(crate) struct PropertyArguments {
     /// A shell command that must exit with 0 after every step, and at moments that the seed chooses
     #[arg(long, value_name = "COMMAND", value_parser = values::command)]
     invariant: Vec<String>,
-    /// A shell command that must come to exit with 0 after the last step, with all nodes up and the network healed
+    /// A shell command that must come to exit with 0 on each quorate node after the last step, before anything heals
+    #[arg(long, value_name = "COMMAND", value_parser = values::command)]
+    progress: Vec<String>,
+    /// A shell command that must come to exit with 0 after that, with all nodes up and the network healed
     #[arg(long, value_name = "COMMAND", value_parser = values::command)]
     eventually: Vec<String>,
-    /// The virtual time that --eventually may take [default: 60s]
+    /// The virtual time that --progress and --eventually may each take [default: 60s]
     #[arg(long, value_name = "TIME", value_parser = values::timeout)]
     within: Option<Duration>,
+    /// Run --invariant and --eventually on every node that has power
+    #[arg(long)]
+    all_nodes: bool,
 }
 
 impl PropertyArguments {
     /// Adds them to those of a scenario.
     pub(crate) fn add_to(&self, properties: &mut Properties) -> Result<(), String> {
+        if self.all_nodes && self.invariant.is_empty() && self.eventually.is_empty() {
+            return Err("--all-nodes: requires --invariant or --eventually".to_owned());
+        }
         let property = |command: &String| Property {
             command: command.clone(),
             place: None,
+            nodes: if self.all_nodes {
+                PropertyNodes::All
+            } else {
+                PropertyNodes::Default
+            },
         };
         properties
             .invariants
             .extend(self.invariant.iter().map(property));
         properties
+            .progress
+            .extend(self.progress.iter().map(property));
+        properties
             .eventually
             .extend(self.eventually.iter().map(property));
-        if self.within.is_some() && properties.eventually.is_empty() {
-            return Err(
-                "--within: requires --eventually, or eventually in the scenario".to_owned(),
-            );
+        if self.within.is_some() && !properties.follow_repairs() {
+            return Err("--within: requires --eventually or --progress, or one of these keys in the scenario".to_owned());
         }
         properties.within = self.within.unwrap_or(properties.within);
         Ok(())

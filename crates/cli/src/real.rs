@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use quorate_real::Corosync;
-use quorate_scenario::Scenario;
+use quorate_scenario::{Scenario, SimulatedOnly};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct RealArguments {
@@ -22,9 +22,9 @@ impl RealArguments {
         if !self.real {
             return Ok(None);
         }
-        if let Some(part) = scenario.simulated_only() {
+        if let Some(SimulatedOnly { place, key }) = scenario.simulated_only() {
             return Err(format!(
-                "{part}: only the simulation can do this; remove it, or --real"
+                "{place}: {key}: only the simulation can do this; remove it, or --real"
             ));
         }
         let found = Corosync::find(self.corosync.as_deref());

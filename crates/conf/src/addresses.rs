@@ -25,6 +25,29 @@ pub(super) fn is_local(address: IpAddr) -> bool {
     address.is_loopback() || address.is_unspecified()
 }
 
+impl Addresses {
+    /// Whether two addresses of a node use one interface. corosync 3.1.7 sends from every link-local address through the
+    /// interface with the index 2 (`totemip.c`).
+    #[must_use]
+    pub fn share_interface(one: IpAddr, other: IpAddr) -> bool {
+        one == other || (is_link_local(one) && is_link_local(other))
+    }
+}
+
+fn is_link_local(address: IpAddr) -> bool {
+    matches!(address, IpAddr::V6(address) if address.is_unicast_link_local())
+}
+
+/// Whether a host name has the form of an IPv4 address with a slip or a placeholder, as `192.0.2.1O` or `100.x.x.x`.
+fn resembles_address(name: &str) -> bool {
+    let labels = Vec::from_iter(name.split('.'));
+    let is_short = |label: &&str| label.len() <= 3;
+    labels.len() == 4
+        && labels[0].parse::<u8>().is_ok()
+        && labels.iter().all(is_short)
+        && name.parse::<IpAddr>().is_err()
+}
+
 impl ClusterConfig {
     /// Examines the addresses and names of the nodes.
     #[must_use]
@@ -83,7 +106,10 @@ impl Addresses {
     fn examine_links(&mut self, config: &ClusterConfig, node: &NodeConfig) {
         for (link, address) in node.links() {
             let key = node_key(node.position, &format!("ring{link}_addr"));
-            let same = |(other, its): &(usize, IpAddr)| *other < link && *its == address;
+            let same = |(other, its): &(usize, IpAddr)| {
+                *other < link && Self::share_interface(*its, address)
+            };
+            let slip = config.keys.str(&key).filter(|name| resembles_address(name));
             if is_local(address) {
                 let what = match config.keys.str(&key) {
                     Some(name) if name.parse() != Ok(address) => format!("{name} resolves to"),
@@ -101,11 +127,24 @@ impl Addresses {
                 );
                 self.dead_links.push((node.id, link as u8));
             } else if let Some((other, _)) = node.links().find(same) {
+                let (what, why) = if is_link_local(address) {
+                    (
+                        "link-local addresses",
+                        ", for all of which corosync uses the first interface",
+                    )
+                } else {
+                    ("the same address", "")
+                };
                 let reason = format!(
-                    "{} has the same address on links {other} and {link}, so both fail together",
+                    "{} has {what} on links {other} and {link}{why}, so both fail together",
                     node.name
                 );
                 self.add(&key, reason, "give each link a network of its own");
+            } else if let Some(name) = slip.filter(|name| config.machine.is_made_up(name)) {
+                let reason = format!(
+                    "'{name}' is not an address: corosync starts only if it is a host's name"
+                );
+                self.add(&key, reason, "correct it");
             }
         }
     }

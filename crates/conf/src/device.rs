@@ -8,7 +8,7 @@ use super::ClusterConfig;
 use super::addresses::is_local;
 use super::derive::{NodeConfig, quorum_config};
 use super::finding::Advice;
-use super::machine::IpVersion;
+use super::machine::{IpVersion, is_host_name};
 use super::typing::strtoll;
 
 /// A quorum device that runs.
@@ -174,11 +174,14 @@ impl ClusterConfig {
                 "write the server's address in the network",
             ));
         }
-        if host.contains([' ', '\t', '#', '"', ',']) || host.parse::<std::net::SocketAddr>().is_ok()
-        {
+        if address.is_none() && !is_host_name(&host) {
             let reason =
                 format!("'{host}' is not a host name or address: no device finds the server");
-            return Some(Advice::new(HOST, reason, "write nothing else in the line"));
+            return Some(Advice::new(
+                HOST,
+                reason,
+                "correct it, and write nothing else in the line",
+            ));
         }
         let key = "quorum.device.net.force_ip_version";
         let other = if host.parse::<IpAddr>().ok()?.is_ipv4() {

@@ -14,6 +14,7 @@ mod addresses;
 mod advice;
 mod derive;
 mod device;
+mod edit;
 mod error;
 mod escape;
 mod finding;
@@ -24,10 +25,12 @@ mod liveness;
 mod logging;
 mod machine;
 mod parser;
+mod pasted;
 mod problem;
 mod review;
 mod source_span;
 mod start;
+mod text;
 mod timeouts;
 mod totem;
 mod typing;
@@ -38,14 +41,16 @@ pub use addresses::Addresses;
 pub use advice::closest_to_half;
 pub use derive::{NodeConfig, quorum_config};
 pub use device::{Device, is_on};
+pub use edit::{Change, Edit, Effect, Procedure};
 pub use error::ConfigError;
 pub use escape::{escape, escape_xml};
 pub use finding::Advice;
 pub use keys::{Keys, RELOADED, Value, is_read_only};
 pub use liveness::{Heartbeat, Pings};
-pub use machine::Machine;
+pub use machine::{Machine, literal_address};
 pub use review::Review;
 pub use source_span::SourceSpan;
+pub use text::file_text;
 pub use timeouts::Timing;
 pub use totem::Transport;
 pub use typing::{is_quorum_key, key_value};
@@ -122,7 +127,8 @@ impl ClusterConfig {
         text: &[u8],
         check: impl FnOnce(&mut Keys) -> Result<Self, Failure>,
     ) -> Result<Self, ConfigError> {
-        Self::read_keys(machine, file, text, check).map_err(|mut error| {
+        Self::read_keys(machine, file, text, check).map_err(|error| {
+            let mut error = pasted::explain(error, text);
             if let Some(cause) = crate::input::invisible(text) {
                 error.reason = format!("{}; {cause}", error.reason);
             }

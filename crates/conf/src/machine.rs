@@ -108,6 +108,11 @@ impl Machine {
         self.other
     }
 
+    /// Whether this text gets its address only because the machine is another one.
+    pub(super) fn is_made_up(&self, name: &str) -> bool {
+        self.resolve(name, IpVersion::V4) == Some(made_up_address(name, IpVersion::V4))
+    }
+
     /// The address of a host name, by the added names only, or of an address as text.
     #[must_use]
     pub fn listed_address(&self, name: &str) -> Option<IpAddr> {
@@ -115,7 +120,7 @@ impl Machine {
             .hosts
             .iter()
             .find(|(_, other)| other.eq_ignore_ascii_case(name));
-        name.parse().ok().or(listed.map(|(address, _)| *address))
+        literal_address(name).or(listed.map(|(address, _)| *address))
     }
 
     /// The address of a host name or of an address as text, as corosync chooses it.
@@ -130,7 +135,11 @@ impl Machine {
             let found = (name, 0).to_socket_addrs().ok()?;
             version.choose(found.map(|address| address.ip()))
         };
-        let made_up = || self.other.then(|| made_up_address(name, version));
+        let made_up = || match literal_address(name) {
+            // Its interface is that of the other machine.
+            Some(address) if self.other => version.choose([address]),
+            _ => (self.other && is_host_name(name)).then(|| made_up_address(name, version)),
+        };
         listed.or_else(system).or_else(made_up)
     }
 
@@ -171,6 +180,35 @@ impl Machine {
             Err(error) => Err(error.raw_os_error().unwrap_or(libc::ENOENT)),
         }
     }
+}
+
+/// An address as text. corosync accepts an interface after a link-local one, as in `fe80::1%eth0`, and then ignores it.
+#[must_use]
+pub fn literal_address(text: &str) -> Option<IpAddr> {
+    let Some((address, interface)) = text.split_once('%') else {
+        return text.parse().ok();
+    };
+    let address: Ipv6Addr = address.parse().ok()?;
+    let is_number = interface.parse::<u32>().is_ok();
+    // The kernel's rule.
+    let is_name = (1..16).contains(&interface.len()) && !interface.contains(['/', ':', ' ', '\t']);
+    (is_number || (is_name && address.is_unicast_link_local())).then_some(address.into())
+}
+
+/// Whether some machine could have this name. By RFC 1123 the last label is not a number; resolvers also accept `_`.
+pub(super) fn is_host_name(text: &str) -> bool {
+    let text = text.strip_suffix('.').unwrap_or(text);
+    let is_label = |label: &str| {
+        (1..=63).contains(&label.len())
+            && !label.starts_with('-')
+            && label
+                .bytes()
+                .all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
+    };
+    let last = text.rsplit('.').next().unwrap_or_default();
+    text.len() <= 253
+        && text.split('.').all(is_label)
+        && !last.bytes().all(|byte| byte.is_ascii_digit())
 }
 
 /// The text of an error number, as in corosync's messages.

@@ -139,12 +139,12 @@ problems! {
     LinkNumber: "parse error in config: interface ring number {0} is bigger than allowed maximum 7",
         "link {0}: the highest link number is 7";
     BindAddress: "failed to parse bindnet address '{0}'",
-        "'{0}' is not {1}; correct it or add the name to --hosts FILE or /etc/hosts";
+        "'{0}' is not {1}; correct it{2}";
     MulticastAddress: "failed to parse mcast address '{0}'", "'{0}' is not {1}; correct it";
     LinkTransport: "Unrecognised knet_transport. expected 'udp' or 'sctp'",
         "totem.interface.knet_transport: expected udp or sctp, found '{0}'";
     NodeAddress: "failed to parse node address '{0}'",
-        "'{0}' is not {1}; correct it or add the name to --hosts FILE or /etc/hosts";
+        "'{0}' is not {1}; correct it{2}";
     LocalIdMissing: "Knet requires an explicit nodeid for the local node",
         "nodeid: missing; add a number from 1 to 65535";
     LocalIdIpv6: "An IPV6 network requires that a node ID be specified",

@@ -5,6 +5,7 @@ use super::error::ConfigError;
 use super::finding::Advice;
 use super::machine::Machine;
 use super::parser::{self, Parsed};
+use super::pasted::has_remark;
 use super::{unused_keys, versions};
 
 /// The errors, advice and notes of a corosync.conf.
@@ -65,6 +66,7 @@ impl Review {
                 false => self.note(advice),
             }
         }
+        self.examine_remarks();
         let Some(config) = self.config.clone() else {
             return;
         };
@@ -76,6 +78,28 @@ impl Review {
         for note in config.note_on_lms().into_iter().chain(notes) {
             self.note(note);
         }
+    }
+
+    /// corosync accepts any text for many keys. With a remark, `secauth: on` is off.
+    fn examine_remarks(&mut self) {
+        let is_reported = |line| self.errors.iter().any(|error| error.line() == Some(line));
+        let entries = self.parsed.entries.iter().filter(|entry| {
+            let is_free_text = entry.path.contains(".exec_") || entry.path == "totem.key";
+            entry.value.contains([' ', '\t'])
+                && has_remark(&entry.value)
+                && !is_free_text
+                && !is_reported(entry.line)
+        });
+        let advice = entries.take(super::MAX_ERRORS).map(|entry| Advice {
+            line: Some(entry.line),
+            ..Advice::new(
+                &entry.path,
+                "corosync takes the remark for a part of the value",
+                "a comment needs a line of its own that begins with #",
+            )
+        });
+        let mut advice = Vec::from_iter(advice);
+        self.advice.append(&mut advice);
     }
 
     /// Adds advice, with its line and with the weaknesses that its fix brings.

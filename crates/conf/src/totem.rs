@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::error::Failure;
 use super::keys::{Keys, Value, node_key};
 use super::liveness::Pings;
-use super::machine::{IpVersion, KeyFileError, Machine};
+use super::machine::{IpVersion, KeyFileError, Machine, is_host_name, literal_address};
 use super::problem::Problem;
 use super::timeouts::{MIN_HOLD, MIN_TIMEOUT, Parameters};
 
@@ -107,6 +107,23 @@ const RUNNING: [Check; 4] = [
 
 fn failure<const N: usize>(problem: Problem, key: &str, values: [&dyn ToString; N]) -> Failure {
     Failure::new(problem, values.map(ToString::to_string)).at(key)
+}
+
+/// The failure of a text that stands for no address.
+fn unresolved(problem: Problem, key: &str, text: &str, version: IpVersion) -> Failure {
+    let (expected, remedy) = if is_host_name(text) {
+        (
+            version.expected(),
+            " or add the name to --hosts FILE or /etc/hosts",
+        )
+    } else if text.parse::<IpAddr>().is_ok() {
+        (version.expected(), " or totem.ip_version")
+    } else if literal_address(text).is_some() {
+        ("on an interface of this machine", " or use --other-machine")
+    } else {
+        ("an address, and cannot be a host name", "")
+    };
+    failure(problem, key, [&text, &expected, &remedy])
 }
 
 impl Totem {
@@ -404,13 +421,12 @@ impl Totem {
         at_start: bool,
     ) -> Result<(), Failure> {
         let key = |name: &str| format!("totem.interface.{number}.{name}");
-        let expected = self.ip_version.expected();
         let version = self.ip_version;
         let address = |name: &str, problem| match keys.text(&key(name)) {
             None => Ok(None),
             Some(text) => match machine.resolve(&text, version) {
                 Some(address) => Ok(Some(address)),
-                None => Err(failure(problem, &key(name), [&text, &expected])),
+                None => Err(unresolved(problem, &key(name), &text, version)),
             },
         };
         if at_start {
@@ -469,7 +485,7 @@ impl Totem {
             let text = value.to_string();
             let address = machine.resolve(&text, self.ip_version).ok_or_else(|| {
                 let key = key(&format!("member.{rest}"));
-                failure(Problem::NodeAddress, &key, [&text, &expected])
+                unresolved(Problem::NodeAddress, &key, &text, version)
             })?;
             self.links[number].members.push((0, address));
         }
@@ -558,10 +574,9 @@ impl Totem {
             }
             _ => {}
         }
-        let expected = self.ip_version.expected();
         let resolved = machine.resolve(address, self.ip_version);
-        let resolved =
-            resolved.ok_or_else(|| failure(Problem::NodeAddress, key, [&address, &expected]))?;
+        let resolved = resolved
+            .ok_or_else(|| unresolved(Problem::NodeAddress, key, address, self.ip_version))?;
         self.links[number].members.push((id, resolved));
         self.links[number].configured = true;
         Ok(())

@@ -279,7 +279,8 @@ quorum {
 
     let text = "totem { # first\n version 2\n}\nquorum {\n two_node: x\n} }\n}\n";
     let expected = [
-        "f:1:9: text after '{'; expected the end of the line",
+        "f:1:9: text after '{'; expected the end of the line; a comment needs a line of its own \
+         that begins with #",
         "f:2:2: expected 'name {', 'name: value' or '}'",
         "f:5:12: quorum.two_node: expected a number from 0 to 255, found 'x'",
         "f:6:1: text next to '}'; expected '}' on a line of its own",

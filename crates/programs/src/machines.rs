@@ -9,6 +9,7 @@ use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::rc::Rc;
+use std::time::UNIX_EPOCH;
 
 use quorate_clock::programs::FILES;
 use quorate_conf::ClusterConfig;
@@ -30,6 +31,8 @@ use quorate_spawn::environment::{self, SHARED, Variable};
 pub(crate) struct Machines {
     /// Has the shared directory and one for each node.
     files: PathBuf,
+    /// `QUORATE_PHASE_FILE`, once it exists.
+    phase_file: Option<PathBuf>,
     has_host_names: bool,
     /// The seed of the programs' random numbers.
     seed: Option<u64>,
@@ -87,6 +90,7 @@ impl Machines {
         quorate_spawn::libraries::choose(cluster, scenario.libraries).map_err(failed)?;
         let mut machines = Self {
             files,
+            phase_file: None,
             has_host_names: scenario.options.host_names,
             seed: scenario.seeded_random.then_some(scenario.seed),
             confines: false,
@@ -167,6 +171,16 @@ impl Machines {
             .find_map(|directory| Shortage::of_space(directory))
     }
 
+    /// Tells programs and properties that a phase of the run begins now. A reader sees a whole line at any moment.
+    pub(crate) fn begin_phase(&mut self, driver: &Driver<'_>, name: &str) -> io::Result<()> {
+        let since = driver.date().duration_since(UNIX_EPOCH).unwrap_or_default();
+        let line = format!("{name} {}.{:06}\n", since.as_secs(), since.subsec_micros());
+        let file = self.phase_file.insert(driver.directory().join("phase"));
+        let new = file.with_extension("new");
+        std::fs::write(&new, line)?;
+        std::fs::rename(new, file)
+    }
+
     /// Starts a process on a node, with a `quorate launch` as its parent.
     pub(crate) fn spawn(&mut self, driver: &mut Driver<'_>, start: Start<'_>) -> io::Result<Child> {
         let mut variables = self.variables(driver, start.node)?.clone();
@@ -244,6 +258,8 @@ impl Machines {
         let mut variables =
             environment::of_program(&driver.run_dir(node), None).map_err(io::Error::other)?;
         real::adapt(&mut variables, &driver.run_dir(node));
+        let phase_file = self.phase_file.clone();
+        variables.extend(phase_file.map(|file| ("QUORATE_PHASE_FILE", file.into())));
         if self.has_host_names {
             // Output is labelled with the time at which it is written.
             variables.extend([

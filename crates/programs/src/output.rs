@@ -202,6 +202,13 @@ impl ProgramOutput {
         lines
     }
 
+    /// The last line of a program; empty if it has none, or writes to this command's own streams.
+    pub(crate) fn last_line(&self, program: usize) -> String {
+        let text = self.programs.get(&program).map(|it| it.last.to_string());
+        let text = text.unwrap_or_default();
+        text.trim_end().lines().last().unwrap_or("").to_owned()
+    }
+
     /// What each program printed last.
     pub(crate) fn last(&self) -> String {
         let printed = self

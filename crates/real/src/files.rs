@@ -5,13 +5,12 @@
 //!
 //! * It logs to standard error, takes no priority, stays in its cgroup, and has no watchdog and no nozzle device.
 //! * The cluster has a key of its own, and the quorum device uses no TLS.
+//! * A link-local address has no interface after it, since the node has others than the machine.
 //! * The device's heuristics pass unless a step says otherwise.
 
-use std::collections::BTreeMap;
-use std::fmt::Write as _;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use quorate_conf::{ClusterConfig, Keys};
+use quorate_conf::{ClusterConfig, Keys, file_text, literal_address};
 use quorate_scenario::NodeId;
 
 pub(crate) const CONFIG: &str = "/etc/corosync/corosync.conf";
@@ -50,51 +49,8 @@ const SETTINGS: [(&str, &str); 8] = [
 const SERVER_ADDRESS_V6: IpAddr = IpAddr::V6(Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, 0xfe));
 const SERVER_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(198, 51, 100, 254));
 
-#[derive(Default)]
-struct Section {
-    values: Vec<(String, String)>,
-    /// By name, and by the number of those that are repeated.
-    sections: BTreeMap<(String, Option<u32>), Section>,
-}
-
-impl Section {
-    fn insert(&mut self, key: &str, value: String) {
-        let Some((name, rest)) = key.split_once('.') else {
-            return self.values.push((key.to_owned(), value));
-        };
-        let numbered = rest
-            .split_once('.')
-            .and_then(|(number, rest)| Some((number.parse().ok()?, rest)));
-        let (number, rest) = numbered
-            .filter(|_| ["node", "interface"].contains(&name))
-            .map_or((None, rest), |(number, rest)| (Some(number), rest));
-        // The keys member.N come from memberaddr.
-        let rest = if name == "member" { "memberaddr" } else { rest };
-        self.sections
-            .entry((name.to_owned(), number))
-            .or_default()
-            .insert(rest, value);
-    }
-
-    fn write(&self, text: &mut String, indent: &str) -> std::fmt::Result {
-        for (key, value) in &self.values {
-            writeln!(text, "{indent}{key}: {value}")?;
-        }
-        for ((name, number), section) in &self.sections {
-            writeln!(text, "{indent}{name} {{")?;
-            if let Some(number) = number.filter(|_| name == "interface") {
-                writeln!(text, "{indent}    linknumber: {number}")?;
-            }
-            section.write(text, &format!("{indent}    "))?;
-            writeln!(text, "{indent}}}")?;
-        }
-        Ok(())
-    }
-}
-
 /// The text of corosync.conf.
 pub(crate) fn config(keys: &Keys) -> String {
-    let mut file = Section::default();
     let has_valid_tls = keys
         .str(TLS)
         .is_none_or(|tls| ["on", "yes", "1", "required"].contains(&tls));
@@ -108,24 +64,20 @@ pub(crate) fn config(keys: &Keys) -> String {
             format!("/usr/bin/env test ! -e {HEURISTICS_FAIL}"),
         ));
     }
-    for (key, value) in keys.iter() {
-        if let Some((kind, id)) = key
-            .strip_prefix("uidgid.config.")
-            .and_then(|rest| rest.split_once('.'))
-        {
-            file.insert(&format!("uidgid.{kind}"), id.to_owned());
-        } else if (key == "logging.debug" || !LEFT_OUT.iter().any(|start| key.starts_with(start)))
+    let is_kept = |key: &str| {
+        let is_wanted = key == "logging.debug" || key.starts_with("uidgid.config.");
+        (is_wanted || !LEFT_OUT.iter().any(|start| key.starts_with(start)))
             && own.iter().all(|(own, _)| own != key)
-        {
-            file.insert(key, value.to_string());
+    };
+    let kept = keys.iter().filter(|(key, _)| is_kept(key));
+    let kept = kept.map(|(key, value)| {
+        let text = value.to_string();
+        match literal_address(&text) {
+            Some(address) if text.contains('%') => (key.to_owned(), address.to_string()),
+            _ => (key.to_owned(), text),
         }
-    }
-    own.into_iter()
-        .for_each(|(key, value)| file.insert(&key, value));
-    let mut text = String::new();
-    // Writing to a string does not fail.
-    let _ = file.write(&mut text, "");
-    text
+    });
+    file_text(kept.chain(own.clone()))
 }
 
 /// The text of `/etc/hosts`, in which each name has the address that it had when the file was read.
@@ -147,7 +99,7 @@ pub(crate) fn hosts(config: &ClusterConfig) -> String {
     let mut seen = std::collections::BTreeSet::new();
     for (address, name) in names
         .into_iter()
-        .filter(|(_, name)| name.parse::<IpAddr>().is_err() && seen.insert(*name))
+        .filter(|(_, name)| literal_address(name).is_none() && seen.insert(*name))
     {
         text += &format!("{address} {name}\n");
     }

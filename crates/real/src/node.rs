@@ -42,6 +42,8 @@ pub(crate) struct Node {
     agent: Option<(Child, Observations)>,
     qdevice: Option<Child>,
     is_qdevice_frozen: bool,
+    /// Whether corosync has started without a quorum device.
+    lacks_qdevice: bool,
     pub(crate) qnetd: Option<Child>,
 }
 
@@ -67,6 +69,7 @@ impl Node {
             agent: None,
             qdevice: None,
             is_qdevice_frozen: false,
+            lacks_qdevice: false,
             qnetd: None,
         };
         node.install(config)?;
@@ -92,7 +95,7 @@ impl Node {
             daemon.args(["-c", files::CONFIG]);
         }
         self.corosync = Some(self.machine.borrow_mut().spawn(daemon)?);
-        self.state = DaemonState::Up;
+        (self.state, self.lacks_qdevice) = (DaemonState::Up, false);
         let (observations, writer) = Observations::new()?;
         let mut command = agent_command(agent);
         // `serve --detach` waits until no process has the command's standard error.
@@ -156,14 +159,20 @@ impl Node {
             .as_mut()
             .map(|(_, observations)| observations.take())
             .unwrap_or_default();
-        let has_device = self.config.keys().str("quorum.device.model").is_some();
-        if self.observed.is_none() && !new.is_empty() && has_device {
+        if self.observed.is_none() && !new.is_empty() {
+            self.lacks_qdevice = true;
             self.start_qdevice()?;
         }
         Ok(new)
     }
 
-    fn start_qdevice(&mut self) -> io::Result<()> {
+    /// Starts corosync-qdevice if corosync.conf has a device, once for each start of corosync.
+    pub(crate) fn start_qdevice(&mut self) -> io::Result<()> {
+        let has_device = self.config.keys().str("quorum.device.model").is_some();
+        if !(has_device && self.lacks_qdevice) {
+            return Ok(());
+        }
+        self.lacks_qdevice = false;
         let mut daemon = self.daemon(
             &find_program("corosync-qdevice", "corosync-qdevice")?,
             "corosync-qdevice",

@@ -3,15 +3,15 @@
 use std::fmt;
 use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use quorate_ipc::server::Shortage;
 use quorate_proto::CsError;
 use quorate_scenario::log::{LogEvent, Record};
 use quorate_scenario::message::{Connection, Refusal};
 use quorate_scenario::{
-    Check, CheckCommand, CommandResult, Coverage, NodeId, Nodes, Operation, ProgramAction, Report,
-    Scenario, Target,
+    Check, CheckCommand, CommandResult, Coverage, NodeId, Nodes, Observations, Operation,
+    ProgramAction, Report, Scenario, Target,
 };
 use quorate_schedule::{
     Activity, Agenda, Deed, Next, Origin, Outputs, Release, Scheduler, State, StepDue, process,
@@ -544,6 +544,35 @@ impl<'a> Driver<'a> {
             .checks
             .extend(Machines::unexamined(self.now(), &mut self.state.scheduler));
         report
+    }
+
+    /// Records [`Self::observations`] from now on.
+    pub fn begin_observations(&mut self) {
+        if let Some(daemons) = self.backend.daemons() {
+            daemons.record_behaviours();
+            self.state.player.record_points();
+        }
+    }
+
+    /// See [`Player::end_steps`].
+    pub fn end_steps(&mut self) {
+        self.state.player.end_steps();
+    }
+
+    /// What a search derives further histories from.
+    pub fn observations(&mut self) -> Observations {
+        let daemons = self.backend.daemons();
+        let behaviours = daemons.iter().flat_map(|daemons| daemons.behaviours());
+        self.state.player.observations(behaviours)
+    }
+
+    /// The date that programs see, unless `clock_step` has changed theirs.
+    #[must_use]
+    pub fn date(&self) -> SystemTime {
+        match self.state.scenario.date {
+            Some(start) if self.scheduler().can_skip() => start + self.now(),
+            _ => SystemTime::now(),
+        }
     }
 
     /// What has reached the programs so far, without the operations.

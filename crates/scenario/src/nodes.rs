@@ -102,10 +102,19 @@ impl Operation {
     }
 }
 
+/// A part of a scenario that only the simulation can do.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct SimulatedOnly {
+    /// The file, with the line if it has one.
+    pub place: String,
+    /// Its key: `on_call`.
+    pub key: String,
+}
+
 impl Scenario {
-    /// The first part that only the simulation can do, with its place: `s.toml:7: on_call`.
+    /// The first part that only the simulation can do.
     #[must_use]
-    pub fn simulated_only(&self) -> Option<String> {
+    pub fn simulated_only(&self) -> Option<SimulatedOnly> {
         let key = |text: String| text.split(' ').next().unwrap_or_default().to_owned();
         let of_operation = |it: &Operation| it.is_simulated_only().then(|| it.key());
         let of_step = self.steps.iter().find_map(|step| {
@@ -115,13 +124,19 @@ impl Scenario {
             let found = trigger
                 .or(step.operation.as_ref().and_then(of_operation))
                 .or(received)?;
-            Some(format!("{}: {found}", self.place(step.line)))
+            Some(SimulatedOnly {
+                place: self.place(step.line).to_string(),
+                key: found,
+            })
         });
         let fault = (!self.faults.is_empty()).then(|| "[[fault]]".to_owned());
         let received = (!self.received.is_empty()).then(|| "received".to_owned());
         let other = fault
             .or(received)
             .or(self.setup.iter().find_map(of_operation));
-        of_step.or(other.map(|key| format!("{}: {key}", self.file)))
+        of_step.or(other.map(|key| SimulatedOnly {
+            place: self.file.clone(),
+            key,
+        }))
     }
 }

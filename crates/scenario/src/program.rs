@@ -29,6 +29,8 @@ pub struct Program {
     pub restart_after: Option<Duration>,
     /// What it requires of its nodes, if they have namespaces for it.
     pub private: Option<Private>,
+    /// Whether it is the test's client: a search sends it no signals, and its use of corosync is not judged.
+    pub is_client: bool,
 }
 
 /// The table `[main]`: the program that `quorate run` otherwise takes from its command line.
@@ -78,6 +80,7 @@ impl Program {
             nodes,
             restart_after: None,
             private: None,
+            is_client: false,
         }
     }
 }
@@ -87,9 +90,11 @@ impl Program {
 pub struct Properties {
     /// They hold at any moment.
     pub invariants: Vec<Property>,
-    /// They come to hold once the cluster is whole again after the last step.
+    /// They come to hold on the quorate nodes after the last step, while partitions and dead nodes stay.
+    pub progress: Vec<Property>,
+    /// They come to hold once the cluster is whole again after that.
     pub eventually: Vec<Property>,
-    /// The virtual time that this may take.
+    /// The virtual time that each of these two phases may take.
     pub within: Duration,
 }
 
@@ -97,6 +102,7 @@ impl Default for Properties {
     fn default() -> Self {
         Self {
             invariants: Vec::new(),
+            progress: Vec::new(),
             eventually: Vec::new(),
             within: WITHIN,
         }
@@ -107,7 +113,23 @@ impl Properties {
     /// Whether there is none.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.invariants.is_empty() && self.eventually.is_empty()
+        self.invariants.is_empty() && !self.follow_repairs()
+    }
+
+    /// Whether the run repairs the cluster after the last step, and waits for one of them.
+    #[must_use]
+    pub fn follow_repairs(&self) -> bool {
+        !(self.progress.is_empty() && self.eventually.is_empty())
+    }
+
+    /// The three lists, each with its key.
+    #[must_use]
+    pub fn lists(&self) -> [(&'static str, &[Property]); 3] {
+        [
+            ("invariant", &self.invariants),
+            ("progress", &self.progress),
+            ("eventually", &self.eventually),
+        ]
     }
 }
 
@@ -118,6 +140,20 @@ pub struct Property {
     pub command: String,
     /// Its line, unless it is an option of the command line.
     pub place: Option<Place>,
+    /// Where the command runs.
+    pub nodes: PropertyNodes,
+}
+
+/// The nodes on which a property is examined.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub enum PropertyNodes {
+    /// All for `progress`, otherwise that of the main program, with or without power.
+    #[default]
+    Default,
+    /// All that have power.
+    All,
+    /// Those of the list that have power.
+    Listed(Vec<NodeId>),
 }
 
 /// The programs of a node that a step concerns.

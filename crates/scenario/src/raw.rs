@@ -32,6 +32,7 @@ pub(super) struct RawScenario {
     pub(super) libraries: Option<Spanned<Word>>,
     pub(super) date: Option<Spanned<Value>>,
     pub(super) invariant: Option<Spanned<Value>>,
+    pub(super) progress: Option<Spanned<Value>>,
     pub(super) eventually: Option<Spanned<Value>>,
     pub(super) within: Option<Spanned<Word>>,
     pub(super) timeout: Option<Spanned<Word>>,
@@ -71,6 +72,8 @@ pub(super) struct RawProgram {
     pub(super) restart_after: Option<Spanned<Word>>,
     pub(super) private: Option<Spanned<Value>>,
     pub(super) users: Option<Spanned<Value>>,
+    #[serde(default)]
+    pub(super) client: bool,
 }
 
 #[derive(Debug, Deserialize)]
@@ -203,8 +206,9 @@ pub(super) fn gather_operations(step: &mut DeTable<'_>) {
 }
 
 /// Keys of the file that no table has. `[cluster.quorum]` and `[files]` would accept them without an effect.
-const KEYS_OF_FILE: [&str; 9] = [
+const KEYS_OF_FILE: [&str; 10] = [
     "invariant",
+    "progress",
     "eventually",
     "settle",
     "schedule",

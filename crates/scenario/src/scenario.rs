@@ -287,9 +287,9 @@ impl Scenario {
         });
         let properties = self
             .properties
-            .invariants
-            .iter()
-            .chain(&self.properties.eventually);
+            .lists()
+            .into_iter()
+            .flat_map(|(_, list)| list);
         checks.chain(properties.map(|property| &*property.command))
     }
 }

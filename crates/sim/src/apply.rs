@@ -43,6 +43,7 @@ impl Cluster {
             Operation::PacketLoss(_) => {
                 return Err(OperationError::NotSimulated("packet loss".to_owned()));
             }
+            Operation::QnetdUp if self.lacks_devices() => self.set_qnetd_reachable(true),
             Operation::QnetdDown | Operation::QnetdUp if !self.has_qnetd() => {
                 return Err(OperationError::NoQnetd);
             }

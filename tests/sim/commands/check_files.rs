@@ -97,6 +97,10 @@ impl File {
         file
     }
 
+    pub(crate) fn nodes(&self) -> usize {
+        self.0.keys().filter(|key| key.ends_with(".nodeid")).count()
+    }
+
     pub(crate) fn text(&self) -> String {
         let (mut text, mut open) = (String::new(), Vec::new());
         for (key, value) in &self.0 {

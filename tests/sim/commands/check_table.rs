@@ -1,7 +1,9 @@
 //! `quorate check`: its figures, the rules of its rows, and their scenarios.
 
+use std::collections::BTreeSet;
 use std::ffi::OsStr;
 
+use quorate_scenario::{Nodes, Operation, Scenario};
 use quorate_testkit::command::{errors, printed, quorate};
 use quorate_testkit::random::rounds;
 use quorate_testkit::{Random, Scratch, Suite, add_tests};
@@ -14,6 +16,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
         suite,
         [
             survived_failures_are_the_maximum,
+            every_number_of_summary_is_the_true_one,
             uneven_votes_have_rules,
             loss_that_stops_cluster_is_weakness,
             omitted_cases_are_marked,
@@ -52,6 +55,97 @@ fn survived_failures_are_the_maximum() {
         let found = ["at_once", "one_after_another"].map(|how| survives[how]["nodes"].clone());
         assert_eq!(found, [at_once, in_turn], "{file:?}");
     }
+}
+
+/// Loses every set of nodes or links in a scenario of its own.
+fn every_number_of_summary_is_the_true_one() {
+    let (mut random, mut compared) = (Random::new(51), BTreeSet::new());
+    let third_link = (0..3).map(|at| format!("nodelist.node.{at}.ring2_addr=10.0.2.{} ", at + 1));
+    let mut files = vec![
+        File::of(6).with(DEVICE),
+        File::of(7).with(DEVICE),
+        File::of(3).with(&String::from_iter(third_link)),
+    ];
+    files.extend((0..rounds(40)).map(|_| File::random(&mut random)));
+    for file in files {
+        let verdict = file.json();
+        for statement in texts(&verdict["summary"], "text") {
+            let Some((premise, rest)) = statement.split_once("survives any ") else {
+                continue;
+            };
+            let number = |text: &str| {
+                text.split(' ')
+                    .next()
+                    .and_then(|word| word.parse::<u32>().ok())
+            };
+            let is_link = rest.contains("link");
+            let in_turn = match rest.split_once("and any ") {
+                Some((_, later)) => number(later),
+                None if rest.ends_with("after another") => number(rest),
+                None => None,
+            };
+            for (stated, at_once) in [(number(rest), true), (in_turn, false)] {
+                if let Some(stated) = stated {
+                    let truth = survived(&file, !premise.is_empty(), is_link, at_once);
+                    assert_eq!(stated, truth, "{statement}\n{}", file.text());
+                    compared.insert((premise.is_empty(), is_link, at_once));
+                }
+            }
+        }
+    }
+    assert_eq!(compared.len(), 4, "{compared:?}");
+}
+
+/// The most nodes or links whose loss leaves a quorate node, whichever they are.
+fn survived(file: &File, lacks_device: bool, is_link: bool, at_once: bool) -> u32 {
+    let text = file.text();
+    let base = "[cluster]\nconfig = 'file'\nother_machine = true\ncompat = ['corosync-3.1']\n";
+    let scenario = Scenario::parse("base", base, &|_| Ok(text.clone().into_bytes()))
+        .expect("the file is valid");
+    let mut whole = quorate_sim::scenario::start(&scenario).expect("the cluster starts");
+    if lacks_device {
+        whole
+            .operate(&Operation::QnetdDown)
+            .expect("the cluster has a server");
+        whole.run_until_idle();
+    }
+    let nodes = Vec::from_iter(whole.nodes());
+    let count = if is_link {
+        scenario.config.nodes()[0].links().count()
+    } else {
+        nodes.len()
+    };
+    let is_fatal = |set: &u32| {
+        let mut cluster = whole.clone();
+        for lost in (0..count).filter(|bit| set >> bit & 1 == 1) {
+            if is_link {
+                nodes.iter().for_each(|node| {
+                    cluster
+                        .set_link(*node, lost as u8, false)
+                        .expect("the link exists")
+                });
+            } else {
+                cluster
+                    .operate(&Operation::PowerOff(vec![nodes[lost]]))
+                    .expect("the node runs");
+            }
+            if !at_once {
+                cluster.run_until_idle();
+            }
+        }
+        cluster.run_until_idle();
+        let quorate = nodes
+            .iter()
+            .filter_map(|node| Nodes::votequorum(&cluster, *node))
+            .filter(|it| it.quorate);
+        let largest = quorate.map(|status| status.members.len()).max();
+        largest.is_none_or(|members| is_link && members < nodes.len())
+    };
+    let fatal = (1..1_u32 << count).filter(is_fatal);
+    fatal
+        .map(|set| set.count_ones() - 1)
+        .min()
+        .expect("the loss of all is fatal")
 }
 
 fn uneven_votes_have_rules() {

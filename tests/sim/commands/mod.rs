@@ -1,9 +1,12 @@
 //! The command `quorate`: a file for each subcommand, and for what all of them must handle.
 
+mod campaign;
 mod check;
 pub(crate) mod check_advice;
+pub(crate) mod check_edit;
 pub(crate) mod check_files;
 mod check_table;
+mod check_texts;
 mod comforts;
 mod confinement;
 mod ctl;
@@ -30,9 +33,12 @@ mod unexamined;
 mod watch;
 
 pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
+    campaign::run_all(suite);
     check::run_all(suite);
     check_advice::run_all(suite);
+    check_edit::run_all(suite);
     check_table::run_all(suite);
+    check_texts::run_all(suite);
     comforts::run_all(suite);
     confinement::run_all(suite);
     ctl::run_all(suite);

@@ -131,8 +131,7 @@ fn slow_history_runs_again_alone() {
         "echo >> runs; while [ $(wc -l < runs) = 2 ]; do :; done; exec ./client 1 idle",
     );
     let search = "quorate search --jobs 1 --seed 7 --runs 2 --operations partition --timeout 5 -o found.toml -- sh slow";
-    let warning =
-        "seed 7 exceeded --timeout, and passed when it ran again alone; it is in found-slow-7.toml";
+    let warning = "(seed 7) exceeded --timeout, and passed when it ran again alone; it is in found-slow-7.toml";
     shell.expect(search, 0, &[warning, "none of 2 runs failed"]);
     shell.expect(
         "quorate run --scenario found-slow-7.toml",

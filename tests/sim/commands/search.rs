@@ -332,9 +332,16 @@ fn interrupt_writes_summary_and_report() {
 fn invalid_arguments_are_rejected() {
     for (arguments, word) in [
         (
-            &["--operations", "reload", "--", "true"][..],
-            "--operations reload",
+            &["--operations", "reboot", "--", "true"][..],
+            "--operations reboot",
         ),
+        (
+            &["--operations", "qdevice", "--", "true"],
+            "requires a quorum device",
+        ),
+        (&["--shard", "0/4", "--", "true"], "as in 3/20"),
+        (&["--shard", "5/4", "--", "true"], "as in 3/20"),
+        (&["--finds", "a", "-o", "b", "--", "true"], "--finds"),
         (
             &["--node", "4", "--", "true"],
             "--node 4: is not in the cluster",

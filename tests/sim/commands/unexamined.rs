@@ -195,8 +195,9 @@ fn served_steps_that_are_not_reached_warn() {
 fn search_warns_of_histories_without_program() {
     let shell = with_scenario("step = [{ kill = 3 }]");
     for options in ["", "--node all", "--scenario s.toml"] {
-        let search =
-            format!("quorate search --runs 3 --seed 1 --junit xml {options} -- quorate status");
+        let search = format!(
+            "quorate search --runs 3 --seed 1 --operations partition --junit xml {options} -- quorate status"
+        );
         shell.expect(
             &search,
             0,

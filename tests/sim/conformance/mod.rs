@@ -2,6 +2,7 @@
 
 mod both;
 mod cfg;
+mod check_edits;
 mod check_rows;
 mod check_statements;
 mod cpg;
@@ -23,6 +24,7 @@ mod vqsim;
 pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     both::run_all(suite);
     cfg::run_all(suite);
+    check_edits::run_all(suite);
     check_rows::run_all(suite);
     check_statements::run_all(suite);
     cpg::run_all(suite);

@@ -1,7 +1,8 @@
 //! `examples/replicated` with bugs that programs on corosync have had: the search finds each one, and its find replays.
 //!
 //! `replicated/BUG.patch` plants a bug, and `replicated/BUG.toml` is what `quorate search` printed for it. A line
-//! `Operations:` in the patch names the kinds of steps, if the default ones do not find it.
+//! `Operations:` in the patch names the kinds of steps, if the default ones do not find it, and a line `Nodes:` their number, if
+//! three are too few. A line `Deep:` says why a bug may take more runs and steps.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
@@ -30,6 +31,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
         [
             correct_service_passes_random_histories,
             correct_service_passes_all_finds,
+            search_repeats_with_any_number_of_jobs,
             service_terminated_while_stopped_is_started_again
         ]
     );
@@ -62,6 +64,14 @@ fn file_of(bug: &str, extension: &str) -> PathBuf {
     source_root().join(BUGS).join(bug).with_extension(extension)
 }
 
+/// The rest of the line of a patch that begins in this way.
+fn header(bug: &str, start: &str) -> Option<String> {
+    let patch = fs::read_to_string(file_of(bug, "patch")).expect("the patch is readable");
+    patch
+        .lines()
+        .find_map(|line| Some(line.strip_prefix(start)?.to_owned()))
+}
+
 /// A built copy of the example.
 struct Service(Scratch);
 
@@ -83,6 +93,12 @@ impl Service {
         if let Some(bug) = bug {
             let patch = file_of(bug, "patch");
             run(Command::new("patch").args(["-F0", "-i"]).arg(patch));
+        }
+        if let Some(nodes) = bug.and_then(|bug| header(bug, "Nodes: ")) {
+            let file = service.0.path().join("replicated.toml");
+            let text = fs::read_to_string(&file).expect("the example has a scenario");
+            fs::write(file, text.replace("nodes = 3", &format!("nodes = {nodes}")))
+                .expect("the scenario can be written");
         }
         let flags = "CFLAGS=-Wall -Wextra -Wno-unused-parameter -Werror";
         run(Command::new("make").env_remove("MAKEFLAGS").arg(flags));
@@ -128,7 +144,7 @@ fn correct_service_passes_random_histories() {
             5000,
             "power_off,flow_control,on_event,cpg deliver,not tried: cut",
         ),
-        ("all", 2000, "lose_writes,disk_error,clock_step"),
+        ("all", 5000, "lose_writes,disk_error,clock_step,set_votes"),
     ] {
         let runs = if is_long() { runs } else { 25 };
         let output = service.search(1, runs, operations);
@@ -149,6 +165,30 @@ fn correct_service_passes_random_histories() {
             );
         }
     }
+}
+
+/// The summary has the count of every call and event of every run.
+fn search_repeats_with_any_number_of_jobs() {
+    let service = Service::build(None);
+    let summary = |jobs: &str| {
+        let mut command = Command::new(executable());
+        let output = service.output(command.args([
+            "search",
+            "--scenario=replicated.toml",
+            "--seed=7",
+            "--steps=4",
+            "--runs=30",
+            jobs,
+        ]));
+        let shown = errors(&output);
+        assert!(
+            output.status.success() && shown.contains("the last new one in run"),
+            "{shown}"
+        );
+        assert!(!shown.contains("derived     0"), "{shown}");
+        String::from_iter(shown.lines().filter(|line| line.starts_with("  ")))
+    };
+    assert_eq!(summary("--jobs=1"), summary("--jobs=5"));
 }
 
 fn correct_service_passes_all_finds() {
@@ -198,11 +238,12 @@ fn stored_find_fails(bug: &str) {
 
 fn search_finds_short_history(bug: &str) {
     let (service, correct) = (Service::build(Some(bug)), Service::build(None));
-    let patch = fs::read_to_string(file_of(bug, "patch")).expect("the patch is readable");
-    let named = patch
-        .lines()
-        .find_map(|line| line.strip_prefix("Operations: "));
-    let (operations, runs) = named.map_or(("default", 500), |named| (named, 200));
+    let (named, is_deep) = (header(bug, "Operations: "), header(bug, "Deep: ").is_some());
+    let (operations, runs) = named
+        .as_deref()
+        .map_or(("default", if is_deep { 1000 } else { 500 }), |named| {
+            (named, 200)
+        });
     let seeds = if is_long() { 3 } else { 1 };
     for seed in [1000, 2000, 3000].into_iter().take(seeds) {
         let output = service.search(seed, runs, operations);
@@ -215,7 +256,10 @@ fn search_finds_short_history(bug: &str) {
             let is_shrunk = matches!(&setup[..], [Operation::LoseWrites(Losses::Only(files))] if files.len() <= 3);
             assert!(is_shrunk, "{setup:?}");
         }
-        assert!((1..=5).contains(&steps.len()), "seed {seed}: {steps:#?}");
+        assert!(
+            (1..=if is_deep { 8 } else { 5 }).contains(&steps.len()),
+            "seed {seed}: {steps:#?}"
+        );
         assert_eq!(service.run(&found).status.code(), FAILED);
         correct.assert_passes(&found);
         if is_recording() {

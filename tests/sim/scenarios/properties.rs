@@ -19,6 +19,12 @@ pub(crate) fn run_all(suite: &mut Suite) {
             eventually_fails_after_within,
             eventually_is_tried_and_ends_run_when_programs_have_settled,
             eventually_gets_programs_that_end_late_or_never_had_power,
+            progress_holds_on_quorate_nodes_before_healing,
+            progress_fails_where_healing_would_hide_it,
+            progress_without_quorate_node_is_not_examined,
+            property_runs_on_all_nodes_with_power,
+            phase_file_has_name_and_date,
+            client_need_not_connect,
             arguments_are_validated
         ]
     );
@@ -133,6 +139,118 @@ fn eventually_follows_repair_of_everything() {
     assert_eq!(
         [1, 2, 3].map(|node| directory.life(node)),
         ["start start", "start", "start start"]
+    );
+}
+
+fn progress_holds_on_quorate_nodes_before_healing() {
+    let history = [
+        "fault_on = 'busy'",
+        "signal = { node = 1, signal = 'TERM' }",
+        "signal = { node = 2, signal = 'STOP' }",
+        "power_off = 5",
+        "pause = 6",
+        "partition = [[7]]",
+    ];
+    let fault =
+        "[[fault]]\nname = 'busy'\non = false\nfunction = 'cpg_join'\nerror = 'CS_ERR_TRY_AGAIN'\n";
+    let directory = Directory::new(&[&SERVICE.replace('3', "7"), fault, &steps(&history)]);
+    let members = |count| format!("tail -n 1 $QUORATE_NODE_DIR/life | grep 'members {count}'");
+    let progress = members(4) + " && echo $QUORATE_NODE >> $QUORATE_SHARED_DIR/held";
+    printed(&directory.run(&[
+        "--progress",
+        &progress,
+        "--eventually",
+        &members(7),
+        "--all-nodes",
+    ]));
+    assert_eq!(directory.read("kept/shared/held"), "1\n2\n3\n4\n");
+}
+
+fn progress_fails_where_healing_would_hide_it() {
+    let directory = Directory::new(&[SERVICE, &steps(&["power_off = 1"])]);
+    let all = "tail -n 1 $QUORATE_NODE_DIR/life | grep 'members 3'";
+    printed(&directory.run(&["--eventually", all]));
+    let output = directory.run(&["--progress", all, "--within", "20s"]);
+    assert_fails(&output, 123, "node 2: progress tail");
+    assert_fails(&output, 123, "20s after the faults had ended");
+}
+
+fn progress_without_quorate_node_is_not_examined() {
+    // Node 3 is then quorate, in a ring with node 1, which is not.
+    let disagreement = [
+        "set_expected = { node = 1, votes = 5 }",
+        "power_off = [2, 3]",
+        "power_on = 3",
+    ];
+    for history in [&["power_off = [1, 2]"][..], &disagreement] {
+        let directory = Directory::new(&["progress = 'false'\n", SERVICE, &steps(history)]);
+        assert_fails(
+            &directory.run(&[]),
+            0,
+            "not examined: s.toml:1: progress false: none of its nodes was quorate",
+        );
+    }
+}
+
+fn property_runs_on_all_nodes_with_power() {
+    let command = "echo $QUORATE_NODE >> $QUORATE_SHARED_DIR/seen";
+    for (nodes, expected) in [("'all'", "13"), ("[2, 3]", "3")] {
+        let invariant = format!("invariant = {{ command = '{command}', nodes = {nodes} }}\n");
+        let directory = Directory::new(&[&invariant, SERVICE, "[[setup]]\npower_off = 2\n"]);
+        printed(&directory.run(&[]));
+        let seen = directory.read("kept/shared/seen");
+        assert_eq!(
+            String::from_iter(std::collections::BTreeSet::from_iter(seen.lines())),
+            expected
+        );
+    }
+    let directory = Directory::new(&["progress = { command = 'true', nodes = 4 }\n", SERVICE]);
+    assert_fails(&directory.run(&[]), 64, "s.toml:1:12");
+}
+
+fn phase_file_has_name_and_date() {
+    let copy = "cat $QUORATE_PHASE_FILE >> $QUORATE_SHARED_DIR/phases";
+    let program = script(&format!("{copy}; exec sleep 999"));
+    let directory = Directory::new(&[
+        "date = '1970-01-02'\n",
+        &program,
+        &steps(&["at = '100s'\npower_off = [2]"]),
+    ]);
+    let slow = format!("test $QUORATE_NODE = 1 || {{ {copy}; sleep 7; }}");
+    printed(&directory.run(&["--progress", &slow, "--eventually", copy]));
+    let text = directory.read("kept/shared/phases");
+    let phases = text.lines().filter_map(|line| line.split_once(' '));
+    let phases = Vec::from_iter(phases.map(|(name, date)| {
+        (
+            name,
+            date.parse::<f64>().expect("a date is a number") - 86_400.0,
+        )
+    }));
+    let [
+        ("steps", steps),
+        ("progress", progress),
+        ("eventually", eventually),
+    ] = phases[..]
+    else {
+        panic!("{text}");
+    };
+    assert!(
+        steps < 10.0 && (100.0..120.0).contains(&progress) && eventually >= progress + 7.0,
+        "{text}"
+    );
+}
+
+fn client_need_not_connect() {
+    let program = "[[program]]\ncommand = 'sleep 999'\n";
+    assert_fails(
+        &Directory::new(&[THREE, program]).run(&[]),
+        123,
+        "connects to corosync",
+    );
+    let output = Directory::new(&[THREE, program, "client = true\n"]).run(&[]);
+    assert!(
+        output.status.success() && !errors(&output).contains("warning"),
+        "{output:?}"
     );
 }
 

@@ -1,8 +1,6 @@
 //! Advice that follows from the simulated failures.
 
-use std::time::Duration;
-
-use quorate_conf::{Advice, ClusterConfig, Review};
+use quorate_conf::{Advice, ClusterConfig, Review, quorum_config};
 use quorate_sim::failures::{Case, Failure, Failures, simulate_failures};
 
 use super::outcome::{Effect, count, name, seconds};
@@ -32,19 +30,31 @@ const LACKING_KEYS: [&str; 4] = [
 /// Fixes are simulated in clusters of at most this size, and this number of them.
 const FOLLOWED: usize = 8;
 
+/// What resets a node that stalls.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Watchdog {
+    /// In milliseconds, if the user has stated it.
+    pub(super) timeout: Option<u64>,
+    /// Proxmox has its own, and no sbd.
+    pub(super) is_proxmox: bool,
+}
+
 pub(super) fn add(
     review: &mut Review,
     config: &ClusterConfig,
     failures: &Failures,
-    watchdog: Option<Duration>,
+    stated: Watchdog,
 ) {
-    let stated = watchdog.map(|timeout| u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX));
     let found = simulated(config, failures, stated);
     found
         .iter()
         .for_each(|advice| review.advise(advice.clone()));
     let stall = longest_stall(failures);
-    if stated.is_none() && is_near(stall, SBD) && !is_near(stall, PROXMOX) {
+    if stated.timeout.is_none()
+        && !stated.is_proxmox
+        && is_near(stall, SBD)
+        && !is_near(stall, PROXMOX)
+    {
         let reason = stalls(stall, "sbd's default", SBD);
         let change = "if the nodes run sbd, state its timeout with --watchdog";
         review.note(Advice::new("totem.token", reason, change));
@@ -95,7 +105,7 @@ fn fewer_losses(before: &Failures, after: &Failures) -> Option<String> {
 }
 
 /// The weaknesses that the file's own advice does not explain.
-fn simulated(config: &ClusterConfig, failures: &Failures, watchdog: Option<u64>) -> Vec<Advice> {
+fn simulated(config: &ClusterConfig, failures: &Failures, watchdog: Watchdog) -> Vec<Advice> {
     let (known, mut found) = (config.advice(), Vec::new());
     let has_two_sides = failures
         .cases
@@ -123,10 +133,11 @@ fn simulated(config: &ClusterConfig, failures: &Failures, watchdog: Option<u64>)
     if !lacks_votes {
         found.extend(indispensable_node(config, failures));
     }
-    let (stall, timeout) = (longest_stall(failures), watchdog.unwrap_or(PROXMOX));
+    let (stall, timeout) = (longest_stall(failures), watchdog.timeout.unwrap_or(PROXMOX));
     if is_near(stall, timeout) {
-        let reason = match watchdog {
+        let reason = match watchdog.timeout {
             Some(_) => stalls(stall, "the", timeout),
+            None if watchdog.is_proxmox => stalls(stall, "Proxmox's", timeout),
             None => stalls(stall, "Proxmox's", timeout) + " and above sbd's usual ones",
         };
         found.push(shorter_timeouts(
@@ -135,7 +146,26 @@ fn simulated(config: &ClusterConfig, failures: &Failures, watchdog: Option<u64>)
             timeout,
         ));
     }
+    if let (Some(timeout), false) = (watchdog.timeout, watchdog.is_proxmox) {
+        found.extend(rule_of_sbd(config, timeout));
+    }
     found
+}
+
+/// A node that waits for its device's vote reports nothing, so sbd could reset it later than the others assume. sbd compares
+/// whole seconds.
+fn rule_of_sbd(config: &ClusterConfig, watchdog: u64) -> Option<Advice> {
+    const KEY: &str = "quorum.device.sync_timeout";
+    let timeout = u64::from(quorum_config(config.keys()).device?.sync_timeout);
+    let highest = watchdog / 1000 * 1000;
+    let reason = format!(
+        "sbd without a disk does not start while this timeout, {}, exceeds its watchdog timeout of {}",
+        seconds(timeout),
+        seconds(watchdog)
+    );
+    let change =
+        format!("set it to at most {highest}, raise SBD_WATCHDOG_TIMEOUT, or give sbd a disk");
+    (timeout / 1000 * 1000 > highest).then(|| Advice::new(KEY, reason, change).sets(KEY, highest))
 }
 
 fn longest_stall(failures: &Failures) -> u64 {

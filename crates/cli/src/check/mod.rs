@@ -1,7 +1,9 @@
 //! `quorate check`: judges a corosync.conf, and simulates the failures of its cluster.
 
 mod advice;
+mod edit;
 mod outcome;
+mod procedure;
 mod report;
 mod rows;
 mod rules;
@@ -12,10 +14,12 @@ mod verdict;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use quorate_conf::{Machine, Review};
+use quorate_conf::{ClusterConfig, ConfigError, Edit, Machine, Review};
 
 use crate::exit::{CommandError, Exit};
 use crate::output::Color;
+use advice::Watchdog;
+use edit::EditVerdict;
 use verdict::Verdict;
 
 /// Check a corosync.conf, and show which failures its cluster survives.
@@ -26,9 +30,12 @@ use verdict::Verdict;
 #[derive(Debug, clap::Args)]
 #[command(after_help = HELP)]
 pub(crate) struct Arguments {
-    /// The corosync.conf
+    /// The corosync.conf [default: /etc/pve/corosync.conf, or else /etc/corosync/corosync.conf]
     #[arg(value_name = "FILE")]
-    file: PathBuf,
+    file: Option<PathBuf>,
+    /// The file that the cluster runs with: say how to change to FILE, and whether quorum holds meanwhile
+    #[arg(long, value_name = "OLD")]
+    from: Option<PathBuf>,
     /// Resolve the host names in the file with this file first; it has the form of /etc/hosts
     #[arg(long, value_name = "FILE")]
     hosts: Option<PathBuf>,
@@ -39,10 +46,10 @@ pub(crate) struct Arguments {
     /// The timeout of the nodes' watchdog, which a stall must not come near [default: 60s, as in Proxmox]
     #[arg(long, value_name = "TIME", value_parser = crate::values::timeout)]
     watchdog: Option<Duration>,
-    /// Write each row of the table into this new directory, as a scenario for quorate run
+    /// Write each row of the table, and the edit of --from, into this new directory as scenarios for quorate run
     #[arg(long, value_name = "DIRECTORY")]
     scenarios: Option<PathBuf>,
-    /// Exit with 1 if there is advice; notes do not count
+    /// Exit with 1 if there is advice, or if the edit of --from stops the cluster; notes do not count
     #[arg(long)]
     strict: bool,
     /// Print JSON instead of text
@@ -56,13 +63,14 @@ pub(crate) struct Arguments {
 const HELP: &str = "\
 Exit status:
    0  corosync starts with the file
-   1  it does, but there is advice, with --strict
+   1  it does, but there is advice or the edit stops the cluster, with --strict
    2  corosync 3 refuses the file
-  64  invalid arguments, or the file can't be read
+  64  invalid arguments, a file can't be read, or corosync refuses that of --from
 
 Examples:
   quorate check /etc/corosync/corosync.conf
   quorate check --other-machine --strict production.conf
+  quorate check new.conf --from /etc/corosync/corosync.conf
   quorate check --watchdog 30s --scenarios rows corosync.conf
   quorate check --json corosync.conf | jq '.failures.cases[] | select(.quorate | length > 1)'";
 
@@ -81,29 +89,63 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     if arguments.other_machine {
         machine = machine.other();
     }
-    let (file, text) = (arguments.file.display().to_string(), read(&arguments.file)?);
+    let path = arguments.file.clone().map_or_else(installed_file, Ok)?;
+    let (file, text) = (path.display().to_string(), read(&path)?);
+    let old_text = arguments.from.as_ref().map(read).transpose()?;
+    let old = arguments
+        .from
+        .as_ref()
+        .zip(old_text.as_ref())
+        .map(|(path, text)| {
+            let name = path.display().to_string();
+            let refused = |error: ConfigError| {
+                CommandError::usage(format!(
+                    "--from: no cluster runs with this file: {}",
+                    error.render()
+                ))
+            };
+            ClusterConfig::parse_on(&machine, &name, text)
+                .map(|config| (name, config))
+                .map_err(refused)
+        });
+    let old = old.transpose()?;
     let mut review = Review::of(&machine, &file, &text);
-    let verdict = Verdict::new(file, &mut review, arguments.watchdog)?;
+    let watchdog = Watchdog {
+        timeout: arguments
+            .watchdog
+            .map(|time| u64::try_from(time.as_millis()).unwrap_or(u64::MAX)),
+        is_proxmox: path.starts_with("/etc/pve")
+            || review.config.as_ref().is_some_and(is_of_proxmox),
+    };
+    let mut verdict = Verdict::new(file, &mut review, watchdog)?;
+    if let (Some((name, old)), Some(new), true) = (old, review.config.clone(), verdict.valid) {
+        let edit = EditVerdict::new(name, &Edit::new(&old, &new), verdict.failures.as_ref());
+        edit.advice()
+            .into_iter()
+            .for_each(|advice| review.advise(advice));
+        (verdict.advice, verdict.edit) = (review.advice.clone(), Some(edit));
+    }
     if let Some(directory) = &arguments.scenarios {
-        match verdict
-            .failures
+        let steps = verdict
+            .edit
             .as_ref()
-            .filter(|_| !verdict.rows.is_empty())
-        {
-            None => crate::output::warn("--scenarios: there is no table, so nothing is written"),
-            Some(failures) => {
+            .and_then(|edit| edit.scenario.as_deref());
+        match &verdict.failures {
+            Some(failures) if !verdict.rows.is_empty() || steps.is_some() => {
                 let cluster = scenarios::Cluster {
                     config: review.upgraded.as_ref().map_or(&text[..], String::as_bytes),
                     hosts: hosts.as_deref(),
                     is_other_machine: arguments.other_machine,
                     splits_brain: verdict.advice.iter().any(|advice| advice.split_brain),
                     failures,
+                    edit: old_text.as_deref().zip(steps),
                 };
                 let failed = |error| {
                     CommandError::usage(format!("--scenarios {}: {error}", directory.display()))
                 };
                 scenarios::write(directory, &cluster, &verdict.rows).map_err(failed)?;
             }
+            _ => crate::output::warn("--scenarios: there is no table, so nothing is written"),
         }
     }
     if arguments.json {
@@ -111,9 +153,38 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     } else {
         report::report(&verdict, arguments.color.is_on()).print()?;
     }
-    Ok(match verdict {
-        Verdict { valid: false, .. } => Exit::Refused,
-        verdict if arguments.strict && !verdict.advice.is_empty() => Exit::Advice,
-        _ => Exit::Success,
+    let is_risky = !verdict.advice.is_empty()
+        || verdict
+            .edit
+            .as_ref()
+            .is_some_and(EditVerdict::stops_cluster);
+    Ok(if !verdict.valid {
+        Exit::Refused
+    } else if arguments.strict && is_risky {
+        Exit::Advice
+    } else {
+        Exit::Success
     })
+}
+
+/// The corosync.conf of this machine. Proxmox copies its own to corosync's, and lets only root read it.
+fn installed_file() -> Result<PathBuf, CommandError> {
+    let [proxmox, plain] = ["/etc/pve/corosync.conf", "/etc/corosync/corosync.conf"];
+    let found = [proxmox, plain]
+        .into_iter()
+        .find(|file| std::fs::File::open(file).is_ok());
+    let reason = format!(
+        "neither {proxmox} nor {plain} can be read; name the file, as in 'quorate check FILE'"
+    );
+    found
+        .map(PathBuf::from)
+        .ok_or_else(|| CommandError::usage(reason))
+}
+
+/// pvecm writes a version and every node's votes, which pcs and crmsh leave out.
+fn is_of_proxmox(config: &ClusterConfig) -> bool {
+    let has = |key: &str| config.keys().get(key).is_some();
+    let mut nodes = config.nodes().iter();
+    has("totem.config_version")
+        && nodes.all(|node| has(&format!("nodelist.node.{}.quorum_votes", node.position)))
 }

@@ -1,10 +1,10 @@
 //! The text of `quorate check`, for 80 columns.
 
-use quorate_conf::Advice;
-use quorate_conf::escape;
+use quorate_conf::{self as conf, Advice, Procedure, escape};
 
+use super::edit::EditVerdict;
 use super::outcome::{Effect, count, seconds};
-use super::summary::Sign;
+use super::summary::{Sign, Statement};
 use super::verdict::{COROSYNC, Verdict};
 use crate::output::{Text, wrap};
 
@@ -66,20 +66,15 @@ pub(super) fn report(verdict: &Verdict, has_colors: bool) -> Text {
         has_colors,
     };
     report.errors(verdict);
+    if let Some(edit) = &verdict.edit {
+        report.edit(edit);
+    }
     if !verdict.summary.is_empty() {
         let name = verdict.cluster_name.as_deref().unwrap_or("without a name");
         let version = if verdict.valid { "" } else { ", on corosync 2" };
         report.title(&format!("Cluster {}{version}", escape(name)));
     }
-    for statement in &verdict.summary {
-        let (color, mark) = match statement.sign {
-            Sign::Fact => ("", " "),
-            Sign::Survives => (GOOD, "+"),
-            Sign::Weakness => (BAD, "!"),
-            Sign::Depends | Sign::NotSimulated => (WARNING, "?"),
-        };
-        report.item(color, mark, &statement.text);
-    }
+    report.statements(&verdict.summary);
     report.advice("Advice", (WARNING, "!"), &verdict.advice);
     report.advice("Notes", ("", "-"), &verdict.notes);
     if !verdict.rows.is_empty() {
@@ -101,6 +96,47 @@ pub(super) fn report(verdict: &Verdict, has_colors: bool) -> Text {
 }
 
 impl Report {
+    fn statements(&mut self, statements: &[Statement]) {
+        for statement in statements {
+            let (color, mark) = match statement.sign {
+                Sign::Fact => ("", " "),
+                Sign::Survives => (GOOD, "+"),
+                Sign::Weakness => (BAD, "!"),
+                Sign::Depends | Sign::NotSimulated => (WARNING, "?"),
+            };
+            self.item(color, mark, &statement.text);
+        }
+    }
+
+    fn edit(&mut self, edit: &EditVerdict) {
+        self.title(&format!("Changes from {}", edit.from));
+        for change in edit.changes.iter().take(SHOWN) {
+            let (color, mark, effect) = match change.reload {
+                conf::Effect::Applied => (GOOD, "+", "a reload applies it"),
+                conf::Effect::Ignored => (WARNING, "!", "a reload ignores it"),
+                conf::Effect::Refused => (BAD, "!", "a reload is refused"),
+                conf::Effect::Unknown => (WARNING, "?", "the effect of a reload is unknown"),
+            };
+            self.item(color, mark, &format!("{}: {effect}", escape(&change.text)));
+        }
+        if edit.changes.is_empty() {
+            self.item("", " ", "none");
+        }
+        self.more(edit.changes.len());
+        let what = match edit.procedure {
+            Procedure::Nothing => "nothing",
+            Procedure::Reload => "reload",
+            Procedure::Restart => "restart the nodes one at a time",
+            Procedure::Unknown => "unknown",
+            Procedure::Stop => "stop the whole cluster",
+        };
+        self.title(&format!("What to do: {what}"));
+        for (number, step) in (1..).zip(&edit.steps) {
+            self.item("", &format!("{number}."), step);
+        }
+        self.statements(&edit.summary);
+    }
+
     /// The verdict, and the errors.
     fn errors(&mut self, verdict: &Verdict) {
         let Verdict { file, errors, .. } = verdict;

@@ -10,7 +10,8 @@ use quorate_sim::failures::Failures;
 
 use super::rows::Row;
 
-const CONFIG: &str = "cluster.conf";
+pub(super) const CONFIG: &str = "cluster.conf";
+const OLD_CONFIG: &str = "old.conf";
 const HOSTS: &str = "hosts";
 
 /// What all scenarios of a cluster have in common.
@@ -21,6 +22,8 @@ pub(super) struct Cluster<'a> {
     /// Whether its settings let sides without a majority be quorate.
     pub(super) splits_brain: bool,
     pub(super) failures: &'a Failures,
+    /// With `--from`: the old file, and the steps that lead to the new one.
+    pub(super) edit: Option<(&'a [u8], &'a str)>,
 }
 
 /// Writes the scenarios, and the files that they name, into a new or empty directory.
@@ -31,16 +34,12 @@ pub(super) fn write(directory: &Path, cluster: &Cluster<'_>, rows: &[Row]) -> io
             "not empty; expected a new or empty directory",
         ));
     }
-    // The file can contain the cluster's key.
-    let has_key = cluster.config.windows(4).any(|bytes| bytes == b"key:");
-    let mut options = OpenOptions::new();
-    options
-        .write(true)
-        .create_new(true)
-        .mode(if has_key { 0o600 } else { 0o666 });
-    options
-        .open(directory.join(CONFIG))?
-        .write_all(cluster.config)?;
+    write_config(&directory.join(CONFIG), cluster.config)?;
+    if let Some((old, steps)) = cluster.edit {
+        write_config(&directory.join(OLD_CONFIG), old)?;
+        let text = header(cluster, "the edit", OLD_CONFIG) + steps;
+        fs::write(directory.join("00-edit.toml"), text)?;
+    }
     if let Some(hosts) = cluster.hosts {
         fs::write(directory.join(HOSTS), hosts)?;
     }
@@ -56,10 +55,21 @@ pub(super) fn write(directory: &Path, cluster: &Cluster<'_>, rows: &[Row]) -> io
     Ok(())
 }
 
-fn scenario(cluster: &Cluster<'_>, row: &Row) -> String {
-    let name = format!("{}; quorate: {}", row.failure, row.quorate);
+fn write_config(file: &Path, text: &[u8]) -> io::Result<()> {
+    // The file can contain the cluster's key.
+    let has_key = text.windows(4).any(|bytes| bytes == b"key:");
+    let mut options = OpenOptions::new();
+    options
+        .write(true)
+        .create_new(true)
+        .mode(if has_key { 0o600 } else { 0o666 });
+    options.open(file)?.write_all(text)
+}
+
+/// The beginning of a scenario, up to the end of `[cluster]`.
+fn header(cluster: &Cluster<'_>, name: &str, config: &str) -> String {
     let mut text = format!(
-        "name = {}\n\n[cluster]\nconfig = \"{CONFIG}\"\n",
+        "name = {}\n\n[cluster]\nconfig = \"{config}\"\n",
         toml::Value::from(name)
     );
     if cluster.hosts.is_some() {
@@ -68,7 +78,12 @@ fn scenario(cluster: &Cluster<'_>, row: &Row) -> String {
     if cluster.is_other_machine {
         text += "other_machine = true\n";
     }
-    text += "compat = [\"corosync-3.1\"]\n";
+    text + "compat = [\"corosync-3.1\"]\n"
+}
+
+fn scenario(cluster: &Cluster<'_>, row: &Row) -> String {
+    let name = format!("{}; quorate: {}", row.failure, row.quorate);
+    let mut text = header(cluster, &name, CONFIG);
     let Failures { setup, nodes, .. } = cluster.failures;
     if !matches!(&setup[..], [Operation::Up(started)] if started.len() == nodes.len()) {
         text += "start = false\n";

@@ -277,7 +277,8 @@ impl<'a> Summary<'a> {
         let has_several = self.failures.links.len() > 1;
         let is_whole = |case: &&Case| case.quorate == self.failures.cases[0].quorate;
         if has_several && links.len() == self.failures.links.len() && links.iter().all(is_whole) {
-            self.say(Sign::Survives, "survives any 1 link");
+            let links = count(self.failures.survives_links.max(1), "link");
+            self.say(Sign::Survives, format!("survives any {links}"));
         }
         for case in links.into_iter().filter(|case| !is_whole(case)) {
             let link = match case.failures[..] {
@@ -300,7 +301,13 @@ impl<'a> Summary<'a> {
         let (sign, then) = match self.fatal(&self.select(&[Kind::Device, Kind::Node])) {
             _ if effect == Effect::Stop => (Sign::Weakness, "the cluster stops".to_owned()),
             Some(fatal) => (Sign::Weakness, fatal),
-            None => (Sign::Survives, "survives any 1 node".to_owned()),
+            None => {
+                let nodes = self.failures.survives_without_device.unwrap_or(1);
+                (
+                    Sign::Survives,
+                    format!("survives any {}", count(nodes, "node")),
+                )
+            }
         };
         self.say(sign, format!("without the quorum device, {then}"));
         if config

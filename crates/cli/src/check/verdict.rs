@@ -1,11 +1,11 @@
 //! The result of `quorate check`.
 
-use std::time::Duration;
-
 use quorate_conf::{Advice, ConfigError, Review};
 use quorate_sim::failures::{Failure, Failures, simulate_failures};
 use serde::Serialize;
 
+use super::advice::Watchdog;
+use super::edit::EditVerdict;
 use super::rows::{Row, rows};
 use super::summary::{Statement, summary};
 
@@ -30,6 +30,9 @@ pub(super) struct Verdict {
     pub(super) rows: Vec<Row>,
     /// `None` if neither corosync 2 nor 3 starts, or without votequorum.
     pub(super) failures: Option<Failures>,
+    /// With `--from`, if corosync starts with the file.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) edit: Option<EditVerdict>,
 }
 
 #[derive(Debug, Serialize)]
@@ -60,7 +63,7 @@ impl Verdict {
     pub(super) fn new(
         file: String,
         review: &mut Review,
-        watchdog: Option<Duration>,
+        watchdog: Watchdog,
     ) -> Result<Self, String> {
         let config = review.config.clone();
         let (mut failures, mut statements, mut table) = (None, Vec::new(), Vec::new());
@@ -86,6 +89,7 @@ impl Verdict {
             summary: statements,
             rows: table,
             failures,
+            edit: None,
         })
     }
 }

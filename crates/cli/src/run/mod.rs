@@ -18,7 +18,7 @@ use nix::sys::signalfd::SignalFd;
 use quorate_programs::sweep::Sweeper;
 use quorate_programs::{Cluster, Exits, NotPreloaded, Setup, signals};
 use quorate_scenario::log::Record;
-use quorate_scenario::{Check, Report};
+use quorate_scenario::{Check, Coverage, Observations, Report};
 pub(crate) use result::RunResult;
 
 use crate::exit::{CommandError, Exit};
@@ -42,7 +42,8 @@ struct Outcome {
     log_is_complete: bool,
     /// Those of real daemons, unless they are kept anyway.
     daemon_logs: Vec<(String, Vec<u8>)>,
-    coverage: quorate_scenario::Coverage,
+    coverage: Coverage,
+    observations: Observations,
     trace: Trace,
 }
 
@@ -115,7 +116,12 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> Result<Exit, Failure> {
     if let Some(search) = search {
         serde_json::to_writer(
             std::io::BufWriter::new(search),
-            &RunResult::of(&outcome.report, &outcome.exits, outcome.coverage),
+            &RunResult::of(
+                &outcome.report,
+                &outcome.exits,
+                outcome.coverage,
+                outcome.observations,
+            ),
         )?;
     }
     if plan.ending.has_second_run && !signals::is_terminating() {
@@ -199,6 +205,9 @@ fn run_once(
         log.write(records)
     });
     let mut cluster = Cluster::start(setup, log)?;
+    if arguments.in_search && plan.scenario.options.lockstep {
+        cluster.driver().begin_observations();
+    }
     let not_preloaded = NotPreloaded::from_now(cluster.driver().directory());
     let result = cluster.run(&plan.ending, signals);
     not_preloaded.report(&output::Terminal);
@@ -215,6 +224,7 @@ fn run_once(
         exits,
         daemon_logs,
         coverage: driver.coverage(),
+        observations: driver.observations(),
         log_is_complete: driver.log_error().is_none(),
         trace: Trace {
             events: events.take(),

@@ -5,7 +5,7 @@ use std::io;
 use std::os::fd::AsFd as _;
 
 use quorate_programs::Exits;
-use quorate_scenario::{Check, Coverage, Report};
+use quorate_scenario::{Check, Coverage, Observations, Report};
 use serde::{Deserialize, Serialize};
 
 /// The result of a run, as JSON on its standard output.
@@ -18,7 +18,10 @@ pub(crate) struct RunResult {
     pub(crate) has_timed_out: bool,
     /// The number of steps that had run when the last program ended, if that was before the end.
     pub(crate) steps_seen: Option<usize>,
+    /// See [`Exits::reason`].
+    pub(crate) reason: Option<String>,
     pub(crate) coverage: Coverage,
+    pub(crate) observations: Observations,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,12 +30,20 @@ pub(crate) struct FailedCheck {
     pub(crate) summary: String,
     /// What the check's command printed, or the details that the summary leaves out.
     pub(crate) output: String,
+    /// Whether a command has printed that.
+    pub(crate) is_command: bool,
 }
 
 impl RunResult {
-    pub(super) fn of(report: &Report, exits: &Exits, coverage: Coverage) -> Self {
+    pub(super) fn of(
+        report: &Report,
+        exits: &Exits,
+        coverage: Coverage,
+        observations: Observations,
+    ) -> Self {
         let failures = report.failures().map(|check| FailedCheck {
             summary: check.summary(),
+            is_command: check.command.is_some(),
             output: match (&check.command, &check.summary) {
                 (Some(command), _) => command.output.clone(),
                 (None, Some(_)) => format!("{check}\n"),
@@ -44,7 +55,9 @@ impl RunResult {
             skipped: report.skipped().map(Check::summary).collect(),
             has_timed_out: exits.has_timed_out,
             steps_seen: exits.steps_seen,
+            reason: exits.reason.clone(),
             coverage,
+            observations,
         }
     }
 }

@@ -2,13 +2,14 @@
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use quorate_engine::NodeId;
 use quorate_scenario::{Main, Program, Scenario};
 use quorate_sim::search::{BaseScenario, Generator, HistoryCheck, StepKind};
 
 use super::base_scenario;
+use super::explore::Shard;
 use crate::cluster_arguments::{ClusterArguments, Loaded};
 use crate::confinement::Confinement;
 use crate::files::{examine_output, named_by, validate_outputs};
@@ -41,9 +42,29 @@ pub(crate) struct Arguments {
     /// Save the directories of the nodes and of the run that fails
     #[arg(long, value_name = "DIRECTORY")]
     pub(super) keep: Option<PathBuf>,
-    /// The maximum number of runs
-    #[arg(long, value_name = "N", default_value_t = 1000)]
-    pub(super) runs: u64,
+    /// The maximum number of runs [default: 1000; with --duration, no limit]
+    #[arg(long, value_name = "N")]
+    runs: Option<u64>,
+    /// Start no further history after this real time, as in 8h
+    #[arg(long, value_name = "TIME", value_parser = values::timeout)]
+    pub(super) duration: Option<Duration>,
+    /// Continue after a failure, and keep each distinct one in this directory; try those that it has first
+    #[arg(long, value_name = "DIRECTORY", conflicts_with_all = ["output", "keep"])]
+    pub(super) finds: Option<PathBuf>,
+    /// Make only every Nth run, as job I of N that search with the same options
+    #[arg(
+        long,
+        value_name = "I/N",
+        default_value = "1/1",
+        hide_default_value = true
+    )]
+    pub(super) shard: Shard,
+    /// Run a find on real daemons, and say how often it fails there
+    #[arg(long, conflicts_with_all = ["real", "allow_users"])]
+    pub(super) confirm: bool,
+    /// Aim failures at fresh histories only, to measure what the feedback gains
+    #[arg(long, hide = true)]
+    pub(super) no_feedback: bool,
     /// The maximum number of steps in a history
     #[arg(long, value_name = "N", default_value_t = 12,
           value_parser = clap::value_parser!(u16).range(1..=1000))]
@@ -98,10 +119,15 @@ Operations:
   flow_control, late_reader, ring_seq         CS_ERR_TRY_AGAIN, late events, rings near 2^32; likewise
   cut                                         of one node, mostly in one direction; a default with --real
   lose_writes, disk_error, clock_step         power cuts that lose what was not synced, ENOSPC and EIO, wrong dates
-  set_votes, set_expected                     of an administrator
+  set_votes, set_expected                     of an administrator, in sequences that lose and regain quorum
+  reload, qdevice                             a node is added; corosync-qnetd or a node's quorum device fails
   default, all                                as in 'default,lose_writes'; all changes votes only in safe ways
 
-Run N of seed S is run 0 of seed S + N: '--seed S+N --runs 1' repeats it. Without --seed, a random one
+About half of the histories of such programs are derived from an earlier one that has reached something new: they
+repeat its first steps, and add a failure at a call or event that follows a change, or further steps.
+
+A search repeats with the same seed and options, whatever --jobs is. A fresh run N of seed S is run 0 of seed S + N:
+'--seed S+N --runs 1' repeats it. A derived one is named by its scenario. Without --seed, a random one
 is chosen and printed. If set_votes or set_expected is named, two quorate partitions are not a failure, because
 administrators can cause them.
 
@@ -112,7 +138,7 @@ write to $QUORATE_RUN_DIR, which each run has for itself.
 Exit status:
     0  no run failed
    64  invalid arguments
-  123  a run failed; its scenario was printed
+  123  a run failed, and its scenario was printed or kept; or a find of --finds still fails
   125  quorate itself failed, an output cannot be written, or the machine lacks memory, descriptors or disk
   130  Ctrl-C ended the search before a run failed; the summary and the reports were written
 
@@ -122,13 +148,16 @@ Examples:
   quorate search --check 'quorate status || grep -q stopped state' -- ./my_daemon state
   quorate search --node all --invariant ./one-leader.sh --eventually ./same-state.sh -- ./my_daemon
   quorate search --scenario start.toml --faults --output found.toml -- ./my_program
-  quorate run --scenario found.toml";
+  quorate run --scenario found.toml
+  quorate search --scenario service.toml --duration 8h --finds finds --confirm";
 
 /// What to search, after all files have been read.
 pub(super) struct Plan {
     pub(super) generator: Generator,
     /// The seed of the first run.
     pub(super) seed: u64,
+    /// What `--duration` counts from.
+    pub(super) began: Instant,
     /// The working directory, if it has to change.
     pub(super) directory: Option<PathBuf>,
 }
@@ -189,6 +218,9 @@ impl Arguments {
             base.with_safe_votes()
         };
         self.real.corosync(&scenario)?;
+        if self.confirm {
+            quorate_real::Corosync::find(None).map_err(|error| format!("--confirm: {error}"))?;
+        }
         let mut generator = Generator::new(base, &kinds, self.steps.into());
         if self.real.real {
             generator.use_real_daemons();
@@ -196,6 +228,7 @@ impl Arguments {
         Ok(Plan {
             generator,
             seed: self.seed(),
+            began: Instant::now(),
             directory: self
                 .words
                 .is_empty()
@@ -212,15 +245,22 @@ impl Arguments {
                     .map_err(|error| format!("{option} {}: {error}", file.display()))?;
             }
         }
-        let Some(keep) = &self.keep else {
-            return Ok(());
-        };
-        let existing = keep
-            .ancestors()
-            .find(|path| path.exists())
-            .unwrap_or(Path::new("."));
-        let probe = existing.join(format!(".quorate-{}", std::process::id()));
-        examine_output(&probe).map_err(|error| format!("--keep {}: {error}", keep.display()))
+        for (option, directory) in [("--keep", &self.keep), ("--finds", &self.finds)] {
+            if let Some(directory) = directory {
+                let existing = directory.ancestors().find(|path| path.exists());
+                let probe = existing
+                    .unwrap_or(Path::new("."))
+                    .join(format!(".quorate-{}", std::process::id()));
+                examine_output(&probe)
+                    .map_err(|error| format!("{option} {}: {error}", directory.display()))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The number of runs of all shards together, if it has a limit.
+    pub(super) fn runs(&self) -> Option<u64> {
+        self.runs.or(self.duration.is_none().then_some(1000))
     }
 
     /// The first node of the program, the main program if there is just one on one node, and the others.
@@ -288,10 +328,8 @@ impl Arguments {
     fn obstacle(&self, kind: StepKind, scenario: &Scenario) -> Option<&'static str> {
         if kind.is_simulated_only() && self.real.real {
             Some("only the simulation can do this; remove it, or --real")
-        } else if kind.requires_programs() && scenario.programs.is_empty() {
-            Some("requires [[program]], --on, or several nodes in --node")
         } else {
-            None
+            kind.obstacle(scenario)
         }
     }
 

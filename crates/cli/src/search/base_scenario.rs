@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use quorate_conf::input;
-use quorate_scenario::{Libraries, Main, Program, Properties, Scenario};
+use quorate_scenario::{Libraries, Main, Program, Properties, Property, PropertyNodes, Scenario};
 use toml::{Table, Value};
 
 use crate::cluster_arguments::{ClusterArguments, Loaded};
@@ -87,16 +87,20 @@ pub(super) fn set_main(table: &mut Table, main: Option<&Main>) {
 
 /// Replaces the properties, which options may have changed.
 pub(super) fn set_properties(table: &mut Table, properties: &Properties) {
-    for (key, list) in [
-        ("invariant", &properties.invariants),
-        ("eventually", &properties.eventually),
-    ] {
-        let commands: Vec<_> = list
-            .iter()
-            .map(|property| property.command.as_str())
-            .collect();
+    let value = |property: &Property| {
+        let command = Value::from(property.command.as_str());
+        let nodes = match &property.nodes {
+            PropertyNodes::Default => return command,
+            PropertyNodes::All => "all".into(),
+            PropertyNodes::Listed(nodes) => {
+                Value::Array(nodes.iter().map(|node| node.0.into()).collect())
+            }
+        };
+        Table::from_iter([("command".to_owned(), command), ("nodes".to_owned(), nodes)]).into()
+    };
+    for (key, list) in properties.lists() {
         table.remove(key);
-        append(table, key, &commands);
+        append(table, key, &Vec::from_iter(list.iter().map(value)));
     }
     table.remove("within");
     if properties.within != Properties::default().within {

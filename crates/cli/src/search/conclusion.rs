@@ -46,9 +46,22 @@ pub(super) fn write_results(search: &Search<'_>, broken: Option<&str>) -> Result
         .map(str::to_owned);
     let name = format!("none of {} runs fails", search.runs);
     let mut checks = Vec::new();
-    if search.runs > 0 || failure.is_some() || search.skipped.is_empty() {
+    let finds = search.campaign.iter().flat_map(|campaign| &campaign.finds);
+    let has_run = search.runs > 0 || search.skipped.is_empty();
+    if failure.is_some() || (has_run && !search.has_failure()) {
         checks.push(Check::new(name, Duration::ZERO, failure));
     }
+    checks.extend(finds.map(|find| {
+        let name = find.directory.display().to_string();
+        if !find.is_tried() {
+            return Check::skipped(name, Duration::ZERO, "the search has ended before it");
+        }
+        Check::new(
+            name,
+            Duration::ZERO,
+            find.failed.as_ref().map(|failed| failed.first().to_owned()),
+        )
+    }));
     checks.extend_from_slice(&search.skipped);
     let output = failed.map(|failed| format!("{}{}", failed.output, failed.check_output));
     let report = Report {
@@ -69,10 +82,8 @@ pub(super) fn write_results(search: &Search<'_>, broken: Option<&str>) -> Result
 
 /// Warns of a history that has exceeded the timeout beside others and passed alone, and keeps its scenario: beside
 /// `--output`, or else among the temporary files.
-pub(super) fn keep_slow(arguments: &Arguments, seed: &str, history: &History) {
-    let why = format!(
-        "the history of seed {seed} exceeded --timeout, and passed when it ran again alone"
-    );
+pub(super) fn keep_slow(arguments: &Arguments, seed: &str, origin: &str, history: &History) {
+    let why = format!("{origin} exceeded --timeout, and passed when it ran again alone");
     let is_file = |file: &&Path| !is_standard(file) && (file.is_file() || !file.exists());
     let beside = arguments
         .output

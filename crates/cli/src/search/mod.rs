@@ -5,6 +5,7 @@
 
 mod arguments;
 mod base_scenario;
+mod campaign;
 mod conclusion;
 mod explore;
 mod find;
@@ -19,7 +20,8 @@ use std::time::Duration;
 
 pub(crate) use arguments::Arguments;
 use arguments::Plan;
-use explore::{Explored, Found, explore};
+use campaign::Campaign;
+use explore::{Found, explore};
 use interrupt::Interrupt;
 use quorate_scenario::Check;
 use quorate_sim::search::StepKind;
@@ -27,7 +29,7 @@ use test_run::{Failed, Stop, Trial};
 
 use crate::exit::{CommandError, Exit};
 use crate::files;
-use crate::output::{self, report};
+use crate::output::{self, plural, report};
 use quorate_programs::sweep::Sweeper;
 
 /// The number of lines that are shown of the output of programs on many nodes.
@@ -43,13 +45,19 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
             output,
             junit,
             keep,
+            finds,
             real,
             ..
         } = &mut arguments;
-        files::enter(directory, [output, junit, keep, &mut real.corosync])
+        files::enter(directory, [output, junit, keep, finds, &mut real.corosync])
             .map_err(CommandError::usage)?;
     }
     let arguments = &arguments;
+    let campaign = arguments
+        .finds
+        .as_ref()
+        .map(|finds| Campaign::open(arguments, finds));
+    let campaign = campaign.transpose().map_err(CommandError::usage)?;
     let _sweeper = Sweeper::start().map_err(CommandError::internal)?;
     if !arguments.real.real {
         arguments.confinement.apply();
@@ -72,6 +80,7 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
         summary: String::new(),
         skipped: Vec::new(),
         found: None,
+        campaign,
     };
     let broken = match search.run() {
         Err(Stop::Broken(message)) => Some(message),
@@ -81,14 +90,16 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
         }
         Ok(()) => None,
     };
+    let finds = search.campaign.iter().flat_map(|campaign| &campaign.finds);
+    finds.for_each(|find| report(find.summary()));
     let written = conclusion::write_results(&search, broken.as_deref());
     broken
         .map_or(written, Err)
         .map_err(CommandError::internal)?;
-    Ok(match (&search.found, interrupt.take_status()) {
-        (Some(_), _) => Exit::Expectation,
-        (None, Some(status)) => Exit::Program(status),
-        (None, None) => Exit::Success,
+    Ok(match interrupt.take_status() {
+        _ if search.has_failure() => Exit::Expectation,
+        Some(status) => Exit::Program(status),
+        None => Exit::Success,
     })
 }
 
@@ -102,15 +113,30 @@ struct Search<'a> {
     summary: String,
     /// What they have not examined.
     skipped: Vec<Check>,
+    /// The first failure, or with `--finds` all of them.
     found: Option<Found>,
+    campaign: Option<Campaign<'a>>,
 }
 
 impl Search<'_> {
+    fn has_failure(&self) -> bool {
+        let mut finds = self.campaign.iter().flat_map(|campaign| &campaign.finds);
+        self.found.is_some() || finds.any(|find| find.failed.is_some())
+    }
+
     fn run(&mut self) -> Result<(), Stop> {
+        if let Some(campaign) = &mut self.campaign {
+            campaign.try_stored(&self.trial)?;
+        }
         let history = self.plan.generator.nothing();
         let outcome = self.trial.run(&history, || false)?;
         if outcome.was_slow {
-            conclusion::keep_slow(self.arguments, "no-steps", &history);
+            conclusion::keep_slow(
+                self.arguments,
+                "no-steps",
+                "the history without steps",
+                &history,
+            );
         }
         if let Some(failed) = outcome.failed {
             self.show_output(&failed);
@@ -118,7 +144,16 @@ impl Search<'_> {
                 "the program fails without any steps: {}",
                 failed.first()
             ));
-            let found = self.found.insert(Found { history, failed });
+            let origin = "the history without steps".to_owned();
+            let found = Found {
+                history,
+                failed,
+                origin,
+            };
+            if let Some(campaign) = &mut self.campaign {
+                return campaign.add(&self.trial, found);
+            }
+            let found = self.found.insert(found);
             if !found.failed.hung {
                 reduce::replay(&self.trial, found)?;
             }
@@ -129,8 +164,11 @@ impl Search<'_> {
         let Some(found) = &mut self.found else {
             return Ok(());
         };
-        reduce::shrink_failure(&self.trial, found)?;
+        reduce::shrink_failure(&self.trial, found, false)?;
         reduce::replay(&self.trial, found)?;
+        if self.arguments.confirm {
+            reduce::confirm(&self.trial, found, self.arguments.timeout)?;
+        }
         let failed = found.failed.clone();
         if !(failed.output.is_empty() && failed.check_output.is_empty()) {
             report("output of the last failed run:");
@@ -140,60 +178,69 @@ impl Search<'_> {
     }
 
     fn explore(&mut self) -> Result<(), Stop> {
-        let (plan, limit) = (&self.plan, self.arguments.runs);
-        report(format_args!("{limit} runs from seed {}", plan.seed));
-        let explored = explore(
-            &plan.generator,
-            &self.trial,
-            plan.seed,
-            limit,
-            self.arguments
-                .jobs(plan.generator.scenario().options.lockstep),
-            |seed, history| conclusion::keep_slow(self.arguments, &seed.to_string(), history),
-        );
-        let Explored {
-            runs,
-            rate,
-            mut coverage,
+        let Self {
+            arguments,
+            plan,
+            trial,
             found,
-            skipped,
-            stop,
-        } = explored;
-        if let (Some(Stop::Broken(message)), None) = (&stop, &found) {
+            campaign,
+            ..
+        } = self;
+        let runs = arguments
+            .runs()
+            .map(|runs| plural(arguments.shard.share(runs), "run"));
+        let time = arguments
+            .duration
+            .map(|time| format!(" for at most {}", humantime::format_duration(time)));
+        let (runs, time) = (runs.unwrap_or("runs".to_owned()), time.unwrap_or_default());
+        report(format_args!("{runs} from seed {}{time}", plan.seed));
+        let mut failures = 0;
+        let mut explored = explore(arguments, plan, trial, |new| {
+            failures += 1;
+            match campaign {
+                Some(campaign) => campaign.add(trial, new)?,
+                None => _ = found.get_or_insert(new),
+            }
+            Ok(())
+        });
+        if let (Some(Stop::Broken(message)), 0) = (&explored.stop, failures) {
             return Err(Stop::Broken(message.clone()));
         }
         for kind in plan.generator.operations() {
-            coverage.operations.add(kind, 0);
+            explored.coverage.operations.add(kind, 0);
         }
-        (self.runs, self.summary) = (runs, summary::text(&coverage));
+        self.runs = explored.runs;
+        self.summary = summary::text(&explored.coverage) + &summary::novelty(&explored);
+        let runs = plural(self.runs, "run");
         report(format_args!(
-            "{runs} runs, {rate:.1} a second, have covered:"
+            "covered by {runs}, {:.1} a second:",
+            explored.rate
         ));
         output::eprint(&self.summary);
-        match &found {
-            Some((run, found)) => report(format_args!(
-                "run {run} (seed {}) failed: {}",
-                plan.seed.wrapping_add(*run),
+        if let Some(found) = &self.found {
+            report(format_args!(
+                "{} failed: {}",
+                found.origin,
                 found.failed.first()
-            )),
-            None => {
-                report(format_args!("none of {runs} runs failed"));
-                self.report_untried();
-                let skip = |name, reason| Check::skipped(name, Duration::ZERO, reason);
-                let checks = skipped
-                    .into_iter()
-                    .map(|(what, times)| skip(what, format!("in {times} of {runs} runs")));
-                self.skipped.extend(checks);
-                if runs == 0 {
-                    self.skipped.push(skip(
-                        "random histories".to_owned(),
-                        "none has run".to_owned(),
-                    ));
-                }
-            }
+            ));
+            return explored.stop.map_or(Ok(()), Err);
         }
-        self.found = found.map(|(_, found)| found);
-        stop.map_or(Ok(()), Err)
+        match failures {
+            0 => report(format_args!("none of {} runs failed", self.runs)),
+            _ => report(format_args!("{failures} of {runs} failed")),
+        }
+        self.report_untried();
+        let skip = |name, reason| Check::skipped(name, Duration::ZERO, reason);
+        let checks = explored.skipped.into_iter();
+        self.skipped
+            .extend(checks.map(|(what, times)| skip(what, format!("in {times} of {runs}"))));
+        if self.runs == 0 {
+            self.skipped.push(skip(
+                "random histories".to_owned(),
+                "none has run".to_owned(),
+            ));
+        }
+        explored.stop.map_or(Ok(()), Err)
     }
 
     /// Names the kinds of steps that the search has left out.

@@ -1,13 +1,23 @@
 //! The progress of a search: a bar in a terminal, otherwise a line now and then.
 
+use std::fmt::Display;
+use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
-use indicatif::{ProgressBar, ProgressStyle};
+use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
 use parking_lot::Mutex;
 
-use crate::output::report;
+use crate::output;
 
-/// The interval of the lines.
+/// A find is shrunk while other histories run, so there can be two bars.
+static BARS: LazyLock<MultiProgress> = LazyLock::new(MultiProgress::new);
+
+/// Reports something above the bars.
+pub(super) fn report(message: impl Display) {
+    BARS.suspend(|| output::report(message));
+}
+
+/// The first interval of the lines. It grows, so that a night's search does not fill a log.
 const INTERVAL: Duration = Duration::from_secs(5);
 
 pub(super) struct Progress {
@@ -27,6 +37,7 @@ impl Progress {
     }
 
     fn new(bar: ProgressBar, template: &str) -> Self {
+        let bar = BARS.add(bar);
         if let Ok(style) = ProgressStyle::with_template(template) {
             bar.set_style(style);
         }
@@ -41,7 +52,7 @@ impl Progress {
         let message = message(runs, runs as f64 / self.bar.elapsed().as_secs_f64());
         if !self.bar.is_hidden() {
             self.bar.set_message(message);
-        } else if reported.elapsed() >= INTERVAL {
+        } else if reported.elapsed() >= INTERVAL.max(self.bar.elapsed() / 10) {
             *reported = Instant::now();
             report(message);
         }
@@ -57,5 +68,6 @@ impl Progress {
 impl Drop for Progress {
     fn drop(&mut self) {
         self.bar.finish_and_clear();
+        BARS.remove(&self.bar);
     }
 }

@@ -1,24 +1,38 @@
-//! Shrinks a history that fails, and replays the result.
+//! Shrinks a history that fails, replays the result, and tries it on real daemons.
 
-use quorate_sim::search::{History, shrink, shrink_losses};
+use std::time::Duration;
+
+use quorate_scenario::Scenario;
+use quorate_sim::search::{History, replace_triggers, shrink, shrink_losses};
 
 use super::explore::Found;
-use super::progress::Progress;
+use super::progress::{Progress, report};
 use super::test_run::{Stop, Trial};
-use crate::output::report;
+use crate::output::plural;
 
-/// The number of replays of a failure, and of one that takes the whole timeout.
+/// The number of replays of a failure, and of one that takes the whole timeout or runs on real daemons.
 const REPLAYS: usize = 10;
-const REPLAYS_OF_HANG: usize = 3;
+const SLOW_REPLAYS: usize = 3;
 
-/// Shrinks the history while it fails in the same way. After an error, `found` is the shortest one so far.
-pub(super) fn shrink_failure(trial: &Trial, found: &mut Found) -> Result<(), Stop> {
+/// The least time that a run on real daemons may take.
+const REAL_TIMEOUT: Duration = Duration::from_secs(600);
+
+/// Shrinks the history while it fails in the same way, which includes its gist if it `keeps_gist`. After an error, `found` is
+/// the shortest one so far.
+pub(super) fn shrink_failure(
+    trial: &Trial,
+    found: &mut Found,
+    keeps_gist: bool,
+) -> Result<(), Stop> {
     let (why, original) = (found.failed.first().to_owned(), found.history.clone());
+    let gist = keeps_gist.then(|| found.failed.gist.clone());
     // A shorter history has to fail twice: one that fails by chance would hide the failure from its replays.
-    let (required, attempts) = match found.failed.hung {
-        true => (1, 1),
-        false if trial.fails(&original, &why)?.is_some() => (2, 2),
-        false => (2, 5),
+    let (required, attempts) = if found.failed.hung {
+        (1, 1)
+    } else if trial.fails(&original, &why)?.is_some() {
+        (2, 2)
+    } else {
+        (2, 5)
     };
     let (progress, mut runs, mut stop) = (Progress::spinner(), 0, None);
     let mut fails = |history: &History, found: &mut Found| {
@@ -30,14 +44,20 @@ pub(super) fn shrink_failure(trial: &Trial, found: &mut Found) -> Result<(), Sto
             let failed = trial.fails(history, &why)?;
             runs += 1;
             progress.advance(|runs, _| {
-                format!("shrinking: {} steps after {runs} runs", found.history.len())
+                format!(
+                    "shrinking: {} after {}",
+                    plural(found.history.len() as u64, "step"),
+                    plural(runs, "run")
+                )
             });
-            failures += usize::from(failed.is_some());
-            if let Some(failed) = failed.filter(|_| failures == required) {
-                *found = Found {
-                    history: history.clone(),
-                    failed,
-                };
+            let Some(failed) =
+                failed.filter(|it| gist.as_ref().is_none_or(|gist| it.gist == *gist))
+            else {
+                continue;
+            };
+            failures += 1;
+            if failures == required {
+                (found.history, found.failed) = (history.clone(), failed);
                 return Ok(true);
             }
         }
@@ -49,35 +69,65 @@ pub(super) fn shrink_failure(trial: &Trial, found: &mut Found) -> Result<(), Sto
     let shortest = shrink(&original, &mut |history| attempt(history, found));
     let lost = found.failed.lost.clone();
     shrink_losses(&shortest, &lost, &mut |history| attempt(history, found));
+    let (shortest, waits) = (found.history.clone(), found.failed.waits.clone());
+    replace_triggers(&shortest, &waits, &mut |history| attempt(history, found));
     drop(progress);
     // Another expectation may fail first now.
     found.failed.why.sort_by_key(|other| *other != why);
-    let (before, after) = (original.len(), found.history.len());
-    let steps = if before == 1 { "step" } else { "steps" };
+    let (before, after) = (plural(original.len() as u64, "step"), found.history.len());
     report(format_args!(
-        "{before} {steps}, shrunk to {after} in {runs} runs"
+        "{before}, shrunk to {after} in {}",
+        plural(runs, "run")
     ));
     stop.map_or(Ok(()), Err)
 }
 
-/// Reports how often the history fails in the same way again.
-pub(super) fn replay(trial: &Trial, found: &Found) -> Result<(), Stop> {
+/// Reports and returns how often the history fails in the same way again.
+pub(super) fn replay(trial: &Trial, found: &Found) -> Result<String, Stop> {
     let replays = if found.failed.hung {
-        REPLAYS_OF_HANG
+        SLOW_REPLAYS
     } else {
         REPLAYS
     };
-    let (progress, mut times) = (Progress::spinner(), 0);
-    for _ in 0..replays {
-        times += usize::from(trial.fails(&found.history, found.failed.first())?.is_some());
-        progress.advance(|done, _| format!("replaying: {done} of {replays}"));
-    }
-    drop(progress);
-    report(format_args!("{times} of {replays} replays failed"));
+    let times = count_failures(trial, found, replays)?;
+    let result = format!("{times} of {replays} replays failed");
+    report(&result);
     if times < replays {
         report(
             "the failure is not deterministic: `quorate run --check-determinism` names the first wake-up that differs",
         );
     }
-    Ok(())
+    Ok(result)
+}
+
+/// Reports and returns how often it does so on real daemons, or why it cannot run there.
+pub(super) fn confirm(trial: &Trial, found: &Found, timeout: Duration) -> Result<String, Stop> {
+    let scenario = Scenario::parse("find", &found.history.to_toml(), &|name| {
+        Err(name.to_owned())
+    });
+    let scenario = scenario.map_err(|error| Stop::Broken(error.render()))?;
+    let result = if let Some(part) = scenario.simulated_only() {
+        format!(
+            "not tried on real daemons: only the simulation has {}",
+            part.key
+        )
+    } else {
+        let real = trial.with(vec!["--real".into()], timeout.max(REAL_TIMEOUT));
+        match count_failures(&real, found, SLOW_REPLAYS) {
+            Ok(times) => format!("{times} of {SLOW_REPLAYS} runs on real daemons failed"),
+            Err(Stop::Broken(reason)) => format!("not tried on real daemons: {reason}"),
+            Err(stop) => return Err(stop),
+        }
+    };
+    report(&result);
+    Ok(result)
+}
+
+fn count_failures(trial: &Trial, found: &Found, runs: usize) -> Result<usize, Stop> {
+    let (progress, mut times) = (Progress::spinner(), 0);
+    for _ in 0..runs {
+        times += usize::from(trial.fails(&found.history, found.failed.first())?.is_some());
+        progress.advance(|done, _| format!("replaying: {done} of {runs}"));
+    }
+    Ok(times)
 }

@@ -1,6 +1,10 @@
 //! What the runs of a search have covered, as text.
 
 use quorate_scenario::{Counts, Coverage};
+use quorate_sim::search::Novelty;
+
+use super::explore::Explored;
+use crate::output::plural;
 
 /// The longest line, unless one count is longer.
 const WIDTH: usize = 100;
@@ -18,6 +22,28 @@ pub(super) fn text(coverage: &Coverage) -> String {
         ("events", &coverage.events),
     ];
     rows.map(|(title, counts)| row(title, counts)).concat()
+}
+
+/// Whether the search still reaches something new, in the same form.
+pub(super) fn novelty(explored: &Explored) -> String {
+    let Novelty {
+        behaviours,
+        runs,
+        last,
+    } = explored.novelty;
+    let Some(last) = last else {
+        return String::new();
+    };
+    let text = format!(
+        "{behaviours}, first seen in {}; the last new one in run {last}",
+        plural(runs, "run")
+    );
+    format!(
+        "{:INDENT$}{}\n{:INDENT$}{text}\n",
+        "  derived",
+        plural(explored.derived, "run"),
+        "  behaviours"
+    )
 }
 
 fn row(title: &str, counts: &Counts) -> String {

@@ -4,13 +4,15 @@ use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, BufReader, Seek as _, Write as _};
+use std::os::unix::process::CommandExt as _;
+use std::path::Path;
 use std::process::{ExitStatus, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
 use nix::sys::memfd::{MFdFlags, memfd_create};
 use parking_lot::RwLock;
-use quorate_scenario::Coverage;
+use quorate_scenario::{Coverage, Observations};
 use quorate_sim::search::History;
 
 use super::interrupt::Interrupt;
@@ -25,6 +27,8 @@ const SCENARIO: &str = "/dev/stdin";
 /// The most bytes that are kept of the output of a run.
 const MAX_OUTPUT: usize = 256 << 10;
 
+const GIST_WORDS: usize = 12;
+
 /// The result of a run.
 #[derive(Debug)]
 pub(super) struct Outcome {
@@ -33,7 +37,9 @@ pub(super) struct Outcome {
     pub(super) skipped: Vec<String>,
     /// Whether it passed only when it ran again alone.
     pub(super) was_slow: bool,
+    steps_seen: Option<usize>,
     pub(super) coverage: Coverage,
+    pub(super) observations: Observations,
 }
 
 /// How a run failed.
@@ -45,6 +51,10 @@ pub(super) struct Failed {
     pub(super) output: String,
     /// The output of the commands that failed.
     pub(super) check_output: String,
+    /// What the first failure has printed, without what differs from run to run.
+    pub(super) gist: String,
+    /// See [`Observations::waits`].
+    pub(super) waits: Vec<Duration>,
     /// Whether it took until the timeout, as each repetition will.
     pub(super) hung: bool,
     /// The files that have lost writes.
@@ -56,6 +66,18 @@ impl Failed {
     pub(super) fn first(&self) -> &str {
         self.why.first().map_or("", String::as_str)
     }
+}
+
+/// The first line of a text that has a word without digits. Each run of other words becomes `#`.
+fn gist(text: &str) -> String {
+    let has_digit = |word: &str| word.contains(|letter: char| letter.is_ascii_digit());
+    let line = text
+        .lines()
+        .find(|line| !line.split_whitespace().all(has_digit));
+    let words = line.unwrap_or_default().split_whitespace();
+    let mut words = Vec::from_iter(words.map(|word| if has_digit(word) { "#" } else { word }));
+    words.dedup();
+    words[..words.len().min(GIST_WORDS)].join(" ")
 }
 
 /// Why a run has no result.
@@ -88,6 +110,11 @@ impl Trial {
             interrupt,
             machine: RwLock::new(()),
         }
+    }
+
+    /// The same for other daemons.
+    pub(super) fn with(&self, options: Vec<OsString>, timeout: Duration) -> Self {
+        Self::new(options, timeout, Arc::clone(&self.interrupt))
     }
 
     /// Runs a history. One that exceeds the timeout runs again alone, because the machine may have been too busy, unless
@@ -124,7 +151,28 @@ impl Trial {
         history: &History,
         options: &[OsString],
     ) -> Result<Outcome, Stop> {
-        let output = self.output(&history.to_toml(), options);
+        let mut outcome = self.outcome(SCENARIO.as_ref(), &history.to_toml(), options)?;
+        let seen = outcome.steps_seen;
+        if !history.is_empty() && seen.is_some_and(|seen| seen <= history.first_step()) {
+            let reason = "the random steps: the program had ended before the first one";
+            outcome.skipped.push(reason.to_owned());
+        }
+        history
+            .operations()
+            .for_each(|name| outcome.coverage.operations.add(name, 1));
+        Ok(outcome)
+    }
+
+    /// Runs a stored scenario.
+    pub(super) fn run_file(&self, file: &Path) -> Result<Outcome, Stop> {
+        self.outcome(file, "", &[])
+    }
+
+    fn outcome(&self, file: &Path, input: &str, options: &[OsString]) -> Result<Outcome, Stop> {
+        if self.interrupt.has_come() {
+            return Err(Stop::Interrupted);
+        }
+        let output = self.output(file, input, options);
         if self.interrupt.has_come() {
             return Err(Stop::Interrupted);
         }
@@ -132,22 +180,25 @@ impl Trial {
         let result = result.filter(|result| status.success() || !result.failures.is_empty());
         let Some(RunResult {
             failures,
-            mut skipped,
+            skipped,
             has_timed_out,
             steps_seen,
-            mut coverage,
+            reason,
+            coverage,
+            observations,
         }) = result
         else {
             let last: Vec<_> = printed.lines().rev().take(super::LAST_LINES).collect();
             let last = Vec::from_iter(last.into_iter().rev()).join("\n");
             return Err(Stop::Broken(format!("a run ended with {status}:\n{last}")));
         };
-        if !history.is_empty() && steps_seen.is_some_and(|seen| seen <= history.first_step()) {
-            skipped.push("the random steps: the program had ended before the first one".to_owned());
-        }
-        history
-            .operations()
-            .for_each(|name| coverage.operations.add(name, 1));
+        let of_command = failures.first().filter(|first| first.is_command);
+        let gist = gist(
+            of_command
+                .map(|first| &first.output)
+                .or(reason.as_ref())
+                .map_or("", String::as_str),
+        );
         let failed = (!failures.is_empty()).then(|| Failed {
             check_output: failures
                 .iter()
@@ -158,6 +209,8 @@ impl Trial {
                 .map(|failure| failure.summary)
                 .collect(),
             output: printed,
+            gist,
+            waits: observations.waits.clone(),
             hung: has_timed_out,
             lost: coverage.losses.clone(),
         });
@@ -165,14 +218,17 @@ impl Trial {
             failed,
             skipped,
             was_slow: false,
+            steps_seen,
             coverage,
+            observations,
         })
     }
 
     /// The exit status of a run, what it has printed, and its result.
     fn output(
         &self,
-        scenario: &str,
+        file: &Path,
+        input: &str,
         options: &[OsString],
     ) -> io::Result<(ExitStatus, String, Option<RunResult>)> {
         let timeout = timeout_text(self.timeout);
@@ -185,15 +241,17 @@ impl Trial {
         ];
         let fixed = fixed
             .into_iter()
-            .chain(["--timeout", &timeout, "--scenario", SCENARIO]);
+            .chain(["--timeout", &timeout, "--scenario"]);
         let words = [
-            &Vec::from_iter(fixed.map(OsString::from)),
+            &Vec::from_iter(fixed.map(OsString::from).chain([file.into()])),
             options,
             &self.options,
         ]
         .concat();
         let mut result = File::from(memfd_create("result", MFdFlags::MFD_CLOEXEC)?);
         let mut child = launch::command(launch::Options::default(), &[], &words)
+            // If the shell of a search ends, the kernel sends SIGHUP to the search's group if a step has stopped a member.
+            .process_group(0)
             .stdin(Stdio::piped())
             .stdout(result.try_clone()?)
             .stderr(Stdio::piped())
@@ -201,7 +259,7 @@ impl Trial {
         self.interrupt.during(child.id(), || {
             if let Some(mut stdin) = child.stdin.take() {
                 // A run that exits early reports why.
-                let _ = stdin.write_all(scenario.as_bytes());
+                let _ = stdin.write_all(input.as_bytes());
             }
             let mut printed = Tail::new(MAX_OUTPUT, 0);
             let read = child

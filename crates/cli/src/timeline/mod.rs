@@ -10,7 +10,8 @@ mod terminal;
 mod tests;
 mod words;
 
-use std::path::PathBuf;
+use std::ops::RangeInclusive;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use build::Builder;
@@ -73,16 +74,27 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     Ok(Exit::Success)
 }
 
+/// Draws a whole log.
+pub(crate) fn write_svg(log: &Path, file: &Path) -> Result<(), String> {
+    files::write(
+        file,
+        &svg::draw(&read(log, Duration::ZERO..=Duration::MAX)?),
+    )
+}
+
+fn read(log: &Path, shown: RangeInclusive<Duration>) -> Result<Timeline, String> {
+    let mut builder = Builder::new(shown);
+    files::read_log(log, |line, _| builder.add(&line.record))?;
+    Ok(builder.finish(&log.file_name().unwrap_or_default().to_string_lossy()))
+}
+
 impl Arguments {
     fn read(&self) -> Result<Timeline, String> {
         let shown = self.since.unwrap_or_default()..=self.until.unwrap_or(Duration::MAX);
         if shown.is_empty() {
             return Err("--until is earlier than --since".to_owned());
         }
-        let mut builder = Builder::new(shown);
-        files::read_log(&self.log, |line, _| builder.add(&line.record))?;
-        let name = self.log.file_name().unwrap_or_default();
-        Ok(builder.finish(&name.to_string_lossy()))
+        read(&self.log, shown)
     }
 
     fn style(&self) -> Style {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 use quorate_scenario::{Check, Scenario};
 
-use crate::supervisor::{Ended, Supervisor};
+use crate::supervisor::{Ended, Program, Supervisor};
 
 /// How the programs of a run have ended.
 #[derive(Debug, Default)]
@@ -15,6 +15,8 @@ pub struct Exits {
     pub(super) code: Option<i32>,
     /// The status of a program that fails the run.
     pub failure: Option<i32>,
+    /// The last line of that program, if it has exited or aborted, and so has probably said why.
+    pub reason: Option<String>,
     /// Messages about such programs.
     pub messages: Vec<String>,
     /// A line of the report for each program.
@@ -70,7 +72,7 @@ impl Exits {
                     (Some(ended), missed) => {
                         let missed =
                             missed.map(|steps| format!(", before the scenario was over: {steps}"));
-                        exits.fail(main.title(), ended, &missed.unwrap_or_default());
+                        exits.fail(main, ended, &missed.unwrap_or_default());
                     }
                     (None, Some(missed)) => {
                         let name = format!("{}: runs until the scenario is over", main.title());
@@ -98,7 +100,7 @@ impl Exits {
             let failure = program.failure.filter(|ended| !is_expected(ended));
             exits.checks.push(program.check(failure, end.at));
             if let Some(ended) = failure {
-                exits.fail(program.title(), ended, "");
+                exits.fail(program, ended, "");
             }
         }
         if let Some(signal) = end.interrupted {
@@ -126,10 +128,14 @@ impl Exits {
             .push(Check::new("the run is complete", end.at, Some(failure)));
     }
 
-    fn fail(&mut self, program: String, ended: Ended, more: &str) {
+    fn fail(&mut self, program: &Program, ended: Ended, more: &str) {
+        if self.failure.is_none() && matches!(ended.signal(), None | Some(Signal::SIGABRT)) {
+            self.reason = Some(program.last_line.clone());
+        }
         self.failure.get_or_insert(ended.code);
         self.messages.push(format!(
-            "{program}: {} at {:?}{more}",
+            "{}: {} at {:?}{more}",
+            program.title(),
             ended.describe(),
             ended.at
         ));

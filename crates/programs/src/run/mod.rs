@@ -3,6 +3,7 @@
 mod command;
 mod exits;
 mod lull;
+mod moments;
 mod phases;
 mod properties;
 mod repairs;
@@ -45,6 +46,9 @@ impl Cluster<'_> {
     ) -> Result<(Report, Exits), DriverError> {
         let (scenario, events) = (self.scenario, &mut self.event_loop);
         events.driver.watch_fd(signals.as_fd())?;
+        self.programs
+            .machines
+            .begin_phase(&events.driver, "steps")?;
         self.programs.begin(&mut events.driver)?;
         let mut run = Run::new(
             scenario,
@@ -140,9 +144,10 @@ impl Cluster<'_> {
 fn unexamined(run: &Run<'_, '_>, ending: &Ending, driver: &Driver<'_>) -> Option<String> {
     let steps = driver.player().unfinished();
     let ends_by_itself = ending.stops_at_end || run.programs.main().is_none();
-    let rest = if run.properties.is_unmet() {
-        "eventually had not held"
-    } else if ending.has_second_run {
+    if let Some(goal) = run.properties.awaited() {
+        return steps.or(Some(format!("{} had not held", goal.key())));
+    }
+    let rest = if ending.has_second_run {
         "the second run had not ended"
     } else if run.properties.is_busy() || (ends_by_itself && !run.is_terminating()) {
         "the end of the scenario was not examined"

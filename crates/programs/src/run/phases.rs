@@ -12,8 +12,8 @@ use quorate_sim::scenario::Due;
 use super::Ending;
 use super::command::RunningCommand;
 use super::lull::Lull;
-use super::properties::Properties;
-use super::repairs::repairs;
+use super::properties::{Goal, Properties};
+use super::repairs::{repairs, revivals};
 use crate::launch::{self, TERMINATION_TIMEOUT};
 use crate::output::Console;
 use crate::signals;
@@ -33,10 +33,11 @@ const COMMAND_TIME: Duration = Duration::from_millis(20);
 enum Phase {
     /// Steps run, or the last one has.
     Steps,
-    /// The cluster is whole again.
-    Repaired,
-    /// `eventually` is tried until it holds; then the run continues for as long as its main program.
-    Eventually,
+    /// The repairs that precede this goal have been made.
+    Repaired(Goal),
+    /// The goal's properties are tried until they hold. After the last goal, the run continues for as long as its main
+    /// program.
+    Awaiting(Goal),
     /// The invariants are examined for the last time.
     Concluding,
     /// The programs are sent SIGTERM. It has the moments at which the first and the last one received it.
@@ -113,8 +114,8 @@ impl Programs for Run<'_, '_> {
         if self.programs.has_running() || !self.commands().is_empty() {
             let is_bounded = match self.phase {
                 Phase::Steps => false,
-                Phase::Eventually => self.properties.is_unmet(),
-                Phase::Repaired | Phase::Concluding | Phase::Terminating(..) => true,
+                Phase::Awaiting(_) => self.properties.awaited().is_some(),
+                Phase::Repaired(_) | Phase::Concluding | Phase::Terminating(..) => true,
             };
             timeouts.extend(self.stall.observe(driver, is_bounded, report));
         }
@@ -166,12 +167,12 @@ impl Programs for Run<'_, '_> {
         match self.phase {
             Phase::Terminating(..) => true,
             _ if driver.player().due() != Due::Finished || self.properties.is_busy() => false,
-            Phase::Eventually if self.properties.is_unmet() => false,
+            Phase::Awaiting(_) if self.properties.is_unmet() => false,
             Phase::Steps if self.programs.iter().any(Program::awaits_restart_after_step) => false,
-            Phase::Steps | Phase::Eventually => {
-                self.properties.is_unmet() || self.ending.stops_at_end || !is_main_running
+            Phase::Steps | Phase::Awaiting(_) => {
+                self.properties.awaited().is_some() || self.ending.stops_at_end || !is_main_running
             }
-            Phase::Repaired | Phase::Concluding => true,
+            Phase::Repaired(_) | Phase::Concluding => true,
         }
     }
 
@@ -266,7 +267,7 @@ impl<'a, 'b> Run<'a, 'b> {
         };
         main.was_ended_by_step()
             && (self.scenario.options.ordered_programs
-                || !self.scenario.properties.eventually.is_empty()
+                || self.scenario.properties.follow_repairs()
                 || self.scenario.operations().any(acts))
     }
 
@@ -314,10 +315,10 @@ impl<'a, 'b> Run<'a, 'b> {
         if self.programs.wake_next(driver)? {
             return Ok(Duration::ZERO);
         }
-        self.properties.act(&mut self.programs.machines, driver)?;
+        self.properties.act(self.programs, driver)?;
         let is_retried = self.properties.is_unmet() && !self.properties.is_busy();
-        if self.phase == Phase::Eventually && is_retried {
-            self.revive(driver)?;
+        if let (Phase::Awaiting(goal), true) = (self.phase, is_retried) {
+            self.revive(driver, goal)?;
         }
         let command = self.properties.command().and_then(RunningCommand::process);
         let is_awaited = command.is_some() && driver.scheduler().pace() == Pace::Idle;
@@ -330,39 +331,41 @@ impl<'a, 'b> Run<'a, 'b> {
 
     /// Continues after the last step, since the programs have settled. Returns false if there is nothing to do.
     fn begin_next_phase(&mut self, driver: &mut Driver<'_>) -> Result<bool> {
-        match self.phase {
-            Phase::Steps if self.properties.is_unmet() => {
-                let (now, repairs) = (
-                    driver.now(),
-                    repairs(self.scenario, driver.nodes(), self.programs),
-                );
+        driver.end_steps();
+        match (self.phase, self.properties.awaited()) {
+            (Phase::Steps | Phase::Awaiting(_), Some(goal)) => {
+                let now = driver.now();
+                self.programs.machines.begin_phase(driver, goal.key())?;
+                let repairs = repairs(goal, self.scenario, driver.nodes(), self.programs);
                 self.repair(driver, repairs)?;
                 self.properties.begin_attempts(now);
-                self.phase = Phase::Repaired;
+                self.phase = Phase::Repaired(goal);
             }
-            Phase::Repaired => {
-                self.revive(driver)?;
+            (Phase::Repaired(goal), _) => {
+                self.revive(driver, goal)?;
                 self.properties.attempt(driver.now());
-                self.phase = Phase::Eventually;
+                self.phase = Phase::Awaiting(goal);
             }
-            Phase::Steps | Phase::Eventually if !self.scenario.properties.invariants.is_empty() => {
+            (Phase::Steps | Phase::Awaiting(_), None)
+                if !self.scenario.properties.invariants.is_empty() =>
+            {
                 self.properties.examine_invariants();
                 self.phase = Phase::Concluding;
             }
-            Phase::Steps | Phase::Eventually | Phase::Concluding => {
+            (Phase::Steps | Phase::Awaiting(_) | Phase::Concluding, _) => {
                 self.judge_usage(driver, true);
                 self.begin_termination();
                 self.terminate_next();
             }
             // One process after another receives it, so that their last requests have the same order in every run.
-            Phase::Terminating(..) => return Ok(self.terminate_next()),
+            (Phase::Terminating(..), _) => return Ok(self.terminate_next()),
         }
         Ok(true)
     }
 
     /// A program that was stopped, waited for corosync or is slow may have followed a step's SIGTERM only now.
-    fn revive(&mut self, driver: &mut Driver<'_>) -> Result<()> {
-        self.repair(driver, self.programs.revivals().collect())
+    fn revive(&mut self, driver: &mut Driver<'_>, goal: Goal) -> Result<()> {
+        self.repair(driver, revivals(goal, driver.nodes(), self.programs))
     }
 
     fn repair(&mut self, driver: &mut Driver<'_>, repairs: Vec<Operation>) -> Result<()> {

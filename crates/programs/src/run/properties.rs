@@ -1,80 +1,105 @@
-//! Examines `invariant` and `eventually`.
+//! Examines `invariant`, `progress` and `eventually`.
 //!
 //! A command starts while virtual time stands still and all programs are blocked, so it sees one moment of the cluster. Time
 //! passes only if the command itself waits.
-//!
-//! Invariants are examined after each step, at the end, and at moments that the seed chooses: some soon after a
-//! membership change, when programs hand over their duties, and others ever more seldom while nothing changes. The moments
-//! count from the last step, so that most stay when `quorate search` removes other steps.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
-use quorate_random::Rng;
 use quorate_run::Driver;
-use quorate_scenario::NodeId;
 use quorate_scenario::condition::COMMAND_TIMEOUT;
-use quorate_scenario::{Check, CommandResult, Property, Scenario};
+use quorate_scenario::{
+    Check, CommandResult, DaemonState, NodeId, Property, PropertyNodes, Scenario,
+};
 
 use super::command::RunningCommand;
 use super::lull::Lull;
-use crate::machines::Machines;
+use super::moments::Moments;
 use crate::signals::is_crash;
+use crate::supervisor::Supervisor;
 
-/// The longest time from one moment to the next, until as much has passed since the last step.
-const LONGEST_INTERVAL: Duration = Duration::from_secs(10);
-
-/// The time after the last step from which no more moments are chosen, so that time can come to rest.
-const LAST_MOMENT: Duration = Duration::from_secs(24 * 60 * 60);
-
-/// The longest delays from a membership change to a moment, of which each change draws one.
-const AFTER_CHANGE: [Duration; 3] = [
-    Duration::from_millis(20),
-    Duration::from_millis(300),
-    Duration::from_secs(2),
-];
-
-/// The first interval between attempts of `eventually`, and between looks at a command that waits. Both grow.
+/// The first interval between attempts of a goal, and between looks at a command that waits. Both grow.
 const FIRST_RETRY: Duration = Duration::from_millis(500);
 const FIRST_INTERVAL: Duration = Duration::from_millis(1);
+
+/// The properties that have to come to hold after the last step, in this order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Goal {
+    Progress,
+    Eventually,
+}
+
+impl Goal {
+    pub(super) fn key(self) -> &'static str {
+        match self {
+            Self::Progress => "progress",
+            Self::Eventually => "eventually",
+        }
+    }
+}
+
+/// A property on one node.
+#[derive(Clone, Copy, Debug)]
+struct Task<'a> {
+    property: &'a Property,
+    /// `None` for an invariant.
+    goal: Option<Goal>,
+    node: NodeId,
+}
+
+impl Task<'_> {
+    fn is_on_main_node(&self) -> bool {
+        self.property.nodes == PropertyNodes::Default && self.goal != Some(Goal::Progress)
+    }
+
+    /// Whether the property has to hold on its node now.
+    fn applies(&self, programs: &Supervisor<'_>, driver: &Driver<'_>) -> bool {
+        let (nodes, node) = (driver.nodes(), self.node);
+        if self.goal == Some(Goal::Progress) {
+            // Members of one ring can disagree after expected votes were changed. No program can be asked to work then.
+            let agrees = |member: &u32| {
+                nodes
+                    .votequorum(NodeId(*member))
+                    .is_none_or(|it| it.quorate)
+            };
+            return nodes.daemon_state(node) == Some(DaemonState::Up)
+                && nodes
+                    .votequorum(node)
+                    .is_some_and(|status| status.quorate && status.members.iter().all(agrees));
+        }
+        self.is_on_main_node()
+            || (nodes.daemon_state(node).is_some() && !programs.is_powered_off(node))
+    }
+}
 
 /// The properties of a run.
 #[derive(Debug)]
 pub(super) struct Properties<'a> {
     scenario: &'a Scenario,
-    /// The node on which the commands run.
+    /// The node of the main program.
     node: NodeId,
     moments: Moments,
-    /// The invariants that are due now, and how often all have been.
-    due: VecDeque<&'a Property>,
-    examinations: usize,
-    /// The properties of `eventually` that have not held, and their attempts once they have begun.
-    unmet: &'a [Property],
-    attempts: Option<Attempts>,
+    /// The invariants that are due now.
+    due: VecDeque<Task<'a>>,
+    /// The goals that have not begun.
+    goals: VecDeque<Goal>,
+    /// What has not held of the present goal, and its attempts.
+    unmet: VecDeque<Task<'a>>,
+    attempts: Attempts,
     running: Option<Running<'a>>,
     /// No command starts before this time.
     not_before: Duration,
     lull: Lull,
     /// Commands that have ended, which are repeated faster than they are started.
-    ended: BTreeMap<&'a str, RunningCommand>,
+    ended: BTreeMap<(NodeId, &'a str), RunningCommand>,
+    /// The properties that have been due, by their names, and whether a node has run them.
+    examined: BTreeMap<String, bool>,
     has_failed: bool,
 }
 
-/// When invariants are examined next.
-#[derive(Debug)]
-struct Moments {
-    rng: Rng,
-    /// The number of steps that have run, and the time of the last.
-    steps: usize,
-    since: Duration,
-    /// Changes with each membership.
-    rings: u64,
-    next: Option<Duration>,
-}
-
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Attempts {
     began: Duration,
     next: Duration,
@@ -82,48 +107,33 @@ struct Attempts {
 
 #[derive(Debug)]
 struct Running<'a> {
-    property: &'a Property,
-    is_invariant: bool,
+    task: Task<'a>,
     command: RunningCommand,
     since: Duration,
     /// When its result is looked for.
     poll: Duration,
 }
 
-impl Moments {
-    /// Chooses the moment after this one.
-    fn choose(&mut self, now: Duration) {
-        let passed = now.saturating_sub(self.since);
-        let interval = FIRST_INTERVAL + self.rng.below(LONGEST_INTERVAL.max(passed));
-        self.next = (passed < LAST_MOMENT).then(|| now + interval);
-    }
-}
-
 impl<'a> Properties<'a> {
     pub(super) fn new(scenario: &'a Scenario, node: NodeId, driver: &Driver<'_>) -> Self {
-        let now = driver.now();
-        let mut moments = Moments {
-            rng: Rng::new(scenario.seed),
-            steps: 0,
-            since: now,
-            rings: driver.nodes().rings(),
-            next: None,
-        };
-        if !scenario.properties.invariants.is_empty() {
-            moments.choose(now);
-        }
+        let all = &scenario.properties;
+        let goals = [
+            (!all.progress.is_empty()).then_some(Goal::Progress),
+            all.follow_repairs().then_some(Goal::Eventually),
+        ];
         Self {
             scenario,
             node,
-            moments,
+            moments: Moments::new(scenario, driver),
             due: VecDeque::new(),
-            examinations: 0,
-            unmet: &scenario.properties.eventually,
-            attempts: None,
+            goals: goals.into_iter().flatten().collect(),
+            unmet: VecDeque::new(),
+            attempts: Attempts::default(),
             running: None,
-            not_before: now,
+            not_before: driver.now(),
             lull: Lull::default(),
             ended: BTreeMap::new(),
+            examined: BTreeMap::new(),
             has_failed: false,
         }
     }
@@ -150,100 +160,100 @@ impl<'a> Properties<'a> {
         self.running.is_some() || !self.due.is_empty()
     }
 
-    /// Whether `eventually` has still to hold.
+    /// Whether the goal that has begun has still to hold.
     pub(super) fn is_unmet(&self) -> bool {
         !self.unmet.is_empty()
     }
 
+    /// The first goal that has not held.
+    pub(super) fn awaited(&self) -> Option<Goal> {
+        let present = self.unmet.front().and_then(|task| task.goal);
+        present.or(self.goals.front().copied())
+    }
+
     /// Takes note of new steps and memberships.
     pub(super) fn observe(&mut self, driver: &Driver<'_>) {
-        if self.scenario.properties.invariants.is_empty() {
-            return;
+        if !self.scenario.properties.invariants.is_empty() {
+            self.moments.observe(self.scenario, driver);
         }
-        let (moments, now) = (&mut self.moments, driver.now());
-        let (steps, rings) = (driver.player().position(), driver.nodes().rings());
-        if steps != moments.steps {
-            let operation = self.scenario.steps[steps - 1].operation.as_ref();
-            let text = operation.map(ToString::to_string).unwrap_or_default();
-            let seed = text.bytes().fold(self.scenario.seed, |seed, byte| {
-                Rng::new(seed).next_u64() ^ u64::from(byte)
-            });
-            *moments = Moments {
-                rng: Rng::new(seed),
-                steps,
-                since: now,
-                rings,
-                next: Some(now),
+    }
+
+    fn list(&self, goal: Option<Goal>) -> &'a [Property] {
+        let all = &self.scenario.properties;
+        match goal {
+            None => &all.invariants,
+            Some(Goal::Progress) => &all.progress,
+            Some(Goal::Eventually) => &all.eventually,
+        }
+    }
+
+    fn tasks(&self, goal: Option<Goal>) -> VecDeque<Task<'a>> {
+        let of_property = |property: &'a Property| {
+            let nodes = match &property.nodes {
+                PropertyNodes::Default if goal != Some(Goal::Progress) => vec![self.node],
+                PropertyNodes::Default | PropertyNodes::All => self.scenario.nodes(),
+                PropertyNodes::Listed(nodes) => nodes.clone(),
             };
-        } else if std::mem::replace(&mut moments.rings, rings) != rings && moments.rng.one_in(2) {
-            let longest = moments.rng.pick(&AFTER_CHANGE);
-            let soon = now + moments.rng.below(longest);
-            moments.next = Some(moments.next.map_or(soon, |next| next.min(soon)));
-        }
+            nodes.into_iter().map(move |node| Task {
+                property,
+                goal,
+                node,
+            })
+        };
+        self.list(goal).iter().flat_map(of_property).collect()
     }
 
     /// Makes the invariants due.
     pub(super) fn examine_invariants(&mut self) {
-        self.due = self.scenario.properties.invariants.iter().collect();
-        self.examinations += 1;
+        self.due = self.tasks(None);
     }
 
-    /// Begins the time of `eventually`. The first attempt is at its end, unless [`Self::attempt`] is called.
+    /// Begins the time of the next goal. The first attempt is at its end, unless [`Self::attempt`] is called.
     pub(super) fn begin_attempts(&mut self, now: Duration) {
-        let next = now + self.scenario.properties.within;
-        self.attempts = Some(Attempts { began: now, next });
+        if let Some(goal) = self.goals.pop_front() {
+            let next = now + self.scenario.properties.within;
+            (self.unmet, self.attempts) = (self.tasks(Some(goal)), Attempts { began: now, next });
+        }
     }
 
     /// Makes the first attempt due, since programs have settled.
     pub(super) fn attempt(&mut self, now: Duration) {
-        if let Some(attempts) = &mut self.attempts {
-            attempts.next = attempts.next.min(now);
-        }
+        self.attempts.next = self.attempts.next.min(now);
     }
 
     /// The virtual time at which [`Self::act`] has something to do.
     pub(super) fn due(&self, now: Duration) -> Option<Duration> {
-        let attempt = self
-            .attempts
-            .as_ref()
-            .filter(|_| self.is_unmet())
-            .map(|attempts| attempts.next);
-        match &self.running {
-            _ if self.has_failed => None,
-            Some(running) => Some(running.poll),
-            None if !self.due.is_empty() => Some(now.max(self.not_before)),
-            None => Some(
-                self.moments
-                    .next
-                    .into_iter()
-                    .chain(attempt)
-                    .min()?
-                    .max(self.not_before),
-            ),
-        }
+        let attempt = self.is_unmet().then_some(self.attempts.next);
+        let next = match &self.running {
+            _ if self.has_failed => return None,
+            Some(running) => return Some(running.poll),
+            None if !self.due.is_empty() => now,
+            None => self.moments.next.into_iter().chain(attempt).min()?,
+        };
+        Some(next.max(self.not_before))
     }
 
     /// Takes the result of a command, or starts the next one. All programs are blocked.
     pub(super) fn act(
         &mut self,
-        machines: &mut Machines,
+        programs: &mut Supervisor<'_>,
         driver: &mut Driver<'_>,
     ) -> io::Result<()> {
         let now = driver.now();
         if let Some(mut running) = self.running.take() {
-            let result = running.command.result(machines, driver)?;
+            let result = running.command.result(&mut programs.machines, driver)?;
             if result.is_none() && now < running.since + COMMAND_TIMEOUT {
                 let next = now + FIRST_INTERVAL.max(now - running.since);
                 running.poll = next.min(running.since + COMMAND_TIMEOUT);
                 self.running = Some(running);
                 return Ok(());
             }
-            let has_ended = result.is_some();
-            self.judge(driver, &running, result);
-            if has_ended {
-                self.ended
-                    .insert(&running.property.command, running.command);
+            let task = running.task;
+            if result.is_some() {
+                let key = (task.node, task.property.command.as_str());
+                self.ended.insert(key, running.command);
             }
+            self.judge(driver, task, result);
             return Ok(());
         }
         if let Some(later) = self.lull.awaited(driver) {
@@ -254,40 +264,40 @@ impl<'a> Properties<'a> {
             self.examine_invariants();
             self.moments.choose(now);
         }
-        let is_invariant = !self.due.is_empty();
-        let attempt = self.unmet.first().filter(|_| {
-            self.attempts
-                .as_ref()
-                .is_some_and(|attempts| attempts.next <= now)
-        });
-        if let Some(property) = self.due.pop_front().or(attempt) {
-            let text = property.command.as_str();
-            let command = match self
-                .ended
-                .remove(text)
-                .and_then(|ended| ended.repeat(driver))
-            {
-                Some(command) => command,
-                None => RunningCommand::start_repeatable(machines, driver, self.node, text)?,
-            };
-            self.running = Some(Running {
-                property,
-                is_invariant,
-                command,
-                since: now,
-                poll: now,
-            });
+        let task = match (self.due.pop_front(), self.unmet.front()) {
+            (Some(task), _) => task,
+            (None, Some(task)) if self.attempts.next <= now => *task,
+            (None, _) => return Ok(()),
+        };
+        let applies = task.applies(programs, driver);
+        *self
+            .examined
+            .entry(name(task.property, task.goal))
+            .or_default() |= applies;
+        if !applies {
+            if task.goal.is_some() {
+                self.unmet.pop_front();
+            }
+            return Ok(());
         }
+        let (node, text) = (task.node, task.property.command.as_str());
+        let ended = self.ended.remove(&(node, text));
+        let command = match ended.and_then(|ended| ended.repeat(driver)) {
+            Some(command) => command,
+            None => RunningCommand::start_repeatable(&mut programs.machines, driver, node, text)?,
+        };
+        let (since, poll) = (now, now);
+        self.running = Some(Running {
+            task,
+            command,
+            since,
+            poll,
+        });
         Ok(())
     }
 
     /// `result` is `None` if the command has not ended in time.
-    fn judge(
-        &mut self,
-        driver: &mut Driver<'_>,
-        running: &Running<'_>,
-        result: Option<CommandResult>,
-    ) {
+    fn judge(&mut self, driver: &mut Driver<'_>, task: Task<'_>, result: Option<CommandResult>) {
         let (now, within) = (driver.now(), self.scenario.properties.within);
         let mut failure = match &result {
             Some(result) if result.status == 0 => None,
@@ -297,45 +307,64 @@ impl<'a> Properties<'a> {
             }),
             None => Some(format!("it was still running after {COMMAND_TIMEOUT:?}")),
         };
-        match (&mut self.attempts, &mut failure) {
-            (_, None) if running.is_invariant => return,
-            (_, None) => self.unmet = &self.unmet[1..],
-            (Some(attempts), Some(failure)) if !running.is_invariant => {
-                let end = attempts.began + within;
-                if now < end {
-                    attempts.next = end.min(now + FIRST_RETRY.max((now - attempts.began) / 4));
-                    return;
-                }
-                *failure += &format!(", {within:?} after the cluster was whole again");
+        let Attempts { began, next } = &mut self.attempts;
+        match (task.goal, &mut failure) {
+            (None, None) => return,
+            (None, Some(_)) => {}
+            (Some(_), None) => _ = self.unmet.pop_front(),
+            (Some(_), Some(_)) if now < *began + within => {
+                *next = (*began + within).min(now + FIRST_RETRY.max((now - *began) / 4));
+                return;
             }
-            (_, Some(_)) => {}
+            (Some(Goal::Progress), Some(text)) => {
+                *text += &format!(", {within:?} after the faults had ended");
+            }
+            (Some(Goal::Eventually), Some(text)) => {
+                *text += &format!(", {within:?} after the cluster was whole again");
+            }
         }
         self.has_failed = failure.is_some();
-        let name = name(running.property, running.is_invariant);
+        let mut name = name(task.property, task.goal);
+        let summary = Some(format!("{name} does not hold"));
+        if !task.is_on_main_node() {
+            name = format!("node {}: {name}", task.node);
+        }
         driver.add_check(Check {
-            place: running.property.place.clone(),
+            place: task.property.place.clone(),
             command: result,
-            summary: Some(format!("{name} does not hold")),
+            summary,
             ..Check::new(name, now, failure)
         });
     }
 
-    /// The lines of the report for the invariants, unless a property has ended the run.
-    pub(super) fn checks(&self, now: Duration) -> impl Iterator<Item = Check> {
-        let held = self.scenario.properties.invariants.iter();
-        let held = held.filter(|_| !self.has_failed && self.examinations > 0);
-        held.map(move |property| Check {
-            place: property.place.clone(),
-            ..Check::new(name(property, true), now, None)
-        })
+    /// The lines of the report for the invariants, and for the properties that no node has run. There are none if a property
+    /// has ended the run.
+    pub(super) fn checks(&self, now: Duration) -> Vec<Check> {
+        let mut checks = Vec::new();
+        for goal in [None, Some(Goal::Progress), Some(Goal::Eventually)] {
+            for property in self.list(goal) {
+                let name = name(property, goal);
+                let check = match (self.examined.get(&name), goal) {
+                    _ if self.has_failed => continue,
+                    (Some(true), None) => Check::new(name, now, None),
+                    (Some(false), Some(Goal::Progress)) => {
+                        Check::skipped(name, now, "none of its nodes was quorate")
+                    }
+                    (Some(false), _) => Check::skipped(name, now, "none of its nodes had power"),
+                    (Some(true) | None, _) => continue,
+                };
+                let place = property.place.clone();
+                checks.push(Check { place, ..check });
+            }
+        }
+        checks
     }
 }
 
-fn name(property: &Property, is_invariant: bool) -> String {
-    let kind = if is_invariant {
-        "invariant"
-    } else {
-        "eventually"
-    };
-    format!("{kind} {}", property.command)
+fn name(property: &Property, goal: Option<Goal>) -> String {
+    format!(
+        "{} {}",
+        goal.map_or("invariant", Goal::key),
+        property.command
+    )
 }

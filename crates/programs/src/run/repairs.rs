@@ -1,14 +1,16 @@
-//! Makes a cluster whole again after the last step, which is when the time of `eventually` begins.
+//! Undoes what steps have broken: first as far as no membership changes, for `progress`, and then all, for `eventually`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quorate_scenario::{DaemonState, Device, DeviceAction, DiskError, Nodes, Operation, Scenario};
 
+use super::properties::Goal;
 use crate::supervisor::Supervisor;
 
-/// The operations that undo what steps have broken: faults, links and partitions, then nodes, then programs.
+/// The operations that precede a goal: for faults, links and partitions, then for nodes, then for programs.
 pub(super) fn repairs(
+    goal: Goal,
     scenario: &Scenario,
     cluster: &dyn Nodes,
     programs: &Supervisor<'_>,
@@ -39,6 +41,16 @@ pub(super) fn repairs(
         undo.insert(repair.to_string(), repair);
     }
     let mut repairs = Vec::from_iter(undo.into_values());
+    if goal == Goal::Progress {
+        repairs.retain(|it| {
+            matches!(
+                it,
+                Operation::FaultOff(_) | Operation::DiskError(_) | Operation::Qdevice(_)
+            )
+        });
+        repairs.extend(revivals(goal, cluster, programs));
+        return repairs;
+    }
     // A client of the control socket may have partitioned the network too.
     if cluster.groups().len() > 1 && !repairs.contains(&Operation::Heal) {
         repairs.push(Operation::Heal);
@@ -55,4 +67,20 @@ pub(super) fn repairs(
     }
     repairs.extend(programs.revivals());
     repairs
+}
+
+/// The operations that start and continue programs. For `progress`, the nodes whose corosync is down are left out.
+pub(super) fn revivals(
+    goal: Goal,
+    cluster: &dyn Nodes,
+    programs: &Supervisor<'_>,
+) -> Vec<Operation> {
+    let runs = |node| {
+        cluster
+            .daemon_state(node)
+            .is_some_and(|state| state != DaemonState::Down)
+    };
+    let is_due =
+        |it: &Operation| goal == Goal::Eventually || it.target().is_some_and(|it| runs(it.node));
+    programs.revivals().filter(is_due).collect()
 }

@@ -71,6 +71,7 @@ pub fn specs(scenario: &Scenario, mut specs: Vec<Spec>) -> Result<Vec<Spec>, Str
             words: program.words.clone(),
             role: Role::Service,
             restart_after: program.restart_after,
+            is_client: program.is_client,
         }));
     }
     for step in &scenario.steps {
@@ -114,6 +115,12 @@ impl<'a> Supervisor<'a> {
             spec.role == Role::Service && driver.nodes().config().node(spec.node).is_none()
         };
         self.queue.retain(|(at, _)| !is_absent(&self.all[*at].spec));
+        let absent = self
+            .all
+            .iter()
+            .map(|it| &it.spec)
+            .filter(|it| is_absent(it));
+        self.powered_off.extend(absent.map(|spec| spec.node));
         for syslog in self.machines.syslogs.values() {
             driver
                 .watch_fd(syslog.socket.as_fd())
@@ -388,7 +395,10 @@ impl<'a> Supervisor<'a> {
         };
         let verdict = Verdict::of(ended, circumstances);
         let failed = verdict.is_failure();
-        program.failure = program.failure.or(failed.then_some(ended));
+        if failed && program.failure.is_none() {
+            program.failure = Some(ended);
+            program.last_line = self.output.borrow().last_line(at);
+        }
         program.restart_at = None;
         if self.ending.is_empty() {
             program.first_end.get_or_insert(ended);
@@ -471,7 +481,8 @@ impl<'a> Supervisor<'a> {
 
     /// Whether programs on several nodes have run, and none of them has connected to corosync.
     pub(crate) fn have_ignored_corosync(&self) -> bool {
-        let nodes = BTreeSet::from_iter(self.all.iter().map(|program| program.spec.node));
+        let servers = self.all.iter().filter(|program| !program.spec.is_client);
+        let nodes = BTreeSet::from_iter(servers.map(|program| program.spec.node));
         nodes.len() > 1 && !self.all.iter().any(|program| program.has_ever_connected)
     }
 

@@ -21,6 +21,7 @@ pub struct Spec {
     pub words: Vec<OsString>,
     pub(crate) role: Role,
     pub(crate) restart_after: Option<Duration>,
+    pub(crate) is_client: bool,
 }
 
 impl Spec {
@@ -33,6 +34,7 @@ impl Spec {
             words,
             role: Role::Foreground,
             restart_after: None,
+            is_client: false,
         }
     }
 }
@@ -49,6 +51,8 @@ pub(crate) struct Program {
     pub(super) restart_at: Option<Duration>,
     /// The first of its ends that fails the run.
     pub(crate) failure: Option<Ended>,
+    /// The last line that it had printed then.
+    pub(crate) last_line: String,
     /// Its first end, unless that came with the end of the run.
     pub(super) first_end: Option<Ended>,
 }
@@ -82,7 +86,7 @@ pub(crate) struct Ended {
 
 impl Ended {
     /// The signal that has ended it.
-    pub(super) fn signal(self) -> Option<Signal> {
+    pub(crate) fn signal(self) -> Option<Signal> {
         Signal::try_from(self.code - 128).ok()
     }
 
@@ -103,6 +107,7 @@ impl Program {
             has_ever_connected: false,
             restart_at: None,
             failure: None,
+            last_line: String::new(),
             first_end: None,
         }
     }

@@ -45,7 +45,7 @@ pub(super) fn failures(
     let now = driver.now();
     let any_has_connected = programs.iter().any(|program| program.has_ever_connected);
     let mut failures = Vec::new();
-    for program in programs {
+    for program in programs.iter().filter(|program| !program.spec.is_client) {
         let is_exempt = match program.ended() {
             Some(ended) => ended.code != 0 || program.was_ended_by_step(),
             None => !have_settled || program.child.is_none() || program.life.is_stopped,

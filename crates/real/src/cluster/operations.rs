@@ -13,7 +13,7 @@ use quorate_scenario::{
 use super::RealCluster;
 use crate::files;
 use crate::network::{Rules, SERVER};
-use crate::node::end;
+use crate::node::{Node, end};
 use crate::programs::find_program;
 
 /// Whether the effect of an operation may show only after a timeout.
@@ -129,6 +129,13 @@ impl RealCluster {
                 self.is_server_up = *operation == Operation::QnetdUp;
                 self.node(host)?.qnetd.take().into_iter().for_each(end);
                 self.start_server()?;
+                if self.is_server_up {
+                    let mut running = self
+                        .nodes
+                        .values_mut()
+                        .filter(|node| node.state == DaemonState::Up);
+                    running.try_for_each(Node::start_qdevice)?;
+                }
                 self.fault(operation);
             }
             Operation::Qdevice(device) if device.action.is_failure() => {

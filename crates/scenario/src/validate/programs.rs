@@ -14,7 +14,7 @@ use crate::condition::is_empty_command;
 use crate::error::{ScenarioError, ScenarioErrorKind};
 use crate::machine::Losses;
 use crate::operation::Operation;
-use crate::program::{Main, Private, Program, Property};
+use crate::program::{Main, Private, Program, Property, PropertyNodes};
 use crate::raw::{RawMain, RawProgram, RawScenario};
 use crate::scenario::{RunOptions, Scenario};
 use crate::values::{Word, ids};
@@ -48,28 +48,13 @@ pub(super) fn add(
         let reason = "expected a date from 1970 to 2200, such as \"2030-01-31T12:00:00Z\"";
         scenario.date = Some(source.require(date(raw.get_ref()), raw, reason)?);
     }
-    let properties = |raw: &Option<Spanned<Value>>| {
-        let Some(raw) = raw else {
-            return Ok(Vec::new());
-        };
-        let commands =
-            texts(raw.get_ref()).filter(|all| all.iter().all(|command| !is_empty_command(command)));
-        let reason = "expected a shell command in quotes, or a list of them";
-        let commands = source.require(commands, raw, reason)?;
-        let place = Some(scenario.place(source.line(&raw.span())));
-        let property = |command: &str| Property {
-            command: command.to_owned(),
-            place: place.clone(),
-        };
-        Ok::<_, ScenarioError>(commands.into_iter().map(property).collect())
-    };
-    let (invariants, eventually) = (properties(&raw.invariant)?, properties(&raw.eventually)?);
-    scenario.properties.invariants = invariants;
-    scenario.properties.eventually = eventually;
+    let (nodes, mut named) = (scenario.nodes(), BTreeSet::new());
+    scenario.properties.invariants = properties(source, &raw.invariant, scenario)?;
+    scenario.properties.progress = properties(source, &raw.progress, scenario)?;
+    scenario.properties.eventually = properties(source, &raw.eventually, scenario)?;
     if let Some(within) = &raw.within {
         scenario.properties.within = source.time(within)?;
     }
-    let (nodes, mut named) = (scenario.nodes(), BTreeSet::new());
     if let Some(raw) = raw
         .lose_writes
         .as_ref()
@@ -102,6 +87,41 @@ pub(super) fn add(
     Ok(())
 }
 
+/// One property or a list of them. Each is a command, or a table that also has its nodes.
+fn properties(
+    source: &Source<'_>,
+    raw: &Option<Spanned<Value>>,
+    scenario: &Scenario,
+) -> Result<Vec<Property>, ScenarioError> {
+    let Some(raw) = raw else {
+        return Ok(Vec::new());
+    };
+    let reason = "expected a shell command in quotes, or a list of them; \
+                  on several nodes, a table like { command = \"./check\", nodes = \"all\" }";
+    let property = |value: &Value| {
+        let (command, nodes) = match value {
+            Value::Table(table) if table.keys().all(|key| key == "command" || key == "nodes") => {
+                (table.get("command"), table.get("nodes"))
+            }
+            command => (Some(command), None),
+        };
+        let command = command.and_then(Value::as_str);
+        let command = command.filter(|text| !is_empty_command(text) && !text.contains('\0'));
+        Ok(Property {
+            command: source.require(command, raw, reason)?.to_owned(),
+            place: Some(scenario.place(source.line(&raw.span()))),
+            nodes: match nodes {
+                None => PropertyNodes::Default,
+                Some(nodes) if nodes.as_str() == Some("all") => PropertyNodes::All,
+                Some(nodes) => listed(nodes, &scenario.nodes())
+                    .map(PropertyNodes::Listed)
+                    .map_err(|kind| source.error(raw.span(), kind))?,
+            },
+        })
+    };
+    one_or_more(raw.get_ref()).iter().map(property).collect()
+}
+
 fn program(
     source: &Source<'_>,
     raw: &RawProgram,
@@ -118,6 +138,7 @@ fn program(
     program.name = raw.name.clone().unwrap_or(program.name);
     program.restart_after = positive_time(source, &raw.restart_after)?;
     program.private = private(source, raw)?;
+    program.is_client = raw.client;
     Ok(program)
 }
 
@@ -223,12 +244,14 @@ fn listed(value: &Value, all: &[NodeId]) -> Result<Vec<NodeId>, ScenarioErrorKin
     Ok(nodes)
 }
 
+fn one_or_more(value: &Value) -> &[Value] {
+    let list = value.as_array();
+    list.map_or(std::slice::from_ref(value), Vec::as_slice)
+}
+
 /// A text or a list of texts, none with a NUL.
 fn texts(value: &Value) -> Option<Vec<&str>> {
-    let values = value
-        .as_array()
-        .map_or(std::slice::from_ref(value), Vec::as_slice);
-    let texts = values
+    let texts = one_or_more(value)
         .iter()
         .map(|value| value.as_str().filter(|text| !text.contains('\0')));
     texts.collect()

@@ -23,6 +23,8 @@ impl Cluster {
     /// starts with the node, and follows a `corosync-qnetd` outside of the cluster. They end when
     /// a program registers a quorum device. Must be called before any node starts.
     pub fn start_qnetd(&mut self) {
+        self.devices.awaits_configuration =
+            self.config().keys().get("quorum.device.model").is_none();
         if self.config().device_refusals().is_empty() {
             self.devices.start_qnetd(&self.services.file().keys);
         }
@@ -34,8 +36,21 @@ impl Cluster {
         self.devices.has_qnetd()
     }
 
-    /// Kills the simulated `corosync-qnetd`, or starts it again.
+    /// Whether a reload has added a quorum device that does not run yet.
+    pub(crate) fn lacks_devices(&self) -> bool {
+        self.devices.awaits_configuration
+            && self.config().keys().get("quorum.device.model").is_some()
+    }
+
+    /// Kills the simulated `corosync-qnetd`, or starts it again. If a reload has added the quorum device, that also starts
+    /// the devices of the running nodes.
     pub fn set_qnetd_reachable(&mut self, reachable: bool) {
+        if reachable && self.lacks_devices() {
+            self.start_qnetd();
+            for node in Vec::from_iter(self.nodes().filter_map(|node| self.active(node).ok())) {
+                self.with_devices(|devices, cx| devices.node_started(node, cx));
+            }
+        }
         self.with_devices(|devices, cx| devices.set_qnetd_running(reachable, cx));
     }
 

@@ -1,14 +1,17 @@
 //! Counts the calls of clients, and the errors and events that they receive.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
+use quorate_engine::NodeId;
 use quorate_ipc::Service;
 use quorate_proto::CsError;
 use quorate_scenario::client_event::{ClientEvent, events_of};
 use quorate_scenario::fault::Function;
-use quorate_scenario::{Counts, Coverage};
+use quorate_scenario::{Behaviour, Counts, Coverage};
 
 use super::SimDaemons;
+use super::behaviours::Behaviours;
 
 /// The counts of all nodes.
 #[derive(Debug, Default)]
@@ -17,10 +20,17 @@ pub(super) struct Counters {
     /// By service and callback.
     events: BTreeMap<(&'static str, &'static str), u64>,
     errors: Counts,
+    /// Present if a search needs them.
+    behaviours: Option<Behaviours>,
 }
 
 impl Counters {
-    pub(super) fn call(&mut self, function: Function) {
+    pub(super) fn call(&mut self, now: Duration, node: NodeId, function: Function) {
+        match &mut self.behaviours {
+            Some(all) if function.subscribes().is_some() => all.change(now, node, function.name),
+            Some(all) => all.add(now, node, function.name),
+            None => {}
+        }
         *self.calls.entry(function.name).or_default() += 1;
         if function.connects() {
             for event in events_of(Some(function.service)) {
@@ -31,26 +41,52 @@ impl Counters {
         }
     }
 
-    pub(super) fn event(&mut self, event: &ClientEvent) {
+    pub(super) fn event(&mut self, now: Duration, node: NodeId, event: &ClientEvent) {
+        if let Some(behaviours) = &mut self.behaviours {
+            behaviours.event(now, node, event);
+        }
         *self
             .events
             .entry((event.service.name(), event.name))
             .or_default() += 1;
     }
 
-    pub(super) fn reply(&mut self, error: CsError) {
+    pub(super) fn reply(&mut self, now: Duration, node: NodeId, error: CsError) {
         if error != CsError::CS_OK {
-            self.errors.add(error.to_string(), 1);
+            self.error(now, node, &error.to_string());
+        }
+    }
+
+    fn error(&mut self, now: Duration, node: NodeId, name: &str) {
+        self.errors.add(name, 1);
+        if let Some(behaviours) = &mut self.behaviours {
+            behaviours.add(now, node, name);
         }
     }
 
     /// The client library returns the error without a request, so the calls cannot be counted.
-    pub(super) fn connection_lost(&mut self) {
-        self.errors.add("lost connection (CS_ERR_LIBRARY)", 1);
+    pub(super) fn connection_lost(&mut self, now: Duration, node: NodeId) {
+        self.error(now, node, "lost connection (CS_ERR_LIBRARY)");
     }
 }
 
 impl SimDaemons {
+    /// Records [`Self::behaviours`] from now on.
+    pub fn record_behaviours(&mut self) {
+        self.trace.counters.behaviours.get_or_insert_default();
+    }
+
+    /// What the clients have done and received, each with the time at which it first appeared.
+    pub fn behaviours(&self) -> impl Iterator<Item = (Behaviour, Duration)> {
+        let seen = self
+            .trace
+            .counters
+            .behaviours
+            .iter()
+            .flat_map(|all| &all.seen);
+        seen.map(|(behaviour, at)| (*behaviour, *at))
+    }
+
     /// The calls, errors and events of all clients so far.
     #[must_use]
     pub fn coverage(&self) -> Coverage {

@@ -43,6 +43,7 @@
 //! virtual time. There are no log files to reopen.
 
 mod access;
+mod behaviours;
 mod client_library;
 mod client_process;
 mod connections;

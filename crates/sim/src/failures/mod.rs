@@ -52,6 +52,10 @@ pub struct Failures {
     pub links: BTreeSet<u8>,
     /// The number of nodes that may fail; `None` if it was not simulated.
     pub survives: Option<Survives>,
+    /// The number that may fail at once while the quorum device's server is down; `None` without a device.
+    pub survives_without_device: Option<usize>,
+    /// The number of links that may fail, whichever they are, without a node losing another.
+    pub survives_links: usize,
     /// What `cases` and `survives` leave out.
     pub not_simulated: BTreeSet<String>,
     /// Whether `cases` has the nodes of every class.
@@ -98,6 +102,8 @@ pub fn simulate_failures(config: &ClusterConfig) -> Result<Failures, OperationEr
             .flat_map(|id| subject.links(*id, &[]))
             .collect(),
         survives: None,
+        survives_without_device: None,
+        survives_links: 0,
         not_simulated: BTreeSet::new(),
         has_all_nodes: false,
         has_all_links: true,
@@ -114,6 +120,16 @@ pub fn simulate_failures(config: &ClusterConfig) -> Result<Failures, OperationEr
             failures.leave_out("more than 2 nodes one after another");
         }
         failures.survives = Some(survives);
+        failures.survives_links = tolerance::links(&subject, &failures.links);
+        if subject.device.is_some() {
+            let (_, complete) = subject.at_once(vec![Failure::Device])?;
+            let without = Subject {
+                complete,
+                device: None,
+                ..subject.clone()
+            };
+            failures.survives_without_device = Some(tolerance::at_once(&without)?.nodes);
+        }
     }
     if subject.device.is_some()
         && config.keys().str("quorum.device.net.algorithm") == Some("2nodelms")

@@ -12,6 +12,7 @@ use crate::cluster::{Cluster, OperationError};
 use crate::node::ids;
 
 /// The cluster whose failures are simulated.
+#[derive(Clone)]
 pub(super) struct Subject<'a> {
     pub(super) config: &'a ClusterConfig,
     pub(super) addresses: Addresses,
@@ -86,12 +87,14 @@ impl<'a> Subject<'a> {
             .collect()
     }
 
-    /// The links that work on a node after these failures. Links with one address fail together.
+    /// The links that work on a node after these failures. Links on one interface fail together.
     pub(super) fn links(&self, id: u32, failures: &[Failure]) -> BTreeSet<u8> {
         let node = self.config.node(NodeId(id));
         let all = Vec::from_iter(node.iter().flat_map(|node| node.links()));
         let has_failed = |address| {
-            let mut same = all.iter().filter(|(_, other)| *other == address);
+            let mut same = all
+                .iter()
+                .filter(|(_, other)| Addresses::share_interface(*other, address));
             same.any(|(link, _)| failures.contains(&Failure::Link(*link as u8)))
         };
         let works = all.iter().filter(|(_, address)| !has_failed(*address));
@@ -107,6 +110,11 @@ impl<'a> Subject<'a> {
             .keys()
             .map(|id| self.links(*id, failures))
             .collect()
+    }
+
+    /// Whether all members certainly reach each other and the quorum device's server after these failures of links.
+    pub(super) fn stays_whole(&self, failures: &[Failure]) -> bool {
+        !has_disjoint(self.link_sets(failures).iter()) && !self.loses_server_link(failures)
     }
 
     /// What keeps the simulation from giving corosync's answer to these failures.

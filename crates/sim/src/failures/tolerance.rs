@@ -58,20 +58,43 @@ impl Limit {
     }
 }
 
-pub(super) fn survives(subject: &Subject<'_>) -> Result<Survives, OperationError> {
-    let nodes = heaviest_first(subject);
+pub(super) fn at_once(subject: &Subject<'_>) -> Result<Limit, OperationError> {
+    let mut nodes = heaviest_first(subject);
     if nodes.len() <= EXHAUSTIVE {
-        return Ok(Survives {
-            at_once: every_set(subject, &nodes)?,
-            one_after_another: Some(in_turn(subject, &nodes, usize::MAX)?),
-        });
+        return every_set(subject, &nodes);
     }
-    let mut at_once = worst_set(subject, &nodes)?;
-    if let Some(server) = subject.server() {
-        let mut server_first = nodes.clone();
-        server_first.sort_by_key(|node| *node != server);
-        at_once = std::cmp::min_by_key(at_once, worst_set(subject, &server_first)?, |limit| {
-            limit.nodes
+    let limit = worst_set(subject, &nodes)?;
+    let Some(server) = subject.server() else {
+        return Ok(limit);
+    };
+    nodes.sort_by_key(|node| *node != server);
+    Ok(std::cmp::min_by_key(
+        limit,
+        worst_set(subject, &nodes)?,
+        |limit| limit.nodes,
+    ))
+}
+
+/// The highest number of these links that may fail.
+pub(super) fn links(subject: &Subject<'_>, links: &BTreeSet<u8>) -> usize {
+    let sets = (1..1_u32 << links.len()).map(|set| {
+        let lost = links
+            .iter()
+            .enumerate()
+            .filter(|(bit, _)| set >> bit & 1 == 1);
+        Vec::from_iter(lost.map(|(_, link)| Failure::Link(*link)))
+    });
+    let fatal = sets.filter(|lost| !subject.stays_whole(lost));
+    fatal.map(|lost| lost.len() - 1).min().unwrap_or(0)
+}
+
+pub(super) fn survives(subject: &Subject<'_>) -> Result<Survives, OperationError> {
+    let (nodes, at_once) = (heaviest_first(subject), at_once(subject)?);
+    if nodes.len() <= EXHAUSTIVE {
+        let one_after_another = Some(in_turn(subject, &nodes, usize::MAX)?);
+        return Ok(Survives {
+            at_once,
+            one_after_another,
         });
     }
     let keys = subject.config.keys();

@@ -81,6 +81,8 @@ pub(crate) struct Devices {
     devices: BTreeMap<Node, Device>,
     qnetd: Option<Qnetd>,
     is_qnetd_running: bool,
+    /// Whether there would be a server if the configuration had a quorum device.
+    pub(crate) awaits_configuration: bool,
     sessions: BTreeMap<Node, Session>,
     /// The nodes that have lost their power while the server still has their session.
     without_power: BTreeSet<Node>,
@@ -98,6 +100,7 @@ impl Devices {
             devices: BTreeMap::new(),
             qnetd: None,
             is_qnetd_running: false,
+            awaits_configuration: false,
             sessions: BTreeMap::new(),
             without_power: BTreeSet::new(),
             rng: Rng::new(seed ^ u64::from_be_bytes(*b"qdevices")),
@@ -161,7 +164,7 @@ impl Devices {
 
     /// A device that follows `corosync-qnetd` starts with its node.
     pub(crate) fn node_started(&mut self, node: Node, cx: &mut Context<'_>) {
-        if self.qnetd.is_some() {
+        if self.qnetd.is_some() && !self.devices.contains_key(&node) {
             self.start(node, None, cx);
         }
     }

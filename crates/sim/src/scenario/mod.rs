@@ -3,6 +3,7 @@
 mod compare;
 mod nodes;
 mod player;
+mod points;
 mod trigger;
 
 pub use player::{Due, Player};

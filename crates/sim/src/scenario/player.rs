@@ -8,11 +8,13 @@ use quorate_scenario::client_event::ClientTrace;
 use quorate_scenario::condition::{COMMAND_TIMEOUT, RETRY_INTERVAL};
 use quorate_scenario::fault::Call;
 use quorate_scenario::{
-    Check, CheckCommand, CommandResult, Condition, ConditionKind, Counts, EventExpectation,
-    EventTrigger, Nodes, Operation, Report, Scenario, Step, Trigger, When,
+    Behaviour, Check, CheckCommand, CommandResult, Condition, ConditionKind, Counts,
+    EventExpectation, EventTrigger, Nodes, Observations, Operation, Report, Scenario, Step,
+    Trigger, When,
 };
 
 use super::compare::{differences, nodes_in};
+use super::points::{Points, Position};
 use super::trigger::Counter;
 use crate::cluster::Cluster;
 
@@ -75,6 +77,11 @@ pub struct Player<'a> {
     origin: Duration,
     counter: Counter,
     triggers: Counts,
+    /// For each step that has run: its time, and how long it has waited.
+    times: Vec<(Duration, Duration)>,
+    /// Present if a search needs them.
+    points: Option<Points>,
+    are_steps_over: bool,
     state: State<'a>,
     /// Expected events of the last step that have not been checked.
     unchecked: &'a [EventExpectation],
@@ -100,6 +107,9 @@ impl<'a> Player<'a> {
             origin: Duration::ZERO,
             counter: Counter::default(),
             triggers: Counts::default(),
+            times: Vec::new(),
+            points: None,
+            are_steps_over: false,
             state: State::Step,
             unchecked: &[],
             excused: None,
@@ -252,6 +262,10 @@ impl<'a> Player<'a> {
 
     /// Counts a program's call. Returns `true` if the next step has to [run](Self::run_step) now.
     pub fn on_call(&mut self, cluster: &mut Cluster, call: &Call) -> bool {
+        let position = self.open_position();
+        if let Some(points) = &mut self.points {
+            points.call(cluster.now(), call, position);
+        }
         let when = self.scenario.steps.get(self.next).map(|step| &step.when);
         let Some(When::Call(trigger)) = when else {
             return false;
@@ -276,9 +290,43 @@ impl<'a> Player<'a> {
 
     /// Counts the events that the next step waits for. Must be called after each event of the cluster.
     pub fn observe(&mut self, cluster: &Cluster) {
+        let position = self.open_position();
+        if let Some(points) = &mut self.points {
+            points.observe(cluster, position);
+        }
         let when = self.scenario.steps.get(self.next).map(|step| &step.when);
         if let (State::Step, Some(When::Event(trigger))) = (self.state, when) {
             self.counter.observe(trigger, cluster);
+        }
+    }
+
+    /// Where the scenario is, if a further step could run now.
+    fn open_position(&self) -> Option<Position> {
+        let (steps, previous) = (self.next, self.previous);
+        let is_open = matches!(self.state, State::Step) && !self.are_steps_over;
+        is_open.then_some(Position { steps, previous })
+    }
+
+    /// Records the points of [`Self::observations`] from now on.
+    pub fn record_points(&mut self) {
+        self.points = Some(Points::default());
+    }
+
+    /// Takes note that the caller repairs the cluster or ends its programs, which a further step would postpone.
+    pub fn end_steps(&mut self) {
+        self.are_steps_over = true;
+    }
+
+    /// What a search learns from this run, which has shown these behaviours from these times on.
+    pub fn observations(
+        &self,
+        behaviours: impl Iterator<Item = (Behaviour, Duration)>,
+    ) -> Observations {
+        let steps = |time| self.times.partition_point(|(at, _)| *at <= time);
+        Observations {
+            waits: self.times.iter().map(|(_, wait)| *wait).collect(),
+            points: self.points.clone().unwrap_or_default().all,
+            behaviours: behaviours.map(|(it, time)| (it, steps(time))).collect(),
         }
     }
 
@@ -422,8 +470,13 @@ impl<'a> Player<'a> {
         if let Some((name, failure)) = counter.missed(&step.when) {
             self.check(cluster, step.line, &name, Some(failure));
         }
+        if let Some(points) = &mut self.points {
+            points.step();
+        }
+        let now = cluster.now();
+        self.times.push((now, now.saturating_sub(self.previous)));
         self.next += 1;
-        self.previous = cluster.now();
+        self.previous = now;
     }
 
     /// Advances the cluster until the next step is due and runs the step. A step that waits for a

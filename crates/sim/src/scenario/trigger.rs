@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_scenario::fault::Call;
-use quorate_scenario::{ClusterEvent, EVENT_TIMEOUT, EventTrigger, Trigger, When};
+use quorate_scenario::{EVENT_TIMEOUT, EventTrigger, Trigger, When};
 
 use crate::cluster::Cluster;
 
@@ -34,14 +34,8 @@ impl Counter {
     pub(super) fn observe(&mut self, trigger: &EventTrigger, cluster: &Cluster) {
         let counts = |node: &_| trigger.nodes.is_empty() || trigger.nodes.contains(node);
         let nodes = cluster.nodes().filter(counts);
-        let progress = nodes.map(|node| cluster.progress(node));
-        let total: u64 = progress
-            .map(|progress| match trigger.event {
-                ClusterEvent::Delivery => progress.deliveries,
-                ClusterEvent::Membership => progress.membership_changes,
-                ClusterEvent::SyncPhase => progress.sync_phases,
-                ClusterEvent::Fsync => progress.fsyncs,
-            })
+        let total: u64 = nodes
+            .map(|node| cluster.progress(node).count(trigger.event))
             .sum();
         self.count = total - *self.start.get_or_insert(total);
         if self.count >= trigger.nth {

@@ -1,20 +1,27 @@
 //! The scenario to which random steps are added.
 
 use quorate_engine::NodeId;
-use quorate_scenario::{DaemonState, Scenario, ScenarioError};
+use quorate_scenario::{Operation, Scenario, ScenarioError, Step};
 
 use super::history::History;
+use super::kind::StepKind;
 use super::state::State;
 use super::votes::SafeVotes;
 
 /// The date of all runs, unless the scenario has one.
 const DATE: &str = "2026-01-01T00:00:00Z";
 
+/// The name of the corosync.conf that has a further node.
+pub(super) const ADDED_NODE: &str = "added-node.conf";
+
 /// A scenario to which random steps are added.
 #[derive(Clone, Debug)]
 pub struct BaseScenario {
     table: toml::Table,
     scenario: Scenario,
+    state: State,
+    /// The node that the kind `reload` adds, and the corosync.conf that has it.
+    larger: Option<(NodeId, String)>,
     pub(super) check: Option<HistoryCheck>,
     pub(super) has_safe_votes: bool,
 }
@@ -52,6 +59,11 @@ impl BaseScenario {
         }
         let mut base = BaseScenario {
             table,
+            state: State::new(&scenario),
+            larger: match StepKind::Reload.obstacle(&scenario) {
+                None => scenario.config.with_added_node(),
+                Some(_) => None,
+            },
             scenario,
             check: None,
             has_safe_votes: false,
@@ -100,27 +112,11 @@ impl BaseScenario {
 
     /// The state after the scenario's own steps.
     pub(super) fn state(&self) -> State {
-        let initially = match self.scenario.start {
-            true => DaemonState::Up,
-            false => DaemonState::Down,
-        };
-        let nodes = self.scenario.config.nodes().iter();
-        let mut state = State {
-            nodes: nodes.map(|node| (node.id, initially)).collect(),
-            ..State::default()
-        };
-        for operation in self.scenario.operations() {
-            state.carry_out(operation);
-        }
-        // The scenario's own faults stay as they are.
-        state.faults.clear();
+        let mut state = self.state.clone();
+        state.node_to_add = self.larger.as_ref().map(|(node, _)| *node);
         state.votes = self
             .has_safe_votes
             .then(|| SafeVotes::new(&self.scenario.config));
-        if self.scenario.programs.is_empty() {
-            // Only `up` follows a power cut then.
-            state.powered_off.clear();
-        }
         state
     }
 
@@ -139,6 +135,10 @@ impl BaseScenario {
         }
         if history.stalls {
             base.table.entry("stalls").or_insert(true.into());
+        }
+        let reloads = |step: &Step| matches!(step.operation, Some(Operation::Reload(_)));
+        if let (Some((_, text)), true) = (&self.larger, history.steps.iter().any(reloads)) {
+            base.value("files", ADDED_NODE, text.as_str().into());
         }
         let expect = base.table.remove("expect");
         let mut text = toml::to_string(&base.table).unwrap_or_default();

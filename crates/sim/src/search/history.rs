@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_engine::NodeId;
-use quorate_scenario::{DaemonState, DiskError, Errno, Losses, Operation, Step, When};
+use quorate_scenario::{DaemonState, Losses, Operation, Step, When};
 
 use super::base::BaseScenario;
 use super::faults;
-use super::state::{programs_on, start_programs, switch, thaw};
+use super::kind::StepKind;
+use super::state::{State, switch};
 
 /// The time after which a node that stops cleanly has stopped.
 const STOPPING: Duration = Duration::from_millis(100);
@@ -59,9 +59,34 @@ impl History {
             Operation::FaultOn(name) if faults::as_late_reader(name).is_some() => {
                 "late_reader".to_owned()
             }
+            Operation::QnetdDown => "qdevice".to_owned(),
             _ => operation.key(),
         });
         names.chain(cuts.map(|_| "lose_writes".to_owned()))
+    }
+
+    /// The effects of its failures on programs, in a few coarse classes.
+    #[must_use]
+    pub fn effects(&self) -> BTreeSet<&'static str> {
+        let operations = self.steps.iter().filter_map(|step| step.operation.as_ref());
+        let kinds = operations.filter_map(StepKind::of_failure);
+        let losses = self.loses_writes().then_some(StepKind::LoseWrites);
+        kinds.chain(losses).map(StepKind::effect).collect()
+    }
+
+    /// The state after this number of random steps.
+    pub(super) fn state_after(&self, count: usize) -> State {
+        let mut state = self.base.state();
+        let operations = self.steps[..count]
+            .iter()
+            .filter_map(|step| step.operation.as_ref());
+        operations.for_each(|operation| state.carry_out(operation));
+        state
+    }
+
+    /// Whether each random step is one step of the scenario. With `--always` it can be two.
+    pub(super) fn has_plain_steps(&self) -> bool {
+        self.base.check.as_ref().is_none_or(|check| !check.always)
     }
 
     /// Whether its power cuts lose writes.
@@ -80,18 +105,38 @@ impl History {
         // The time since a node began to stop, which the scenario's own last step may have asked of one.
         let own = self.base.scenario().steps.last();
         let mut stopping = own.map(|_| Duration::ZERO);
+        let mut was_device = false;
         self.steps.retain_mut(|step| {
             let possible = step.operation.as_ref().and_then(|op| state.possible(op));
             let Some(operation) = possible else {
                 return false;
             };
+            let awaited = match &step.when {
+                When::Call(trigger) => &trigger.nodes[..],
+                When::Event(trigger) => &trigger.nodes,
+                _ => &[],
+            };
+            // The reload that adds such a node may have been removed.
+            if !awaited.iter().all(|node| state.nodes.contains_key(node)) {
+                step.when = When::Idle;
+            }
             state.carry_out(&operation);
             stopping = match (&step.when, stopping) {
                 (When::After(wait), Some(since)) => Some(since + *wait),
                 (When::Call(_) | When::Event(_), since) => since,
                 _ => None,
             };
-            if stopping.is_some_and(|since| since < STOPPING) {
+            // A node that is in another ring for the moment would miss a reload, or keep the vote of a failed device.
+            let is_device = matches!(
+                operation,
+                Operation::Qdevice(_) | Operation::QnetdDown | Operation::QnetdUp
+            );
+            let follows_device = std::mem::replace(&mut was_device, is_device);
+            if stopping.is_some_and(|since| since < STOPPING)
+                || matches!(operation, Operation::Reload(_))
+                || is_device
+                || follows_device
+            {
                 (step.when, stopping) = (When::Idle, None);
             }
             if matches!(operation, Operation::Leave(_)) {
@@ -134,35 +179,20 @@ impl History {
 
     fn ending(&self) -> Vec<Step> {
         let (scenario, check) = (self.base.scenario(), self.base.check.as_ref());
-        if !scenario.properties.eventually.is_empty() && check.is_none() {
+        if scenario.properties.follow_repairs() && check.is_none() {
             // The run repairs the cluster itself before it examines these properties.
             return Vec::new();
         }
-        let mut state = self.base.state();
-        for operation in self.steps.iter().filter_map(|step| step.operation.as_ref()) {
-            state.carry_out(operation);
+        let state = self.state_after(self.len());
+        let heals = !scenario.programs.is_empty() && scenario.properties.progress.is_empty();
+        let mut repairs = state.repairs(&scenario.programs, heals);
+        if let (Some(check), false) = (check, heals) {
+            repairs.extend(state.possible(&Operation::PowerOn(vec![check.node])));
+            repairs.extend(state.possible(&Operation::Up(vec![check.node])));
+            repairs.dedup();
         }
-        let mut repairs = Vec::from_iter(state.faults.iter().cloned().map(Operation::FaultOff));
-        let (error, time) = (Errno::Io, Duration::ZERO);
-        let ends = state
-            .failing
-            .iter()
-            .map(|&node| DiskError { node, error, time });
-        repairs.extend(ends.map(Operation::DiskError));
-        repairs.push(Operation::Resume(state.all()));
-        if scenario.programs.is_empty() {
-            repairs.extend(check.map(|check| Operation::Up(vec![check.node])));
-        } else {
-            let has_program =
-                |node: &NodeId| programs_on(&scenario.programs, *node).next().is_some();
-            repairs.extend(state.partitioned.then_some(Operation::Heal));
-            repairs.extend([Operation::Up(state.all()), Operation::PowerOn(state.all())]);
-            repairs.extend(state.frozen.iter().copied().map(thaw));
-            let ended = state.ended.iter().copied().filter(has_program);
-            repairs.extend(ended.map(start_programs));
-        }
-        let repairs = repairs.iter().filter_map(|repair| state.possible(repair));
         repairs
+            .into_iter()
             .map(|repair| Step::new(0, When::Idle, Some(repair)))
             .collect()
     }

@@ -2,7 +2,9 @@
 
 use std::fmt;
 
-use quorate_scenario::Scenario;
+use quorate_scenario::{DeviceAction, Operation, Scenario, Signal};
+
+use super::faults;
 
 /// A kind of random steps. Most include the step that undoes them.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -45,13 +47,17 @@ pub enum StepKind {
     SetVotes,
     /// Changes expected votes.
     SetExpected,
+    /// Adds a node to corosync.conf, reloads that, and starts the node.
+    Reload,
+    /// Lets corosync-qnetd or a node's quorum device fail, or ends that.
+    Qdevice,
     /// Switches a fault of a busy daemon on or off.
     Fault,
 }
 
 impl StepKind {
     /// All kinds.
-    pub const ALL: [Self; 20] = [
+    pub const ALL: [Self; 22] = [
         Self::Up,
         Self::Kill,
         Self::Leave,
@@ -72,12 +78,94 @@ impl StepKind {
         Self::LoseWrites,
         Self::DiskError,
         Self::ClockStep,
+        Self::Reload,
+        Self::Qdevice,
     ];
 
     /// The kind with this name.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|kind| kind.to_string() == name)
+    }
+
+    /// The kind of an operation, unless that repairs something.
+    pub(super) fn of_failure(operation: &Operation) -> Option<Self> {
+        Some(match operation {
+            Operation::Kill(_) => Self::Kill,
+            Operation::Leave(_) => Self::Leave,
+            Operation::Restart(_) => Self::Restart,
+            Operation::Pause(_) => Self::Pause,
+            Operation::Partition(_) => Self::Partition,
+            Operation::Cut(_) => Self::Cut,
+            Operation::PowerOff(_) => Self::PowerOff,
+            Operation::DiskError(_) => Self::DiskError,
+            Operation::ClockStep(_) => Self::ClockStep,
+            Operation::Signal(sent) if sent.signal == Signal::Kill => Self::Sigkill,
+            Operation::Signal(sent) if sent.signal == Signal::Term => Self::Sigterm,
+            Operation::Signal(sent) if sent.signal == Signal::Stop => Self::Sigstop,
+            Operation::FlowControl(_) => Self::FlowControl,
+            Operation::FaultOn(name) if faults::as_late_reader(name).is_some() => Self::LateReader,
+            Operation::FaultOn(_) => Self::Fault,
+            Operation::RingSeq(_) => Self::RingSeq,
+            Operation::SetVotes(_) => Self::SetVotes,
+            Operation::SetExpected(_) => Self::SetExpected,
+            Operation::Reload(_) => Self::Reload,
+            Operation::Qdevice(device) if device.action != DeviceAction::Hang(false) => {
+                Self::Qdevice
+            }
+            Operation::QnetdDown => Self::Qdevice,
+            _ => return None,
+        })
+    }
+
+    /// What it is to the programs of other nodes. Kinds with the same effect commonly show the same bugs.
+    pub(super) fn effect(self) -> &'static str {
+        match self {
+            Self::Kill
+            | Self::Leave
+            | Self::Restart
+            | Self::Pause
+            | Self::Partition
+            | Self::Cut
+            | Self::PowerOff
+            | Self::Sigkill
+            | Self::Sigterm => "lost_member",
+            Self::Sigstop | Self::LateReader => "late_member",
+            Self::SetVotes | Self::SetExpected => "votes",
+            _ => self.name_and_weight().0,
+        }
+    }
+
+    /// Why the histories of a scenario cannot have it, if they cannot.
+    #[must_use]
+    pub fn obstacle(self, scenario: &Scenario) -> Option<&'static str> {
+        let config = &scenario.config;
+        let changes_file =
+            |it: &Operation| matches!(it, Operation::Reload(_) | Operation::OwnConfig(_));
+        let can_add = || {
+            config
+                .with_added_node()
+                .is_some_and(|(_, text)| config.reload("", text).is_ok())
+        };
+        match self {
+            Self::Qdevice
+                if config.keys().str("quorum.device.model") != Some("net") || !scenario.qnetd =>
+            {
+                Some(
+                    "requires a quorum device of model net that the scenario leaves to corosync-qnetd",
+                )
+            }
+            Self::Reload if scenario.operations().any(changes_file) => {
+                Some("the scenario has steps of its own that change corosync.conf")
+            }
+            Self::Reload if !can_add() => {
+                Some("corosync refuses to add a node to this configuration")
+            }
+            _ if self.requires_programs() && scenario.programs.is_empty() => {
+                Some("requires [[program]], --on, or several nodes in --node")
+            }
+            _ => None,
+        }
     }
 
     /// Whether it acts on the programs of a scenario, and is impossible without them.
@@ -95,6 +183,25 @@ impl StepKind {
             self,
             Self::FlowControl | Self::LateReader | Self::RingSeq | Self::Fault
         )
+    }
+
+    /// Its relative frequency among aimed failures. Those that act at once come first, and those whose moment hardly matters
+    /// are left out.
+    pub(super) fn aimed_weight(self) -> f64 {
+        match self {
+            Self::FlowControl => 6.0,
+            Self::PowerOff | Self::Sigkill | Self::LoseWrites => 4.0,
+            Self::Partition | Self::Sigstop | Self::DiskError => 3.0,
+            Self::Pause | Self::LateReader | Self::Kill => 2.0,
+            Self::Leave | Self::Restart | Self::Cut | Self::Sigterm | Self::ClockStep => 1.0,
+            Self::Up
+            | Self::RingSeq
+            | Self::Fault
+            | Self::Reload
+            | Self::Qdevice
+            | Self::SetVotes
+            | Self::SetExpected => 0.0,
+        }
     }
 
     pub(super) fn concerns_machine(self) -> bool {
@@ -117,7 +224,12 @@ impl StepKind {
     #[must_use]
     pub fn is_default(self, scenario: &Scenario) -> bool {
         match self {
-            Self::Cut | Self::SetVotes | Self::SetExpected | Self::Fault => false,
+            Self::Cut
+            | Self::SetVotes
+            | Self::SetExpected
+            | Self::Fault
+            | Self::Reload
+            | Self::Qdevice => false,
             _ if self.concerns_machine() => false,
             Self::FlowControl | Self::LateReader | Self::RingSeq => scenario.options.swarm,
             _ => !self.requires_programs() || !scenario.programs.is_empty(),
@@ -146,6 +258,8 @@ impl StepKind {
             Self::RingSeq => ("ring_seq", 2),
             Self::SetVotes => ("set_votes", 1),
             Self::SetExpected => ("set_expected", 1),
+            Self::Reload => ("reload", 1),
+            Self::Qdevice => ("qdevice", 3),
             Self::Fault => ("fault", 2),
         }
     }

@@ -22,11 +22,16 @@
 //! # }
 //! ```
 
+mod administration;
 mod base;
+mod derive;
+mod episodes;
+mod explorer;
 mod faults;
 mod generate;
 mod history;
 mod kind;
+mod random_steps;
 mod shrink;
 mod simplify;
 mod state;
@@ -34,7 +39,8 @@ mod timing;
 mod votes;
 
 pub use base::{BaseScenario, HistoryCheck};
+pub use explorer::{Explorer, Novelty, Planned};
 pub use generate::Generator;
 pub use history::History;
 pub use kind::StepKind;
-pub use shrink::{shrink, shrink_losses};
+pub use shrink::{replace_triggers, shrink, shrink_losses};

@@ -1,8 +1,9 @@
 //! Reduces a failing history to the simplest one that still fails.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
-use quorate_scenario::Losses;
+use quorate_scenario::{Losses, Step, When};
 
 use super::history::History;
 use super::simplify::{merged, simpler};
@@ -58,6 +59,40 @@ pub fn shrink_losses(
             }
         }
         count /= 2;
+    }
+}
+
+/// Replaces all triggers by the `waits` that they had in a run, rounded up as far as `fails` still returns `true`. Real
+/// daemons can run only steps that are timed by the clock.
+pub fn replace_triggers(
+    history: &History,
+    waits: &[Duration],
+    fails: &mut dyn FnMut(&History) -> bool,
+) {
+    let is_trigger = |step: &Step| matches!(step.when, When::Call(_) | When::Event(_));
+    let Some(waits) = waits.get(history.first_step()..) else {
+        return;
+    };
+    if !history.has_plain_steps() || !history.steps.iter().any(is_trigger) {
+        return;
+    }
+    let mut tried = BTreeSet::new();
+    for unit in [100_000, 1000, 1] {
+        let mut timed = history.clone();
+        for (step, wait) in timed
+            .steps
+            .iter_mut()
+            .zip(waits)
+            .filter(|(step, _)| is_trigger(step))
+        {
+            step.when = When::After(Duration::from_micros(
+                (wait.as_micros() as u64).next_multiple_of(unit),
+            ));
+        }
+        let timed = timed.possible();
+        if tried.insert(timed.to_toml()) && fails(&timed) {
+            return;
+        }
     }
 }
 

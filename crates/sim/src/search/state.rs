@@ -1,10 +1,16 @@
 //! The state of nodes, programs and faults during a history, and the operations that it permits.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use quorate_engine::NodeId;
-use quorate_scenario::{DaemonState, Operation, Program, Signal, Signalling, Target, Transition};
+use quorate_scenario::{
+    DaemonState, Device, DeviceAction, DiskError, Errno, Operation, Program, Scenario, Signal,
+    Signalling, Target, Transition,
+};
 
+use super::faults::as_late_reader;
+use super::kind::StepKind;
 use super::votes::SafeVotes;
 
 #[derive(Clone, Debug, Default)]
@@ -15,7 +21,21 @@ pub(super) struct State {
     pub(super) frozen: BTreeSet<NodeId>,
     /// Nodes on which a signal may have ended a program.
     pub(super) ended: BTreeSet<NodeId>,
-    pub(super) partitioned: bool,
+    /// Those of them on which it was SIGTERM, after which a program does not restart by itself.
+    pub(super) terminated: BTreeSet<NodeId>,
+    /// The groups of the last partition or cut; empty if the network is whole.
+    groups: Vec<Vec<NodeId>>,
+    pub(super) is_qnetd_down: bool,
+    pub(super) hung_devices: BTreeSet<NodeId>,
+    /// They start again with their node's corosync.
+    killed_devices: BTreeSet<NodeId>,
+    /// The node that a reload would add, unless one has.
+    pub(super) node_to_add: Option<NodeId>,
+    /// The node that it has added.
+    added: Option<NodeId>,
+    /// Whether the scenario has a quorum device that votes as corosync-qnetd decides.
+    has_qnetd: bool,
+    has_programs: bool,
     /// The search's faults that are on.
     pub(super) faults: Vec<String>,
     /// Nodes whose disks may still fail.
@@ -25,6 +45,128 @@ pub(super) struct State {
 }
 
 impl State {
+    /// The state after a scenario's own steps.
+    pub(super) fn new(scenario: &Scenario) -> Self {
+        let initially = if scenario.start {
+            DaemonState::Up
+        } else {
+            DaemonState::Down
+        };
+        let mut state = Self {
+            nodes: scenario
+                .config
+                .nodes()
+                .iter()
+                .map(|node| (node.id, initially))
+                .collect(),
+            has_qnetd: StepKind::Qdevice.obstacle(scenario).is_none(),
+            has_programs: !scenario.programs.is_empty(),
+            ..Self::default()
+        };
+        scenario
+            .operations()
+            .for_each(|operation| state.carry_out(operation));
+        // The scenario's own faults stay as they are.
+        state.faults.clear();
+        if !state.has_programs {
+            // Only `up` follows a power cut then.
+            state.powered_off.clear();
+        }
+        state
+    }
+
+    pub(super) fn is_partitioned(&self) -> bool {
+        !self.groups.is_empty()
+    }
+
+    /// Whether most nodes run and reach each other.
+    pub(super) fn has_majority(&self) -> bool {
+        let up = self.nodes_in(DaemonState::Up);
+        let members = |group: &Vec<NodeId>| group.iter().filter(|node| up.contains(node)).count();
+        2 * self.groups.iter().map(members).max().unwrap_or(up.len()) > self.nodes.len()
+    }
+
+    /// The partition of these nodes from the others, if there are others.
+    pub(super) fn separation(&self, nodes: Vec<NodeId>) -> Option<Operation> {
+        let mut others = self.all();
+        others.retain(|node| !nodes.contains(node));
+        let mut groups = vec![nodes, others];
+        groups.sort();
+        (!groups[0].is_empty()).then_some(Operation::Partition(groups))
+    }
+
+    /// The operations that end faults and pauses. With `are_all`, also those that heal, and start nodes and programs.
+    pub(super) fn repairs(&self, programs: &[Program], are_all: bool) -> Vec<Operation> {
+        let mut repairs = Vec::from_iter(self.faults.iter().cloned().map(Operation::FaultOff));
+        let (error, time, action) = (Errno::Io, Duration::ZERO, DeviceAction::Hang(false));
+        repairs.extend(
+            self.failing
+                .iter()
+                .map(|&node| Operation::DiskError(DiskError { node, error, time })),
+        );
+        repairs.extend([Operation::Resume(self.all()), Operation::QnetdUp]);
+        repairs.extend(
+            self.hung_devices
+                .iter()
+                .map(|&node| Operation::Qdevice(Device { node, action })),
+        );
+        if are_all {
+            let has_program = |node: &NodeId| programs_on(programs, *node).next().is_some();
+            repairs.extend(self.is_partitioned().then_some(Operation::Heal));
+            repairs.extend([Operation::Up(self.all()), Operation::PowerOn(self.all())]);
+            repairs.extend(self.frozen.iter().copied().map(thaw));
+            repairs.extend(
+                self.ended
+                    .iter()
+                    .copied()
+                    .filter(has_program)
+                    .map(start_programs),
+            );
+        }
+        repairs
+            .iter()
+            .filter_map(|repair| self.possible(repair))
+            .collect()
+    }
+
+    /// Takes the programs and disks for repaired. They may not be, so the end of a history repairs them again.
+    pub(super) fn forget_repaired(&mut self) {
+        self.ended.clear();
+        self.terminated.clear();
+        self.failing.clear();
+    }
+
+    /// Whether an operation fits what concerns the whole cluster.
+    fn permits(&self, operation: &Operation) -> bool {
+        match operation {
+            // All nodes have to take the file. One that has not would ignore the new node.
+            Operation::Reload(_) => {
+                self.node_to_add.is_some()
+                    && !self.is_partitioned()
+                    && !self.nodes_in(DaemonState::Up).is_empty()
+                    && self.nodes_in(DaemonState::Paused).is_empty()
+            }
+            // The new node would be a bridge.
+            Operation::Partition(_) | Operation::Cut(_) => self
+                .added
+                .is_none_or(|node| operation.transition().nodes.contains(&node)),
+            Operation::QnetdDown => self.has_qnetd && !self.is_qnetd_down,
+            Operation::QnetdUp => self.is_qnetd_down,
+            Operation::Qdevice(device) => {
+                let is_thaw = device.action == DeviceAction::Hang(false);
+                // A failed device keeps its vote for a while, which corosync-qnetd may give to another partition.
+                self.has_qnetd
+                    && (is_thaw || !self.is_partitioned())
+                    && !self.killed_devices.contains(&device.node)
+                    && self.hung_devices.contains(&device.node) == is_thaw
+            }
+            _ => self
+                .votes
+                .as_ref()
+                .is_none_or(|votes| votes.after(operation).is_some()),
+        }
+    }
+
     pub(super) fn all(&self) -> Vec<NodeId> {
         self.nodes.keys().copied().collect()
     }
@@ -45,14 +187,17 @@ impl State {
     /// The operation restricted to nodes in a suitable state, or `None` if it has no effect.
     pub(super) fn possible(&self, operation: &Operation) -> Option<Operation> {
         if let Some((name, on)) = switch(operation) {
-            return (self.faults.contains(name) != on).then(|| operation.clone());
+            // A table [[fault]] can name only the nodes that the cluster has at first.
+            let new = self.added.or(self.node_to_add).map(|node| node.to_string());
+            let is_on_new =
+                as_late_reader(name).is_some_and(|(_, node)| Some(node) == new.as_deref());
+            return (self.faults.contains(name) != on && !is_on_new).then(|| operation.clone());
         }
-        if self
-            .votes
-            .as_ref()
-            .is_some_and(|votes| votes.after(operation).is_none())
-        {
+        if !self.permits(operation) {
             return None;
+        }
+        if let (Operation::PowerOn(nodes), false) = (operation, self.has_programs) {
+            return self.possible(&Operation::Up(nodes.clone()));
         }
         let transition = operation.transition();
         let has_effect = |node: &NodeId| match operation {
@@ -85,8 +230,29 @@ impl State {
         }
         let Transition { nodes, to, .. } = operation.transition();
         match operation {
-            Operation::Partition(_) | Operation::Cut(_) => self.partitioned = true,
-            Operation::Heal => self.partitioned = false,
+            Operation::Partition(groups) => self.groups.clone_from(groups),
+            Operation::Cut(cut) => self.groups = vec![cut.from.clone(), cut.to.clone()],
+            Operation::Heal => self.groups.clear(),
+            Operation::QnetdDown | Operation::QnetdUp => {
+                self.is_qnetd_down = *operation == Operation::QnetdDown
+            }
+            Operation::Qdevice(device) if device.action == DeviceAction::Hang(true) => {
+                self.hung_devices.insert(device.node);
+            }
+            Operation::Qdevice(device) => {
+                self.hung_devices.remove(&device.node);
+                if device.action == DeviceAction::Stop {
+                    self.killed_devices.insert(device.node);
+                }
+            }
+            Operation::Reload(_) => {
+                if let Some(node) = self.node_to_add.take() {
+                    self.added = Some(node);
+                    self.nodes.insert(node, DaemonState::Down);
+                    self.powered_off.extend(self.has_programs.then_some(node));
+                    self.votes.iter_mut().for_each(|votes| votes.add(node));
+                }
+            }
             Operation::DiskError(_) => self.failing.extend(&nodes),
             Operation::SetVotes(_) | Operation::SetExpected(_) => {
                 self.votes = self.votes.as_ref().and_then(|votes| votes.after(operation));
@@ -103,11 +269,19 @@ impl State {
                 self.ended.extend(cut);
             }
             Operation::Signal(sent) => match sent.signal {
-                Signal::Kill | Signal::Term => self.ended.extend(&nodes),
+                Signal::Kill => self.ended.extend(&nodes),
+                Signal::Term => {
+                    self.ended.extend(&nodes);
+                    self.terminated.extend(&nodes);
+                }
                 Signal::Stop => self.frozen.extend(&nodes),
                 Signal::Cont => self.frozen.retain(|node| *node != sent.node),
             },
             _ => {}
+        }
+        if to == Some(DaemonState::Down) || matches!(operation, Operation::Restart(_)) {
+            self.hung_devices.retain(|node| !nodes.contains(node));
+            self.killed_devices.retain(|node| !nodes.contains(node));
         }
         // `ended` stays after `start_program`: a program may take longer than that to end.
         self.nodes

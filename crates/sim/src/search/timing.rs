@@ -91,6 +91,36 @@ impl<'a> Timing<'a> {
         ))
     }
 
+    /// A time within the first round of a node that comes back. It has been silent, so what it does next belongs to that round.
+    pub(super) fn at_recovery(&self, rng: &mut Rng, node: NodeId) -> When {
+        let (nodes, or_after, nth) = (
+            vec![node],
+            Some(self.or_after),
+            rng.pick(&[1, 1, 1, 1, 2, 2, 3, 4]),
+        );
+        let sends = self.functions.iter().find(|function| !function.has_reply());
+        let (event, nth) = match sends {
+            Some(&function) if rng.chance(75) => {
+                return When::Call(Trigger {
+                    function,
+                    nth,
+                    nodes,
+                    or_after,
+                });
+            }
+            Some(_) if rng.chance(70) => (ClusterEvent::Delivery, nth),
+            _ => (ClusterEvent::SyncPhase, 1 + rng.below(6_u64)),
+        };
+        let delay = Duration::from_micros(rng.pick(&[0, 0, 100, 1000]));
+        When::Event(EventTrigger {
+            event,
+            nth,
+            nodes,
+            delay,
+            or_after,
+        })
+    }
+
     fn trigger(&self, rng: &mut Rng, nodes: &[NodeId], events: &[ClusterEvent]) -> When {
         let nodes = match nodes {
             [_, ..] if rng.chance(50) => vec![rng.pick(nodes)],

@@ -31,6 +31,12 @@ impl SafeVotes {
         Self { votes, expected }
     }
 
+    /// Takes a further node with one vote.
+    pub(super) fn add(&mut self, node: NodeId) {
+        self.votes.insert(node, [1; 2]);
+        self.expected = self.expected.map(|votes| votes + 1);
+    }
+
     /// The state after an operation; `None` if that is not safe.
     pub(super) fn after(&self, operation: &Operation) -> Option<Self> {
         let mut next = self.clone();

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use quorate_conf::Timing;
 use quorate_engine::{ClientId, Compat, Engine, NodeId, Timer};
+use quorate_scenario::ClusterEvent;
 
 use super::configuration::{ConfigFile, RunningConfig};
 use super::message::Message;
@@ -52,6 +53,17 @@ pub struct Progress {
     pub sync_phases: u64,
     /// Syncs of files that its programs have begun.
     pub fsyncs: u64,
+}
+
+impl Progress {
+    pub(crate) fn count(self, event: ClusterEvent) -> u64 {
+        match event {
+            ClusterEvent::Delivery => self.deliveries,
+            ClusterEvent::Membership => self.membership_changes,
+            ClusterEvent::SyncPhase => self.sync_phases,
+            ClusterEvent::Fsync => self.fsyncs,
+        }
+    }
 }
 
 /// The results of calls, by their receivers.

@@ -2,8 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use quorate_scenario::{Coverage, DaemonState, Nodes, Operation, Scenario};
-use quorate_sim::search::{BaseScenario, Generator, History, StepKind, shrink};
+use quorate_scenario::{
+    Coverage, DaemonState, Nodes, Observations, Operation, Point, PointKind, Scenario,
+};
+use quorate_sim::search::{BaseScenario, Explorer, Generator, History, StepKind, shrink};
 use quorate_testkit::random::is_long;
 
 use crate::scenarios::parse;
@@ -15,7 +17,8 @@ fn generator(text: &str, kinds: &[StepKind], steps: usize) -> Generator {
 
 fn scenario(history: &History) -> Scenario {
     let text = history.to_toml();
-    parse(&text).unwrap_or_else(|error| panic!("{text}\n{}", error.render()))
+    Scenario::parse("s.toml", &text, &|_| Ok(WITH_DEVICE.into()))
+        .unwrap_or_else(|error| panic!("{text}\n{}", error.render()))
 }
 
 /// Also checks that every step is possible and that no invariant is violated.
@@ -91,7 +94,8 @@ fn histories_of_programs_have_few_kinds_and_end_whole() {
         generator.operations().all(|kind| all.contains(&kind)),
         "{all:?}"
     );
-    assert!(uniform >= 5, "{uniform}");
+    // Three of four histories are episodes, which have all kinds.
+    assert!(uniform >= 2, "{uniform}");
     for part in [
         "cpg_initialize",
         "delivery",
@@ -128,7 +132,7 @@ fn generator_uses_only_given_kinds() {
         }
     }
     assert_eq!(StepKind::named("set_votes"), Some(StepKind::SetVotes));
-    assert_eq!(StepKind::named("reload"), None);
+    assert_eq!(StepKind::named("reboot"), None);
 }
 
 /// Whether node 1 lost quorum by the failure of others, not by a partition.
@@ -248,4 +252,181 @@ fn safe_votes_never_make_disjoint_sets_quorate() {
         }
     }
     assert!(changes > 300, "{changes}");
+}
+
+const PROGRAM: &str = "[cluster]\nnodes = 3\n[[program]]\ncommand = 'a'\n";
+
+/// The histories of a search in which this many runs are under way, and the latest ends first.
+fn explored(generator: &Generator, jobs: usize) -> Vec<(Option<u64>, String)> {
+    let (mut explorer, mut running, mut all) =
+        (Explorer::new(generator, true), Vec::new(), Vec::new());
+    while all.len() < 200 {
+        let next = (running.len() < jobs)
+            .then(|| explorer.plan(500 + explorer.next_run()))
+            .flatten();
+        if let Some(planned) = next {
+            all.push((planned.parent, planned.history.to_toml()));
+            running.push(planned);
+            continue;
+        }
+        let planned = running
+            .pop()
+            .expect("only runs that are under way keep the next one waiting");
+        let steps = planned.history.len();
+        let point = Point {
+            steps,
+            wait: std::time::Duration::ZERO,
+            node: 2,
+            kind: PointKind::Call("cpg_mcast_joined".to_owned()),
+            nth: 77,
+            rank: 1,
+            round: 0,
+            is_setup: false,
+            opens_round: false,
+        };
+        let behaviours = vec![(planned.history.to_toml().len() as u32 / 20, 0)];
+        let points = vec![
+            point.clone(),
+            Point {
+                steps: steps / 2,
+                ..point
+            },
+        ];
+        explorer.end(
+            planned,
+            Some(Observations {
+                waits: Vec::new(),
+                points,
+                behaviours,
+            }),
+        );
+    }
+    all
+}
+
+#[test]
+fn derived_histories_do_not_depend_on_order_of_ends() {
+    let generator = generator(PROGRAM, &StepKind::ALL, 12);
+    let all = explored(&generator, 1);
+    assert_eq!(all, explored(&generator, 16));
+    let mut aimed = 0;
+    for (run, (parent, text)) in (500..).zip(&all) {
+        let Some(parent) = parent else {
+            assert_eq!(*text, generator.history(run).to_toml());
+            continue;
+        };
+        // It repeats its parent up to the aimed step.
+        let (own, of_parent) = (
+            parse(text).unwrap(),
+            parse(&all[*parent as usize].1).unwrap(),
+        );
+        assert_eq!(own.seed, of_parent.seed);
+        assert!(!own.steps.is_empty(), "{text}");
+        let steps =
+            |scenario: &Scenario| Vec::from_iter(scenario.steps.iter().map(|step| step.to_toml()));
+        let (own, of_parent) = (steps(&own), steps(&of_parent));
+        let changed = own
+            .iter()
+            .zip(&of_parent)
+            .take_while(|(one, other)| one == other)
+            .count();
+        aimed += usize::from(
+            own.get(changed)
+                .is_some_and(|step| step.contains("nth = 77, node = 2")),
+        );
+    }
+    assert!(aimed > 20, "{aimed}");
+}
+
+#[test]
+fn histories_with_progress_often_end_with_minority_down() {
+    let base = format!("progress = 'true'\n{PROGRAM}");
+    let kinds = Vec::from_iter(
+        StepKind::ALL
+            .into_iter()
+            .filter(|kind| kind.is_default(&parse(&base).unwrap())),
+    );
+    let generator = generator(&base, &kinds, 12);
+    let (mut minorities, mut without_start) = (0, 0);
+    for seed in 0..200 {
+        let scenario = scenario(&generator.history(seed));
+        let (_, mut cluster) = quorate_sim::scenario::run(&scenario).unwrap();
+        cluster.run_until_idle();
+        let quorate = cluster
+            .nodes()
+            .filter_map(|node| Nodes::votequorum(&cluster, node))
+            .filter(|it| it.quorate);
+        let lacks_one = quorate.map(|status| status.members.len()).max() == Some(2);
+        minorities += usize::from(lacks_one);
+        without_start += usize::from(
+            lacks_one && matches!(scenario.operations().last(), Some(Operation::PowerOff(_))),
+        );
+    }
+    assert!(
+        minorities > 60 && without_start > 15,
+        "{minorities} {without_start}"
+    );
+}
+
+const WITH_DEVICE: &str = "totem {\nversion: 2\ncluster_name: c\n}\nnodelist {\n\
+    node {\nnodeid: 1\nring0_addr: 192.0.2.1\n}\nnode {\nnodeid: 2\nring0_addr: 192.0.2.2\n}\n}\n\
+    quorum {\nprovider: corosync_votequorum\ndevice {\nmodel: net\nvotes: 1\nnet {\nhost: 192.0.2.99\n}\n}\n}\n";
+
+/// Returns how many histories have each of these effects: a fourth member; quorum lost and regained by votes alone; a device
+/// without its vote.
+fn administer(cluster: &str, kinds: &[StepKind]) -> [usize; 3] {
+    let text = format!("[cluster]\n{cluster}\n[[program]]\ncommand = 'a'\n");
+    let base = BaseScenario::parse("base.toml", &text, &|_| Ok(WITH_DEVICE.into())).unwrap();
+    let mut generator = Generator::new(base.with_safe_votes(), kinds, 12);
+    let mut coverage = Coverage::default();
+    coverage.calls.add("cpg_initialize", 3);
+    generator.learn(&coverage);
+    let mut counts = [0; 3];
+    for history in (0..100).map(|seed| generator.history(seed)) {
+        let scenario = scenario(&history);
+        let (report, _) = quorate_sim::scenario::run(&scenario).unwrap();
+        assert!(report.is_success(), "{report:?}\n{}", history.to_toml());
+        let (mut cluster, mut seen, mut was_quorate) = (
+            quorate_sim::scenario::start(&scenario).unwrap(),
+            [false; 3],
+            true,
+        );
+        for operation in scenario.operations() {
+            cluster.operate(operation).unwrap();
+            cluster.run_until_idle();
+            let all = Vec::from_iter(
+                cluster
+                    .nodes()
+                    .filter_map(|node| Nodes::votequorum(&cluster, node)),
+            );
+            let is_quorate = all.iter().any(|it| it.quorate);
+            seen[0] |= all
+                .iter()
+                .any(|it| it.members.len() == 4 && it.expected_votes == 4);
+            seen[1] |= operation.key().starts_with("set_") && is_quorate && !was_quorate;
+            seen[2] |= all
+                .iter()
+                .any(|it| it.members.len() == 2 && it.total_votes == 2);
+            was_quorate = is_quorate;
+        }
+        counts
+            .iter_mut()
+            .zip(seen)
+            .for_each(|(count, seen)| *count += usize::from(seen));
+    }
+    counts
+}
+
+#[test]
+fn administration_adds_node_regains_quorum_and_fails_device() {
+    use StepKind::{Kill, Partition, Pause, PowerOff, Qdevice, Reload, SetExpected, SetVotes, Up};
+    assert!(administer("nodes = 3", &[Up, Kill, Pause, Partition, PowerOff, Reload])[0] > 10);
+    administer("nodes = 3", &[Up, Reload, StepKind::LateReader]);
+    for kind in [SetVotes, SetExpected] {
+        assert!(administer("nodes = 3", &[Up, Kill, kind])[1] > 10, "{kind}");
+    }
+    let device = "config = 'corosync.conf'";
+    let without_vote = administer(device, &[Up, Kill, Qdevice])[2];
+    assert!(without_vote > 10, "{without_vote}");
+    administer(device, &StepKind::ALL);
 }

@@ -1,0 +1,83 @@
+//! Chooses when invariants are examined.
+//!
+//! That is after each step, and at moments that the seed chooses: some soon after a membership change, when programs hand
+//! over their duties, and others ever more seldom while nothing changes. The moments count from the last step, so that most
+//! stay when `quorate search` removes other steps.
+
+use std::time::Duration;
+
+use quorate_random::Rng;
+use quorate_run::Driver;
+use quorate_scenario::Scenario;
+
+/// The longest time from one moment to the next, until as much has passed since the last step.
+const LONGEST_INTERVAL: Duration = Duration::from_secs(10);
+const SHORTEST_INTERVAL: Duration = Duration::from_millis(1);
+
+/// The time after the last step from which no more moments are chosen, so that time can come to rest.
+const LAST_MOMENT: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// The longest delays from a membership change to a moment, of which each change draws one.
+const AFTER_CHANGE: [Duration; 3] = [
+    Duration::from_millis(20),
+    Duration::from_millis(300),
+    Duration::from_secs(2),
+];
+
+#[derive(Debug)]
+pub(super) struct Moments {
+    rng: Rng,
+    /// The number of steps that have run, and the time of the last.
+    steps: usize,
+    since: Duration,
+    /// Changes with each membership.
+    rings: u64,
+    pub(super) next: Option<Duration>,
+}
+
+impl Moments {
+    pub(super) fn new(scenario: &Scenario, driver: &Driver<'_>) -> Self {
+        let mut moments = Self {
+            rng: Rng::new(scenario.seed),
+            steps: 0,
+            since: driver.now(),
+            rings: driver.nodes().rings(),
+            next: None,
+        };
+        if !scenario.properties.invariants.is_empty() {
+            moments.choose(driver.now());
+        }
+        moments
+    }
+
+    /// Chooses the moment after this one.
+    pub(super) fn choose(&mut self, now: Duration) {
+        let passed = now.saturating_sub(self.since);
+        let interval = SHORTEST_INTERVAL + self.rng.below(LONGEST_INTERVAL.max(passed));
+        self.next = (passed < LAST_MOMENT).then(|| now + interval);
+    }
+
+    /// Takes note of new steps and memberships.
+    pub(super) fn observe(&mut self, scenario: &Scenario, driver: &Driver<'_>) {
+        let now = driver.now();
+        let (steps, rings) = (driver.player().position(), driver.nodes().rings());
+        if steps != self.steps {
+            let operation = scenario.steps[steps - 1].operation.as_ref();
+            let text = operation.map(ToString::to_string).unwrap_or_default();
+            let seed = text.bytes().fold(scenario.seed, |seed, byte| {
+                Rng::new(seed).next_u64() ^ u64::from(byte)
+            });
+            *self = Self {
+                rng: Rng::new(seed),
+                steps,
+                since: now,
+                rings,
+                next: Some(now),
+            };
+        } else if std::mem::replace(&mut self.rings, rings) != rings && self.rng.one_in(2) {
+            let longest = self.rng.pick(&AFTER_CHANGE);
+            let soon = now + self.rng.below(longest);
+            self.next = Some(self.next.map_or(soon, |next| next.min(soon)));
+        }
+    }
+}

@@ -1,0 +1,86 @@
+//! What an administrator does to a running cluster, as short sequences of operations.
+
+use quorate_engine::NodeId;
+use quorate_random::Rng;
+use quorate_scenario::{DaemonState, ExpectedVotes, Operation, Reload, Votes};
+
+use super::base::ADDED_NODE;
+use super::kind::StepKind;
+use super::state::State;
+
+/// The operations of `reload`, `set_votes` or `set_expected`. They use failures of the `kinds` of the search.
+///
+/// corosync refuses a change of votes that takes quorum away. So a change makes the cluster need more of its nodes, these
+/// fail, and a second change brings quorum back without them.
+pub(super) fn procedure(
+    rng: &mut Rng,
+    kind: StepKind,
+    kinds: &[StepKind],
+    state: &State,
+) -> Option<Vec<Operation>> {
+    if kind == StepKind::Reload {
+        let start = Operation::PowerOn(vec![state.node_to_add?]);
+        return Some(vec![Operation::Reload(Reload::of(ADDED_NODE)), start]);
+    }
+    let mut others = state.nodes_in(DaemonState::Up);
+    let node = take(rng, &mut others)?;
+    let total = state.nodes.len() as u32;
+    let expect = |votes| Operation::SetExpected(ExpectedVotes { node, votes });
+    let give = |votes| {
+        Operation::SetVotes(Votes {
+            node,
+            votes,
+            on: None,
+        })
+    };
+    let fail = |rng: &mut Rng, count| {
+        let mut left = others.clone();
+        let mut victims = Vec::from_iter((0..count).map_while(|_| take(rng, &mut left)));
+        victims.sort_unstable();
+        failure(kinds, victims, state)
+    };
+    let (minority, may_override) = ((total - 1) / 2, state.votes.is_none());
+    let steps = match (kind, rng.below(4_u32)) {
+        (StepKind::SetVotes, 0) => {
+            let on = Some(take(rng, &mut state.nodes_in(DaemonState::Up))?);
+            [
+                Some(Operation::SetVotes(Votes {
+                    on,
+                    node,
+                    votes: rng.below(4),
+                })),
+                None,
+                None,
+            ]
+        }
+        (StepKind::SetVotes, _) => [Some(give(0)), fail(rng, minority), Some(give(1))],
+        (_, 0) => [Some(expect(1 + rng.below(2 * total))), None, None],
+        // As `pvecm expected 1` on the last node.
+        (_, 1) if may_override => [failure(kinds, others.clone(), state), Some(expect(1)), None],
+        _ => [
+            Some(expect(2 * total - 1)),
+            fail(rng, 1),
+            Some(expect(total)),
+        ],
+    };
+    Some(steps.into_iter().flatten().collect())
+}
+
+fn take(rng: &mut Rng, nodes: &mut Vec<NodeId>) -> Option<NodeId> {
+    (!nodes.is_empty()).then(|| nodes.remove(rng.below(nodes.len())))
+}
+
+/// Takes these nodes away from the others, if the search has a kind of step for that.
+fn failure(kinds: &[StepKind], victims: Vec<NodeId>, state: &State) -> Option<Operation> {
+    if victims.is_empty() {
+        None
+    } else if kinds.contains(&StepKind::Kill) {
+        Some(Operation::Kill(victims))
+    } else if kinds.contains(&StepKind::PowerOff) {
+        Some(Operation::PowerOff(victims))
+    } else if kinds.contains(&StepKind::Partition) {
+        state.separation(victims)
+    } else {
+        None
+    }
+}

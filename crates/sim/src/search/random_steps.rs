@@ -1,0 +1,411 @@
+//! Draws the operations of random steps.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use quorate_conf::Transport;
+use quorate_engine::NodeId;
+use quorate_ipc::Service;
+use quorate_random::Rng;
+use quorate_scenario::{
+    ClockStep, Cut, DaemonState, Device, DeviceAction, DiskError, Errno, FlowControl, Offset,
+    Operation, Program, RingSeq, Signal, Signalling,
+};
+
+use super::administration;
+use super::faults;
+use super::generate::Generator;
+use super::kind::StepKind;
+use super::state::{State, programs_on, start_programs, thaw};
+
+/// More than there are kinds of failures.
+const ALL_FAILURES: usize = 16;
+
+/// The sizes of steps of a date, in milliseconds: below and above common timeouts, and a wrong time zone.
+const CLOCK_STEPS: [i64; 6] = [500, 5000, 30_000, 60_000, 600_000, 7_200_000];
+
+/// The durations of faults, in milliseconds. The last two are beyond the retries of most programs.
+const DURATIONS: [u64; 4] = [50, 2000, 12_000, 30_000];
+
+pub(super) struct RandomSteps<'a> {
+    pub(super) rng: Rng,
+    /// The kinds of the search, of which a history of a swarm has only some.
+    all_kinds: &'a [StepKind],
+    programs: &'a [Program],
+    services: &'a [Service],
+    is_swarm: bool,
+    /// Which cuts the daemons can do.
+    cuts_partly: bool,
+    cuts_one_way: bool,
+    /// The node that the last step chose.
+    target: Option<NodeId>,
+    /// Whether the next step chooses it again.
+    keeps_target: bool,
+    has_raised_ring: bool,
+    /// Whether the next step is a lasting failure of the target alone.
+    is_aimed: bool,
+    /// The rest of an administrator's procedure.
+    planned: VecDeque<Operation>,
+}
+
+impl<'a> RandomSteps<'a> {
+    pub(super) fn new(generator: &'a Generator, seed: u64) -> Self {
+        let (scenario, is_real) = (generator.scenario(), generator.is_for_real_daemons);
+        Self {
+            rng: Rng::new(seed),
+            all_kinds: generator.kinds(),
+            programs: &scenario.programs,
+            services: &generator.services,
+            is_swarm: scenario.options.swarm,
+            cuts_partly: is_real,
+            cuts_one_way: is_real || scenario.config.transport() == Transport::Knet,
+            target: None,
+            keeps_target: false,
+            has_raised_ring: false,
+            is_aimed: false,
+            planned: VecDeque::new(),
+        }
+    }
+
+    /// The next operation with its kind, if what is drawn is possible.
+    pub(super) fn next(
+        &mut self,
+        kinds: &[StepKind],
+        previous: Option<StepKind>,
+        state: &State,
+    ) -> Option<(Option<StepKind>, Operation)> {
+        if let Some(operation) = self.planned.pop_front() {
+            return Some((None, state.possible(&operation)?));
+        }
+        let kind = self.next_kind(kinds, previous)?;
+        Some((Some(kind), state.possible(&self.operation(kind, state)?)?))
+    }
+
+    /// Whether an administrator's procedure has further operations.
+    pub(super) fn has_plan(&self) -> bool {
+        !self.planned.is_empty()
+    }
+
+    /// As [`Self::next`], with all kinds of the search, and no repair.
+    pub(super) fn next_failure(
+        &mut self,
+        previous: Option<StepKind>,
+        state: &State,
+    ) -> Option<(Option<StepKind>, Operation)> {
+        let mut kinds = self.all_kinds.to_vec();
+        // As the first of its kinds, it would be in every history.
+        if !self.rng.one_in(8) {
+            kinds.retain(|kind| *kind != StepKind::RingSeq);
+        }
+        let is_planned = self.has_plan();
+        self.next(&kinds, previous, state)
+            .filter(|(_, it)| is_planned || StepKind::of_failure(it).is_some())
+    }
+
+    /// A lasting failure that hits one node, if what is drawn is possible.
+    pub(super) fn aimed_failure(
+        &mut self,
+        node: NodeId,
+        state: &State,
+    ) -> Option<(StepKind, Operation)> {
+        let kinds = Vec::from_iter(
+            self.all_kinds
+                .iter()
+                .map(|kind| (*kind, kind.aimed_weight())),
+        );
+        let kind = weighted(&mut self.rng, &kinds)?;
+        (self.target, self.keeps_target, self.is_aimed) = (Some(node), true, true);
+        let operation = self.operation(kind, state);
+        (self.keeps_target, self.is_aimed) = (false, false);
+        Some((kind, state.possible(&operation?)?))
+    }
+
+    fn one<T: Copy>(&mut self, list: &[T]) -> Option<T> {
+        list.get(self.rng.below(list.len())).copied()
+    }
+
+    fn kind(&mut self, kinds: &[StepKind]) -> Option<StepKind> {
+        let total: u64 = kinds.iter().map(|kind| kind.weight()).sum();
+        let mut left = self.rng.below(total);
+        kinds.iter().copied().find(|kind| {
+            let found = left < kind.weight();
+            left = left.saturating_sub(kind.weight());
+            found
+        })
+    }
+
+    /// The kinds of one history: a few failures, sometimes all, and each handicap in every third history.
+    pub(super) fn swarm(&mut self, kinds: &[StepKind]) -> Vec<StepKind> {
+        let is_failure = |kind: &StepKind| *kind != StepKind::Up && !kind.is_handicap();
+        let (mut failures, mut chosen): (Vec<_>, Vec<_>) =
+            kinds.iter().copied().partition(is_failure);
+        chosen.retain(|kind| *kind == StepKind::Up || failures.is_empty() || self.rng.one_in(3));
+        // The user has asked for these by name, or for all.
+        let asked = kinds.iter().filter(|kind| kind.concerns_machine());
+        let count = asked.clone().count() as u64;
+        chosen.extend(asked.filter(|_| self.rng.below(count + 2) < 2));
+        // A lease by the date fails on a node that is frozen while its date steps.
+        if chosen.contains(&StepKind::ClockStep)
+            && failures.contains(&StepKind::Pause)
+            && self.rng.one_in(2)
+        {
+            chosen.push(StepKind::Pause);
+        }
+        failures.retain(|kind| !matches!(kind, StepKind::DiskError | StepKind::ClockStep));
+        for _ in 0..self.rng.pick(&[1, 1, 2, 2, 2, 3, 4, ALL_FAILURES]) {
+            failures.retain(|kind| !chosen.contains(kind));
+            chosen.extend(self.kind(&failures));
+        }
+        chosen
+    }
+
+    /// The kind of the next step. In a history of a swarm the ring number is raised first, so that the following rings pass
+    /// 2^32, and a handicap is seldom followed by another.
+    fn next_kind(&mut self, kinds: &[StepKind], previous: Option<StepKind>) -> Option<StepKind> {
+        if self.is_swarm && !self.has_raised_ring && kinds.contains(&StepKind::RingSeq) {
+            return Some(StepKind::RingSeq);
+        }
+        // A wrong date matters most from the start, and while a node has no contact with the others.
+        let is_aimed = previous.is_none_or(|kind| {
+            matches!(
+                kind,
+                StepKind::Pause | StepKind::Sigstop | StepKind::Partition
+            )
+        });
+        if self.is_swarm && is_aimed && kinds.contains(&StepKind::ClockStep) && self.rng.one_in(2) {
+            self.keeps_target = true;
+            return Some(StepKind::ClockStep);
+        }
+        // What a failing disk has done shows when its program reads the files again.
+        let restarts = [StepKind::Sigkill, StepKind::PowerOff].into_iter();
+        let restarts = Vec::from_iter(restarts.filter(|kind| self.all_kinds.contains(kind)));
+        if previous == Some(StepKind::DiskError) && !restarts.is_empty() && self.rng.one_in(3) {
+            self.keeps_target = true;
+            return self.one(&restarts);
+        }
+        let kind = self.kind(kinds)?;
+        let repeats = kind.is_handicap() && previous.is_some_and(StepKind::is_handicap);
+        (!(self.is_swarm && repeats) || self.rng.one_in(4)).then_some(kind)
+    }
+
+    /// One of these nodes. Failures often hit the same node again, while it recovers.
+    pub(super) fn node(&mut self, nodes: &[NodeId]) -> Option<NodeId> {
+        let again = self
+            .target
+            .filter(|node| self.is_swarm && nodes.contains(node));
+        let is_kept = std::mem::take(&mut self.keeps_target);
+        let node = match again {
+            Some(again) if is_kept || self.rng.chance(35) => again,
+            // Programs commonly give the lowest node a role of its own.
+            _ if self.is_swarm && self.rng.chance(25) => *nodes.first()?,
+            _ => self.one(nodes)?,
+        };
+        self.target = Some(node);
+        Some(node)
+    }
+
+    /// One of these nodes, sometimes several or all.
+    fn some(&mut self, nodes: &[NodeId]) -> Option<Vec<NodeId>> {
+        let first = self.node(nodes)?;
+        let percent = match self.rng.below(8_usize) {
+            _ if self.is_aimed => 0,
+            0 if self.is_swarm => 100,
+            0 | 1 => 50,
+            _ => 0,
+        };
+        let chosen = nodes.iter().copied();
+        Some(
+            chosen
+                .filter(|node| *node == first || self.rng.chance(percent))
+                .collect(),
+        )
+    }
+
+    /// Whether to undo a failure of these nodes, not to cause another one.
+    fn undoes(&mut self, failed: &[NodeId]) -> bool {
+        !failed.is_empty() && !self.is_aimed && !self.rng.one_in(3)
+    }
+
+    fn duration(&mut self) -> Duration {
+        let first = if self.is_aimed { 2 } else { 0 };
+        Duration::from_millis(self.rng.pick(&DURATIONS[first..]))
+    }
+
+    fn operation(&mut self, kind: StepKind, state: &State) -> Option<Operation> {
+        let up = state.nodes_in(DaemonState::Up);
+        let paused = state.nodes_in(DaemonState::Paused);
+        let [off, frozen, ended] = [&state.powered_off, &state.frozen, &state.ended]
+            .map(|nodes| Vec::from_iter(nodes.iter().copied()));
+        Some(match kind {
+            StepKind::Up => Operation::Up(self.some(&state.nodes_in(DaemonState::Down))?),
+            StepKind::Kill => Operation::Kill(self.some(&up)?),
+            StepKind::Leave => Operation::Leave(vec![self.node(&up)?]),
+            StepKind::Restart => Operation::Restart(vec![self.node(&up)?]),
+            StepKind::Pause if self.undoes(&paused) => Operation::Resume(vec![self.node(&paused)?]),
+            StepKind::Pause => Operation::Pause(vec![self.node(&up)?]),
+            StepKind::Partition if self.is_aimed => {
+                state.separation(vec![self.node(&state.all())?])?
+            }
+            StepKind::Partition | StepKind::Cut
+                if state.is_partitioned() && self.undoes(&state.all()) =>
+            {
+                Operation::Heal
+            }
+            StepKind::Partition => self.partition(&state.all())?,
+            StepKind::Cut => self.cut(state.all())?,
+            _ if kind.requires_programs() && self.programs.is_empty() => return None,
+            StepKind::PowerOff | StepKind::LoseWrites if self.undoes(&off) => {
+                Operation::PowerOn(self.some(&off)?)
+            }
+            // A replicated service repairs the losses of a few nodes.
+            StepKind::LoseWrites if self.rng.one_in(3) => Operation::PowerOff(state.powered()),
+            StepKind::PowerOff | StepKind::LoseWrites => {
+                Operation::PowerOff(self.some(&state.powered())?)
+            }
+            StepKind::DiskError => Operation::DiskError(DiskError {
+                node: self.node(&state.powered())?,
+                error: self.rng.pick(&[Errno::NoSpace, Errno::Io]),
+                time: self.duration(),
+            }),
+            StepKind::ClockStep => Operation::ClockStep(ClockStep {
+                node: self.node(&state.powered())?,
+                by: Offset {
+                    micros: self.rng.pick(&CLOCK_STEPS) * self.rng.pick(&[-1000, 1000]),
+                },
+            }),
+            StepKind::Sigkill => self.end_or_start(Signal::Kill, state, &ended)?,
+            StepKind::Sigterm => self.end_or_start(Signal::Term, state, &ended)?,
+            StepKind::Sigstop if self.undoes(&frozen) => thaw(self.node(&frozen)?),
+            StepKind::Sigstop => self.signal(Signal::Stop, state)?,
+            StepKind::FlowControl if !self.services.contains(&Service::Cpg) => return None,
+            StepKind::FlowControl => Operation::FlowControl(FlowControl {
+                node: self.some(&up)?,
+                time: self.duration(),
+            }),
+            StepKind::LateReader => {
+                let mut held = state
+                    .faults
+                    .iter()
+                    .filter(|name| faults::as_late_reader(name).is_some());
+                match held.next() {
+                    Some(name) if !self.is_aimed && self.rng.chance(50) => {
+                        Operation::FaultOff(name.clone())
+                    }
+                    _ => Operation::FaultOn(faults::late_reader(
+                        self.one(self.services)?,
+                        self.node(&up)?,
+                    )),
+                }
+            }
+            StepKind::RingSeq if std::mem::replace(&mut self.has_raised_ring, true) => return None,
+            // The number of a ring is higher by 4 than that of the one before.
+            StepKind::RingSeq => Operation::RingSeq(RingSeq {
+                node: self.one(&up)?,
+                seq: (1 << 32) - 4 * (1 + self.rng.below(4_u64)),
+            }),
+            StepKind::SetVotes | StepKind::SetExpected | StepKind::Reload => {
+                self.planned =
+                    administration::procedure(&mut self.rng, kind, self.all_kinds, state)?.into();
+                self.planned.pop_front()?
+            }
+            StepKind::Qdevice => self.device(state)?,
+            StepKind::Fault => match self.rng.pick(&faults::BUSY).0.to_owned() {
+                name if state.faults.contains(&name) => Operation::FaultOff(name),
+                name => Operation::FaultOn(name),
+            },
+        })
+    }
+
+    /// A failure of corosync-qnetd or of a node's device, or its end.
+    fn device(&mut self, state: &State) -> Option<Operation> {
+        let hung = Vec::from_iter(state.hung_devices.iter().copied());
+        let (node, action) = match self.rng.below(5_u32) {
+            _ if state.is_qnetd_down && self.undoes(&state.all()) => {
+                return Some(Operation::QnetdUp);
+            }
+            _ if self.undoes(&hung) => (self.node(&hung)?, DeviceAction::Hang(false)),
+            0 | 1 => return Some(Operation::QnetdDown),
+            2 => (
+                self.node(&state.nodes_in(DaemonState::Up))?,
+                DeviceAction::Stop,
+            ),
+            _ => (
+                self.node(&state.nodes_in(DaemonState::Up))?,
+                DeviceAction::Hang(true),
+            ),
+        };
+        Some(Operation::Qdevice(Device { node, action }))
+    }
+
+    fn cut(&mut self, mut others: Vec<NodeId>) -> Option<Operation> {
+        let node = self.node(&others)?;
+        others.retain(|other| *other != node);
+        let one = self.one(&others)?;
+        if self.cuts_partly && self.rng.chance(50) {
+            others = vec![one];
+        }
+        let (from, to) = match self.rng.chance(50) {
+            true => (vec![node], others),
+            false => (others, vec![node]),
+        };
+        let both_ways = !self.cuts_one_way || self.rng.one_in(3);
+        Some(Operation::Cut(Cut {
+            from,
+            to,
+            both_ways,
+        }))
+    }
+
+    /// A signal that ends a program, or the start of one that does not restart by itself.
+    fn end_or_start(
+        &mut self,
+        signal: Signal,
+        state: &State,
+        ended: &[NodeId],
+    ) -> Option<Operation> {
+        let stays_ended = |node: &NodeId| {
+            let mut programs = programs_on(self.programs, *node);
+            programs.any(|program| program.restart_after.is_none() || signal == Signal::Term)
+        };
+        let ended: Vec<_> = ended.iter().copied().filter(stays_ended).collect();
+        if !ended.is_empty() && !self.is_aimed && self.rng.chance(50) {
+            return self.node(&ended).map(start_programs);
+        }
+        self.signal(signal, state)
+    }
+
+    fn signal(&mut self, signal: Signal, state: &State) -> Option<Operation> {
+        let node = self.node(&state.powered())?;
+        let programs = programs_on(self.programs, node);
+        let servers = programs.filter(|program| !program.is_client);
+        let name = self.one(&Vec::from_iter(servers.map(|program| &program.name)))?;
+        let program = (programs_on(self.programs, node).count() > 1).then(|| name.clone());
+        Some(Operation::Signal(Signalling {
+            node,
+            signal,
+            program,
+        }))
+    }
+
+    fn partition(&mut self, all: &[NodeId]) -> Option<Operation> {
+        let count = 2 + usize::from(self.rng.one_in(4));
+        let mut groups = vec![Vec::new(); count];
+        for &node in all {
+            groups[self.rng.below(count)].push(node);
+        }
+        groups.retain(|group| !group.is_empty());
+        groups.sort();
+        (groups.len() > 1).then_some(Operation::Partition(groups))
+    }
+}
+
+/// One of the items, each as often as its weight says.
+pub(super) fn weighted<T: Copy>(rng: &mut Rng, items: &[(T, f64)]) -> Option<T> {
+    let total: f64 = items.iter().map(|(_, weight)| weight).sum();
+    let mut left = total * f64::from(rng.below(u32::MAX)) / f64::from(u32::MAX);
+    let found = items.iter().find(|(_, weight)| {
+        left -= weight;
+        left < 0.0
+    });
+    found.map(|(item, _)| *item)
+}

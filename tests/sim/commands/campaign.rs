@@ -1,0 +1,154 @@
+//! `quorate search` for a whole night: `--finds`, `--duration`, `--shard`, `--confirm`, and derived histories.
+
+use quorate_testkit::{Requirements, Shell, Suite, add_tests};
+
+pub(crate) fn run_all(suite: &mut Suite) {
+    let bash = Requirements::none().program("bash");
+    add_tests!(
+        suite,
+        &bash,
+        [
+            distinct_failures_get_directories_and_are_tried_again,
+            shards_divide_runs_and_merge_by_copying,
+            damaged_find_is_named_and_nothing_runs,
+            duration_ends_search_without_limit_of_runs,
+            clients_get_no_signals,
+        ]
+    );
+    add_tests!(
+        suite,
+        &Requirements::cluster().program("bash"),
+        [find_is_confirmed_on_real_daemons]
+    );
+}
+
+/// The program of node 1 fails if it loses quorum, and that of node 2 if it starts twice. Neither fails once `fixed` exists.
+fn project() -> Shell {
+    let shell = Shell::new("campaign");
+    shell.write(
+        "daemon",
+        r#"test -e fixed && exec sleep 999999
+        test $QUORATE_NODE = 2 && ! mkdir $QUORATE_NODE_DIR/started 2> /dev/null && { echo "process $$ starts again"; exit 3; }
+        while sleep 3; do
+            test $QUORATE_NODE != 1 || quorate status > /dev/null 2>&1 || { echo "no quorum at $(date +%s)"; exit 3; }
+        done"#,
+    );
+    shell.write("s.toml", "cluster.nodes = 3\nexpect.allow = ['no-connection']\n[[program]]\ncommand = 'sh daemon'\nnodes = [1, 2]\n");
+    shell
+}
+
+const SEARCH: &str =
+    "quorate search --scenario s.toml --seed 1 --steps 3 --operations partition,sigkill";
+
+fn distinct_failures_get_directories_and_are_tried_again() {
+    let shell = project();
+    let shown = shell.expect(
+        &format!("{SEARCH} --runs 16 --finds finds --junit junit.xml"),
+        123,
+        &["of 16 runs failed"],
+    );
+    assert_eq!(shown.matches(": new; in ").count(), 2, "{shown}");
+    assert_eq!(shell.read("junit.xml").matches("<failure").count(), 2);
+    let each = r#"for find in finds/*; do
+            ls $find; grep -c step $find/scenario.toml; grep gist $find/find.json; test -d $find/files/node1
+            (cd /; quorate run -q --scenario "$OLDPWD/$find/scenario.toml") || echo "status $?"
+        done"#;
+    let files = "files\nfind.json\nlog.jsonl\noutput.txt\nscenario.toml\ntimeline.svg\n";
+    let shown = shell.expect(
+        each,
+        0,
+        &[files, "\"no quorum at #\"", "\"process # starts again\""],
+    );
+    assert_eq!(shown.matches("status 123").count(), 2, "{shown}");
+
+    let again = format!("cp -r finds before; {SEARCH} --runs 6 --finds finds");
+    let shown = shell.expect(&again, 123, &["still fails; found by quorate 0."]);
+    assert!(!shown.contains("shrunk"), "{shown}");
+    let fixed = format!("touch fixed; {SEARCH} --runs 2 --finds finds; diff -r before finds");
+    shell.expect(
+        &fixed,
+        0,
+        &[
+            "no longer fails; found by quorate 0.",
+            "none of 2 runs failed",
+        ],
+    );
+}
+
+fn shards_divide_runs_and_merge_by_copying() {
+    let shell = project();
+    for (shard, runs) in [(1, "9 runs from seed 1"), (2, "8 runs from seed 1")] {
+        let shown = shell.expect(
+            &format!("{SEARCH} --runs 17 --shard {shard}/2 --finds finds{shard}"),
+            123,
+            &[runs],
+        );
+        let numbers = shown
+            .lines()
+            .filter_map(|line| line.strip_prefix("quorate: run ")?.split(' ').next());
+        let numbers = Vec::from_iter(
+            numbers.map(|number| number.parse::<u32>().expect("a run has a number")),
+        );
+        assert!(
+            !numbers.is_empty() && numbers.iter().all(|run| run % 2 == shard - 1),
+            "{shown}"
+        );
+    }
+    let merge = format!(
+        "mkdir finds; cp -r finds1/* finds; cp -r finds2/* finds; {SEARCH} --runs 0 --finds finds"
+    );
+    let shown = shell.expect(&merge, 123, &[]);
+    // Each is named when it is tried, and in the end.
+    assert_eq!(shown.matches("still fails").count(), 4, "{shown}");
+}
+
+fn damaged_find_is_named_and_nothing_runs() {
+    let shell = project();
+    let search = format!("{SEARCH} --runs 0 --finds finds");
+    shell.expect(
+        &format!("mkdir -p finds/notes finds/one; echo mine > finds/README; {search}"),
+        0,
+        &[],
+    );
+    shell.expect(
+        &format!("echo '{{' > finds/one/find.json; {search}"),
+        64,
+        &["finds/one/find.json"],
+    );
+    shell.expect(
+        &format!("{SEARCH} --finds s.toml"),
+        125,
+        &["--finds s.toml"],
+    );
+}
+
+fn duration_ends_search_without_limit_of_runs() {
+    let shell = project();
+    let parts = ["runs from seed 1 for at most 2s", "runs failed"];
+    shell.expect(&format!("touch fixed; {SEARCH} --duration 2s"), 0, &parts);
+}
+
+/// A power cut would start it again.
+fn clients_get_no_signals() {
+    let shell = Shell::new("campaign");
+    let text = "cluster.nodes = 2\nexpect.allow = ['no-connection']\n[[program]]\ncommand = 'sleep 999999'\n\
+        [[program]]\ncommand = 'mkdir $QUORATE_NODE_DIR/once && exec sleep 999999'\n";
+    let search = "quorate search --scenario s.toml --seed 1 --runs 8 --operations sigkill,sigterm";
+    shell.write("s.toml", format!("{text}client = true\n"));
+    shell.expect(search, 0, &["none of 8 runs failed"]);
+    shell.write("s.toml", text);
+    shell.expect(search, 123, &["File exists"]);
+}
+
+fn find_is_confirmed_on_real_daemons() {
+    let shell = project();
+    let search = "quorate search --scenario s.toml --seed 1 --steps 2 --operations sigkill --confirm -o found.toml";
+    shell.expect(search, 123, &["3 of 3 runs on real daemons failed"]);
+    assert!(!shell.read("found.toml").contains("\non_"));
+    let search = "quorate search --scenario s.toml --seed 1 --operations clock_step --confirm --invariant 'test $(date +%Y) = 2026'";
+    shell.expect(
+        search,
+        123,
+        &["not tried on real daemons: only the simulation has clock_step"],
+    );
+}
