@@ -67,5 +67,5 @@ pub use report::{Check, Place, Report};
 pub use scenario::*;
 pub use state::DaemonState;
 pub use time::parse as parse_time;
-pub use trigger::{ClusterEvent, EVENT_TIMEOUT, EventTrigger, Trigger};
+pub use trigger::{ClusterEvent, EVENT_TIMEOUT, EventTrigger, Since, Trigger};
 pub use validate::{Situation, add_compat};

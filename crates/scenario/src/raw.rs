@@ -131,6 +131,7 @@ pub(super) struct RawFault {
     expecting = "a table like { function = \"votequorum_getinfo\", nth = 3 }"
 )]
 pub(super) struct RawCall {
+    pub(super) since: Option<crate::trigger::Since>,
     pub(super) function: Spanned<Word>,
     pub(super) nth: Option<Spanned<u64>>,
     pub(super) node: Option<Spanned<Value>>,

@@ -23,9 +23,22 @@ pub struct Trigger {
     /// The nodes of the program; empty for all nodes.
     #[serde(rename = "node", with = "nodes", skip_serializing_if = "Vec::is_empty")]
     pub nodes: Vec<NodeId>,
+    /// What has to happen before calls count.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub since: Option<Since>,
     /// The time since the previous step at which the step runs without the call.
     #[serde(serialize_with = "some_time", skip_serializing_if = "Option::is_none")]
     pub or_after: Option<Duration>,
+}
+
+/// A change that begins a round of messages. Counting from it leaves out the ordinary traffic before the round.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Since {
+    /// The caller's node enters a new ring that has other nodes too.
+    Membership,
+    /// A program on any node calls `cpg_join`.
+    Join,
 }
 
 /// An event of the cluster that a step waits for.

@@ -182,6 +182,7 @@ impl FaultChecker<'_> {
             function: self.function(&call.function)?,
             nth: self.nth(call.nth.as_ref())?,
             nodes: self.source.nodes(call.node.as_ref(), self.nodes)?,
+            since: call.since,
             or_after: self.source.optional_time(&call.or_after)?,
         })
     }

@@ -271,18 +271,18 @@ impl<'a> Player<'a> {
             return false;
         };
         match self.state {
-            State::Step => self.counter.call(trigger, call),
+            State::Step => self.counter.call(trigger, call, cluster),
             // The previous step lasts while the cluster changes.
             State::Idle(_) if !cluster.is_stable() => false,
             State::Idle(_) => {
-                let is_due = self.counter.call(trigger, call);
+                let is_due = self.counter.call(trigger, call, cluster);
                 if is_due {
                     self.run_step(cluster);
                 }
                 is_due
             }
             State::Condition(..) => {
-                self.counter.call(trigger, call);
+                self.counter.call(trigger, call, cluster);
                 false
             }
         }
@@ -295,8 +295,10 @@ impl<'a> Player<'a> {
             points.observe(cluster, position);
         }
         let when = self.scenario.steps.get(self.next).map(|step| &step.when);
-        if let (State::Step, Some(When::Event(trigger))) = (self.state, when) {
-            self.counter.observe(trigger, cluster);
+        match (self.state, when) {
+            (State::Step, Some(When::Event(trigger))) => self.counter.observe(trigger, cluster),
+            (_, Some(When::Call(_))) => self.counter.remember_rings(cluster),
+            _ => {}
         }
     }
 

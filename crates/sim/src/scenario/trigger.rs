@@ -1,9 +1,12 @@
 //! Counts the calls or events that a step waits for.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quorate_scenario::fault::Call;
-use quorate_scenario::{EVENT_TIMEOUT, EventTrigger, Trigger, When};
+use quorate_scenario::{
+    ClusterEvent, EVENT_TIMEOUT, EventTrigger, NodeId, Nodes, Since, Trigger, When,
+};
 
 use crate::cluster::Cluster;
 
@@ -15,6 +18,9 @@ pub(super) struct Counter {
     start: Option<u64>,
     /// When the awaited call or event came.
     came_at: Option<Duration>,
+    /// The number of rings that each node had entered at the previous step.
+    rings: Option<BTreeMap<NodeId, u64>>,
+    has_joined: bool,
 }
 
 impl Counter {
@@ -23,11 +29,34 @@ impl Counter {
     }
 
     /// Returns whether it is the awaited call, or a later one.
-    pub(super) fn call(&mut self, trigger: &Trigger, call: &Call) -> bool {
+    pub(super) fn call(&mut self, trigger: &Trigger, call: &Call, cluster: &Cluster) -> bool {
+        let counts = match trigger.since {
+            None => true,
+            Some(Since::Join) => self.has_joined,
+            Some(Since::Membership) => self.has_new_peers(call.node, cluster),
+        };
+        self.has_joined |= call.function.name == "cpg_join";
         let on_node = trigger.nodes.is_empty() || trigger.nodes.contains(&call.node);
-        let matches = on_node && trigger.function == call.function;
+        let matches = counts && on_node && trigger.function == call.function;
         self.count += u64::from(matches);
         matches && self.count >= trigger.nth
+    }
+
+    /// Takes note of the rings so far, unless that has been done since the previous step.
+    pub(super) fn remember_rings(&mut self, cluster: &Cluster) {
+        let all = || {
+            cluster
+                .nodes()
+                .map(|node| (node, rings(node, cluster)))
+                .collect()
+        };
+        self.rings.get_or_insert_with(all);
+    }
+
+    fn has_new_peers(&mut self, node: NodeId, cluster: &Cluster) -> bool {
+        self.remember_rings(cluster);
+        self.rings.as_ref().and_then(|all| all.get(&node)) < Some(&rings(node, cluster))
+            && Nodes::votequorum(cluster, node).is_some_and(|status| status.members.len() > 1)
     }
 
     /// Counts the events since the last time.
@@ -95,4 +124,8 @@ impl Counter {
             _ => None,
         }
     }
+}
+
+fn rings(node: NodeId, cluster: &Cluster) -> u64 {
+    cluster.progress(node).count(ClusterEvent::Membership)
 }

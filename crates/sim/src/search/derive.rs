@@ -56,7 +56,7 @@ impl Aims {
             } else {
                 random.rng.pick(&state.all())
             };
-            let (kind, operation) = random.aimed_failure(victim, &state)?;
+            let (kind, operation) = random.aimed_failure(None, victim, &state)?;
             let previous = parent.history.steps[..point.steps].last();
             let previous = previous.and_then(|step| StepKind::of_failure(step.operation.as_ref()?));
             let aim = (
@@ -117,6 +117,7 @@ fn trigger(point: &Point, rng: &mut Rng) -> Option<When> {
                 function,
                 nth,
                 nodes,
+                since: None,
                 or_after,
             })
         }

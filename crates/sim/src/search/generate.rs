@@ -113,7 +113,7 @@ impl Generator {
         // In half of the histories: other bugs need programs to be quick.
         history.stalls = self.is_repeatable() && Rng::new(!seed).one_in(2);
         let mut random = RandomSteps::new(self, seed);
-        if self.is_repeatable() && random.rng.chance(75) {
+        if self.is_repeatable() && random.rng.chance(90) {
             add_episodes(self, &mut history, &mut random);
         } else {
             let count = 1 + random.rng.below(self.steps.max(1));

@@ -189,11 +189,15 @@ impl StepKind {
     /// are left out.
     pub(super) fn aimed_weight(self) -> f64 {
         match self {
-            Self::FlowControl => 6.0,
-            Self::PowerOff | Self::Sigkill | Self::LoseWrites => 4.0,
-            Self::Partition | Self::Sigstop | Self::DiskError => 3.0,
-            Self::Pause | Self::LateReader | Self::Kill => 2.0,
-            Self::Leave | Self::Restart | Self::Cut | Self::Sigterm | Self::ClockStep => 1.0,
+            Self::Pause | Self::Sigkill | Self::FlowControl => 6.0,
+            Self::PowerOff | Self::LoseWrites => 4.0,
+            Self::Partition | Self::Sigstop | Self::Kill | Self::DiskError => 2.0,
+            Self::LateReader
+            | Self::Leave
+            | Self::Restart
+            | Self::Cut
+            | Self::Sigterm
+            | Self::ClockStep => 0.5,
             Self::Up
             | Self::RingSeq
             | Self::Fault

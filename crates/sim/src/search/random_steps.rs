@@ -102,9 +102,10 @@ impl<'a> RandomSteps<'a> {
             .filter(|(_, it)| is_planned || StepKind::of_failure(it).is_some())
     }
 
-    /// A lasting failure that hits one node, if what is drawn is possible.
+    /// A lasting failure that hits one node, if what is drawn is possible. Without a `kind`, that is drawn too.
     pub(super) fn aimed_failure(
         &mut self,
+        kind: Option<StepKind>,
         node: NodeId,
         state: &State,
     ) -> Option<(StepKind, Operation)> {
@@ -113,7 +114,9 @@ impl<'a> RandomSteps<'a> {
                 .iter()
                 .map(|kind| (*kind, kind.aimed_weight())),
         );
-        let kind = weighted(&mut self.rng, &kinds)?;
+        let kind = kind
+            .filter(|kind| kind.aimed_weight() > 0.0)
+            .or_else(|| weighted(&mut self.rng, &kinds))?;
         (self.target, self.keeps_target, self.is_aimed) = (Some(node), true, true);
         let operation = self.operation(kind, state);
         (self.keeps_target, self.is_aimed) = (false, false);
@@ -183,6 +186,9 @@ impl<'a> RandomSteps<'a> {
             self.keeps_target = true;
             return self.one(&restarts);
         }
+        // A program that lags behind loses the events that it has not read.
+        self.keeps_target = matches!(previous, Some(StepKind::Sigstop | StepKind::LateReader))
+            && self.rng.one_in(2);
         let kind = self.kind(kinds)?;
         let repeats = kind.is_handicap() && previous.is_some_and(StepKind::is_handicap);
         (!(self.is_swarm && repeats) || self.rng.one_in(4)).then_some(kind)
@@ -258,7 +264,11 @@ impl<'a> RandomSteps<'a> {
                 Operation::PowerOn(self.some(&off)?)
             }
             // A replicated service repairs the losses of a few nodes.
-            StepKind::LoseWrites if self.rng.one_in(3) => Operation::PowerOff(state.powered()),
+            StepKind::PowerOff | StepKind::LoseWrites
+                if self.rng.one_in(if self.is_aimed { 8 } else { 3 }) =>
+            {
+                Operation::PowerOff(state.powered())
+            }
             StepKind::PowerOff | StepKind::LoseWrites => {
                 Operation::PowerOff(self.some(&state.powered())?)
             }

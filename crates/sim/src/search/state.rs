@@ -79,11 +79,21 @@ impl State {
         !self.groups.is_empty()
     }
 
-    /// Whether most nodes run and reach each other.
-    pub(super) fn has_majority(&self) -> bool {
+    /// The most nodes that run and reach each other.
+    pub(super) fn largest_group(&self) -> Vec<NodeId> {
         let up = self.nodes_in(DaemonState::Up);
-        let members = |group: &Vec<NodeId>| group.iter().filter(|node| up.contains(node)).count();
-        2 * self.groups.iter().map(members).max().unwrap_or(up.len()) > self.nodes.len()
+        let members = |group: &Vec<NodeId>| {
+            Vec::from_iter(up.iter().copied().filter(|node| group.contains(node)))
+        };
+        self.groups
+            .iter()
+            .map(members)
+            .max_by_key(Vec::len)
+            .unwrap_or(up)
+    }
+
+    pub(super) fn has_majority(&self) -> bool {
+        2 * self.largest_group().len() > self.nodes.len()
     }
 
     /// The partition of these nodes from the others, if there are others.
@@ -129,11 +139,19 @@ impl State {
             .collect()
     }
 
-    /// Takes the programs and disks for repaired. They may not be, so the end of a history repairs them again.
-    pub(super) fn forget_repaired(&mut self) {
-        self.ended.clear();
-        self.terminated.clear();
-        self.failing.clear();
+    /// Takes the programs or the disk of an operation for repaired. They may not be, so the end of a history repairs them
+    /// again.
+    pub(super) fn forget_repaired(&mut self, operation: &Operation) {
+        match operation {
+            Operation::StartProgram(target) => {
+                self.ended.remove(&target.node);
+                self.terminated.remove(&target.node);
+            }
+            Operation::DiskError(error) if error.time.is_zero() => {
+                _ = self.failing.remove(&error.node)
+            }
+            _ => {}
+        }
     }
 
     /// Whether an operation fits what concerns the whole cluster.

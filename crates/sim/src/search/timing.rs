@@ -8,8 +8,9 @@ use std::time::Duration;
 use quorate_engine::NodeId;
 use quorate_random::Rng;
 use quorate_scenario::fault::Function;
-use quorate_scenario::{ClusterEvent, EventTrigger, Operation, Trigger, When};
+use quorate_scenario::{ClusterEvent, EventTrigger, Operation, Since, Trigger, When};
 
+use super::kind::StepKind;
 use super::state::victims;
 
 /// The events of every cluster.
@@ -91,34 +92,53 @@ impl<'a> Timing<'a> {
         ))
     }
 
-    /// A time within the first round of a node that comes back. It has been silent, so what it does next belongs to that round.
-    pub(super) fn at_recovery(&self, rng: &mut Rng, node: NodeId) -> When {
-        let (nodes, or_after, nth) = (
-            vec![node],
-            Some(self.or_after),
-            rng.pick(&[1, 1, 1, 1, 2, 2, 3, 4]),
-        );
-        let sends = self.functions.iter().find(|function| !function.has_reply());
-        let (event, nth) = match sends {
-            Some(&function) if rng.chance(75) => {
-                return When::Call(Trigger {
-                    function,
-                    nth,
-                    nodes,
-                    or_after,
-                });
-            }
-            Some(_) if rng.chance(70) => (ClusterEvent::Delivery, nth),
-            _ => (ClusterEvent::SyncPhase, 1 + rng.below(6_u64)),
+    /// A time for a failure of this kind within the round of messages that follows a change. Most keep a node from sending
+    /// its first message, which the others wait for.
+    pub(super) fn in_round(
+        &self,
+        rng: &mut Rng,
+        kind: StepKind,
+        node: NodeId,
+        since: Option<Since>,
+    ) -> When {
+        let (nodes, or_after) = (vec![node], Some(self.or_after));
+        let called = |name| self.functions.iter().copied().find(|it| it.name == name);
+        let (Some(send), Some(join), true) = (
+            called("cpg_mcast_joined"),
+            called("cpg_join"),
+            rng.chance(90),
+        ) else {
+            return self.trigger(rng, &nodes, &EVENTS);
         };
-        let delay = Duration::from_micros(rng.pick(&[0, 0, 100, 1000]));
-        When::Event(EventTrigger {
-            event,
-            nth,
-            nodes,
-            delay,
-            or_after,
-        })
+        let call = |function, nth, nodes, since| {
+            When::Call(Trigger {
+                function,
+                nth,
+                nodes,
+                since,
+                or_after,
+            })
+        };
+        if rng.chance(35) {
+            return call(send, rng.pick(&[1, 2, 2, 3, 3, 4, 4, 5, 6]), nodes, since);
+        }
+        // At the call, corosync has the message, and would still send it.
+        let spares_message = kind.is_handicap()
+            || matches!(
+                kind,
+                StepKind::Sigkill | StepKind::Sigterm | StepKind::Sigstop
+            );
+        match since {
+            Some(Since::Join) if spares_message => call(join, 1, Vec::new(), None),
+            Some(Since::Membership) if spares_message => When::Event(EventTrigger {
+                event: ClusterEvent::Membership,
+                nth: 1,
+                nodes,
+                delay: Duration::ZERO,
+                or_after,
+            }),
+            _ => call(send, 1, nodes, since),
+        }
     }
 
     fn trigger(&self, rng: &mut Rng, nodes: &[NodeId], events: &[ClusterEvent]) -> When {
@@ -141,6 +161,7 @@ impl<'a> Timing<'a> {
                 function,
                 nth,
                 nodes,
+                since: None,
                 or_after,
             });
         }
