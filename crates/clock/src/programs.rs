@@ -24,6 +24,10 @@ pub const CONNECTOR: &str = "connector";
 /// The variable with a file to which the library appends a line for each report of a sanitizer.
 pub const SANITIZER_LOG: &core::ffi::CStr = c"QUORATE_SANITIZER_LOG";
 
+/// The variable of a program that may be debugged. It names a socket in the node's directory. Each new process connects
+/// to that, and continues when the connection ends.
+pub const DEBUG_SOCKET: &core::ffi::CStr = c"QUORATE_DEBUG_SOCKET";
+
 /// The names of corosync's sockets.
 pub const SERVICES: [&str; 5] = ["cmap", "cfg", "cpg", "quorum", "votequorum"];
 

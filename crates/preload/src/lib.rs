@@ -14,7 +14,7 @@
 //! * `broker` interposes the functions after which a program cannot reach the cluster's directory.
 //! * `hostname` and `random` interpose the host name and random numbers, if their variables are set.
 //! * `tcp` interposes `socket`, so that no message is on its way while all programs are blocked.
-//! * `rings` interposes `posix_fallocate`, and `sanitizers` defines their hooks.
+//! * `rings` interposes `posix_fallocate`; `sanitizers` and `debugger` serve those tools.
 //!
 //! All functions are the C library's without the variable and in set-user-ID programs. Those for time also are if
 //! the cluster runs in real time.
@@ -40,6 +40,7 @@ mod condvar;
 mod connect;
 mod connection;
 mod cpu_time;
+mod debugger;
 mod descriptors;
 mod disk;
 mod environment;

@@ -7,7 +7,7 @@ use quorate_clock::waits::Kind;
 
 use crate::errno::fail;
 use crate::original::interpose;
-use crate::{connection, cpu_time, random_stream, turns};
+use crate::{connection, cpu_time, debugger, random_stream, turns};
 
 /// The function of `thrd_create` returns an `int` in the same register.
 pub(crate) type Routine = unsafe extern "C-unwind" fn(*mut c_void) -> *mut c_void;
@@ -58,6 +58,7 @@ extern "C" fn in_child() {
     random_stream::in_child();
     connection::forget_all();
     cpu_time::restart();
+    debugger::permit();
     turns::ask(Kind::Turn, "fork");
 }
 

@@ -13,9 +13,9 @@ use quorate_clock::{ANY_TURN, NEVER, NO_TURNS};
 use crate::cleanup::without_cancellation;
 use crate::clock::Clock;
 use crate::connection::{self, Connection};
-use crate::cpu_time;
 use crate::errno::{errno, set_errno};
 use crate::wait::Wait;
+use crate::{cpu_time, debugger};
 
 /// Constructors of other libraries run before this is set, and so without turns.
 static ARE_TAKEN: AtomicBool = AtomicBool::new(false);
@@ -33,6 +33,7 @@ thread_local! {
 static START: extern "C" fn() = start;
 
 extern "C" fn start() {
+    debugger::offer();
     if Clock::current().is_some_and(|clock| clock.turn() != NO_TURNS) {
         ARE_TAKEN.store(true, Relaxed);
         ask(Kind::Turn, "execve");

@@ -9,6 +9,7 @@
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 
 mod cluster;
+mod debugger;
 pub mod launch;
 mod machines;
 mod not_preloaded;
@@ -23,6 +24,7 @@ pub mod sweep;
 mod tail;
 
 pub use cluster::{Cluster, Setup};
+pub use debugger::Debugging;
 pub use machines::validate_keep;
 pub use not_preloaded::NotPreloaded;
 pub use output::{Console, Stream};

@@ -6,6 +6,7 @@ use std::collections::btree_map::Entry;
 use std::ffi::OsString;
 use std::io;
 use std::os::fd::OwnedFd;
+use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::rc::Rc;
@@ -23,7 +24,7 @@ use quorate_sim::daemon::run_dir;
 
 use crate::launch::{self, Options};
 use crate::private::{self, Syslog};
-use crate::real;
+use crate::{debugger, real};
 use quorate_spawn::environment::{self, SHARED, Variable};
 
 /// The machines of a cluster's nodes.
@@ -43,6 +44,8 @@ pub(crate) struct Machines {
     private: BTreeMap<NodeId, Rc<RefCell<Machine>>>,
     pub(crate) syslogs: BTreeMap<NodeId, Syslog>,
     is_real: bool,
+    /// The node of `--debug`.
+    pub(crate) debugged: Option<NodeId>,
 }
 
 /// A process to start.
@@ -98,6 +101,7 @@ impl Machines {
             private: BTreeMap::new(),
             syslogs: BTreeMap::new(),
             is_real: corosync.is_some(),
+            debugged: None,
         };
         let server = corosync.map(|_| NodeId::QDEVICE);
         for node in scenario.nodes().into_iter().chain(server) {
@@ -194,6 +198,9 @@ impl Machines {
             self.seed
                 .map(|seed| ("QUORATE_RANDOM_SEED", own(seed).to_string().into())),
         );
+        if start.role != Role::Check && self.debugged == Some(start.node) {
+            variables.extend(debugger::variables());
+        }
         driver.expect_process(Origin {
             key: own(0),
             is_check: start.role == Role::Check,
@@ -207,7 +214,11 @@ impl Machines {
             is_private: self.is_private(start.node),
         };
         let mut command = launch::command(options, &variables, start.words);
-        if start.role != Role::Foreground {
+        if self.debugged.is_some() {
+            // The terminal's input and its Ctrl-C are for the debugger.
+            command.process_group(0);
+        }
+        if start.role != Role::Foreground || self.debugged.is_some() {
             command.stdin(start.repeat.map_or_else(Stdio::null, Stdio::from));
         }
         if let Some([stdout, stderr]) = start.output {

@@ -479,6 +479,11 @@ impl<'a> Driver<'a> {
         notices
     }
 
+    /// See [`Scheduler::was_held`].
+    pub fn was_held(&mut self) {
+        self.state.scheduler.was_held();
+    }
+
     /// Takes note that the caller sends a signal.
     pub fn disturb(&mut self) {
         self.state.scheduler.threads_mut().disturb();

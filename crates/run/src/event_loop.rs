@@ -59,6 +59,12 @@ pub trait Programs {
         false
     }
 
+    /// Takes note that something is about to happen at this virtual time. Returns true if the caller needs another pass
+    /// before that. Unlike an action, this changes nothing in the run.
+    fn intervenes(&mut self, _at: Duration) -> bool {
+        false
+    }
+
     /// Starts, signals or examines one program, if that is due. All are blocked and nothing is pending, as far as the pace
     /// lets the loop wait for that, so that this happens at the same point in every run. Returns the real time for which the
     /// programs are left alone, or `None` if nothing was due.
@@ -181,6 +187,9 @@ impl<'a> EventLoop<'a> {
             );
 
             let next = self.driver.scheduler_mut().next(state, &agenda);
+            if programs.intervenes(agenda.time_of(next)) {
+                return Ok(AT_ONCE);
+            }
             self.driver.perform(next, state)?;
             match next {
                 Next::Event | Next::Time(_) if !self.driver.take_activity() => {}

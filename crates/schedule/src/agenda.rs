@@ -78,3 +78,16 @@ pub enum Next {
     /// Time advances to this, and may not go further now. The scheduler has to be asked again after this real time.
     Wait(Duration, Option<Duration>),
 }
+
+impl Agenda {
+    /// The virtual time at which this happens.
+    #[must_use]
+    pub fn time_of(&self, next: Next) -> Duration {
+        match (next, self.step) {
+            (Next::Time(at) | Next::Deadline(at) | Next::Wait(at, _), _) => at,
+            (Next::Event, _) => self.event.unwrap_or(self.now),
+            (Next::Step | Next::WholeStep, StepDue::At(at)) => at,
+            (Next::Step | Next::WholeStep, _) => self.now,
+        }
+    }
+}

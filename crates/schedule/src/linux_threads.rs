@@ -145,12 +145,13 @@ impl LinuxThreads {
             return;
         };
         if let Some(tracer) = self.detector.tracer() {
-            let is_traced = |process| {
-                process::status(process, process, "TracerPid").is_some_and(|id| id != "0")
-            };
-            waits.release_early(page, |process| {
-                process::ancestors(process).contains(&tracer) && !is_traced(process)
-            });
+            // The debugger of `--debug` is no program of the cluster.
+            if self.detector.contains(tracer) {
+                waits.release_early(page, |process| {
+                    process::ancestors(process).contains(&tracer)
+                        && process::tracer(process, process).is_none()
+                });
+            }
         } else if let Some((spinner, used)) = self.detector.running() {
             let patience = self
                 .spinners
@@ -304,6 +305,12 @@ impl Threads for LinuxThreads {
 
     fn disturb(&mut self) {
         self.waits_mut().into_iter().for_each(Waits::disturb);
+    }
+
+    fn were_held(&mut self) {
+        self.detector.restart_spinning();
+        self.detector.waits_changed();
+        self.detector.suspects.are_all = true;
     }
 
     fn caller_has_acted(&mut self) {

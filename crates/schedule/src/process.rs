@@ -45,8 +45,67 @@ pub fn with_descendants(processes: impl IntoIterator<Item = u32>) -> Vec<u32> {
 }
 
 /// Stops all descendants of a process (SIGSTOP), parents first, so that none sees another stop.
+///
+/// A debugger would let a stopped process continue. So it is stopped too, until [`signal_descendants`].
 pub fn freeze(process: u32) {
-    freeze_all(|| with_descendants([process]).split_off(1));
+    let find = || with_descendants([process]).split_off(1);
+    for (traced, debugger) in debugged(&find()) {
+        stop_threads(debugger);
+        stop_threads(traced);
+    }
+    freeze_all(find);
+}
+
+/// Sends SIGCONT or SIGKILL to all descendants of a process, and lets their debugger see that.
+pub fn signal_descendants(process: u32, signal: Signal) {
+    let family = with_descendants([process]).split_off(1);
+    let debuggers = Vec::from_iter(debugged(&family).map(|(_, debugger)| debugger));
+    send(&family, signal);
+    send(&debuggers, Signal::CONT);
+}
+
+/// Those of a program's processes that are traced by a debugger which this process has started beside it.
+fn debugged(family: &[u32]) -> impl Iterator<Item = (u32, u32)> {
+    let traced = family
+        .iter()
+        .filter_map(|&process| Some((process, tracer(process, process)?)));
+    traced.filter(|(_, debugger)| {
+        !family.contains(debugger) && ancestors(*debugger).contains(&std::process::id())
+    })
+}
+
+/// In a traced process, each SIGSTOP stops one thread.
+fn stop_threads(process: u32) {
+    while states(process).any(|state| matches!(state, 'R' | 'S')) {
+        if Pid::from_raw(process as i32).is_none_or(|id| kill_process(id, Signal::STOP).is_err()) {
+            return;
+        }
+        std::thread::yield_now();
+    }
+}
+
+fn states(process: u32) -> impl Iterator<Item = char> {
+    let all = threads(process).into_iter();
+    all.filter_map(move |thread| status(process, thread, "State")?.chars().next())
+}
+
+/// The process that traces a thread.
+pub fn tracer(process: u32, thread: u32) -> Option<u32> {
+    let tracer = status(process, thread, "TracerPid")?
+        .parse()
+        .ok()
+        .filter(|id| *id != 0)?;
+    status(tracer, tracer, "Tgid")?.parse().ok()
+}
+
+/// Whether a process's debugger was [frozen](freeze) with it.
+pub(crate) fn has_frozen_tracer(process: u32) -> bool {
+    tracer(process, process).is_some_and(|tracer| states(tracer).next() == Some('T'))
+}
+
+/// Whether a debugger holds a thread of a process, as it does at a breakpoint.
+pub fn is_at_breakpoint(process: u32) -> bool {
+    states(process).any(|state| state == 't') && !has_frozen_tracer(process)
 }
 
 /// Stops the processes that `find` lists, and again until none has begun meanwhile. Returns all of them.

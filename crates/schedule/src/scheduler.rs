@@ -199,6 +199,12 @@ impl Scheduler {
         Ok(has_changed)
     }
 
+    /// Takes note that the caller has waited for a debugger. That real time does not count.
+    pub fn was_held(&mut self) {
+        self.anchor = None;
+        self.threads.were_held();
+    }
+
     /// Takes note that a program is active, and so is likely to block soon.
     pub fn expect_activity(&mut self) {
         self.poll = FIRST_POLL;

@@ -172,6 +172,7 @@ impl Thread {
         let waited = self.since.elapsed();
         match self.state {
             None | Some('Z' | 'X' | 'T') => true,
+            Some('t') => process::has_frozen_tracer(self.process),
             Some('S') if is_untraceable => {
                 self.call = Call::Untraceable;
                 waited >= GRACE

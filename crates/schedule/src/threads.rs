@@ -77,6 +77,9 @@ pub trait Threads: Debug {
     /// Takes note that the caller may have woken any thread, as by a signal.
     fn disturb(&mut self) {}
 
+    /// Takes note that a debugger has held threads, whose real time and CPU time since then say nothing.
+    fn were_held(&mut self) {}
+
     /// As [`Self::disturb`], unless the caller has started a process since the last turn, which wakes no other.
     fn caller_has_acted(&mut self) {}
 

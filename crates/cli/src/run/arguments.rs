@@ -6,11 +6,12 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use quorate_engine::{Compat, NodeId};
-use quorate_programs::{Ending, Spec, specs, validate_keep};
+use quorate_programs::{Debugging, Ending, Spec, specs, validate_keep};
 use quorate_scenario::log::LogEvent;
 use quorate_scenario::{Allowed, Operation, Program, Scenario};
 use quorate_sim::replay::{Deviation, Replay, replay};
 
+use super::debug::DebugArguments;
 use crate::cluster_arguments::ClusterArguments;
 use crate::confinement::Confinement;
 use crate::files::{named_by, validate_outputs};
@@ -70,6 +71,8 @@ pub(crate) struct Arguments {
     pub(super) quiet: bool,
     #[command(flatten)]
     pub(super) confinement: Confinement,
+    #[command(flatten)]
+    debug: DebugArguments,
     /// The caller has confined this process or warned, and reads the result from standard output
     #[arg(long, hide = true)]
     pub(super) in_search: bool,
@@ -156,6 +159,7 @@ pub(super) struct Plan {
     /// With `--real`.
     pub(super) corosync: Option<quorate_real::Corosync>,
     pub(super) ending: Ending,
+    pub(super) debugging: Option<Debugging>,
     /// The working directory, if it has to change.
     pub(super) directory: Option<PathBuf>,
 }
@@ -265,6 +269,7 @@ impl Arguments {
                     && scenario.allow.contains(&Allowed::NoConnection),
                 has_second_run: self.check_determinism,
             },
+            debugging: self.debug.debugging(&names, &programs)?,
             directory,
             scenario,
             deviations,

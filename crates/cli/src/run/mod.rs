@@ -1,6 +1,7 @@
 //! `quorate run`: runs programs in a simulated cluster.
 
 mod arguments;
+mod debug;
 mod determinism;
 mod event_log;
 mod result;
@@ -209,7 +210,7 @@ fn run_once(
         cluster.driver().begin_observations();
     }
     let not_preloaded = NotPreloaded::from_now(cluster.driver().directory());
-    let result = cluster.run(&plan.ending, signals);
+    let result = cluster.run(&plan.ending, plan.debugging.as_ref(), signals);
     not_preloaded.report(&output::Terminal);
     let (report, exits) = result?;
     let needs_logs = keep.is_none() && !arguments.in_search;

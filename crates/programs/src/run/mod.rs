@@ -19,6 +19,7 @@ use quorate_run::{Driver, DriverError, Stop};
 use quorate_scenario::{Check, NodeId, Report};
 
 use crate::cluster::Cluster;
+use crate::debugger::{Debugger, Debugging};
 
 /// How a run ends, and how it is judged.
 #[derive(Clone, Copy, Debug)]
@@ -42,6 +43,7 @@ impl Cluster<'_> {
     pub fn run(
         &mut self,
         ending: &Ending,
+        debugging: Option<&Debugging>,
         signals: &SignalFd,
     ) -> Result<(Report, Exits), DriverError> {
         let (scenario, events) = (self.scenario, &mut self.event_loop);
@@ -49,6 +51,10 @@ impl Cluster<'_> {
         self.programs
             .machines
             .begin_phase(&events.driver, "steps")?;
+        let debugger = debugging
+            .map(|it| Debugger::new(it, &events.driver, self.console))
+            .transpose()?;
+        self.programs.machines.debugged = debugging.map(|it| it.node);
         self.programs.begin(&mut events.driver)?;
         let mut run = Run::new(
             scenario,
@@ -57,6 +63,7 @@ impl Cluster<'_> {
             (signals, self.console),
             &events.driver,
         );
+        run.debugger = debugger;
 
         let has_exited = events.run(&mut run)? == Stop::Ended;
         if has_exited {
@@ -99,6 +106,10 @@ impl Cluster<'_> {
         events.run(&mut run)?;
 
         let driver = &mut events.driver;
+        if let Some(debugger) = &mut run.debugger {
+            debugger.conclude(at)?;
+            run.wait_for_debugger(driver)?;
+        }
         let mut report = driver.report(exits.code);
         report.output = self.output.borrow().last();
         report.checks.extend(run.properties.checks(at));

@@ -14,6 +14,7 @@ use super::command::RunningCommand;
 use super::lull::Lull;
 use super::properties::{Goal, Properties};
 use super::repairs::{repairs, revivals};
+use crate::debugger::Debugger;
 use crate::launch::{self, TERMINATION_TIMEOUT};
 use crate::output::Console;
 use crate::signals;
@@ -27,6 +28,9 @@ const BUSY_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a property's command is left alone, unless it calls corosync, sleeps or ends. Examining it costs as much as
 /// running it. The output of any command is trimmed at this interval.
 const COMMAND_TIME: Duration = Duration::from_millis(20);
+
+/// The interval at which a program at a breakpoint is examined.
+const DEBUGGER_POLL: Duration = Duration::from_millis(3);
 
 /// How far a run has got after its last step. Each phase ends when the programs have settled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -75,6 +79,7 @@ pub(super) struct Run<'a, 'b> {
     deadline: Option<Instant>,
     pub(super) timed_out: Option<String>,
     pub(super) interrupted: Option<Signal>,
+    pub(super) debugger: Option<Debugger<'b>>,
 }
 
 impl Programs for Run<'_, '_> {
@@ -82,6 +87,7 @@ impl Programs for Run<'_, '_> {
         if is_readable {
             self.read(driver)?;
         }
+        self.wait_for_debugger(driver)?;
         let stop = match self.purpose {
             Purpose::Programs => self
                 .failure(driver)
@@ -113,6 +119,7 @@ impl Programs for Run<'_, '_> {
         let mut timeouts = Vec::new();
         if self.programs.has_running() || !self.commands().is_empty() {
             let is_bounded = match self.phase {
+                _ if self.is_debugged() => true,
                 Phase::Steps => false,
                 Phase::Awaiting(_) => self.properties.awaited().is_some(),
                 Phase::Repaired(_) | Phase::Concluding | Phase::Terminating(..) => true,
@@ -176,6 +183,10 @@ impl Programs for Run<'_, '_> {
         }
     }
 
+    fn intervenes(&mut self, at: Duration) -> bool {
+        self.debugger.as_mut().is_some_and(|it| it.approach(at))
+    }
+
     fn act(&mut self, driver: &mut Driver<'_>, is_settled: bool) -> Result<Option<Duration>> {
         self.programs.show_syslog(driver);
         if self.is_action_due(driver) {
@@ -211,11 +222,38 @@ impl<'a, 'b> Run<'a, 'b> {
             deadline: scenario.timeout.map(|limit| Instant::now() + limit),
             timed_out: None,
             interrupted: None,
+            debugger: None,
         }
     }
 
     pub(super) fn is_terminating(&self) -> bool {
         matches!(self.phase, Phase::Terminating(..))
+    }
+
+    fn is_debugged(&self) -> bool {
+        self.debugger.as_ref().is_some_and(Debugger::is_running)
+    }
+
+    /// Returns when the debugger lets the run continue. No limit of real time counts until the debugger has ended.
+    pub(super) fn wait_for_debugger(&mut self, driver: &mut Driver<'_>) -> Result<()> {
+        let mut was_debugged = self.is_debugged();
+        while let Some(debugger) = &mut self.debugger {
+            if !debugger.attend(self.programs, driver)? {
+                break;
+            }
+            std::thread::sleep(DEBUGGER_POLL);
+            self.read(driver)?;
+            driver.was_held();
+            was_debugged = true;
+        }
+        if was_debugged {
+            let now = Instant::now();
+            self.deadline = self.scenario.timeout.map(|limit| now + limit);
+            if let Phase::Terminating(since, last) = &mut self.phase {
+                (*since, *last) = (now, last.and(Some(now)));
+            }
+        }
+        Ok(())
     }
 
     /// Forwards signals to the programs, and collects their output and exit statuses.
@@ -226,10 +264,15 @@ impl<'a, 'b> Run<'a, 'b> {
             let Some(signal) = signal.filter(|signal| *signal != Signal::SIGCHLD) else {
                 continue;
             };
+            let is_from_terminal = info.ssi_code == signals::FROM_TERMINAL;
+            if signal == Signal::SIGINT && is_from_terminal && self.is_debugged() {
+                continue;
+            }
+            self.debugger.iter_mut().for_each(Debugger::end);
             signals::set_terminating();
             self.interrupted = Some(signal);
             self.programs.begin_end(signal);
-            if info.ssi_code != signals::FROM_TERMINAL {
+            if !is_from_terminal || self.debugger.is_some() {
                 self.programs.signal(signal);
             }
             self.programs.resume();

@@ -16,7 +16,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
-use processes::{send, send_to_descendants};
+use processes::{kill_descendants, send};
 pub use program::Spec;
 pub(crate) use program::{Ended, Program};
 use quorate_random::Rng;
@@ -240,6 +240,11 @@ impl<'a> Supervisor<'a> {
             }
         };
         if is_cut {
+            if self.machines.debugged == Some(target.node) {
+                // The namespaces end only when the debugger has seen the end of its process.
+                let own = self.all.iter().filter(|it| it.spec.node == target.node);
+                own.filter_map(Program::process).for_each(kill_descendants);
+            }
             self.machines.power_off(target.node)?;
         }
         for at in 0..self.all.len() {
@@ -353,7 +358,7 @@ impl<'a> Supervisor<'a> {
             return Ok(());
         };
         if child.try_wait()?.is_none() {
-            send_to_descendants(child.id(), Signal::SIGKILL);
+            kill_descendants(child.id());
             // It kills what was started meanwhile.
             send(child.id(), launch::KILL);
         }
@@ -586,6 +591,6 @@ impl Drop for Supervisor<'_> {
             let _ = child.wait();
         }
         // Those of a launch process that was killed itself.
-        send_to_descendants(std::process::id(), Signal::SIGKILL);
+        kill_descendants(std::process::id());
     }
 }

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use quorate_schedule::process::{ancestors, children, has_signal, is_zombie, with_descendants};
+use quorate_schedule::process::{ancestors, children, has_signal, is_zombie, signal_descendants};
 
 use crate::launch::{LAUNCH, SELF};
 
@@ -16,10 +16,12 @@ pub(super) fn send(process: u32, signal: Signal) {
     let _ = kill(Pid::from_raw(process as i32), signal);
 }
 
-pub(super) fn send_to_descendants(process: u32, signal: Signal) {
-    for process in with_descendants([process]).split_off(1) {
-        send(process, signal);
-    }
+pub(super) fn kill_descendants(process: u32) {
+    signal_descendants(process, rustix::process::Signal::KILL);
+}
+
+pub(super) fn continue_descendants(process: u32) {
+    signal_descendants(process, rustix::process::Signal::CONT);
 }
 
 /// The processes that receive SIGTERM for a program: those that have `connected` to corosync, or else the one that was

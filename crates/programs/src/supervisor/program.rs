@@ -9,7 +9,7 @@ use quorate_real::Child;
 use quorate_scenario::Check;
 use quorate_scenario::NodeId;
 
-use super::processes::send_to_descendants;
+use super::processes::continue_descendants;
 use crate::machines::Role;
 
 /// What is to run.
@@ -113,18 +113,25 @@ impl Program {
     }
 
     /// Its `quorate launch`, which has all its processes as descendants.
-    pub(super) fn process(&self) -> Option<u32> {
+    pub(crate) fn process(&self) -> Option<u32> {
         self.child.as_ref().map(Child::id)
     }
 
     /// Continues it if a step has stopped it.
     pub(super) fn resume(&mut self) {
-        if let Some(launch) = self
-            .process()
-            .filter(|_| std::mem::take(&mut self.life.is_stopped))
-        {
-            send_to_descendants(launch, Signal::SIGCONT);
+        if std::mem::take(&mut self.life.is_stopped) {
+            self.process().into_iter().for_each(continue_descendants);
         }
+    }
+
+    /// Its processes that have connected to corosync since its last start.
+    pub(crate) fn connected(&self) -> &BTreeSet<u32> {
+        &self.life.connected
+    }
+
+    /// Whether a step has stopped it.
+    pub(crate) fn is_stopped(&self) -> bool {
+        self.life.is_stopped
     }
 
     /// Its last end, unless it runs again.

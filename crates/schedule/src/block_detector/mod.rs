@@ -259,10 +259,7 @@ impl BlockDetector {
         let ((process, thread), _) = self
             .running_thread()
             .filter(|(_, thread)| thread.state() == Some('t'))?;
-        let tracer = process::status(process, thread, "TracerPid")?
-            .parse()
-            .ok()?;
-        process::status(tracer, tracer, "Tgid")?.parse().ok()
+        process::tracer(process, thread)
     }
 
     /// Gives spinning threads CPU time to notice a change, before they count as blocked again.

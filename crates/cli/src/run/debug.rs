@@ -1,0 +1,55 @@
+//! The arguments `--debug` and `--debugger`.
+
+use quorate_engine::NodeId;
+use quorate_programs::{Debugging, Spec};
+
+use crate::values::{self, NodeNames};
+
+#[derive(Debug, clap::Args)]
+pub(super) struct DebugArguments {
+    /// Attach gdb to a node's program at its start, or at a virtual time
+    ///
+    /// The cluster waits at a breakpoint, and --timeout does not count. NODE:NAME selects one of several programs, or
+    /// the process with this executable.
+    #[arg(long, value_name = "NODE[@TIME]", conflicts_with_all = ["real", "check_determinism"])]
+    debug: Option<String>,
+    /// The debugger and its options [default: gdb]
+    ///
+    /// It gets '-p PID', or the process id in place of {}.
+    #[arg(long, value_name = "COMMAND", requires = "debug")]
+    debugger: Option<String>,
+}
+
+impl DebugArguments {
+    pub(super) fn debugging(
+        &self,
+        names: &NodeNames,
+        programs: &[Spec],
+    ) -> Result<Option<Debugging>, String> {
+        let Some(text) = &self.debug else {
+            return Ok(None);
+        };
+        let (target, time) = text.rsplit_once('@').unwrap_or((text, "0"));
+        // The name of a node may be an IPv6 address.
+        let (node, name) = match target.rsplit_once(':') {
+            Some((node, name)) if !name.is_empty() && names.node(target).is_err() => {
+                (node, Some(name.to_owned()))
+            }
+            _ => (target, None),
+        };
+        let command = self.debugger.as_deref().unwrap_or("gdb");
+        let debugging = Debugging {
+            node: NodeId(
+                names
+                    .node(node)
+                    .map_err(|error| format!("--debug {error}"))?,
+            ),
+            name,
+            at: values::moment(time).map_err(|error| format!("--debug {text}: {error}"))?,
+            command: shlex::split(command)
+                .ok_or(format!("--debugger {command}: a quote is not closed"))?,
+        };
+        debugging.validate(programs)?;
+        Ok(Some(debugging))
+    }
+}

@@ -1,0 +1,310 @@
+//! `--debug`: attaches a debugger to a node's program, and holds the run while that is at a breakpoint.
+//!
+//! The debugger is no program of the cluster. As the program's parent it would take turns and draw from the seed, and the
+//! run would be another one. So the program starts as always, and the preload library holds it until it is traced.
+
+mod session;
+
+use std::collections::BTreeSet;
+use std::os::fd::{AsFd as _, AsRawFd as _};
+use std::os::unix::net::{UnixListener, UnixStream};
+use std::time::Duration;
+use std::{env, fs, io};
+
+use quorate_clock::programs::DEBUG_SOCKET;
+use quorate_run::Driver;
+use quorate_scenario::NodeId;
+use quorate_schedule::process::{self, is_at_breakpoint, is_zombie, tracer, with_descendants};
+use quorate_spawn::environment::{Variable, find_program};
+use rustix::net::sockopt::socket_peercred;
+use session::Session;
+
+use crate::output::Console;
+use crate::supervisor::{Program, Spec, Supervisor};
+
+const SOCKET: &str = "debug";
+
+/// What is to be debugged, and how.
+#[derive(Clone, Debug)]
+pub struct Debugging {
+    /// The node of the program.
+    pub node: NodeId,
+    /// The name of a program, or of the executable of one of its processes.
+    pub name: Option<String>,
+    /// The virtual time before which the debugger attaches.
+    pub at: Duration,
+    /// The debugger and its arguments.
+    pub command: Vec<String>,
+}
+
+impl Debugging {
+    /// Fails unless the node has a program and the debugger exists.
+    pub fn validate(&self, programs: &[Spec]) -> Result<(), String> {
+        if !programs.iter().any(|spec| spec.node == self.node) {
+            return Err(format!("--debug: node {} has no program", self.node));
+        }
+        let name = self
+            .command
+            .first()
+            .ok_or("--debugger: expected a command")?;
+        let found = find_program(name.as_ref(), &env::var_os("PATH").unwrap_or_default());
+        if !found.is_ok_and(|file| file.is_file()) {
+            return Err(format!(
+                "--debug: {name} was not found; install it, or name another with --debugger"
+            ));
+        }
+        Ok(())
+    }
+
+    /// The oldest of the processes to be debugged for which `is_new` holds.
+    fn choose(
+        &self,
+        programs: &Supervisor<'_>,
+        is_new: impl Fn(&Program, u32) -> bool,
+    ) -> Option<u32> {
+        let own = || programs.iter().filter(|it| it.spec.node == self.node);
+        let meant = match &self.name {
+            Some(name) => own().find(|it| it.spec.name == *name),
+            None => own().min_by_key(|it| it.spec.is_client),
+        };
+        // A debugger would let a stopped program continue.
+        own().filter(|it| !it.is_stopped()).find_map(|program| {
+            let is_wanted = |id: &u32| match meant {
+                Some(meant) => {
+                    meant.spec == program.spec
+                        && (program.connected().contains(id) || is_subject(*id))
+                }
+                None => fs::read_link(format!("/proc/{id}/exe"))
+                    .is_ok_and(|file| self.name.iter().any(|name| file.ends_with(name))),
+            };
+            let all = with_descendants([program.process()?])
+                .split_off(1)
+                .into_iter();
+            all.filter(|id| is_new(program, *id) && is_alive(*id))
+                .find(is_wanted)
+        })
+    }
+}
+
+/// Whether a process is more than a shell or a tool that prepares the program: it is not the system's, or uses corosync.
+fn is_subject(process: u32) -> bool {
+    let Ok(file) = fs::read_link(format!("/proc/{process}/exe")) else {
+        return false;
+    };
+    let is_tool = ["/bin", "/sbin", "/usr/bin", "/usr/sbin"]
+        .iter()
+        .any(|directory| file.starts_with(directory))
+        || env::current_exe().is_ok_and(|own| own == file);
+    let maps = || fs::read(format!("/proc/{process}/maps")).unwrap_or_default();
+    !is_tool || String::from_utf8_lossy(&maps()).contains("/libcorosync_common.so")
+}
+
+fn is_alive(process: u32) -> bool {
+    !process::name(process).is_empty() && !is_zombie(process)
+}
+
+/// The variables of the programs on the node. LeakSanitizer fails in a traced process.
+pub(crate) fn variables() -> [Variable; 2] {
+    [
+        (DEBUG_SOCKET.to_str().unwrap_or_default(), SOCKET.into()),
+        ("LSAN_OPTIONS", "detect_leaks=0".into()),
+    ]
+}
+
+#[derive(Debug)]
+enum State {
+    /// The time has not come.
+    Early,
+    /// It has come, and a process that runs already may be taken.
+    Due,
+    /// The next suitable process that starts or connects to corosync is taken.
+    Seeking,
+    /// The debugger has yet to attach. A new process waits until its connection is closed.
+    Offered {
+        process: u32,
+        _connection: Option<UnixStream>,
+    },
+    Attached(u32),
+    /// The run is over, and the debugger has not ended.
+    Over,
+    /// The debugger has ended.
+    Left,
+}
+
+#[derive(Debug)]
+pub(crate) struct Debugger<'a> {
+    wanted: &'a Debugging,
+    console: &'a dyn Console,
+    listener: UnixListener,
+    session: Option<Session>,
+    state: State,
+    /// The processes that the debugger has had.
+    traced: BTreeSet<u32>,
+}
+
+impl<'a> Debugger<'a> {
+    /// Has to precede the start of the programs.
+    pub(crate) fn new(
+        wanted: &'a Debugging,
+        driver: &Driver<'_>,
+        console: &'a dyn Console,
+    ) -> io::Result<Self> {
+        fs::create_dir_all(driver.run_dir(wanted.node))?;
+        // The path of a socket must be short.
+        let directory = fs::File::open(driver.run_dir(wanted.node))?;
+        let listener =
+            UnixListener::bind(format!("/proc/self/fd/{}/{SOCKET}", directory.as_raw_fd()))?;
+        listener.set_nonblocking(true)?;
+        driver
+            .watch_fd(listener.as_fd())
+            .map_err(io::Error::other)?;
+        let state = if wanted.at > driver.now() {
+            State::Early
+        } else {
+            State::Seeking
+        };
+        Ok(Self {
+            wanted,
+            console,
+            listener,
+            session: None,
+            state,
+            traced: BTreeSet::new(),
+        })
+    }
+
+    /// Whether the debugger has the terminal.
+    pub(crate) fn is_running(&self) -> bool {
+        self.session.is_some()
+    }
+
+    /// Takes note that virtual time is about to reach `at`. Returns true if the debugger has to attach first.
+    pub(crate) fn approach(&mut self, at: Duration) -> bool {
+        let is_due = matches!(self.state, State::Early) && at >= self.wanted.at;
+        if is_due {
+            self.state = State::Due;
+        }
+        is_due
+    }
+
+    /// Follows the program and the debugger. Returns true while the run has to wait for them.
+    pub(crate) fn attend(
+        &mut self,
+        programs: &Supervisor<'_>,
+        driver: &mut Driver<'_>,
+    ) -> io::Result<bool> {
+        self.approach(driver.now());
+        if self
+            .session
+            .as_mut()
+            .map_or(Ok(false), Session::has_ended)?
+        {
+            if self.traced.is_empty() {
+                let name = &self.wanted.command[0];
+                return Err(io::Error::other(format!(
+                    "--debug: {name} has ended before it attached to the program"
+                )));
+            }
+            self.end();
+        }
+        if matches!(self.state, State::Attached(process) | State::Offered { process, .. } if !is_alive(process))
+        {
+            self.state = State::Seeking;
+        }
+        while let Ok((connection, _)) = self.listener.accept() {
+            let new = socket_peercred(&connection)?.pid.as_raw_pid() as u32;
+            if matches!(self.state, State::Seeking | State::Due)
+                && self.wanted.choose(programs, |_, id| id == new).is_some()
+            {
+                self.offer(new, Some(connection), driver)?;
+            }
+            driver.was_held();
+        }
+        let running = match self.state {
+            State::Due => {
+                self.state = State::Seeking;
+                self.wanted.choose(programs, |_, _| true)
+            }
+            State::Seeking => self.wanted.choose(programs, |it, id| {
+                it.connected().contains(&id) && !self.traced.contains(&id)
+            }),
+            _ => None,
+        };
+        if let Some(process) = running {
+            self.offer(process, None, driver)?;
+        }
+        Ok(match self.state {
+            State::Offered { process, .. } => {
+                if tracer(process, process).is_some() {
+                    self.session.iter().for_each(Session::withdraw);
+                    self.traced.insert(process);
+                    self.state = State::Attached(process);
+                }
+                true
+            }
+            State::Attached(process) => is_at_breakpoint(process),
+            State::Over => true,
+            State::Early | State::Due | State::Seeking | State::Left => false,
+        })
+    }
+
+    fn offer(
+        &mut self,
+        process: u32,
+        connection: Option<UnixStream>,
+        driver: &Driver<'_>,
+    ) -> io::Result<()> {
+        let advice = match &self.session {
+            None => "set breakpoints, and continue",
+            Some(session) if session.prepare(&format!("attach {process}"))? => {
+                "'continue' attaches to it"
+            }
+            Some(_) => "attach to it",
+        };
+        let (node, name, now) = (self.wanted.node, process::name(process), driver.now());
+        self.console.report(&format!(
+            "node {node}: {name} waits at {now:.6?} as process {process}; {advice}"
+        ));
+        if self.session.is_none() {
+            self.session = Some(Session::start(
+                &self.wanted.command,
+                process,
+                driver.directory(),
+            )?);
+        }
+        self.state = State::Offered {
+            process,
+            _connection: connection,
+        };
+        Ok(())
+    }
+
+    /// Ends the debugger, and lets the programs run without one.
+    pub(crate) fn end(&mut self) {
+        (self.session, self.state) = (None, State::Left);
+    }
+
+    /// Takes note that the run is over, and says so if the debugger has never started.
+    pub(crate) fn conclude(&mut self, now: Duration) -> io::Result<()> {
+        let Debugging { node, name, at, .. } = self.wanted;
+        let message = match (&self.session, &self.state, name) {
+            (Some(session), ..) => {
+                session.prepare("quit")?;
+                self.state = State::Over;
+                "the run is over; its result follows when the debugger ends".to_owned()
+            }
+            (None, State::Left, _) => return Ok(()),
+            (None, State::Early, _) => {
+                format!("warning: --debug: the run has ended at {now:?}, before {at:?}")
+            }
+            (None, _, Some(name)) => format!(
+                "warning: --debug: no program or executable named {name} has run on node {node}"
+            ),
+            (None, _, None) => format!(
+                "warning: --debug: no process of node {node} has used corosync; name one, as in --debug {node}:NAME"
+            ),
+        };
+        self.console.report(&message);
+        Ok(())
+    }
+}

@@ -1,0 +1,77 @@
+//! The debugger's process. One session lasts through all starts of the program, and so keeps its breakpoints.
+
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use quorate_real::Child;
+
+use crate::launch::{self, Options};
+
+/// Stands for the process id in the debugger's command.
+const PLACEHOLDER: &str = "{}";
+
+#[derive(Debug)]
+pub(super) struct Session {
+    child: Child,
+    /// The file from which gdb reads what to do when its process has ended. Other debuggers have none.
+    next: Option<PathBuf>,
+}
+
+impl Session {
+    /// Starts a debugger that attaches to a process. Its files are in `directory`.
+    pub(super) fn start(command: &[String], process: u32, directory: &Path) -> io::Result<Self> {
+        let id = process.to_string();
+        let mut words = Vec::from_iter(
+            command
+                .iter()
+                .map(|word| OsString::from(word.replace(PLACEHOLDER, &id))),
+        );
+        let name = command[0].rsplit('/').next().unwrap_or_default();
+        let is_gdb = name.split('-').any(|part| part == "gdb" || part == "cgdb");
+        let next = is_gdb.then(|| directory.join("next.gdb"));
+        if let Some(next) = &next {
+            let script = directory.join("commands.gdb");
+            fs::write(
+                &script,
+                include_str!("commands.gdb").replace("@NEXT@", &next.to_string_lossy()),
+            )?;
+            words.extend(["-q".into(), "-ix".into(), script.into()]);
+        }
+        if !command.iter().any(|word| word.contains(PLACEHOLDER)) {
+            words.extend(["-p".into(), id.into()]);
+        }
+        let variable = next.clone().map(|next| ("QUORATE_DEBUG_NEXT", next.into()));
+        let child = launch::command(Options::default(), variable.as_slice(), &words)
+            .spawn()?
+            .into();
+        Ok(Self { child, next })
+    }
+
+    pub(super) fn has_ended(&mut self) -> io::Result<bool> {
+        Ok(self.child.try_wait()?.is_some())
+    }
+
+    /// Lets gdb's next `continue` begin with this command. Returns false for another debugger.
+    pub(super) fn prepare(&self, command: &str) -> io::Result<bool> {
+        let Some(next) = &self.next else {
+            return Ok(false);
+        };
+        let new = next.with_extension("new");
+        fs::write(&new, format!("{command}\n"))?;
+        fs::rename(new, next).map(|()| true)
+    }
+
+    /// Withdraws that command, if there is one.
+    pub(super) fn withdraw(&self) {
+        self.next
+            .iter()
+            .for_each(|next| drop(fs::remove_file(next)));
+    }
+}
+
+impl Drop for Session {
+    fn drop(&mut self) {
+        launch::kill_program(&mut self.child);
+    }
+}
