@@ -87,7 +87,7 @@ impl Episodes<'_, '_> {
             };
             if self.random.rng.chance(percent) {
                 self.repair();
-            } else if !(is_ending || self.random.rng.chance(55)) || !self.fail_in_round() {
+            } else if !(is_ending || self.random.rng.chance(55)) || !self.fail_in_round(is_ending) {
                 self.fail();
             } else if is_ending {
                 return;
@@ -171,7 +171,7 @@ impl Episodes<'_, '_> {
     }
 
     /// Adds a failure within the round that the last step causes, and returns whether there is one.
-    fn fail_in_round(&mut self) -> bool {
+    fn fail_in_round(&mut self, is_last: bool) -> bool {
         let (Some(round), false) = (self.round, self.random.has_plan()) else {
             return false;
         };
@@ -179,6 +179,13 @@ impl Episodes<'_, '_> {
         let Some(&lowest) = members.first() else {
             return false;
         };
+        if let (Some(node), true) = (round.returning, !is_last && random.rng.one_in(3)) {
+            // It has to take over before it has learned what the others know.
+            if let Some((kind, operation)) = random.loss_of_peers(node, &self.state) {
+                self.add_in_round(round, node, kind, operation);
+                return true;
+            }
+        }
         let node = match (random.rng.below(100_u32), round.returning) {
             // Programs commonly let it coordinate the round.
             (0..50, _) => lowest,
@@ -193,14 +200,19 @@ impl Episodes<'_, '_> {
         let Some((kind, operation)) = drawn.next() else {
             return false;
         };
-        let rng = &mut random.rng;
+        self.add_in_round(round, node, kind, operation);
+        true
+    }
+
+    /// The failure is timed by what `node` does.
+    fn add_in_round(&mut self, round: Round, node: NodeId, kind: StepKind, operation: Operation) {
+        let rng = &mut self.random.rng;
         let when = self
             .generator
             .timing(rng)
             .in_round(rng, kind, node, round.since);
         self.last = Some(kind);
         self.add(Some(when), operation);
-        true
     }
 
     fn fail(&mut self) {

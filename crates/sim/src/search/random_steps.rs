@@ -123,6 +123,24 @@ impl<'a> RandomSteps<'a> {
         Some((kind, state.possible(&operation?)?))
     }
 
+    /// A failure of all other nodes at once, if the search has a kind for that.
+    pub(super) fn loss_of_peers(
+        &mut self,
+        node: NodeId,
+        state: &State,
+    ) -> Option<(StepKind, Operation)> {
+        let mut peers = state.nodes_in(DaemonState::Up);
+        peers.retain(|other| *other != node);
+        let (kind, operation) = if self.rng.one_in(2) {
+            (StepKind::Kill, Operation::Kill(peers))
+        } else {
+            (StepKind::PowerOff, Operation::PowerOff(peers))
+        };
+        self.all_kinds
+            .contains(&kind)
+            .then_some((kind, state.possible(&operation)?))
+    }
+
     fn one<T: Copy>(&mut self, list: &[T]) -> Option<T> {
         list.get(self.rng.below(list.len())).copied()
     }
