@@ -9,6 +9,7 @@ use quorate_clock::{ClockPage, MachinePage, NEVER, PAGE};
 use crate::cleanup::without_cancellation;
 use crate::clock_gettime::clock_gettime;
 use crate::errno::{errno, set_errno};
+use crate::syscall::kernel;
 use crate::{environment, node_socket, turns};
 
 const SECOND: u64 = 1_000_000_000;
@@ -63,6 +64,10 @@ impl Clock {
     pub(crate) fn current() -> Option<Self> {
         let mut page = CURRENT.load(Ordering::Acquire).cast_const();
         if page.is_null() {
+            // A sanitizer's runtime starts before the C library has its environment.
+            if environment::current().is_null() {
+                return None;
+            }
             let reason = errno();
             page = turns::unscheduled(|| without_cancellation(look_up));
             set_errno(reason);
@@ -219,14 +224,25 @@ fn map(dir: &CStr) -> *mut ClockPage {
     // SAFETY: a new mapping. The file has the size of the page from the moment at which it has its name, and
     // only the simulation can change it.
     let page = unsafe {
-        libc::mmap(
-            std::ptr::null_mut(),
-            size_of::<ClockPage>(),
-            libc::PROT_READ,
-            libc::MAP_SHARED,
-            file,
+        let (protection, flags) = (libc::PROT_READ as usize, libc::MAP_SHARED as usize);
+        let all = [
             0,
-        )
+            size_of::<ClockPage>(),
+            protection,
+            flags,
+            file as usize,
+            0,
+        ];
+        // s390x takes the arguments in memory.
+        let indirect = [(&raw const all).expose_provenance(); 6];
+        kernel(
+            libc::SYS_mmap,
+            if cfg!(target_arch = "s390x") {
+                indirect
+            } else {
+                all
+            },
+        ) as *mut libc::c_void
     };
     node_socket::close(file);
     if page == libc::MAP_FAILED {

@@ -16,7 +16,7 @@ use crate::clock::Clock;
 use crate::descriptors::Poller;
 use crate::errno::errno;
 use crate::node_socket::{self, Private};
-use crate::syscall::kernel;
+use crate::syscall::direct;
 use crate::{broker, environment, turns};
 
 /// What other threads of the process know of a thread.
@@ -139,10 +139,16 @@ impl Connection {
     }
 
     pub(crate) fn send_bytes(self, bytes: &[u8]) {
-        let (start, flags) = (bytes.as_ptr() as usize, libc::MSG_NOSIGNAL as usize);
-        let arguments = [self.0 as usize, start, bytes.len(), flags, 0, 0];
         // SAFETY: the buffer has this size.
-        while unsafe { kernel(libc::SYS_sendto, arguments) } < 0 && errno() == libc::EINTR {}
+        let send = || unsafe {
+            direct!(SYS_sendto(
+                self.0,
+                bytes.as_ptr(),
+                bytes.len(),
+                libc::MSG_NOSIGNAL
+            ))
+        };
+        while send() < 0 && errno() == libc::EINTR {}
     }
 
     /// Sends a request that begins no wait.
@@ -153,10 +159,9 @@ impl Connection {
     /// The next reply if there is one. An error means that none will come.
     pub(crate) fn receive(self, clock: Clock) -> Result<Option<Reply>, ()> {
         let mut bytes = [0; Reply::LEN];
-        let (start, flags) = (bytes.as_mut_ptr() as usize, libc::MSG_DONTWAIT as usize);
-        let arguments = [self.0 as usize, start, bytes.len(), flags, 0, 0];
+        let (start, size) = (bytes.as_mut_ptr(), bytes.len());
         // SAFETY: the buffer is a local variable of this size.
-        match unsafe { kernel(libc::SYS_recvfrom, arguments) } {
+        match unsafe { direct!(SYS_recvfrom(self.0, start, size, libc::MSG_DONTWAIT)) } {
             1.. => Ok(Reply::from_bytes(&bytes)),
             -1 if errno() == libc::EAGAIN => Ok(None),
             -1 if errno() != libc::ECONNRESET => Err(()),
@@ -187,7 +192,10 @@ pub(crate) fn open(clock: Clock) -> Option<c_int> {
     let connect = || {
         let kind = libc::SOCK_SEQPACKET | libc::SOCK_CLOEXEC;
         // SAFETY: no pointers.
-        let socket = Some(unsafe { libc::socket(libc::AF_UNIX, kind, 0) }).filter(|fd| *fd >= 0)?;
+        let socket = unsafe { direct!(SYS_socket(libc::AF_UNIX, kind)) };
+        if socket < 0 {
+            return None;
+        }
         if node_socket::connect(socket, dir, true, SOCKET.as_bytes()) >= 0
             || broker::connect(socket)
         {

@@ -8,11 +8,11 @@ use std::sync::atomic::{AtomicBool, AtomicI32, Ordering::Relaxed};
 use libc::{EPOLL_CTL_ADD, EPOLL_CTL_MOD, c_int, c_short, epoll_event, sigset_t};
 use quorate_clock::waits::Kind;
 
-use crate::cleanup::without_cancellation;
 use crate::connection::{Connection, request};
 use crate::errno::{errno, fail};
 use crate::node_socket::{close, move_high, send_with_descriptor};
 use crate::original::interpose;
+use crate::syscall::direct;
 
 /// Passes each descriptor of a wait, with the events of `poll`, to a function. Returns false if that does not describe the wait.
 pub(crate) type Descriptors<'a> = &'a dyn Fn(&mut dyn FnMut(c_int, c_short)) -> bool;
@@ -38,10 +38,10 @@ impl Poller {
 
     fn open(&self, connection: Connection) -> Option<c_int> {
         // SAFETY: no pointers.
-        let poller = unsafe { libc::epoll_create1(libc::EPOLL_CLOEXEC) };
+        let poller = unsafe { direct!(SYS_epoll_create1(libc::EPOLL_CLOEXEC)) };
         let poller = (poller >= 0).then(|| move_high(poller))?;
         let message = request(Kind::Watches, 0).to_bytes();
-        let send = || without_cancellation(|| send_with_descriptor(connection.0, &message, poller));
+        let send = || send_with_descriptor(connection.0, &message, poller);
         if !(control(poller, EPOLL_CTL_ADD, connection.0, 0, 0) && send()) {
             close(poller);
             return None;
@@ -84,7 +84,7 @@ fn control(poller: c_int, operation: c_int, fd: c_int, events: c_short, number: 
         u64: number,
     };
     // SAFETY: a local variable.
-    unsafe { libc::epoll_ctl(poller, operation, fd, &mut event) == 0 }
+    unsafe { direct!(SYS_epoll_ctl(poller, operation, fd, &raw mut event)) == 0 }
 }
 
 /// A signalfd shows the signals of the process that polls it, so a thread that waits for one polls by itself. Such a thread

@@ -49,18 +49,28 @@ static OWN_PATH: AtomicPtr<c_char> = AtomicPtr::new(std::ptr::null_mut());
 static SAVE: extern "C" fn() = save;
 
 extern "C" fn save() {
-    // SAFETY: Dl_info is plain data, and the address is only looked up. The name lives as long as this library. The
-    // variables are copied, because programs overwrite their first environment to change their title.
+    OWN_PATH.store(
+        object_of(save as *const _).dli_fname.cast_mut(),
+        Ordering::Relaxed,
+    );
+    // SAFETY: the values are terminated. They are copied, because programs overwrite their first environment to change their
+    // title.
     unsafe {
-        let mut info: libc::Dl_info = std::mem::zeroed();
-        if libc::dladdr(save as *const _, &mut info) != 0 {
-            OWN_PATH.store(info.dli_fname.cast_mut(), Ordering::Relaxed);
-        }
         for Inherited { name, first } in INHERITED {
             if let Some(value) = variable(name) {
                 first.store(libc::strdup(value.as_ptr()), Ordering::Release);
             }
         }
+    }
+}
+
+/// The loaded file that has this address; all zeros if there is none.
+pub(crate) fn object_of(address: *const libc::c_void) -> libc::Dl_info {
+    // SAFETY: Dl_info is plain data, and the address is only looked up.
+    unsafe {
+        let mut info = std::mem::zeroed();
+        libc::dladdr(address, &mut info);
+        info
     }
 }
 

@@ -26,6 +26,9 @@
 //! **No destructors.** `pthread_cancel`, `longjmp` and exceptions may leave a wait, which Rust permits only for frames
 //! without destructors. `cleanup` has handlers in their place.
 //!
+//! **The library's own descriptors go to the kernel directly.** ThreadSanitizer intercepts the C library's functions. It
+//! would report races between threads that only the turns order, and allocate while its allocator reads the clock.
+//!
 //! **Wrappers behave as the originals**: they are cancellation points if those are, and keep `errno`
 //! on success.
 
@@ -72,6 +75,7 @@ mod semaphores;
 mod sigtimedwait;
 mod sleep;
 mod socket_timeouts;
+mod static_tsan;
 mod stdout;
 mod syncs;
 mod syscall;

@@ -8,9 +8,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use libc::{c_int, sockaddr_un, socklen_t};
 
-use crate::cleanup::without_cancellation;
 use crate::errno::{errno, fail};
-use crate::syscall::kernel;
+use crate::syscall::direct;
 
 pub(crate) const PATH: usize = offset_of!(sockaddr_un, sun_path);
 /// The size of a socket's path, with its NUL.
@@ -21,10 +20,10 @@ pub(crate) const PATH_LEN: usize = size_of::<sockaddr_un>() - PATH;
 fn open_dir(dir: &CStr, parent: bool) -> c_int {
     let flags = libc::O_PATH | libc::O_DIRECTORY | libc::O_CLOEXEC;
     // SAFETY: the path is terminated.
-    let mut handle = unsafe { libc::open(dir.as_ptr(), flags) };
+    let mut handle = unsafe { direct!(SYS_openat(libc::AT_FDCWD, dir.as_ptr(), flags)) };
     if parent && handle >= 0 {
         // SAFETY: the path is terminated; the descriptor was opened here.
-        let above = unsafe { libc::openat(handle, c"..".as_ptr(), flags) };
+        let above = unsafe { direct!(SYS_openat(handle, c"..".as_ptr(), flags)) };
         close(handle);
         handle = above;
     }
@@ -48,7 +47,7 @@ pub(crate) fn open_in_cluster(dir: &CStr, name: &str, flags: c_int) -> c_int {
         .for_each(|(to, from)| *to = from);
     let flags = flags | libc::O_CLOEXEC | libc::O_NOFOLLOW;
     // SAFETY: the path is terminated; the descriptor was opened above.
-    let file = unsafe { libc::openat(cluster, path.as_ptr().cast(), flags, 0o600) };
+    let file = unsafe { direct!(SYS_openat(cluster, path.as_ptr(), flags, 0o600)) };
     close(cluster);
     file
 }
@@ -57,16 +56,16 @@ pub(crate) fn open_in_cluster(dir: &CStr, name: &str, flags: c_int) -> c_int {
 pub(crate) fn close(fd: c_int) {
     let reason = errno();
     // SAFETY: callers own the descriptor.
-    without_cancellation(|| unsafe { libc::close(fd) });
+    unsafe { direct!(SYS_close(fd)) };
     crate::errno::set_errno(reason);
 }
 
 /// The status of a descriptor; all zeros if it is closed.
 pub(crate) fn status(fd: c_int) -> libc::stat {
-    // SAFETY: stat is plain data, and the call gets a writable one.
+    // SAFETY: stat is plain data, has the kernel's layout on all 64-bit CPUs, and is writable.
     unsafe {
         let mut status: libc::stat = std::mem::zeroed();
-        libc::fstat(fd, &mut status);
+        direct!(SYS_fstat(fd, &raw mut status));
         status
     }
 }
@@ -107,13 +106,12 @@ impl Private {
 /// Gives a descriptor a number that programs do not expect to be in use, if there is one.
 pub(crate) fn move_high(fd: c_int) -> c_int {
     const LOWEST: usize = 200;
-    let arguments = [fd as usize, libc::F_DUPFD_CLOEXEC as usize, LOWEST, 0, 0, 0];
     // SAFETY: no pointers.
-    match unsafe { kernel(libc::SYS_fcntl, arguments) } {
+    match unsafe { direct!(SYS_fcntl(fd, libc::F_DUPFD_CLOEXEC, LOWEST)) } {
         ..0 => fd,
         high => {
             close(fd);
-            high as c_int
+            high
         }
     }
 }
@@ -136,7 +134,7 @@ pub(crate) fn send_with_descriptor(socket: c_int, bytes: &[u8], fd: c_int) -> bo
         (*header).cmsg_len = libc::CMSG_LEN(FD_LEN) as usize;
         ((*header).cmsg_level, (*header).cmsg_type) = (libc::SOL_SOCKET, libc::SCM_RIGHTS);
         libc::CMSG_DATA(header).cast::<c_int>().write_unaligned(fd);
-        libc::sendmsg(socket, &message, libc::MSG_NOSIGNAL) >= 0
+        direct!(SYS_sendmsg(socket, &raw const message, libc::MSG_NOSIGNAL)) >= 0
     }
 }
 

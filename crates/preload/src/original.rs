@@ -9,6 +9,8 @@ use std::sync::atomic::{AtomicPtr, Ordering};
 
 use libc::c_void;
 
+use crate::environment::object_of;
+
 /// Functions with an obsolete version that has other data structures, by their prefix, and their current version.
 /// Before glibc 2.36, `dlsym` with `RTLD_NEXT` returns the obsolete one (bug 14932). Newer architectures have neither.
 const VERSIONS: [(&[u8], &CStr); 3] = [
@@ -19,21 +21,26 @@ const VERSIONS: [(&[u8], &CStr); 3] = [
 
 /// The address of a function in the libraries after this one, or null.
 fn find(name: &CStr) -> *mut c_void {
-    for (prefix, version) in VERSIONS {
-        if name.to_bytes().starts_with(prefix) {
-            // SAFETY: both strings are terminated.
-            let address = unsafe { libc::dlvsym(libc::RTLD_NEXT, name.as_ptr(), version.as_ptr()) };
-            if !address.is_null() {
-                return address;
-            }
-        }
-    }
     // SAFETY: the name is terminated.
     let next = |name: &CStr| unsafe { libc::dlsym(libc::RTLD_NEXT, name.as_ptr()) };
     let address = next(name);
     if address.is_null() {
         // A successful look-up discards the error, which the program's `dlerror` would return.
         next(c"syscall");
+    }
+    for (prefix, version) in VERSIONS {
+        if name.to_bytes().starts_with(prefix) {
+            // SAFETY: both strings are terminated.
+            let current = unsafe { libc::dlvsym(libc::RTLD_NEXT, name.as_ptr(), version.as_ptr()) };
+            if current.is_null() {
+                next(c"syscall");
+            } else if current != address
+                && object_of(current).dli_fbase == object_of(address).dli_fbase
+            {
+                // A sanitizer's interceptor has no version, and must not be passed over.
+                return current;
+            }
+        }
     }
     address
 }

@@ -1,4 +1,4 @@
-//! Lets programs with sanitizers start, and records their reports for a test in Python or Rust.
+//! Lets programs with sanitizers start, and records their reports for the run or the test.
 //!
 //! A report need not end the program, and the test may have redirected its standard error. So the sanitizers' hooks append a
 //! line to the file of [`SANITIZER_LOG`]. A runtime that is linked statically, as by clang, keeps its own hooks, and only
@@ -9,6 +9,7 @@ use std::ffi::{CStr, c_char, c_void};
 use quorate_clock::programs::SANITIZER_LOG;
 
 use crate::environment::variable;
+use crate::syscall::direct;
 
 /// AddressSanitizer refuses to start unless it is the first library. It calls this function for its default options.
 #[unsafe(no_mangle)]
@@ -78,16 +79,10 @@ fn record(line: &CStr) {
     let flags = libc::O_WRONLY | libc::O_CREAT | libc::O_APPEND | libc::O_CLOEXEC;
     // SAFETY: the path is terminated, and both parts are readable.
     unsafe {
-        let file = libc::syscall(
-            libc::SYS_openat,
-            libc::AT_FDCWD,
-            path.as_ptr(),
-            flags,
-            0o600,
-        );
+        let file = direct!(SYS_openat(libc::AT_FDCWD, path.as_ptr(), flags, 0o600));
         if file >= 0 {
-            libc::syscall(libc::SYS_writev, file, parts.as_ptr(), parts.len());
-            libc::syscall(libc::SYS_close, file);
+            direct!(SYS_writev(file, parts.as_ptr(), parts.len()));
+            direct!(SYS_close(file));
         }
     }
 }

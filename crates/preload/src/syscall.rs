@@ -36,6 +36,16 @@ pub(crate) unsafe fn kernel(number: c_long, [a, b, c, d, e, f]: [usize; 6]) -> c
     }
 }
 
+/// As [`kernel`], with the arguments that the call has, for a result that is an `int`.
+macro_rules! direct {
+    ($number:ident($($argument:expr),*)) => {{
+        let mut given = [$($argument as usize),*].into_iter();
+        let all = std::array::from_fn(|_| given.next().unwrap_or(0));
+        $crate::syscall::kernel(libc::$number, all) as libc::c_int
+    }};
+}
+pub(crate) use direct;
+
 /// Lets the kernel run another thread, without giving up the turn.
 pub(crate) fn yield_processor() {
     // SAFETY: no arguments.

@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 use crate::notices::is_reached;
 use crate::process::{self, FileId, executable, ids};
-use crate::timed_calls::{awaits_reader, call_name, is_vfork, timed_call};
+use crate::timed_calls::{awaits_reader, call_name, is_sanitizer_thread, is_vfork, timed_call};
 
 /// How long a thread must sleep to count as blocked if it cannot be examined exactly.
 const GRACE: Duration = Duration::from_millis(5);
@@ -65,6 +65,7 @@ pub(crate) enum Call {
 #[derive(Debug)]
 pub(crate) struct Thread {
     process: u32,
+    id: u32,
     wchan: Option<File>,
     /// Its text changes whenever the thread has run.
     history: File,
@@ -91,6 +92,7 @@ impl Thread {
         let open = |file: &str| File::open(format!("/proc/{process}/task/{id}/{file}"));
         Ok(Self {
             process,
+            id,
             wchan: open("wchan").ok(),
             history: open("schedstat").or_else(|_| open("status"))?,
             stat: open("stat")?,
@@ -184,6 +186,9 @@ impl Thread {
                         if call.starts_with("running") || awaits_reader(self.process, &call) =>
                     {
                         return false;
+                    }
+                    Some(call) if is_sanitizer_thread(self.process, self.id, &call) => {
+                        Call::Untimed
                     }
                     Some(call) => {
                         const CALLS: [&str; 5] =

@@ -5,11 +5,12 @@
 
 use std::fs;
 use std::os::fd::{AsFd as _, OwnedFd};
-use std::os::unix::fs::MetadataExt as _;
+use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 
 use rustix::net::sockopt::{self, socket_timeout};
 use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
 
+use crate::process::has_signal;
 use crate::sys::has_read_timeout;
 
 /// How a system call has its timeout.
@@ -107,6 +108,31 @@ pub(crate) fn timed_call(process: u32, syscall: &str) -> Option<&'static str> {
         Hidden => true,
     };
     is_timed.then_some(name)
+}
+
+/// Whether a thread is the one with which a sanitizer's runtime tends its memory, and which does nothing for the program.
+/// It blocks all signals, and sleeps for 100 ms at a time by a system call that the C library does not use.
+pub(crate) fn is_sanitizer_thread(process: u32, thread: u32, syscall: &str) -> bool {
+    let rest = || {
+        let address = syscall.split_whitespace().nth(1)?.strip_prefix("0x")?;
+        let (memory, mut time) = (
+            fs::File::open(format!("/proc/{process}/mem")).ok()?,
+            [0; 16],
+        );
+        memory
+            .read_exact_at(&mut time, u64::from_str_radix(address, 16).ok()?)
+            .ok()?;
+        Some((
+            u64::from_ne_bytes(*time.first_chunk()?),
+            u64::from_ne_bytes(*time.last_chunk()?),
+        ))
+    };
+    number_of(syscall) == Some(libc::SYS_nanosleep)
+        && thread != process
+        && [libc::SIGPROF, libc::SIGURG, libc::SIGWINCH]
+            .iter()
+            .all(|it| has_signal(process, thread, "SigBlk", *it as u32))
+        && rest() == Some((0, 100_000_000))
 }
 
 /// Other calls in which threads often block.

@@ -58,6 +58,8 @@ pub fn of_program(run_dir: &Path, libraries: Option<Libraries>) -> Result<Vec<Va
         "",
         ["verify_asan_link_order=0".into()],
     ));
+    // That sleep would be in real time.
+    variables.push(extended("TSAN_OPTIONS", "", ["atexit_sleep_ms=0".into()]));
     let (directory, name) = (node_dir(run_dir), run_dir.file_name().unwrap_or_default());
     let (node, shared) = (
         name.to_string_lossy().replace(NODE_PREFIX, ""),
