@@ -83,6 +83,8 @@ impl Episodes<'_, '_> {
                 _ if is_ending => 100,
                 _ if !self.state.has_majority() => 90,
                 Some(kind) if kind.is_handicap() || kind == StepKind::Sigstop => 30,
+                // A large cluster has not reached what it tolerates.
+                _ if self.state.is_below_tolerance() => 30,
                 _ => 60,
             };
             if self.random.rng.chance(percent) {
@@ -232,6 +234,11 @@ impl Episodes<'_, '_> {
     }
 
     fn repair(&mut self) {
+        if self.repairs == [Operation::Heal] && self.random.rng.one_in(3) {
+            if let Some(partition) = self.random.other_majority(&self.state) {
+                return self.add(Some(When::Idle), partition);
+            }
+        }
         let rng = &mut self.random.rng;
         let at = if rng.one_in(3) {
             rng.below(self.repairs.len())

@@ -141,6 +141,17 @@ impl<'a> RandomSteps<'a> {
             .then_some((kind, state.possible(&operation)?))
     }
 
+    /// A partition whose bare majority has as few nodes as possible in common with the present one.
+    pub(super) fn other_majority(&mut self, state: &State) -> Option<Operation> {
+        let mut leaving = state.largest_group();
+        while 2 * leaving.len() >= state.nodes.len() {
+            leaving.remove(self.rng.below(leaving.len()));
+        }
+        self.all_kinds
+            .contains(&StepKind::Partition)
+            .then_some(state.separation(leaving)?)
+    }
+
     fn one<T: Copy>(&mut self, list: &[T]) -> Option<T> {
         list.get(self.rng.below(list.len())).copied()
     }

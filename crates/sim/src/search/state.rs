@@ -92,6 +92,11 @@ impl State {
             .unwrap_or(up)
     }
 
+    /// Whether a node has failed, and the majority would survive a further failure.
+    pub(super) fn is_below_tolerance(&self) -> bool {
+        (self.nodes.len() / 2 + 2..self.nodes.len()).contains(&self.largest_group().len())
+    }
+
     pub(super) fn has_majority(&self) -> bool {
         2 * self.largest_group().len() > self.nodes.len()
     }
