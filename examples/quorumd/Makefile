@@ -1,11 +1,9 @@
 # Builds quorumd with corosync's own library (Debian: libvotequorum-dev), and tests it without corosync.
 
 QUORATE = quorate
+SEARCH = --runs 200
 CFLAGS = -O2 -Wall -Wextra
 LDLIBS = -lvotequorum -lcorosync_common
-
-# Without quorum, the service does not run.
-PROPERTY = $(QUORATE) status || grep stopped state
 
 quorumd: quorumd.c
 
@@ -13,7 +11,7 @@ check: quorumd
 	$(QUORATE) run --quiet --scenario restart.toml --stop-at-end --junit report.xml -- ./quorumd state
 
 search: quorumd
-	$(QUORATE) search --check '$(PROPERTY)' -- ./quorumd state
+	$(QUORATE) search $(SEARCH) --invariant 'sh stops.sh' -- sh -c 'exec ./quorumd "$$QUORATE_NODE_DIR/state"'
 
 clean:
 	rm -f quorumd state report.xml

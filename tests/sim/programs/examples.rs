@@ -225,20 +225,22 @@ fn rust_programs_print_cluster_state() -> Outcome {
     let scenario = scratch.path().join("partition.toml");
     let text = "[cluster]\nnodes = 3\n[[step]]\nconnected = 1\n\
         [[step]]\npartition = [[1], [2, 3]]\n[[step]]\nat = \"60s\"\nheal = true\n\
-        [[step]]\nat = \"90s\"\nexpect = { quorate = true }\n";
+        [[step]]\nat = \"90s\"\nrestart = 1\n\
+        [[fault]]\nfunction = 'quorum_trackstart'\nnth = '2-6'\nerror = 'CS_ERR_TRY_AGAIN'\n\
+        [[step]]\nat = \"120s\"\nexpect = { quorate = true }\n";
     fs::write(&scenario, text).expect("it can be written");
     let scenario = scenario.to_str().expect("text");
     assert_eq!(
         run(&tokio, &["--stop-at-end", "--scenario", scenario]),
-        "quorate: true, 3 members\nquorate: false, 1 members\nquorate: true, 3 members\n"
+        "quorate: true, 3 members\nquorate: false, 1 members\nquorate: true, 3 members\n\
+         quorate: false, no corosync\nquorate: true, 3 members\n"
     );
     Outcome::Passed
 }
 
-/// Those without a loop that connects again; `watcher` has one.
+/// Those without a loop that connects again; `watcher` and `tokio` have one.
 fn rust_programs_fail_when_corosync_is_killed() -> Outcome {
     for (name, function, last_line) in [
-        ("tokio", "", "quorate: false, no corosync\n"),
         ("quorum", "quorum_trackstart", "quorate: true\n"),
         ("votequorum", "votequorum_getinfo", ""),
         ("cmap", "cmap_delete", "example.fraction = 2.5\n"),
@@ -249,10 +251,7 @@ fn rust_programs_fail_when_corosync_is_killed() -> Outcome {
             Ok(program) => program,
             Err(why) => return Outcome::Skipped(why),
         };
-        let when = match function {
-            "" => "at = \"10s\"".to_owned(),
-            _ => format!("on_call = {{ function = \"{function}\" }}"),
-        };
+        let when = format!("on_call = {{ function = \"{function}\" }}");
         let scratch = Scratch::new("examples");
         let scenario = scratch.path().join("kill.toml");
         let text = format!("[cluster]\nnodes = 3\n[[step]]\n{when}\nkill = 1\n");
@@ -431,7 +430,7 @@ fn novell_guide_fails_over_only_with_two_node() {
 fn quorumd_makefile_tests_and_searches() {
     let make = |arguments: &[&str]| {
         let scratch = Scratch::new("quorumd");
-        for name in ["Makefile", "quorumd.c", "restart.toml"] {
+        for name in ["Makefile", "quorumd.c", "restart.toml", "stops.sh"] {
             let source = examples().join("quorumd").join(name);
             fs::copy(source, scratch.path().join(name)).expect("it can be copied");
         }
@@ -451,5 +450,9 @@ fn quorumd_makefile_tests_and_searches() {
     let (output, _) = make(&["search", "CFLAGS=-DBUG"]);
     assert!(!output.status.success());
     let found = String::from_utf8_lossy(&output.stdout);
-    assert!(found.contains("[[step]]\ncheck = "), "{found}");
+    assert!(
+        found.contains("stops.sh does not hold") && found.contains("[[step]]"),
+        "{found}"
+    );
+    printed(&make(&["search", "SEARCH=--seed 1 --runs 15"]).0);
 }
