@@ -1,11 +1,34 @@
-//! Fits the texts after the options of `--help` to the terminal.
+//! Lays out `-h` and `--help`: groups the options, and fits the texts after them to the terminal.
 //!
 //! clap breaks each line that is too long by itself. That leaves half lines in text that has line breaks already, and loses the columns of tables.
 
 use clap::Command;
 
-/// The widest help text.
-const MAX_WIDTH: usize = 100;
+/// The options of `run` and `search` by heading: those that the guides use, and those that only `--help` has.
+const GROUPS: [(&str, &str, &str); 6] = [
+    (
+        "Cluster",
+        "nodes config scenario seed real replay libraries",
+        "hosts other-machine compat allow-users corosync pace",
+    ),
+    ("Programs", "node stop-at-end timeout", "on no-confine"),
+    (
+        "Properties",
+        "invariant progress eventually",
+        "within all-nodes check always",
+    ),
+    (
+        "Histories",
+        "runs duration operations shard",
+        "steps faults jobs",
+    ),
+    (
+        "Results",
+        "output finds confirm log keep junit quiet",
+        "tap",
+    ),
+    ("Debugging", "debug debugger", "check-determinism"),
+];
 
 /// A paragraph, a row of a table, or an example.
 struct Item {
@@ -17,9 +40,28 @@ struct Item {
 
 /// The command with all help texts in the terminal's width.
 pub(crate) fn fitted(command: Command) -> Command {
-    let terminal = terminal_size::terminal_size().map(|(width, _)| width.0.into());
-    let columns = terminal.or_else(|| std::env::var("COLUMNS").ok()?.parse().ok());
-    fit(command, columns.unwrap_or(MAX_WIDTH).clamp(40, MAX_WIDTH))
+    let command = command.mut_subcommands(|it| match it.get_name() {
+        "run" | "search" => grouped(it),
+        _ => it,
+    });
+    fit(command, crate::output::width())
+}
+
+/// clap orders headings as their first options, and moves an option to the end when it is changed.
+fn grouped(mut command: Command) -> Command {
+    for (heading, common, rare) in GROUPS {
+        for (order, name) in common.split(' ').chain(rare.split(' ')).enumerate() {
+            let (id, is_rare) = (name.replace('-', "_"), order >= common.split(' ').count());
+            if command.get_arguments().any(|it| *it.get_id() == id) {
+                command = command.mut_arg(id, |it| {
+                    it.help_heading(heading)
+                        .display_order(order)
+                        .hide_short_help(is_rare)
+                });
+            }
+        }
+    }
+    command.after_help("--help has all options, the exit statuses and examples.")
 }
 
 fn fit(mut command: Command, width: usize) -> Command {
@@ -28,6 +70,9 @@ fn fit(mut command: Command, width: usize) -> Command {
     }
     if let Some(text) = command.get_after_help().map(ToString::to_string) {
         command = command.after_help(reflow(&text, width));
+    }
+    if let Some(text) = command.get_after_long_help().map(ToString::to_string) {
+        command = command.after_long_help(reflow(&text, width));
     }
     command.term_width(width)
 }

@@ -38,7 +38,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, String> {
     if arguments.json {
         json::print(&snapshot)?;
     } else {
-        snapshot.page().text().print()?;
+        crate::output::print_text(&snapshot.page().text())?;
     }
     Ok(if snapshot.quorate {
         Exit::Success

@@ -8,6 +8,7 @@ use std::time::Duration;
 use quorate_remote::{Client, ClientError, ClusterName};
 use quorate_run::{Backend as _, Driver, DriverError, EventLoop, Programs, Simulated, Stop};
 use quorate_scenario::Scenario;
+use quorate_scenario::log::Record;
 use quorate_schedule::Pace;
 
 /// A simulated cluster for tests written in Rust, served by a thread of the test. Stops when dropped.
@@ -51,10 +52,21 @@ impl TestCluster {
     ///
     /// If the name is in use, the configuration is contradictory, or the system refuses resources.
     pub fn start(name: &ClusterName, scenario: Scenario, pace: Pace) -> Result<Self, DriverError> {
+        Self::start_with_log(name, scenario, pace, |_| ())
+    }
+
+    /// As [`Self::start`], and passes all events to `log`. It is internal, since their type is.
+    #[doc(hidden)]
+    pub fn start_with_log(
+        name: &ClusterName,
+        scenario: Scenario,
+        pace: Pace,
+        log: impl FnMut(&Record) + Send + 'static,
+    ) -> Result<Self, DriverError> {
         let (started, result) = mpsc::channel();
         let own_name = name.clone();
         let thread = Builder::new().name("quorate".to_owned()).spawn(move || {
-            match serve(own_name, &scenario, pace) {
+            match serve(own_name, &scenario, pace, log) {
                 Ok(mut server) => {
                     // The receiver waits for it.
                     let _ = started.send(Ok(()));
@@ -147,14 +159,23 @@ fn print(message: String) {
     let _ = writeln!(io::stderr(), "quorate: {message}");
 }
 
-fn serve(name: ClusterName, scenario: &Scenario, pace: Pace) -> Result<EventLoop<'_>, DriverError> {
+fn serve(
+    name: ClusterName,
+    scenario: &Scenario,
+    pace: Pace,
+    mut log: impl FnMut(&Record) + 'static,
+) -> Result<EventLoop<'_>, DriverError> {
     if !scenario.programs.is_empty() {
         let reason = "[[program]]: only 'quorate run', 'search' and 'serve' start programs";
         return Err(io::Error::other(format!("{}: {reason}", scenario.file)).into());
     }
     let nodes = Simulated::new(scenario, Some(&name))?;
     let scheduler = nodes.scheduler(scenario, pace)?;
-    let driver = Driver::start(Box::new(nodes), scheduler, scenario, Box::new(|_| Ok(())))?;
+    let log = Box::new(move |records: &[Record]| {
+        records.iter().for_each(&mut log);
+        Ok(())
+    });
+    let driver = Driver::start(Box::new(nodes), scheduler, scenario, log)?;
     EventLoop::new(driver, Some(name))
 }
 

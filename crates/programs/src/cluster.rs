@@ -14,6 +14,7 @@ use quorate_schedule::Pace;
 
 use crate::machines::Machines;
 use crate::output::{Console, Mode, ProgramOutput};
+use crate::run::is_check;
 use crate::supervisor::{Spec, Supervisor};
 
 /// What a test cluster is made of.
@@ -125,6 +126,7 @@ fn nodes(setup: &Setup<'_>) -> Result<(Box<dyn Backend>, Machines), DriverError>
     if setup.allows_users {
         daemons.allow_other_users()?;
     }
+    daemons.ignore_checks(is_check);
     if name.is_none() || !setup.programs.is_empty() {
         daemons.record_client_processes();
     }

@@ -53,6 +53,8 @@ pub(crate) struct Machines {
 pub(crate) struct Start<'a> {
     pub(crate) node: NodeId,
     pub(crate) words: &'a [OsString],
+    /// What it has in addition to the node's variables, or in their place.
+    pub(crate) variables: Vec<Variable>,
     /// Its standard output and standard error, unless they are inherited.
     pub(crate) output: Option<[OwnedFd; 2]>,
     /// The socket of `quorate launch --repeat`.
@@ -188,6 +190,8 @@ impl Machines {
     /// Starts a process on a node, with a `quorate launch` as its parent.
     pub(crate) fn spawn(&mut self, driver: &mut Driver<'_>, start: Start<'_>) -> io::Result<Child> {
         let mut variables = self.variables(driver, start.node)?.clone();
+        variables.retain(|old| start.variables.iter().all(|new| new.0 != old.0));
+        variables.extend(start.variables);
         let parts = [start.node.0.into(), start.stream[0], start.stream[1]];
         let own = |seed| {
             parts

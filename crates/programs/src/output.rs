@@ -202,11 +202,12 @@ impl ProgramOutput {
         lines
     }
 
-    /// The last line of a program; empty if it has none, or writes to this command's own streams.
-    pub(crate) fn last_line(&self, program: usize) -> String {
-        let text = self.programs.get(&program).map(|it| it.last.to_string());
-        let text = text.unwrap_or_default();
-        text.trim_end().lines().last().unwrap_or("").to_owned()
+    /// What a program has printed last; empty if it writes to this command's own streams.
+    pub(crate) fn last_of(&self, program: usize) -> String {
+        self.programs
+            .get(&program)
+            .map(|it| it.last.to_string())
+            .unwrap_or_default()
     }
 
     /// What each program printed last.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::signalfd::SignalFd;
 use quorate_run::{Driver, DriverError, Programs, Stop};
-use quorate_scenario::Report;
+use quorate_scenario::{Check, Report};
 
 use crate::cluster::Cluster;
 use crate::output::Console;
@@ -41,7 +41,11 @@ impl Programs for Service<'_, '_> {
         self.programs.collect(driver)?;
         for (at, program) in self.programs.iter().enumerate() {
             if program.failure.is_some() && self.failed.insert(at) {
-                driver.add_check(program.check(program.failure, Duration::ZERO));
+                let check = program.check(program.failure, Duration::ZERO);
+                driver.add_check(Check {
+                    name: format!("{}: expected to succeed", program.title()),
+                    ..check
+                });
             }
         }
         let mut ends = Vec::from_iter(

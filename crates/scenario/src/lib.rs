@@ -26,6 +26,7 @@ pub mod api;
 pub mod client_event;
 pub mod condition;
 mod coverage;
+mod defaults;
 mod error;
 mod event_expectation;
 pub mod expectation;

@@ -19,6 +19,7 @@ pub struct Trigger {
     /// The function.
     pub function: Function,
     /// The number of the call, counted from 1 after the previous step.
+    #[serde(skip_serializing_if = "is_first")]
     pub nth: u64,
     /// The nodes of the program; empty for all nodes.
     #[serde(rename = "node", with = "nodes", skip_serializing_if = "Vec::is_empty")]
@@ -47,6 +48,7 @@ pub struct EventTrigger {
     /// The kind of event.
     pub event: ClusterEvent,
     /// Its number, counted from 1 after the previous step.
+    #[serde(skip_serializing_if = "is_first")]
     pub nth: u64,
     /// The nodes whose events count; empty for all nodes.
     #[serde(rename = "node", with = "nodes", skip_serializing_if = "Vec::is_empty")]
@@ -91,4 +93,8 @@ impl fmt::Display for ClusterEvent {
 
 fn some_time<S: Serializer>(wait: &Option<Duration>, to: S) -> Result<S::Ok, S::Error> {
     time::serialize(&wait.unwrap_or_default(), to)
+}
+
+fn is_first(nth: &u64) -> bool {
+    *nth == 1
 }

@@ -1,6 +1,6 @@
 //! Relations, names and exits of processes, from `/proc`.
 
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::io::Read as _;
 use std::os::fd::OwnedFd;
 use std::os::unix::ffi::OsStrExt as _;
@@ -237,9 +237,15 @@ pub fn is_zombie(process: u32) -> bool {
 
 /// `QUORATE_RUN_DIR` in the environment with which a process was started.
 pub fn run_dir_of(process: u32) -> Option<PathBuf> {
+    variable(process, "QUORATE_RUN_DIR").map(PathBuf::from)
+}
+
+/// A variable of the environment with which a process was started.
+pub fn variable(process: u32, name: &str) -> Option<OsString> {
     let environment = fs::read(format!("/proc/{process}/environ")).ok()?;
     let mut variables = environment.split(|&byte| byte == 0);
-    let value = variables.find_map(|variable| variable.strip_prefix(b"QUORATE_RUN_DIR="))?;
+    let value = variables
+        .find_map(|variable| variable.strip_prefix(name.as_bytes())?.strip_prefix(b"="))?;
     Some(OsStr::from_bytes(value).into())
 }
 

@@ -10,6 +10,7 @@ use quorate_scenario::{Allowed, Scenario};
 use quorate_spawn::{confinement, libraries};
 
 use crate::error::{Error, Result};
+use crate::timeline::Timeline;
 
 /// The description of a cluster, for [`Cluster::start`](crate::Cluster::start). A number is that many nodes.
 ///
@@ -65,7 +66,7 @@ impl Builder {
         self
     }
 
-    pub(crate) fn serve(&self) -> Result<TestCluster> {
+    pub(crate) fn serve(&self, timeline: Timeline) -> Result<TestCluster> {
         static NUMBER: AtomicU32 = AtomicU32::new(0);
         let mut scenario = self.read()?;
         if scenario.has_commands() {
@@ -80,7 +81,10 @@ impl Builder {
         let chosen = scenario.libraries;
         libraries::validate(chosen)
             .map_err(|reason| setup(format_args!("{}: libraries: {reason}", scenario.file)))?;
-        let server = TestCluster::start(&name, scenario, Pace::Manual).map_err(setup)?;
+        let server = TestCluster::start_with_log(&name, scenario, Pace::Manual, move |record| {
+            timeline.add(record)
+        })
+        .map_err(setup)?;
         libraries::choose(&name.directory(), chosen)?;
         // Only confined programs require it, and its thread lasts as long as the process.
         if confinement::corosync().is_some() {

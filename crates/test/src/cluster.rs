@@ -8,6 +8,7 @@ use crate::builder::Builder;
 use crate::connection::Connection;
 use crate::error::{Error, Result};
 use crate::node::Node;
+use crate::timeline::Timeline;
 
 /// The real time that programs get to connect or to become idle.
 const LIMIT_MS: u64 = 60_000;
@@ -20,7 +21,7 @@ const INTERVAL: Duration = Duration::from_millis(100);
 /// Virtual time passes in [`advance`](Self::advance), in the methods that wait, and while a [`Program`](crate::Program) is awaited.
 /// An operation returns at once: the nodes notice it when time passes.
 ///
-/// Dropping the cluster kills its programs and removes its files. It prints the seed and the last events, which `cargo test` shows if
+/// Dropping the cluster kills its programs and removes its files. It prints the seed and the timeline, which `cargo test` shows if
 /// the test has failed.
 ///
 /// # Panics
@@ -30,13 +31,18 @@ const INTERVAL: Duration = Duration::from_millis(100);
 #[derive(Debug)]
 pub struct Cluster {
     pub(crate) connection: Connection,
+    timeline: Timeline,
 }
 
 impl Cluster {
     /// Starts this number of nodes, or what a [`Builder`] describes. When it returns, the nodes have formed a ring.
     pub fn start(description: impl Into<Builder>) -> Result<Self> {
-        let connection = Connection::open(description.into().serve()?)?;
-        Ok(Self { connection })
+        let timeline = Timeline::new();
+        let connection = Connection::open(description.into().serve(timeline.clone())?)?;
+        Ok(Self {
+            connection,
+            timeline,
+        })
     }
 
     /// The node with this id.
@@ -111,12 +117,8 @@ impl Drop for Cluster {
             return;
         };
         // A test that returns an error does not panic.
-        eprintln!("cluster {}, seed {}:", status.name, status.seed);
-        for event in &status.events {
-            let node = event.node.map(|id| format!("node {id}: "));
-            let time = Duration::from_micros(event.time_us).as_secs_f64();
-            eprintln!("{time:12.6}  {}{}", node.unwrap_or_default(), event.text);
-        }
+        let title = format!("cluster {}, seed {}", status.name, status.seed);
+        eprint!("{}", self.timeline.finish(&title));
         let failures = self.connection.stop();
         assert!(
             failures.is_empty() || std::thread::panicking(),

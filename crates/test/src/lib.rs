@@ -9,6 +9,7 @@ mod node;
 mod operations;
 mod program;
 mod spawned;
+mod timeline;
 
 pub use builder::Builder;
 pub use cluster::Cluster;

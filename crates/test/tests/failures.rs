@@ -124,3 +124,28 @@ fn final_expectation_is_examined() -> Result {
     assert!(failure.contains("no program connected"), "{failure}");
     Ok(())
 }
+
+/// The test runs itself, and fails there.
+#[test]
+fn failed_test_prints_timeline() -> Result {
+    if std::env::var_os("FAILS").is_some() {
+        let cluster = Cluster::start(3)?;
+        cluster.partition(&[&[1], &[2, 3]])?;
+        cluster.wait_idle()?;
+        panic!("as intended");
+    }
+    let mut own = Command::new(std::env::current_exe()?);
+    let output = own
+        .arg("failed_test_prints_timeline")
+        .env("FAILS", "1")
+        .output()?;
+    let text = String::from_utf8_lossy(&output.stdout);
+    for part in [
+        "seed 0: 3 nodes",
+        "network partitioned: {1} {2 3}",
+        "not quorate 1/3|",
+    ] {
+        assert!(text.contains(part), "{text}");
+    }
+    Ok(())
+}

@@ -423,7 +423,7 @@ fn ctl_acts_on_served_programs() {
     printed(&ctl("kill 1"));
     printed(&ctl("wait"));
     assert!(
-        printed(&ctl("status")).contains("node 1: service: exits successfully: it ended with 1")
+        printed(&ctl("status")).contains("node 1: service: expected to succeed: it ended with 1")
     );
     printed(&ctl("stop"));
 }

@@ -2,8 +2,9 @@
 
 use quorate_conf::{Advice, ClusterConfig, Review, quorum_config};
 use quorate_sim::failures::{Case, Failure, Failures, simulate_failures};
+use quorate_timeline::text::plural;
 
-use super::outcome::{Effect, count, name, seconds};
+use super::outcome::{Effect, name, seconds};
 
 /// The watchdog timeout of Proxmox's HA manager, in milliseconds.
 const PROXMOX: u64 = 60_000;
@@ -99,7 +100,7 @@ fn fewer_losses(before: &Failures, after: &Failures) -> Option<String> {
     (after < before).then(|| {
         format!(
             "the cluster survives the loss of {}, not of {before}",
-            count(after, "node")
+            plural(after, "node")
         )
     })
 }

@@ -151,7 +151,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     if arguments.json {
         crate::json::print(&verdict)?;
     } else {
-        report::report(&verdict, arguments.color.is_on()).print()?;
+        crate::output::print_text(&report::report(&verdict, arguments.color.is_on()))?;
     }
     let is_risky = !verdict.advice.is_empty()
         || verdict

@@ -1,6 +1,7 @@
 //! The kind of a simulated case, and its outcome in words.
 
 use quorate_sim::failures::{Case, Failure, Failures};
+use quorate_timeline::text::plural;
 use serde::Serialize;
 
 /// The effect on the nodes that still run.
@@ -58,14 +59,6 @@ pub(super) struct Split {
 pub(super) const LARGER: &str = "the larger side";
 pub(super) const ONE_SIDE: &str = "one side";
 pub(super) const SERVERS_SIDE: &str = "the server's side";
-
-/// `1 node` or `3 nodes`.
-pub(super) fn count(number: impl ToString, of: &str) -> String {
-    match number.to_string() {
-        number if number == "1" => format!("1 {of}"),
-        number => format!("{number} {of}s"),
-    }
-}
 
 /// `0 s`, `2.2 s` or `50 s`.
 pub(super) fn seconds(milliseconds: u64) -> String {
@@ -180,7 +173,7 @@ pub(super) fn outcome(failures: &Failures, case: &Case) -> [String; 2] {
 fn sizes(parts: &[Vec<u32>]) -> String {
     match parts {
         [] => "-".to_owned(),
-        [part] => count(part.len(), "node"),
+        [part] => plural(part.len(), "node"),
         _ if parts.iter().all(|part| part.len() == 1) => format!("{} single nodes", parts.len()),
         _ => {
             let mut sizes = Vec::from_iter(parts.iter().map(Vec::len));

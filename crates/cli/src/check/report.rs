@@ -1,12 +1,12 @@
 //! The text of `quorate check`, for 80 columns.
 
 use quorate_conf::{self as conf, Advice, Procedure, escape};
+use quorate_timeline::text::{Text, plural, wrap};
 
 use super::edit::EditVerdict;
-use super::outcome::{Effect, count, seconds};
+use super::outcome::{Effect, seconds};
 use super::summary::{Sign, Statement};
 use super::verdict::{COROSYNC, Verdict};
-use crate::output::{Text, wrap};
 
 const WIDTH: usize = 80;
 /// The number of errors, pieces of advice and notes that are shown.
@@ -147,7 +147,7 @@ impl Report {
             ),
             (true, _) => (GOOD, format!("valid, corosync {COROSYNC} starts with it")),
             (false, 2) => {
-                let changes = count(errors.len(), "change");
+                let changes = plural(errors.len(), "change");
                 (
                     WARNING,
                     format!("written for corosync 2; an upgrade to {COROSYNC} requires {changes}"),
@@ -157,7 +157,7 @@ impl Report {
                 BAD,
                 format!(
                     "corosync {COROSYNC} refuses it: {}",
-                    count(errors.len(), "error")
+                    plural(errors.len(), "error")
                 ),
             ),
         };
@@ -167,7 +167,7 @@ impl Report {
             nodes => {
                 let text = format!(
                     "corosync {COROSYNC} accepts it, but {} cannot join",
-                    count(nodes, "node")
+                    plural(nodes, "node")
                 );
                 self.line(&[(BAD, format!("{file}: {text}"))]);
             }

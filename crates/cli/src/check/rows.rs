@@ -4,11 +4,10 @@ use std::collections::BTreeMap;
 
 use quorate_conf::Device;
 use quorate_sim::failures::{Case, Failure, Failures, Limit};
+use quorate_timeline::text::plural;
 use serde::Serialize;
 
-use super::outcome::{
-    Effect, Favored, Kind, ONE_SIDE, always_quorate, count, kinds, name, outcome,
-};
+use super::outcome::{Effect, Favored, Kind, ONE_SIDE, always_quorate, kinds, name, outcome};
 use super::rules::{describe, divide};
 
 /// Failures of one kind with the same effect.
@@ -157,7 +156,10 @@ impl Table<'_> {
     fn add_limit(&mut self, limit: &Limit, how: &str) {
         let is_new = |case: &&Case| case.failures.len() > 2;
         if let Some(case) = limit.survived.as_ref().filter(is_new) {
-            self.add(format!("any {} {how}", count(limit.nodes, "node")), &[case]);
+            self.add(
+                format!("any {} {how}", plural(limit.nodes, "node")),
+                &[case],
+            );
         }
         if let Some(case) = limit.fatal.as_ref().filter(is_new) {
             self.add(

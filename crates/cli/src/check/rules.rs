@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use quorate_sim::failures::{Case, Failure, Failures};
+use quorate_timeline::text::plural;
 
-use super::outcome::{Kind, count, lost, name, names, outcome, split, votes};
+use super::outcome::{Kind, lost, name, names, outcome, split, votes};
 
 /// A property of the nodes that fail. For a split these are the smaller side, or the half that is not favored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -136,7 +137,7 @@ pub(super) fn describe(failures: &Failures, label: &str, (rules, cases): &Group<
             .iter()
             .all(|case| lost(case).iter().all(|node| first.contains(node)));
     if is_one_set {
-        label = label.replace(&count(first.len(), "node"), &list(&first, "and"));
+        label = label.replace(&plural(first.len(), "node"), &list(&first, "and"));
     } else {
         let (has, lacks) = if side.is_some() {
             ("with", "without")
@@ -152,7 +153,7 @@ pub(super) fn describe(failures: &Failures, label: &str, (rules, cases): &Group<
     } in rules
     {
         let amount = |of| match low == high {
-            true => count(low, of),
+            true => plural(low, of),
             false => format!("{low} to {high} {of}s"),
         };
         let not = if *low == 0 { "not " } else { "" };
@@ -169,7 +170,7 @@ pub(super) fn describe(failures: &Failures, label: &str, (rules, cases): &Group<
         _ if phrases.is_empty() => label,
         (Some(side), phrases) => format!("{label}, {side} {phrases}"),
         (None, phrases) => {
-            let nodes = count(first.len(), "node");
+            let nodes = plural(first.len(), "node");
             match label.contains(&nodes) && !phrases.contains("link ") {
                 true => label.replace(&nodes, &format!("{nodes} {phrases}")),
                 false => format!("{label} ({phrases})"),

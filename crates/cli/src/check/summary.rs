@@ -4,12 +4,11 @@ use std::collections::BTreeMap;
 
 use quorate_conf::ClusterConfig;
 use quorate_sim::failures::{Case, Failure, Failures};
+use quorate_timeline::text::plural;
 use serde::Serialize;
 
 use super::outcome::{Effect, Favored, Kind, LARGER, SERVERS_SIDE};
-use super::outcome::{
-    always_quorate, count, kinds, lost, name, names, outcome, seconds, split, votes,
-};
+use super::outcome::{always_quorate, kinds, lost, name, names, outcome, seconds, split, votes};
 
 /// What a statement means for the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -91,12 +90,12 @@ impl<'a> Summary<'a> {
             0 => String::new(),
             votes => format!(", {votes} of them from the quorum device"),
         };
-        let total = count(self.failures.votes, "vote");
+        let total = plural(self.failures.votes, "vote");
         self.say(
             Sign::Fact,
             format!(
                 "{}, {total}{device}; quorum is {quorum}",
-                count(nodes.len(), "node")
+                plural(nodes.len(), "node")
             ),
         );
         let mut by_votes: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
@@ -106,7 +105,7 @@ impl<'a> Summary<'a> {
         let have = |(votes, ids): (&u32, &Vec<u32>)| {
             format!(
                 "{} for {}",
-                count(votes, "vote"),
+                plural(votes, "vote"),
                 names(self.failures, ids, "and")
             )
         };
@@ -164,7 +163,7 @@ impl<'a> Summary<'a> {
         };
         let ones = self.select(&[Kind::Node]);
         let at_once = survives.at_once.nodes;
-        let any = format!("survives any {}", count(at_once, "node"));
+        let any = format!("survives any {}", plural(at_once, "node"));
         let in_turn = survives.one_after_another.as_ref().map(|limit| limit.nodes);
         match (self.fatal(&ones), in_turn) {
             (Some(fatal), _) => self.say(Sign::Weakness, fatal),
@@ -277,7 +276,7 @@ impl<'a> Summary<'a> {
         let has_several = self.failures.links.len() > 1;
         let is_whole = |case: &&Case| case.quorate == self.failures.cases[0].quorate;
         if has_several && links.len() == self.failures.links.len() && links.iter().all(is_whole) {
-            let links = count(self.failures.survives_links.max(1), "link");
+            let links = plural(self.failures.survives_links.max(1), "link");
             self.say(Sign::Survives, format!("survives any {links}"));
         }
         for case in links.into_iter().filter(|case| !is_whole(case)) {
@@ -305,7 +304,7 @@ impl<'a> Summary<'a> {
                 let nodes = self.failures.survives_without_device.unwrap_or(1);
                 (
                     Sign::Survives,
-                    format!("survives any {}", count(nodes, "node")),
+                    format!("survives any {}", plural(nodes, "node")),
                 )
             }
         };

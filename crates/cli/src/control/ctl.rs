@@ -80,7 +80,7 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
             let status = client.status(0)?;
             let printed = match json {
                 true => crate::json::print(&quorate_remote::with_old_keys(&status)),
-                false => crate::watch::served::page(&status).text().print(),
+                false => crate::output::print_text(&crate::watch::served::page(&status).text()),
             };
             return printed.map_err(Into::into);
         }

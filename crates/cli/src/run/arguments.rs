@@ -25,7 +25,7 @@ use crate::values::{self, NodeNames};
 /// QUORATE_RUN_DIR and LD_PRELOAD, so those linked with corosync's own libraries work unmodified. The
 /// programs start when all nodes have formed a cluster, unless a scenario says otherwise.
 #[derive(Debug, clap::Args)]
-#[command(after_help = HELP)]
+#[command(after_long_help = HELP)]
 pub(crate) struct Arguments {
     #[command(flatten)]
     pub(super) cluster: ClusterArguments,
@@ -122,6 +122,7 @@ Examples:
   quorate run --scenario split-brain.toml --node all --invariant ./one-leader -- ./my_daemon
   quorate run --scenario split-brain.toml --check-determinism
   quorate run --scenario split-brain.toml --real -- ./my_program
+  quorate run --scenario found.toml --debug 2@13.5s
   quorate run --replay incident.jsonl --pace idle -- ./my_program";
 
 /// How virtual time advances.

@@ -20,6 +20,7 @@ use quorate_programs::sweep::Sweeper;
 use quorate_programs::{Cluster, Exits, NotPreloaded, Setup, signals};
 use quorate_scenario::log::Record;
 use quorate_scenario::{Check, Coverage, Observations, Report};
+use quorate_timeline::FailureExcerpt;
 pub(crate) use result::RunResult;
 
 use crate::exit::{CommandError, Exit};
@@ -46,6 +47,7 @@ struct Outcome {
     coverage: Coverage,
     observations: Observations,
     trace: Trace,
+    excerpt: FailureExcerpt,
 }
 
 pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
@@ -112,14 +114,20 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> Result<Exit, Failure> {
     if search.is_none() && !(success && has_program_failed) {
         report_checks(&outcome.report);
     }
-    outcome.exits.messages.iter().for_each(output::report);
-    outcome.report.checks.append(&mut outcome.exits.checks);
+    if search.is_none() {
+        outcome.exits.messages.iter().for_each(output::failure);
+    }
+    outcome
+        .report
+        .checks
+        .extend_from_slice(&outcome.exits.checks);
     if let Some(search) = search {
         serde_json::to_writer(
             std::io::BufWriter::new(search),
             &RunResult::of(
                 &outcome.report,
                 &outcome.exits,
+                &outcome.excerpt,
                 outcome.coverage,
                 outcome.observations,
             ),
@@ -130,7 +138,7 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> Result<Exit, Failure> {
         let second = run_once(arguments, plan, &signals, log, None)?;
         let difference = determinism::difference([outcome.trace, second.trace]);
         if let Some((difference, cause)) = difference {
-            output::report(format_args!("the second run differs: {difference}"));
+            output::failure(format_args!("the second run differs: {difference}"));
             output::report(format_args!("the cause: {cause}"));
             let check = Check::new(
                 "the second run is the same",
@@ -166,7 +174,7 @@ fn write_reports(arguments: &Arguments, report: &Report) -> Result<(), String> {
 /// Reports the expectations that did not hold; if all did, warns of what was not examined.
 pub(crate) fn report_checks(report: &Report) {
     for check in report.failures() {
-        output::report(format_args!(
+        output::failure(format_args!(
             "expectation failed at {:?}: {check}",
             check.at
         ));
@@ -193,12 +201,18 @@ fn run_once(
         pace: plan.pace,
         corosync: plan.corosync.as_ref(),
         keep,
-        reports_output: arguments.tap.is_some() || arguments.junit.is_some(),
+        reports_output: arguments.in_search || arguments.tap.is_some() || arguments.junit.is_some(),
         records_activities: is_compared,
         ..arguments.cluster.setup(&plan.scenario, &plan.programs)?
     };
     let events = RefCell::new(Vec::new());
+    let excerpt = RefCell::new(FailureExcerpt::default());
     let log = Box::new(|records: &[Record]| {
+        if arguments.in_search && plan.scenario.options.program_events {
+            records
+                .iter()
+                .for_each(|record| excerpt.borrow_mut().add(record));
+        }
         if is_compared {
             let new = records.iter().map(|record| (record.at, record.to_json()));
             events.borrow_mut().extend(new);
@@ -224,6 +238,7 @@ fn run_once(
         report,
         exits,
         daemon_logs,
+        excerpt: excerpt.take(),
         coverage: driver.coverage(),
         observations: driver.observations(),
         log_is_complete: driver.log_error().is_none(),

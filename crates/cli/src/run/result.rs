@@ -6,12 +6,13 @@ use std::os::fd::AsFd as _;
 
 use quorate_programs::Exits;
 use quorate_scenario::{Check, Coverage, Observations, Report};
+use quorate_timeline::FailureExcerpt;
 use serde::{Deserialize, Serialize};
 
 /// The result of a run, as JSON on its standard output.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct RunResult {
-    /// In the order of the report.
+    /// The earliest first.
     pub(crate) failures: Vec<FailedCheck>,
     /// The summaries of the checks that have examined nothing.
     pub(crate) skipped: Vec<String>,
@@ -20,6 +21,11 @@ pub(crate) struct RunResult {
     pub(crate) steps_seen: Option<usize>,
     /// See [`Exits::reason`].
     pub(crate) reason: Option<String>,
+    /// See [`Exits::messages`] and [`Exits::sanitizer_report`].
+    pub(crate) messages: Vec<String>,
+    pub(crate) sanitizer_report: String,
+    /// The labelled lines that lead to the first failure.
+    pub(crate) excerpt: String,
     pub(crate) coverage: Coverage,
     pub(crate) observations: Observations,
 }
@@ -38,16 +44,29 @@ impl RunResult {
     pub(super) fn of(
         report: &Report,
         exits: &Exits,
+        excerpt: &FailureExcerpt,
         coverage: Coverage,
         observations: Observations,
     ) -> Self {
-        let failures = report.failures().map(|check| FailedCheck {
+        let mut failures = Vec::from_iter(report.failures());
+        // A property may fail only because a program has crashed before it. A timeout ends the programs itself.
+        if !exits.has_timed_out {
+            failures.sort_by_key(|check| (check.at, !exits.checks.contains(check)));
+        }
+        let excerpt = if failures.is_empty() {
+            String::new()
+        } else {
+            excerpt.text()
+        };
+        let failures = failures.into_iter().map(|check| FailedCheck {
             summary: check.summary(),
             is_command: check.command.is_some(),
             output: match (&check.command, &check.summary) {
                 (Some(command), _) => command.output.clone(),
-                (None, Some(_)) => format!("{check}\n"),
-                (None, None) => String::new(),
+                (None, Some(_)) if exits.has_timed_out || exits.failure.is_none() => {
+                    format!("{check}\n")
+                }
+                (None, _) => String::new(),
             },
         });
         Self {
@@ -56,6 +75,9 @@ impl RunResult {
             has_timed_out: exits.has_timed_out,
             steps_seen: exits.steps_seen,
             reason: exits.reason.clone(),
+            messages: exits.messages.clone(),
+            sanitizer_report: exits.sanitizer_report.clone(),
+            excerpt,
             coverage,
             observations,
         }

@@ -25,7 +25,7 @@ use crate::values::{self, NodeNames};
 /// partitions are quorate at once. Then shrinks the history while the program fails in the same way, and
 /// prints it as a scenario for 'quorate run'.
 #[derive(Debug, clap::Args)]
-#[command(after_help = HELP)]
+#[command(after_long_help = HELP)]
 pub(crate) struct Arguments {
     #[command(flatten)]
     pub(super) cluster: ClusterArguments,
@@ -69,7 +69,7 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "N", default_value_t = 12,
           value_parser = clap::value_parser!(u16).range(1..=1000))]
     steps: u16,
-    /// The operations in a history; see below
+    /// The operations in a history, as in 'default,lose_writes' or 'all'; --help lists them
     #[arg(long, value_name = "KIND", value_delimiter = ',')]
     operations: Vec<String>,
     /// Add faults of busy daemons: CS_ERR_TRY_AGAIN, late replies, late events
@@ -302,7 +302,7 @@ impl Arguments {
             words if !is_list && (is_alone || stored.is_some()) => {
                 main = Some(Main {
                     words,
-                    node: Some(first),
+                    node: (all.first() != Some(&first)).then_some(first),
                 })
             }
             words => programs.push(Program::new(words, nodes)),

@@ -11,12 +11,13 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+use quorate_timeline::text::plural;
+
 use super::arguments::Arguments;
 use super::explore::Found;
-use super::progress::report;
+use super::progress::{failure, report};
 use super::test_run::{Failed, Stop, Trial};
 use super::{find, reduce};
-use crate::output::plural;
 use crate::timeline;
 
 /// The files of a find.
@@ -150,7 +151,7 @@ impl<'a> Campaign<'a> {
         if self.count(&found) {
             return Ok(());
         }
-        report(format_args!(
+        failure(format_args!(
             "{} failed: {}",
             found.origin,
             found.failed.first()
@@ -186,7 +187,7 @@ impl<'a> Campaign<'a> {
                 self.arguments,
                 &found.history,
                 found.failed.first(),
-                found.failed.hung,
+                Some(&found.failed),
                 None,
             );
             Stop::Broken(format!(
@@ -194,7 +195,8 @@ impl<'a> Campaign<'a> {
                 self.directory.display()
             ))
         })?;
-        report(format_args!("the find is in {}", directory.display()));
+        found.failed.programs.iter().for_each(report);
+        report(find::whereabouts(self.arguments, &directory.join(SCENARIO)));
         let failed = Some(found.failed);
         self.finds.push(Find {
             directory,
@@ -245,14 +247,11 @@ impl<'a> Campaign<'a> {
                 self.arguments,
                 history,
                 failed.first(),
-                failed.hung,
+                Some(failed),
                 Some(&scenario),
             ),
         )?;
-        fs::write(
-            new.join("output.txt"),
-            format!("{}{}", failed.output, failed.check_output),
-        )?;
+        fs::write(new.join("output.txt"), failed.full_output())?;
         fs::write(
             new.join(DESCRIPTION),
             serde_json::to_string_pretty(description)? + "\n",

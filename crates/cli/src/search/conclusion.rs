@@ -9,6 +9,7 @@ use quorate_scenario::{Check, Report};
 use quorate_sim::search::History;
 
 use super::arguments::Arguments;
+use super::test_run::Failed;
 use super::{Search, find};
 use crate::files::{create, write};
 use crate::output;
@@ -26,18 +27,25 @@ pub(super) fn write_results(search: &Search<'_>, broken: Option<&str>) -> Result
             arguments,
             &found.history,
             found.failed.first(),
-            found.failed.hung,
+            Some(&found.failed),
             file,
         ))
     };
     let scenario = text(file);
     let written = match (&scenario, file) {
         (None, _) => Ok(()),
-        (Some(scenario), None) => output::print(scenario),
-        (Some(scenario), Some(file)) => write(file, scenario).or_else(|error| {
-            output::print(text(None).unwrap_or_default())?;
-            Err(format!("{error}; the scenario was printed instead"))
-        }),
+        (Some(scenario), None) => {
+            output::report(
+                "the find follows; --output FILE saves it, and 'quorate run --scenario FILE' replays that",
+            );
+            output::print(scenario)
+        }
+        (Some(scenario), Some(file)) => write(file, scenario)
+            .map(|()| output::report(find::whereabouts(arguments, file)))
+            .or_else(|error| {
+                output::print(text(None).unwrap_or_default())?;
+                Err(format!("{error}; the scenario was printed instead"))
+            }),
     };
     let failed = search.found.as_ref().map(|found| &found.failed);
     let failure = failed
@@ -63,7 +71,7 @@ pub(super) fn write_results(search: &Search<'_>, broken: Option<&str>) -> Result
         )
     }));
     checks.extend_from_slice(&search.skipped);
-    let output = failed.map(|failed| format!("{}{}", failed.output, failed.check_output));
+    let output = failed.map(Failed::full_output);
     let report = Report {
         name: "quorate search".to_owned(),
         seed: search.plan.seed,
@@ -100,7 +108,7 @@ pub(super) fn keep_slow(arguments: &Arguments, seed: &str, origin: &str, history
     let file: PathBuf = files
         .find(|file| file.symlink_metadata().is_err())
         .unwrap_or_default();
-    let text = find::text(arguments, history, &why, false, Some(&file));
+    let text = find::text(arguments, history, &why, None, Some(&file));
     match create(&file, false).and_then(|mut new| new.write_all(text.as_bytes())) {
         Ok(()) => output::warn(format_args!("{why}; it is in {}", file.display())),
         Err(error) => output::warn(format_args!("{why}; {}: {error}\n{text}", file.display())),

@@ -8,6 +8,7 @@ use std::time::Instant;
 use parking_lot::{Condvar, Mutex};
 use quorate_scenario::Coverage;
 use quorate_sim::search::{Explorer, History, Novelty, Planned};
+use quorate_timeline::text::plural;
 
 use super::arguments::{Arguments, Plan};
 use super::conclusion::keep_slow;
@@ -254,8 +255,11 @@ impl Workers<'_> {
         explored.coverage.merge(outcome.coverage);
         self.progress
             .advance(|done, rate| match self.arguments.runs() {
-                Some(runs) => format!("{done} of {} runs, {rate:.1} a second", shard.share(runs)),
-                None => format!("{done} runs, {rate:.1} a second"),
+                Some(runs) => format!(
+                    "{done} of {}, {rate:.1} a second",
+                    plural(shard.share(runs), "run")
+                ),
+                None => format!("{}, {rate:.1} a second", plural(done, "run")),
             });
         let history = planned.history.clone();
         let found = outcome.failed.map(|failed| Found {

@@ -11,18 +11,19 @@ use toml::Value;
 use toml::de::{DeTable, DeValue};
 
 use super::arguments::Arguments;
+use super::test_run::Failed;
 use crate::files::resolve;
 
-/// The scenario of a history, below comments that say `why` it was found and how to run it. It `hangs` if it needs the
-/// timeout to end. Without a `file` it is printed.
+/// The scenario of a history, below comments that say `why` it was found and how to run it. Without a `file` it is
+/// printed.
 pub(super) fn text(
     arguments: &Arguments,
     history: &History,
     why: &str,
-    hangs: bool,
+    failed: Option<&Failed>,
     file: Option<&Path>,
 ) -> String {
-    let mut text = String::new();
+    let (mut text, hangs) = (String::new(), failed.is_some_and(|it| it.hung));
     if let Some(directory) = working_directory(file) {
         text += &format!("directory = {}\n", Value::from(directory));
     }
@@ -32,23 +33,53 @@ pub(super) fn text(
             humantime::format_duration(arguments.timeout)
         );
     }
-    let text = printable(text + &history.to_toml());
+    text += &history.to_toml();
+    let scenario = Scenario::parse("", &text, &|name| Err(name.to_owned())).ok();
+    let has_main = scenario.as_ref().is_none_or(|it| it.main.is_some());
+    if !has_main && failed.is_none_or(|it| it.programs.is_empty()) {
+        // The key would only change the exit status after a program's failure.
+        text.truncate(
+            text.trim_end_matches("exit_code = 0\n")
+                .trim_end_matches("\n[expect]\n")
+                .len(),
+        );
+    }
+    let text = printable(Scenario::without_defaults(&text));
     let run = "#   quorate run --scenario FILE";
-    let mut options = arguments.cluster.run_options();
     let mut real = String::new();
-    if arguments.real.real {
-        options.extend(arguments.real.run_options());
-    } else if Scenario::parse("", &text, &|name| Err(name.to_owned()))
-        .is_ok_and(|it| it.simulated_only().is_none())
-    {
+    if !arguments.real.real && scenario.is_some_and(|it| it.simulated_only().is_none()) {
         let timeout = if hangs { " --timeout 600" } else { "" };
         real = format!("#\n# To try it on real daemons:\n#\n{run} --real{timeout}\n");
     }
-    let options: String = options
+    let report = failed
+        .map_or("", |it| it.sanitizer_report.trim_end())
+        .lines();
+    let report = String::from_iter(
+        report.map(|line| format!("# {}", escape(line)).trim_end().to_owned() + "\n"),
+    );
+    format!(
+        "# {}.\n{report}#\n{run}{}\n{real}\n{text}",
+        escape(why),
+        options(arguments)
+    )
+}
+
+/// Names the file of a find, and the command that replays it.
+pub(super) fn whereabouts(arguments: &Arguments, file: &Path) -> String {
+    let (name, options) = (quoted(&file.into()), options(arguments));
+    format!("the find is in {name}; replay it with:\n  quorate run --scenario {name}{options}")
+}
+
+/// The options that a replay requires, each after a space.
+fn options(arguments: &Arguments) -> String {
+    let mut options = arguments.cluster.run_options();
+    if arguments.real.real {
+        options.extend(arguments.real.run_options());
+    }
+    options
         .iter()
         .map(|word| format!(" {}", quoted(word)))
-        .collect();
-    format!("# {}.\n#\n{run}{options}\n{real}\n{text}", escape(why))
+        .collect()
 }
 
 /// The working directory, relative to a file. A printed find is commonly saved in it.

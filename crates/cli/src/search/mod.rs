@@ -25,15 +25,13 @@ use explore::{Found, explore};
 use interrupt::Interrupt;
 use quorate_scenario::Check;
 use quorate_sim::search::StepKind;
+use quorate_timeline::text::{plural, wrap};
 use test_run::{Failed, Stop, Trial};
 
 use crate::exit::{CommandError, Exit};
 use crate::files;
-use crate::output::{self, plural, report};
+use crate::output::{self, report};
 use quorate_programs::sweep::Sweeper;
-
-/// The number of lines that are shown of the output of programs on many nodes.
-const LAST_LINES: usize = 20;
 
 pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
     let plan = arguments.plan().map_err(CommandError::usage)?;
@@ -139,8 +137,8 @@ impl Search<'_> {
             );
         }
         if let Some(failed) = outcome.failed {
-            self.show_output(&failed);
-            report(format_args!(
+            show_output(&failed);
+            output::failure(format_args!(
                 "the program fails without any steps: {}",
                 failed.first()
             ));
@@ -169,11 +167,7 @@ impl Search<'_> {
         if self.arguments.confirm {
             reduce::confirm(&self.trial, found, self.arguments.timeout)?;
         }
-        let failed = found.failed.clone();
-        if !(failed.output.is_empty() && failed.check_output.is_empty()) {
-            report("output of the last failed run:");
-        }
-        self.show_output(&failed);
+        show_output(&found.failed);
         self.keep()
     }
 
@@ -210,7 +204,7 @@ impl Search<'_> {
             explored.coverage.operations.add(kind, 0);
         }
         self.runs = explored.runs;
-        self.summary = summary::text(&explored.coverage) + &summary::novelty(&explored);
+        self.summary = summary::text(&explored, output::width());
         let runs = plural(self.runs, "run");
         report(format_args!(
             "covered by {runs}, {:.1} a second:",
@@ -218,7 +212,7 @@ impl Search<'_> {
         ));
         output::eprint(&self.summary);
         if let Some(found) = &self.found {
-            report(format_args!(
+            output::failure(format_args!(
                 "{} failed: {}",
                 found.origin,
                 found.failed.first()
@@ -226,8 +220,9 @@ impl Search<'_> {
             return explored.stop.map_or(Ok(()), Err);
         }
         match failures {
-            0 => report(format_args!("none of {} runs failed", self.runs)),
-            _ => report(format_args!("{failures} of {runs} failed")),
+            0 if self.runs == 1 => report("the only run passed"),
+            0 => report(format_args!("none of {runs} failed")),
+            _ => output::failure(format_args!("{failures} of {runs} failed")),
         }
         self.report_untried();
         let skip = |name, reason| Check::skipped(name, Duration::ZERO, reason);
@@ -253,25 +248,9 @@ impl Search<'_> {
         }
         if !untried.is_empty() {
             let names = Vec::from_iter(untried.iter().map(ToString::to_string)).join(", ");
-            report(format_args!(
-                "not tried: {names}; add them by --operations all"
-            ));
+            let text = format!("not tried: {names}; add them by --operations all");
+            report(wrap(&text, output::width() - "quorate: ".len()).join("\n         "));
         }
-    }
-
-    fn show_output(&self, failed: &Failed) {
-        let lines: Vec<_> = failed.output.lines().collect();
-        let has_one_program = self.plan.generator.scenario().programs.is_empty();
-        let hidden = if has_one_program {
-            0
-        } else {
-            lines.len().saturating_sub(LAST_LINES)
-        };
-        if hidden > 0 {
-            output::eprint(format_args!("({hidden} earlier lines)"));
-        }
-        output::eprint(lines[hidden..].join("\n"));
-        output::eprint(&failed.check_output);
     }
 
     /// Runs the history that was found once more, for `--keep`.
@@ -282,4 +261,18 @@ impl Search<'_> {
         }
         Ok(())
     }
+}
+
+fn show_output(failed: &Failed) {
+    if !(failed.output.is_empty() && failed.check_output.is_empty()) {
+        report("output of the last failed run:");
+    }
+    if failed.excerpt.is_empty() {
+        output::eprint(&failed.output);
+    } else {
+        output::eprint(&failed.excerpt);
+        output::eprint(&failed.sanitizer_report);
+    }
+    output::eprint(&failed.check_output);
+    failed.programs.iter().for_each(output::failure);
 }

@@ -17,6 +17,11 @@ pub(super) fn report(message: impl Display) {
     BARS.suspend(|| output::report(message));
 }
 
+/// The same for a failure.
+pub(super) fn failure(message: impl Display) {
+    BARS.suspend(|| output::failure(message));
+}
+
 /// The first interval of the lines. It grows, so that a night's search does not fill a log.
 const INTERVAL: Duration = Duration::from_secs(5);
 

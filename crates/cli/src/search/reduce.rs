@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use quorate_scenario::Scenario;
 use quorate_sim::search::{History, replace_triggers, shrink, shrink_losses};
+use quorate_timeline::text::plural;
 
 use super::explore::Found;
 use super::progress::{Progress, report};
 use super::test_run::{Stop, Trial};
-use crate::output::plural;
 
 /// The number of replays of a failure, and of one that takes the whole timeout or runs on real daemons.
 const REPLAYS: usize = 10;
@@ -46,7 +46,7 @@ pub(super) fn shrink_failure(
             progress.advance(|runs, _| {
                 format!(
                     "shrinking: {} after {}",
-                    plural(found.history.len() as u64, "step"),
+                    plural(found.history.len(), "step"),
                     plural(runs, "run")
                 )
             });
@@ -74,7 +74,7 @@ pub(super) fn shrink_failure(
     drop(progress);
     // Another expectation may fail first now.
     found.failed.why.sort_by_key(|other| *other != why);
-    let (before, after) = (plural(original.len() as u64, "step"), found.history.len());
+    let (before, after) = (plural(original.len(), "step"), found.history.len());
     report(format_args!(
         "{before}, shrunk to {after} in {}",
         plural(runs, "run")

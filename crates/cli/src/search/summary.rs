@@ -1,65 +1,68 @@
 //! What the runs of a search have covered, as text.
 
-use quorate_scenario::{Counts, Coverage};
+use quorate_scenario::Counts;
 use quorate_sim::search::Novelty;
+use quorate_timeline::text::{plural, wrap};
 
 use super::explore::Explored;
-use crate::output::plural;
-
-/// The longest line, unless one count is longer.
-const WIDTH: usize = 100;
 
 /// The width of the first column.
 const INDENT: usize = 14;
 
 /// A few lines for each kind of count, the most frequent first. What never happened is named too.
-pub(super) fn text(coverage: &Coverage) -> String {
-    let rows = [
-        ("operations", &coverage.operations),
-        ("timed by", &coverage.triggers),
-        ("calls", &coverage.calls),
-        ("errors", &coverage.errors),
-        ("events", &coverage.events),
+pub(super) fn text(explored: &Explored, width: usize) -> String {
+    let coverage = &explored.coverage;
+    let mut rows = vec![
+        ("operations", items(&coverage.operations)),
+        ("timed by", items(&coverage.triggers)),
+        ("calls", items(&coverage.calls)),
+        ("errors", items(&coverage.errors)),
+        ("events", items(&coverage.events)),
     ];
-    rows.map(|(title, counts)| row(title, counts)).concat()
-}
-
-/// Whether the search still reaches something new, in the same form.
-pub(super) fn novelty(explored: &Explored) -> String {
-    let Novelty {
+    if let Novelty {
         behaviours,
         runs,
-        last,
-    } = explored.novelty;
-    let Some(last) = last else {
-        return String::new();
-    };
-    let text = format!(
-        "{behaviours}, first seen in {}; the last new one in run {last}",
-        plural(runs, "run")
-    );
-    format!(
-        "{:INDENT$}{}\n{:INDENT$}{text}\n",
-        "  derived",
-        plural(explored.derived, "run"),
-        "  behaviours"
-    )
+        last: Some(last),
+    } = explored.novelty
+    {
+        let seen = format!("first seen in {}", plural(runs, "run"));
+        rows.push(("derived", vec![plural(explored.derived, "run")]));
+        rows.push((
+            "behaviours",
+            vec![
+                behaviours.to_string(),
+                seen,
+                format!("the last new one in run {last}"),
+            ],
+        ));
+    }
+    rows.iter()
+        .map(|(title, items)| row(title, items, width))
+        .collect()
 }
 
-fn row(title: &str, counts: &Counts) -> String {
-    let mut counts: Vec<_> = counts.0.iter().collect();
+fn items(counts: &Counts) -> Vec<String> {
+    let mut counts = Vec::from_iter(&counts.0);
     counts.sort_by_key(|(_, times)| std::cmp::Reverse(**times));
-    let mut lines: Vec<String> = Vec::new();
-    for (name, times) in counts {
-        let count = format!("{name} {times}");
+    counts
+        .iter()
+        .map(|(name, times)| format!("{name} {times}"))
+        .collect()
+}
+
+/// An item is broken only if it is longer than a line.
+fn row(title: &str, items: &[String], width: usize) -> String {
+    let (space, mut lines) = (width - INDENT - 1, Vec::<String>::new());
+    for item in items {
         match lines.last_mut() {
-            Some(line) if INDENT + line.len() + count.len() + 3 <= WIDTH => {
-                *line += &format!(", {count}")
+            Some(line) if line.len() + item.len() + 2 <= space => *line += &format!(", {item}"),
+            last => {
+                last.into_iter().for_each(|line| line.push(','));
+                lines.extend(wrap(item, space));
             }
-            _ => lines.push(count),
         }
     }
-    let lines = lines.join(&format!(",\n{:INDENT$}", ""));
+    let lines = lines.join(&format!("\n{:INDENT$}", ""));
     let lines = if lines.is_empty() { "none" } else { &lines };
     format!("{:INDENT$}{lines}\n", format!("  {title}"))
 }
@@ -71,12 +74,12 @@ mod tests {
     #[test]
     fn row_sorts_and_wraps_counts() {
         let mut counts = Counts::default();
-        assert_eq!(row("errors", &counts), "  errors      none\n");
+        assert_eq!(row("errors", &items(&counts), 100), "  errors      none\n");
         let long = "x".repeat(75);
         for (name, times) in [("never", 0), ("rare", 1), (&long, 20)] {
             counts.add(name, times);
         }
         let expected = format!("  errors      {long} 20,\n              rare 1, never 0\n");
-        assert_eq!(row("errors", &counts), expected);
+        assert_eq!(row("errors", &items(&counts), 100), expected);
     }
 }

@@ -27,6 +27,9 @@ const SCENARIO: &str = "/dev/stdin";
 /// The most bytes that are kept of the output of a run.
 const MAX_OUTPUT: usize = 256 << 10;
 
+/// The lines that are shown of a run without a result.
+const LAST_LINES: usize = 20;
+
 const GIST_WORDS: usize = 12;
 
 /// The result of a run.
@@ -51,6 +54,11 @@ pub(super) struct Failed {
     pub(super) output: String,
     /// The output of the commands that failed.
     pub(super) check_output: String,
+    /// The part of the output that leads to the failure; empty if the output has no labels.
+    pub(super) excerpt: String,
+    /// The programs that have failed, each with its node.
+    pub(super) programs: Vec<String>,
+    pub(super) sanitizer_report: String,
     /// What the first failure has printed, without what differs from run to run.
     pub(super) gist: String,
     /// See [`Observations::waits`].
@@ -62,6 +70,15 @@ pub(super) struct Failed {
 }
 
 impl Failed {
+    /// All that the run has printed, for files.
+    pub(super) fn full_output(&self) -> String {
+        let programs = self.programs.iter().flat_map(|line| [line.as_str(), "\n"]);
+        [&*self.output, &self.check_output]
+            .into_iter()
+            .chain(programs)
+            .collect()
+    }
+
     /// The first failure.
     pub(super) fn first(&self) -> &str {
         self.why.first().map_or("", String::as_str)
@@ -184,11 +201,14 @@ impl Trial {
             has_timed_out,
             steps_seen,
             reason,
+            messages,
+            sanitizer_report,
+            excerpt,
             coverage,
             observations,
         }) = result
         else {
-            let last: Vec<_> = printed.lines().rev().take(super::LAST_LINES).collect();
+            let last: Vec<_> = printed.lines().rev().take(LAST_LINES).collect();
             let last = Vec::from_iter(last.into_iter().rev()).join("\n");
             return Err(Stop::Broken(format!("a run ended with {status}:\n{last}")));
         };
@@ -209,6 +229,9 @@ impl Trial {
                 .map(|failure| failure.summary)
                 .collect(),
             output: printed,
+            excerpt,
+            programs: messages,
+            sanitizer_report,
             gist,
             waits: observations.waits.clone(),
             hung: has_timed_out,

@@ -121,6 +121,10 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
             return Err(CommandError::usage(message));
         }
         let programs = specs(&scenario, Vec::new()).map_err(CommandError::usage)?;
+        if let (Some(files), Some(_)) = (&arguments.owners_files, scenario.simulated_only()) {
+            // If real daemons refuse the scenario, this tells the owner why. The message has the same.
+            let _ = std::fs::write(files.join("needs-simulation"), "");
+        }
         let corosync = arguments
             .real
             .corosync(&scenario)

@@ -142,7 +142,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, String> {
     };
     if arguments.once || !std::io::stdout().is_terminal() {
         source.update(&mut page)?;
-        page.text().print()?;
+        crate::output::print_text(&page.text())?;
         return Ok(Exit::Success);
     }
     // Before any thread is started.

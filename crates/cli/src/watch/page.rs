@@ -7,8 +7,7 @@ use ratatui::text::{Line, Span};
 use ratatui::widgets::Widget;
 
 use quorate_conf::escape;
-
-use crate::output::{Text, truncate};
+use quorate_timeline::text::{Text, truncate};
 
 /// The minimum number of lines for events, if there is room for them; all that text has.
 const EVENTS: u16 = 5;

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use quorate_scenario::DaemonState;
 use quorate_scenario::message::{Connection, NodeStatus, Status};
+use quorate_timeline::text::{groups, ranges};
 use ratatui::style::Style;
 
 use super::page::{ABSENT, BAD, GOOD, PLAIN, Page, Row, WARNING};
-use crate::output::{groups, ranges};
 
 /// The number of failed expectations shown.
 const MAX_FAILURES: usize = 3;

@@ -2,14 +2,20 @@
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 use std::{fs, io};
 
 use quorate_real::Child;
+use quorate_schedule::POLL;
+use quorate_schedule::process::send;
+use rustix::process::Signal;
 
 use crate::launch::{self, Options};
 
 /// Stands for the process id in the debugger's command.
 const PLACEHOLDER: &str = "{}";
+
+const QUIT_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Debug)]
 pub(super) struct Session {
@@ -72,6 +78,14 @@ impl Session {
 
 impl Drop for Session {
     fn drop(&mut self) {
+        // Unlike SIGKILL, this lets it restore the terminal and remove its breakpoints.
+        if let Ok(false) = self.has_ended() {
+            send(&[self.child.id()], Signal::TERM);
+        }
+        let end = Instant::now() + QUIT_TIMEOUT;
+        while matches!(self.has_ended(), Ok(false)) && Instant::now() < end {
+            std::thread::sleep(POLL);
+        }
         launch::kill_program(&mut self.child);
     }
 }

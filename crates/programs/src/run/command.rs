@@ -22,6 +22,14 @@ use crate::tail::Tail;
 /// How often a command is started again after its private node has lost power. It may be the cause of that.
 const REPETITIONS: u32 = 3;
 
+/// The variable that the processes of these commands have.
+const CHECK: &str = "QUORATE_CHECK";
+
+/// Whether a process belongs to such a command.
+pub(crate) fn is_check(process: u32) -> bool {
+    quorate_schedule::process::variable(process, CHECK).is_some()
+}
+
 #[derive(Debug)]
 pub(super) struct RunningCommand {
     node: NodeId,
@@ -78,6 +86,7 @@ impl RunningCommand {
             words: &["sh", "-c", command].map(Into::into),
             output: Some([output.try_clone()?.into(), output.try_clone()?.into()]),
             repeat,
+            variables: vec![(CHECK, "1".into())],
             role: Role::Check,
             stream: [u64::MAX, driver.now().as_micros() as u64],
         };

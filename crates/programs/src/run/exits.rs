@@ -17,6 +17,8 @@ pub struct Exits {
     pub failure: Option<i32>,
     /// The last line of that program, if it has exited or aborted, and so has probably said why.
     pub reason: Option<String>,
+    /// The lines of its sanitizer's report.
+    pub sanitizer_report: String,
     /// Messages about such programs.
     pub messages: Vec<String>,
     /// A line of the report for each program.
@@ -60,12 +62,16 @@ impl Exits {
             .filter(|_| !end.cut_short)
         {
             let is_excused = end.stopped && main.failure.is_none();
-            let ended = Ended {
-                code: if is_excused { 0 } else { ended.code },
-                ..ended
+            let ended = match main.failure {
+                Some(reported) if main.report.is_some() => reported,
+                _ if is_excused => Ended { code: 0, ..ended },
+                _ => ended,
             };
             exits.code = Some(ended.code);
-            if scenario.exit_code.is_none() {
+            if scenario.exit_code == Some(0) && ended.code != 0 {
+                exits.checks.push(main.check(Some(ended), end.at));
+                exits.fail(main, ended, "");
+            } else if scenario.exit_code.is_none() {
                 let failure = Some(ended).filter(|ended| ended.code != 0);
                 exits.checks.push(main.check(failure, end.at));
                 match (failure, missed) {
@@ -129,15 +135,21 @@ impl Exits {
     }
 
     fn fail(&mut self, program: &Program, ended: Ended, more: &str) {
-        if self.failure.is_none() && matches!(ended.signal(), None | Some(Signal::SIGABRT)) {
-            self.reason = Some(program.last_line.clone());
+        match (self.failure, &program.report, ended.signal()) {
+            (None, Some(report), _) => self.sanitizer_report.clone_from(&report.text),
+            (None, None, None | Some(Signal::SIGABRT)) => {
+                self.reason = Some(program.last_line.clone())
+            }
+            _ => {}
         }
         self.failure.get_or_insert(ended.code);
-        self.messages.push(format!(
-            "{}: {} at {:?}{more}",
-            program.title(),
-            ended.describe(),
-            ended.at
-        ));
+        let (title, what) = (program.title(), program.describe(ended));
+        let core = program
+            .core_file
+            .as_ref()
+            .map(|core| format!("; {core}"))
+            .unwrap_or_default();
+        self.messages
+            .push(format!("{title}: {what} at {:?}{more}{core}", ended.at));
     }
 }

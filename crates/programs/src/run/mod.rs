@@ -11,6 +11,7 @@ mod repairs;
 use std::io;
 use std::os::fd::AsFd as _;
 
+pub(crate) use command::is_check;
 use exits::End;
 pub use exits::Exits;
 use nix::sys::signalfd::SignalFd;

@@ -3,8 +3,10 @@
 //! With `ordered_programs`, whatever makes a program run waits in a queue until the loop lets the caller act, which is
 //! when all programs are blocked. Programs therefore start, and handle signals, one after another.
 
+mod core_file;
 mod processes;
 mod program;
+mod sanitizers;
 mod usage;
 mod verdict;
 
@@ -12,8 +14,9 @@ use std::cell::RefCell;
 use std::collections::{BTreeSet, VecDeque};
 use std::io;
 use std::os::fd::AsFd as _;
+use std::path::PathBuf;
 use std::rc::Rc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use nix::sys::signal::Signal;
 use processes::{kill_descendants, send};
@@ -34,8 +37,15 @@ use crate::machines::{Machines, Role, Start};
 use crate::output::ProgramOutput;
 use crate::private::Syslog;
 use crate::signals;
+use core_file::CoreFile;
 use program::Life;
 use verdict::{Circumstances, NOT_EXECUTED, Verdict};
+
+/// The failures in a row after which a program is not restarted. The run has failed, and more would only bury the first.
+const MAX_FAILURES: u32 = 3;
+
+/// The exit status that stands for a sanitizer's report in a program that has not exited with an error: ThreadSanitizer's.
+const REPORTED: i32 = 66;
 
 /// What makes a program run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -326,6 +336,7 @@ impl<'a> Supervisor<'a> {
         let Spec { node, role, .. } = program.spec;
         let start = Start {
             repeat: None,
+            variables: sanitizers::variables(&sanitizer_log(driver, at)),
             node,
             words: &program.spec.words,
             output: self
@@ -335,11 +346,13 @@ impl<'a> Supervisor<'a> {
             role,
             stream: [at as u64, program.starts],
         };
+        let launched = SystemTime::now();
         program.child = Some(self.machines.spawn(driver, start)?);
         program.starts += 1;
         program.restart_at = None;
         program.life = Life {
             began_at: driver.now(),
+            launched: Some(launched),
             began_without_corosync: driver.nodes().daemon_state(node) != Some(DaemonState::Up),
             ..Life::default()
         };
@@ -399,23 +412,48 @@ impl<'a> Supervisor<'a> {
                     || driver.has_disk_failed(program.spec.node, program.life.began_at)),
         };
         let verdict = Verdict::of(ended, circumstances);
-        let failed = verdict.is_failure();
-        if failed && program.failure.is_none() {
-            program.failure = Some(ended);
-            program.last_line = self.output.borrow().last_line(at);
+        let mut failed = verdict.is_failure();
+        if program.failure.is_none() {
+            let output = self.output.borrow().last_of(at);
+            program.report = sanitizers::Report::find(&sanitizer_log(driver, at), &output);
+            program.last_line = output
+                .trim_end()
+                .lines()
+                .last()
+                .unwrap_or_default()
+                .to_owned();
+            let code = if failed { code } else { REPORTED };
+            failed |= program.report.is_some();
+            program.failure = failed.then_some(Ended { code, ..ended });
         }
+        if ended.signal().is_some_and(signals::is_crash) {
+            program.core_file = program.life.launched.map(CoreFile::since);
+        }
+        let is_unexpected = failed && self.scenario.exit_code != Some(code);
+        program.failures_in_a_row = if is_unexpected {
+            program.failures_in_a_row + 1
+        } else {
+            0
+        };
+        let gives_up = program.failures_in_a_row >= MAX_FAILURES;
         program.restart_at = None;
         if self.ending.is_empty() {
             program.first_end.get_or_insert(ended);
-            if verdict.permits_restart() {
+            if verdict.permits_restart() && !gives_up {
                 program.restart_at = program.spec.restart_after.map(|after| ended.at + after);
             }
         }
         if self.scenario.options.program_events {
-            let text = match ended.signal() {
+            let mut text = match ended.signal() {
                 Some(signal) => format!("was killed by {signal}"),
                 None => format!("exited with {code}"),
             };
+            if gives_up && program.spec.restart_after.is_some() {
+                text += &format!(
+                    "; it has failed {} times in a row, and is not restarted",
+                    program.failures_in_a_row
+                );
+            }
             let (node, program) = (program.spec.node, program.spec.name.clone());
             driver.log_event(
                 node,
@@ -577,6 +615,12 @@ impl<'a> Supervisor<'a> {
         }
         self.collect(driver)
     }
+}
+
+fn sanitizer_log(driver: &Driver<'_>, program: usize) -> PathBuf {
+    driver
+        .directory()
+        .join(format!("sanitizers-of-program-{program}"))
 }
 
 impl Drop for Supervisor<'_> {

@@ -2,14 +2,16 @@
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use nix::sys::signal::Signal;
 use quorate_real::Child;
 use quorate_scenario::Check;
 use quorate_scenario::NodeId;
 
+use super::core_file::CoreFile;
 use super::processes::continue_descendants;
+use super::sanitizers::Report;
 use crate::machines::Role;
 
 /// What is to run.
@@ -53,6 +55,12 @@ pub(crate) struct Program {
     pub(crate) failure: Option<Ended>,
     /// The last line that it had printed then.
     pub(crate) last_line: String,
+    /// That of its last crash.
+    pub(crate) core_file: Option<CoreFile>,
+    /// The report of a sanitizer, if that is the failure.
+    pub(crate) report: Option<Report>,
+    /// The number of its last ends that have all failed.
+    pub(super) failures_in_a_row: u32,
     /// Its first end, unless that came with the end of the run.
     pub(super) first_end: Option<Ended>,
 }
@@ -65,6 +73,8 @@ pub(super) struct Life {
     /// The processes that have received SIGTERM at the end of the run.
     pub(super) terminated: BTreeSet<u32>,
     pub(super) began_at: Duration,
+    /// The same by the wall clock.
+    pub(super) launched: Option<SystemTime>,
     pub(super) began_without_corosync: bool,
     /// Whether a step has stopped it.
     pub(super) is_stopped: bool,
@@ -108,6 +118,9 @@ impl Program {
             restart_at: None,
             failure: None,
             last_line: String::new(),
+            core_file: None,
+            report: None,
+            failures_in_a_row: 0,
             first_end: None,
         }
     }
@@ -160,12 +173,20 @@ impl Program {
     /// The line of a report that says whether it has failed in this way. `now` is the end of the run.
     pub(crate) fn check(&self, failure: Option<Ended>, now: Duration) -> Check {
         let at = failure.or(self.ended()).map_or(now, |ended| ended.at);
-        let failure = failure.map(|ended| format!("it {}", ended.describe()));
+        let failure = failure.map(|ended| format!("it {}", self.describe(ended)));
         Check {
             summary: failure
                 .as_ref()
-                .map(|failure| format!("{}: exits successfully: {failure}", self.spec.name)),
+                .map(|failure| format!("expected {} to succeed, but {failure}", self.spec.name)),
             ..Check::new(format!("{}: exits successfully", self.title()), at, failure)
+        }
+    }
+
+    /// How it has failed, without a subject.
+    pub(crate) fn describe(&self, failure: Ended) -> String {
+        match &self.report {
+            Some(report) => format!("has a sanitizer's report: {}", report.summary),
+            None => failure.describe(),
         }
     }
 }

@@ -32,6 +32,11 @@ impl SimDaemons {
             number,
             client,
             process: self.process_of(conn),
+            is_check: self
+                .trace
+                .counters
+                .is_check
+                .is_some_and(|is| is(self.process_of(conn))),
             is_subscribed: false,
             expects_events: service != Service::Cpg,
             requests: 0,

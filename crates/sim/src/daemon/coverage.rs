@@ -10,8 +10,8 @@ use quorate_scenario::client_event::{ClientEvent, events_of};
 use quorate_scenario::fault::Function;
 use quorate_scenario::{Behaviour, Counts, Coverage};
 
-use super::SimDaemons;
 use super::behaviours::Behaviours;
+use super::{Connection, SimDaemons};
 
 /// The counts of all nodes.
 #[derive(Debug, Default)]
@@ -22,6 +22,7 @@ pub(super) struct Counters {
     errors: Counts,
     /// Present if a search needs them.
     behaviours: Option<Behaviours>,
+    pub(super) is_check: Option<fn(u32) -> bool>,
 }
 
 impl Counters {
@@ -71,6 +72,26 @@ impl Counters {
 }
 
 impl SimDaemons {
+    /// Counts something of a connection, unless that is a check's.
+    pub(super) fn count(
+        &mut self,
+        connection: Connection,
+        count: impl FnOnce(&mut Counters, Duration, NodeId),
+    ) {
+        if !connection.is_check {
+            count(
+                &mut self.trace.counters,
+                self.cluster.now(),
+                connection.node,
+            );
+        }
+    }
+
+    /// Leaves the processes for which this holds out of [`Self::coverage`] and [`Self::behaviours`].
+    pub fn ignore_checks(&mut self, is_check: fn(u32) -> bool) {
+        self.trace.counters.is_check = Some(is_check);
+    }
+
     /// Records [`Self::behaviours`] from now on.
     pub fn record_behaviours(&mut self) {
         self.trace.counters.behaviours.get_or_insert_default();

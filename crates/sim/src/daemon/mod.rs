@@ -123,6 +123,8 @@ struct Connection {
     client: Option<ClientId>,
     /// The client's process id.
     process: u32,
+    /// The client belongs to a check or a property, and not to a program.
+    is_check: bool,
     /// The client receives events.
     is_subscribed: bool,
     /// The client has reason to read its events. Corosync sends cpg's rings also to one that has never joined a group.

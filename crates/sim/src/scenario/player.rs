@@ -686,7 +686,12 @@ impl<'a> Player<'a> {
             (Some(expected), Some(code)) => {
                 let failure = (expected != code).then(|| format!("it ended with {code}"));
                 let name = format!("the program ends with {expected}");
-                self.checks.push(Check::new(name, now, failure));
+                self.checks.push(Check {
+                    summary: Some(format!(
+                        "expected the exit status {expected}, but the program ended with {code}"
+                    )),
+                    ..Check::new(name, now, failure)
+                });
             }
             (Some(expected), None) => {
                 let name = format!("exit_code = {expected}");

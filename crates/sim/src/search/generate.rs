@@ -109,7 +109,7 @@ impl Generator {
     pub fn history(&self, seed: u64) -> History {
         let mut history = self.nothing();
         // TOML's integers are signed.
-        history.seed = seed >> 1;
+        history.seed = seed & i64::MAX as u64;
         // In half of the histories: other bugs need programs to be quick.
         history.stalls = self.is_repeatable() && Rng::new(!seed).one_in(2);
         let mut random = RandomSteps::new(self, seed);

@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 
 use quorate_conf::escape_xml as escape;
 
-use super::model::{Cell, Kind, Life, Timeline, names, time};
-use crate::output::{truncate, wrap};
+use crate::model::{Cell, Kind, Life, Timeline, names, time};
+use crate::text::{truncate, wrap};
 
 /// Pixels.
 const WIDTH: f64 = 1000.0;
@@ -58,7 +58,7 @@ text{fill:#e6edf3}.time,.program,.on-paused,.on-down,.on-not-seen{fill:#9da7b3}
 ";
 
 /// Draws an SVG document.
-pub(super) fn draw(timeline: &Timeline) -> String {
+pub fn draw(timeline: &Timeline) -> String {
     let count = timeline.columns.len();
     let has_programs = timeline.has_programs();
     let (right, life) = if has_programs {

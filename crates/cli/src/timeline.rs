@@ -1,25 +1,14 @@
 //! `quorate timeline`: draws an event log as text or SVG.
 
-mod activity;
-mod build;
-mod clues;
-mod model;
-mod svg;
-mod terminal;
-#[cfg(test)]
-mod tests;
-mod words;
-
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use build::Builder;
-use model::Timeline;
-use terminal::Style;
+use quorate_timeline::terminal::{self, Style};
+use quorate_timeline::{Builder, Timeline, svg};
 
 use crate::exit::{CommandError, Exit};
-use crate::output::Color;
+use crate::output::{Color, print_text};
 use crate::{files, values};
 
 /// Draw the history of a cluster.
@@ -69,7 +58,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     let timeline = arguments.read()?;
     match &arguments.svg {
         Some(file) => files::write(file, &svg::draw(&timeline))?,
-        None => terminal::draw(&timeline, arguments.style()).print()?,
+        None => print_text(&terminal::draw(&timeline, arguments.style()))?,
     }
     Ok(Exit::Success)
 }

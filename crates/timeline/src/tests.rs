@@ -7,10 +7,10 @@ use quorate_scenario::log::{Record, read_log};
 use quorate_testkit::source_root;
 use roxmltree::Document;
 
-use super::build::Builder;
-use super::model::{Cell, Kind, Row, State, Timeline};
-use super::terminal::Style;
-use super::{svg, terminal};
+use crate::build::Builder;
+use crate::model::{Cell, Kind, Row, State, Timeline};
+use crate::terminal::Style;
+use crate::{svg, terminal};
 
 /// Node 3 fails, the others are partitioned, all rejoin, node 1 fails; a program on node 1.
 const SPLIT: &str = include_str!("tests/split.jsonl");

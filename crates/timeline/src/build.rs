@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use quorate_scenario::log::{LogEvent, Record, View};
 
-use super::activity::Activity;
-use super::model::{Cell, Kind, Life, MAX_NODES, MOMENT, Row, State, Timeline, time};
-use super::{clues, words};
-use crate::output::groups;
+use crate::activity::Activity;
+use crate::model::{Cell, Kind, Life, MAX_NODES, MOMENT, Row, State, Timeline, time};
+use crate::text::{groups, plural};
+use crate::{clues, words};
 
 /// The most bytes of all rows: about 150,000 rows of three nodes.
 const MAX_SIZE: usize = 48 << 20;
@@ -24,7 +24,7 @@ const CHECK_LINES: usize = 20;
 /// Cell 0 stands for all nodes that the log has not mentioned yet: a row that is older than a node has no other cell
 /// for it.
 #[derive(Debug)]
-pub(super) struct Builder {
+pub struct Builder {
     /// The times that get rows.
     shown: RangeInclusive<Duration>,
     /// The date, if the log is a recording.
@@ -47,7 +47,8 @@ pub(super) struct Builder {
 }
 
 impl Builder {
-    pub(super) fn new(shown: RangeInclusive<Duration>) -> Self {
+    /// Only these times get rows.
+    pub fn new(shown: RangeInclusive<Duration>) -> Self {
         Self {
             shown,
             began: None,
@@ -64,7 +65,7 @@ impl Builder {
     }
 
     /// Adds a record that is not earlier than the last one. Fails if the timeline exceeds a limit.
-    pub(super) fn add(&mut self, record: &Record) -> Result<(), String> {
+    pub fn add(&mut self, record: &Record) -> Result<(), String> {
         self.end = record.at;
         if record.at > *self.shown.end() {
             return Ok(());
@@ -182,7 +183,7 @@ impl Builder {
         let lines = output.trim_end().lines();
         let omitted = lines.clone().count().saturating_sub(CHECK_LINES);
         if omitted > 0 {
-            let text = format!("({} left out)", words::count(omitted, "line"));
+            let text = format!("({} left out)", plural(omitted, "line"));
             self.push(Row::new(at, Kind::Omitted, &[], text));
         }
         for line in lines.skip(omitted) {
@@ -348,7 +349,7 @@ impl Builder {
     }
 
     /// Joins nodes with the same history.
-    pub(super) fn finish(mut self, name: &str) -> Timeline {
+    pub fn finish(mut self, name: &str) -> Timeline {
         if self.is_shown {
             self.add_activity(Kind::Cluster);
         }
@@ -377,7 +378,7 @@ impl Builder {
             Some(began) => format!("recorded since {began}"),
             None => "simulated".to_owned(),
         };
-        let nodes = words::count(self.nodes.len(), "node");
+        let nodes = plural(self.nodes.len(), "node");
         let failure = self.rows.iter().find(|row| row.kind.is_failure());
         let failure =
             failure.map_or_else(String::new, |row| format!(", failed at {}", time(row.at)));

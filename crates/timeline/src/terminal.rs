@@ -1,15 +1,17 @@
 //! The timeline as text: time runs down, beside the states of the nodes stands what happened.
 
-use super::model::{Kind, Life, Row, State, Timeline, time};
-use crate::output::{Text, truncate, wrap};
+use crate::model::{Kind, Life, Row, State, Timeline, time};
+use crate::text::{Text, truncate, wrap};
 
 /// The terminal's properties.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Style {
+pub struct Style {
     /// Columns.
-    pub(super) width: usize,
-    pub(super) ascii: bool,
-    pub(super) color: bool,
+    pub width: usize,
+    /// Whether it has only these characters.
+    pub ascii: bool,
+    /// Whether it has colors.
+    pub color: bool,
 }
 
 /// The width of the times.
@@ -45,7 +47,7 @@ const ASCII: [(char, &str); 10] = [
 ];
 
 /// Draws the timeline.
-pub(super) fn draw(timeline: &Timeline, style: Style) -> Text {
+pub fn draw(timeline: &Timeline, style: Style) -> Text {
     let count = timeline.columns.len();
     let fits = |(cell, gap): &(usize, usize)| (cell + gap) * count <= (style.width - TIME) / 2;
     // In wide columns, another character is the line of the node's programs.

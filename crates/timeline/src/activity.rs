@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use quorate_scenario::log::LogEvent;
 
-use super::model::{Kind, MAX_NODES, MOMENT, Row, time};
-use super::words::{self, Received, count};
+use crate::model::{Kind, MAX_NODES, MOMENT, Row, time};
+use crate::text::plural;
+use crate::words::{self, Received};
 
 /// The most objects in a row of calls and events.
 const OBJECTS: usize = 16;
@@ -76,7 +77,7 @@ impl<const N: usize> Excerpt<N> {
 
     fn take(&mut self, noun: &str) -> impl Iterator<Item = Item> + use<N> {
         let notice = self.omitted.take().map(|(first, number)| {
-            let text = format!("{} left out", count(number, noun));
+            let text = format!("{} left out", plural(number, noun));
             Item::new(first, Kind::Omitted, text)
         });
         take(&mut self.items).into_iter().chain(notice)
@@ -158,13 +159,13 @@ impl Node {
         } = take(&mut self.messages);
         let mut parts = Vec::new();
         if sent > received.get(&node).copied().unwrap_or(0) {
-            parts.push(format!("sends {}", count(sent, "message")));
+            parts.push(format!("sends {}", plural(sent, "message")));
         }
         let senders = received
             .iter()
             .enumerate()
             .map(|(place, (sender, number))| match place {
-                0 => format!("receives {} from node {sender}", count(*number, "message")),
+                0 => format!("receives {} from node {sender}", plural(*number, "message")),
                 _ => format!("{number} from {sender}"),
             });
         let senders: Vec<String> = senders.collect();
@@ -178,7 +179,7 @@ impl Node {
 
 /// What programs have done since the last change of the cluster.
 #[derive(Debug, Default)]
-pub(super) struct Activity {
+pub(crate) struct Activity {
     now: Position,
     nodes: BTreeMap<u32, Node>,
     /// The first program that printed. Only the lines of others have their program's name.
@@ -191,7 +192,7 @@ pub(super) struct Activity {
 
 impl Activity {
     /// Adds an event if it is a program's output or concerns its connection.
-    pub(super) fn record(&mut self, at: Duration, node: u32, event: &LogEvent) {
+    pub(crate) fn record(&mut self, at: Duration, node: u32, event: &LogEvent) {
         let number = self.now.number + 1;
         self.now = Position { at, number };
         if let LogEvent::Output { program, text } = event {
@@ -306,13 +307,13 @@ impl Activity {
     }
 
     /// Whether a node has done anything since the last change.
-    pub(super) fn has_rows(&self, node: u32) -> bool {
+    pub(crate) fn has_rows(&self, node: u32) -> bool {
         self.nodes.contains_key(&node)
     }
 
     /// The rows up to a change, without cells. Before a change of quorum, the events that programs have just received
     /// stay: they belong to it.
-    pub(super) fn take_rows(&mut self, change: Kind) -> Vec<Row> {
+    pub(crate) fn take_rows(&mut self, change: Kind) -> Vec<Row> {
         let now = self.now.at;
         let mut items = Vec::new();
         self.nodes.retain(|&id, node| {

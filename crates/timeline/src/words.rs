@@ -2,13 +2,13 @@
 
 use quorate_scenario::log::LogEvent;
 
-use crate::output::{ranges, truncate};
+use crate::text::{ranges, truncate};
 
 /// The most characters of a line of output, a request or an event.
 const CHARACTERS: usize = 400;
 
 /// The text of an event that concerns nodes or the cluster; `None` for details.
-pub(super) fn event(event: &LogEvent) -> Option<String> {
+pub(crate) fn event(event: &LogEvent) -> Option<String> {
     match event {
         LogEvent::Multicast { message } if message.starts_with("set ") => Some(message.clone()),
         LogEvent::Violation { text } => Some(format!("violation: {text}")),
@@ -22,8 +22,16 @@ pub(super) fn event(event: &LogEvent) -> Option<String> {
     }
 }
 
+/// What a line of output has in common with its like: the words without digits.
+pub(crate) fn kind_of_line(line: &str) -> String {
+    let words = line.split(|letter: char| !letter.is_alphanumeric());
+    words
+        .filter(|word| !word.contains(|letter: char| letter.is_ascii_digit()))
+        .collect()
+}
+
 /// A request without the arguments of functions that only read.
-pub(super) fn request(request: &str) -> &str {
+pub(crate) fn request(request: &str) -> &str {
     let name = request.split(' ').next().unwrap_or_default();
     let reads = ["get", "iter", "track"]
         .iter()
@@ -33,7 +41,7 @@ pub(super) fn request(request: &str) -> &str {
 
 /// An event that a program receives.
 #[derive(PartialEq, Eq, Debug)]
-pub(super) enum Received {
+pub(crate) enum Received {
     /// A message of cpg from this node.
     Message(u32),
     /// A membership change of cpg, which is ordered with its messages.
@@ -42,7 +50,7 @@ pub(super) enum Received {
 }
 
 /// Reads a notification of the log. Events of membership and quorum are shortened, others stay as they are.
-pub(super) fn received(notification: &str) -> Received {
+pub(crate) fn received(notification: &str) -> Received {
     shorten(notification).unwrap_or_else(|| Received::Other(notification.to_owned()))
 }
 
@@ -90,12 +98,6 @@ fn nodes(list: &str) -> String {
 }
 
 /// A text of a program, of limited length and without tabs.
-pub(super) fn line(text: &str) -> String {
+pub(crate) fn line(text: &str) -> String {
     truncate(text, CHARACTERS).replace('\t', " ")
-}
-
-/// `1 message`, `2 messages`
-pub(super) fn count(number: usize, noun: &str) -> String {
-    let plural = if number == 1 { "" } else { "s" };
-    format!("{number} {noun}{plural}")
 }

@@ -2,19 +2,19 @@
 
 use std::collections::HashMap;
 
-use super::model::{Kind, Row};
+use crate::model::{Kind, Row};
 
 /// A word in more rows than these does not single any out.
 const MOST_ROWS: usize = 3;
 
 /// Words that look like identifiers: long, and with a digit.
-fn identifiers(text: &str) -> impl Iterator<Item = &str> {
+pub(crate) fn identifiers(text: &str) -> impl Iterator<Item = &str> {
     let words = text.split(|c: char| !c.is_alphanumeric());
     words.filter(|word| word.len() >= 6 && word.contains(|c: char| c.is_ascii_digit()))
 }
 
 /// Marks the output of programs that has a rare identifier in common with the output of a failed check.
-pub(super) fn mark(rows: &mut [Row]) {
+pub(crate) fn mark(rows: &mut [Row]) {
     let output = rows
         .iter()
         .enumerate()

@@ -3,31 +3,32 @@
 
 use std::time::Duration;
 
-use crate::output::{ranges, wrap};
+use crate::text::{ranges, wrap};
 
 /// Changes within this time are one if they are the same on several nodes, or are made by one program.
-pub(super) const MOMENT: Duration = Duration::from_millis(100);
+pub(crate) const MOMENT: Duration = Duration::from_millis(100);
 /// The most nodes in a log.
-pub(super) const MAX_NODES: usize = 4096;
+pub(crate) const MAX_NODES: usize = 4096;
 
+/// The history of a cluster, ready to be drawn.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct Timeline {
-    pub(super) title: String,
+pub struct Timeline {
+    pub(crate) title: String,
     /// The nodes of each column. Those on one side of a partition are adjacent if possible.
-    pub(super) columns: Vec<Vec<u32>>,
+    pub(crate) columns: Vec<Vec<u32>>,
     /// In chronological order.
-    pub(super) rows: Vec<Row>,
+    pub(crate) rows: Vec<Row>,
 }
 
 impl Timeline {
     /// Whether the log says when programs ran.
-    pub(super) fn has_programs(&self) -> bool {
+    pub(crate) fn has_programs(&self) -> bool {
         let mut cells = self.rows.iter().flat_map(|row| &row.cells);
         cells.any(|cell| cell.programs != Life::NotStarted)
     }
 
     /// The columns' headings, `node 1` or shorter, and a title for those that do not say that they are nodes.
-    pub(super) fn headings(&self, width: usize) -> (&'static str, Vec<String>) {
+    pub(crate) fn headings(&self, width: usize) -> (&'static str, Vec<String>) {
         let full = self.columns.iter().map(|nodes| names(nodes));
         let full: Vec<String> = full.collect();
         if full.iter().all(|name| name.len() <= width) {
@@ -39,18 +40,18 @@ impl Timeline {
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct Row {
-    pub(super) at: Duration,
-    pub(super) kind: Kind,
+pub(crate) struct Row {
+    pub(crate) at: Duration,
+    pub(crate) kind: Kind,
     /// Ascending; empty if it concerns the whole cluster.
-    pub(super) nodes: Vec<u32>,
-    pub(super) text: String,
+    pub(crate) nodes: Vec<u32>,
+    pub(crate) text: String,
     /// The state of each column after the change.
-    pub(super) cells: Vec<Cell>,
+    pub(crate) cells: Vec<Cell>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub(super) enum Kind {
+pub(crate) enum Kind {
     /// A node lost or gained quorum or votes.
     Quorum,
     /// Anything else that happened to nodes or to the network.
@@ -75,33 +76,33 @@ pub(super) enum Kind {
 
 impl Kind {
     /// Whether rows of this kind are indented below the changes of the cluster.
-    pub(super) fn is_detail(self) -> bool {
+    pub(crate) fn is_detail(self) -> bool {
         matches!(
             self,
             Kind::Program | Kind::Messages | Kind::Output | Kind::Clue | Kind::Omitted
         )
     }
 
-    pub(super) fn is_failure(self) -> bool {
+    pub(crate) fn is_failure(self) -> bool {
         matches!(self, Kind::Error | Kind::Crash)
     }
 }
 
 /// The state of a node.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
-pub(super) struct Cell {
-    pub(super) quorum: State,
-    pub(super) paused: bool,
+pub(crate) struct Cell {
+    pub(crate) quorum: State,
+    pub(crate) paused: bool,
     /// Votes present and expected.
-    pub(super) votes: Option<(u32, u32)>,
+    pub(crate) votes: Option<(u32, u32)>,
     /// The lowest node on its side of the partitioned network.
-    pub(super) side: Option<u32>,
-    pub(super) programs: Life,
+    pub(crate) side: Option<u32>,
+    pub(crate) programs: Life,
 }
 
 /// The state of a program; for a node, the highest of its programs.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
-pub(super) enum Life {
+pub(crate) enum Life {
     #[default]
     NotStarted,
     Ended,
@@ -111,7 +112,7 @@ pub(super) enum Life {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
-pub(super) enum State {
+pub(crate) enum State {
     #[default]
     Down,
     Quorate,
@@ -122,7 +123,7 @@ pub(super) enum State {
 }
 
 impl State {
-    pub(super) const fn text(self) -> &'static str {
+    pub(crate) const fn text(self) -> &'static str {
         match self {
             State::Down => "down",
             State::Quorate => "quorate",
@@ -134,7 +135,7 @@ impl State {
 }
 
 impl Cell {
-    pub(super) const UNSEEN: Cell = Cell {
+    pub(crate) const UNSEEN: Cell = Cell {
         quorum: State::Unseen,
         paused: false,
         votes: None,
@@ -143,11 +144,11 @@ impl Cell {
     };
 
     /// Corosync has ended.
-    pub(super) fn stop(&mut self) {
+    pub(crate) fn stop(&mut self) {
         (self.quorum, self.paused, self.votes) = (State::Down, false, None);
     }
 
-    pub(super) fn state(&self) -> State {
+    pub(crate) fn state(&self) -> State {
         if self.paused {
             State::Paused
         } else {
@@ -156,7 +157,7 @@ impl Cell {
     }
 
     /// `not quorate 1/3`, in several lines if necessary; `1/3` or nothing if only that fits.
-    pub(super) fn label(&self, width: usize, lines: usize) -> Vec<String> {
+    pub(crate) fn label(&self, width: usize, lines: usize) -> Vec<String> {
         let word = self.state().text();
         let votes = self.votes.filter(|_| !self.paused);
         let votes = votes.map_or(String::new(), |(votes, expected)| {
@@ -171,19 +172,19 @@ impl Cell {
     }
 
     /// Whether both look the same, apart from the partition.
-    pub(super) fn looks_like(&self, other: &Cell) -> bool {
+    pub(crate) fn looks_like(&self, other: &Cell) -> bool {
         (self.state(), self.votes) == (other.state(), other.votes)
     }
 
     /// Whether the network is partitioned between two nodes.
-    pub(super) fn is_separated(&self, other: &Cell) -> bool {
+    pub(crate) fn is_separated(&self, other: &Cell) -> bool {
         self.side != other.side
     }
 }
 
 impl Row {
     /// A row without cells.
-    pub(super) fn new(at: Duration, kind: Kind, nodes: &[u32], text: String) -> Self {
+    pub(crate) fn new(at: Duration, kind: Kind, nodes: &[u32], text: String) -> Self {
         Self {
             at,
             kind,
@@ -193,7 +194,7 @@ impl Row {
         }
     }
 
-    pub(super) fn add_nodes(&mut self, nodes: &[u32]) {
+    pub(crate) fn add_nodes(&mut self, nodes: &[u32]) {
         for node in nodes {
             if let Err(place) = self.nodes.binary_search(node) {
                 self.nodes.insert(place, *node);
@@ -202,7 +203,7 @@ impl Row {
     }
 
     /// `nodes 1-3 5 started`, `node 1: program connects to votequorum; calls votequorum_getinfo`
-    pub(super) fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         let (names, text) = (names(&self.nodes), &self.text);
         match (self.nodes.as_slice(), self.kind) {
             ([], Kind::Output) => format!("> {text}"),
@@ -219,13 +220,13 @@ impl Row {
 }
 
 /// `node 1`, `nodes 1-3 5`
-pub(super) fn names(nodes: &[u32]) -> String {
+pub(crate) fn names(nodes: &[u32]) -> String {
     let plural = if nodes.len() == 1 { "" } else { "s" };
     format!("node{plural} {}", ranges(nodes))
 }
 
 /// `8.180 s`, `2:05.000`, `1:00:00`
-pub(super) fn time(at: Duration) -> String {
+pub(crate) fn time(at: Duration) -> String {
     let (seconds, millis) = (at.as_secs(), at.subsec_millis());
     match (seconds / 3600, seconds / 60 % 60, seconds % 60) {
         (0, 0, seconds) => format!("{seconds}.{millis:03} s"),

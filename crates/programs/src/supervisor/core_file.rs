@@ -1,0 +1,94 @@
+//! Says where the kernel has put the core file of a program that has crashed; see core(5).
+
+use std::fmt;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
+
+use rustix::process::{Resource, getrlimit};
+
+/// The times of files are those of the kernel's last tick.
+const TICK: Duration = Duration::from_millis(10);
+
+#[derive(Debug)]
+pub(crate) enum CoreFile {
+    /// With the time at which it was written.
+    Found(PathBuf, SystemTime),
+    /// The kernel's pattern, which no file here matches.
+    Pattern(String),
+}
+
+impl CoreFile {
+    /// The newest one since a program's start, in the working directory or wherever the pattern says.
+    pub(super) fn since(start: SystemTime) -> Self {
+        let pattern = fs::read_to_string("/proc/sys/kernel/core_pattern").unwrap_or_default();
+        let pattern = pattern.trim_end();
+        let newest = || {
+            let path = std::path::absolute(pattern).ok()?;
+            let name = path.file_name()?.to_str()?;
+            let entries = path.parent()?.read_dir().ok()?.flatten();
+            let named =
+                entries.filter(|entry| has_form(&entry.file_name().to_string_lossy(), name));
+            let dated = named.filter_map(|entry| Some((modified(&entry.path())?, entry.path())));
+            dated
+                .filter(|(time, file)| *time + TICK >= start && is_core(file))
+                .max()
+        };
+        newest().map_or(Self::Pattern(pattern.to_owned()), |(time, file)| {
+            Self::Found(file, time)
+        })
+    }
+}
+
+/// Whether a name has what precedes the pattern's first specifier.
+fn has_form(name: &str, pattern: &str) -> bool {
+    name.starts_with(pattern.split('%').next().unwrap_or_default())
+}
+
+fn modified(file: &Path) -> Option<SystemTime> {
+    file.metadata()
+        .ok()
+        .filter(fs::Metadata::is_file)?
+        .modified()
+        .ok()
+}
+
+/// Whether it is an ELF file of the type `ET_CORE`.
+fn is_core(file: &Path) -> bool {
+    let mut header = [0; 18];
+    let read =
+        fs::File::open(file).and_then(|mut file| std::io::Read::read_exact(&mut file, &mut header));
+    read.is_ok() && header.starts_with(b"\x7fELF") && header.ends_with(&4_u16.to_ne_bytes())
+}
+
+impl fmt::Display for CoreFile {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Found(file, time) if modified(file) == Some(*time) => {
+                write!(f, "its core file is {}", file.display())
+            }
+            Self::Found(file, _) => write!(
+                f,
+                "a later crash has replaced its core file {}",
+                file.display()
+            ),
+            Self::Pattern(pattern) if pattern.contains("systemd-coredump") => {
+                f.write_str("'coredumpctl debug' opens its core file")
+            }
+            Self::Pattern(pattern) if pattern.starts_with(['|', '@']) => {
+                write!(
+                    f,
+                    "the kernel passes core files to {}",
+                    pattern[1..].split_whitespace().next().unwrap_or_default()
+                )
+            }
+            Self::Pattern(_) if getrlimit(Resource::Core).current == Some(0) => {
+                f.write_str("'ulimit -c unlimited' gives a core file")
+            }
+            Self::Pattern(pattern) => write!(
+                f,
+                "look for its core file as '{pattern}', from the program's working directory"
+            ),
+        }
+    }
+}

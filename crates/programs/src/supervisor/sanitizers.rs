@@ -1,0 +1,68 @@
+//! Finds out whether a sanitizer has made a report about a program.
+//!
+//! The exit status does not tell: a step may kill the program first, and one that has lost corosync may exit with an error.
+//! The preload library records reports in a file, but of a runtime that is linked statically it sees only those that end
+//! the process. So the first report does that, unless the user's options say otherwise.
+
+use std::path::Path;
+use std::{env, fs};
+
+use quorate_clock::programs::SANITIZER_LOG;
+use quorate_spawn::environment::Variable;
+
+const SUMMARY: &str = "SUMMARY: ";
+
+/// A sanitizer's report.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Report {
+    /// `ThreadSanitizer: data race main.c:7 in work`; the same in each history.
+    pub(crate) summary: String,
+    /// All its lines, if the program's output has them.
+    pub(crate) text: String,
+}
+
+/// The variables of a program whose reports are recorded in this file.
+pub(super) fn variables(log: &Path) -> Vec<Variable> {
+    let before_own = |name, options: &str| {
+        (
+            name,
+            [options.into(), env::var_os(name).unwrap_or_default()].join(":".as_ref()),
+        )
+    };
+    vec![
+        (SANITIZER_LOG.to_str().unwrap_or_default(), log.into()),
+        before_own("TSAN_OPTIONS", "halt_on_error=1:atexit_sleep_ms=0"),
+        before_own(
+            "UBSAN_OPTIONS",
+            "halt_on_error=1:print_summary=1:print_stacktrace=1",
+        ),
+    ]
+}
+
+impl Report {
+    /// The first one in the file, or in the last output of a program that has ended.
+    pub(super) fn find(log: &Path, output: &str) -> Option<Self> {
+        let recorded = String::from_utf8_lossy(&fs::read(log).unwrap_or_default()).into_owned();
+        let is_summary = |line: &&str| line.starts_with(SUMMARY) && line.contains("Sanitizer: ");
+        let line = recorded
+            .lines()
+            .chain(output.lines())
+            .find(is_summary)
+            .or(recorded.lines().next())?;
+        let summary = if line.contains(" leaked in ") {
+            "LeakSanitizer: memory leak"
+        } else {
+            line.trim_start_matches(SUMMARY)
+        };
+        let is_first =
+            |line: &str| line.contains("Sanitizer: ") || line.contains(": runtime error: ");
+        let lines = output
+            .lines()
+            .skip_while(|line| !is_first(line))
+            .take_while(|line| !is_summary(line));
+        Some(Self {
+            summary: summary.trim_end().to_owned(),
+            text: lines.flat_map(|line| [line, "\n"]).collect(),
+        })
+    }
+}

@@ -1,0 +1,20 @@
+//! Shows an event log to people: as a timeline in a terminal or in SVG, and as the lines that lead to a failure.
+//!
+//! Internal to Quorate: any release may change its interface.
+#![forbid(unsafe_code)]
+
+mod activity;
+mod build;
+mod clues;
+mod excerpt;
+mod model;
+pub mod svg;
+pub mod terminal;
+#[cfg(test)]
+mod tests;
+pub mod text;
+mod words;
+
+pub use build::Builder;
+pub use excerpt::FailureExcerpt;
+pub use model::Timeline;

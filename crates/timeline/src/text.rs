@@ -1,0 +1,119 @@
+//! Text for terminals: lines with colors, widths, plurals and lists of nodes.
+
+use std::fmt::{Display, Write as _};
+
+use quorate_conf::escape;
+
+/// Lines for a terminal: their colors are the only escape sequences.
+#[derive(Debug, Default)]
+pub struct Text(String);
+
+impl Text {
+    /// Adds one line; a line break in it is escaped.
+    pub fn line(&mut self, line: impl Display) {
+        self.0 += &escape(&line.to_string());
+        self.0.push('\n');
+    }
+
+    /// Adds text that may have several lines.
+    pub fn lines(&mut self, text: impl Display) {
+        text.to_string().lines().for_each(|line| self.line(line));
+    }
+
+    /// Adds a line whose parts have colors: SGR codes, or none.
+    pub fn colored_line(&mut self, parts: &[(&str, String)]) {
+        for (color, part) in parts {
+            let part = escape(part);
+            // Writing to a string does not fail.
+            let _ = match *color {
+                "" => write!(self.0, "{part}"),
+                color => write!(self.0, "\x1b[{color}m{part}\x1b[0m"),
+            };
+        }
+        self.0.push('\n');
+    }
+
+    /// All lines, each with its line break.
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+}
+
+/// Truncates text to a number of characters.
+pub fn truncate(text: &str, width: usize) -> String {
+    if text.chars().count() <= width {
+        return text.to_owned();
+    }
+    let start = text.chars().take(width.saturating_sub(1));
+    start.chain(['…']).collect()
+}
+
+/// `1 run`, `2 runs`
+pub fn plural(count: impl ToString, noun: &str) -> String {
+    let count = count.to_string();
+    format!("{count} {noun}{}", if count == "1" { "" } else { "s" })
+}
+
+/// Breaks text between words into lines of a width.
+pub fn wrap(text: &str, width: usize) -> Vec<String> {
+    let mut lines = vec![String::new()];
+    for word in text.split(' ') {
+        let last = lines.len() - 1;
+        let line = &mut lines[last];
+        if line.is_empty() {
+            line.push_str(&truncate(word, width));
+        } else if line.chars().count() + 1 + word.chars().count() <= width {
+            line.push(' ');
+            line.push_str(word);
+        } else {
+            lines.push(truncate(word, width));
+        }
+    }
+    lines
+}
+
+/// `{1 2} {3}`
+pub fn groups(groups: &[Vec<u32>]) -> String {
+    let group = |group: &Vec<u32>| format!("{{{}}}", ranges(group));
+    groups.iter().map(group).collect::<Vec<_>>().join(" ")
+}
+
+/// Ascending ids: `1-3 5 7-9`.
+pub fn ranges(ids: &[u32]) -> String {
+    let mut words: Vec<String> = Vec::new();
+    let mut rest = ids;
+    while let Some(&first) = rest.first() {
+        let follows = |(at, id): &(usize, &u32)| u64::from(**id) == u64::from(first) + *at as u64;
+        let length = rest.iter().enumerate().take_while(follows).count();
+        let last = rest[length - 1];
+        words.push(match length {
+            1 => first.to_string(),
+            2 => format!("{first} {last}"),
+            _ => format!("{first}-{last}"),
+        });
+        rest = &rest[length..];
+    }
+    words.join(" ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ranges_joins_consecutive_ids() {
+        for (list, expected) in [
+            (&[][..], ""),
+            (&[3], "3"),
+            (&[1, 2], "1 2"),
+            (&[1, 2, 3, 5, 7, 8, 9], "1-3 5 7-9"),
+            (
+                &[u32::MAX - 2, u32::MAX - 1, u32::MAX],
+                "4294967293-4294967295",
+            ),
+        ] {
+            assert_eq!(ranges(list), expected);
+        }
+        assert_eq!(groups(&[vec![1, 2, 3], vec![9]]), "{1-3} {9}");
+    }
+}
