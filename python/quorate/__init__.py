@@ -9,7 +9,7 @@ Under pytest, the fixtures `cluster` and `make_cluster` start and stop clusters.
 """
 
 from ._cluster import Cluster
-from ._errors import Error, InvalidError, NotExaminedWarning, StateError, WaitTimeoutError
+from ._errors import Error, InvalidError, NeedsSimulationError, NotExaminedWarning, StateError, WaitTimeoutError
 from ._node import Node, NodeStatus
 from ._process import Process
 
@@ -17,6 +17,7 @@ __all__ = [
     "Cluster",
     "Error",
     "InvalidError",
+    "NeedsSimulationError",
     "Node",
     "NodeStatus",
     "NotExaminedWarning",

@@ -53,6 +53,7 @@ def _restore(name: str, value: str | None) -> None:
 def block(server: Server, node: int) -> Iterator[None]:
     if _open and _open[-1] != threading.get_ident():
         raise Error("another thread is in a 'with node' block; a process is on one node at a time")
+    server.require_simulation("a running process cannot enter a real node; run and spawn start one there")
     variables = server.variables(node)
     redirect(variables["LD_PRELOAD"].split()[0])
     _audit()

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 from collections.abc import Callable, Sequence
 from typing import Any, TypeVar
 
-from ._errors import Error, InvalidError, WaitTimeoutError
+from ._errors import Error, InvalidError, NeedsSimulationError, WaitTimeoutError
 from ._node import Node
 from ._operations import Operations
 from ._process import Process
@@ -17,6 +18,9 @@ T = TypeVar("T")
 
 #: The last lines of a program that a report shows.
 _REPORTED_LINES = 200
+
+#: The virtual time, and the real time, from SIGTERM to SIGKILL.
+_TERMINATION_SECONDS = 5
 
 
 class Cluster(Operations):
@@ -43,6 +47,9 @@ class Cluster(Operations):
         if config is not None and "--other-machine" not in options:
             words.append("--other-machine")
         if real:
+            for option in options:
+                if option.startswith(("--pace", "--compat", "--allow-users")):
+                    raise NeedsSimulationError(f"only the simulation has {option}")
             words.append("--real")
         elif not any(option.startswith("--pace") for option in options):
             words.append("--pace=manual")
@@ -50,6 +57,8 @@ class Cluster(Operations):
         self._connection = self._server.connection
         self._processes: list[Process] = []
         self._is_stopped = False
+        # Steps that the test has not reached must not run while its programs end.
+        self._termination_time = _TERMINATION_SECONDS if scenario is None else 0
         self.seed: int = self.status()["seed"]
 
     def __repr__(self) -> str:
@@ -62,7 +71,7 @@ class Cluster(Operations):
         self.stop()
 
     def stop(self) -> None:
-        """Kills the programs and removes all files.
+        """Ends the programs, first by SIGTERM, and removes all files.
 
         Raises if an expectation of the scenario did not hold, a quorum invariant was violated, or a program whose
         status was not collected has crashed or has a sanitizer's report. Warns of steps that were not reached.
@@ -72,14 +81,26 @@ class Cluster(Operations):
             return
         failures = self._take_crashes()
         self._is_stopped = True
-        self._connection.close()
         try:
+            with contextlib.suppress(Error), contextlib.closing(self._connection):
+                self._terminate()
             failures += filter(None, [self._server.stop()])
         finally:
             for process in self._processes:
                 process._release()
         if failures:
             raise Error("\n".join(failures))
+
+    def _terminate(self) -> None:
+        """Lets the programs that handle SIGTERM exit, which is when gcov and profilers write their data."""
+        ending = [spawned.process for spawned in self._server.spawned if peek(spawned.process) is None]
+        for process in ending:
+            process.terminate()
+        # A program that computes holds virtual time.
+        self._connection.limit = _TERMINATION_SECONDS
+        for process in ending:
+            if peek(process) is None:
+                self._connection.advance(self._termination_time, process.pid)
 
     def _take_crashes(self) -> list[str]:
         """Describes each program that has crashed or has a sanitizer's report, once."""
@@ -116,6 +137,7 @@ class Cluster(Operations):
 
     def step(self) -> bool:
         """Advances to the next scheduled event; false if there is none."""
+        self._server.require_simulation("real daemons do not run step by step")
         return bool(self._connection.ask("step")["happened"])
 
     def wait_idle(self, limit: float = 60) -> None:

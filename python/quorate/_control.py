@@ -22,6 +22,8 @@ class Connection:
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory
+        #: The real seconds that a reply may take.
+        self.limit: float | None = None
         self._lock = threading.Lock()
         self._socket: socket.socket | None = None
 
@@ -35,6 +37,7 @@ class Connection:
                 self._socket.connect(f"/proc/self/fd/{handle}/control")
             finally:
                 os.close(handle)
+        self._socket.settimeout(self.limit)
         self._socket.sendall(json.dumps({"request": request, **fields}).encode() + b"\n")
         return self._socket
 

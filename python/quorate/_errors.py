@@ -13,6 +13,10 @@ class StateError(Error):
     """The cluster's state does not permit the operation: the node is down."""
 
 
+class NeedsSimulationError(InvalidError, StateError):
+    """Only the simulation can do this, and the cluster has real daemons. `--quorate-real` skips such a test."""
+
+
 class WaitTimeoutError(Error, TimeoutError):
     """A wait has timed out."""
 

@@ -5,12 +5,20 @@ from __future__ import annotations
 import errno
 import json
 import os
+import re
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 from signal import Signals
 
 from ._control import Connection
 from ._errors import InvalidError
+from ._server import Server
+
+#: The steps that real daemons refuse.
+_SIMULATED_ONLY = re.compile(
+    r"\s*(ring_seq|ring_number|flow_control|fault_on|fault_off|lose_writes|disk_error|clock_step"
+    r"|qdevice\b.*\b(vote|master_wins|unregister))\b"
+)
 
 
 def _toml(value: object) -> str:
@@ -27,11 +35,18 @@ class Operations:
     """An operation returns at once. The nodes notice it when time passes."""
 
     _connection: Connection
+    _server: Server
 
     def do(self, step: str) -> None:
         """Runs an operation in the syntax of a scenario's step: `kill = 3`."""
         __tracebackhide__ = True
-        self._connection.ask("change", step=step)
+        self._change(step, {})
+
+    def _change(self, step: str, files: dict[str, list[int]]) -> None:
+        __tracebackhide__ = True
+        if _SIMULATED_ONLY.match(step):
+            self._server.require_simulation(f"only the simulation can do '{step}'")
+        self._connection.ask("change", step=step, files=files)
 
     def _apply(self, name: str, value: object, file: str | None = None) -> None:
         __tracebackhide__ = True
@@ -39,7 +54,7 @@ class Operations:
             files = {} if file is None else {file: list(Path(file).read_bytes())}
         except OSError as error:
             raise InvalidError(f"{file}: {error.strerror}") from None
-        self._connection.ask("change", step=f"{name} = {_toml(value)}", files=files)
+        self._change(f"{name} = {_toml(value)}", files)
 
     def up(self, *nodes: int) -> None:
         """Starts corosync."""

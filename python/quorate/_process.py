@@ -57,7 +57,8 @@ def start_on_node(
     program = os.fsdecode(executable or words[0])
     environment = outside_environment(os.environ if options.get("env") is None else options["env"])
     _require_program(program, environment, options.get("cwd"))
-    spawned = Spawned(process, node, server.files / f"sanitizers-{next(_numbers)}")
+    directory = os.path.abspath(os.fsdecode(options.get("cwd") or ""))
+    spawned = Spawned(process, node, server.files / f"sanitizers-{next(_numbers)}", directory)
     environment["QUORATE_SANITIZER_LOG"] = str(spawned.sanitizer_log)
     line = [command(), "exec", f"--name={server.name}", f"--node={node}", f"--in-place={words[0]}", "--", program]
     own_launch.active = True

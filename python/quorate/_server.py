@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any
 
 from ._control import Connection
-from ._errors import Error, InvalidError, NotExaminedWarning
+from ._errors import Error, InvalidError, NeedsSimulationError, NotExaminedWarning
 from ._spawned import Spawned
 
 _USAGE = 64
@@ -80,6 +80,7 @@ class Server:
         self.name = f"python-{os.getpid()}-{next(_numbers)}"
         self.files = Path(tempfile.mkdtemp(prefix=f"quorate-{self.name}-"))
         self.log = self.files / "cluster.jsonl"
+        self.is_real = "--real" in options
         self.spawned: list[Spawned] = []
         self._process: subprocess.Popen[bytes] | None = None
         try:
@@ -99,8 +100,15 @@ class Server:
         # The server prints nothing before it is ready.
         while (self.files / "stdout").stat().st_size == 0:
             if (status := self._process.poll()) is not None:
+                if (self.files / "needs-simulation").exists():
+                    self.require_simulation(self.printed("stderr").strip())
                 raise (InvalidError if status == _USAGE else Error)(self.printed("stderr").strip())
             time.sleep(0.002)
+
+    def require_simulation(self, reason: str) -> None:
+        __tracebackhide__ = True
+        if self.is_real:
+            raise NeedsSimulationError(reason)
 
     def printed(self, stream: str) -> str:
         return (self.files / stream).read_text(errors="replace")

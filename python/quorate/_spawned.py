@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import glob
 import os
 import re
 import signal
@@ -25,6 +26,8 @@ class Spawned:
     node: int
     #: The preload library creates it at a sanitizer's report.
     sanitizer_log: Path
+    #: Its working directory at the start.
+    directory: str
     #: The file with what it prints, unless that is redirected.
     output: Path | None = None
 
@@ -38,7 +41,22 @@ class Spawned:
         status = peek(self.process) or 0
         # A shell exits with 128 + N if signal N has ended its command.
         number = -status if status < 0 else status - 128
-        return f"{title} was killed by {signal.Signals(number).name}" if number in _CRASHES else None
+        if number not in _CRASHES:
+            return None
+        return f"{title} was killed by {signal.Signals(number).name}{self._core_file()}"
+
+    def _core_file(self) -> str:
+        """Says where the kernel has put it, if there is one; see core(5)."""
+        ended = os.waitid(os.P_PID, self.process.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT)
+        if ended is None or ended.si_code != os.CLD_DUMPED:
+            return ""
+        pattern = Path("/proc/sys/kernel/core_pattern").read_text().strip()
+        if pattern.startswith(("|", "@")):
+            return f"; the kernel has passed its core file to {pattern[1:].split()[0]}"
+        name = re.sub("%.", "*", pattern.replace("%p", str(self.process.pid)))
+        name = os.path.join(glob.escape(self.directory), name)
+        files = glob.glob(f"{name}.{self.process.pid}") or glob.glob(name)
+        return f"; its core file is {max(files, key=os.path.getmtime, default=pattern)}"
 
     def _report(self) -> str | None:
         if self.sanitizer_log.exists():

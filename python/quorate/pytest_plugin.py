@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from ._cluster import Cluster
+from ._errors import NeedsSimulationError
 
 # Not an item's stash, which pytest 6 lacks: every pytest of the environment loads this module.
 _CLUSTERS: weakref.WeakKeyDictionary[pytest.Item, list[Cluster]] = weakref.WeakKeyDictionary()
@@ -50,13 +51,16 @@ def cluster(request: pytest.FixtureRequest, make_cluster: Callable[..., Cluster]
 
 
 @pytest.hookimpl(hookwrapper=True)
-def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
+def pytest_runtest_makereport(item: pytest.Item, call: Any) -> Generator[None, Any, None]:
     report = (yield).get_result()
+    if call.excinfo and call.excinfo.errisinstance(NeedsSimulationError) and item.config.getoption("quorate_real"):
+        file, line, _ = item.reportinfo()
+        report.outcome, report.longrepr = "skipped", (str(file), (line or 0) + 1, f"Skipped: {call.excinfo.value}")
     # Those of the user's own fixtures too, which may have a wider scope.
     others = [value for value in (getattr(item, "funcargs", None) or {}).values() if isinstance(value, Cluster)]
     clusters = dict.fromkeys([*_CLUSTERS.get(item, []), *others])
     if report.when == "call" and (crashes := [crash for cluster in clusters for crash in cluster._take_crashes()]):
-        if report.passed:
+        if report.passed or report.skipped:
             report.outcome, report.longrepr = "failed", "\n".join(crashes)
         else:
             report.sections.append(("quorate: crashes", "\n".join(crashes)))

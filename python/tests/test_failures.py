@@ -67,3 +67,36 @@ os.killpg(0, signal.SIGKILL)
     while (left := list(filter(os.path.exists, killed.stdout.split()))) and time.monotonic() < deadline:
         time.sleep(0.01)
     assert not left
+
+
+def test_crash_names_core_file():
+    with pytest.raises(quorate.Error, match="SIGSEGV") as raised, quorate.Cluster() as cluster:
+        cluster.node(1).spawn(f"ulimit -c $(ulimit -H -c); {CRASH}", shell=True)
+    for core in Path.cwd().glob("core*"):
+        assert f"its core file is {core}" in str(raised.value)
+
+
+def test_real_daemons_skip_tests_that_need_the_simulation(pytester):
+    pytester.makefile(".toml", faults="cluster.nodes = 1\nstep = [{ flow_control = { node = 1, for = '1s' } }]")
+    pytester.makepyfile("""
+        import pytest
+
+        pytestmark = pytest.mark.cluster(nodes=1)
+
+        @pytest.mark.cluster(scenario="faults.toml")
+        def test_scenario(cluster):
+            pass
+
+        def test_operation(cluster):
+            cluster.clock_step(1, 5)
+
+        def test_block(cluster):
+            with cluster.node(1):
+                pass
+
+        def test_mistake(cluster):
+            cluster.kill(9)
+    """)
+    result = pytester.runpytest_subprocess("--quorate-real", "-rs")
+    result.assert_outcomes(skipped=3, failed=1)
+    result.stdout.fnmatch_lines(["SKIPPED*only the simulation can do*clock_step*"])

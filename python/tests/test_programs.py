@@ -105,3 +105,15 @@ def test_disk_and_date_of_a_node_fail(cluster):
     cluster.power_off(1)
     assert (one.directory / "1").read_text() == "n"
     assert sum(file.stat().st_size for file in one.directory.iterdir()) < 40
+
+
+def test_gcov_has_data_of_program_that_runs_until_the_end():
+    Path("counted.c").write_text(
+        "#include <signal.h>\n#include <unistd.h>\nvoid stop(int number) {}\n"
+        "int main(void) { signal(SIGTERM, stop); pause(); return sleep(1); }"
+    )
+    subprocess.run(["cc", "--coverage", "counted.c", "-o", "counted"], check=True)
+    with quorate.Cluster() as cluster:
+        cluster.node(1).spawn(["./counted"])
+        cluster.node(2).spawn("trap '' TERM; sleep 1000", shell=True)
+    assert "100.00%" in subprocess.getoutput("gcov counted.gcda")
