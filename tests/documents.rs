@@ -172,3 +172,23 @@ fn missing_test_is_reported() {
         assert!(!exists(&identifiers, name), "{name}");
     }
 }
+
+#[test]
+fn python_page_has_every_method() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let page = fs::read_to_string(root.join("docs/reference/python.md")).unwrap();
+    for module in ["_cluster", "_operations", "_node"] {
+        let source = fs::read_to_string(root.join(format!("python/quorate/{module}.py"))).unwrap();
+        let methods = source
+            .lines()
+            .filter_map(|line| line.strip_prefix("    def ")?.split('(').next());
+        for method in methods.filter(|name| !name.starts_with('_')) {
+            assert!(
+                ["(", "`"]
+                    .iter()
+                    .any(|end| page.contains(&format!("| `{method}{end}"))),
+                "{method}"
+            );
+        }
+    }
+}

@@ -2,6 +2,7 @@
 
 mod commands;
 mod conformance;
+mod debugging;
 mod machines;
 mod programs;
 mod races;
@@ -18,6 +19,7 @@ fn main() -> ExitCode {
     scenarios::run_all(&mut suite);
     conformance::run_all(&mut suite);
     virtual_time::run_all(&mut suite);
+    debugging::run_all(&mut suite);
     machines::run_all(&mut suite);
     programs::run_all(&mut suite);
     races::run_all(&mut suite);

@@ -30,7 +30,7 @@ mod search;
 pub(crate) mod serve;
 mod timeline;
 mod unexamined;
-mod watch;
+pub(crate) mod watch;
 
 pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     campaign::run_all(suite);

@@ -28,12 +28,12 @@ pub(crate) fn run_all(suite: &mut Suite) {
 }
 
 /// A terminal that runs a program, until this is dropped.
-struct Terminal {
+pub(crate) struct Terminal {
     socket: String,
 }
 
 impl Terminal {
-    fn start(test: &str, size: (u32, u32), program: &Command) -> Self {
+    pub(crate) fn start(test: &str, size: (u32, u32), program: &Command) -> Self {
         Self::start_with(test, size, program, |words| {
             Command::new("tmux")
                 .args(words)
@@ -65,7 +65,7 @@ impl Terminal {
         Self { socket }
     }
 
-    fn tmux(&self, words: &[&str]) -> std::process::Output {
+    pub(crate) fn tmux(&self, words: &[&str]) -> std::process::Output {
         let mut tmux = Command::new("tmux");
         tmux.args(["-L", &self.socket])
             .args(words)
@@ -73,13 +73,13 @@ impl Terminal {
             .expect("it runs")
     }
 
-    fn screen(&self) -> String {
+    pub(crate) fn screen(&self) -> String {
         String::from_utf8_lossy(&self.tmux(&["capture-pane", "-p"]).stdout).into_owned()
     }
 
     /// Waits until all these texts are on the screen.
     #[track_caller]
-    fn shows(&self, words: &[&str]) {
+    pub(crate) fn shows(&self, words: &[&str]) {
         wait_until(&format!("{words:?}"), || {
             let screen = self.screen();
             let missing = words.iter().find(|word| !screen.contains(**word));

@@ -32,6 +32,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
             correct_service_passes_random_histories,
             correct_service_passes_all_finds,
             search_repeats_with_any_number_of_jobs,
+            calls_count_since_change,
             service_terminated_while_stopped_is_started_again
         ]
     );
@@ -189,6 +190,42 @@ fn search_repeats_with_any_number_of_jobs() {
         String::from_iter(shown.lines().filter(|line| line.starts_with("  ")))
     };
     assert_eq!(summary("--jobs=1"), summary("--jobs=5"));
+}
+
+/// The leader's periodic messages come before the change, and count only without the key.
+fn calls_count_since_change() {
+    let service = Service::build(None);
+    let file = service.0.path().join("since.toml");
+    for (first, since, expected) in [
+        ("power_off = 3", "", "replicated: leads"),
+        (
+            "power_off = 3",
+            "since = 'membership',",
+            "replicated: waits",
+        ),
+        (
+            "signal = { node = 3, signal = 'KILL' }",
+            "since = 'join',",
+            "replicated: joins",
+        ),
+    ] {
+        let base = include_str!("../../../examples/replicated/replicated.toml");
+        let call = format!("on_call = {{ {since} function = 'cpg_mcast_joined', node = 1 }}");
+        fs::write(
+            &file,
+            format!("{base}[[step]]\n{first}\n[[step]]\n{call}\npower_off = 1"),
+        )
+        .expect("a file can be written");
+        let output = service.output(Command::new("sh").args([
+            "-c",
+            "$0 run --scenario since.toml 2>&1",
+            executable(),
+        ]));
+        let text = String::from_utf8_lossy(&output.stdout);
+        let (before, _) = text.split_once("node 1     powered off").expect(&text);
+        let last = before.lines().rfind(|line| line.contains("replicated: "));
+        assert!(last.is_some_and(|line| line.contains(expected)), "{text}");
+    }
 }
 
 fn correct_service_passes_all_finds() {

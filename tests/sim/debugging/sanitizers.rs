@@ -1,0 +1,78 @@
+//! Sanitizers in virtual time, with their runtimes before and after the preload library.
+
+use quorate_testkit::{Requirements, Shell, Suite, add_tests};
+
+use super::with_workers;
+
+pub(super) fn run_all(suite: &mut Suite, needs: &Requirements) {
+    let needs = needs.clone().programs(&["gcc", "clang"]).ours();
+    for (name, compiler) in [
+        ("gcc", "gcc"),
+        ("gcc_static", "gcc -static-libtsan"),
+        ("clang", "clang"),
+    ] {
+        suite.test_with(
+            &format!("thread_sanitizer_reports_only_the_race/{name}"),
+            &needs,
+            move || {
+                thread_sanitizer_reports_only_the_race(compiler);
+            },
+        );
+    }
+    add_tests!(suite, &needs, [report_fails_run_whatever_ends_the_program]);
+}
+
+fn thread_sanitizer_reports_only_the_race(compiler: &str) {
+    let shell = with_workers(&format!("{compiler} -fsanitize=thread"));
+    shell.write("s.toml", "libraries = 'quorate'\ncluster.nodes = 2\nstep = [{ at = '1m', heal = true }, { at = '2h', heal = true }]");
+    for nodes in ["1", "all"] {
+        let run = format!("quorate run -q --timeout 200 --scenario s.toml --node {nodes}");
+        let text = shell.expect(
+            &format!("{run} -- ./workers"),
+            0,
+            &["12 messages in 60 minutes"],
+        );
+        assert!(
+            !text.contains("Sanitizer") && !text.contains("real time"),
+            "{text}"
+        );
+        shell.expect(
+            &format!("{run} --stop-at-end -- ./workers race serve"),
+            66,
+            &["data race", "in send_work"],
+        );
+    }
+    let search = "quorate search --scenario s.toml -o found.toml -- ./workers race serve";
+    shell.expect(
+        search,
+        123,
+        &["node 1: ./workers: has a sanitizer's report: ThreadSanitizer: data race"],
+    );
+    let found = shell.read("found.toml");
+    assert!(
+        found.contains("# WARNING: ThreadSanitizer") && found.contains("#0 send_work"),
+        "{found}"
+    );
+    shell.expect("quorate run -q --scenario found.toml", 123, &["data race"]);
+}
+
+/// The status is that of a shell, of SIGTERM, or excused, and the report is not in the output.
+fn report_fails_run_whatever_ends_the_program() {
+    let shell = Shell::new("sanitizers");
+    shell.write(
+        "sum.c",
+        "int pause(void); int main(int n, char **a) { n += 2147483647; pause(); return n; }",
+    );
+    for (compiler, command) in [
+        ("clang", "./a.out 2> /dev/null; sleep 100"),
+        ("clang", "exec ./a.out 2> /dev/null"),
+        ("gcc", "UBSAN_OPTIONS= exec ./a.out 2> /dev/null"),
+    ] {
+        shell.write("s.toml", format!(
+            "cluster.nodes = 1\nexpect.allow = ['restart', 'no-connection']\nprogram = [{{ name = 'p', command = '{command}', restart_after = '9s' }}]"
+        ));
+        let script =
+            format!("{compiler} -fsanitize=undefined sum.c; quorate run -q --scenario s.toml");
+        shell.expect(&script, 66, &["node 1: p: has a sanitizer's report"]);
+    }
+}
