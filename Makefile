@@ -362,7 +362,7 @@ $(EARLIER)/target/release/quorate:
 bench-sim: libraries command $(EARLIER)/target/release/quorate ## compare the simulated cluster with corosync-vqsim, real daemons and d12952db
 	@ulimit -n $$(ulimit -H -n) && QUORATE_EARLIER=$(EARLIER)/target/release/quorate $(CARGO) bench --quiet --package quorate --bench simulation
 
-bench-search: command $(EARLIER)/target/release/quorate ## count the runs to each planted bug, beside d12952db and the search without feedback
+bench-search: command $(EARLIER)/target/release/quorate ## count the runs to each planted bug, beside d12952db
 	@QUORATE_EARLIER=$(EARLIER)/target/release/quorate $(CARGO) bench --quiet --package quorate --bench simulation -- finds
 
 check-instrumented: ## run the tests that compile the crates again: fuzz targets, loom models, sanitizers, miri

@@ -30,13 +30,12 @@ const LIMIT: u32 = 60;
 /// A table, and whether it has all bugs.
 pub(crate) fn measure() -> (String, bool) {
     let only = env::var(ONLY).ok();
-    let mut text =
-        String::from("| planted bug | d12952db | without feedback | now |\n|---|---|---|---|\n");
-    let mut row = |name: &str, [before, without, now]: [f64; 3]| {
+    let mut text = String::from("| planted bug | d12952db | now |\n|---|---|---|\n");
+    let mut row = |name: &str, [before, now]: [f64; 2]| {
         // Writing to a string does not fail.
-        let _ = writeln!(text, "| {name} | {before} | {without} | {now} |");
+        let _ = writeln!(text, "| {name} | {before} | {now} |");
     };
-    let mut sums = [0.0; 3];
+    let mut sums = [0.0; 2];
     for (bug, patch) in bugs() {
         // Disks, dates and a number of nodes need options that d12952db lacks, and deep bugs more runs.
         let has_header = ["\nOperations: ", "\nDeep: "]
@@ -52,10 +51,9 @@ pub(crate) fn measure() -> (String, bool) {
         };
         let medians = [
             runs(earlier, "--scenario=earlier.toml"),
-            runs(quorate, "--scenario=replicated.toml --no-feedback"),
             runs(quorate, "--scenario=replicated.toml"),
         ];
-        sums = [0, 1, 2].map(|at| sums[at] + medians[at]);
+        sums = [0, 1].map(|at| sums[at] + medians[at]);
         row(&bug, medians);
     }
     row("**sum**", sums);

@@ -13,8 +13,8 @@ pub struct Observations {
     pub waits: Vec<Duration>,
     /// The calls and events that follow changes, until the steps are over.
     pub points: Vec<Point>,
-    /// The behaviours of the nodes, each with the number of steps that had run when it first appeared.
-    pub behaviours: Vec<(Behaviour, usize)>,
+    /// The behaviours of the nodes.
+    pub behaviours: Vec<Behaviour>,
 }
 
 /// The hash of a short sequence of calls, errors, events or memberships on one node.

@@ -62,9 +62,6 @@ pub(crate) struct Arguments {
     /// Run a find on real daemons, and say how often it fails there
     #[arg(long, conflicts_with_all = ["real", "allow_users"])]
     pub(super) confirm: bool,
-    /// Aim failures at fresh histories only, to measure what the feedback gains
-    #[arg(long, hide = true)]
-    pub(super) no_feedback: bool,
     /// The maximum number of steps in a history
     #[arg(long, value_name = "N", default_value_t = 12,
           value_parser = clap::value_parser!(u16).range(1..=1000))]
@@ -107,7 +104,7 @@ Time advances as with 'run --pace idle'. At the end of a history the idle progra
 The run succeeds if that ends the program, or if its exit status is 0. Standard input is empty.
 
 With [[program]] in the scenario, --on, or several nodes in --node, the seed also decides the schedule
-of the programs, each history has its own few kinds of operations, steps also wait for calls and events,
+of the programs, most histories are short episodes of failures and repairs, steps also wait for calls and events,
 and all nodes are up and connected at the end.
 
 A find has its programs and contains its files: 'quorate run --scenario FILE' alone replays it. A history
@@ -123,8 +120,8 @@ Operations:
   reload, qdevice                             a node is added; corosync-qnetd or a node's quorum device fails
   default, all                                as in 'default,lose_writes'; all changes votes only in safe ways
 
-About half of the histories of such programs are derived from an earlier one that has reached something new: they
-repeat its first steps, and add a failure at a call or event that follows a change, or further steps.
+About half of the histories of such programs are derived from an earlier one: they
+repeat its first steps, and add a failure at a call or event that follows a change.
 
 A search repeats with the same seed and options, whatever --jobs is. A fresh run N of seed S is run 0 of seed S + N:
 '--seed S+N --runs 1' repeats it. A derived one is named by its scenario. Without --seed, a random one

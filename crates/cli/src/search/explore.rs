@@ -122,7 +122,7 @@ pub(super) fn explore(
         deadline: arguments.duration.map(|time| plan.began + time),
         progress: limit.map_or_else(Progress::spinner, Progress::of_runs),
         shared: Mutex::new(Shared {
-            explorer: Explorer::new(&plan.generator, !arguments.no_feedback),
+            explorer: Explorer::new(&plan.generator),
             end: limit.unwrap_or(u64::MAX),
             explored: Explored::default(),
         }),

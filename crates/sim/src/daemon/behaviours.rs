@@ -3,9 +3,8 @@
 //!
 //! Times, ring numbers and the contents of messages are left out, since they differ in every run.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{Hash, Hasher as _};
-use std::time::Duration;
 
 use quorate_engine::NodeId;
 use quorate_scenario::Behaviour;
@@ -14,8 +13,7 @@ use quorate_scenario::client_event::ClientEvent;
 
 #[derive(Debug, Default)]
 pub(super) struct Behaviours {
-    /// When each has first appeared.
-    pub(super) seen: BTreeMap<Behaviour, Duration>,
+    pub(super) seen: BTreeSet<Behaviour>,
     nodes: BTreeMap<NodeId, Recent>,
 }
 
@@ -32,15 +30,15 @@ struct Recent {
 
 impl Behaviours {
     /// Takes a call or an error.
-    pub(super) fn add(&mut self, now: Duration, node: NodeId, what: impl Hash) {
+    pub(super) fn add(&mut self, node: NodeId, what: impl Hash) {
         let (what, order) = (hash(what), &mut self.nodes.entry(node).or_default().order);
         if order[0] != what {
-            self.seen.entry(hash((what, *order))).or_insert(now);
+            self.seen.insert(hash((what, *order)));
             *order = [what, order[0]];
         }
     }
 
-    pub(super) fn event(&mut self, now: Duration, node: NodeId, event: &ClientEvent) {
+    pub(super) fn event(&mut self, node: NodeId, event: &ClientEvent) {
         let shape = event.arguments.iter().map(|argument| match argument {
             ("from", Argument::Number(from)) => u32::from(*from == u64::from(node.0)),
             ("group", Argument::Text(name)) => hash(name),
@@ -54,22 +52,22 @@ impl Behaviours {
         });
         let has_nodes = |(_, argument): &_| matches!(argument, Argument::Nodes(_));
         if event.arguments.iter().any(has_nodes) {
-            self.change(now, node, shape);
+            self.change(node, shape);
         } else {
-            self.add(now, node, shape);
+            self.add(node, shape);
             self.nodes.entry(node).or_default().messages += 1;
         }
     }
 
     /// Takes a change. It is new if it follows other changes than before, or interrupts their messages at another point.
-    pub(super) fn change(&mut self, now: Duration, node: NodeId, what: impl Hash) {
+    pub(super) fn change(&mut self, node: NodeId, what: impl Hash) {
         let what = hash(what);
-        self.add(now, node, what);
+        self.add(node, what);
         let recent = self.nodes.entry(node).or_default();
         let messages = (std::mem::take(&mut recent.messages) + 1).ilog2().min(4);
         let sequence = hash(("sequence", what, recent.changes));
         for behaviour in [sequence, hash(("round", what, recent.changes[0], messages))] {
-            self.seen.entry(behaviour).or_insert(now);
+            self.seen.insert(behaviour);
         }
         recent.changes = [what, recent.changes[0]];
     }

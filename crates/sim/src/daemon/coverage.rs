@@ -1,7 +1,6 @@
 //! Counts the calls of clients, and the errors and events that they receive.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use quorate_engine::NodeId;
 use quorate_ipc::Service;
@@ -26,10 +25,10 @@ pub(super) struct Counters {
 }
 
 impl Counters {
-    pub(super) fn call(&mut self, now: Duration, node: NodeId, function: Function) {
+    pub(super) fn call(&mut self, node: NodeId, function: Function) {
         match &mut self.behaviours {
-            Some(all) if function.subscribes().is_some() => all.change(now, node, function.name),
-            Some(all) => all.add(now, node, function.name),
+            Some(all) if function.subscribes().is_some() => all.change(node, function.name),
+            Some(all) => all.add(node, function.name),
             None => {}
         }
         *self.calls.entry(function.name).or_default() += 1;
@@ -42,9 +41,9 @@ impl Counters {
         }
     }
 
-    pub(super) fn event(&mut self, now: Duration, node: NodeId, event: &ClientEvent) {
+    pub(super) fn event(&mut self, node: NodeId, event: &ClientEvent) {
         if let Some(behaviours) = &mut self.behaviours {
-            behaviours.event(now, node, event);
+            behaviours.event(node, event);
         }
         *self
             .events
@@ -52,22 +51,22 @@ impl Counters {
             .or_default() += 1;
     }
 
-    pub(super) fn reply(&mut self, now: Duration, node: NodeId, error: CsError) {
+    pub(super) fn reply(&mut self, node: NodeId, error: CsError) {
         if error != CsError::CS_OK {
-            self.error(now, node, &error.to_string());
+            self.error(node, &error.to_string());
         }
     }
 
-    fn error(&mut self, now: Duration, node: NodeId, name: &str) {
+    fn error(&mut self, node: NodeId, name: &str) {
         self.errors.add(name, 1);
         if let Some(behaviours) = &mut self.behaviours {
-            behaviours.add(now, node, name);
+            behaviours.add(node, name);
         }
     }
 
     /// The client library returns the error without a request, so the calls cannot be counted.
-    pub(super) fn connection_lost(&mut self, now: Duration, node: NodeId) {
-        self.error(now, node, "lost connection (CS_ERR_LIBRARY)");
+    pub(super) fn connection_lost(&mut self, node: NodeId) {
+        self.error(node, "lost connection (CS_ERR_LIBRARY)");
     }
 }
 
@@ -76,14 +75,10 @@ impl SimDaemons {
     pub(super) fn count(
         &mut self,
         connection: Connection,
-        count: impl FnOnce(&mut Counters, Duration, NodeId),
+        count: impl FnOnce(&mut Counters, NodeId),
     ) {
         if !connection.is_check {
-            count(
-                &mut self.trace.counters,
-                self.cluster.now(),
-                connection.node,
-            );
+            count(&mut self.trace.counters, connection.node);
         }
     }
 
@@ -97,15 +92,15 @@ impl SimDaemons {
         self.trace.counters.behaviours.get_or_insert_default();
     }
 
-    /// What the clients have done and received, each with the time at which it first appeared.
-    pub fn behaviours(&self) -> impl Iterator<Item = (Behaviour, Duration)> {
+    /// What the clients have done and received.
+    pub fn behaviours(&self) -> impl Iterator<Item = Behaviour> {
         let seen = self
             .trace
             .counters
             .behaviours
             .iter()
             .flat_map(|all| &all.seen);
-        seen.map(|(behaviour, at)| (*behaviour, *at))
+        seen.copied()
     }
 
     /// The calls, errors and events of all clients so far.

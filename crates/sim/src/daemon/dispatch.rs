@@ -142,7 +142,7 @@ impl SimDaemons {
         for (conn, connection) in closed.collect::<Vec<_>>() {
             let unread = self.server.unread_events(conn);
             self.trace.mark_unread(conn, unread);
-            self.count(connection, |all, now, node| all.connection_lost(now, node));
+            self.count(connection, |all, node| all.connection_lost(node));
             self.processes.lost(&connection, unread, self.cluster.now());
             self.connections.remove(&conn);
             self.held.remove(conn);

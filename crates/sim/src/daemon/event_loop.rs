@@ -122,7 +122,7 @@ impl SimDaemons {
     ) -> Result<(), E> {
         if let (Some(connection), Some(function)) = (self.connections.get(&conn), function) {
             let node = connection.node;
-            self.count(*connection, |all, now, node| all.call(now, node, function));
+            self.count(*connection, |all, node| all.call(node, function));
             on_call(&mut self.cluster, &Call { node, function })?;
             self.dispatch_all()?;
         }

@@ -88,7 +88,7 @@ impl SimDaemons {
             };
             self.cluster.record_on(connection.node, event);
         }
-        self.count(connection, |all, now, node| all.event(now, node, &event));
+        self.count(connection, |all, node| all.event(node, &event));
         self.processes.event_sent(&connection);
         if event.name.ends_with("deliver") {
             self.processes.message_sent(&connection, self.cluster.now());
@@ -123,7 +123,7 @@ impl SimDaemons {
         const ERROR: usize = 16;
         let error = bytes.get(ERROR..).and_then(|rest| rest.first_chunk());
         let error = CsError::from_reply(error.map_or(0, |bytes| i32::from_ne_bytes(*bytes)));
-        self.count(connection, |all, now, node| all.reply(now, node, error));
+        self.count(connection, |all, node| all.reply(node, error));
         let (client, reply) = (connection.number, error.to_string());
         self.trace_call(connection, LogEvent::Reply { client, reply });
     }

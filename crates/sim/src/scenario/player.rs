@@ -77,8 +77,8 @@ pub struct Player<'a> {
     origin: Duration,
     counter: Counter,
     triggers: Counts,
-    /// For each step that has run: its time, and how long it has waited.
-    times: Vec<(Duration, Duration)>,
+    /// How long each step that has run has waited.
+    waits: Vec<Duration>,
     /// Present if a search needs them.
     points: Option<Points>,
     are_steps_over: bool,
@@ -107,7 +107,7 @@ impl<'a> Player<'a> {
             origin: Duration::ZERO,
             counter: Counter::default(),
             triggers: Counts::default(),
-            times: Vec::new(),
+            waits: Vec::new(),
             points: None,
             are_steps_over: false,
             state: State::Step,
@@ -319,16 +319,12 @@ impl<'a> Player<'a> {
         self.are_steps_over = true;
     }
 
-    /// What a search learns from this run, which has shown these behaviours from these times on.
-    pub fn observations(
-        &self,
-        behaviours: impl Iterator<Item = (Behaviour, Duration)>,
-    ) -> Observations {
-        let steps = |time| self.times.partition_point(|(at, _)| *at <= time);
+    /// What a search learns from this run, which has shown these behaviours.
+    pub fn observations(&self, behaviours: impl Iterator<Item = Behaviour>) -> Observations {
         Observations {
-            waits: self.times.iter().map(|(_, wait)| *wait).collect(),
+            waits: self.waits.clone(),
             points: self.points.clone().unwrap_or_default().all,
-            behaviours: behaviours.map(|(it, time)| (it, steps(time))).collect(),
+            behaviours: behaviours.collect(),
         }
     }
 
@@ -476,7 +472,7 @@ impl<'a> Player<'a> {
             points.step();
         }
         let now = cluster.now();
-        self.times.push((now, now.saturating_sub(self.previous)));
+        self.waits.push(now.saturating_sub(self.previous));
         self.next += 1;
         self.previous = now;
     }

@@ -35,18 +35,14 @@ type Aim = (&'static str, PointKind, u64, &'static str, bool);
 pub(super) struct Aims(BTreeMap<Aim, u32>);
 
 impl Aims {
-    /// The parent with one more failure, at a point after at least `first` steps.
+    /// The parent with one more failure at one of its points.
     pub(super) fn history(
         &mut self,
         generator: &Generator,
         parent: &Parent,
-        first: usize,
         random: &mut RandomSteps<'_>,
     ) -> Option<History> {
-        let points = parent
-            .points
-            .iter()
-            .filter(|it| (first..generator.steps).contains(&it.steps));
+        let points = parent.points.iter().filter(|it| it.steps < generator.steps);
         let points = Vec::from_iter(points.map(|point| (point, weight(point))));
         let draw = |_| {
             let point = weighted(&mut random.rng, &points)?;
@@ -133,18 +129,4 @@ fn trigger(point: &Point, rng: &mut Rng) -> Option<When> {
             })
         }
     })
-}
-
-/// The first `count` steps of a history, and then new ones.
-pub(super) fn continued(
-    generator: &Generator,
-    parent: &History,
-    count: usize,
-    random: &mut RandomSteps<'_>,
-) -> History {
-    let mut history = parent.clone();
-    history.steps.truncate(count.min(generator.steps - 1));
-    let more = 1 + random.rng.below(generator.steps - history.len());
-    generator.extend(&mut history, random, more.max(3));
-    history
 }

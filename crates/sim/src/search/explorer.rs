@@ -1,15 +1,17 @@
 //! Decides which history runs next: a fresh one, or one that is derived from an earlier run.
 //!
-//! A run is kept as a parent if it has shown a behaviour that no run before it had, and is chosen the more often, the rarer
-//! its behaviours stay. Run N learns only from runs that are a fixed distance before it. So the histories are the same
-//! however many run at once, and whichever ends first.
+//! Each fresh history that has passed is a parent for further, aimed failures. Run N learns only from runs that are a fixed
+//! distance before it. So the histories are the same however many run at once, and whichever ends first.
+//!
+//! Behaviours are counted for the summary and choose nothing: preferring the runs with rare ones takes as many runs to the
+//! planted bugs.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashSet, VecDeque};
 
 use quorate_random::Rng;
 use quorate_scenario::{Behaviour, Observations};
 
-use super::derive::{Aims, Parent, continued};
+use super::derive::{Aims, Parent};
 use super::generate::Generator;
 use super::history::History;
 use super::random_steps::{RandomSteps, weighted};
@@ -51,8 +53,6 @@ pub struct Novelty {
 struct Kept {
     run: u64,
     parent: Parent,
-    /// What it was the first to show, each with the number of random steps before that.
-    new: Vec<(Behaviour, usize)>,
     children: u32,
 }
 
@@ -60,30 +60,27 @@ struct Kept {
 #[derive(Debug)]
 pub struct Explorer<'a> {
     generator: &'a Generator,
-    has_feedback: bool,
     /// The next run to plan, and the next to learn from.
     planned: u64,
     learned: u64,
     ended: BTreeMap<u64, Option<(Planned, Observations)>>,
-    kept: Vec<Kept>,
-    /// The number of runs that have shown each behaviour.
-    counts: HashMap<Behaviour, u32>,
+    kept: VecDeque<Kept>,
+    behaviours: HashSet<Behaviour>,
     aims: Aims,
     novelty: Novelty,
 }
 
 impl<'a> Explorer<'a> {
-    /// Without feedback, each fresh history is a parent, and derived ones only have a further aimed failure.
+    /// Begins before the first run.
     #[must_use]
-    pub fn new(generator: &'a Generator, has_feedback: bool) -> Self {
+    pub fn new(generator: &'a Generator) -> Self {
         Self {
             generator,
-            has_feedback,
             planned: 0,
             learned: 0,
             ended: BTreeMap::new(),
-            kept: Vec::new(),
-            counts: HashMap::new(),
+            kept: VecDeque::new(),
+            behaviours: HashSet::new(),
             aims: Aims::default(),
             novelty: Novelty::default(),
         }
@@ -136,7 +133,7 @@ impl<'a> Explorer<'a> {
     pub fn finish(mut self) -> Novelty {
         while self.learn_next().is_some() {}
         Novelty {
-            behaviours: self.counts.len(),
+            behaviours: self.behaviours.len(),
             ..self.novelty
         }
     }
@@ -156,85 +153,42 @@ impl<'a> Explorer<'a> {
             history,
             parent,
         } = planned;
-        let (first, mut new) = (history.first_step(), Vec::new());
-        for (behaviour, steps) in seen.behaviours {
-            if let Some(count) = self.counts.get_mut(&behaviour) {
-                *count = count.saturating_add(1);
-            } else if self.counts.len() < MAX_BEHAVIOURS {
-                self.counts.insert(behaviour, 1);
-                new.push((behaviour, steps.saturating_sub(first).min(history.len())));
-            }
+        let known = self.behaviours.len();
+        if known < MAX_BEHAVIOURS {
+            self.behaviours.extend(seen.behaviours);
         }
-        if !new.is_empty() {
+        if self.behaviours.len() > known {
             self.novelty.runs += 1;
             self.novelty.last = Some(run);
         }
-        let is_wanted = if self.has_feedback {
-            !new.is_empty()
-        } else {
-            parent.is_none()
-        };
-        if !(is_wanted && self.generator.is_repeatable() && history.has_plain_steps()) {
+        if parent.is_some() || !(self.generator.is_repeatable() && history.has_plain_steps()) {
             return;
         }
-        let mut points = seen.points;
+        let (first, mut points) = (history.first_step(), seen.points);
         points.retain(|point| (first..=first + history.len()).contains(&point.steps));
         points.iter_mut().for_each(|point| point.steps -= first);
+        if self.kept.len() == MAX_PARENTS {
+            self.kept.pop_front();
+        }
         let parent = Parent { history, points };
-        self.kept.push(Kept {
+        self.kept.push_back(Kept {
             run,
             parent,
-            new,
             children: 0,
         });
-        if self.kept.len() > MAX_PARENTS {
-            let weights = self.weights().into_iter();
-            let worst = weights.min_by(|one, other| one.1.total_cmp(&other.1));
-            self.kept.remove(worst.map_or(0, |(at, _)| at));
-        }
-    }
-
-    fn rarity(&self, behaviour: Behaviour) -> f64 {
-        1.0 / f64::from(self.counts[&behaviour])
-    }
-
-    /// How promising each parent is, by its position.
-    fn weights(&self) -> Vec<(usize, f64)> {
-        let weight = |kept: &Kept| {
-            let rarity = kept
-                .new
-                .iter()
-                .map(|(behaviour, _)| self.rarity(*behaviour));
-            let promise = if self.has_feedback {
-                rarity.sum::<f64>().sqrt()
-            } else {
-                1.0
-            };
-            promise / f64::from(1 + kept.children)
-        };
-        self.kept.iter().map(weight).enumerate().collect()
     }
 
     fn derive(&mut self, random: &mut RandomSteps<'_>) -> Option<(u64, History)> {
-        let at = weighted(&mut random.rng, &self.weights())?;
-        self.kept[at].children += 1;
-        let kept = &self.kept[at];
-        // The change comes where the parent has reached something rare.
-        let rare = kept
-            .new
+        let weights = self
+            .kept
             .iter()
-            .map(|(behaviour, steps)| (*steps, self.rarity(*behaviour)));
-        let steps = if self.has_feedback {
-            weighted(&mut random.rng, &Vec::from_iter(rare))?
-        } else {
-            0
-        };
-        let history = if self.has_feedback && random.rng.chance(40) {
-            continued(self.generator, &kept.parent.history, steps, random)
-        } else {
-            self.aims
-                .history(self.generator, &kept.parent, steps, random)?
-        };
-        Some((kept.run, history))
+            .map(|kept| 1.0 / f64::from(1 + kept.children));
+        let at = weighted(&mut random.rng, &Vec::from_iter(weights.enumerate()))?;
+        let kept = &mut self.kept[at];
+        kept.children += 1;
+        Some((
+            kept.run,
+            self.aims.history(self.generator, &kept.parent, random)?,
+        ))
     }
 }

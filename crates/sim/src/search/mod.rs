@@ -4,7 +4,7 @@
 //! steps that are possible in the current state of the nodes. [`shrink`] reduces a failing history
 //! to the simplest one that still fails.
 //!
-//! If the scenario is seeded, each history draws its own few kinds of steps and of timing (swarm testing; Groce and
+//! If the scenario is seeded, most histories are episodes. Each of the others draws its own few kinds of steps and of timing (swarm testing; Groce and
 //! others, 2012): where everything happens, one failure repairs the damage of another before it shows.
 //!
 //! ```

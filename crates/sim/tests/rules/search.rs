@@ -94,7 +94,7 @@ fn histories_of_programs_have_few_kinds_and_end_whole() {
         generator.operations().all(|kind| all.contains(&kind)),
         "{all:?}"
     );
-    // Three of four histories are episodes, which have all kinds.
+    // Nine of ten histories are episodes, which have all kinds.
     assert!(uniform >= 2, "{uniform}");
     for part in [
         "cpg_initialize",
@@ -258,8 +258,7 @@ const PROGRAM: &str = "[cluster]\nnodes = 3\n[[program]]\ncommand = 'a'\n";
 
 /// The histories of a search in which this many runs are under way, and the latest ends first.
 fn explored(generator: &Generator, jobs: usize) -> Vec<(Option<u64>, String)> {
-    let (mut explorer, mut running, mut all) =
-        (Explorer::new(generator, true), Vec::new(), Vec::new());
+    let (mut explorer, mut running, mut all) = (Explorer::new(generator), Vec::new(), Vec::new());
     while all.len() < 200 {
         let next = (running.len() < jobs)
             .then(|| explorer.plan(500 + explorer.next_run()))
@@ -284,7 +283,7 @@ fn explored(generator: &Generator, jobs: usize) -> Vec<(Option<u64>, String)> {
             is_setup: false,
             opens_round: false,
         };
-        let behaviours = vec![(planned.history.to_toml().len() as u32 / 20, 0)];
+        let behaviours = Vec::new();
         let points = vec![
             point.clone(),
             Point {
