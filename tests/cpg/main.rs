@@ -127,22 +127,10 @@ fn members_with_either_library_receive_same_events() {
 /// Messages in all, for `make check-long`.
 const MESSAGES: &str = "QUORATE_CPG_MESSAGES";
 
-/// Two, four and eight threads send, one requests and one dispatches. The original loses messages or the connection.
+/// Two, four and eight threads send, one requests and one dispatches. The original is not run, since its race shows by chance.
 fn threads_on_one_handle_lose_no_message() {
     let cluster = Cluster::builder().start();
     let program = program("threads");
-    let mut command = cluster.node(1).command("timeout");
-    command
-        .arg("15")
-        .arg(&program)
-        .args(["4", "2500", "64", "0"]);
-    Library::Original.apply(&mut command, Load::Path);
-    let original = command.output().expect("the program starts");
-    let printed = String::from_utf8_lossy(&original.stdout);
-    // Whether its race shows depends on the scheduler, so the result decides nothing.
-    println!("    original: {}; {printed}", original.status);
-    // The damaged requests of the original can end corosync.
-    let cluster = Cluster::builder().start();
     let wanted: usize = env::var(MESSAGES).map_or(0, |number| number.parse().expect("a number"));
     let mut sent = 0;
     while sent <= wanted {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 pub(crate) use quorate_scenario::NodeNames;
-use quorate_scenario::condition::is_empty_command;
+use quorate_scenario::is_empty_command;
 use quorate_scenario::parse_time;
 
 /// The longest timeout.

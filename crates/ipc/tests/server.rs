@@ -111,7 +111,10 @@ fn messages_to_disconnected_client_are_dropped() {
     let call = spawn(move || client.call(&[0; 16], &mut [0; 64]).map(drop));
     let first = next(&mut server, |_| Ok(()));
     assert!(matches!(first, ServerEvent::Request { conn, .. } if conn == gone));
-    assert_eq!((server.unanswered(gone), server.is_idle(gone)), (1, false));
+    assert_eq!(
+        (server.unanswered(gone), server.is_drained(gone)),
+        (1, false)
+    );
     server.close(gone);
     assert!(matches!(call.join().unwrap(), Err(Error::Disconnected)));
 
@@ -122,9 +125,9 @@ fn messages_to_disconnected_client_are_dropped() {
     server.skip_reply(gone);
     server.set_flow_control(gone, 1);
     server.close(gone);
-    assert!(server.is_idle(gone) && server.client_info(gone).is_none());
+    assert!(server.is_drained(gone) && server.client_info(gone).is_none());
     assert_eq!(server.connections(), [conn]);
-    assert!(server.is_idle(conn));
+    assert!(server.is_drained(conn));
     let call = spawn(move || client.call(&[0; 16], &mut [0; 64]));
     assert!(matches!(
         next(&mut server, |_| Ok(())),
@@ -236,7 +239,7 @@ fn refused_client_receives_errno() {
             other => panic!("{other:?}"),
         }
     }
-    assert!(server.all_idle());
+    assert!(server.all_drained());
 }
 
 fn credentials_carry_process_user_and_group() {
@@ -288,25 +291,25 @@ fn held_messages_arrive_after_release() {
     server.event(conn, event(2));
     let mut buffer = [0; 64];
     assert!(client.take_event(&mut buffer).unwrap().is_none());
-    assert!(server.is_idle(conn) && server.all_idle());
+    assert!(server.is_drained(conn) && server.all_drained());
     assert_eq!(server.unread_events(conn), 2);
     server.hold_events(conn, false);
-    assert!(!server.is_idle(conn) && !server.all_idle());
+    assert!(!server.is_drained(conn) && !server.all_drained());
     for n in [1, 2] {
         assert_eq!(server.unread_events(conn), 3 - usize::from(n));
         let taken = client.take_event(&mut buffer).unwrap();
         assert_eq!(taken, Some(24));
         assert_eq!(buffer[..24], event(n));
     }
-    assert!(server.is_idle(conn));
+    assert!(server.is_drained(conn));
 
     server.hold_replies(conn, true);
     let call = spawn(move || client.call(&[0; 16], &mut [0; 64]));
     let request = next(&mut server, |_| Ok(()));
     assert!(matches!(request, ServerEvent::Request { .. }));
-    assert!(!server.has_held_reply(conn) && !server.is_idle(conn));
+    assert!(!server.has_held_reply(conn) && !server.is_drained(conn));
     server.reply(conn, event(3));
-    assert!(server.has_held_reply(conn) && server.is_idle(conn));
+    assert!(server.has_held_reply(conn) && server.is_drained(conn));
     assert!(!call.is_finished());
     server.hold_replies(conn, false);
     assert_eq!(call.join().unwrap().unwrap(), 24);

@@ -21,7 +21,7 @@ fn main() -> ExitCode {
             requests_of_all_sizes_get_reply,
             events_arrive_in_order_before_reply,
             events_beyond_ring_size_all_arrive,
-            server_is_idle_after_client_received_everything,
+            server_is_drained_after_client_received_everything,
             event_with_unread_notification_is_not_idle,
             flow_control_stops_and_resumes_requests,
             call_after_server_close_returns_disconnected,
@@ -81,7 +81,7 @@ fn events_beyond_ring_size_all_arrive() {
     assert_eq!(wait, Wait::Nothing);
 }
 
-fn server_is_idle_after_client_received_everything() {
+fn server_is_drained_after_client_received_everything() {
     let server = TestServer::start(Limits::default());
     let client = server.client();
     let idle = || server.idle.load(Ordering::Acquire).then_some(());

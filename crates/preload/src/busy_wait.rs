@@ -33,7 +33,7 @@ const EMPTY_ROUNDS: u32 = 200;
 const PAUSES: u32 = 20;
 
 /// The virtual time by which it then advances.
-const STEP_NS: u64 = 1_000_000;
+const SLEEP_NS: u64 = 1_000_000;
 
 /// The longest real time for which the thread waits for that: a test may control virtual time, and have stopped it.
 /// In turns there is no limit, which would let the number of calls depend on real time.
@@ -63,7 +63,7 @@ pub(crate) fn count(clock: Clock) {
             // A sleep would look like a wait in real time.
             yield_processor();
         } else {
-            step(clock, now + STEP_NS);
+            let_time_pass(clock, now + SLEEP_NS);
         }
         set_errno(reason);
     }
@@ -81,12 +81,12 @@ pub(crate) fn count_empty_round(clock: Clock) {
         ROUNDS.store(0, Ordering::Relaxed);
     } else if ROUNDS.fetch_add(1, Ordering::Relaxed) >= EMPTY_ROUNDS && turns::are_taken() {
         let reason = errno();
-        step(clock, now + STEP_NS);
+        let_time_pass(clock, now + SLEEP_NS);
         set_errno(reason);
     }
 }
 
-fn step(clock: Clock, deadline: u64) {
+fn let_time_pass(clock: Clock, deadline: u64) {
     let limit = (!turns::are_taken()).then(|| timespec_of(LIMIT_NS));
     let block = |socket, timeout: Option<_>| match poll_real(
         &mut [readable(socket)],

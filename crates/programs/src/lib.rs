@@ -10,11 +10,12 @@
 
 mod cluster;
 mod debugger;
+pub mod exec;
 pub mod launch;
 mod machines;
 mod not_preloaded;
 mod output;
-pub mod private;
+mod private;
 pub mod real;
 mod run;
 mod serve;

@@ -18,7 +18,7 @@ mod machines;
 mod node_programs;
 mod run_state;
 mod settle;
-mod stall;
+mod standstill;
 
 pub use backend::{Backend, Real, Simulated};
 pub use connector::start_connector;
@@ -27,4 +27,4 @@ pub use error::DriverError;
 pub use event_loop::{EventLoop, Programs, Stop};
 pub use log::EventLog;
 pub use node_programs::NodeProgram;
-pub use stall::Stall;
+pub use standstill::Standstill;

@@ -24,12 +24,12 @@
 
 pub mod api;
 pub mod client_event;
-pub mod condition;
+mod condition;
 mod coverage;
 mod defaults;
 mod error;
 mod event_expectation;
-pub mod expectation;
+mod expectation;
 pub mod fault;
 mod incident;
 mod libraries;
@@ -50,11 +50,14 @@ mod trigger;
 mod validate;
 mod values;
 
-pub use condition::{CheckCommand, CommandResult, Condition, ConditionKind};
+pub use condition::{
+    COMMAND_TIMEOUT, CheckCommand, CommandResult, Condition, ConditionKind, RETRY_INTERVAL,
+    is_empty_command,
+};
 pub use coverage::{Counts, Coverage};
 pub use error::{ScenarioError, ScenarioErrorKind};
 pub use event_expectation::{EventExpectation, ExpectedEvent};
-pub use expectation::Expectation;
+pub use expectation::{Expectation, text as expected_text};
 pub use incident::{Cut, Heuristics, OwnConfig, PacketLoss};
 pub use libraries::{Libraries, Vendor};
 pub use machine::{ClockStep, DiskError, Errno, Losses, Offset};

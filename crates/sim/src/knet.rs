@@ -78,7 +78,7 @@ impl Knet {
     }
 
     /// Whether no link is going to change.
-    pub(crate) fn is_settled(&self, now: Duration) -> bool {
+    pub(crate) fn is_steady(&self, now: Duration) -> bool {
         now >= self.last_change
     }
 

@@ -1,11 +1,10 @@
 //! `quorate exec` and `quorate env`: programs on the nodes of a served cluster.
 
 use std::ffi::{OsStr, OsString};
-use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
-use std::process::Command;
 
-use quorate_programs::{NotPreloaded, launch, private, real};
+use quorate_programs::exec::{Visit, entrance, is_private};
+use quorate_programs::{NotPreloaded, real};
 use quorate_scenario::Libraries;
 use quorate_spawn::{environment, libraries, preload};
 
@@ -86,53 +85,26 @@ pub(crate) fn exec(arguments: &Exec) -> Result<Exit, CommandError> {
         .map_err(|reason| CommandError::usage(format_args!("--libraries: {reason}")))?;
     let run_dir = run_dir(&arguments.cluster, arguments.node.as_ref())?;
     let cluster = run_dir.parent().unwrap_or(&run_dir);
-    let mut variables = environment::of_program(&run_dir, arguments.libraries)?;
-    real::adapt(&mut variables, &run_dir);
-    let entrance = private::entrance(&run_dir).map_err(|reason| {
-        let node = run_dir.file_name().unwrap_or_default().to_string_lossy();
-        format!("node {}: {reason}", node.trim_start_matches("node"))
-    })?;
+    let visit = Visit::new(&run_dir, arguments.libraries)?;
     // A run has confined all its programs together, and reports on them.
     let not_preloaded = (!is_run(cluster)).then(|| {
         // No abstract socket of the machine is in the network of a private node.
-        if !private::is_private(&run_dir) {
+        if !is_private(&run_dir) {
             arguments.confinement.apply();
         }
         NotPreloaded::from_now(cluster)
     });
-    // Only a child can enter the PID namespace of a private node.
-    if let (Some(name), None) = (&arguments.in_place, &entrance) {
-        return Err(replace_process(name, &arguments.words, variables));
+    if let Some(name) = &arguments.in_place {
+        let failed =
+            |error| CommandError::not_executed(arguments.words[0].to_string_lossy(), &error);
+        visit
+            .replace_process(name, &arguments.words)
+            .map_err(failed)?;
     }
-    let options = launch::Options {
-        is_private: entrance.is_some(),
-        ..launch::Options::default()
-    };
-    let code = match &entrance {
-        Some(entrance) => {
-            let launch = launch::command(options, &variables, &arguments.words);
-            private::run_inside(entrance, launch).map(|status| launch::code(status) as u8)
-        }
-        None => {
-            let line = launch::command_line(options, &variables, &arguments.words);
-            launch::supervise(&line, &Terminal)
-        }
-    };
+    let code = visit.run(&arguments.words, &Terminal);
     not_preloaded.iter().for_each(|file| file.report(&Terminal));
     code.map(Exit::Program)
         .map_err(|error| CommandError::new(error, Exit::NotRunnable))
-}
-
-/// Returns only if the program cannot be executed.
-fn replace_process(
-    name: &OsStr,
-    words: &[OsString],
-    variables: Vec<environment::Variable>,
-) -> CommandError {
-    let mut command = Command::new(&words[0]);
-    command.arg0(name).args(&words[1..]).envs(variables);
-    libraries::yield_in(&mut command);
-    CommandError::not_executed(words[0].to_string_lossy(), &command.exec())
 }
 
 pub(crate) fn env(arguments: &Env) -> Result<Exit, CommandError> {
@@ -159,7 +131,7 @@ pub(crate) fn env(arguments: &Env) -> Result<Exit, CommandError> {
     if !run_dir.parent().is_some_and(is_run) {
         warn_about_shell();
     }
-    if !matches!(private::entrance(&run_dir), Ok(None)) {
+    if !matches!(entrance(&run_dir), Ok(None)) {
         output::report(
             "warning: a shell does not see the private paths of its node; 'quorate exec' does",
         );

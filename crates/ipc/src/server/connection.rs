@@ -229,7 +229,7 @@ impl Connection {
         self.unsent_notifications > 0
     }
 
-    fn is_idle(&mut self) -> Result<bool, Error> {
+    fn is_drained(&mut self) -> Result<bool, Error> {
         Ok(self.unanswered == 0
             && !self.is_blocked()
             && self.unsent_notifications == 0
@@ -369,11 +369,11 @@ impl Server {
 
     /// Whether a connection is idle: all requests are replied to, and the client has received all
     /// replies, events and notifications. An ended connection is idle.
-    pub fn is_idle(&mut self, conn: ConnId) -> bool {
+    pub fn is_drained(&mut self, conn: ConnId) -> bool {
         let Some(connection) = self.connections.get_mut(&conn.0) else {
             return true;
         };
-        match connection.is_idle() {
+        match connection.is_drained() {
             Ok(idle) => idle,
             Err(why) => {
                 self.disconnect(conn.0, why);
@@ -383,9 +383,9 @@ impl Server {
     }
 
     /// Whether all connections are idle and none is pending.
-    pub fn all_idle(&mut self) -> bool {
+    pub fn all_drained(&mut self) -> bool {
         let mut conns = self.connections().into_iter();
-        self.pending.is_empty() && conns.all(|conn| self.is_idle(conn))
+        self.pending.is_empty() && conns.all(|conn| self.is_drained(conn))
     }
 
     /// All connections, oldest first.

@@ -59,7 +59,7 @@ impl Machine {
         let me = self.config.process;
         let Some(ring) = self
             .view_change
-            .settled_ring()
+            .known_ring()
             .filter(|_| self.view_change.has(me))
         else {
             return;

@@ -33,20 +33,20 @@ pub(crate) struct ViewChange {
     ring: Option<u64>,
     nodes: Vec<u32>,
     /// Whether the last group change belongs to a ring that has not been delivered yet.
-    unsettled: bool,
+    awaits_ring: bool,
 }
 
 impl ViewChange {
     pub(crate) fn configuration(&mut self, members: &[Address], with_ring: bool) {
         self.group = members.iter().copied().collect();
-        self.unsettled |= with_ring;
+        self.awaits_ring |= with_ring;
         self.announced.clear();
     }
 
     pub(crate) fn set_ring(&mut self, ring: u64, nodes: &[u32]) {
         self.ring = Some(ring);
         self.nodes = nodes.to_vec();
-        self.unsettled = false;
+        self.awaits_ring = false;
         self.announced.clear();
     }
 
@@ -56,8 +56,8 @@ impl ViewChange {
     }
 
     /// The ring, once the group's processes in it are known.
-    pub(crate) fn settled_ring(&self) -> Option<u64> {
-        self.ring.filter(|_| !self.unsettled)
+    pub(crate) fn known_ring(&self) -> Option<u64> {
+        self.ring.filter(|_| !self.awaits_ring)
     }
 
     pub(crate) fn nodes(&self) -> &[u32] {
@@ -81,7 +81,7 @@ impl ViewChange {
         announcement: Announcement,
     ) -> Option<Outcome> {
         // An announcement for an earlier ring says nothing about the quorum of this one.
-        if self.settled_ring() != Some(ring) || !self.has(from) {
+        if self.known_ring() != Some(ring) || !self.has(from) {
             return None;
         }
         self.announced.insert(from, announcement);

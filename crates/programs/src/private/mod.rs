@@ -1,10 +1,8 @@
 //! Nodes with `private` paths, whose programs and checks run in namespaces of the node.
 
-mod exec;
 mod machine;
 mod syslog;
 
-pub use exec::{entrance, is_private, run_inside};
 pub(crate) use machine::machine;
 pub(crate) use syslog::Syslog;
 

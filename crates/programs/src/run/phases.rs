@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 use nix::sys::signalfd::SignalFd;
-use quorate_run::{Driver, DriverError, Programs, Stall, Stop};
+use quorate_run::{Driver, DriverError, Programs, Standstill, Stop};
 use quorate_scenario::{Check, Operation, Scenario};
 use quorate_schedule::{POLL, Pace};
 use quorate_sim::scenario::Due;
@@ -72,7 +72,7 @@ pub(super) struct Run<'a, 'b> {
     /// The command that the scenario waits for.
     command: Option<RunningCommand>,
     lull: Lull,
-    stall: Stall,
+    standstill: Standstill,
     /// The programs that misused corosync until the scenario ended.
     pub(super) misuse: Option<Vec<Check>>,
     /// When the real time of the run is over, and what the run then waited for.
@@ -124,7 +124,7 @@ impl Programs for Run<'_, '_> {
                 Phase::Awaiting(_) => self.properties.awaited().is_some(),
                 Phase::Repaired(_) | Phase::Concluding | Phase::Terminating(..) => true,
             };
-            timeouts.extend(self.stall.observe(driver, is_bounded, report));
+            timeouts.extend(self.standstill.observe(driver, is_bounded, report));
         }
         let has_no_caller = self.programs.have_ended() && self.programs.main().is_none();
         if has_no_caller
@@ -217,7 +217,7 @@ impl<'a, 'b> Run<'a, 'b> {
             phase: Phase::Steps,
             command: None,
             lull: Lull::default(),
-            stall: Stall::default(),
+            standstill: Standstill::default(),
             misuse: None,
             deadline: scenario.timeout.map(|limit| Instant::now() + limit),
             timed_out: None,
@@ -284,7 +284,7 @@ impl<'a, 'b> Run<'a, 'b> {
     /// Looks at the wall clock, and returns what cuts the run short, if anything does.
     fn failure(&mut self, driver: &Driver<'_>) -> Option<Stop> {
         if self.timed_out.is_none() && self.deadline.is_some_and(|end| Instant::now() >= end) {
-            self.timed_out = Some(Stall::explain_fully(driver));
+            self.timed_out = Some(Standstill::explain_fully(driver));
         }
         let timed_out = self.timed_out.is_some().then_some(Stop::TimedOut);
         timed_out.or(self.properties.has_failed().then_some(Stop::PropertyFailed))

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use quorate_run::Driver;
-use quorate_scenario::condition::COMMAND_TIMEOUT;
+use quorate_scenario::COMMAND_TIMEOUT;
 use quorate_scenario::{
     Check, CommandResult, DaemonState, NodeId, Property, PropertyNodes, Scenario,
 };

@@ -302,7 +302,7 @@ impl Cluster {
     fn has_formed(&self) -> bool {
         let mut rings = self.membership.working_rings();
         self.membership.is_stable()
-            && self.network.knet.is_settled(self.now())
+            && self.network.knet.is_steady(self.now())
             && self.recording.as_ref().is_none_or(Recording::is_over)
             && rings.all(|ring| self.delivery.is_synchronized(ring))
             && !self.delivery.has_filled_queue(self.now())

@@ -29,7 +29,7 @@ pub struct Limit {
 pub struct Survives {
     /// Before the cluster has detected the first loss.
     pub at_once: Limit,
-    /// Each after the cluster has settled; `None` if it was not simulated.
+    /// Each after the cluster has become idle; `None` if it was not simulated.
     pub one_after_another: Option<Limit>,
 }
 

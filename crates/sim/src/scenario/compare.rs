@@ -3,8 +3,8 @@
 use std::fmt;
 
 use quorate_engine::NodeId;
-use quorate_scenario::expectation::{Expectation, text};
 use quorate_scenario::{DaemonState, Nodes};
+use quorate_scenario::{Expectation, expected_text};
 
 /// The nodes that are checked.
 pub(super) fn nodes_in(expectation: &Expectation, cluster: &dyn Nodes) -> Vec<NodeId> {
@@ -75,8 +75,8 @@ fn differ<T: PartialEq + fmt::Debug>(
     if let Some(expected) = expected.filter(|expected| *expected != found) {
         differences.push(format!(
             "{name}: expected {}, found {}",
-            text(&expected),
-            text(&found)
+            expected_text(&expected),
+            expected_text(&found)
         ));
     }
 }

@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use quorate_engine::NodeId;
 use quorate_scenario::client_event::ClientTrace;
-use quorate_scenario::condition::{COMMAND_TIMEOUT, RETRY_INTERVAL};
 use quorate_scenario::fault::Call;
 use quorate_scenario::{
     Behaviour, Check, CheckCommand, CommandResult, Condition, ConditionKind, Counts,
     EventExpectation, EventTrigger, Nodes, Observations, Operation, Report, Scenario, Step,
     Trigger, When,
 };
+use quorate_scenario::{COMMAND_TIMEOUT, RETRY_INTERVAL};
 
 use super::compare::{differences, nodes_in};
 use super::points::{Points, Position};

@@ -47,18 +47,6 @@ impl Ring {
             senders_before: ids(&self.senders_before),
         }
     }
-
-    /// Whether the members sent in the order that results without delays. `None` if only one order is
-    /// possible.
-    pub(crate) fn is_in_token_order(&self) -> Option<bool> {
-        let members = self.members.len();
-        let whole = self.synchronized && self.senders.len() == members && members > 1;
-        whole.then(|| {
-            let first = (1 + 4 * (members - 1)) % members;
-            let expected = self.members[first..].iter().chain(&self.members[..first]);
-            self.senders.iter().eq(expected)
-        })
-    }
 }
 
 const DAY: u64 = 24 * 60 * 60 * 1000;

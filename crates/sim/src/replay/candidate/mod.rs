@@ -20,7 +20,7 @@ use crate::services::votequorum::notification_text;
 /// The time between steps. Programs that act in between change random decisions, but not the order
 /// of events.
 const STEP_GAP: Duration = Duration::from_millis(300);
-/// The time between a settled cluster and the check of the node's state.
+/// The time between an idle cluster and the check of the node's state.
 const VIEW_DELAY: Duration = Duration::from_millis(250);
 /// How late a recorded change by a timer of votequorum may occur.
 const TIMER_TOLERANCE: Duration = Duration::from_millis(500);

@@ -18,7 +18,7 @@ const LISTED_THREADS: usize = 40;
 
 /// How long the scenario has stayed at one step.
 #[derive(Debug, Default)]
-pub struct Stall {
+pub struct Standstill {
     step: usize,
     began_at: Duration,
     /// Since when nothing has bounded the wait.
@@ -26,7 +26,7 @@ pub struct Stall {
     is_reported: bool,
 }
 
-impl Stall {
+impl Standstill {
     /// Calls `report`, once for each step, if the run may never end. That is not so if the caller bounds the wait, as it
     /// does for a property. Returns the real time until the report may be due.
     pub fn observe(

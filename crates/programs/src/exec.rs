@@ -1,0 +1,105 @@
+//! `quorate exec`: a program that a user starts on a node of a running cluster.
+
+use std::ffi::{OsStr, OsString};
+use std::os::unix::process::CommandExt as _;
+use std::path::Path;
+use std::process::Command;
+use std::{fs, io};
+
+use nix::sys::signal::{Signal, kill};
+use nix::sys::signalfd::SignalFd;
+use nix::unistd::Pid;
+use quorate_real::Entrance;
+use quorate_scenario::Libraries;
+use quorate_spawn::environment::{Variable, of_program};
+
+use crate::output::Console;
+use crate::private::ADDRESS;
+use crate::{launch, real, signals};
+
+/// What a program needs to run on its node.
+#[derive(Debug)]
+pub struct Visit {
+    variables: Vec<Variable>,
+    entrance: Option<Entrance>,
+}
+
+impl Visit {
+    /// For the node of this directory. Without `libraries` the program gets the cluster's.
+    pub fn new(run_dir: &Path, libraries: Option<Libraries>) -> Result<Self, String> {
+        let mut variables = of_program(run_dir, libraries)?;
+        real::adapt(&mut variables, run_dir);
+        let entrance = entrance(run_dir).map_err(|reason| {
+            let node = run_dir.file_name().unwrap_or_default().to_string_lossy();
+            format!("node {}: {reason}", node.trim_start_matches("node"))
+        })?;
+        Ok(Self {
+            variables,
+            entrance,
+        })
+    }
+
+    /// Replaces this process by the program. Does nothing on a private node, whose PID namespace only a child can enter.
+    pub fn replace_process(&self, name: &OsStr, words: &[OsString]) -> io::Result<()> {
+        if self.entrance.is_some() {
+            return Ok(());
+        }
+        let mut command = Command::new(&words[0]);
+        command
+            .arg0(name)
+            .args(&words[1..])
+            .envs(self.variables.clone());
+        quorate_spawn::libraries::yield_in(&mut command);
+        Err(command.exec())
+    }
+
+    /// Runs the program to its end, and returns its exit status as a shell shows it.
+    pub fn run(&self, words: &[OsString], console: &dyn Console) -> io::Result<u8> {
+        let options = launch::Options {
+            is_private: self.entrance.is_some(),
+            ..launch::Options::default()
+        };
+        let Some(entrance) = &self.entrance else {
+            return launch::supervise(
+                &launch::command_line(options, &self.variables, words),
+                console,
+            );
+        };
+        let status = run_inside(entrance, launch::command(options, &self.variables, words))?;
+        Ok(launch::code(status) as u8)
+    }
+}
+
+/// Whether the node of this directory has private paths.
+pub fn is_private(run_dir: &Path) -> bool {
+    run_dir.join(ADDRESS).exists()
+}
+
+/// The namespaces that a program of this node has to enter, if there are any.
+pub fn entrance(run_dir: &Path) -> Result<Option<Entrance>, String> {
+    match fs::read_to_string(run_dir.join(ADDRESS)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(error.to_string()),
+        Ok(address) if address.is_empty() => Err("it has private paths, and no power".to_owned()),
+        Ok(address) => Entrance::open(&address).map_err(|error| error.to_string()),
+    }
+}
+
+/// Runs a `quorate launch` in the namespaces to its end, and forwards signals to it.
+fn run_inside(entrance: &Entrance, command: Command) -> io::Result<std::process::ExitStatus> {
+    let signals = launch::supervised();
+    signals.thread_block()?;
+    let signals = SignalFd::new(&signals)?;
+    let mut child = entrance.spawn(command)?;
+    loop {
+        if let Some(status) = child.try_wait()? {
+            return Ok(status);
+        }
+        let info = signals.read_signal()?;
+        let info = info.filter(|info| info.ssi_code != signals::FROM_TERMINAL);
+        match info.and_then(|info| Signal::try_from(info.ssi_signo as i32).ok()) {
+            Some(Signal::SIGCHLD) | None => {}
+            Some(signal) => kill(Pid::from_raw(child.id() as i32), signal)?,
+        }
+    }
+}
