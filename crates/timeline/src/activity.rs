@@ -7,6 +7,7 @@ use std::time::Duration;
 use quorate_scenario::log::LogEvent;
 
 use crate::model::{Kind, MAX_NODES, MOMENT, Row, time};
+use crate::news::News;
 use crate::text::plural;
 use crate::words::{self, Received};
 
@@ -36,6 +37,7 @@ struct Item {
     /// How often it happened, and when last.
     times: usize,
     last: Duration,
+    is_news: bool,
 }
 
 impl Item {
@@ -46,14 +48,16 @@ impl Item {
             text,
             times: 1,
             last: first.at,
+            is_news: false,
         }
     }
 }
 
-/// The first and the last `N` items of a sequence.
+/// The first and the last `N` items of a sequence, and the last `N` between them that are [`News`].
 #[derive(Debug, Default)]
 struct Excerpt<const N: usize> {
     items: VecDeque<Item>,
+    news: VecDeque<Item>,
     /// The first item that is left out, and the number of them.
     omitted: Option<(Position, usize)>,
 }
@@ -68,7 +72,15 @@ impl<const N: usize> Excerpt<N> {
     fn shorten(&mut self, kept: usize) {
         // The notice takes a row too.
         if self.items.len() + usize::from(self.omitted.is_some()) > 2 * kept + 1 {
-            for item in self.items.drain(kept..self.items.len() - kept) {
+            for mut item in self.items.drain(kept..self.items.len() - kept) {
+                if item.is_news {
+                    self.news.push_back(item);
+                    let surplus = self.news.len().saturating_sub(N);
+                    let Some(oldest) = self.news.drain(..surplus).next() else {
+                        continue;
+                    };
+                    item = oldest;
+                }
                 let (first, number) = self.omitted.unwrap_or((item.first, 0));
                 self.omitted = Some((first.min(item.first), number + item.times));
             }
@@ -80,7 +92,10 @@ impl<const N: usize> Excerpt<N> {
             let text = format!("{} left out", plural(number, noun));
             Item::new(first, Kind::Omitted, text)
         });
-        take(&mut self.items).into_iter().chain(notice)
+        take(&mut self.items)
+            .into_iter()
+            .chain(take(&mut self.news))
+            .chain(notice)
     }
 }
 
@@ -186,6 +201,7 @@ pub(crate) struct Activity {
     first_program: Option<String>,
     /// The last two different lines that a node has printed and not just repeated, each with the number of its record.
     news: [(u64, String); 2],
+    kinds: News,
     /// The clients that are programs, by node, and when they sent their last request.
     clients: BTreeMap<(u32, u64), Duration>,
 }
@@ -207,6 +223,7 @@ impl Activity {
         if self.first_program.get_or_insert_with(|| program.to_owned()) != program {
             text = format!("{}: {text}", words::line(program));
         }
+        let is_news = self.kinds.add(node, &text);
         let node = self.nodes.entry(node).or_default();
         node.end_burst();
         let news = self.news.iter().find(|(_, other)| *other != text);
@@ -216,7 +233,7 @@ impl Activity {
             .back_mut()
             .filter(|last| last.text == text)
         {
-            // That a node goes on as before after another one has said something new may be the failure.
+            // That a node continues as before after another one has said something new may be the failure.
             Some(same) if news.is_none_or(|(number, _)| *number < same.first.number) => {
                 (same.times, same.last) = (same.times + 1, self.now.at);
                 return;
@@ -229,7 +246,10 @@ impl Activity {
                 self.news[0] = (self.now.number, text.clone());
             }
         }
-        node.output.push(Item::new(self.now, Kind::Output, text));
+        node.output.push(Item {
+            is_news,
+            ..Item::new(self.now, Kind::Output, text)
+        });
     }
 
     fn record_client(&mut self, id: u32, event: &LogEvent) -> Option<()> {

@@ -1,14 +1,14 @@
 //! Selects the lines of a run that lead to its first failure.
 //!
 //! A property notices a violation seconds or minutes late, and by then the last lines are routine again. So the excerpt has
-//! the changes of the cluster, the lines that the property's output names, and those that were news: the first of their
-//! kind on a node, ever or since the last change, and the next ones of that kind on other nodes.
+//! the changes of the cluster, the lines that the property's output names, and those that were [`News`], in the whole run or
+//! since the last change.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use quorate_scenario::NodeId;
 use quorate_scenario::log::{LogEvent, Record};
 
+use crate::news::News;
 use crate::text::{plural, truncate};
 use crate::{clues, words};
 
@@ -82,17 +82,18 @@ impl FailureExcerpt {
                 .iter()
                 .flat_map(|text| clues::identifiers(text)),
         );
-        let (mut changes, mut clues) = (Vec::new(), Vec::new());
+        let [mut changes, mut clues, mut firsts, mut reactions] = [const { Vec::new() }; 4];
         let (mut ever, mut since_change) = (News::default(), News::default());
         let mut latest = BTreeMap::<_, Vec<usize>>::new();
         for (index, record) in self.records.iter().enumerate() {
             let LogEvent::Output { text, .. } = &record.event else {
                 changes.push(index);
-                since_change.kinds.clear();
+                since_change = News::default();
                 continue;
             };
-            ever.add(index, record.node, text);
-            since_change.add(index, record.node, text);
+            let node = record.node.map_or(0, |node| node.0);
+            firsts.extend(ever.add(node, text).then_some(index));
+            reactions.extend(since_change.add(node, text).then_some(index));
             if clues::identifiers(text).any(|word| named.contains(word)) {
                 clues.push(index);
             }
@@ -100,7 +101,7 @@ impl FailureExcerpt {
         }
         let last = |all: Vec<usize>, count| all.into_iter().rev().take(count);
         let mut chosen = BTreeSet::from_iter(last(changes, CHANGES));
-        chosen.extend(last(ever.lines, NEWS).chain(last(since_change.lines, NEWS)));
+        chosen.extend(last(firsts, NEWS).chain(last(reactions, NEWS)));
         let end = self.records.len();
         chosen.extend(
             last(clues, CLUES).flat_map(|index| index.saturating_sub(1)..end.min(index + 2)),
@@ -117,26 +118,10 @@ impl FailureExcerpt {
     }
 }
 
-#[derive(Default)]
-struct News {
-    /// For each kind of line and each node: how many nodes had printed it when this one last did.
-    kinds: BTreeMap<String, BTreeMap<Option<NodeId>, usize>>,
-    lines: Vec<usize>,
-}
-
-impl News {
-    fn add(&mut self, index: usize, node: Option<NodeId>, text: &str) {
-        let nodes = self.kinds.entry(words::kind_of_line(text)).or_default();
-        let count = nodes.len() + usize::from(!nodes.contains_key(&node));
-        if nodes.insert(node, count) != Some(count) {
-            self.lines.push(index);
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use quorate_scenario::NodeId;
 
     #[test]
     fn excerpt_has_violation_among_routine_lines_and_ends_at_failure() {

@@ -8,6 +8,7 @@ mod build;
 mod clues;
 mod excerpt;
 mod model;
+mod news;
 pub mod svg;
 pub mod terminal;
 #[cfg(test)]

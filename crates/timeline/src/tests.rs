@@ -461,3 +461,27 @@ fn nodes_that_boot_together_share_rows() {
     let rows = texts(&[1, 2, 3].map(boots).concat());
     assert_eq!(rows, ["nodes 1-3 powered on", "nodes 1-3 started"]);
 }
+
+#[test]
+fn second_leader_is_shown_among_routine_lines() {
+    let line = |second: u64, node, text: &str| {
+        let time = second * 1_000_000;
+        format!(
+            "{{\"time_us\":{time},\"node\":{node},\"event\":\"output\",\"program\":\"p\",\"text\":\"{text} {second}\"}}\n"
+        )
+    };
+    let both = |second| {
+        line(second, 1, "leads") + &line(second, 2, if second == 50 { "leads" } else { "follows" })
+    };
+    let drawn = text(
+        &read("log.jsonl", &String::from_iter((0..100).map(both))),
+        100,
+        true,
+        false,
+    );
+    let (_, after) = drawn.split_once("node 2> leads 50").expect(&drawn);
+    assert!(
+        after.contains("node 1> leads 51") && !drawn.contains("leads 70"),
+        "{drawn}"
+    );
+}

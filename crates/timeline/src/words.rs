@@ -22,14 +22,6 @@ pub(crate) fn event(event: &LogEvent) -> Option<String> {
     }
 }
 
-/// What a line of output has in common with its like: the words without digits.
-pub(crate) fn kind_of_line(line: &str) -> String {
-    let words = line.split(|letter: char| !letter.is_alphanumeric());
-    words
-        .filter(|word| !word.contains(|letter: char| letter.is_ascii_digit()))
-        .collect()
-}
-
 /// A request without the arguments of functions that only read.
 pub(crate) fn request(request: &str) -> &str {
     let name = request.split(' ').next().unwrap_or_default();
