@@ -86,8 +86,11 @@ pub(crate) unsafe fn lock_mutex(mutex: *mut pthread_mutex_t) -> Option<c_int> {
     // SAFETY: by the contract.
     Some(unsafe {
         match objects::untimed("pthread_mutex_lock") {
-            Some(wait) => take(wait, mutex, Epoch::Unix, |until| timed(mutex, until)),
-            None => untimed(mutex),
+            // A free one needs no timeout, and only then does ThreadSanitizer examine the order of locks.
+            Some(wait) if field(mutex, 0) != 0 => {
+                take(wait, mutex, Epoch::Unix, |until| timed(mutex, until))
+            }
+            _ => untimed(mutex),
         }
     })
 }

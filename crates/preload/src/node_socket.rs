@@ -160,8 +160,8 @@ pub(crate) fn connect(fd: c_int, dir: &CStr, parent: bool, name: &[u8]) -> c_int
 /// Whether only this user or root can create a socket in the directory.
 fn is_trusted(dir: c_int) -> bool {
     let meta = status(dir);
-    // SAFETY: geteuid takes nothing and cannot fail.
-    let own = unsafe { libc::geteuid() };
+    // SAFETY: geteuid takes nothing and cannot fail. Like the status it is the kernel's, also under fakeroot.
+    let own = unsafe { direct!(SYS_geteuid(0)) } as libc::uid_t;
     let is_open = meta.st_mode != 0;
     is_open && (meta.st_uid == 0 || meta.st_uid == own) && meta.st_mode & 0o022 == 0
 }

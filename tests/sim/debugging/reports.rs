@@ -34,7 +34,7 @@ fn with_program(keys: &str, command: &str) -> Shell {
 
 /// The property fails too, but later.
 fn find_names_program_node_and_replay() {
-    let command = "while sleep 1; do quorate status > /dev/null || test $QUORATE_NODE != 2 || \
+    let command = "while sleep 4; do quorate status > /dev/null || test $QUORATE_NODE != 2 || \
                    { touch $QUORATE_SHARED_DIR/lost; echo last words; kill -SEGV $$; }; done";
     let shell = with_program(
         "eventually = 'test ! -e $QUORATE_SHARED_DIR/lost'\nwithin = '1s'",

@@ -42,6 +42,13 @@ fn thread_sanitizer_reports_only_the_race(compiler: &str) {
             &["data race", "in send_work"],
         );
     }
+    shell.write("order.c", "#include <pthread.h>\npthread_mutex_t m[2];\nint main(void) { for (int i = 0; i < 2; i++) {\
+        pthread_mutex_lock(m + i); pthread_mutex_lock(m + !i); pthread_mutex_unlock(m); pthread_mutex_unlock(m + 1); } }");
+    shell.expect(
+        &format!("{compiler} -fsanitize=thread order.c; quorate run -q --node all -- ./a.out"),
+        66,
+        &["lock-order-inversion"],
+    );
     let search = "quorate search --scenario s.toml -o found.toml -- ./workers race serve";
     shell.expect(
         search,
