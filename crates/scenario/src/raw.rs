@@ -131,10 +131,10 @@ pub(super) struct RawFault {
     expecting = "a table like { function = \"votequorum_getinfo\", nth = 3 }"
 )]
 pub(super) struct RawCall {
-    pub(super) since: Option<crate::trigger::Since>,
     pub(super) function: Spanned<Word>,
     pub(super) nth: Option<Spanned<u64>>,
     pub(super) node: Option<Spanned<Value>>,
+    pub(super) since: Option<Spanned<Word>>,
     pub(super) or_after: Option<Spanned<Word>>,
 }
 

@@ -33,7 +33,7 @@ pub struct Trigger {
 }
 
 /// A change that begins a round of messages. Counting from it leaves out the ordinary traffic before the round.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Since {
     /// The caller's node enters a new ring that has other nodes too.

@@ -22,13 +22,13 @@ pub(crate) fn run_all(suite: &mut Suite) {
     );
 }
 
-/// The program of node 1 fails if it loses quorum, and that of node 2 if it starts twice. Neither fails once `fixed` exists.
+/// The program of node 1 fails if it loses quorum, and any if it starts twice. None fails once `fixed` exists.
 fn project() -> Shell {
     let shell = Shell::new("campaign");
     shell.write(
         "daemon",
         r#"test -e fixed && exec sleep 999999
-        test $QUORATE_NODE = 2 && ! mkdir $QUORATE_NODE_DIR/started 2> /dev/null && { echo "process $$ starts again"; exit 3; }
+        mkdir $QUORATE_NODE_DIR/started 2> /dev/null || { echo "process $$ starts again"; exit 3; }
         while sleep 3; do
             test $QUORATE_NODE != 1 || quorate status > /dev/null 2>&1 || { echo "no quorum at $(date +%s)"; exit 3; }
         done"#,

@@ -100,7 +100,10 @@ fn faulty_example_shrinks_to_one_step() {
         let shown = errors(&search);
         assert_eq!(search.status.code(), Some(123), "{shown}");
         let why = "the program ends with 0: it ended with 1";
-        assert!(shown.contains(&format!("failed: {why}\n")), "{shown}");
+        assert!(
+            shown.contains("failed: expected env to succeed, but it ended with 1\n"),
+            "{shown}"
+        );
         assert!(
             shown.contains("the service runs, and this node is not quorate"),
             "{shown}"
@@ -164,9 +167,12 @@ fn program_failing_without_steps_is_reported() {
     let output = search(&with(&["--nodes", "2"], &words));
     let shown = errors(&output);
     assert_eq!(output.status.code(), Some(123), "{shown}");
-    let why = "the program fails without any steps: the program ends with 0: it ended with 3";
+    let why = "the program fails without any steps: expected sh to succeed, but it ended with 3";
     assert!(shown.contains(why), "{shown}");
-    assert!(shown.starts_with("said\n"), "{shown}");
+    assert!(
+        shown.contains("run:\nsaid\nquorate: node 1: sh: ended with 3"),
+        "{shown}"
+    );
     // Without `[[program]]`, the calendar and random numbers stay the machine's.
     let found = String::from_utf8_lossy(&output.stdout);
     assert!(found.contains("[cluster]"), "{found}");

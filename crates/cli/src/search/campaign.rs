@@ -294,9 +294,10 @@ fn name(description: &Description) -> String {
     let hash = all.fold(0x811c_9dc5_u32, |hash, byte| {
         (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193)
     });
+    let failure = failure.trim_start_matches("expected ");
     let text = match failure.split_once(' ') {
         Some((kind, _)) if !gist.is_empty() => format!("{kind} {gist}"),
-        _ => failure.clone(),
+        _ => failure.to_owned(),
     };
     let words = text.split(|letter: char| !letter.is_ascii_alphanumeric());
     let words = words

@@ -44,6 +44,9 @@ use verdict::{Circumstances, NOT_EXECUTED, Verdict};
 /// The failures in a row after which a program is not restarted. The run has failed, and more would only bury the first.
 const MAX_FAILURES: u32 = 3;
 
+/// Only a failure within this time after a start counts for that.
+const START_TIME: Duration = Duration::from_secs(10);
+
 /// The exit status that stands for a sanitizer's report in a program that has not exited with an error: ThreadSanitizer's.
 const REPORTED: i32 = 66;
 
@@ -429,7 +432,9 @@ impl<'a> Supervisor<'a> {
         if ended.signal().is_some_and(signals::is_crash) {
             program.core_file = program.life.launched.map(CoreFile::since);
         }
-        let is_unexpected = failed && self.scenario.exit_code != Some(code);
+        let is_unexpected = failed
+            && self.scenario.exit_code != Some(code)
+            && ended.at < program.life.began_at + START_TIME;
         program.failures_in_a_row = if is_unexpected {
             program.failures_in_a_row + 1
         } else {

@@ -9,7 +9,7 @@ use super::source::Source;
 use crate::error::{ScenarioError, ScenarioErrorKind};
 use crate::fault::{Action, CallFilter, Fault, Function, connect_errno, service_named};
 use crate::raw::{RawCall, RawEventTrigger, RawFault};
-use crate::trigger::{ClusterEvent, EventTrigger, Trigger};
+use crate::trigger::{ClusterEvent, EventTrigger, Since, Trigger};
 use crate::values::Word;
 
 /// More events would exceed any queue.
@@ -178,11 +178,18 @@ impl FaultChecker<'_> {
     /// Validates `on_call`.
     pub(super) fn trigger(&self, raw: &Spanned<RawCall>) -> Result<Trigger, ScenarioError> {
         let call = raw.get_ref();
+        let since = call.since.as_ref().map(|word| match &**word.get_ref() {
+            "membership" => Ok(Since::Membership),
+            "join" => Ok(Since::Join),
+            _ => self
+                .source
+                .fail(word, "expected \"membership\" or \"join\""),
+        });
         Ok(Trigger {
             function: self.function(&call.function)?,
             nth: self.nth(call.nth.as_ref())?,
             nodes: self.source.nodes(call.node.as_ref(), self.nodes)?,
-            since: call.since,
+            since: since.transpose()?,
             or_after: self.source.optional_time(&call.or_after)?,
         })
     }

@@ -605,7 +605,7 @@ fn errors_for_wrong_types_name_no_rust_types() {
         ),
         ("set_key = { ", " }", "node key value delete"),
         ("ring_seq = { ", " }", "node seq"),
-        ("on_call = { ", " }", "function nth node"),
+        ("on_call = { ", " }", "function nth node since"),
         (
             "expect = { ",
             " }",

@@ -203,7 +203,7 @@ fn history_keeps_base_scenario() {
     for seed in 0..20 {
         let history = generator.history(seed);
         let scenario = scenario(&history);
-        assert_eq!(scenario.steps[0].expect.len(), 1);
+        assert_eq!((scenario.seed, scenario.steps[0].expect.len()), (seed, 1));
         assert_eq!(
             (scenario.exit_code, scenario.faults[0].name.as_str()),
             (Some(4), "")
