@@ -19,7 +19,7 @@ use quorate_random::Rng;
 use quorate_real::{Child, Corosync, Machine, RealCluster};
 use quorate_run::Driver;
 use quorate_scenario::{NodeId, Private, Scenario};
-use quorate_schedule::Origin;
+use quorate_schedule::{Influence, Origin};
 use quorate_sim::daemon::run_dir;
 
 use crate::launch::{self, Options};
@@ -205,10 +205,10 @@ impl Machines {
         if start.role != Role::Check && self.debugged == Some(start.node) {
             variables.extend(debugger::variables());
         }
-        driver.expect_process(Origin {
+        driver.note(Influence::Starts(Origin {
             key: own(0),
             is_check: start.role == Role::Check,
-        });
+        }));
         let options = Options {
             node: Some(start.node.0).filter(|_| start.role == Role::Foreground),
             follow: start.role == Role::Service,

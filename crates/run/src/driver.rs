@@ -14,7 +14,7 @@ use quorate_scenario::{
     ProgramAction, Report, Scenario, Target,
 };
 use quorate_schedule::{
-    Activity, Agenda, Deed, Next, Origin, Outputs, Release, Scheduler, State, StepDue, process,
+    Activity, Agenda, Deed, Influence, Next, Outputs, Release, Scheduler, State, StepDue, process,
 };
 use quorate_sim::daemon::{ClientProcess, DaemonError, Overflow, SimDaemons};
 use quorate_sim::scenario::{Due, Player};
@@ -147,7 +147,7 @@ impl<'a> Driver<'a> {
         } = &mut self.state;
         scheduler.accept_waits()?;
         if scheduler.is_in_lockstep() && programs.commands().is_empty() {
-            scheduler.threads_mut().end_checks();
+            scheduler.note(Influence::ChecksEnded);
         }
         self.backend.delay_retries(scheduler.is_skipping(agenda));
         let state = scheduler.examine(agenda, &|| {
@@ -183,7 +183,7 @@ impl<'a> Driver<'a> {
         let position = self.player().position();
         let has_served = self.serve()?;
         if let Some(process) = self.backend.take_woken() {
-            self.state.scheduler.woken(process);
+            self.state.scheduler.note(Influence::Woke(process));
             return Ok(Some(Duration::ZERO));
         }
         // The caller carries out its part of a step before a program continues.
@@ -410,7 +410,7 @@ impl<'a> Driver<'a> {
     /// What operations have done to programs since the last call, which the caller has to carry out.
     pub fn take_program_actions(&mut self) -> Vec<(Target, ProgramAction)> {
         if self.state.programs.has_actions() {
-            self.disturb();
+            self.note(Influence::Disturbed);
         }
         std::mem::take(&mut self.state.programs.actions)
     }
@@ -479,22 +479,12 @@ impl<'a> Driver<'a> {
         notices
     }
 
-    /// See [`Scheduler::was_held`].
-    pub fn was_held(&mut self) {
-        self.state.scheduler.was_held();
-    }
-
-    /// Takes note that the caller sends a signal.
-    pub fn disturb(&mut self) {
-        self.state.scheduler.threads_mut().disturb();
-    }
-
-    /// Takes note that the caller starts a process.
-    pub fn expect_process(&mut self, origin: Origin) {
-        if !origin.is_check {
+    /// Takes note of what the caller does to programs.
+    pub fn note(&mut self, influence: Influence) {
+        if matches!(influence, Influence::Starts(origin) if !origin.is_check) {
             self.started_at = Some(self.now());
         }
-        self.state.scheduler.threads_mut().expect_process(origin);
+        self.state.scheduler.note(influence);
     }
 
     /// What programs have done, if the scheduler has recorded it.

@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use quorate_remote::ClusterName;
-use quorate_schedule::{Agenda, FIRST_POLL, Next, Outputs, Pace, State};
+use quorate_schedule::{Agenda, FIRST_POLL, Influence, Next, Outputs, Pace, State};
 
 use crate::control::Control;
 use crate::driver::Driver;
@@ -177,8 +177,7 @@ impl<'a> EventLoop<'a> {
                 return Ok(AT_ONCE);
             }
             if let Some(timeout) = programs.act(&mut self.driver, is_settled)? {
-                self.driver.scheduler_mut().expect_activity();
-                self.driver.scheduler_mut().threads_mut().caller_has_acted();
+                self.driver.note(Influence::Acted);
                 return Ok(Some(timeout));
             }
             assert!(

@@ -33,5 +33,7 @@ pub use machines::Machines;
 pub use notices::{Notices, WallClockNotice};
 pub use outputs::{Outputs, Release};
 pub use scheduler::{FIRST_POLL, POLL, Scheduler, State};
-pub use threads::{Activity, Deadlines, Deed, Examined, Processes, Threads, WallClockProgram};
+pub use threads::{
+    Activity, Deadlines, Deed, Examined, Influence, Processes, Threads, WallClockProgram,
+};
 pub use turns::{Origin, Seeded};

@@ -15,8 +15,8 @@ use crate::machines::Machines;
 use crate::page::nanoseconds;
 use crate::process::{self, is_running, program_of};
 use crate::scheduler::{PATIENT_POLL, POLL};
-use crate::threads::{Activity, Deadlines, Examined, Processes, Threads};
-use crate::turns::{Origin, Seeded};
+use crate::threads::{Activity, Deadlines, Examined, Influence, Processes, Threads};
+use crate::turns::Seeded;
 use crate::virtual_clock::VirtualClock;
 use crate::waits::{Announced, ThreadId, Waits};
 
@@ -296,33 +296,27 @@ impl Threads for LinuxThreads {
         }
     }
 
-    fn woken(&mut self, process: u32) {
-        self.waits_mut()
-            .into_iter()
-            .for_each(|waits| waits.answered(process));
-        self.released((process, process));
-    }
-
-    fn disturb(&mut self) {
-        self.waits_mut().into_iter().for_each(Waits::disturb);
-    }
-
-    fn were_held(&mut self) {
-        self.detector.restart_spinning();
-        self.detector.waits_changed();
-        self.detector.suspects.are_all = true;
-    }
-
-    fn caller_has_acted(&mut self) {
-        if !std::mem::take(&mut self.has_started) {
-            self.disturb();
-        }
-    }
-
-    fn expect_process(&mut self, origin: Origin) {
-        self.has_started = true;
-        if let Some(clock) = &mut self.clock {
-            clock.waits.expect_process(origin, &clock.page);
+    fn note(&mut self, influence: Influence) {
+        match (influence, &mut self.clock) {
+            (Influence::Woke(process), clock) => {
+                clock
+                    .iter_mut()
+                    .for_each(|clock| clock.waits.answered(process));
+                self.released((process, process));
+            }
+            (Influence::Held, _) => {
+                self.detector.restart_spinning();
+                self.detector.waits_changed();
+                self.detector.suspects.are_all = true;
+            }
+            (_, None) => {}
+            (Influence::Starts(origin), Some(clock)) => {
+                self.has_started = true;
+                clock.waits.expect_process(origin, &clock.page);
+            }
+            (Influence::Acted, _) if self.has_started => self.has_started = false,
+            (Influence::Acted | Influence::Disturbed, Some(clock)) => clock.waits.disturb(),
+            (Influence::ChecksEnded, Some(clock)) => clock.waits.end_checks(),
         }
     }
 
@@ -334,10 +328,6 @@ impl Threads for LinuxThreads {
     fn watches_descriptors(&self) -> bool {
         self.waits()
             .is_some_and(|waits| !waits.descriptors.is_empty())
-    }
-
-    fn end_checks(&mut self) {
-        self.waits_mut().into_iter().for_each(Waits::end_checks);
     }
 
     fn activities(&mut self) -> Option<&mut Option<Vec<Activity>>> {

@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 use crate::agenda::{Agenda, Goal, Next, Pace, StepDue};
 use crate::notices::Notices;
 use crate::outputs::Outputs;
-use crate::threads::{Deadlines, Examined, Processes, Threads, WallClockProgram};
+use crate::threads::{Deadlines, Examined, Influence, Processes, Threads, WallClockProgram};
 
 /// The longest interval between examinations of running programs.
 pub const POLL: Duration = Duration::from_millis(1);
@@ -123,7 +123,7 @@ impl Scheduler {
         &*self.threads
     }
 
-    /// The same, to tell them what the caller does.
+    /// The same, for their machines and what they have to report.
     pub fn threads_mut(&mut self) -> &mut dyn Threads {
         &mut *self.threads
     }
@@ -197,12 +197,6 @@ impl Scheduler {
             self.expect_activity();
         }
         Ok(has_changed)
-    }
-
-    /// Takes note that the caller has waited for a debugger. That real time does not count.
-    pub fn was_held(&mut self) {
-        self.anchor = None;
-        self.threads.were_held();
     }
 
     /// Takes note that a program is active, and so is likely to block soon.
@@ -410,9 +404,13 @@ impl Scheduler {
         self.threads.wake_next();
     }
 
-    /// Takes note that serving the programs has woken a process.
-    pub fn woken(&mut self, process: u32) {
-        self.threads.woken(process);
-        self.expect_activity();
+    /// Takes note of what the caller does to the threads.
+    pub fn note(&mut self, influence: Influence) {
+        self.threads.note(influence);
+        match influence {
+            Influence::Woke(_) | Influence::Acted => self.expect_activity(),
+            Influence::Held => self.anchor = None,
+            Influence::Disturbed | Influence::Starts(_) | Influence::ChecksEnded => {}
+        }
     }
 }

@@ -71,20 +71,8 @@ pub trait Threads: Debug {
     /// Ends one wait or timer whose deadline has been reached.
     fn wake_next(&mut self) {}
 
-    /// Takes note that the caller has woken a process, or is about to.
-    fn woken(&mut self, _process: u32) {}
-
-    /// Takes note that the caller may have woken any thread, as by a signal.
-    fn disturb(&mut self) {}
-
-    /// Takes note that a debugger has held threads, whose real time and CPU time since then say nothing.
-    fn were_held(&mut self) {}
-
-    /// As [`Self::disturb`], unless the caller has started a process since the last turn, which wakes no other.
-    fn caller_has_acted(&mut self) {}
-
-    /// Takes note that the caller starts a process.
-    fn expect_process(&mut self, _origin: Origin) {}
+    /// Takes note of what the caller does to the threads.
+    fn note(&mut self, _influence: Influence) {}
 
     /// Whether a thread has its turn, and will most likely say when it blocks.
     fn expects_announcement(&self) -> bool {
@@ -95,9 +83,6 @@ pub trait Threads: Debug {
     fn watches_descriptors(&self) -> bool {
         false
     }
-
-    /// Takes note that no check runs.
-    fn end_checks(&mut self) {}
 
     /// What programs have done, which is recorded while this is not `None`.
     fn activities(&mut self) -> Option<&mut Option<Vec<Activity>>> {
@@ -133,6 +118,23 @@ pub trait Threads: Debug {
     fn shortage(&self) -> Option<&Shortage> {
         None
     }
+}
+
+/// What the loop or its caller does to threads, apart from the scheduler's own decisions.
+#[derive(Clone, Copy, Debug)]
+pub enum Influence {
+    /// It has woken this process, or is about to.
+    Woke(u32),
+    /// It may have woken any thread, as by a signal.
+    Disturbed,
+    /// The same, unless it has started a process since the last turn, which wakes no other.
+    Acted,
+    /// It starts a process.
+    Starts(Origin),
+    /// No check runs any longer.
+    ChecksEnded,
+    /// It has waited for a debugger. Neither that real time nor the CPU time counts.
+    Held,
 }
 
 /// The processes that virtual time waits for.

@@ -14,6 +14,7 @@ use std::{env, fs, io};
 use quorate_clock::programs::DEBUG_SOCKET;
 use quorate_run::Driver;
 use quorate_scenario::NodeId;
+use quorate_schedule::Influence;
 use quorate_schedule::process::{self, is_at_breakpoint, is_zombie, tracer, with_descendants};
 use quorate_spawn::environment::{Variable, find_program};
 use rustix::net::sockopt::socket_peercred;
@@ -218,7 +219,7 @@ impl<'a> Debugger<'a> {
             {
                 self.offer(new, Some(connection), driver)?;
             }
-            driver.was_held();
+            driver.note(Influence::Held);
         }
         let running = match self.state {
             State::Due => {

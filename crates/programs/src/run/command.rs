@@ -12,7 +12,7 @@ use quorate_real::Child;
 use quorate_run::Driver;
 use quorate_scenario::CommandResult;
 use quorate_scenario::NodeId;
-use quorate_schedule::Origin;
+use quorate_schedule::{Influence, Origin};
 
 use crate::launch::{self, code};
 use crate::machines::{Machines, Role, Start};
@@ -106,10 +106,10 @@ impl RunningCommand {
     pub(super) fn repeat(mut self, driver: &mut Driver<'_>) -> Option<Self> {
         self.status.take()?;
         let key = driver.now().as_micros() as u64;
-        driver.expect_process(Origin {
+        driver.note(Influence::Starts(Origin {
             key,
             is_check: true,
-        });
+        }));
         self.output.set_len(0).ok()?;
         self.output.rewind().ok()?;
         self.socket.as_ref()?.write_all(&[0]).ok()?;

@@ -6,7 +6,7 @@ use nix::sys::signal::Signal;
 use nix::sys::signalfd::SignalFd;
 use quorate_run::{Driver, DriverError, Programs, Standstill, Stop};
 use quorate_scenario::{Check, Operation, Scenario};
-use quorate_schedule::{POLL, Pace};
+use quorate_schedule::{Influence, POLL, Pace};
 use quorate_sim::scenario::Due;
 
 use super::Ending;
@@ -243,7 +243,7 @@ impl<'a, 'b> Run<'a, 'b> {
             }
             std::thread::sleep(DEBUGGER_POLL);
             self.read(driver)?;
-            driver.was_held();
+            driver.note(Influence::Held);
             was_debugged = true;
         }
         if was_debugged {
@@ -276,7 +276,7 @@ impl<'a, 'b> Run<'a, 'b> {
                 self.programs.signal(signal);
             }
             self.programs.resume();
-            driver.disturb();
+            driver.note(Influence::Disturbed);
         }
         self.programs.collect(driver)
     }

@@ -9,7 +9,9 @@ use quorate_remote::{ClusterName, base};
 use quorate_scenario::fault::Call;
 use quorate_scenario::message::{Connection, Refusal};
 use quorate_scenario::{NodeId, Nodes, Operation, Scenario};
-use quorate_schedule::{LinuxThreads, Pace, Processes, Release, Scheduler, Seeded, process};
+use quorate_schedule::{
+    Influence, LinuxThreads, Pace, Processes, Release, Scheduler, Seeded, process,
+};
 use quorate_sim::Cluster;
 use quorate_sim::daemon::{DaemonError, SimDaemons};
 use quorate_sim::scenario::{Player, new_cluster, set_up};
@@ -76,7 +78,7 @@ impl Simulated {
     ) -> Result<R> {
         let result = self.apply(run, change)?;
         run.settling.changed(self.0.cluster().now());
-        run.scheduler.threads_mut().disturb();
+        run.scheduler.note(Influence::Disturbed);
         Ok(result)
     }
 
@@ -208,7 +210,7 @@ impl Backend for Simulated {
     }
 
     fn release(&mut self, run: &mut RunState<'_>, release: &Release) -> Result<()> {
-        run.scheduler.woken(release.process);
+        run.scheduler.note(Influence::Woke(release.process));
         for &conn in &release.outputs {
             self.0.release(conn);
         }
