@@ -13,6 +13,9 @@ use crate::socket_timeouts::{Direction, option, transfer_parts};
 use crate::wait::{Wait, poll_real, readable};
 use crate::{busy_wait, overruns, random, timerfd, turns, unannounced};
 
+/// `/dev/fuse`. If the threads of a daemon waited for it in the kernel, they would take requests out of turn.
+const FUSE: libc::dev_t = libc::makedev(10, 229);
+
 /// In turns, waits until a descriptor is readable. Returns the result of the call if that is known instead.
 ///
 /// `attempt` makes the call without blocking. A descriptor that does not poll as readable may have a result nevertheless, as a
@@ -23,6 +26,12 @@ pub(crate) fn await_input(
     attempt: impl FnOnce() -> Option<ssize_t>,
 ) -> Option<ssize_t> {
     let (clock, reason) = (turns::regain()?, errno());
+    let file = status(fd);
+    let is_device = file.st_mode & libc::S_IFMT == libc::S_IFCHR;
+    if is_device && file.st_rdev == FUSE {
+        // The last reply has woken a client, whose next request may or may not have arrived until this turn is over.
+        turns::ask(Kind::Turn, call);
+    }
     let is_readable =
         || (poll_real(&mut [readable(fd)], Some(timespec_of(0)), None) != 0).then_some(());
     if is_readable().is_some() {
@@ -35,7 +44,7 @@ pub(crate) fn await_input(
     }
     // Terminals and inherited sockets may have a timeout of their own.
     let timeout = option(fd, libc::SO_RCVTIMEO, [0_i64; 2]);
-    if status(fd).st_mode & libc::S_IFMT == libc::S_IFCHR || timeout != [0; 2] {
+    if (is_device && file.st_rdev != FUSE) || timeout != [0; 2] {
         return None;
     }
     attempt().or_else(|| {

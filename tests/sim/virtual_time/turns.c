@@ -603,11 +603,17 @@ static void signalfd_ends_wait(void)
 static void daemon_of_fuse_sleeps(void)
 {
 	int device = open("/dev/fuse", O_RDWR);
-	char options[100];
+	char options[100], request[8192];
+	struct timespec before, after;
 
 	snprintf(options, sizeof(options), "fd=%d,rootmode=40000,user_id=0,group_id=0", device);
 	assert(unshare(CLONE_NEWNS) == 0 && mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0);
 	assert(mkdir("files", 0700) == 0 && mount("turns", "files", "fuse", 0, options) == 0);
+	clock_gettime(CLOCK_MONOTONIC, &before);
+	assert(read(device, request, sizeof(request)) > 0);
+	clock_gettime(CLOCK_MONOTONIC, &after);
+	puts(after.tv_nsec == before.tv_nsec ? "read at once" : "read in a new turn");
+	fflush(stdout);
 	if (fork() == 0) {
 		close(device);
 		_exit(access("files/any", F_OK) == 0);

@@ -222,7 +222,12 @@ fn time_is_right_if_kernel_hides_files() {
 
 fn client_of_fuse_counts_as_blocked() {
     for head in ["", SEEDED] {
-        printed(&Run::new(head, &[], &[&PROGRAM, "daemon_of_fuse_sleeps"]).output());
+        let text = printed(&Run::new(head, &[], &[&PROGRAM, "daemon_of_fuse_sleeps"]).output());
+        assert_eq!(
+            text.contains("read in a new turn"),
+            head == SEEDED,
+            "{text}"
+        );
     }
 }
 
