@@ -82,4 +82,10 @@ fn report_fails_run_whatever_ends_the_program() {
             format!("{compiler} -fsanitize=undefined sum.c; quorate run -q --scenario s.toml");
         shell.expect(&script, 66, &["node 1: p: has a sanitizer's report"]);
     }
+    // The time is that of the child's report.
+    shell.expect(
+        "quorate run -q --node all -- sh -c 'sleep 2; ./a.out; sleep 2; sleep 99'",
+        66,
+        &[" at 2."],
+    );
 }

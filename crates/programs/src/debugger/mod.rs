@@ -224,7 +224,10 @@ impl<'a> Debugger<'a> {
         let running = match self.state {
             State::Due => {
                 self.state = State::Seeking;
-                self.wanted.choose(programs, |_, _| true)
+                let connected = self
+                    .wanted
+                    .choose(programs, |it, id| it.connected().contains(&id));
+                connected.or_else(|| self.wanted.choose(programs, |_, _| true))
             }
             State::Seeking => self.wanted.choose(programs, |it, id| {
                 it.connected().contains(&id) && !self.traced.contains(&id)

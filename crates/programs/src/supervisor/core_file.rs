@@ -69,7 +69,7 @@ impl fmt::Display for CoreFile {
             }
             Self::Found(file, _) => write!(
                 f,
-                "a later crash has replaced its core file {}",
+                "its core file was {}, which now is that of a later crash",
                 file.display()
             ),
             Self::Pattern(pattern) if pattern.contains("systemd-coredump") => {

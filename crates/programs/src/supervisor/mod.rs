@@ -427,10 +427,11 @@ impl<'a> Supervisor<'a> {
                 .to_owned();
             let code = if failed { code } else { REPORTED };
             failed |= program.report.is_some();
-            program.failure = failed.then_some(Ended { code, ..ended });
-        }
-        if ended.signal().is_some_and(signals::is_crash) {
-            program.core_file = program.life.launched.map(CoreFile::since);
+            let at = program.reported_at.unwrap_or(ended.at);
+            program.failure = failed.then_some(Ended { code, at, ..ended });
+            if ended.signal().is_some_and(signals::is_crash) {
+                program.core_file = program.life.launched.map(CoreFile::since);
+            }
         }
         let is_unexpected = failed
             && self.scenario.exit_code != Some(code)
@@ -482,9 +483,20 @@ impl<'a> Supervisor<'a> {
         driver.set_programs(programs.collect());
     }
 
-    fn forward(&self, driver: &mut Driver<'_>) {
+    fn forward(&mut self, driver: &mut Driver<'_>) {
         // The log borrows the output as well.
         let lines = self.output.borrow_mut().take_lines(driver.now());
+        for line in &lines {
+            if let LogEvent::Output { program, text } = &line.event {
+                if sanitizers::is_summary(text) {
+                    let own = self
+                        .all
+                        .iter_mut()
+                        .filter(|it| Some(it.spec.node) == line.node && it.spec.name == *program);
+                    own.for_each(|it| _ = it.reported_at.get_or_insert(line.at));
+                }
+            }
+        }
         driver.log(&lines);
     }
 

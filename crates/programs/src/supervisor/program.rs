@@ -55,10 +55,12 @@ pub(crate) struct Program {
     pub(crate) failure: Option<Ended>,
     /// The last line that it had printed then.
     pub(crate) last_line: String,
-    /// That of its last crash.
+    /// That of the failure, if that is a crash.
     pub(crate) core_file: Option<CoreFile>,
     /// The report of a sanitizer, if that is the failure.
     pub(crate) report: Option<Report>,
+    /// When it has printed the report. That of a child does not end it.
+    pub(super) reported_at: Option<Duration>,
     /// The number of its last ends that have all failed.
     pub(super) failures_in_a_row: u32,
     /// Its first end, unless that came with the end of the run.
@@ -120,6 +122,7 @@ impl Program {
             last_line: String::new(),
             core_file: None,
             report: None,
+            reported_at: None,
             failures_in_a_row: 0,
             first_end: None,
         }

@@ -39,15 +39,19 @@ pub(super) fn variables(log: &Path) -> Vec<Variable> {
     ]
 }
 
+/// Whether it is the last line of a report.
+pub(super) fn is_summary(line: &str) -> bool {
+    line.starts_with(SUMMARY) && line.contains("Sanitizer: ")
+}
+
 impl Report {
     /// The first one in the file, or in the last output of a program that has ended.
     pub(super) fn find(log: &Path, output: &str) -> Option<Self> {
         let recorded = String::from_utf8_lossy(&fs::read(log).unwrap_or_default()).into_owned();
-        let is_summary = |line: &&str| line.starts_with(SUMMARY) && line.contains("Sanitizer: ");
         let line = recorded
             .lines()
             .chain(output.lines())
-            .find(is_summary)
+            .find(|line| is_summary(line))
             .or(recorded.lines().next())?;
         let summary = if line.contains(" leaked in ") {
             "LeakSanitizer: memory leak"
