@@ -142,7 +142,6 @@ Exit status:
 Examples:
   quorate search --config corosync.conf --runs 1000 -- ./my_program
   quorate search --nodes 5 --operations kill,up,partition --seed 42 -- ./my_program
-  quorate search --check 'quorate status || grep -q stopped state' -- ./my_daemon state
   quorate search --node all --invariant ./one-leader.sh --eventually ./same-state.sh -- ./my_daemon
   quorate search --scenario start.toml --faults --output found.toml -- ./my_program
   quorate run --scenario found.toml

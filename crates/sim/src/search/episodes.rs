@@ -89,6 +89,8 @@ impl Episodes<'_, '_> {
             };
             if self.random.rng.chance(percent) {
                 self.repair();
+            } else if is_ending && self.silence_coordinator() {
+                return;
             } else if !(is_ending || self.random.rng.chance(55)) || !self.fail_in_round(is_ending) {
                 self.fail();
             } else if is_ending {
@@ -170,6 +172,36 @@ impl Episodes<'_, '_> {
             }
         }
         all
+    }
+
+    /// With every other seed, keeps the lowest node from opening the round, and returns whether it has. Only one failure can
+    /// be the last, so consecutive seeds take the ways to do that in turn: by chance a short search would miss some.
+    fn silence_coordinator(&mut self) -> bool {
+        const KINDS: [StepKind; 4] = [
+            StepKind::Pause,
+            StepKind::Sigkill,
+            StepKind::FlowControl,
+            StepKind::PowerOff,
+        ];
+        let seed = self.history.seed;
+        let kind = KINDS[(seed / 2 % 4) as usize];
+        let is_due =
+            seed % 2 == 0 && self.generator.kinds().contains(&kind) && !self.random.has_plan();
+        let (true, Some(round), Some(&node)) =
+            (is_due, self.round, self.state.largest_group().first())
+        else {
+            return false;
+        };
+        let Some((kind, operation)) = self.random.aimed_failure(Some(kind), node, &self.state)
+        else {
+            return false;
+        };
+        let when = self
+            .generator
+            .timing(&mut self.random.rng)
+            .before_first_message(kind, node, round.since);
+        self.add(when, operation);
+        true
     }
 
     /// Adds a failure within the round that the last step causes, and returns whether there is one.

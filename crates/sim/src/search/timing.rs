@@ -20,6 +20,8 @@ const EVENTS: [ClusterEvent; 3] = [
     ClusterEvent::SyncPhase,
 ];
 
+const SEND: &str = "cpg_mcast_joined";
+
 /// The timing of one history's steps.
 pub(super) struct Timing<'a> {
     /// The percentage of steps that wait for a call or an event.
@@ -92,8 +94,7 @@ impl<'a> Timing<'a> {
         ))
     }
 
-    /// A time for a failure of this kind within the round of messages that follows a change. Most keep a node from sending
-    /// its first message, which the others wait for.
+    /// A time for a failure of this kind within the round of messages that follows a change.
     pub(super) fn in_round(
         &self,
         rng: &mut Rng,
@@ -101,27 +102,28 @@ impl<'a> Timing<'a> {
         node: NodeId,
         since: Option<Since>,
     ) -> When {
-        let (nodes, or_after) = (vec![node], Some(self.or_after));
-        let called = |name| self.functions.iter().copied().find(|it| it.name == name);
-        let (Some(send), Some(join), true) = (
-            called("cpg_mcast_joined"),
-            called("cpg_join"),
-            rng.chance(90),
-        ) else {
-            return self.trigger(rng, &nodes, &EVENTS);
-        };
-        let call = |function, nth, nodes, since| {
-            When::Call(Trigger {
-                function,
-                nth,
-                nodes,
+        let aimed = if !rng.chance(90) {
+            None
+        } else if rng.chance(35) {
+            self.at_call(
+                SEND,
+                rng.pick(&[1, 2, 2, 3, 3, 4, 4, 5, 6]),
+                vec![node],
                 since,
-                or_after,
-            })
+            )
+        } else {
+            self.before_first_message(kind, node, since)
         };
-        if rng.chance(35) {
-            return call(send, rng.pick(&[1, 2, 2, 3, 3, 4, 4, 5, 6]), nodes, since);
-        }
+        aimed.unwrap_or_else(|| self.trigger(rng, &[node], &EVENTS))
+    }
+
+    /// The time at which such a failure keeps a node from sending its first message of the round, which the others wait for.
+    pub(super) fn before_first_message(
+        &self,
+        kind: StepKind,
+        node: NodeId,
+        since: Option<Since>,
+    ) -> Option<When> {
         // At the call, corosync has the message, and would still send it.
         let spares_message = kind.is_handicap()
             || matches!(
@@ -129,16 +131,34 @@ impl<'a> Timing<'a> {
                 StepKind::Sigkill | StepKind::Sigterm | StepKind::Sigstop
             );
         match since {
-            Some(Since::Join) if spares_message => call(join, 1, Vec::new(), None),
-            Some(Since::Membership) if spares_message => When::Event(EventTrigger {
+            Some(Since::Join) if spares_message => self.at_call("cpg_join", 1, Vec::new(), None),
+            Some(Since::Membership) if spares_message => Some(When::Event(EventTrigger {
                 event: ClusterEvent::Membership,
                 nth: 1,
-                nodes,
+                nodes: vec![node],
                 delay: Duration::ZERO,
-                or_after,
-            }),
-            _ => call(send, 1, nodes, since),
+                or_after: Some(self.or_after),
+            })),
+            _ => self.at_call(SEND, 1, vec![node], since),
         }
+    }
+
+    /// `None` if programs do not call this function.
+    fn at_call(
+        &self,
+        name: &str,
+        nth: u64,
+        nodes: Vec<NodeId>,
+        since: Option<Since>,
+    ) -> Option<When> {
+        let function = *self.functions.iter().find(|it| it.name == name)?;
+        Some(When::Call(Trigger {
+            function,
+            nth,
+            nodes,
+            since,
+            or_after: Some(self.or_after),
+        }))
     }
 
     fn trigger(&self, rng: &mut Rng, nodes: &[NodeId], events: &[ClusterEvent]) -> When {
