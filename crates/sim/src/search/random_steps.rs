@@ -97,6 +97,10 @@ impl<'a> RandomSteps<'a> {
         if !self.rng.one_in(8) {
             kinds.retain(|kind| *kind != StepKind::RingSeq);
         }
+        // Twice its weight: it is never aimed, and few failures of an episode are drawn here.
+        if kinds.contains(&StepKind::Reload) {
+            kinds.push(StepKind::Reload);
+        }
         let is_planned = self.has_plan();
         self.next(&kinds, previous, state)
             .filter(|(_, it)| is_planned || StepKind::of_failure(it).is_some())

@@ -150,11 +150,10 @@ fn lost_by_failures(history: &History) -> bool {
 /// Three of five nodes have to fail.
 #[test]
 fn shrink_finds_shortest_failing_history() {
-    let generator = generator(
-        "name = \"five\"\n[cluster]\nnodes = 5\n",
-        &StepKind::ALL,
-        25,
-    );
+    // A sixth node would be down without having failed.
+    let mut kinds = StepKind::ALL.to_vec();
+    kinds.retain(|kind| *kind != StepKind::Reload);
+    let generator = generator("name = \"five\"\n[cluster]\nnodes = 5\n", &kinds, 25);
     let mut found = 0;
     for seed in 0..200 {
         let history = generator.history(seed);
@@ -419,7 +418,8 @@ fn administer(cluster: &str, kinds: &[StepKind]) -> [usize; 3] {
 #[test]
 fn administration_adds_node_regains_quorum_and_fails_device() {
     use StepKind::{Kill, Partition, Pause, PowerOff, Qdevice, Reload, SetExpected, SetVotes, Up};
-    assert!(administer("nodes = 3", &[Up, Kill, Pause, Partition, PowerOff, Reload])[0] > 10);
+    let grown = administer("nodes = 3", &[Up, Kill, Pause, Partition, PowerOff, Reload])[0];
+    assert!(grown > 10, "{grown}");
     administer("nodes = 3", &[Up, Reload, StepKind::LateReader]);
     for kind in [SetVotes, SetExpected] {
         assert!(administer("nodes = 3", &[Up, Kill, kind])[1] > 10, "{kind}");
