@@ -152,9 +152,12 @@ pub(super) fn describe(failures: &Failures, label: &str, (rules, cases): &Group<
         range: (low, high),
     } in rules
     {
-        let amount = |of| match low == high {
-            true => plural(low, of),
-            false => format!("{low} to {high} {of}s"),
+        let amount = |of| {
+            if low == high {
+                plural(low, of)
+            } else {
+                format!("{low} to {high} {of}s")
+            }
         };
         let not = if *low == 0 { "not " } else { "" };
         phrases.push(match property {

@@ -57,7 +57,7 @@ impl ViewChange {
 
     /// The ring, once the group's processes in it are known.
     pub(crate) fn known_ring(&self) -> Option<u64> {
-        self.ring.filter(|_| !self.awaits_ring)
+        if self.awaits_ring { None } else { self.ring }
     }
 
     pub(crate) fn nodes(&self) -> &[u32] {
