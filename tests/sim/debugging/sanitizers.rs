@@ -82,6 +82,18 @@ fn report_fails_run_whatever_ends_the_program() {
             format!("{compiler} -fsanitize=undefined sum.c; quorate run -q --scenario s.toml");
         shell.expect(&script, 66, &["node 1: p: has a sanitizer's report"]);
     }
+    // The sanitizer exits with 1 as well.
+    for (program, main) in [
+        ("", "-- ./a.out"),
+        ("program = [{ command = './a.out' }]", ""),
+    ] {
+        shell.write(
+            "s.toml",
+            format!("cluster.nodes = 1\nexpect.exit_code = 1\n{program}"),
+        );
+        let script = format!("quorate run -q --scenario s.toml {main}");
+        shell.expect(&script, 1, &["has a sanitizer's report"]);
+    }
     // The time is that of the child's report.
     shell.expect(
         "quorate run -q --node all -- sh -c 'sleep 2; ./a.out; sleep 2; sleep 99'",

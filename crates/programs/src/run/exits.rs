@@ -68,7 +68,9 @@ impl Exits {
                 _ => ended,
             };
             exits.code = Some(ended.code);
-            if scenario.exit_code == Some(0) && ended.code != 0 {
+            // A sanitizer may end a program with the very status that is expected.
+            let is_wrong = |expected| main.report.is_some() || (expected == 0 && ended.code != 0);
+            if scenario.exit_code.is_some_and(is_wrong) {
                 exits.checks.push(main.check(Some(ended), end.at));
                 exits.fail(main, ended, "");
             } else if scenario.exit_code.is_none() {
@@ -101,8 +103,9 @@ impl Exits {
                 .or((!end.cut_short).then_some(0));
         }
         for program in others {
-            let is_expected =
-                |ended: &Ended| main.is_none() && scenario.exit_code == Some(ended.code);
+            let is_expected = |ended: &Ended| {
+                main.is_none() && program.report.is_none() && scenario.exit_code == Some(ended.code)
+            };
             let failure = program.failure.filter(|ended| !is_expected(ended));
             exits.checks.push(program.check(failure, end.at));
             if let Some(ended) = failure {
