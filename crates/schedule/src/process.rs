@@ -103,6 +103,13 @@ pub(crate) fn has_frozen_tracer(process: u32) -> bool {
     tracer(process, process).is_some_and(|tracer| states(tracer).next() == Some('T'))
 }
 
+/// Whether a thread that has exited waits for its debugger. The parent is woken only after that. A first thread is
+/// reported when it is the last.
+pub(crate) fn is_exit_held(process: u32, thread: u32) -> bool {
+    tracer(process, thread).is_some_and(|tracer| parent_of(process) != Some(tracer))
+        && (thread != process || is_zombie(process))
+}
+
 /// Whether a debugger holds a thread of a process, as it does at a breakpoint.
 pub fn is_at_breakpoint(process: u32) -> bool {
     states(process).any(|state| state == 't') && !has_frozen_tracer(process)

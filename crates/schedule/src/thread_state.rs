@@ -78,7 +78,7 @@ pub(crate) struct Thread {
     since: Instant,
     /// Since then it has been in the state S, with a `wchan`.
     sleeps: bool,
-    /// Its state in `stat`; `None` if it is gone.
+    /// Its state in `stat`; `None` if it is gone. A zombie that a debugger has yet to see counts as stopped by that.
     state: Option<char>,
     call: Call,
     /// Whether only a signal or the end of a child ends that call.
@@ -162,6 +162,9 @@ impl Thread {
         let stat = read_from(&self.stat).unwrap_or_default();
         let mut fields = stat.rsplit(") ").next().unwrap_or_default().split(' ');
         self.state = fields.next().and_then(|state| state.chars().next());
+        if self.state == Some('Z') && process::is_exit_held(self.process, self.id) {
+            self.state = Some('t');
+        }
         let is_untraceable = fields.nth(START_CODE - 4) == Some("1");
         (self.sleeps, self.awaits_signal, self.call) = (false, false, Call::Untimed);
         let is_in = |functions: &[&str]| {

@@ -9,6 +9,7 @@ use super::with_workers;
 use crate::commands::watch::Terminal;
 
 pub(super) fn run_all(suite: &mut Suite, needs: &Requirements) {
+    add_tests!(suite, needs, [time_waits_until_debugger_sees_exit]);
     let gdb = needs.clone().program("gdb").ours();
     add_tests!(
         suite,
@@ -82,6 +83,21 @@ fn run_is_the_same_as_without_debugger() {
 
 fn private_node_is_debugged() {
     compare("private = ['/run']", &[("1", 6), ("1@30m", 2)]);
+}
+
+/// The kernel tells the parent of an exit only after the debugger.
+fn time_waits_until_debugger_sees_exit() {
+    let shell = Shell::new("slow-debugger");
+    shell.write("slow.c", include_str!("slow_debugger.c"));
+    shell.write(
+        "s.toml",
+        "stalls = true\ndate = '2026-01-01T00:00:00Z'\nstep = [{ at = '5m', heal = true }]\n\
+         [cluster]\nnodes = 2\n[[program]]\nname = 'script'\nclient = true\ncommand = 'sleep 60; echo slept'",
+    );
+    let script = format!(
+        "cc slow.c -o slow && {RUN} --log plain && {RUN} --log traced --debug 1:sleep --debugger './slow {{}}' && diff plain traced"
+    );
+    shell.expect(&script, 0, &["node 1: sleep waits at", "slept"]);
 }
 
 fn unseeded_program_waits_at_breakpoint() {
