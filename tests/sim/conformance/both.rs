@@ -5,7 +5,7 @@
 
 mod witness;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::{PermissionsExt as _, symlink};
@@ -17,7 +17,9 @@ use quorate_sim::search::{BaseScenario, Generator, StepKind};
 use quorate_testkit::command::{as_nobody, config, errors, executable, finish, spawn};
 use quorate_testkit::compare::assert_same;
 use quorate_testkit::random::is_long;
-use quorate_testkit::{CProgram, Library, Requirements, Scratch, Suite, add_tests, source_root};
+use quorate_testkit::{
+    CProgram, Library, Requirements, Scratch, Shell, Suite, add_tests, source_root,
+};
 
 use super::votequorum::without_rings;
 use witness::{missed_message_is_detected, passing_states_are_left_out};
@@ -51,6 +53,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
         .header("corosync/quorum.h")
         .header("corosync/votequorum.h")
         .ours();
+    add_tests!(suite, &needs, [resumed_node_may_form_own_ring_first]);
     for file in files().filter(|file| file.extension().is_some_and(|end| end == "toml")) {
         let name = file.file_stem().unwrap_or_default().to_string_lossy();
         suite.test_with(&format!("file_{name}"), &needs, {
@@ -131,6 +134,29 @@ fn agrees(directory: &Scratch, scenario: &str) {
     assert!(real.lines().count() > 2, "{real}");
     assert_same(&scenario, &real, &simulated);
     assert_same(&scenario, &real, &with_ours);
+}
+
+/// If it does not, it is still quorate when it returns, and the others adopt its expected votes. Real daemons do either.
+fn resumed_node_may_form_own_ring_first() {
+    let shell = Shell::new("resumed");
+    let scratch = Scratch::new("resumed");
+    let scenario = format!(
+        "schedule = 'seeded'\nstep = [{{ leave = 2 }}, {{ pause = 4 }}, {{ set_expected = {{ node = 3, votes = 8 }} }},\
+         {{ resume = 4 }}, {{ partition = [[1, 4], [2, 3]], expect = [{{ node = 3, members = [3] }}] }}]\n\
+         [cluster]\nconfig = {:?}\ncompat = ['corosync-3.1']\n[expect]\nviolations = 'any'",
+        config(&scratch, 4)
+    );
+    shell.write("s.toml", scenario);
+    let last_state = |option: &str| {
+        let script = format!(
+            "quorate run {option} --scenario s.toml > out 2>&1 && grep -o 'node 3 .*quorate.*' out | tail -n 1"
+        );
+        shell.expect(&script, 0, &["1 members"])
+    };
+    let simulated = BTreeSet::from_iter((0..20).map(|seed| last_state(&format!("--seed {seed}"))));
+    assert_eq!(simulated.len(), 2, "{simulated:?}");
+    let real = last_state("--real");
+    assert!(simulated.contains(&real), "{real} {simulated:?}");
 }
 
 /// The output of each program, without ring numbers. A program `NAME-ours` must have printed the same as `NAME`.
