@@ -10,7 +10,7 @@ use quorate_remote::ClusterName;
 use quorate_run::{Backend, Driver, DriverError, EventLog, EventLoop, Real, Simulated};
 use quorate_scenario::Scenario;
 use quorate_scenario::log::Record;
-use quorate_schedule::Pace;
+use quorate_schedule::{Findings as _, Pace};
 
 use crate::machines::Machines;
 use crate::output::{Console, Mode, ProgramOutput};
@@ -67,7 +67,7 @@ impl<'a> Cluster<'a> {
         } = setup;
         let (nodes, machines) = nodes(&setup)?;
         let mut scheduler = nodes.scheduler(scenario, setup.pace)?;
-        if let Some(activities) = scheduler.threads_mut().activities() {
+        if let Some(activities) = scheduler.findings_mut().activities() {
             *activities = setup.records_activities.then(Vec::new);
         }
         let mode = if scenario.options.program_events {

@@ -14,7 +14,8 @@ use quorate_scenario::{
     ProgramAction, Report, Scenario, Target,
 };
 use quorate_schedule::{
-    Activity, Agenda, Deed, Influence, Next, Outputs, Release, Scheduler, State, StepDue, process,
+    Activity, Agenda, Deed, Findings as _, Influence, Next, Output, Scheduler, State, StepDue,
+    process,
 };
 use quorate_sim::daemon::{ClientProcess, DaemonError, Overflow, SimDaemons};
 use quorate_sim::scenario::{Due, Player};
@@ -28,9 +29,6 @@ use crate::log::EventLog;
 use crate::machines::{self, Machines};
 use crate::node_programs::NodeProgram;
 use crate::run_state::RunState;
-
-/// How long a step or a check waits for a moment at which no thread waits for its turn. A thread may keep yielding.
-pub const LONGEST_LULL_WAIT: Duration = Duration::from_secs(1);
 
 /// A cluster with its scenario, its scheduler and its log.
 pub struct Driver<'a> {
@@ -108,10 +106,8 @@ impl<'a> Driver<'a> {
                 .is_over(agenda.now, has_traffic, wake_up);
         agenda.step = match due {
             // A step does not overtake the start of a program, which takes some turns.
-            Due::At(at)
-                if Some(at) == self.started_at && self.scheduler().threads().has_ready() =>
-            {
-                StepDue::At(at + LONGEST_LULL_WAIT)
+            Due::At(at) if Some(at) == self.started_at => {
+                StepDue::At(self.scheduler().after_turns(at))
             }
             Due::At(at) => StepDue::At(at),
             Due::Idle if outlook.is_stable && !agenda.is_settled => {
@@ -160,7 +156,7 @@ impl<'a> Driver<'a> {
             processes.ignored = control.waiting_processes();
             processes
         })?;
-        if let Some(program) = scheduler.threads_mut().take_concurrent_sender() {
+        if let Some(program) = scheduler.findings_mut().take_concurrent_sender() {
             let failure = "two threads have called cpg_mcast_joined on one handle at once. corosync's libcpg has no lock for \
                            that, so that messages can be corrupted";
             let name = format!("{program}: one thread at a time sends on a handle");
@@ -192,17 +188,13 @@ impl<'a> Driver<'a> {
         if has_stepped || self.backend.take_activity() || may_notice {
             return Ok(Some(Duration::ZERO));
         }
-        Ok(self
-            .release(Outputs::choose_reply)?
-            .then_some(Duration::ZERO))
+        Ok(self.release(Output::Reply)?.then_some(Duration::ZERO))
     }
 
-    /// In lockstep, sends the outputs that `choose` takes, which wake one process. Returns whether there were any.
-    pub(crate) fn release(
-        &mut self,
-        choose: impl FnOnce(&mut Outputs) -> Option<Release>,
-    ) -> Result<bool> {
-        let Some(release) = self.state.scheduler.outputs().and_then(choose) else {
+    /// In lockstep, sends the outputs that the scheduler chooses, which wake one process. Returns whether there were any.
+    pub(crate) fn release(&mut self, kind: Output) -> Result<bool> {
+        let now = self.now();
+        let Some(release) = self.state.scheduler.release(kind, now) else {
             return Ok(false);
         };
         self.state.player.activity();
@@ -214,8 +206,7 @@ impl<'a> Driver<'a> {
     pub(crate) fn release_all(&mut self) -> Result<()> {
         self.backend.has_input()?;
         self.serve()?;
-        let now = self.now();
-        while self.release(|held| held.choose_reply().or_else(|| held.choose_events(now)))? {}
+        while self.release(Output::Reply)? || self.release(Output::Event)? {}
         Ok(())
     }
 
@@ -453,7 +444,7 @@ impl<'a> Driver<'a> {
     /// What the machine lacks, if programs have failed to connect or cannot be examined because of it.
     #[must_use]
     pub fn shortage(&self) -> Option<&Shortage> {
-        let of_threads = self.scheduler().threads().shortage();
+        let of_threads = self.scheduler().findings().shortage();
         self.backend.server().shortage().or(of_threads)
     }
 
@@ -468,7 +459,7 @@ impl<'a> Driver<'a> {
         notices.extend(
             self.state
                 .scheduler
-                .threads_mut()
+                .findings_mut()
                 .take_warning()
                 .map(str::to_owned),
         );
@@ -489,7 +480,7 @@ impl<'a> Driver<'a> {
 
     /// What programs have done, if the scheduler has recorded it.
     pub fn take_activities(&mut self) -> Vec<Activity> {
-        let activities = self.state.scheduler.threads_mut().activities();
+        let activities = self.state.scheduler.findings_mut().activities();
         activities.and_then(Option::take).unwrap_or_default()
     }
 
@@ -498,7 +489,7 @@ impl<'a> Driver<'a> {
         let daemons = self.backend.daemons();
         let new = daemons.map_or(Vec::new(), SimDaemons::take_new_processes);
         let at = self.now();
-        if let Some(Some(activities)) = self.state.scheduler.threads_mut().activities() {
+        if let Some(Some(activities)) = self.state.scheduler.findings_mut().activities() {
             activities.extend(new.iter().map(|&process| Activity {
                 at,
                 program: process::name(process),
@@ -511,8 +502,11 @@ impl<'a> Driver<'a> {
     /// How the recorded processes have used each service; `None` with real daemons, which do not tell.
     pub fn client_processes(&mut self) -> Option<Vec<ClientProcess>> {
         // A program that wakes up by the clock may read the messages since the last change then.
-        let deadline = self.scheduler().threads().next_deadline();
-        let since = deadline.map_or(Duration::MAX, |_| self.state.settling.changed_at());
+        let since = if self.scheduler().has_deadline() {
+            self.state.settling.changed_at()
+        } else {
+            Duration::MAX
+        };
         Some(self.backend.daemons()?.client_processes(since))
     }
 

@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use quorate_remote::ClusterName;
-use quorate_schedule::{Agenda, FIRST_POLL, Influence, Next, Outputs, Pace, State};
+use quorate_schedule::{Agenda, FIRST_POLL, Influence, Next, Output, Pace, State};
 
 use crate::control::Control;
 use crate::driver::Driver;
@@ -155,19 +155,14 @@ impl<'a> EventLoop<'a> {
     /// Lets one thing after another happen, until one may have woken a program.
     fn advance(&mut self, programs: &mut dyn Programs, state: State) -> Result<Timeout> {
         self.driver.take_activity();
-        if self.driver.scheduler_mut().threads_mut().wake_urgent() {
-            self.driver.scheduler_mut().expect_activity();
-            return Ok(Some(self.driver.scheduler_mut().next_poll()));
+        if let Some(timeout) = self.driver.scheduler_mut().wake_urgent() {
+            return Ok(Some(timeout));
         }
         for _ in 0..BATCH {
             if state == State::Blocked {
                 self.driver.observe_traffic();
             }
-            let now = self.driver.now();
-            if self
-                .driver
-                .release(|outputs: &mut Outputs| outputs.choose_events(now))?
-            {
+            if self.driver.release(Output::Event)? {
                 return Ok(AT_ONCE);
             }
 
@@ -181,7 +176,7 @@ impl<'a> EventLoop<'a> {
                 return Ok(Some(timeout));
             }
             assert!(
-                agenda.action.is_none_or(|at| at > now),
+                agenda.action.is_none_or(|at| at > agenda.now),
                 "an action that is due precedes the advance of time"
             );
 

@@ -22,7 +22,7 @@ mod standstill;
 
 pub use backend::{Backend, Real, Simulated};
 pub use connector::start_connector;
-pub use driver::{Driver, LONGEST_LULL_WAIT};
+pub use driver::Driver;
 pub use error::DriverError;
 pub use event_loop::{EventLoop, Programs, Stop};
 pub use log::EventLog;

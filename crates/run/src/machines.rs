@@ -37,7 +37,7 @@ pub(crate) fn refusal(operation: &Operation, scheduler: &mut Scheduler) -> Optio
 }
 
 pub(crate) fn disks(scheduler: &mut Scheduler) -> Option<&mut Disks> {
-    Some(scheduler.threads_mut().machines()?.disks())
+    Some(scheduler.machines()?.disks())
 }
 
 impl Machines {
@@ -87,7 +87,7 @@ impl Machines {
         operation: &Operation,
         scheduler: &mut Scheduler,
     ) -> io::Result<Option<(NodeId, String)>> {
-        let Some(mut machines) = scheduler.threads_mut().machines() else {
+        let Some(mut machines) = scheduler.machines() else {
             return Ok(None);
         };
         match operation {

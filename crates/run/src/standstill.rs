@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use quorate_schedule::{Agenda, Pace};
+use quorate_schedule::{Agenda, Findings as _, Pace};
 use quorate_sim::scenario::Due;
 
 use crate::driver::Driver;
@@ -84,7 +84,7 @@ impl Standstill {
     /// As [`Self::explain`], with a line for each thread unless one of them holds time.
     #[must_use]
     pub fn explain_fully(driver: &Driver<'_>) -> String {
-        let (text, threads) = (Self::explain(driver), driver.scheduler().threads());
+        let (text, threads) = (Self::explain(driver), driver.scheduler().findings());
         let mut lines = threads
             .holder()
             .map_or_else(|| threads.describe(), |holder| vec![holder]);
@@ -123,7 +123,7 @@ fn has_had_time_to_settle(driver: &Driver<'_>) -> bool {
 
 fn obstacle(driver: &Driver<'_>) -> String {
     let follows_wall_clock = driver.scheduler().follows_wall_clock();
-    match driver.scheduler().threads().holder() {
+    match driver.scheduler().findings().holder() {
         Some(thread) if !follows_wall_clock => format!("a program to block: {thread}"),
         _ if !driver.is_stable() => "the cluster to finish a change".into(),
         _ if follows_wall_clock => "virtual time, which passes as real time does".into(),

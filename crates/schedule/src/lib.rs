@@ -10,6 +10,7 @@ mod agenda;
 mod block_detector;
 mod broker;
 mod descriptors;
+mod findings;
 mod kernel_timers;
 mod linux_threads;
 mod machines;
@@ -28,12 +29,11 @@ mod virtual_clock;
 mod waits;
 
 pub use agenda::{Agenda, Goal, Next, Pace, StepDue};
+pub use findings::{Activity, Deed, Findings};
 pub use linux_threads::LinuxThreads;
 pub use machines::Machines;
 pub use notices::{Notices, WallClockNotice};
-pub use outputs::{Outputs, Release};
+pub use outputs::{Output, Release};
 pub use scheduler::{FIRST_POLL, POLL, Scheduler, State};
-pub use threads::{
-    Activity, Deadlines, Deed, Examined, Influence, Processes, Threads, WallClockProgram,
-};
+pub use threads::{Deadlines, Examined, Influence, Processes, Threads, WallClockProgram};
 pub use turns::{Origin, Seeded};

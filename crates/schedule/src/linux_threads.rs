@@ -10,12 +10,13 @@ use quorate_ipc::server::Shortage;
 
 use crate::agenda::Pace;
 use crate::block_detector::BlockDetector;
+use crate::findings::{Activity, Findings};
 use crate::kernel_timers::KernelTimers;
 use crate::machines::Machines;
 use crate::page::nanoseconds;
 use crate::process::{self, is_running, program_of};
 use crate::scheduler::{PATIENT_POLL, POLL};
-use crate::threads::{Activity, Deadlines, Examined, Influence, Processes, Threads};
+use crate::threads::{Deadlines, Examined, Influence, Processes, Threads};
 use crate::turns::Seeded;
 use crate::virtual_clock::VirtualClock;
 use crate::waits::{Announced, ThreadId, Waits};
@@ -330,6 +331,12 @@ impl Threads for LinuxThreads {
             .is_some_and(|waits| !waits.descriptors.is_empty())
     }
 
+    fn take_busy_process(&mut self) -> Option<u32> {
+        self.waits_mut()?.take_busy_process()
+    }
+}
+
+impl Findings for LinuxThreads {
     fn activities(&mut self) -> Option<&mut Option<Vec<Activity>>> {
         Some(&mut self.waits_mut()?.activities)
     }
@@ -342,10 +349,6 @@ impl Threads for LinuxThreads {
         self.detector
             .take_warning()
             .filter(|_| self.clock.is_some())
-    }
-
-    fn take_busy_process(&mut self) -> Option<u32> {
-        self.waits_mut()?.take_busy_process()
     }
 
     fn holder(&self) -> Option<String> {

@@ -25,7 +25,7 @@ const TOGETHER: [usize; 3] = [0, 25, 75];
 
 /// The held outputs of all connections.
 #[derive(Debug)]
-pub struct Outputs {
+pub(crate) struct Outputs {
     seed: u64,
     rng: Rng,
     together: usize,
@@ -40,6 +40,15 @@ struct Queue {
     outputs: VecDeque<(Duration, HeldKind)>,
     /// When the last one was held.
     last_at: Option<Duration>,
+}
+
+/// The kinds of held outputs.
+#[derive(Clone, Copy, Debug)]
+pub enum Output {
+    /// A reply, which is due at once.
+    Reply,
+    /// An event whose delay is over.
+    Event,
 }
 
 /// Outputs that wake one process.
@@ -69,7 +78,7 @@ impl Outputs {
     }
 
     /// Gives an output its time. `sender` is the id and the token timeout of the node that has sent it `now`.
-    pub fn add(&mut self, held: Held, now: Duration, sender: Option<(u32, Duration)>) {
+    pub(crate) fn add(&mut self, held: Held, now: Duration, sender: Option<(u32, Duration)>) {
         let longest = sender.map_or(Duration::ZERO, |(node, token)| self.delay_of(node, token));
         let queue = self.queues.entry(held.conn).or_insert_with(|| Queue {
             process: held.process,
@@ -89,19 +98,18 @@ impl Outputs {
     }
 
     /// When the next output is due.
-    #[must_use]
-    pub fn next(&self) -> Option<Duration> {
+    pub(crate) fn next(&self) -> Option<Duration> {
         let first = |queue: &Queue| Some(queue.outputs.front()?.0);
         self.queues.values().filter_map(first).min()
     }
 
     /// Chooses one of the held replies.
-    pub fn choose_reply(&mut self) -> Option<Release> {
+    pub(crate) fn choose_reply(&mut self) -> Option<Release> {
         self.choose(|queue| queue.reply().is_some(), |_| true)
     }
 
     /// Chooses one of the outputs that are due, alone or with the others of its process.
-    pub fn choose_events(&mut self, now: Duration) -> Option<Release> {
+    pub(crate) fn choose_events(&mut self, now: Duration) -> Option<Release> {
         let is_due = |queue: &Queue| queue.outputs.front().is_some_and(|first| first.0 <= now);
         let together = self.together;
         self.choose(is_due, |rng| rng.chance(together))

@@ -11,11 +11,16 @@
 //! one that is woken continues some microseconds later, as after a wait with that deadline.
 
 use std::io;
+use std::os::fd::BorrowedFd;
 use std::time::{Duration, Instant};
 
+use quorate_ipc::server::Held;
+
 use crate::agenda::{Agenda, Goal, Next, Pace, StepDue};
+use crate::findings::Findings;
+use crate::machines::Machines;
 use crate::notices::Notices;
-use crate::outputs::Outputs;
+use crate::outputs::{Output, Outputs, Release};
 use crate::threads::{Deadlines, Examined, Influence, Processes, Threads, WallClockProgram};
 
 /// The longest interval between examinations of running programs.
@@ -30,6 +35,9 @@ pub(crate) const PATIENT_POLL: Duration = Duration::from_millis(4);
 
 /// The interval in which programs in turns get input from outside, while nothing else is due.
 const INPUT_POLL: Duration = Duration::from_millis(10);
+
+/// How long a step or a check waits for a moment at which no thread waits for its turn. A thread may keep yielding.
+const LONGEST_LULL_WAIT: Duration = Duration::from_secs(1);
 
 /// What the programs are doing, as far as it matters to time.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -67,6 +75,7 @@ pub struct Scheduler {
 #[derive(Debug)]
 struct Unobserved;
 
+impl Findings for Unobserved {}
 impl Threads for Unobserved {}
 
 impl Scheduler {
@@ -117,20 +126,69 @@ impl Scheduler {
         self.is_following || matches!(self.pace, Pace::Real(_))
     }
 
-    /// The programs' threads.
+    /// What watching the threads has shown.
     #[must_use]
-    pub fn threads(&self) -> &dyn Threads {
+    pub fn findings(&self) -> &(impl Findings + ?Sized) {
         &*self.threads
     }
 
-    /// The same, for their machines and what they have to report.
-    pub fn threads_mut(&mut self) -> &mut dyn Threads {
+    /// The same, for those that are reported once.
+    pub fn findings_mut(&mut self) -> &mut (impl Findings + ?Sized) {
         &mut *self.threads
     }
 
-    /// What the daemons hold, in lockstep.
-    pub fn outputs(&mut self) -> Option<&mut Outputs> {
-        self.outputs.as_mut()
+    /// The dates and disks of the nodes; `None` if programs use the machine's clocks.
+    pub fn machines(&mut self) -> Option<Machines<'_>> {
+        self.threads.machines()
+    }
+
+    /// Readable when [`Self::accept_waits`] has something to do.
+    #[must_use]
+    pub fn fd(&self) -> Option<BorrowedFd<'_>> {
+        self.threads.fd()
+    }
+
+    /// Takes what a daemon holds in lockstep. `sender` is the id and the token timeout of its node.
+    pub fn hold(&mut self, held: Held, sent_at: Duration, sender: Option<(u32, Duration)>) {
+        let outputs = self
+            .outputs
+            .as_mut()
+            .expect("daemons hold outputs only in lockstep");
+        outputs.add(held, sent_at, sender);
+    }
+
+    /// Chooses the process that is woken next by an output of this kind, if one is due.
+    pub fn release(&mut self, kind: Output, now: Duration) -> Option<Release> {
+        let outputs = self.outputs.as_mut()?;
+        match kind {
+            Output::Reply => outputs.choose_reply(),
+            Output::Event => outputs.choose_events(now),
+        }
+    }
+
+    /// Wakes a thread of a check, which takes no time and so precedes all else. Returns when to examine it.
+    pub fn wake_urgent(&mut self) -> Option<Duration> {
+        self.threads.wake_urgent().then(|| {
+            self.expect_activity();
+            self.next_poll()
+        })
+    }
+
+    /// The latest time for a step or a check that is due, but has to see the programs' whole reaction. It may begin
+    /// earlier, as soon as no thread waits for its turn.
+    #[must_use]
+    pub fn after_turns(&self, due: Duration) -> Duration {
+        if self.threads.has_ready() {
+            due + LONGEST_LULL_WAIT
+        } else {
+            due
+        }
+    }
+
+    /// Whether a program waits for a time.
+    #[must_use]
+    pub fn has_deadline(&self) -> bool {
+        self.threads.next_deadline().is_some()
     }
 
     /// Whether programs and the simulation run in turns.
@@ -140,8 +198,7 @@ impl Scheduler {
     }
 
     /// When the next held output is due.
-    #[must_use]
-    pub fn next_output(&self) -> Option<Duration> {
+    fn next_output(&self) -> Option<Duration> {
         self.outputs.as_ref()?.next()
     }
 

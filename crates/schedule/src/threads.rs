@@ -5,13 +5,12 @@ use std::io;
 use std::os::fd::BorrowedFd;
 use std::time::{Duration, Instant};
 
-use quorate_ipc::server::Shortage;
-
+use crate::findings::Findings;
 use crate::machines::Machines;
 use crate::turns::Origin;
 
 /// The threads of all programs. The defaults describe programs that cannot be observed, as those of real daemons.
-pub trait Threads: Debug {
+pub trait Threads: Findings + Debug {
     /// The machine's monotonic clock.
     fn wall_clock(&self) -> Instant {
         Instant::now()
@@ -84,38 +83,8 @@ pub trait Threads: Debug {
         false
     }
 
-    /// What programs have done, which is recorded while this is not `None`.
-    fn activities(&mut self) -> Option<&mut Option<Vec<Activity>>> {
-        None
-    }
-
-    /// A program in which two threads have sent on one handle of corosync's libcpg at once; each process once.
-    fn take_concurrent_sender(&mut self) -> Option<String> {
-        None
-    }
-
-    /// What the kernel does not show, once.
-    fn take_warning(&mut self) -> Option<&'static str> {
-        None
-    }
-
     /// A process that has polled the clock for a second without blocking, once.
     fn take_busy_process(&mut self) -> Option<u32> {
-        None
-    }
-
-    /// The thread that keeps time from advancing, with its node, program, state and call.
-    fn holder(&self) -> Option<String> {
-        None
-    }
-
-    /// The same for all threads.
-    fn describe(&self) -> Vec<String> {
-        Vec::new()
-    }
-
-    /// What the machine lacks, if threads could not be examined because of it.
-    fn shortage(&self) -> Option<&Shortage> {
         None
     }
 }
@@ -191,26 +160,4 @@ pub enum Deadlines {
     Awaited,
     /// A thread waits in real time; if that is new, since this moment.
     WallClock(WallClockProgram, Option<Instant>),
-}
-
-/// What a program did, to explain why two runs differ.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub struct Activity {
-    /// The virtual time.
-    pub at: Duration,
-    /// The name of the program.
-    pub program: String,
-    /// What it did.
-    pub deed: Deed,
-}
-
-/// The kinds of [activities](Activity).
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub enum Deed {
-    /// It connected to corosync for the first time.
-    Connects,
-    /// Without turns: it began a wait with this end.
-    WaitsUntil(Duration),
-    /// In turns: it was released from this call.
-    Continues(String),
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_run::{Driver, LONGEST_LULL_WAIT};
+use quorate_run::Driver;
 
 const FIRST_INTERVAL: Duration = Duration::from_micros(100);
 
@@ -14,8 +14,9 @@ impl Lull {
     /// When to ask again; `None` if the check begins now.
     pub(super) fn awaited(&mut self, driver: &mut Driver<'_>) -> Option<Duration> {
         let now = driver.now();
-        let waited = now - *self.0.get_or_insert(now);
-        if waited < LONGEST_LULL_WAIT && driver.scheduler().threads().has_ready() {
+        let due = *self.0.get_or_insert(now);
+        let waited = now - due;
+        if now < driver.scheduler().after_turns(due) {
             return Some(now + FIRST_INTERVAL.max(waited / 4));
         }
         if !waited.is_zero() {

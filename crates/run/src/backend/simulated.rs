@@ -56,9 +56,9 @@ impl Simulated {
             result
         })?;
         let now = self.0.cluster().now();
-        if let Some(outputs) = run.scheduler.outputs() {
+        if run.scheduler.is_in_lockstep() {
             for output in self.0.take_outputs() {
-                outputs.add(output.held, output.at, output.sender);
+                run.scheduler.hold(output.held, output.at, output.sender);
             }
         }
         if run.player.expects_events() {
@@ -118,7 +118,7 @@ impl Backend for Simulated {
         if run.scheduler.is_in_lockstep() {
             self.0.begin_lockstep();
         }
-        if let Some(fd) = run.scheduler.threads().fd() {
+        if let Some(fd) = run.scheduler.fd() {
             let watched = self.server().watch_unreported(fd);
             watched.map_err(DaemonError::from)?;
         }

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use quorate_run::{Driver, DriverError, EventLoop, Programs, Simulated, Stop};
 use quorate_scenario::Scenario;
 use quorate_schedule::{
-    Deadlines, Examined, Pace, Processes, Scheduler, Threads, WallClockProgram,
+    Deadlines, Examined, Findings, Pace, Processes, Scheduler, Threads, WallClockProgram,
 };
 
 /// What one pass of the loop takes on the fake wall clock.
@@ -25,6 +25,8 @@ pub(crate) enum Does {
     WaitUnseen(u32),
     /// It waits until this virtual time.
     SleepUntil(Duration),
+    /// It is part of a check, and continues without a delay.
+    Check,
 }
 
 /// The program, the caller's plans, and what has happened to both.
@@ -53,6 +55,8 @@ impl World {
         self.history.push((what, self.time));
     }
 }
+
+impl Findings for Fake {}
 
 impl Threads for Fake {
     fn wall_clock(&self) -> Instant {
@@ -88,6 +92,14 @@ impl Threads for Fake {
         }
     }
 
+    fn wake_urgent(&mut self) -> bool {
+        let is_urgent = matches!(self.world.borrow().program.front(), Some(Does::Check));
+        if is_urgent {
+            self.wake_next();
+        }
+        is_urgent
+    }
+
     fn wake_next(&mut self) {
         let mut world = self.world.borrow_mut();
         world.program.pop_front();
@@ -106,7 +118,7 @@ impl Programs for Fake {
                 world.program.pop_front();
             }
             Some(Does::Run(left) | Does::Hesitate(left) | Does::WaitUnseen(left)) => *left -= 1,
-            Some(Does::SleepUntil(_)) | None => {}
+            Some(Does::SleepUntil(_) | Does::Check) | None => {}
         }
         world.passes += 1;
         Ok((world.passes > world.max_passes).then_some(Stop::TimedOut))

@@ -4,7 +4,7 @@ mod fakes;
 
 use std::time::Duration;
 
-use fakes::Does::{Hesitate, Run, SleepUntil, WaitUnseen};
+use fakes::Does::{Check, Hesitate, Run, SleepUntil, WaitUnseen};
 use fakes::{Does, PASS, World, run};
 use quorate_run::Stop;
 use quorate_schedule::Pace;
@@ -64,6 +64,15 @@ fn action_precedes_step_and_deadline_of_same_time() {
         history,
         ["action", "step", "wake", "settled"].map(|what| (what, s(20)))
     );
+}
+
+#[test]
+fn check_precedes_action_and_takes_no_time() {
+    let mut world = world(&[Check, Check]);
+    world.actions.push_back(Duration::ZERO);
+    let outcome = run(Pace::Idle, STEP_AT_20, world);
+    let expected = ["wake", "wake", "action"].map(|what| (what, outcome.began));
+    assert_eq!(outcome.world.history[..3], expected);
 }
 
 #[test]

@@ -17,9 +17,9 @@ use rustix::net::{SendFlags, send};
 
 use crate::block_detector::Suspects;
 use crate::descriptors::Descriptors;
+use crate::findings::{Activity, Deed};
 use crate::page::Page;
 use crate::process::{self, start_order};
-use crate::threads::{Activity, Deed};
 use crate::turns::{Origin, Seeded, Stream, Turns};
 
 /// The number of busy waits, of a millisecond each, after which a program is reported.

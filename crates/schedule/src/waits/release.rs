@@ -5,9 +5,9 @@ use std::time::Duration;
 use quorate_clock::{NEVER, NO_TURNS};
 
 use super::{Phase, ThreadId, WaitId, Waits};
+use crate::findings::{Activity, Deed};
 use crate::page::Page;
 use crate::process;
-use crate::threads::{Activity, Deed};
 
 impl Waits {
     /// Gives the threads that have blocked or were woken during this turn their times.
