@@ -97,12 +97,6 @@ impl<'a> Cluster<'a> {
     pub fn driver(&mut self) -> &mut Driver<'a> {
         &mut self.event_loop.driver
     }
-
-    /// The logs of real daemons, with names such as `node1-corosync.log`.
-    #[must_use]
-    pub fn daemon_logs(&self) -> Vec<(String, Vec<u8>)> {
-        self.programs.machines.daemon_logs()
-    }
 }
 
 fn nodes(setup: &Setup<'_>) -> Result<(Box<dyn Backend>, Machines), DriverError> {

@@ -38,12 +38,11 @@ pub(crate) struct Machines {
     /// The seed of the programs' random numbers.
     seed: Option<u64>,
     /// Whether each process is confined by itself, since this one is not.
-    confines: bool,
+    pub(crate) confines: bool,
     variables: BTreeMap<NodeId, Vec<Variable>>,
     /// Shared with the real daemons, if the cluster has those.
     private: BTreeMap<NodeId, Rc<RefCell<Machine>>>,
     pub(crate) syslogs: BTreeMap<NodeId, Syslog>,
-    is_real: bool,
     /// The node of `--debug`.
     pub(crate) debugged: Option<NodeId>,
 }
@@ -102,7 +101,6 @@ impl Machines {
             variables: BTreeMap::new(),
             private: BTreeMap::new(),
             syslogs: BTreeMap::new(),
-            is_real: corosync.is_some(),
             debugged: None,
         };
         let server = corosync.map(|_| NodeId::QDEVICE);
@@ -144,20 +142,6 @@ impl Machines {
         }
         let agent = vec![std::env::current_exe()?.into(), "agent".into()];
         RealCluster::new(scenario, corosync.clone(), agent, &self.private)
-    }
-
-    /// Confines each process by itself from now on. Real nodes have networks of their own, and do not need that.
-    pub(crate) fn confine_each(&mut self) {
-        self.confines = !self.is_real;
-    }
-
-    /// The logs of the real daemons, if the machines have those.
-    pub(crate) fn daemon_logs(&self) -> Vec<(String, Vec<u8>)> {
-        if self.is_real {
-            real::read_logs(&self.files)
-        } else {
-            Vec::new()
-        }
     }
 
     /// The directory that lasts through a node's power cuts.
@@ -239,11 +223,12 @@ impl Machines {
     }
 
     /// Ends the namespaces of a private node, with the checks and the programs of `exec` in them.
-    pub(crate) fn power_off(&mut self, node: NodeId) -> io::Result<()> {
-        // Real daemons have done that, and may have booted again.
-        let private = self.private.get(&node).filter(|_| !self.is_real);
+    pub(crate) fn power_off(&mut self, driver: &Driver<'_>, node: NodeId) -> io::Result<()> {
+        let private = self.private.get(&node);
         private
-            .map_or(Ok(()), |machine| machine.borrow_mut().power_off())
+            .map_or(Ok(()), |machine| {
+                driver.backend().follow_power_off(&mut machine.borrow_mut())
+            })
             .map_err(on(node))
     }
 

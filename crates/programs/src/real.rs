@@ -1,4 +1,4 @@
-//! What differs for the programs on a node with real daemons, and the logs of those daemons.
+//! What differs for the programs on a node with real daemons.
 
 use std::path::{Path, PathBuf};
 
@@ -26,32 +26,4 @@ pub fn adapt(variables: &mut Vec<Variable>, run_dir: &Path) {
 /// The directory of the real node on which this command runs.
 pub fn own_run_dir() -> Option<PathBuf> {
     std::env::var_os(REAL_DIR).map(PathBuf::from)
-}
-
-/// The logs of the daemons in a run's files, with names such as `node1-corosync.log`.
-pub(crate) fn read_logs(files: &Path) -> Vec<(String, Vec<u8>)> {
-    let entries = |directory: &Path| {
-        directory
-            .read_dir()
-            .into_iter()
-            .flatten()
-            .flatten()
-            .map(|entry| entry.path())
-    };
-    let log = |file: PathBuf| {
-        let (machine, name) = (
-            file.parent()?.file_name()?.to_str()?,
-            file.file_name()?.to_str()?,
-        );
-        let is_log = name.starts_with("corosync") && name.ends_with(".log");
-        Some((
-            format!("{machine}-{name}"),
-            is_log.then(|| std::fs::read(&file))?.ok()?,
-        ))
-    };
-    Vec::from_iter(entries(files))
-        .iter()
-        .flat_map(|machine| entries(machine))
-        .filter_map(log)
-        .collect()
 }

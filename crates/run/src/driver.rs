@@ -291,10 +291,6 @@ impl<'a> Driver<'a> {
     pub(crate) fn is_stable(&self) -> bool {
         self.backend.outlook().is_stable
     }
-
-    pub(crate) fn connections(&self) -> Vec<Connection> {
-        self.backend.connections()
-    }
 }
 
 /// What the loop's caller may see and do. Errors mean that the system refuses sockets or daemons.
@@ -303,6 +299,12 @@ impl<'a> Driver<'a> {
     #[must_use]
     pub fn nodes(&self) -> &dyn Nodes {
         self.backend.nodes()
+    }
+
+    /// What differs between simulated and real nodes.
+    #[must_use]
+    pub fn backend(&self) -> &dyn Backend {
+        &*self.backend
     }
 
     /// The virtual time.

@@ -229,7 +229,7 @@ fn run_once(
     let (report, exits) = result?;
     let needs_logs = keep.is_none() && !arguments.in_search;
     let daemon_logs = if needs_logs {
-        cluster.daemon_logs()
+        cluster.driver().backend().daemon_logs()
     } else {
         Vec::new()
     };

@@ -189,7 +189,7 @@ fn serve(
         return Err(shortage.into());
     }
     if !report.is_success() {
-        real::keep_logs(&cluster.daemon_logs());
+        real::keep_logs(&cluster.driver().backend().daemon_logs());
         return Ok(Exit::Expectation);
     }
     Ok(cluster

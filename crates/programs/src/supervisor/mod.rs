@@ -258,7 +258,7 @@ impl<'a> Supervisor<'a> {
                 let own = self.all.iter().filter(|it| it.spec.node == target.node);
                 own.filter_map(Program::process).for_each(kill_descendants);
             }
-            self.machines.power_off(target.node)?;
+            self.machines.power_off(driver, target.node)?;
         }
         for at in 0..self.all.len() {
             let spec = &self.all[at].spec;

@@ -321,6 +321,19 @@ impl RealCluster {
             .unwrap_or_default()
     }
 
+    /// The logs of the daemons that have run, with names such as `node1-corosync.log`.
+    #[must_use]
+    pub fn logs(&self) -> Vec<(String, Vec<u8>)> {
+        let mut logs = Vec::new();
+        for (id, node) in self.nodes.iter().chain([(&SERVER, &self.server)]) {
+            for daemon in ["corosync", "corosync-qdevice", "corosync-qnetd"] {
+                let text = std::fs::read(node.log_file(daemon));
+                logs.extend(text.map(|text| (format!("node{id}-{daemon}.log"), text)));
+            }
+        }
+        logs
+    }
+
     /// Since when a node's corosync has been up and answering, if it is.
     #[must_use]
     pub fn serves_since(&self, id: NodeId) -> Option<Duration> {

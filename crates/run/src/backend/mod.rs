@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use quorate_ipc::server::Server;
 use quorate_proto::CsError;
+use quorate_real::Machine;
 use quorate_scenario::message::{Connection, Refusal};
 use quorate_scenario::{NodeId, Nodes, Operation, Scenario};
 use quorate_schedule::{Pace, Processes, Release, Scheduler};
@@ -80,6 +81,15 @@ pub trait Backend {
 
     /// The connections of programs.
     fn connections(&self) -> Vec<Connection>;
+
+    /// Whether programs are in this machine's network, and so have to be kept from its corosync.
+    fn shares_network(&self) -> bool;
+
+    /// Ends the namespaces of a private node that an operation has powered off, unless that has done so.
+    fn follow_power_off(&self, machine: &mut Machine) -> io::Result<()>;
+
+    /// The logs of the daemons, with names such as `node1-corosync.log`.
+    fn daemon_logs(&self) -> Vec<(String, Vec<u8>)>;
 
     /// Since when a node's corosync has been answering, for daemons that do not tell who has lost a connection.
     fn serves_since(&self, _node: NodeId) -> Option<Duration> {

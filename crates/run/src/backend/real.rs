@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use quorate_ipc::server::{Limits, Server};
 use quorate_proto::CsError;
-use quorate_real::RealCluster;
+use quorate_real::{Machine, RealCluster};
 use quorate_remote::{ClusterName, base};
 use quorate_scenario::message::{Connection, Refusal};
 use quorate_scenario::{DaemonState, KNET_BACKOFF, NodeId, Nodes, Operation, Scenario};
@@ -176,6 +176,19 @@ impl Backend for Real {
 
     fn connections(&self) -> Vec<Connection> {
         self.cluster.connections()
+    }
+
+    fn shares_network(&self) -> bool {
+        false
+    }
+
+    /// The machine has ended with its daemons, and may have booted again.
+    fn follow_power_off(&self, _: &mut Machine) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn daemon_logs(&self) -> Vec<(String, Vec<u8>)> {
+        self.cluster.logs()
     }
 
     fn serves_since(&self, node: NodeId) -> Option<Duration> {

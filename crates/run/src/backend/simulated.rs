@@ -5,6 +5,7 @@ use std::time::{Duration, SystemTime};
 
 use quorate_ipc::server::Server;
 use quorate_proto::CsError;
+use quorate_real::Machine;
 use quorate_remote::{ClusterName, base};
 use quorate_scenario::fault::Call;
 use quorate_scenario::message::{Connection, Refusal};
@@ -167,6 +168,18 @@ impl Backend for Simulated {
             program: process::name(client.pid),
         });
         connections.collect()
+    }
+
+    fn shares_network(&self) -> bool {
+        true
+    }
+
+    fn follow_power_off(&self, machine: &mut Machine) -> io::Result<()> {
+        machine.power_off()
+    }
+
+    fn daemon_logs(&self) -> Vec<(String, Vec<u8>)> {
+        Vec::new()
     }
 
     fn daemons(&mut self) -> Option<&mut SimDaemons> {

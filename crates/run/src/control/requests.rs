@@ -134,7 +134,7 @@ impl Control {
             idle: cluster.is_idle(),
             groups: cluster.groups().into_iter().map(ids).collect(),
             nodes: nodes.collect(),
-            connections: driver.connections(),
+            connections: driver.backend().connections(),
             violations: cluster.violations().len(),
             steps_left: player.steps_left(),
             failures: failed.map(ToString::to_string).collect(),

@@ -183,7 +183,7 @@ impl Wait {
 
     /// The node and the process of each connection but the client's own.
     fn connections(&self, driver: &Driver<'_>) -> impl Iterator<Item = (NodeId, u32)> {
-        let all = driver.connections().into_iter();
+        let all = driver.backend().connections().into_iter();
         let others = all.filter(|connection| !self.clients.contains(&connection.process));
         others.map(|connection| (NodeId(connection.node), connection.process))
     }
