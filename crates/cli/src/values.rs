@@ -41,14 +41,6 @@ pub(crate) fn interval(text: &str) -> Result<Duration, String> {
     time.ok_or_else(|| "expected a time like 500ms or 2s, from 10ms to 1h".to_owned())
 }
 
-/// A time as [`timeout`] reads it.
-pub(crate) fn timeout_text(time: Duration) -> String {
-    match time.subsec_nanos() {
-        0 => time.as_secs().to_string(),
-        _ => format!("{}us", time.as_micros()),
-    }
-}
-
 /// A shell command that examines something. An empty one would always hold.
 pub(crate) fn command(text: &str) -> Result<String, &'static str> {
     if is_empty_command(text) {

@@ -8,7 +8,7 @@ use std::time::{Duration, SystemTime};
 use quorate_ipc::server::Shortage;
 use quorate_proto::CsError;
 use quorate_scenario::log::{LogEvent, Record};
-use quorate_scenario::message::{Connection, Refusal};
+use quorate_scenario::message::Refusal;
 use quorate_scenario::{
     Check, CheckCommand, CommandResult, Coverage, NodeId, Nodes, Observations, Operation,
     ProgramAction, Report, Scenario, Target,

@@ -4,7 +4,6 @@ mod arguments;
 mod debug;
 mod determinism;
 mod event_log;
-mod result;
 
 use std::cell::RefCell;
 use std::path::{Path, PathBuf};
@@ -17,11 +16,11 @@ pub(crate) use event_log::EventLog;
 use nix::sys::prctl::set_child_subreaper;
 use nix::sys::signalfd::SignalFd;
 use quorate_programs::sweep::Sweeper;
+use quorate_programs::trial::{self, RunResult};
 use quorate_programs::{Cluster, Exits, NotPreloaded, Setup, signals};
 use quorate_scenario::log::Record;
 use quorate_scenario::{Check, Coverage, Observations, Report};
 use quorate_timeline::FailureExcerpt;
-pub(crate) use result::RunResult;
 
 use crate::exit::{CommandError, Exit};
 use crate::{files, output};
@@ -76,7 +75,7 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> Result<Exit, Failure> {
     }
     let search = arguments
         .in_search
-        .then(result::take_standard_output)
+        .then(trial::take_standard_output)
         .transpose()?;
     // Adopts the programs of a launch process that was killed.
     set_child_subreaper(true).map_err(|error| {

@@ -11,12 +11,12 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+use quorate_programs::trial::{Failed, Stop, Trial};
 use quorate_timeline::text::plural;
 
 use super::arguments::Arguments;
 use super::explore::Found;
 use super::progress::{failure, report};
-use super::test_run::{Failed, Stop, Trial};
 use super::{find, reduce};
 use crate::timeline;
 

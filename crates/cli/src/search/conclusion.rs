@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use quorate_conf::input::is_standard;
+use quorate_programs::trial::Failed;
 use quorate_scenario::{Check, Report};
 use quorate_sim::search::History;
 
 use super::arguments::Arguments;
-use super::test_run::Failed;
 use super::{Search, find};
 use crate::files::{create, write};
 use crate::output;

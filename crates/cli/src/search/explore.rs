@@ -6,6 +6,7 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 use std::time::Instant;
 
 use parking_lot::{Condvar, Mutex};
+use quorate_programs::trial::{Failed, Outcome, Stop, Trial};
 use quorate_scenario::Coverage;
 use quorate_sim::search::{Explorer, History, Novelty, Planned};
 use quorate_timeline::text::plural;
@@ -13,7 +14,6 @@ use quorate_timeline::text::plural;
 use super::arguments::{Arguments, Plan};
 use super::conclusion::keep_slow;
 use super::progress::Progress;
-use super::test_run::{Failed, Outcome, Stop, Trial};
 
 /// The number of failures that wait while one is shrunk. Then the runs wait too.
 const QUEUE: usize = 64;

@@ -5,13 +5,13 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use quorate_conf::escape;
+use quorate_programs::trial::Failed;
 use quorate_scenario::Scenario;
 use quorate_sim::search::History;
 use toml::Value;
 use toml::de::{DeTable, DeValue};
 
 use super::arguments::Arguments;
-use super::test_run::Failed;
 use crate::files::resolve;
 
 /// The scenario of a history, below comments that say `why` it was found and how to run it. Without a `file` it is

@@ -9,11 +9,9 @@ mod campaign;
 mod conclusion;
 mod explore;
 mod find;
-mod interrupt;
 mod progress;
 mod reduce;
 mod summary;
-mod test_run;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,11 +20,10 @@ pub(crate) use arguments::Arguments;
 use arguments::Plan;
 use campaign::Campaign;
 use explore::{Found, explore};
-use interrupt::Interrupt;
+use quorate_programs::trial::{Failed, Interrupt, Stop, Trial};
 use quorate_scenario::Check;
 use quorate_sim::search::StepKind;
 use quorate_timeline::text::{plural, wrap};
-use test_run::{Failed, Stop, Trial};
 
 use crate::exit::{CommandError, Exit};
 use crate::files;

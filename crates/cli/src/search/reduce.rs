@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use quorate_programs::trial::{Stop, Trial};
 use quorate_scenario::Scenario;
 use quorate_sim::search::{History, replace_triggers, shrink, shrink_losses};
 use quorate_timeline::text::plural;
 
 use super::explore::Found;
 use super::progress::{Progress, report};
-use super::test_run::{Stop, Trial};
 
 /// The number of replays of a failure, and of one that takes the whole timeout or runs on real daemons.
 const REPLAYS: usize = 10;

@@ -4,44 +4,46 @@ use std::fs::File;
 use std::io;
 use std::os::fd::AsFd as _;
 
-use quorate_programs::Exits;
 use quorate_scenario::{Check, Coverage, Observations, Report};
 use quorate_timeline::FailureExcerpt;
 use serde::{Deserialize, Serialize};
 
+use crate::run::Exits;
+
 /// The result of a run, as JSON on its standard output.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct RunResult {
+pub struct RunResult {
     /// The earliest first.
-    pub(crate) failures: Vec<FailedCheck>,
+    pub(super) failures: Vec<FailedCheck>,
     /// The summaries of the checks that have examined nothing.
-    pub(crate) skipped: Vec<String>,
-    pub(crate) has_timed_out: bool,
+    pub(super) skipped: Vec<String>,
+    pub(super) has_timed_out: bool,
     /// The number of steps that had run when the last program ended, if that was before the end.
-    pub(crate) steps_seen: Option<usize>,
+    pub(super) steps_seen: Option<usize>,
     /// See [`Exits::reason`].
-    pub(crate) reason: Option<String>,
+    pub(super) reason: Option<String>,
     /// See [`Exits::messages`] and [`Exits::sanitizer_report`].
-    pub(crate) messages: Vec<String>,
-    pub(crate) sanitizer_report: String,
+    pub(super) messages: Vec<String>,
+    pub(super) sanitizer_report: String,
     /// The labelled lines that lead to the first failure.
-    pub(crate) excerpt: String,
-    pub(crate) coverage: Coverage,
-    pub(crate) observations: Observations,
+    pub(super) excerpt: String,
+    pub(super) coverage: Coverage,
+    pub(super) observations: Observations,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct FailedCheck {
+pub(super) struct FailedCheck {
     /// The same for the same failure in another history.
-    pub(crate) summary: String,
+    pub(super) summary: String,
     /// What the check's command printed, or the details that the summary leaves out.
-    pub(crate) output: String,
+    pub(super) output: String,
     /// Whether a command has printed that.
-    pub(crate) is_command: bool,
+    pub(super) is_command: bool,
 }
 
 impl RunResult {
-    pub(super) fn of(
+    /// Orders the failures of a run that has ended, and keeps what a find shows of them.
+    pub fn of(
         report: &Report,
         exits: &Exits,
         excerpt: &FailureExcerpt,
@@ -85,7 +87,7 @@ impl RunResult {
 }
 
 /// Reserves standard output for the result. Programs print to standard error instead.
-pub(super) fn take_standard_output() -> io::Result<File> {
+pub fn take_standard_output() -> io::Result<File> {
     let result = io::stdout().as_fd().try_clone_to_owned()?;
     nix::unistd::dup2_stdout(io::stderr())?;
     Ok(result.into())

@@ -10,19 +10,19 @@ use nix::sys::signalfd::SignalFd;
 use nix::unistd::Pid;
 use parking_lot::Mutex;
 
-use quorate_programs::signals;
+use crate::signals;
 
 /// The signal stays pending until the search ends. So it is always seen before the result of a run that a terminal has
 /// interrupted too.
 #[derive(Debug)]
-pub(super) struct Interrupt {
+pub struct Interrupt {
     signals: SignalFd,
     runs: Mutex<BTreeSet<u32>>,
 }
 
 impl Interrupt {
     /// Must be called before other threads start.
-    pub(super) fn catch() -> Result<Arc<Self>, String> {
+    pub fn catch() -> Result<Arc<Self>, String> {
         let interrupt = Arc::new(Self {
             signals: signals::block(&signals::termination())?,
             runs: Mutex::default(),
@@ -57,7 +57,7 @@ impl Interrupt {
     }
 
     /// Takes the signal, and returns the exit status for it.
-    pub(super) fn take_status(&self) -> Option<u8> {
+    pub fn take_status(&self) -> Option<u8> {
         let signal = self.signals.read_signal().ok()??;
         Some(128 + signal.ssi_signo as u8)
     }

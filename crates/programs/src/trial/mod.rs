@@ -1,5 +1,8 @@
 //! Runs one history by `quorate run`, so that the printed scenario reproduces the result.
 
+mod interrupt;
+mod result;
+
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fs::File;
@@ -15,11 +18,11 @@ use parking_lot::RwLock;
 use quorate_scenario::{Coverage, Observations};
 use quorate_sim::search::History;
 
-use super::interrupt::Interrupt;
-use crate::run::RunResult;
-use crate::values::timeout_text;
-use quorate_programs::Tail;
-use quorate_programs::launch;
+pub use interrupt::Interrupt;
+pub use result::{RunResult, take_standard_output};
+
+use crate::launch;
+use crate::tail::Tail;
 
 /// The file from which a run reads its history.
 const SCENARIO: &str = "/dev/stdin";
@@ -34,44 +37,48 @@ const GIST_WORDS: usize = 12;
 
 /// The result of a run.
 #[derive(Debug)]
-pub(super) struct Outcome {
-    pub(super) failed: Option<Failed>,
+pub struct Outcome {
+    /// `None` if it passed.
+    pub failed: Option<Failed>,
     /// What it has not examined.
-    pub(super) skipped: Vec<String>,
+    pub skipped: Vec<String>,
     /// Whether it passed only when it ran again alone.
-    pub(super) was_slow: bool,
+    pub was_slow: bool,
     steps_seen: Option<usize>,
-    pub(super) coverage: Coverage,
-    pub(super) observations: Observations,
+    /// The operations, errors and events that have reached its programs.
+    pub coverage: Coverage,
+    /// What further histories are derived from.
+    pub observations: Observations,
 }
 
 /// How a run failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Failed {
+pub struct Failed {
     /// The expectations that did not hold, in order, without times and line numbers.
-    pub(super) why: Vec<String>,
+    pub why: Vec<String>,
     /// The output of the programs and other messages of quorate.
-    pub(super) output: String,
+    pub output: String,
     /// The output of the commands that failed.
-    pub(super) check_output: String,
+    pub check_output: String,
     /// The part of the output that leads to the failure; empty if the output has no labels.
-    pub(super) excerpt: String,
+    pub excerpt: String,
     /// The programs that have failed, each with its node.
-    pub(super) programs: Vec<String>,
-    pub(super) sanitizer_report: String,
+    pub programs: Vec<String>,
+    /// Empty if no sanitizer has made one.
+    pub sanitizer_report: String,
     /// What the first failure has printed, without what differs from run to run.
-    pub(super) gist: String,
+    pub gist: String,
     /// See [`Observations::waits`].
-    pub(super) waits: Vec<Duration>,
+    pub waits: Vec<Duration>,
     /// Whether it took until the timeout, as each repetition will.
-    pub(super) hung: bool,
+    pub hung: bool,
     /// The files that have lost writes.
-    pub(super) lost: BTreeSet<String>,
+    pub lost: BTreeSet<String>,
 }
 
 impl Failed {
     /// All that the run has printed, for files.
-    pub(super) fn full_output(&self) -> String {
+    pub fn full_output(&self) -> String {
         let programs = self.programs.iter().flat_map(|line| [line.as_str(), "\n"]);
         [&*self.output, &self.check_output]
             .into_iter()
@@ -80,7 +87,7 @@ impl Failed {
     }
 
     /// The first failure.
-    pub(super) fn first(&self) -> &str {
+    pub fn first(&self) -> &str {
         self.why.first().map_or("", String::as_str)
     }
 }
@@ -99,14 +106,16 @@ fn gist(text: &str) -> String {
 
 /// Why a run has no result.
 #[derive(Debug)]
-pub(super) enum Stop {
+pub enum Stop {
+    /// A signal ends the search.
     Interrupted,
+    /// Quorate or the machine has failed, with this message.
     Broken(String),
 }
 
 /// The command line of the runs.
 #[derive(Debug)]
-pub(super) struct Trial {
+pub struct Trial {
     /// The options for the daemons.
     options: Vec<OsString>,
     timeout: Duration,
@@ -116,11 +125,8 @@ pub(super) struct Trial {
 }
 
 impl Trial {
-    pub(super) fn new(
-        options: Vec<OsString>,
-        timeout: Duration,
-        interrupt: Arc<Interrupt>,
-    ) -> Self {
+    /// `options` are those of `quorate run` that choose the daemons, and `timeout` is real time.
+    pub fn new(options: Vec<OsString>, timeout: Duration, interrupt: Arc<Interrupt>) -> Self {
         Self {
             options,
             timeout,
@@ -130,17 +136,13 @@ impl Trial {
     }
 
     /// The same for other daemons.
-    pub(super) fn with(&self, options: Vec<OsString>, timeout: Duration) -> Self {
+    pub fn with(&self, options: Vec<OsString>, timeout: Duration) -> Self {
         Self::new(options, timeout, Arc::clone(&self.interrupt))
     }
 
     /// Runs a history. One that exceeds the timeout runs again alone, because the machine may have been too busy, unless
     /// its result `is_obsolete` by then.
-    pub(super) fn run(
-        &self,
-        history: &History,
-        is_obsolete: impl Fn() -> bool,
-    ) -> Result<Outcome, Stop> {
+    pub fn run(&self, history: &History, is_obsolete: impl Fn() -> bool) -> Result<Outcome, Stop> {
         let shared = self.machine.read();
         let first = self.run_with(history, &[])?;
         drop(shared);
@@ -157,17 +159,13 @@ impl Trial {
     }
 
     /// The failure of a run, if it has this expectation among those that did not hold.
-    pub(super) fn fails(&self, history: &History, why: &str) -> Result<Option<Failed>, Stop> {
+    pub fn fails(&self, history: &History, why: &str) -> Result<Option<Failed>, Stop> {
         let failed = self.run_with(history, &[])?.failed;
         Ok(failed.filter(|failed| failed.why.iter().any(|other| other == why)))
     }
 
     /// With further options of `quorate run`.
-    pub(super) fn run_with(
-        &self,
-        history: &History,
-        options: &[OsString],
-    ) -> Result<Outcome, Stop> {
+    pub fn run_with(&self, history: &History, options: &[OsString]) -> Result<Outcome, Stop> {
         let mut outcome = self.outcome(SCENARIO.as_ref(), &history.to_toml(), options)?;
         let seen = outcome.steps_seen;
         if !history.is_empty() && seen.is_some_and(|seen| seen <= history.first_step()) {
@@ -181,7 +179,7 @@ impl Trial {
     }
 
     /// Runs a stored scenario.
-    pub(super) fn run_file(&self, file: &Path) -> Result<Outcome, Stop> {
+    pub fn run_file(&self, file: &Path) -> Result<Outcome, Stop> {
         self.outcome(file, "", &[])
     }
 
@@ -254,7 +252,7 @@ impl Trial {
         input: &str,
         options: &[OsString],
     ) -> io::Result<(ExitStatus, String, Option<RunResult>)> {
-        let timeout = timeout_text(self.timeout);
+        let timeout = format!("{}us", self.timeout.as_micros());
         let fixed = [
             launch::SELF,
             "run",
