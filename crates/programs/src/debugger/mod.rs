@@ -302,7 +302,7 @@ impl<'a> Debugger<'a> {
                 format!("warning: --debug: the run has ended at {now:?}, before {at:?}")
             }
             (None, _, Some(name)) => format!(
-                "warning: --debug: no program or executable named {name} has run on node {node}"
+                "warning: --debug: no program or executable named {name} has run on node {node}, or the program has not used corosync"
             ),
             (None, _, None) => format!(
                 "warning: --debug: no process of node {node} has used corosync; name one, as in --debug {node}:NAME"
