@@ -109,8 +109,9 @@ fn crash_names_core_file() {
             0,
             &["in faulty"],
         );
+        // The first run's file now looks like that of a crash at the same time.
         shell.expect(
-            "ulimit -c 0; quorate run -q -- ./a.out",
+            "ulimit -c 0; quorate run -q -- sh -c 'touch core*; exec ./a.out'",
             139,
             &["ulimit -c unlimited"],
         );

@@ -2,6 +2,8 @@
 
 use std::fmt;
 use std::fs;
+use std::io;
+use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
@@ -9,6 +11,9 @@ use rustix::process::{Resource, getrlimit};
 
 /// The times of files are those of the kernel's last tick.
 const TICK: Duration = Duration::from_millis(10);
+
+/// The environment is at the top of the stack, and so within this many bytes of a core file's end.
+const TAIL: u64 = 4 << 20;
 
 #[derive(Debug)]
 pub(crate) enum CoreFile {
@@ -19,8 +24,10 @@ pub(crate) enum CoreFile {
 }
 
 impl CoreFile {
-    /// The newest one since a program's start, in the working directory or wherever the pattern says.
-    pub(super) fn since(start: SystemTime) -> Self {
+    /// The newest one since a program's start, in the working directory or wherever the pattern says. Other programs and
+    /// runs write theirs there too, and private nodes share process ids. So it has to have `mark`, the value of a variable
+    /// that only this program has.
+    pub(super) fn since(start: SystemTime, mark: &Path) -> Self {
         let pattern = fs::read_to_string("/proc/sys/kernel/core_pattern").unwrap_or_default();
         let pattern = pattern.trim_end();
         let newest = || {
@@ -31,7 +38,9 @@ impl CoreFile {
                 entries.filter(|entry| has_form(&entry.file_name().to_string_lossy(), name));
             let dated = named.filter_map(|entry| Some((modified(&entry.path())?, entry.path())));
             dated
-                .filter(|(time, file)| *time + TICK >= start && is_core(file))
+                .filter(|(time, file)| {
+                    *time + TICK >= start && is_core_with(file, mark).unwrap_or(false)
+                })
                 .max()
         };
         newest().map_or(Self::Pattern(pattern.to_owned()), |(time, file)| {
@@ -53,12 +62,18 @@ fn modified(file: &Path) -> Option<SystemTime> {
         .ok()
 }
 
-/// Whether it is an ELF file of the type `ET_CORE`.
-fn is_core(file: &Path) -> bool {
-    let mut header = [0; 18];
-    let read =
-        fs::File::open(file).and_then(|mut file| std::io::Read::read_exact(&mut file, &mut header));
-    read.is_ok() && header.starts_with(b"\x7fELF") && header.ends_with(&4_u16.to_ne_bytes())
+/// Whether it is an ELF file of the type `ET_CORE`, of a process that had a variable with this value.
+fn is_core_with(file: &Path, value: &Path) -> io::Result<bool> {
+    let (file, mut header) = (fs::File::open(file)?, [0; 18]);
+    file.read_exact_at(&mut header, 0)?;
+    if !(header.starts_with(b"\x7fELF") && header.ends_with(&4_u16.to_ne_bytes())) {
+        return Ok(false);
+    }
+    let size = file.metadata()?.len();
+    let mut tail = vec![0; size.min(TAIL) as usize];
+    file.read_exact_at(&mut tail, size.saturating_sub(TAIL))?;
+    let mut strings = tail.rsplit(|byte| *byte == 0);
+    Ok(strings.any(|string| string.ends_with(value.as_os_str().as_encoded_bytes())))
 }
 
 impl fmt::Display for CoreFile {

@@ -418,7 +418,8 @@ impl<'a> Supervisor<'a> {
         let mut failed = verdict.is_failure();
         if program.failure.is_none() {
             let output = self.output.borrow().last_of(at);
-            program.report = sanitizers::Report::find(&sanitizer_log(driver, at), &output);
+            let log = sanitizer_log(driver, at);
+            program.report = sanitizers::Report::find(&log, &output);
             program.last_line = output
                 .trim_end()
                 .lines()
@@ -430,7 +431,10 @@ impl<'a> Supervisor<'a> {
             let at = program.reported_at.unwrap_or(ended.at);
             program.failure = failed.then_some(Ended { code, at, ..ended });
             if ended.signal().is_some_and(signals::is_crash) {
-                program.core_file = program.life.launched.map(CoreFile::since);
+                program.core_file = program
+                    .life
+                    .launched
+                    .map(|start| CoreFile::since(start, &log));
             }
         }
         let is_unexpected = failed
