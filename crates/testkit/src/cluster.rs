@@ -1,4 +1,7 @@
-//! Private clusters of real daemons.
+//! Private clusters of real daemons, in the namespaces and the network of `quorate-real`.
+//!
+//! They do not use its `RealCluster`, which rewrites corosync.conf, gives up root's privileges and connects an agent to each
+//! daemon. Tests of the client libraries need their file as it is, several users, and a daemon without other clients.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
