@@ -93,6 +93,9 @@ fn shards_divide_runs_and_merge_by_copying() {
             !numbers.is_empty() && numbers.iter().all(|run| run % 2 == shard - 1),
             "{shown}"
         );
+        // The shards have different histories, and not only different numbers for them.
+        let first = format!("run {} (seed {})", numbers[0], numbers[0] + 1);
+        assert!(shown.contains(&first), "{shown}");
     }
     let merge = format!(
         "mkdir finds; cp -r finds1/* finds; cp -r finds2/* finds; {SEARCH} --runs 0 --finds finds"
@@ -143,7 +146,11 @@ fn clients_get_no_signals() {
 fn find_is_confirmed_on_real_daemons() {
     let shell = project();
     let search = "quorate search --scenario s.toml --seed 1 --steps 2 --operations sigkill --confirm -o found.toml";
+    let witness = "\n[[program]]\nname = 'witness'\nnodes = 1\nclient = true\n\
+        command = 'test -z \"$QUORATE_REAL_DIR\" || echo run >> real; exec sleep 100000'";
+    shell.write("s.toml", shell.read("s.toml") + witness);
     shell.expect(search, 123, &["3 of 3 runs on real daemons failed"]);
+    assert_eq!(shell.read("real"), "run\n".repeat(3));
     assert!(!shell.read("found.toml").contains("\non_"));
     let search = "quorate search --scenario s.toml --seed 1 --operations clock_step --confirm --invariant 'test $(date +%Y) = 2026'";
     shell.expect(
