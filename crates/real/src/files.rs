@@ -192,7 +192,7 @@ mod tests {
         let nodes: String = (1..=12).map(|id| format!("node {{\nnodeid: {id}\nname: n{id}\nring0_addr: 10.0.0.{id}\nring1_addr: 10.0.1.{id}\n}}\n")).collect();
         let text = format!(
             "totem {{\nversion: 2\ncluster_name: a b\ninterface {{\nlinknumber: 1\nknet_link_priority: 7\n}}\n}}\nnodelist {{\n{nodes}}}\n\
-             quorum {{\nprovider: corosync_votequorum\n}}\nlogging {{\nlogfile: /tmp/x\n}}\nsystem {{\nsched_rr: yes\n}}\nuidgid {{\nuid: 0\n}}\n"
+             quorum {{\nprovider: corosync_votequorum\n}}\nlogging {{\nlogfile: /dev/null\n}}\nsystem {{\nsched_rr: yes\n}}\nuidgid {{\nuid: 0\n}}\n"
         );
         let before = ClusterConfig::parse("before", text).unwrap();
         let machine = quorate_conf::Machine::default().other();
