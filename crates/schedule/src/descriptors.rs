@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsFd, OwnedFd};
 
 use rustix::event::epoll::{self, CreateFlags, Event, EventData, EventFlags};
 use rustix::io::Errno;
@@ -27,7 +27,7 @@ impl Descriptors {
 
     pub(crate) fn add(&mut self, id: WaitId, poller: OwnedFd) -> io::Result<()> {
         self.remove(id);
-        epoll::add(&self.all, &poller, EventData::new_u64(id), EventFlags::IN)?;
+        watch(&self.all, &poller, id)?;
         self.pollers.insert(id, poller);
         Ok(())
     }
@@ -66,6 +66,11 @@ impl Descriptors {
         }
         ready
     }
+}
+
+/// Makes [`pending`] return `data` while a descriptor is readable.
+pub(crate) fn watch(poller: &OwnedFd, fd: impl AsFd, data: u64) -> Result<(), Errno> {
+    epoll::add(poller, fd, EventData::new_u64(data), EventFlags::IN)
 }
 
 /// The most events of one call.

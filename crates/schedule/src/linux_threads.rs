@@ -1,4 +1,4 @@
-//! The threads of real programs, as `/proc` and the preload library show them.
+//! The threads of Linux processes, as `/proc` and the preload library show them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

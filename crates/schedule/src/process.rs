@@ -11,6 +11,7 @@ use std::sync::LazyLock;
 use std::time::Duration;
 use std::{fs, io};
 
+use quorate_ipc::process::{Signals, start_thread};
 use rustix::io::Errno;
 use rustix::process::{Pid, PidfdFlags, Signal, kill_process, pidfd_open};
 
@@ -203,10 +204,8 @@ fn watch_exit(process: u32) -> io::Result<OwnedFd> {
     let (ours, mut theirs) = UnixStream::pair()?;
     theirs.set_read_timeout(Some(INTERVAL))?;
     let mut is_open = move || theirs.read(&mut [0]).is_err();
-    crate::sys::without_signals(|| {
-        std::thread::Builder::new().spawn(move || {
-            while stat.read_at(&mut [0], 0).is_ok() && !is_zombie(process) && is_open() {}
-        })
+    start_thread(c"exit", 256 << 10, Signals::Blocked, move || {
+        while stat.read_at(&mut [0], 0).is_ok() && !is_zombie(process) && is_open() {}
     })?;
     Ok(ours.into())
 }

@@ -136,16 +136,3 @@ pub(crate) fn after_each<'a>(bytes: &'a [u8], pattern: &[u8]) -> impl Iterator<I
     };
     std::iter::successors(Some(bytes), next).skip(1)
 }
-
-/// Calls `start`, so that a thread which it starts receives no signals.
-pub(crate) fn without_signals<R>(start: impl FnOnce() -> R) -> R {
-    // SAFETY: the sets are plain data, and local variables.
-    unsafe {
-        let [mut all, mut before]: [libc::sigset_t; 2] = std::mem::zeroed();
-        libc::sigfillset(&mut all);
-        libc::pthread_sigmask(libc::SIG_BLOCK, &all, &mut before);
-        let result = start();
-        libc::pthread_sigmask(libc::SIG_SETMASK, &before, std::ptr::null_mut());
-        result
-    }
-}

@@ -126,7 +126,7 @@ pub struct Processes {
 pub enum Examined {
     /// All threads are blocked.
     Blocked,
-    /// The same, apart from a refused thread that retries without a pause, and so may notice any change.
+    /// The same, apart from a refused thread that retries without waiting, and so may notice any change.
     Spinning,
     /// A thread is running.
     Running,

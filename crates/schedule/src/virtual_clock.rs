@@ -15,7 +15,7 @@ use quorate_clock::waits::{Kind, Request};
 use quorate_clock::{BROKER, SOCKET, disks, timers};
 use quorate_disk::Disks;
 use quorate_random::Rng;
-use rustix::event::epoll::{self, CreateFlags, EventData, EventFlags};
+use rustix::event::epoll::{self, CreateFlags};
 use rustix::io::Errno;
 use rustix::net::sockopt::{set_socket_passcred, socket_peercred};
 use rustix::net::{
@@ -24,7 +24,7 @@ use rustix::net::{
 };
 
 use crate::broker::{self, Message};
-use crate::descriptors::pending;
+use crate::descriptors::{pending, watch};
 use crate::page::Page;
 use crate::timers::Timers;
 use crate::turns::{Origin, Seeded};
@@ -75,19 +75,9 @@ impl VirtualClock {
         set_socket_passcred(&listener, true)?;
         listen(&listener, BACKLOG)?;
         let poller = epoll::create(CreateFlags::CLOEXEC)?;
-        epoll::add(
-            &poller,
-            &listener,
-            EventData::new_u64(LISTENER),
-            EventFlags::IN,
-        )?;
+        watch(&poller, &listener, LISTENER)?;
         let timers = Timers::new()?;
-        epoll::add(
-            &poller,
-            timers.fd(),
-            EventData::new_u64(TIMERS),
-            EventFlags::IN,
-        )?;
+        watch(&poller, timers.fd(), TIMERS)?;
         Ok(Self {
             page,
             waits: Waits::new(seeded)?,
@@ -149,12 +139,7 @@ impl VirtualClock {
         )?;
         self.last += 1;
         let id = self.last;
-        epoll::add(
-            &self.poller,
-            &connection,
-            EventData::new_u64(id),
-            EventFlags::IN,
-        )?;
+        watch(&self.poller, &connection, id)?;
         self.new
             .insert(id, (connection, u32::try_from(process).unwrap_or(0)));
         self.receive(id)

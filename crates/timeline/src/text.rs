@@ -80,20 +80,12 @@ pub fn groups(groups: &[Vec<u32>]) -> String {
 
 /// Ascending ids: `1-3 5 7-9`.
 pub fn ranges(ids: &[u32]) -> String {
-    let mut words: Vec<String> = Vec::new();
-    let mut rest = ids;
-    while let Some(&first) = rest.first() {
-        let follows = |(at, id): &(usize, &u32)| u64::from(**id) == u64::from(first) + *at as u64;
-        let length = rest.iter().enumerate().take_while(follows).count();
-        let last = rest[length - 1];
-        words.push(match length {
-            1 => first.to_string(),
-            2 => format!("{first} {last}"),
-            _ => format!("{first}-{last}"),
-        });
-        rest = &rest[length..];
-    }
-    words.join(" ")
+    let ranges = ids.chunk_by(|id, next| id.checked_add(1) == Some(*next));
+    let words = ranges.flat_map(|range| match range {
+        [first, _, .., last] => vec![format!("{first}-{last}")],
+        few => few.iter().map(u32::to_string).collect(),
+    });
+    Vec::from_iter(words).join(" ")
 }
 
 #[cfg(test)]

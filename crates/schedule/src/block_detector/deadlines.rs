@@ -24,7 +24,7 @@ impl BlockDetector {
     /// Whether the deadline of every thread is known, after [`Self::examine_all`] has found all of them blocked.
     pub(crate) fn deadlines(&mut self, waits: &Waits) -> Deadlines {
         let since = self.unknown_since.take().unwrap_or_else(Instant::now);
-        // A pause of this process after the examination does not count.
+        // A delay of this process after the examination does not count.
         let is_late = self.examined_at.saturating_duration_since(since) >= UNREGISTERED_GRACE;
         let (mut is_awaited, mut result) = (false, Deadlines::Known);
         for &(process, id) in &self.unsure {

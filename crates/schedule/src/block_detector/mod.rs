@@ -25,7 +25,7 @@ use crate::waits::{Announced, ThreadId, Waits};
 /// CPU time after which virtual time no longer waits for a running thread.
 const COMPUTING_LIMIT: Duration = Duration::from_secs(1);
 
-/// CPU time after which a thread that corosync refuses is taken to retry without a pause; less if it has done so before.
+/// CPU time after which a thread that corosync refuses is taken to retry without waiting; less if it has done so before.
 const SPINNING_LIMIT: Duration = Duration::from_millis(100);
 const SPINNING_AGAIN: Duration = Duration::from_millis(5);
 
@@ -80,7 +80,7 @@ pub(crate) struct BlockDetector {
     examined_at: Instant,
     /// Threads that were running since all were blocked, with the CPU time that they had used, and since when.
     computing: BTreeMap<ThreadId, (Duration, Instant)>,
-    /// Whether the last examination ignored a thread that retries without a pause.
+    /// Whether the last examination ignored a thread that retries without waiting.
     has_spinning: bool,
     /// Since when all threads have been blocked, one with an unknown deadline.
     unknown_since: Option<Instant>,

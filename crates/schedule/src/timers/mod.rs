@@ -12,11 +12,10 @@ use std::sync::Arc;
 
 use quorate_clock::timers::{Action, Notification, Reply, Request, TimerId};
 use quorate_random::Rng;
-use rustix::event::Timespec;
-use rustix::event::epoll::{self, CreateFlags, EventData, EventFlags};
-use rustix::io::Errno;
+use rustix::event::epoll::{self, CreateFlags};
 use rustix::net::{RecvFlags, SendFlags, recv, send};
 
+use crate::descriptors::{pending, watch};
 use crate::process;
 use table::{Name, Table, name};
 use timer::{Date, Timer};
@@ -70,15 +69,9 @@ impl Timers {
 
     /// Removes timers that were closed, or whose process has exited or runs another program.
     pub(crate) fn remove_ended(&mut self) -> io::Result<()> {
-        let mut events = Vec::with_capacity(32);
-        let buffer = rustix::buffer::spare_capacity(&mut events);
-        match epoll::wait(&self.poller, buffer, Some(&Timespec::default())) {
-            Ok(_) | Err(Errno::INTR) => {}
-            Err(error) => return Err(error.into()),
+        for watched in pending(&self.poller)? {
+            self.handle(watched);
         }
-        events
-            .iter()
-            .for_each(|event| self.handle(event.data.u64()));
         Ok(())
     }
 
@@ -169,12 +162,7 @@ impl Timers {
 
     fn watch(&mut self, fd: &Arc<OwnedFd>, process: u32, role: Role) -> io::Result<()> {
         self.last += 1;
-        epoll::add(
-            &self.poller,
-            fd,
-            EventData::new_u64(self.last),
-            EventFlags::IN,
-        )?;
+        watch(&self.poller, fd, self.last)?;
         let fd = Arc::clone(fd);
         self.watched
             .insert(self.last, Watched { fd, process, role });
