@@ -4,7 +4,7 @@
 //! some microseconds until another process replies, during which time must not advance.
 //!
 //! **Decision.** Clock readings and polls with timeout 0 are counted. After too many without a change of virtual time,
-//! the thread yields its processor. After some such pauses, it sleeps for a virtual millisecond, which takes about as long in
+//! the thread yields its processor. After some such yields, it sleeps for a virtual millisecond, which takes about as long in
 //! real time.
 //!
 //! **Consequence.** A loop that calls neither is detected by the simulation, which then advances with real time.
@@ -18,7 +18,7 @@ use crate::clock::{Clock, timespec_of};
 use crate::errno::{errno, set_errno};
 use crate::syscall::yield_processor;
 use crate::turns;
-use crate::wait::{Wait, poll_real, readable};
+use crate::wait::{Wait, kernel_poll, readable};
 
 /// Successive calls that do not count as busy waiting.
 const CALLS: u32 = 2000;
@@ -29,8 +29,8 @@ const CALLS_WHILE_WAITING: u32 = 100;
 /// Successive empty rounds of an event loop that do not count as busy waiting.
 const EMPTY_ROUNDS: u32 = 200;
 
-/// Pauses before virtual time advances.
-const PAUSES: u32 = 20;
+/// Yields before virtual time advances.
+const YIELDS: u32 = 20;
 
 /// The virtual time by which it then advances.
 const SLEEP_NS: u64 = 1_000_000;
@@ -39,27 +39,27 @@ const SLEEP_NS: u64 = 1_000_000;
 /// In turns there is no limit, which would let the number of calls depend on real time.
 const LIMIT_NS: u64 = 10_000_000;
 
-/// The virtual time of the last call, and the number of calls and pauses since.
+/// The virtual time of the last call, and the number of calls and yields since.
 static TIME: AtomicU64 = AtomicU64::new(0);
 static CALLED: AtomicU32 = AtomicU32::new(0);
-static PAUSED: AtomicU32 = AtomicU32::new(0);
+static YIELDED: AtomicU32 = AtomicU32::new(0);
 
 /// Counts a call, and lets time pass if there are too many. Keeps `errno`.
 pub(crate) fn count(clock: Clock) {
     let now = clock.now();
     if TIME.swap(now, Ordering::Relaxed) != now {
         CALLED.store(0, Ordering::Relaxed);
-        PAUSED.store(0, Ordering::Relaxed);
+        YIELDED.store(0, Ordering::Relaxed);
         return;
     }
-    let calls = match PAUSED.load(Ordering::Relaxed) {
-        0..PAUSES => CALLS,
+    let calls = match YIELDED.load(Ordering::Relaxed) {
+        0..YIELDS => CALLS,
         _ => CALLS_WHILE_WAITING,
     };
     if CALLED.fetch_add(1, Ordering::Relaxed) >= calls {
         CALLED.store(0, Ordering::Relaxed);
         let reason = errno();
-        if PAUSED.fetch_add(1, Ordering::Relaxed) < PAUSES {
+        if YIELDED.fetch_add(1, Ordering::Relaxed) < YIELDS {
             // A sleep would look like a wait in real time.
             yield_processor();
         } else {
@@ -72,7 +72,7 @@ pub(crate) fn count(clock: Clock) {
 /// Counts a round of an event loop that has neither waited nor found an event. Keeps `errno`.
 ///
 /// libqb's loop spins in this way through the last fraction of a millisecond before each timer. In turns no other process can
-/// reply meanwhile, so pauses would only cost time.
+/// reply meanwhile, so yields would only cost time.
 pub(crate) fn count_empty_round(clock: Clock) {
     static LAST: AtomicU64 = AtomicU64::new(0);
     static ROUNDS: AtomicU32 = AtomicU32::new(0);
@@ -88,7 +88,7 @@ pub(crate) fn count_empty_round(clock: Clock) {
 
 fn let_time_pass(clock: Clock, deadline: u64) {
     let limit = (!turns::are_taken()).then(|| timespec_of(LIMIT_NS));
-    let block = |socket, timeout: Option<_>| match poll_real(
+    let block = |socket, timeout: Option<_>| match kernel_poll(
         &mut [readable(socket)],
         timeout.or(limit),
         None,

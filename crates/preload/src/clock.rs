@@ -47,7 +47,7 @@ impl Epoch {
         }
     }
 
-    pub(crate) fn real_clock(self) -> clockid_t {
+    pub(crate) fn kernel_clock(self) -> clockid_t {
         match self {
             Self::Boot => libc::CLOCK_MONOTONIC,
             Self::Unix => libc::CLOCK_REALTIME,
@@ -89,7 +89,7 @@ impl Clock {
     pub(crate) fn now(self) -> u64 {
         match ENDED.load(Ordering::Relaxed) {
             0 => self.0.time.load(Ordering::Acquire),
-            start => real_now(libc::CLOCK_MONOTONIC).saturating_sub(start),
+            start => kernel_now(libc::CLOCK_MONOTONIC).saturating_sub(start),
         }
     }
 
@@ -166,7 +166,7 @@ impl Clock {
 
     /// Continues in real time, because the simulation has ended.
     pub(crate) fn end_simulation(self) {
-        let start = real_now(libc::CLOCK_MONOTONIC).saturating_sub(self.now());
+        let start = kernel_now(libc::CLOCK_MONOTONIC).saturating_sub(self.now());
         // If another thread was faster, its value is as good.
         let _ = ENDED.compare_exchange(0, start.max(1), Ordering::Relaxed, Ordering::Relaxed);
     }
@@ -252,7 +252,7 @@ fn map(dir: &CStr) -> *mut ClockPage {
 }
 
 /// The real time of a clock, in nanoseconds since its epoch.
-pub(crate) fn real_now(clock: clockid_t) -> u64 {
+pub(crate) fn kernel_now(clock: clockid_t) -> u64 {
     let mut now = timespec_of(0);
     if let Some(clock_gettime) = clock_gettime::original() {
         // SAFETY: writes to a local variable.

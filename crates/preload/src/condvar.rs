@@ -12,7 +12,7 @@ use libc::{c_int, clockid_t, pthread_cond_t, pthread_mutex_t, timespec};
 use quorate_clock::waits::Kind;
 
 use crate::cleanup::with_cleanup;
-use crate::clock::{Clock, Epoch, nanoseconds_at, real_now, timespec_of};
+use crate::clock::{Clock, Epoch, kernel_now, nanoseconds_at, timespec_of};
 use crate::errno::result_of_c11;
 use crate::locks::{Lock as _, lock_mutex, unlock_mutex};
 use crate::original::interpose;
@@ -67,7 +67,7 @@ unsafe fn park(
     Some(error.or(result.err()).unwrap_or(0))
 }
 
-/// Waits for a condition until a program's time. `original` does so until a time of the real clock.
+/// Waits for a condition until a program's time. `original` does so until a time of the kernel's clock.
 ///
 /// # Safety
 ///
@@ -84,7 +84,7 @@ unsafe fn wait_until(
     unsafe { park(wait, condition, mutex) }.or_else(|| {
         let (kind, result) = (Kind::Sliced, Cell::new(None));
         let slice = |length: u64| {
-            let error = original(&timespec_of(real_now(epoch.real_clock()) + length));
+            let error = original(&timespec_of(kernel_now(epoch.kernel_clock()) + length));
             result.set((error != libc::ETIMEDOUT).then_some(error));
             result.get().is_some()
         };

@@ -4,7 +4,7 @@ use quorate_clock::programs::DEBUG_SOCKET;
 
 use crate::environment::{run_dir, variable};
 use crate::node_socket;
-use crate::wait::{poll_real, readable};
+use crate::wait::{kernel_poll, readable};
 
 /// Yama lets only a process's ancestors trace it, unless the process says otherwise. A child does not inherit that.
 pub(crate) fn permit() {
@@ -23,7 +23,7 @@ pub(crate) fn offer() {
     // SAFETY: no pointers.
     let socket = unsafe { libc::socket(libc::AF_UNIX, libc::SOCK_STREAM | libc::SOCK_CLOEXEC, 0) };
     if node_socket::connect(socket, dir, false, name.to_bytes()) == 0 {
-        poll_real(&mut [readable(socket)], None, None);
+        kernel_poll(&mut [readable(socket)], None, None);
     }
     node_socket::close(socket);
 }

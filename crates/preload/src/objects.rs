@@ -6,7 +6,7 @@ use libc::{c_int, timespec};
 use quorate_clock::NEVER;
 use quorate_clock::waits::Kind;
 
-use crate::clock::{Clock, Epoch, nanoseconds, nanoseconds_at, real_now, timespec_of};
+use crate::clock::{Clock, Epoch, kernel_now, nanoseconds, nanoseconds_at, timespec_of};
 use crate::wait::{Wait, slices};
 use crate::{parking, turns};
 
@@ -51,10 +51,10 @@ pub(crate) fn untimed(call: &'static str) -> Option<Wait<'static>> {
 /// The real time until an absolute one, for functions that take a relative time.
 pub(crate) fn time_until(epoch: Epoch, until: &timespec) -> timespec {
     let until = nanoseconds(until).unwrap_or(0);
-    timespec_of(until.saturating_sub(real_now(epoch.real_clock())))
+    timespec_of(until.saturating_sub(kernel_now(epoch.kernel_clock())))
 }
 
-/// Waits for an object, and returns an error code. So does `attempt`, `ETIMEDOUT` at the given time of the real clock.
+/// Waits for an object, and returns an error code. So does `attempt`, `ETIMEDOUT` at the given time of the kernel's clock.
 pub(crate) fn wait(
     wait: Wait<'_>,
     object: Object,
@@ -83,7 +83,7 @@ pub(crate) fn wait(
             let result = Cell::new(None);
             let slice = |length: u64| {
                 result.set(result_by(&timespec_of(
-                    real_now(epoch.real_clock()) + length,
+                    kernel_now(epoch.kernel_clock()) + length,
                 )));
                 result.get().is_some()
             };

@@ -35,11 +35,11 @@ unsafe fn opened(path: *const c_char, fd: c_int) -> c_int {
 type Text = std::io::Cursor<[u8; 128]>;
 
 fn write_uptime(fd: c_int, text: &mut Text) -> Option<()> {
-    let (now, mut real) = (clock_gettime::read(Epoch::Boot)?, [0_u8; 64]);
+    let (now, mut actual) = (clock_gettime::read(Epoch::Boot)?, [0_u8; 64]);
     // SAFETY: a local variable of this size.
-    let size = unsafe { libc::pread(fd, real.as_mut_ptr().cast(), real.len(), 0) };
+    let size = unsafe { libc::pread(fd, actual.as_mut_ptr().cast(), actual.len(), 0) };
     // The second number is the idle time of the CPUs.
-    let idle = real
+    let idle = actual
         .get(..usize::try_from(size).ok()?)?
         .rsplit(|byte| *byte == b' ')
         .next()?;

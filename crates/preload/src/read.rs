@@ -10,7 +10,7 @@ use crate::errno::{errno, fail, set_errno};
 use crate::node_socket::status;
 use crate::original::interpose;
 use crate::socket_timeouts::{Direction, option, transfer_parts};
-use crate::wait::{Wait, poll_real, readable};
+use crate::wait::{Wait, kernel_poll, readable};
 use crate::{busy_wait, overruns, random, timerfd, turns, unannounced};
 
 /// `/dev/fuse`. If the threads of a daemon waited for it in the kernel, they would take requests out of turn.
@@ -33,7 +33,7 @@ pub(crate) fn await_input(
         turns::ask(Kind::Turn, call);
     }
     let is_readable =
-        || (poll_real(&mut [readable(fd)], Some(timespec_of(0)), None) != 0).then_some(());
+        || (kernel_poll(&mut [readable(fd)], Some(timespec_of(0)), None) != 0).then_some(());
     if is_readable().is_some() {
         return None;
     }

@@ -88,7 +88,7 @@ impl Sets {
 }
 
 /// The original `pselect`.
-fn select_real(
+fn kernel_select(
     count: usize,
     [read, write, except]: [*mut fd_set; 3],
     timeout: Option<timespec>,
@@ -124,7 +124,7 @@ unsafe fn select_for(
         // SAFETY: the caller's own sets; the copy has this size.
         let ready = scratch::with_words(3 * sets.words, |copy| unsafe {
             let copies = sets.copy_to(copy, sets.words);
-            let ready = select_real(count, copies, Some(timespec_of(0)), mask);
+            let ready = kernel_select(count, copies, Some(timespec_of(0)), mask);
             let is_over = ready > 0 || (ready == 0 && clock.now() >= wait.deadline);
             if is_over {
                 sets.copy_from(copies);
@@ -141,7 +141,7 @@ unsafe fn select_for(
         let ready = scratch::with_words(3 * words, |copy| unsafe {
             let (copies, word) = (sets.copy_to(copy, words), copy.add(at / BITS));
             *word |= bit;
-            match select_real(highest, copies, timeout, mask) {
+            match kernel_select(highest, copies, timeout, mask) {
                 ready @ 1.. => ready - c_int::from(*word & bit != 0),
                 other => other,
             }

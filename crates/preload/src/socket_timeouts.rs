@@ -16,7 +16,7 @@ use crate::disk::Disk;
 use crate::errno::{errno, fail, set_errno};
 use crate::original::interpose;
 use crate::sleep::sleep_until;
-use crate::wait::{Wait, count_of, poll_real};
+use crate::wait::{Wait, count_of, kernel_poll};
 use crate::writes::Write;
 use crate::{read, turns, unannounced};
 
@@ -118,8 +118,9 @@ impl TimedCall {
             "a call on a socket",
             self.deadline,
         );
-        let attempt =
-            || Some(poll_real(&mut [own], Some(timespec_of(0)), None)).filter(|ready| *ready != 0);
+        let attempt = || {
+            Some(kernel_poll(&mut [own], Some(timespec_of(0)), None)).filter(|ready| *ready != 0)
+        };
         let ready = count_of(wait.until_ready(own, attempt));
         if ready == 0 {
             set_errno(libc::EAGAIN);

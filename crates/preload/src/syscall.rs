@@ -152,8 +152,9 @@ unsafe fn of_posix_timer(
                 Some(result)
             }
             libc::SYS_timer_settime => {
-                let set =
-                    |real: &_| kernel([a, b, std::ptr::from_ref(real) as usize, d, e, f]) as c_int;
+                let set = |moved: &_| {
+                    kernel([a, b, std::ptr::from_ref(moved) as usize, d, e, f]) as c_int
+                };
                 timers::set(id(a as u32), b as _, c as _, d as _, set).map(c_long::from)
             }
             libc::SYS_timer_gettime => timers::get(id(a as u32), b as _).map(c_long::from),

@@ -7,7 +7,7 @@ use quorate_clock::NEVER;
 use quorate_clock::timers::{Action, LEN, Reply, Request, TimerId};
 
 use crate::cleanup::without_cancellation;
-use crate::clock::{Clock, Epoch, nanoseconds, real_now, timespec_of};
+use crate::clock::{Clock, Epoch, kernel_now, nanoseconds, timespec_of};
 use crate::errno::{errno, set_errno};
 use crate::{connection, environment, node_socket, turns};
 
@@ -142,7 +142,7 @@ impl Setting {
             let epoch = clock.epoch_of(self.value);
             let rest = self.deadline(clock, epoch).saturating_sub(clock.now());
             itimerspec {
-                it_value: timespec_of(real_now(epoch.real_clock()).saturating_add(rest)),
+                it_value: timespec_of(kernel_now(epoch.kernel_clock()).saturating_add(rest)),
                 it_interval: timespec_of(self.interval),
             }
         })

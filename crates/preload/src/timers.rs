@@ -103,7 +103,7 @@ pub(crate) unsafe fn set(
     match before {
         // SAFETY: the caller's own argument.
         Some(before) => Some(unsafe { write_setting(before, old) }),
-        None => setting.in_real_time(clock).map(|real| original(&real)),
+        None => setting.in_real_time(clock).map(|moved| original(&moved)),
     }
 }
 
@@ -166,7 +166,7 @@ interpose! {
     fn timer_settime(id: timer_t, flags: c_int, new: *const itimerspec, old: *mut itimerspec) -> c_int {
         let original = timer_settime::original()?;
         // SAFETY: the caller's own arguments, but for the time.
-        unsafe { set(id, flags, new, old, |real| original(id, flags, real, old)) }
+        unsafe { set(id, flags, new, old, |moved| original(id, flags, moved, old)) }
     }
 
     fn timer_gettime(id: timer_t, now: *mut itimerspec) -> c_int {

@@ -11,7 +11,7 @@ use quorate_clock::NEVER;
 use quorate_clock::waits::{Call, Kind, Request, slice_ns};
 
 use crate::cleanup::{with_cleanup, without_cancellation};
-use crate::clock::{Clock, Epoch, real_now, timespec_of};
+use crate::clock::{Clock, Epoch, kernel_now, timespec_of};
 use crate::connection::{Connection, Slot, request};
 use crate::descriptors::Descriptors;
 use crate::errno::{errno, fail, set_errno};
@@ -208,13 +208,13 @@ impl Wait<'_> {
 
     /// A `block` for which only the reply counts.
     pub(crate) fn park(self, socket: c_int, timeout: Option<timespec>) -> c_int {
-        poll_real(&mut [readable(socket)], timeout, self.mask).min(0)
+        kernel_poll(&mut [readable(socket)], timeout, self.mask).min(0)
     }
 
     /// A `block` for a descriptor.
     pub(crate) fn poll(self, own: pollfd, socket: c_int, timeout: Option<timespec>) -> c_int {
         let fds = &mut [own, readable(socket)];
-        match poll_real(fds, timeout, self.mask) {
+        match kernel_poll(fds, timeout, self.mask) {
             1.. => c_int::from(fds[0].revents != 0),
             other => other,
         }
@@ -282,7 +282,7 @@ fn leave(connection: Connection, clock: Clock, mask: Option<&sigset_t>) {
     connection.tell(Kind::Woken, NUMBER.get());
     without_cancellation(|| {
         while IS_PENDING.get() {
-            poll_real(&mut [readable(connection.0)], None, mask);
+            kernel_poll(&mut [readable(connection.0)], None, mask);
             is_pending(connection, clock);
         }
     });
@@ -326,7 +326,7 @@ pub(crate) fn slices(
 ) -> impl FnMut(c_int, Option<timespec>) -> c_int {
     let mut start = None;
     move |_, _| {
-        let now = real_now(libc::CLOCK_MONOTONIC);
+        let now = kernel_now(libc::CLOCK_MONOTONIC);
         attempt(slice_ns(*start.get_or_insert(now), now)).into()
     }
 }
@@ -341,7 +341,7 @@ pub(crate) fn readable(fd: c_int) -> pollfd {
 }
 
 /// The original `ppoll`.
-pub(crate) fn poll_real(
+pub(crate) fn kernel_poll(
     fds: &mut [pollfd],
     timeout: Option<timespec>,
     mask: Option<&sigset_t>,

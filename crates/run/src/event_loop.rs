@@ -1,8 +1,8 @@
 //! The loop of every test cluster.
 //!
 //! Each pass serves the programs' requests, and then lets one thing happen that can wake a program: a held reply or event
-//! is released, the caller acts, a step runs, or time advances. The scheduler decides which, and whether the programs have to
-//! block first.
+//! is released, the caller acts, a step runs, or time advances. The loop tries them in this order. The scheduler decides whether the
+//! programs have to block first, whose reply, event or thread is next, and how far time advances.
 
 use std::time::Duration;
 

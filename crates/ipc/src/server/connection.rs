@@ -325,7 +325,7 @@ impl Server {
     }
 
     /// Holds a connection's replies, or releases the held ones. A connection with a held reply can be
-    /// idle.
+    /// drained.
     pub fn hold_replies(&mut self, conn: ConnId, hold: bool) {
         self.output(conn, Output::HoldReplies(hold));
     }
@@ -367,14 +367,14 @@ impl Server {
         }
     }
 
-    /// Whether a connection is idle: all requests are replied to, and the client has received all
-    /// replies, events and notifications. An ended connection is idle.
+    /// Whether a connection is drained: all requests are replied to, and the client has received all
+    /// replies, events and notifications. An ended connection is drained.
     pub fn is_drained(&mut self, conn: ConnId) -> bool {
         let Some(connection) = self.connections.get_mut(&conn.0) else {
             return true;
         };
         match connection.is_drained() {
-            Ok(idle) => idle,
+            Ok(drained) => drained,
             Err(why) => {
                 self.disconnect(conn.0, why);
                 true
@@ -382,7 +382,7 @@ impl Server {
         }
     }
 
-    /// Whether all connections are idle and none is pending.
+    /// Whether all connections are drained and none is pending.
     pub fn all_drained(&mut self) -> bool {
         let mut conns = self.connections().into_iter();
         self.pending.is_empty() && conns.all(|conn| self.is_drained(conn))

@@ -136,6 +136,6 @@ pub trait Backend {
         false
     }
 
-    /// Says whether time is skipping. If so, a program that repeats a refused request without a pause is made to block.
+    /// Says whether time is skipping. If so, a program that repeats a refused request without waiting is made to block.
     fn delay_retries(&mut self, _is_skipping: bool) {}
 }
