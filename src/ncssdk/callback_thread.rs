@@ -8,8 +8,8 @@
 use super::session::{EpochChange, guarded, run};
 use libc::{c_int, c_long, c_void, pthread_attr_t, pthread_key_t, pthread_t};
 use quorate_client::process;
-use quorate_ffi::catch_panic;
-use quorate_ncs::{Code, Dispatch, Sdk, Step};
+use quorate_ffi::{Step, catch_panic};
+use quorate_ncs::{Code, Dispatch, Sdk};
 use std::mem::MaybeUninit;
 use std::ptr;
 use std::sync::atomic::{AtomicU32, Ordering};

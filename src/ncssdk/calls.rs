@@ -7,7 +7,8 @@ use super::session::{guarded, status};
 use super::types::NCS_MAX_KEY_LEN;
 use crate::environment;
 use libc::c_char;
-use quorate_ncs::{Code, LockCall, Refused, Step};
+use quorate_ffi::Step;
+use quorate_ncs::{Code, LockCall, Refused};
 
 /// [DOC] Registers an epoch callback and returns the handle that identifies it. Fails while this node is
 /// not in the cluster; the program polls until it is accepted. [OURS] The prototype.

@@ -4,7 +4,8 @@ use super::codes::{NCS_BAD_HANDLE, NCS_BAD_PARAMETER, NCS_SUCCESS, number};
 use super::scalars::{NCS_HANDLE, NCS_RETURN};
 use super::session::{guarded, run};
 use libc::{c_int, c_uint};
-use quorate_ncs::{Dispatch, Step};
+use quorate_ffi::Step;
+use quorate_ncs::Dispatch;
 
 /// [OURS] Wait for one callback and run it.
 pub const NCS_DISPATCH_ONE: c_uint = 1;

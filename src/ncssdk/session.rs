@@ -4,8 +4,8 @@ use super::codes::{NCS_SUCCESS, number};
 use super::scalars::{NCS_HANDLE, NCS_RETURN, UINT32};
 use crate::per_process::PerProcess;
 use quorate_client::process;
-use quorate_ffi::{Panicked, catch_panic, complete};
-use quorate_ncs::{Callback, Code, Sdk, Step, Wait};
+use quorate_ffi::{Panicked, Step, catch_panic, complete};
+use quorate_ncs::{Callback, Code, Sdk, Wait};
 
 /// A program's epoch callback.
 pub(super) type EpochChange =

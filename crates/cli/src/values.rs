@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-pub(crate) use quorate_scenario::NodeNames;
 use quorate_scenario::is_empty_command;
 use quorate_scenario::parse_time;
 

@@ -105,7 +105,7 @@ mod wire;
 
 pub use continuity::{Votes, marked_instance};
 pub use machine::{Config, Effect, Input, Machine, Position, Request};
-pub use session::{Callback, Dispatch, Refused, Sdk, Step, Wait};
+pub use session::{Callback, Dispatch, Refused, Sdk, Wait};
 pub use types::{
     Address, Code, LockCall, MAX_KEY, MAX_LOCK_REQUESTS, MAX_NODES, Reason, UnknownReason, View,
     node_bit,

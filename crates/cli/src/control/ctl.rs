@@ -4,14 +4,13 @@ use quorate_engine::NodeId;
 use quorate_remote::{Client, ClusterName};
 use quorate_scenario::message::{Reply, Request};
 use quorate_scenario::{
-    self as scenario, DaemonState, DeviceAction, ExpectedVotes, Key, Operation, Votes,
+    self as scenario, DaemonState, DeviceAction, ExpectedVotes, Key, NodeNames, Operation, Votes,
 };
 
 use super::ClusterSelection;
 use super::commands::{self, Command, Device, Switch};
 use crate::exit::{CommandError, Exit};
 use crate::output;
-use crate::values::NodeNames;
 
 /// Control a served cluster.
 ///

@@ -5,14 +5,13 @@ use std::path::PathBuf;
 
 use quorate_programs::exec::{Visit, entrance, is_private};
 use quorate_programs::{NotPreloaded, real};
-use quorate_scenario::Libraries;
+use quorate_scenario::{Libraries, NodeNames};
 use quorate_spawn::{environment, libraries, preload};
 
 use super::{ClusterSelection, is_run};
 use crate::confinement::{Confinement, warn_about_shell};
 use crate::exit::{CommandError, Exit};
 use crate::output::{self, Terminal};
-use crate::values::NodeNames;
 
 /// Run a program on a node of a served cluster.
 ///

@@ -8,7 +8,7 @@ use std::time::{Duration, SystemTime};
 use quorate_engine::{Compat, NodeId};
 use quorate_programs::{Debugging, Ending, Spec, specs, validate_keep};
 use quorate_scenario::log::LogEvent;
-use quorate_scenario::{Allowed, Operation, Program, Scenario};
+use quorate_scenario::{Allowed, NodeNames, Operation, Program, Scenario};
 use quorate_sim::replay::{Deviation, Replay, replay};
 
 use super::debug::DebugArguments;
@@ -17,7 +17,7 @@ use crate::confinement::Confinement;
 use crate::files::{named_by, validate_outputs};
 use crate::property_arguments::PropertyArguments;
 use crate::real::RealArguments;
-use crate::values::{self, NodeNames};
+use crate::values;
 
 /// Run programs in a simulated cluster.
 ///

@@ -2,8 +2,9 @@
 
 use quorate_engine::NodeId;
 use quorate_programs::{Debugging, Spec};
+use quorate_scenario::NodeNames;
 
-use crate::values::{self, NodeNames};
+use crate::values;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct DebugArguments {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use quorate_engine::NodeId;
-use quorate_scenario::{Main, Program, Scenario};
+use quorate_scenario::{Main, NodeNames, Program, Scenario};
 use quorate_sim::search::{BaseScenario, Generator, HistoryCheck, StepKind};
 
 use super::base_scenario;
@@ -16,7 +16,7 @@ use crate::files::{examine_output, named_by, validate_outputs};
 use crate::property_arguments::PropertyArguments;
 use crate::real::RealArguments;
 use crate::run;
-use crate::values::{self, NodeNames};
+use crate::values;
 
 /// Search for a cluster history that makes a program fail.
 ///

@@ -35,7 +35,7 @@ mod registration;
 
 pub use callbacks::{Callback, Dispatch};
 pub use calls::Refused;
-pub use quorate_ffi::Step;
+use quorate_ffi::Step;
 
 use self::core::Core;
 use quorate_client::wait::Notifier;

@@ -2,6 +2,7 @@
 
 use quorate_conf::{ClusterConfig, Keys, RELOADED, Value};
 use quorate_proto::CsError::*;
+use quorate_scenario::api::SERVICES;
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -9,7 +10,6 @@ use quorate_engine::{Compat, NodeId, RingId};
 use quorate_ipc::Error;
 use quorate_ipc::server::{ListenerId, Server};
 
-use crate::services::SERVICES;
 use crate::services::cfg::Cfg;
 use crate::services::cmap::Cmap;
 use crate::services::cmap::runtime_keys as keys;

@@ -23,7 +23,6 @@ pub use state::Progress;
 pub(crate) use state::{Exit, Services};
 
 use quorate_engine::RingId;
-pub(crate) use quorate_scenario::api::SERVICES;
 
 /// A ring id as in the protocols.
 pub(crate) fn ring_id(ring: RingId) -> quorate_proto::votequorum::RingId {
