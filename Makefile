@@ -30,6 +30,8 @@ DIST ?= $(BUILD)/dist
 VENV := $(BUILD)/venv
 OLDEST_PYTEST := $(BUILD)/pytest-6.2.5
 PROFILE ?= release
+# Further options of cargo for the command, but not for the C libraries.
+COMMAND_OPTIONS ?=
 # For another processor, cargo takes CARGO_BUILD_TARGET from the environment, as .ci/arch sets it.
 CPU := $(subst powerpc,ppc,$(or $(firstword $(subst -, ,$(CARGO_BUILD_TARGET))),$(shell uname -m)))
 RELEASE := quorate-linux-$(CPU)
@@ -134,7 +136,7 @@ $(STATIC_LIBRARIES): $(BUILD)/lib/%.a: $(STATICLIB) abi/%.map
 
 # The command, and the library that redirects programs to its simulated nodes.
 command: FORCE
-	$(CARGO) build --profile $(PROFILE) --package quorate-cli --package quorate-preload
+	$(CARGO) build --profile $(PROFILE) $(COMMAND_OPTIONS) --package quorate-cli --package quorate-preload
 	@mkdir -p $(dir $(PRELOAD))
 	cp $(PROFILE_DIR)/libquorate_preload.so $(PRELOAD)
 
@@ -298,6 +300,7 @@ SCRIPTS = $(filter-out $(UNCHECKED_SCRIPTS),$(shell git ls-files | xargs awk '/^
 
 PYTHON_FILES = $(shell git ls-files '*.py' ':!tests/released')
 
+# With --examples, cargo doc gives the dependencies the features with which clippy has checked them.
 lint: cargo-deny $(VENV) ## check format, lints, documentation, and the dependencies' licenses and sources
 	$(CARGO) fmt --all --check
 	shellcheck $(SCRIPTS)
@@ -306,7 +309,7 @@ lint: cargo-deny $(VENV) ## check format, lints, documentation, and the dependen
 	$(VENV)/bin/mypy
 	$(DENY) check licenses bans sources
 	$(CARGO) clippy --workspace --all-targets -- -D warnings
-	RUSTDOCFLAGS=-Dwarnings $(CARGO) doc --workspace --no-deps --quiet
+	RUSTDOCFLAGS=-Dwarnings $(CARGO) doc --workspace --lib --examples --no-deps --quiet
 
 msrv: ## compile and test with the oldest supported Rust in a chroot; requires root and debootstrap
 	.ci/msrv
@@ -329,10 +332,10 @@ advisories: cargo-deny ## look for published vulnerabilities of the dependencies
 # What tests need besides the results of `all`. The Rust bindings of crates.io require corosync's headers.
 test-programs: all debug-programs
 
-# abidiff reads the libraries' types from their debug information.
+# abidiff reads the libraries' types from their debug information. They are linked from the code that the tests use.
 debug-programs:
-	$(CARGO) test --workspace --no-run
-	CARGO_PROFILE_DEV_DEBUG=true $(MAKE) clients PROFILE=dev BUILD=$(BUILD)/debug
+	$(CARGO) build --workspace --lib --tests --examples
+	$(MAKE) --silent clients PROFILE=dev BUILD=$(BUILD)/debug CARGO=true
 	$(call build_crate,examples/rust)
 	$(call build_crate,tests/sim/virtual_time/runtimes/tokio)
 	! pkg-config --exists libcfg libcmap libcpg libquorum libvotequorum || \
