@@ -7,6 +7,8 @@ set -u
 # as its runner, which saves each program with its environment as a job. Examples in the documentation run at once.
 if [ "${1:-}" = --save-job ]; then
     [[ $3 = */deps/* ]] || exec "${@:3}"
+    # No test needs cargo's directories of libraries, which each process of each test would search.
+    unset LD_LIBRARY_PATH
     { export -p; printf 'cd %q && exec' "$PWD"; printf ' %q' "${@:3}"; } > "$2/${3##*/}.job"
     exit
 fi

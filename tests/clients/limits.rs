@@ -21,7 +21,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
     ] {
         let name = format!("{part}_return_same_results");
         suite.test_with(&name, &needs, move || {
-            let cluster = Cluster::builder().start();
+            let cluster = Cluster::on_any_transport().start();
             let text = run_with_both(cluster.node(1), &program("limits"), &[part]);
             assert!(text.contains(line), "{text}");
         });
@@ -30,7 +30,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
 }
 
 fn listed_results_differ() {
-    let cluster = Cluster::builder().start();
+    let cluster = Cluster::on_any_transport().start();
     let run = |library| {
         run(
             cluster.node(1),

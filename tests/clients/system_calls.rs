@@ -81,7 +81,7 @@ fn masks(times: &[Vec<String>]) -> [usize; 2] {
 }
 
 fn block_signals_0_leaves_out_guard() {
-    let cluster = Cluster::builder().start();
+    let cluster = Cluster::on_any_transport().start();
     let with = |value| trace(cluster.node(1), Library::Ours, value);
     let without_guard = with(Some("0"));
     for value in [None, Some(""), Some("1")] {
@@ -112,14 +112,14 @@ fn static_program() -> PathBuf {
 }
 
 fn block_signals_0_leaves_out_guard_of_ncssdk() {
-    let cluster = Cluster::builder().start();
+    let cluster = Cluster::on_any_transport().start();
     let with = |value| trace_of(cluster.node(1), &static_program(), Library::Ours, value).0;
     assert_eq!(masks(&with(None)["ncssdk"])[0], 2);
     assert_eq!(masks(&with(Some("0"))["ncssdk"]), [0, 0]);
 }
 
 fn block_signals_0_is_ignored_in_set_group_id_program() {
-    let cluster = Cluster::builder().start();
+    let cluster = Cluster::on_any_transport().start();
     let node = cluster.node(1);
     // Not the scratch directory, whose file system may be mounted with nosuid.
     let copy = Path::new("/run/privileged");
@@ -138,7 +138,7 @@ fn block_signals_0_is_ignored_in_set_group_id_program() {
 
 /// Compares the cheapest time of each use, because the scheduler decides how often a call waits.
 fn only_guard_and_peek_exceed_original() {
-    let cluster = Cluster::builder().start();
+    let cluster = Cluster::on_any_transport().start();
     let [original, ours] = Library::BOTH.map(|library| trace(cluster.node(1), library, None));
     // Each use, and how often it enters the guard.
     for (name, guards) in [

@@ -32,7 +32,10 @@ pub(crate) fn run_all(suite: &mut Suite) {
 
 fn cluster() -> Cluster {
     let admitted = "uidgid {\n    uid: 4242\n    gid: 4242\n}\n";
-    Cluster::builder().nodes(1).section(admitted).start()
+    Cluster::on_any_transport()
+        .nodes(1)
+        .section(admitted)
+        .start()
 }
 
 /// The output of the program after this command line of the shell, with the original and with ours.

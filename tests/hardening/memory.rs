@@ -24,10 +24,14 @@ pub(crate) fn run_all(suite: &mut Suite) {
     let needs = Requirements::cluster().ours();
     let valgrind = needs.clone().program("valgrind");
     suite.test_with("valgrind", &valgrind, move || {
-        under_valgrind(&Cluster::builder().start());
+        under_valgrind(&Cluster::on_any_transport().start());
     });
     suite.test_with("valgrind_with_socket_transport", &valgrind, move || {
-        under_valgrind(&Cluster::builder().system("qb_ipc_type: socket").start());
+        under_valgrind(
+            &Cluster::on_any_transport()
+                .system("qb_ipc_type: socket")
+                .start(),
+        );
     });
     add_tests!(
         suite,
@@ -96,7 +100,7 @@ fn sanitized(name: &str, source: &str) -> PathBuf {
 }
 
 fn c_sanitizers() {
-    let cluster = Cluster::builder().start();
+    let cluster = Cluster::on_any_transport().start();
     let node = cluster.node(1);
     let (_, plain, _) = run(node, &calls(), &SECTIONS);
     let calls = sanitized("calls", CALLS);
@@ -123,7 +127,7 @@ fn c_sanitizers() {
 
 /// Without this test a build without sanitizers would pass unnoticed.
 fn sanitizers_detect_invalid_read() {
-    let cluster = Cluster::builder().start();
+    let cluster = Cluster::on_any_transport().start();
     let broken = sanitized("broken", "tests/hardening/broken.c");
     let (success, _, stderr) = run(cluster.node(1), &broken, &[]);
     assert!(!success && stderr.contains("AddressSanitizer"), "{stderr}");

@@ -103,7 +103,9 @@ pub(super) fn run_all(suite: &mut Suite, needs: &Requirements, cluster: &SharedC
 }
 
 fn delayed_threads_get_their_replies_through_sockets() {
-    let cluster = Cluster::builder().system("qb_ipc_type: socket").start();
+    let cluster = Cluster::on_any_transport()
+        .system("qb_ipc_type: socket")
+        .start();
     HostTest::named("delayed_threads_get_their_replies", Some("votequorum")).run(&cluster);
 }
 
@@ -131,7 +133,7 @@ fn shell(node: &Node, script: &str) -> String {
 /// libqb's switch, in an /etc that only this node sees, and so is /tmp, where Debian's libqb has
 /// its sockets; the daemon obeys the switch as well.
 fn sockets_in_file_system_are_found() {
-    let cluster = Cluster::builder().nodes(1).prepare();
+    let cluster = Cluster::on_any_transport().nodes(1).prepare();
     let node = cluster.node(1);
     let kept = cluster.scratch().path().display();
     shell(
@@ -169,7 +171,7 @@ fn not_admitted(node: &Node) {
 
 /// The daemon gives a connection's files to the real user, and the effective user opens them.
 fn real_and_effective_user_have_access_as_with_original() {
-    let cluster = Cluster::builder()
+    let cluster = Cluster::on_any_transport()
         .nodes(1)
         .section("uidgid {\n    uid: nobody\n}\n")
         .start();
@@ -197,7 +199,7 @@ fn real_and_effective_user_have_access_as_with_original() {
 /// While corosync is down, any user can bind its abstract socket and name files of root in the handshake.
 fn somebody_else_listens(node: &Node) {
     let daemon = super::program("fake_daemon").build();
-    let space = Cluster::builder().nodes(1).prepare();
+    let space = Cluster::on_any_transport().nodes(1).prepare();
     let mut listening = space.node(1).command("setpriv");
     listening
         .args(["--reuid=65534", "--regid=65534", "--clear-groups"])

@@ -25,7 +25,7 @@ mod soak;
 fn main() -> ExitCode {
     let mut suite = Suite::from_arguments();
     let needs = Requirements::cluster().ours();
-    let cluster = SharedClusters::new(Cluster::builder());
+    let cluster = SharedClusters::new(Cluster::on_any_transport());
     // services/cfg.h defines only what this test needs.
     let cfg = HostTest::named("failed_allocations_return_no_memory", Some("cfg"));
     for test in HostTest::all().iter().cloned().chain([cfg]) {

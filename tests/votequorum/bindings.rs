@@ -20,7 +20,7 @@ fn quorate_client_answers_like_original() -> Outcome {
         Err(why) => return Outcome::Skipped(why),
     };
     for system in ["", "qb_ipc_type: socket"] {
-        let cluster = Cluster::builder().nodes(3).system(system).start();
+        let cluster = Cluster::on_any_transport().nodes(3).system(system).start();
         let mut command = cluster.node(1).command(&program);
         Library::Original.apply(&mut command, Load::Path);
         let output = command.output().expect("the program runs");

@@ -32,7 +32,7 @@ fn with(more: &[&'static str]) -> Vec<&'static str> {
 }
 
 fn one_node_results_are_identical() {
-    let cluster = Cluster::builder().start();
+    let cluster = Cluster::on_any_transport().start();
     let text = compare(&cluster, 1, &with(&["expectations", "device"]));
     assert!(
         text.contains("getinfo(0) = CS_OK node=1 state=1 votes=1"),
@@ -41,12 +41,14 @@ fn one_node_results_are_identical() {
 }
 
 fn socket_ipc_results_are_identical() {
-    let cluster = Cluster::builder().system("qb_ipc_type: socket").start();
+    let cluster = Cluster::on_any_transport()
+        .system("qb_ipc_type: socket")
+        .start();
     compare(&cluster, 1, &with(&["expectations", "device"]));
 }
 
 fn three_node_results_are_identical() {
-    let cluster = Cluster::builder().nodes(3).start();
+    let cluster = Cluster::on_any_transport().nodes(3).start();
     let all = with(&["expectations", "votes", "device"]);
     let text = compare(&cluster, 1, &all);
     assert!(text.contains("getinfo(3) = CS_OK node=3 state=1"), "{text}");
@@ -67,7 +69,7 @@ fn three_node_results_are_identical() {
 
 fn qdevice_results_are_identical() {
     let device = "device {\nmodel: net\nvotes: 1\ntimeout: 60000\nnet {\nhost: 127.0.0.1\n}\n}";
-    let cluster = Cluster::builder().nodes(3).quorum(device).start();
+    let cluster = Cluster::on_any_transport().nodes(3).quorum(device).start();
     let sections = with(&["expectations", "device"]);
     // The device's vote permanently raises the expected votes, so the first run changes the cluster's
     // state. Later runs do not.

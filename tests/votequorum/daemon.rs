@@ -178,7 +178,7 @@ fn expect_connected(pair: &mut Pair) {
 }
 
 fn exited_daemon_returns_library_error(terminate: fn(&Node)) {
-    let cluster = Cluster::builder().start();
+    let cluster = Cluster::on_any_transport().start();
     let node = cluster.node(1);
     let mut pair = Pair::start(node, 0);
     pair.expect("initialize 0", "CS_OK");
@@ -210,7 +210,7 @@ const CALLS: [(&str, &str); 5] = [
 ];
 
 fn pending_call_completes_when_daemon_resumes() {
-    let cluster = Cluster::builder().start();
+    let cluster = Cluster::on_any_transport().start();
     let node = cluster.node(1);
     for (number, (command, result)) in CALLS.into_iter().enumerate() {
         let mut pair = Pair::start(node, number);
@@ -259,7 +259,7 @@ fn pending_call_completes_when_daemon_resumes() {
 }
 
 fn pending_call_fails_when_daemon_is_killed() {
-    let cluster = Cluster::builder().start();
+    let cluster = Cluster::on_any_transport().start();
     let node = cluster.node(1);
     let commands = CALLS.map(|(command, _)| command);
     let mut pairs: Vec<(&str, Pair)> = commands
@@ -286,7 +286,9 @@ fn pending_call_fails_when_daemon_is_killed() {
 }
 
 fn pending_call_over_sockets_fails_when_daemon_is_killed() {
-    let cluster = Cluster::builder().system("qb_ipc_type: socket").start();
+    let cluster = Cluster::on_any_transport()
+        .system("qb_ipc_type: socket")
+        .start();
     let node = cluster.node(1);
     let mut pair = Pair::start(node, 0);
     pair.expect("initialize 0", "CS_OK");

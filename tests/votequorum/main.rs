@@ -30,7 +30,7 @@ fn add_c_tests(suite: &mut Suite) {
     let needs = Requirements::cluster().ours();
     let device = "device {\nmodel: net\nvotes: 1\ntimeout: 1000\nsync_timeout: 10000\n\
                   net {\nhost: 127.0.0.1\n}\n}";
-    let cluster = SharedClusters::new(Cluster::builder().nodes(3).quorum(device));
+    let cluster = SharedClusters::new(Cluster::on_any_transport().nodes(3).quorum(device));
     for (file, text) in c_files("tests/votequorum") {
         for name in tests_in(&text).map(str::to_owned) {
             let file = file.clone();

@@ -11,7 +11,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
 fn model_initialize_returns_documented_results() {
     let program = CProgram::new("model").source("tests/votequorum/model.c");
     let program = program.ours().link("votequorum").build();
-    let cluster = Cluster::builder().start();
+    let cluster = Cluster::on_any_transport().start();
     let printed = run(cluster.node(1), &program, &[], Library::Ours, Load::Path);
     assert_same("documented and ours", DOCUMENTED, &printed);
 }

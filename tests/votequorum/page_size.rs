@@ -23,7 +23,7 @@ fn corosync_replies_with_any() {
     let (preload, program) = (preload(), program("wrap"));
     let preload = preload.to_str().expect("text");
     for size in ["4096", "16384", "65536"] {
-        let cluster = Cluster::builder().prepare();
+        let cluster = Cluster::on_any_transport().prepare();
         let node = cluster.node(1);
         let environment = [("LD_PRELOAD", preload), ("PAGE_SIZE", size)];
         node.launch_with(&environment);

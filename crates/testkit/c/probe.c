@@ -1,4 +1,7 @@
-/* Prints the quorum state of the local node on one line. */
+/*
+ * Prints the quorum state of the local node on one line. With a number of members, it first waits up to two
+ * seconds for that, because each new connection costs corosync megabytes of rings.
+ */
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -6,6 +9,9 @@
 #include <corosync/votequorum.h>
 
 static int seen;
+static uint32_t members;
+static char text[1 << 16];
+static FILE *line;
 
 static void quorum_changed(votequorum_handle_t handle, uint64_t context, uint32_t quorate,
 			   uint32_t entries, votequorum_node_t list[])
@@ -14,11 +20,11 @@ static void quorum_changed(votequorum_handle_t handle, uint64_t context, uint32_
 
 	(void)handle;
 	(void)context;
-	printf(" quorate=%u voting=", quorate);
+	fprintf(line, " quorate=%u voting=", quorate);
 	for (uint32_t i = 0; i < entries; i++) {
 		if (list[i].nodeid != VOTEQUORUM_QDEVICE_NODEID &&
 		    list[i].state == VOTEQUORUM_NODESTATE_MEMBER) {
-			printf("%s%u", comma, list[i].nodeid);
+			fprintf(line, "%s%u", comma, list[i].nodeid);
 			comma = ",";
 		}
 	}
@@ -30,9 +36,10 @@ static void nodes_changed(votequorum_handle_t handle, uint64_t context,
 {
 	(void)handle;
 	(void)context;
-	printf("ring=%u.%llu members=", ring.nodeid, (unsigned long long)ring.seq);
+	members = entries;
+	fprintf(line, "ring=%u.%llu members=", ring.nodeid, (unsigned long long)ring.seq);
 	for (uint32_t i = 0; i < entries; i++) {
-		printf("%s%u", i ? "," : "", list[i]);
+		fprintf(line, "%s%u", i ? "," : "", list[i]);
 	}
 	seen |= 2;
 }
@@ -45,7 +52,7 @@ static void check(const char *what, cs_error_t result)
 	}
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
 	votequorum_callbacks_t callbacks = {
 		.votequorum_quorum_notify_fn = quorum_changed,
@@ -57,12 +64,20 @@ int main(void)
 	/* A stopped daemon would keep us for ever. */
 	alarm(5);
 	check("initialize", votequorum_initialize(&handle, &callbacks));
-	check("trackstart", votequorum_trackstart(handle, 1, CS_TRACK_CURRENT));
-	while (seen != 3) {
-		check("dispatch", votequorum_dispatch(handle, CS_DISPATCH_ONE));
+	for (int left = 40;; left--) {
+		line = fmemopen(text, sizeof(text), "w");
+		check("trackstart", votequorum_trackstart(handle, 1, CS_TRACK_CURRENT));
+		for (seen = 0; seen != 3;) {
+			check("dispatch", votequorum_dispatch(handle, CS_DISPATCH_ONE));
+		}
+		fclose(line);
+		if (argc < 2 || members == strtoul(argv[1], NULL, 10) || left == 0) {
+			break;
+		}
+		usleep(50000);
 	}
 	check("getinfo", votequorum_getinfo(handle, 0, &info));
-	printf(" expected=%u total=%u quorum=%u flags=%u\n", info.node_expected_votes,
+	printf("%s expected=%u total=%u quorum=%u flags=%u\n", text, info.node_expected_votes,
 	       info.total_votes, info.quorum, info.flags);
 	votequorum_finalize(handle);
 	return 0;

@@ -14,6 +14,7 @@ use crate::config::Settings;
 use crate::namespace::NodeSpace;
 use crate::node::Node;
 use crate::probe::State;
+use crate::random::is_long;
 use crate::requirements::Requirements;
 use crate::scratch::Scratch;
 use crate::wait::wait_until;
@@ -190,6 +191,17 @@ impl Cluster {
         }
     }
 
+    /// The same for a test to which the transport does not matter. Only its long form has knet, which clears 70 MB at each
+    /// start and takes seconds to bring up a link.
+    pub fn on_any_transport() -> Builder {
+        let transport = if is_long() {
+            Transport::Knet
+        } else {
+            Transport::Udpu
+        };
+        Self::builder().transport(transport)
+    }
+
     /// A node by its id, counted from 1.
     #[must_use]
     pub fn node(&self, id: u32) -> &Node {
@@ -268,7 +280,7 @@ impl Cluster {
             || {
                 let mut agreed: Option<State> = None;
                 for &id in members {
-                    let state = self.node(id).state()?;
+                    let state = self.node(id).state_with(Some(members.len()))?;
                     if state.members != members || state.quorate != quorate || !state.settled() {
                         return Err(format!("node {id}: {state:?}"));
                     }

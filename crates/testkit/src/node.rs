@@ -121,13 +121,18 @@ impl Node {
     ///
     /// If it does not reply.
     pub fn state(&self) -> Result<State, String> {
+        self.state_with(None)
+    }
+
+    /// The same, after waiting up to two seconds for this number of members.
+    pub(crate) fn state_with(&self, members: Option<usize>) -> Result<State, String> {
         if !self.is_running() {
             return Err(format!(
                 "the daemon is not running; its log ends with:\n{}",
                 self.tail()
             ));
         }
-        probe::ask(&self.space)
+        probe::ask(&self.space, members)
     }
 
     /// Waits until `wanted` accepts the daemon's state.

@@ -39,7 +39,7 @@ impl State {
     }
 }
 
-pub(crate) fn ask(space: &Arc<NodeSpace>) -> Result<State, String> {
+pub(crate) fn ask(space: &Arc<NodeSpace>, members: Option<usize>) -> Result<State, String> {
     static PROGRAM: OnceLock<PathBuf> = OnceLock::new();
     let program = PROGRAM.get_or_init(|| {
         CProgram::new("probe")
@@ -47,7 +47,9 @@ pub(crate) fn ask(space: &Arc<NodeSpace>) -> Result<State, String> {
             .link("votequorum")
             .build()
     });
-    let mut command = space.command(program);
+    let mut command = space
+        .command(program)
+        .with_args(members.map(|count| count.to_string()));
     Library::Original.apply(&mut command, Load::Path);
     let output = command.output().map_err(|why| why.to_string())?;
     let text = String::from_utf8_lossy(&output.stdout).into_owned();

@@ -43,7 +43,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
             needs = needs.program("strace");
         }
         suite.test_with(name, &needs, move || {
-            let cluster = Cluster::builder().start();
+            let cluster = Cluster::on_any_transport().start();
             let node = cluster.node(1);
             let attacker = Attacker::start(node, name);
             check(node, &attacker);

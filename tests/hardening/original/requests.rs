@@ -155,7 +155,7 @@ pub(super) fn disconnect_during_register() -> Held {
 
 /// `MALLOC_PERTURB_` overwrites freed memory, so that its use crashes the daemon.
 pub(super) fn reply_to_disconnected_qdevice_crashes_daemon() {
-    let cluster = Cluster::builder().nodes(2).prepare();
+    let cluster = Cluster::on_any_transport().nodes(2).prepare();
     for node in cluster.nodes() {
         node.launch_with(&[("MALLOC_PERTURB_", "165")]);
     }

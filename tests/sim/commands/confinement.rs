@@ -51,7 +51,7 @@ struct Machine(Cluster);
 
 impl Machine {
     fn new() -> Self {
-        Self(Cluster::builder().nodes(1).start())
+        Self(Cluster::on_any_transport().nodes(1).start())
     }
 
     /// Runs a script with `sh -e`, and with these files as `$1` and so on.
@@ -253,7 +253,7 @@ fn programs_reach_each_others_abstract_sockets() {
 
 /// libqb puts its sockets there if this file exists.
 fn sockets_in_the_file_system_cause_a_warning() {
-    let machine = Machine(Cluster::builder().nodes(1).prepare());
+    let machine = Machine(Cluster::on_any_transport().nodes(1).prepare());
     let setup = "mkdir /run/upper /run/work
         mount -t overlay -o lowerdir=/etc,upperdir=/run/upper,workdir=/run/work overlay /etc
         mkdir -p /etc/libqb; touch /etc/libqb/force-filesystem-sockets";
@@ -272,7 +272,7 @@ fn sockets_in_the_file_system_cause_a_warning() {
 }
 
 fn machine_without_corosync_has_no_restriction() {
-    let machine = Machine(Cluster::builder().nodes(1).prepare());
+    let machine = Machine(Cluster::on_any_transport().nodes(1).prepare());
     let script = r#""$1" listen other | { read line; $nobody "$quorate" run -q -- sh -c '
         grep NoNewPrivs /proc/self/status; $0 connect other' "$1"; }"#;
     let output = machine.script(script, &[&abstract_socket("-O2")]);

@@ -23,7 +23,7 @@ fn search(options: &str) -> Shell {
     shell.write("daemon", "#!/bin/sh\nwhile sleep 2; do quorate status > /dev/null || exit $((QUORATE_NODE == 2 ? 3 : 0)); done\n");
     let script = format!(
         "mkdir -p project/out; chmod +x daemon; mv daemon corosync.conf project; cd project
-         quorate search --seed 1 --operations partition --config $PWD/corosync.conf -o out/found.toml {options} -- ./daemon"
+         quorate search --seed 1 --steps 2 --operations partition --config $PWD/corosync.conf -o out/found.toml {options} -- ./daemon"
     );
     shell.expect(&script, 123, &["10 of 10 replays failed"]);
     let found = shell.read("project/out/found.toml");
@@ -47,7 +47,7 @@ fn find_replays_alone_from_anywhere() {
             "cd moved; quorate run -q --scenario ../copy.toml",
             "cd moved/out; quorate run -q --scenario found.toml",
             "quorate run -q --scenario moved/out/found.toml --log log",
-            "quorate search --scenario moved/out/found.toml -o again.toml",
+            "quorate search --steps 1 --scenario moved/out/found.toml -o again.toml",
             "quorate run -q --scenario again.toml",
         ] {
             shell.expect(script, 123, &["it ended with 3"]);

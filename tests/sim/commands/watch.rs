@@ -221,7 +221,7 @@ fn simulated_node_reconnects() {
 }
 
 fn real_node_reconnects() {
-    let cluster = Cluster::builder().nodes(2).start();
+    let cluster = Cluster::on_any_transport().nodes(2).start();
     let node = cluster.node(1);
     let paper = node
         .command(executable())

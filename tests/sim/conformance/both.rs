@@ -58,13 +58,15 @@ pub(crate) fn run_all(suite: &mut Suite) {
         let name = file.file_stem().unwrap_or_default().to_string_lossy();
         suite.test_with(&format!("file_{name}"), &needs, {
             let text = fs::read_to_string(&file).expect("text");
-            move || agrees(&directory(), &text)
+            // In the short form, the witness has our libraries only in the random scenarios.
+            let has_ours = is_long() || text.contains("[[program]]");
+            move || agrees(&directory(), &text, has_ours)
         });
     }
     for seed in 0..if is_long() { 50 } else { 2 } {
         suite.test_with(&format!("random_{seed}"), &needs, move || {
             let directory = directory();
-            agrees(&directory, &random_scenario(&directory, seed));
+            agrees(&directory, &random_scenario(&directory, seed), true);
         });
     }
 }
@@ -93,7 +95,7 @@ fn directory() -> Scratch {
     scratch
 }
 
-fn agrees(directory: &Scratch, scenario: &str) {
+fn agrees(directory: &Scratch, scenario: &str, has_ours: bool) {
     let has_programs = scenario.contains("[[program]]");
     let scenario = match has_programs {
         true => scenario.to_owned(),
@@ -125,15 +127,17 @@ fn agrees(directory: &Scratch, scenario: &str) {
     };
     let simulated = run(directory, "--compat=corosync-3.1", "theirs");
     let (real, with_ours) = std::thread::scope(|scope| {
-        let ours = scope.spawn(|| run(&self::directory(), "--real", "ours"));
+        let ours = has_ours.then(|| scope.spawn(|| run(&self::directory(), "--real", "ours")));
         (
             run(directory, "--real", "theirs"),
-            ours.join().expect("it passes with our libraries"),
+            ours.map(|ours| ours.join().expect("it passes with our libraries")),
         )
     });
     assert!(real.lines().count() > 2, "{real}");
     assert_same(&scenario, &real, &simulated);
-    assert_same(&scenario, &real, &with_ours);
+    if let Some(with_ours) = with_ours {
+        assert_same(&scenario, &real, &with_ours);
+    }
 }
 
 /// If it does not, it is still quorate when it returns, and the others adopt its expected votes. Real daemons do either.

@@ -50,7 +50,7 @@ fn compare(name: &str, calls: Calls, steps: &str) {
         .source("tests/votequorum/client.c")
         .link("votequorum")
         .build();
-    let cluster = Cluster::builder().start();
+    let cluster = Cluster::on_any_transport().start();
     let node = cluster.node(1);
     let scratch = Scratch::new("daemon");
     config(&scratch, 1);

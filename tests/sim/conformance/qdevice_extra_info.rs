@@ -40,7 +40,7 @@ fn extra_info_is_delivered_the_same() {
         run_device(&stage, &program, library)
     };
     let real = |library| {
-        let cluster = Cluster::builder().nodes(2).quorum(DEVICE).start();
+        let cluster = Cluster::on_any_transport().nodes(2).quorum(DEVICE).start();
         run_device(&AnyCluster::Real(cluster), &program, library)
     };
     assert_same("ours, simulated", &expected, &simulated(Library::Ours));

@@ -66,7 +66,7 @@ fn uidgid_admits_same_users() {
         $try 4242 4242 65534 65534 -",
         program.display()
     );
-    let cluster = Cluster::builder().section(UIDGID).start();
+    let cluster = Cluster::on_any_transport().section(UIDGID).start();
     let command = cluster
         .node(1)
         .command("sh")

@@ -103,7 +103,7 @@ fn calls(nodes: usize) {
     let quorum = program("quorum", "calls");
     let scratch = Scratch::new("matrix");
     let config = config(&scratch, nodes);
-    let cluster = Cluster::builder().nodes(nodes).start();
+    let cluster = Cluster::on_any_transport().nodes(nodes).start();
     for (program, section) in [
         (&votequorum, "handles"),
         (&votequorum, "contexts"),

@@ -34,14 +34,17 @@ pub(crate) fn run_all(suite: &mut Suite) {
         [
             fenced_node_reboots_and_takes_resource_back,
             runs_with_one_seed_have_one_log,
-            search_without_fencing_finds_resource_active_twice
+            resource_is_active_twice_without_fencing
         ]
     );
     if is_long() {
         add_tests!(
             suite,
             &needs(Requirements::none()),
-            [search_with_fencing_finds_nothing]
+            [
+                search_with_fencing_finds_nothing,
+                search_without_fencing_finds_resource_active_twice
+            ]
         );
     }
 }
@@ -145,17 +148,26 @@ fn runs_with_one_seed_have_one_log() {
 
 fn search_without_fencing_finds_resource_active_twice() {
     let example = Example::new(NO_FENCING);
-    let words = match is_long() {
-        true => "search --seed 1 --runs 50 --output found.toml",
-        false => {
-            "search --seed 1 --runs 20 --jobs 1 --steps 1 --operations kill --output found.toml"
-        }
-    };
+    let words = "search --seed 1 --runs 50 --output found.toml";
     let search = example.quorate(words, &example.scenario, Library::Original);
     assert_eq!(search.status.code(), Some(123), "{}", errors(&search));
     let found =
         fs::read_to_string(example.scratch.path().join("found.toml")).expect("it is written");
-    let replay = errors(&example.quorate("run --quiet", &found, Library::Original));
+    assert_active_twice(&example, &found);
+}
+
+/// The history that this search finds.
+fn resource_is_active_twice_without_fencing() {
+    let example = Example::new(NO_FENCING);
+    let found = format!(
+        "schedule = 'seeded'\n{}[[step]]\nkill = 3\n",
+        example.scenario
+    );
+    assert_active_twice(&example, &found);
+}
+
+fn assert_active_twice(example: &Example, found: &str) {
+    let replay = errors(&example.quorate("run --quiet", found, Library::Original));
     let is_active = |node: &u32| replay.contains(&format!("node{node}/run/Dummy-service.state"));
     assert_eq!((1..=3).filter(is_active).count(), 2, "{found}\n{replay}");
 }

@@ -221,7 +221,14 @@ fn search_finds_history_that_fails_check() {
         let scratch = Scratch::new("search");
         let junit = scratch.path().join("junit");
         let mut command = Command::new(executable());
-        command.args(["search", "--seed", "1", "--operations", "kill,up"]);
+        command.args([
+            "search",
+            "--seed",
+            "1",
+            "--steps=3",
+            "--operations",
+            "kill,up",
+        ]);
         command.args(["--timeout", "300", "--junit"]).arg(&junit);
         command.args(["--runs", runs, "--check", check, "--", "sh", "-c", &script]);
         let output = finish(spawn(&mut command));

@@ -6,6 +6,7 @@ use quorate_client::raw::EventBuffer;
 use quorate_client::{Options, VoteQuorum};
 use quorate_ipc::Service;
 use quorate_testkit::daemon::{BAD_WORDS, Channel, FakeDaemon, IpcType, header, serve_client};
+use quorate_testkit::random::rounds;
 use quorate_testkit::{Random, Suite};
 use std::fs::File;
 use std::os::unix::fs::FileExt;
@@ -13,7 +14,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
-const SESSIONS: u32 = 400;
+const SESSIONS: usize = 400;
 const STEPS: u32 = 50;
 
 /// Magic numbers of chunks.
@@ -82,13 +83,14 @@ fn rewritten(ipc_type: IpcType) {
     );
     let options = options(&daemon, SHORT);
     let mut random = Random::new(11);
-    let spoiled: u32 = (0..SESSIONS)
-        .map(|_| u32::from(use_up(&options, &mut random) < STEPS))
+    let sessions = rounds(SESSIONS);
+    let spoiled: usize = (0..sessions)
+        .map(|_| usize::from(use_up(&options, &mut random) < STEPS))
         .sum();
     drop(daemon);
     let words = words.load(Ordering::Relaxed);
-    println!("{words} words rewritten, {spoiled} of {SESSIONS} sessions spoiled");
-    assert!(spoiled > SESSIONS / 4, "{spoiled} of {SESSIONS}");
+    println!("{words} words rewritten, {spoiled} of {sessions} sessions spoiled");
+    assert!(spoiled > sessions / 4, "{spoiled} of {sessions}");
 }
 
 /// Uses a session until it fails with an allowed error.

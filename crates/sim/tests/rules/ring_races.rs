@@ -141,7 +141,7 @@ fn partition_seed_decides_which_side_gets_last_messages() {
 #[test]
 fn power_off_sender_may_be_alone_with_its_last_message() {
     let alone = |has_ring_races| {
-        BTreeSet::from_iter((0..100).map(|seed| {
+        BTreeSet::from_iter((0..rounds(100) as u64).map(|seed| {
             let off = |cluster: &mut Cluster| cluster.power_off(NodeId(3)).unwrap();
             let mut group = broken_under_traffic(seed, has_ring_races, off);
             group.cluster.run_until_idle();
@@ -155,7 +155,7 @@ fn power_off_sender_may_be_alone_with_its_last_message() {
 
 #[test]
 fn leave_loses_no_message_of_the_leaving_node() {
-    for seed in 0..50 {
+    for seed in 0..rounds(50) as u64 {
         let group = broken_under_traffic(seed, true, |cluster| cluster.leave(NodeId(3)).unwrap());
         assert_eq!(group.only_on(3, 1), [], "seed {seed}");
     }

@@ -6,7 +6,7 @@ use quorate_scenario::{
     Coverage, DaemonState, Nodes, Observations, Operation, Point, PointKind, Scenario,
 };
 use quorate_sim::search::{BaseScenario, Explorer, Generator, History, StepKind, shrink};
-use quorate_testkit::random::is_long;
+use quorate_testkit::random::{is_long, rounds};
 
 use crate::scenarios::parse;
 
@@ -224,7 +224,7 @@ fn safe_votes_never_make_disjoint_sets_quorate() {
         let base = BaseScenario::parse("base.toml", &text, &|_| Err("no file".to_owned()));
         let kinds = [Up, Kill, Partition, SetVotes, SetExpected];
         let generator = Generator::new(base.unwrap().with_safe_votes(), &kinds, 12);
-        for history in (0..150).map(|seed| generator.history(seed)) {
+        for history in (0..rounds(150) as u64).map(|seed| generator.history(seed)) {
             changes += history
                 .operations()
                 .filter(|name| name.starts_with("set_"))
@@ -250,7 +250,7 @@ fn safe_votes_never_make_disjoint_sets_quorate() {
             assert!(cluster.nodes().all(is_quorate), "{}", history.to_toml());
         }
     }
-    assert!(changes > 300, "{changes}");
+    assert!(changes > rounds(300), "{changes}");
 }
 
 const PROGRAM: &str = "[cluster]\nnodes = 3\n[[program]]\ncommand = 'a'\n";
@@ -380,7 +380,7 @@ fn administer(cluster: &str, kinds: &[StepKind]) -> [usize; 3] {
     coverage.calls.add("cpg_initialize", 3);
     generator.learn(&coverage);
     let mut counts = [0; 3];
-    for history in (0..100).map(|seed| generator.history(seed)) {
+    for history in (0..rounds(100) as u64).map(|seed| generator.history(seed)) {
         let scenario = scenario(&history);
         let (report, _) = quorate_sim::scenario::run(&scenario).unwrap();
         assert!(report.is_success(), "{report:?}\n{}", history.to_toml());
@@ -418,14 +418,18 @@ fn administer(cluster: &str, kinds: &[StepKind]) -> [usize; 3] {
 #[test]
 fn administration_adds_node_regains_quorum_and_fails_device() {
     use StepKind::{Kill, Partition, Pause, PowerOff, Qdevice, Reload, SetExpected, SetVotes, Up};
+    let few = if is_long() { 10 } else { 0 };
     let grown = administer("nodes = 3", &[Up, Kill, Pause, Partition, PowerOff, Reload])[0];
-    assert!(grown > 10, "{grown}");
+    assert!(grown > few, "{grown}");
     administer("nodes = 3", &[Up, Reload, StepKind::LateReader]);
     for kind in [SetVotes, SetExpected] {
-        assert!(administer("nodes = 3", &[Up, Kill, kind])[1] > 10, "{kind}");
+        assert!(
+            administer("nodes = 3", &[Up, Kill, kind])[1] > few,
+            "{kind}"
+        );
     }
     let device = "config = 'corosync.conf'";
     let without_vote = administer(device, &[Up, Kill, Qdevice])[2];
-    assert!(without_vote > 10, "{without_vote}");
+    assert!(without_vote > few, "{without_vote}");
     administer(device, &StepKind::ALL);
 }
