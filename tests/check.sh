@@ -40,9 +40,9 @@ run_jobs() {
 }
 export work
 export -f run
-# The largest suites keep the processors busy. Of the others, those that mostly wait start first, beside one that computes.
-run_jobs 2 "$work"/{sim,host_programs,ncssdk}-*.job
-run_jobs 5 "$work"/{votequorum-,packaging-,hostile-,quorum-,cfg-,}*.job
+# Suites that compute run beside the largest one, which often waits for real daemons. Of the others, the longest start first.
+run_jobs 2 "$work"/{sim,host_programs,ncssdk,rules,histories,packaging}-*.job
+run_jobs 5 "$work"/{votequorum-,released-,hostile-,quorum-,cfg-,}*.job
 cat "$work"/*.log* > "$work/all"
 
 read -r passed failed skipped < <(awk '
