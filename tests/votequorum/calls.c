@@ -386,7 +386,7 @@ static const struct {
 } sections[] = {
 	{ "handles", handles },		  { "contexts", contexts }, { "infos", infos },
 	{ "tracking", tracking },	  { "votes", votes },	    { "dispatches", dispatches },
-	{ "expectations", expectations }, { "device", device },
+	{ "expectations", expectations }, { "device", device },     { "settle", settle },
 };
 
 int main(int count, char *arguments[])

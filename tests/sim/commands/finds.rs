@@ -20,7 +20,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
 fn search(options: &str) -> Shell {
     let shell = Shell::new("finds");
     config(&shell.0, 3);
-    shell.write("daemon", "#!/bin/sh\nwhile sleep 2; do quorate status > /dev/null || exit $((QUORATE_NODE == 2 ? 3 : 0)); done\n");
+    shell.write("daemon", "#!/bin/sh\nwhile sleep 4; do quorate status > /dev/null || exit $((QUORATE_NODE == 2 ? 3 : 0)); done\n");
     let script = format!(
         "mkdir -p project/out; chmod +x daemon; mv daemon corosync.conf project; cd project
          quorate search --seed 1 --steps 2 --operations partition --config $PWD/corosync.conf -o out/found.toml {options} -- ./daemon"

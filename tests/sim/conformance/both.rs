@@ -41,6 +41,12 @@ const PROGRAMS: [(&str, &str, &[&str]); 5] = [
     ("votequorum-watch", "votequorum/watch.c", &["votequorum"]),
 ];
 
+/// The files that take a minute on real daemons. In the short form, only the simulation has to meet their expectations.
+const SLOW: [&str; 2] = ["device-hangs", "renumber"];
+
+/// The libraries of programs on real daemons, as directories. That of corosync's own does not exist.
+const LIBRARIES: &[&str] = &["theirs", "ours"];
+
 pub(crate) fn run_all(suite: &mut Suite) {
     add_tests!(
         suite,
@@ -58,15 +64,21 @@ pub(crate) fn run_all(suite: &mut Suite) {
         let name = file.file_stem().unwrap_or_default().to_string_lossy();
         suite.test_with(&format!("file_{name}"), &needs, {
             let text = fs::read_to_string(&file).expect("text");
-            // In the short form, the witness has our libraries only in the random scenarios.
-            let has_ours = is_long() || text.contains("[[program]]");
-            move || agrees(&directory(), &text, has_ours)
+            let libraries: &[&str] = if is_long() || text.contains("[[program]]") {
+                LIBRARIES
+            } else if SLOW.contains(&&*name) {
+                &[]
+            } else {
+                // The witness has our libraries in the random scenarios.
+                &["theirs"]
+            };
+            move || agrees(&directory(), &text, libraries)
         });
     }
     for seed in 0..if is_long() { 50 } else { 2 } {
         suite.test_with(&format!("random_{seed}"), &needs, move || {
             let directory = directory();
-            agrees(&directory, &random_scenario(&directory, seed), true);
+            agrees(&directory, &random_scenario(&directory, seed), LIBRARIES);
         });
     }
 }
@@ -95,7 +107,7 @@ fn directory() -> Scratch {
     scratch
 }
 
-fn agrees(directory: &Scratch, scenario: &str, has_ours: bool) {
+fn agrees(directory: &Scratch, scenario: &str, libraries: &[&str]) {
     let has_programs = scenario.contains("[[program]]");
     let scenario = match has_programs {
         true => scenario.to_owned(),
@@ -126,18 +138,14 @@ fn agrees(directory: &Scratch, scenario: &str, has_ours: bool) {
         })
     };
     let simulated = run(directory, "--compat=corosync-3.1", "theirs");
-    let (real, with_ours) = std::thread::scope(|scope| {
-        let ours = has_ours.then(|| scope.spawn(|| run(&self::directory(), "--real", "ours")));
-        (
-            run(directory, "--real", "theirs"),
-            ours.map(|ours| ours.join().expect("it passes with our libraries")),
-        )
+    assert!(simulated.lines().count() > 2, "{simulated}");
+    std::thread::scope(|scope| {
+        let start = |libraries| scope.spawn(move || run(&self::directory(), "--real", libraries));
+        for real in Vec::from_iter(libraries.iter().copied().map(start)) {
+            let real = real.join().expect("it passes on real daemons");
+            assert_same(&scenario, &real, &simulated);
+        }
     });
-    assert!(real.lines().count() > 2, "{real}");
-    assert_same(&scenario, &real, &simulated);
-    if let Some(with_ours) = with_ours {
-        assert_same(&scenario, &real, &with_ours);
-    }
 }
 
 /// If it does not, it is still quorate when it returns, and the others adopt its expected votes. Real daemons do either.

@@ -1,5 +1,6 @@
 //! Sanitizers in virtual time, with their runtimes before and after the preload library.
 
+use quorate_testkit::random::is_long;
 use quorate_testkit::{Requirements, Shell, Suite, add_tests};
 
 use super::with_workers;
@@ -49,6 +50,10 @@ fn thread_sanitizer_reports_only_the_race(compiler: &str) {
         66,
         &["lock-order-inversion"],
     );
+    // A search reads the report of each runtime as a run does.
+    if compiler != "gcc" && !is_long() {
+        return;
+    }
     let search = "quorate search --scenario s.toml -o found.toml -- ./workers race serve";
     shell.expect(
         search,

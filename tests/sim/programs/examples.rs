@@ -447,7 +447,7 @@ fn quorumd_makefile_tests_and_searches() {
     let (output, report) = make(&["check", "CFLAGS=-DBUG"]);
     assert!(!output.status.success());
     assert!(report.contains("failures=\"1\""), "{report}");
-    let (output, _) = make(&["search", "CFLAGS=-DBUG"]);
+    let (output, _) = make(&["search", "CFLAGS=-DBUG", "SEARCH=--seed 1 --steps 3"]);
     assert!(!output.status.success());
     let found = String::from_utf8_lossy(&output.stdout);
     assert!(

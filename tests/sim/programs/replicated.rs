@@ -16,8 +16,8 @@ use quorate_testkit::{Requirements, Scratch, Suite, add_tests, source_root};
 const EXAMPLE: &str = "examples/replicated";
 const BUGS: &str = "tests/sim/programs/replicated";
 
-/// The bugs that the short form searches for.
-const ALWAYS_SEARCHED: [&str; 3] = ["lost-voter", "frozen-corosync", "acknowledged-before-sync"];
+/// The bugs that the short form searches for. The test of the guide to debugging searches for `frozen-corosync`.
+const ALWAYS_SEARCHED: [&str; 2] = ["lost-voter", "acknowledged-before-sync"];
 
 const FAILED: Option<i32> = Some(123);
 

@@ -160,9 +160,9 @@ fn time_waits_for_reader_of_output() {
 fn polling_of_corosync_is_no_wait_in_real_time() {
     let program = CProgram::new("votequorum-calls").source("tests/votequorum/calls.c");
     let program = program.link("votequorum").build();
-    let words = [program.to_str().expect("text"), "votes"];
+    let words = [program.to_str().expect("text"), "settle"];
     let output = Run::new("[cluster]\nnodes = 3\n").output(&[], 1, &words);
-    assert!(printed(&output).contains("setvotes(2, 1) = CS_OK"));
+    assert!(printed(&output).contains("--- settle\ndispatch(ALL) = CS_OK"));
     assert!(
         !errors(&output).contains("waits in real time"),
         "{output:?}"
