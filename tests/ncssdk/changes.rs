@@ -28,7 +28,7 @@ pub(crate) fn run(suite: &mut Suite, needs: &Requirements) {
 }
 
 fn three_nodes() -> Cluster {
-    Cluster::on_any_transport().nodes(3).start()
+    Cluster::builder().nodes(3).start()
 }
 
 /// Waits until the last callback of each member shows `nodes`, and checks that the members agree.
@@ -309,7 +309,7 @@ fn suspended_member_delays_no_joining_process() {
 
 /// The node ids are in the reverse order of the addresses.
 fn master_is_node_with_highest_address() {
-    let cluster = Cluster::on_any_transport().nodes(3).prepare();
+    let cluster = Cluster::builder().nodes(3).prepare();
     for node in cluster.nodes() {
         let text = std::fs::read_to_string(node.config_path()).expect("it was written");
         let swapped = text

@@ -35,7 +35,7 @@ fn main() -> ExitCode {
     let needs = Requirements::cluster().program("c++").ours();
     history::run(&mut suite);
     sessions::run(&mut suite, &needs);
-    let cluster = SharedClusters::new(Cluster::on_any_transport());
+    let cluster = SharedClusters::new(Cluster::builder());
     for (file, text) in HOST_PROGRAMS {
         for name in tests_in(text).filter(|name| !cases::SPECIAL.contains(name)) {
             suite.test_on(

@@ -39,7 +39,7 @@ fn compare_calls(node: &Node) -> String {
 }
 
 fn calls_return_same_results() {
-    let cluster = Cluster::on_any_transport().nodes(3).start();
+    let cluster = Cluster::builder().nodes(3).start();
     let text = compare_calls(cluster.node(1));
     assert!(text.contains("quorate=1 ring=1.+0 nodes=1,2,3"), "{text}");
     cluster.partition(&[&[1], &[2, 3]]);
@@ -49,9 +49,7 @@ fn calls_return_same_results() {
 }
 
 fn calls_over_socket_ipc_return_same_results() {
-    let cluster = Cluster::on_any_transport()
-        .system("qb_ipc_type: socket")
-        .start();
+    let cluster = Cluster::builder().system("qb_ipc_type: socket").start();
     compare_calls(cluster.node(1));
 }
 
@@ -88,7 +86,7 @@ fn compare(node: &Node, end: impl Fn(&Node), watchers: Vec<[Watcher; 2]>) -> Vec
 
 /// On a node that loses quorum in a partition and on one that keeps it.
 fn membership_changes_cause_same_callbacks() {
-    let cluster = Cluster::on_any_transport().nodes(3).start();
+    let cluster = Cluster::builder().nodes(3).start();
     let nodes = [cluster.node(1), cluster.node(2)];
     let watchers = nodes.map(start_watchers);
     cluster.crash_and_partition();
@@ -106,7 +104,7 @@ fn membership_changes_cause_same_callbacks() {
 }
 
 fn daemon_exit_ends_dispatch_with_library_error() {
-    let cluster = Cluster::on_any_transport().start();
+    let cluster = Cluster::builder().start();
     let node = cluster.node(1);
     for end in [Node::kill, Node::stop] {
         compare(node, end, start_watchers(node));

@@ -64,10 +64,7 @@ fn quorumtool(node: &Node, arguments: &[&str]) {
 
 /// Watches a three-node cluster on a node that loses quorum in a partition and on one that keeps it.
 fn membership_changes_are_identical(transport: Transport) {
-    let cluster = Cluster::on_any_transport()
-        .nodes(3)
-        .transport(transport)
-        .start();
+    let cluster = Cluster::builder().nodes(3).transport(transport).start();
     let mut watchers = [
         start_watchers(cluster.node(1)),
         start_watchers(cluster.node(2)),
@@ -112,7 +109,7 @@ fn membership_changes_are_identical(transport: Transport) {
 }
 
 fn dispatch_returns_library_error_when_daemon_exits() {
-    let cluster = Cluster::on_any_transport().start();
+    let cluster = Cluster::builder().start();
     let node = cluster.node(1);
     for terminate in [Node::kill, Node::stop] {
         let mut watchers = start_watchers(node);
