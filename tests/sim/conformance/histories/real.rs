@@ -125,6 +125,11 @@ impl Real {
             if !self.cluster.node(node).is_running() {
                 return Err(format!("node {node} is not running"));
             }
+            // votequorum names the new members before it has their votes.
+            let log = self.cluster.node(node).log();
+            if log.rfind("Completed service synchronization") < log.rfind("A new membership") {
+                return Err(format!("node {node} is synchronizing"));
+            }
             let text = self.ask(node, &show)?;
             let mut lines = text.lines().map(str::to_owned);
             let ring = lines.next().unwrap_or_default();
