@@ -142,7 +142,7 @@ fn agrees(directory: &Scratch, scenario: &str, libraries: &[&str]) {
     std::thread::scope(|scope| {
         let start = |libraries| scope.spawn(move || run(&self::directory(), "--real", libraries));
         for real in Vec::from_iter(libraries.iter().copied().map(start)) {
-            let real = real.join().expect("it passes on real daemons");
+            let real = real.join().expect("the scenario passes on real daemons");
             assert_same(&scenario, &real, &simulated);
         }
     });

@@ -248,7 +248,7 @@ fn busy_program_does_not_delay_idle_steps() {
     let steps = "[[step]]\npace = \"idle\"\nleave = 3\n[[step]]\npace = \"idle\"\nexpect = { quorate = true }\n";
     let file = scenario(&scratch, steps);
     // Time follows the wall clock.
-    let text = fs::read_to_string(&file).expect("it was written");
+    let text = fs::read_to_string(&file).expect("the scenario was written");
     fs::write(&file, format!("settle = '200ms'\n{text}")).expect("a file can be written");
     let mut words = vec!["--stop-at-end"];
     words.extend(arguments(&file, &["sh", "-c", "while :; do :; done"]));
