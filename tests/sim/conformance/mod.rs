@@ -10,6 +10,7 @@ mod daemon_end;
 mod growth;
 mod histories;
 mod incidents;
+mod join_count;
 mod keys;
 mod links;
 mod ncssdk;
@@ -32,6 +33,7 @@ pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     growth::run_all(suite);
     histories::run_all(suite);
     incidents::run_all(suite);
+    join_count::run_all(suite);
     keys::run_all(suite);
     links::run_all(suite);
     ncssdk::run_all(suite);

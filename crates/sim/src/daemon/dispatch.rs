@@ -84,6 +84,10 @@ impl SimDaemons {
                     server.event(*conn, message);
                 }
             }
+            OutputKind::RingInstalled { members, stayed } => {
+                let config = self.cluster.running_config(node);
+                services.install_ring(server, config, members, &stayed);
+            }
             OutputKind::NodeList {
                 ring,
                 members,
@@ -97,10 +101,7 @@ impl SimDaemons {
                 ring,
                 members,
                 quorate,
-            } => {
-                let config = self.cluster.running_config(node);
-                services.update_membership(server, config, (ring, &members, quorate));
-            }
+            } => services.update_quorum(server, ring, &members, quorate),
             OutputKind::Key { key, value } => services.cmap.map.set(server, key.as_bytes(), value),
             OutputKind::Reloaded {
                 number,

@@ -25,6 +25,7 @@ pub(super) struct NodeServices {
     pub(super) closed_connections: u64,
     /// Whether the first synchronization has completed: until then connecting returns `EAGAIN`.
     pub(super) ready: bool,
+    /// The members of the latest ring, synchronized or not.
     pub(super) members: Vec<NodeId>,
     /// `runtime.members.N.join_count`.
     join_counts: BTreeMap<NodeId, u32>,
@@ -68,34 +69,50 @@ impl NodeServices {
         listeners.try_for_each(|listener| server.set_paused(*listener, paused))
     }
 
-    /// Applies votequorum's decision to `runtime.members` in cmap, and to the quorum service.
-    pub(super) fn update_membership(
+    /// Updates `runtime.members` in cmap, as `confchg_fn` in corosync's `main.c` does. A member of
+    /// both rings that has not `stayed` first leaves and then joins.
+    pub(super) fn install_ring(
         &mut self,
         server: &mut Server,
         config: &ClusterConfig,
-        (ring, members, quorate): (RingId, &[NodeId], bool),
+        members: Vec<NodeId>,
+        stayed: &[u32],
+    ) {
+        let has_moved = |node: &&NodeId| !stayed.contains(&node.0);
+        for node in self.members.iter().filter(has_moved) {
+            let (key, value) = keys::left(*node);
+            self.cmap.map.set(server, key.as_bytes(), Some(value));
+        }
+        for node in members.iter().filter(has_moved) {
+            let times = self.join_counts.entry(*node).or_default();
+            *times += 1;
+            for (key, value) in keys::joined(config, *node, *times) {
+                self.cmap.map.set(server, key.as_bytes(), Some(value));
+            }
+        }
+        self.members = members;
+    }
+
+    /// Applies votequorum's decision to the quorum service.
+    pub(super) fn update_quorum(
+        &mut self,
+        server: &mut Server,
+        ring: RingId,
+        members: &[NodeId],
+        quorate: bool,
     ) {
         if members.is_empty() {
             // votequorum is starting.
             return;
         }
         self.ready = true;
-        for node in members.iter().filter(|node| !self.members.contains(node)) {
-            let times = self.join_counts.entry(*node).or_default();
-            *times += 1;
-            for (key, value) in keys::joined(config, *node, *times) {
-                // The node has sent its version, unless it is 0.
-                if !key.ends_with(".config_version") || self.cmap.map.get(key.as_bytes()).is_none()
-                {
-                    self.cmap.map.set(server, key.as_bytes(), Some(value));
-                }
+        for node in members {
+            // By now each member has sent its version, unless the version is 0.
+            let (key, value) = keys::default_config_version(*node);
+            if self.cmap.map.get(key.as_bytes()).is_none() {
+                self.cmap.map.set(server, key.as_bytes(), Some(value));
             }
         }
-        for node in self.members.iter().filter(|node| !members.contains(node)) {
-            let (key, value) = keys::left(*node);
-            self.cmap.map.set(server, key.as_bytes(), Some(value));
-        }
-        self.members = members.to_vec();
         self.quorum.update(server, ring, members, quorate);
     }
 

@@ -44,6 +44,13 @@ pub enum OutputKind {
         /// The encoded message.
         message: Vec<u8>,
     },
+    /// totem has installed a ring. The ring may break before any service reports it.
+    RingInstalled {
+        /// The ring's members.
+        members: Vec<NodeId>,
+        /// The members that come from the same ring as this node: corosync's transitional ring.
+        stayed: Vec<u32>,
+    },
     /// The quorum service has synchronized, which it does before votequorum.
     NodeList {
         /// The ring.

@@ -112,12 +112,19 @@ pub(crate) fn joined(config: &ClusterConfig, node: NodeId, times: u32) -> Vec<En
         .map(|(link, address)| format!("r({link}) ip({address}) "))
         .collect();
     let key = |name: &str| format!("runtime.members.{node}.{name}");
-    vec![
-        (key("config_version"), Value::U64(0)),
-        (key("ip"), Value::Str(address)),
-        (key("join_count"), Value::U32(times)),
-        (key("status"), Value::from("joined")),
-    ]
+    let mut entries = Vec::new();
+    if times == 1 {
+        entries.push((key("ip"), Value::Str(address)));
+    }
+    entries.push((key("join_count"), Value::U32(times)));
+    entries.push((key("status"), Value::from("joined")));
+    entries
+}
+
+/// The version of a member whose corosync.conf has no `totem.config_version`.
+pub(crate) fn default_config_version(node: NodeId) -> Entry {
+    let key = format!("runtime.members.{node}.config_version");
+    (key, Value::U64(0))
 }
 
 /// The status of a node that left the ring.

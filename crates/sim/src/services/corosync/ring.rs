@@ -20,6 +20,10 @@ impl Corosync<'_> {
 
     /// A ring has formed. `stayed` are the members that come from the same ring as this node.
     pub(crate) fn sync_init(&mut self, ring: RingId, members: &[NodeId], stayed: Vec<u32>) {
+        self.publish(OutputKind::RingInstalled {
+            members: members.to_vec(),
+            stayed: stayed.clone(),
+        });
         self.state.process.owes_barrier = false;
         if self
             .state
