@@ -94,7 +94,8 @@ impl Cluster {
     }
 
     /// Starts corosync on a node. The node forms a ring of its own, which merges with the others
-    /// later.
+    /// later. With [ring races](Self::set_ring_races), a restarted udpu node may instead join the
+    /// others at once.
     ///
     /// # Errors
     ///
@@ -109,13 +110,37 @@ impl Cluster {
         self.on(node, |corosync| corosync.start())
             .map_err(refused)?;
         self.network.set_state(node, Up);
+        let is_restart = self.membership.member(node).stored_seq > 0;
         self.membership.started(node);
         if self.recording.is_none() {
-            self.form(&[node], None);
+            let members = if is_restart {
+                self.gather_after_restart(node)
+            } else {
+                vec![node]
+            };
+            self.form(&members, None);
         }
         self.with_devices(|devices, cx| devices.node_started(node, cx));
         self.network_changed();
         Ok(())
+    }
+
+    /// Chooses the members of a restarted node's first ring. With udpu, the others may answer the
+    /// node's join message before it has formed a ring of its own. knet's links come up too late.
+    fn gather_after_restart(&mut self, node: Node) -> Vec<Node> {
+        /// Measured on corosync 3.1.7: 3 of 10 restarts.
+        const DIRECT_JOIN_PERCENT: usize = 30;
+
+        if !self.timeline.has_ring_races || self.config().transport() == Transport::Knet {
+            return vec![node];
+        }
+        let is_answered = self.timeline.rng.chance(DIRECT_JOIN_PERCENT);
+        if !is_answered {
+            return vec![node];
+        }
+        self.regroup();
+        self.membership
+            .gather_at_once(node, &self.network, self.timeline.now())
     }
 
     /// Starts all nodes of corosync.conf that are down.

@@ -205,6 +205,29 @@ impl Membership {
         Some(members)
     }
 
+    /// Gathers a starting node and all nodes that it reaches, for a ring that forms now. The node
+    /// stays alone if any of the others must first wait for a lost member.
+    pub(crate) fn gather_at_once(
+        &mut self,
+        node: Node,
+        network: &Network,
+        now: Duration,
+    ) -> Vec<Node> {
+        let is_reached = |other: &Node| network.reaches(network.group(node), *other);
+        let mut members: Vec<Node> = network.nodes().filter(is_reached).collect();
+        let mut rings = members.iter().filter_map(|&member| self.ring_of(member));
+        if !rings.all(|ring| ring.members.iter().all(is_reached)) {
+            return vec![node];
+        }
+        for &member in &members {
+            let ring = self.ring_of(member);
+            let has_lost_token = ring.is_some_and(|ring| ring.has_lost_token(now));
+            self.members[member].tokens_lost += u64::from(has_lost_token);
+        }
+        members.sort_unstable();
+        members
+    }
+
     /// Forms a ring of one node or more. Unless it has a recorded id, its sequence number is the
     /// highest stored one plus 4 (`totemsrp.c`).
     pub(crate) fn form(

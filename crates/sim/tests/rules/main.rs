@@ -12,6 +12,7 @@ mod outages;
 mod qdevice;
 mod remote_commands;
 mod replay;
+mod restarts;
 mod ring_races;
 mod scenarios;
 mod search;

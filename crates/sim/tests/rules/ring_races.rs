@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use proptest::collection::vec;
 use proptest::prelude::*;
+use quorate_conf::ClusterConfig;
 use quorate_engine::{ClientId, Compat, NodeId};
 use quorate_proto::cpg::{Event, Request};
 use quorate_scenario::DaemonState;
@@ -13,10 +14,15 @@ use quorate_sim::{Cluster, OutputKind};
 use quorate_testkit::random::rounds;
 
 use crate::histories::{Op, apply, op, restore};
+use crate::restarts::with_transport;
 use crate::{config, ids, ms, split, view};
 
 fn started(nodes: usize, seed: u64, has_ring_races: bool) -> Cluster {
-    let mut cluster = Cluster::new(config(&vec![1; nodes], &[]), Compat::default(), seed);
+    started_with(config(&vec![1; nodes], &[]), seed, has_ring_races)
+}
+
+pub(crate) fn started_with(config: ClusterConfig, seed: u64, has_ring_races: bool) -> Cluster {
+    let mut cluster = Cluster::new(config, Compat::default(), seed);
     cluster.set_ring_races(has_ring_races);
     cluster.start_all().unwrap();
     cluster.run_until_idle();
@@ -329,11 +335,11 @@ fn gap() -> impl Strategy<Value = Gap> {
 }
 
 fn run(nodes: usize, seed: u64, has_ring_races: bool, steps: &[(Op, Gap)]) -> Group {
-    let mut group = Group::new(started(nodes, seed, has_ring_races));
+    let has_knet = seed % 2 == 0;
+    let config = with_transport(nodes, if has_knet { "knet" } else { "udpu" }, "");
+    let mut group = Group::new(started_with(config, seed, has_ring_races));
     let all: Vec<u32> = (1..).take(nodes).collect();
     let rings = all.iter().map(|&node| (node, all.clone())).collect();
-    let has_knet = seed % 2 == 0;
-    group.cluster.set_instant_links(!has_knet);
     let mut contacts = Contacts {
         rings,
         has_knet,
