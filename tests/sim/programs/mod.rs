@@ -3,7 +3,9 @@
 mod dlm;
 mod examples;
 mod fence_virtd;
+mod fencing_token;
 mod host_programs;
+mod ncs_locks;
 mod notifyd;
 mod pacemaker;
 pub(crate) mod qnetd;
@@ -17,7 +19,9 @@ pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     dlm::run_all(suite);
     examples::run_all(suite);
     fence_virtd::run_all(suite);
+    fencing_token::run_all(suite);
     host_programs::run_all(suite);
+    ncs_locks::run_all(suite);
     notifyd::run_all(suite);
     pacemaker::run_all(suite);
     qnetd::run_all(suite);
