@@ -3,7 +3,7 @@
 use crate::error::Failure;
 use crate::handles::try_box;
 use once_cell::race::OnceRef;
-use quorate_client::{Endpoint, Options};
+use quorate_client::{Endpoint, Options, process};
 use std::ffi::{CStr, OsString};
 use std::ops::Deref;
 use std::os::unix::ffi::OsStringExt;
@@ -47,14 +47,11 @@ pub(crate) fn options() -> Result<Chosen, Failure> {
     }
 }
 
-/// Applies `QUORATE_BLOCK_SIGNALS`. A program with elevated privileges ignores it, because its user chooses the environment
-/// and can send it signals.
+/// Applies `QUORATE_BLOCK_SIGNALS`.
 pub(crate) fn configure_guard() {
     let is_zero = with_variable(c"QUORATE_BLOCK_SIGNALS", |value| value == Some(b"0"));
-    // SAFETY: getauxval takes no pointers.
-    let is_privileged = unsafe { libc::getauxval(libc::AT_SECURE) } != 0;
     // SAFETY: the variable is documented as the program's promise that meets this contract.
-    unsafe { quorate_ffi::set_blocks_signals(!is_zero || is_privileged) };
+    unsafe { quorate_ffi::set_blocks_signals(!is_zero) };
 }
 
 fn read() -> Result<Options, Failure> {
@@ -78,7 +75,11 @@ fn variable(name: &CStr) -> Result<Option<OsString>, Failure> {
     })
 }
 
+/// Passes a variable to `read`. In a set-user-ID or set-group-ID program every variable counts as unset.
 fn with_variable<T>(name: &CStr, read: impl FnOnce(Option<&[u8]>) -> T) -> T {
+    if process::is_privileged() {
+        return read(None);
+    }
     // SAFETY: `name` is a string.
     let value = unsafe { libc::getenv(name.as_ptr()) };
     // SAFETY: a string from getenv; as with any use of getenv, no thread may change it meanwhile.

@@ -7,8 +7,8 @@ use std::sync::LazyLock;
 
 use quorate_testkit::compare::assert_same;
 use quorate_testkit::{
-    Cluster, Ended, HostTest, Library, Node, Requirements, SharedClusters, Suite, add_tests,
-    source_root,
+    CProgram, Cluster, Ended, HostTest, Library, Node, Requirements, SharedClusters, Suite,
+    add_tests, source_root,
 };
 
 use super::{run_program, running};
@@ -68,7 +68,10 @@ pub(super) fn run_all(suite: &mut Suite, needs: &Requirements, cluster: &SharedC
     add_tests!(
         suite,
         &setpriv,
-        [real_and_effective_user_have_access_as_with_original]
+        [
+            real_and_effective_user_have_access_as_with_original,
+            privileged_program_reads_no_variable
+        ]
     );
     suite.test_on(
         cluster,
@@ -266,6 +269,47 @@ fn other_libraries_with_raised_rights(node: &Node) {
         connect 0\nNCS_Register 0\n\
         quorate_start: a set-user-ID program cannot start clusters\n"
     );
+}
+
+/// The program reports each look-up, so this also covers variables without a visible effect.
+fn privileged_program_reads_no_variable() {
+    let cluster = Cluster::on_any_transport()
+        .section("uidgid {\n    uid: nobody\n}\n")
+        .start();
+    for library in Library::BOTH {
+        let directory = library.find().expect("it is built");
+        let mut program = super::program("variables").flag(&format!(
+            "-Wl,--no-as-needed,-rpath,{}",
+            directory.display()
+        ));
+        if library == Library::Ours {
+            program = program.ours().flag("-DOURS");
+            program = program
+                .link("quorate_preload")
+                .link("ncssdk")
+                .link("quorate");
+        }
+        let clients = ["votequorum", "quorum", "cmap", "cfg", "cpg"];
+        let program = clients.into_iter().fold(program, CProgram::link).build();
+        let run = |mode: &str, launcher: &str| {
+            let script = format!(
+                "install -g 65534 -m {mode} {} /run/variables
+                 unset LD_LIBRARY_PATH
+                 QUORATE_TIMEOUT_MS=never QUORATE_COMMAND=/bin/false {launcher} /run/variables",
+                program.display()
+            );
+            shell(cluster.node(1), &script)
+        };
+        let is_read = run("755", "").contains("reads QUORATE_TIMEOUT_MS");
+        assert_eq!(is_read, library == Library::Ours);
+        let expected = "CS_OK\n".repeat(clients.len());
+        assert_same("set-group-ID", &expected, &run("2755", ""));
+        assert_same(
+            "set-user-ID",
+            &expected,
+            &run("4755", "setpriv --reuid=65534"),
+        );
+    }
 }
 
 fn no_daemon_in_run_dir(node: &Node) {

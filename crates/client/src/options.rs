@@ -1,6 +1,7 @@
 //! Connection options, and their environment variables.
 
 use quorate_ipc::Endpoint;
+use quorate_ipc::process::secure_variable;
 use std::ffi::{OsStr, OsString};
 use std::time::Duration;
 
@@ -35,16 +36,16 @@ pub struct OptionsError(String);
 
 impl Options {
     /// Reads `QUORATE_RUN_DIR`, `QUORATE_TIMEOUT_MS` (unset, empty or 0: no timeout) and
-    /// `QUORATE_BUSY_POLL` (0: off) from the environment.
+    /// `QUORATE_BUSY_POLL` (0: off) from the environment. A set-user-ID or set-group-ID program ignores all three.
     ///
     /// # Errors
     ///
     /// If `QUORATE_TIMEOUT_MS` is not a number.
     pub fn from_environment() -> Result<Self, OptionsError> {
         Self::with_values(
-            std::env::var_os(RUN_DIR),
-            std::env::var_os(TIMEOUT).as_deref(),
-            std::env::var_os(BUSY_POLL).as_deref(),
+            secure_variable(RUN_DIR),
+            secure_variable(TIMEOUT).as_deref(),
+            secure_variable(BUSY_POLL).as_deref(),
         )
     }
 

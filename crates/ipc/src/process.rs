@@ -3,7 +3,7 @@
 use crate::sys;
 use crate::sys::thread::{self, SignalsBlocked};
 use once_cell::race::OnceBool;
-use std::ffi::CStr;
+use std::ffi::{CStr, OsString};
 use std::fs::File;
 use std::hash::{DefaultHasher, Hasher};
 use std::io::{self, Read as _};
@@ -70,6 +70,20 @@ impl Forks {
     pub(crate) fn generation(&self) -> u32 {
         self.generation
     }
+}
+
+/// Whether the program is set-user-ID or set-group-ID, or has file capabilities. Such a program must ignore its
+/// environment, which a less privileged user has chosen.
+pub fn is_privileged() -> bool {
+    sys::runs_with_raised_rights()
+}
+
+/// Reads an environment variable; `None` if the program [is privileged](is_privileged), as with `secure_getenv(3)`.
+pub fn secure_variable(name: &str) -> Option<OsString> {
+    if is_privileged() {
+        return None;
+    }
+    std::env::var_os(name)
 }
 
 /// Whether the thread runs under a system call filter (seccomp).

@@ -22,11 +22,6 @@ const PLACES: [&str; 4] = [
 ];
 
 fn command() -> Result<PathBuf, Error> {
-    // SAFETY: getauxval takes no pointers.
-    if unsafe { libc::getauxval(libc::AT_SECURE) } != 0 {
-        let text = "a set-user-ID program cannot start clusters";
-        return Err(Error::system(text));
-    }
     if let Some(given) = std::env::var_os(VARIABLE).filter(|given| !given.is_empty()) {
         return Ok(given.into());
     }

@@ -85,6 +85,11 @@ const RESERVED: [&str; 6] = [
 
 fn start(mut words: Vec<OsString>) -> Result<*mut quorate_t, Error> {
     static NUMBER: AtomicU32 = AtomicU32::new(1);
+    // The library reads the environment only for a cluster, so this check covers every variable.
+    // SAFETY: getauxval takes no pointers.
+    if unsafe { libc::getauxval(libc::AT_SECURE) } != 0 {
+        return Err(Error::system("a set-user-ID program cannot start clusters"));
+    }
     for word in &words {
         let word = word.to_string_lossy();
         if RESERVED.contains(&word.split('=').next().unwrap_or_default()) {

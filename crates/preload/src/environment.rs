@@ -31,10 +31,6 @@ impl Inherited {
 
     /// The value; `None` without one, and in a set-user-ID program.
     pub(crate) fn get(&self) -> Option<&'static CStr> {
-        // SAFETY: getauxval takes no pointers.
-        if unsafe { libc::getauxval(libc::AT_SECURE) } != 0 {
-            return None;
-        }
         variable(self.name).or_else(|| saved(&self.first))
     }
 }
@@ -80,8 +76,12 @@ fn saved(string: &AtomicPtr<c_char>) -> Option<&'static CStr> {
     (!string.is_null()).then(|| unsafe { CStr::from_ptr(string) })
 }
 
-/// A variable of this process, unless it is empty.
+/// A variable of this process, unless it is empty or the program is set-user-ID or set-group-ID.
 pub(crate) fn variable(name: &CStr) -> Option<&'static CStr> {
+    // SAFETY: getauxval takes no pointers.
+    if unsafe { libc::getauxval(libc::AT_SECURE) } != 0 {
+        return None;
+    }
     // SAFETY: the name is terminated. The value stays valid unless the program changes the variable meanwhile, which no
     // C program may do next to a getenv.
     let value = unsafe {
