@@ -9,6 +9,7 @@ use quorate_client::raw::{Call, EventPause, Resumable, Signal, Taken};
 use quorate_ffi::cancellation_point;
 use std::mem::ManuallyDrop;
 use std::ptr;
+use std::sync::atomic::{Ordering, fence};
 use std::time::Duration;
 
 /// Limit of events of one CS_DISPATCH_ALL, so that a daemon that sends them faster than they are delivered
@@ -112,7 +113,7 @@ fn next<'a, S: Service>(
     let buffer = ptr::from_mut(buffer);
     guarded(|| {
         let session = Session::<S>::of(handle)?;
-        let connection = &session.connection;
+        let connection = session.event_connection();
         session.set_hint(0);
         if let Some(signal) = signal {
             connection.examine(signal)?;
@@ -131,6 +132,11 @@ fn next<'a, S: Service>(
         let has_event = matches!(event, Taken::Event(_));
         if !has_event {
             session.set_hint(connection.event_pause().to_bits());
+            // Another thread may have replaced the connection meanwhile.
+            fence(Ordering::SeqCst);
+            if !ptr::eq(connection, session.event_connection()) {
+                session.set_hint(0);
+            }
         }
         let more = || connection.has_event() || (blocks && connection.expects_event());
         let again = has_event && more();

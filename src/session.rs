@@ -33,6 +33,12 @@ pub(crate) trait Service: Sized + 'static {
     /// Starts to connect.
     fn start(options: &Options) -> Result<Connecting, Error>;
 
+    /// A connection that receives events in place of the session's first connection.
+    #[inline(always)]
+    fn replacement(_state: &Self::State) -> Option<&Connection> {
+        None
+    }
+
     /// Returns the next queued event, without blocking.
     fn next_event<'a>(
         link: Resumable<'_>,
@@ -129,14 +135,7 @@ impl<S: Service> Session<S> {
         if handle.is_null() {
             return Err(CsError::CS_ERR_INVALID_PARAM);
         }
-        cancellation_point();
-        let mut opening = Kept::none();
-        guarded(|| {
-            let opened = Opening::advance::<S, T>(&mut opening, &ask);
-            if !matches!(&opened, Err(failure) if failure.is_pending()) {
-                opening.clear();
-            }
-            let (connection, reply) = opened?;
+        Self::connect(ask, |connection| {
             let session = try_box(Self {
                 connection,
                 callbacks,
@@ -147,8 +146,33 @@ impl<S: Service> Session<S> {
             // SAFETY: not NULL, and otherwise valid by this function's contract. Written here, because
             // the thread may exit right after the step.
             unsafe { handle.write(new) };
+            Ok(())
+        })
+    }
+
+    /// Connects, sends a first request and passes the connection to `keep`. Returns the reply.
+    #[inline(always)]
+    pub(crate) fn connect<T>(
+        ask: impl Fn(S::Client<Resumable<'_>>) -> Result<T, Error>,
+        keep: impl Fn(Connection) -> Result<(), Failure>,
+    ) -> Result<T, CsError> {
+        cancellation_point();
+        let mut opening = Kept::none();
+        guarded(|| {
+            let opened = Opening::advance::<S, T>(&mut opening, &ask);
+            if !matches!(&opened, Err(failure) if failure.is_pending()) {
+                opening.clear();
+            }
+            let (connection, reply) = opened?;
+            keep(connection)?;
             Ok(reply)
         })
+    }
+
+    /// The connection that receives the session's events.
+    #[inline(always)]
+    pub(crate) fn event_connection(&self) -> &Connection {
+        S::replacement(&self.state).unwrap_or(&self.connection)
     }
 
     /// Invalidates the handle and closes its connection. Other threads in a call return; the last one frees
@@ -156,7 +180,11 @@ impl<S: Service> Session<S> {
     #[inline(always)]
     pub(crate) fn finalize(handle: u64) -> CsError {
         status(|| {
-            S::sessions().handles.remove(handle)?.connection.close();
+            let session = S::sessions().handles.remove(handle)?;
+            session.connection.close();
+            if let Some(replacement) = S::replacement(&session.state) {
+                replacement.close();
+            }
             Ok(())
         })
     }
@@ -206,7 +234,7 @@ impl<S: Service> Session<S> {
     /// The descriptor that is readable when an event is queued.
     #[inline(always)]
     pub(crate) fn fd(handle: u64) -> Result<c_int, CsError> {
-        guarded(|| Ok(Self::of(handle)?.connection.fd().as_raw_fd()))
+        guarded(|| Ok(Self::of(handle)?.event_connection().fd().as_raw_fd()))
     }
 
     /// The program's private pointer, or NULL.

@@ -296,8 +296,8 @@ cs_error_t cpg_model_initialize(cpg_handle_t *handle,
  * Leaves the group, closes the connection and frees the handle and its lists.
  *
  * A cpg_dispatch() that waits in another thread returns CS_ERR_BAD_HANDLE. Can be called in a callback: the
- * dispatch returns CS_ERR_BAD_HANDLE after it. In a forked child it frees the child's copy, and does not affect
- * the parent's connection.
+ * dispatch returns CS_ERR_BAD_HANDLE after it. In a forked child it frees the child's copy, and leaves a group
+ * that the child has joined. The parent's connection stays open, and the parent stays in a group that it has joined.
  *
  * @return CS_OK, also if corosync has ended; CS_ERR_BAD_HANDLE
  */
@@ -461,8 +461,8 @@ cs_error_t cpg_context_get(cpg_handle_t handle, void **context);
  * @param iovec the parts of the message
  * @param iov_len their number
  *
- * @return CS_OK, also if the handle has not joined a group and the message is not long; CS_ERR_TRY_AGAIN: nothing was
- * sent, because too many messages are queued, or nodes are joining or leaving the cluster; CS_ERR_INVALID_PARAM: `iovec`
+ * @return CS_OK, also if the handle has not joined a group and the message is not long; CS_ERR_TRY_AGAIN: no member
+ * receives it, because too many messages are queued, or nodes are joining or leaving the cluster; CS_ERR_INVALID_PARAM: `iovec`
  * is NULL. For long messages also: CS_ERR_NOT_EXIST: not a member; CS_ERR_INTERRUPT: the group's members have changed, and
  * none receives the message; CS_ERR_TOO_BIG: it has 4 GiB or more; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT;
  * CS_ERR_NO_MEMORY
@@ -508,7 +508,7 @@ cs_error_t cpg_zcb_free(cpg_handle_t _handle, void *buffer);
  * @param msg the message
  * @param msg_len its length in bytes
  *
- * @return as cpg_mcast_joined()
+ * @return as cpg_mcast_joined(), but CS_ERR_TRY_AGAIN in place of CS_ERR_INTERRUPT
  *
  * # Safety
  *

@@ -1,6 +1,7 @@
 //! Functions for sessions and groups.
 
 use super::iterations::forget_iterations;
+use super::replacement::{GroupCall, replace_if_retired};
 use super::service::{LibCpg, Session, address};
 use super::types::{
     CPG_MAX_NAME_LENGTH, CPG_MEMBERS_MAX, CPG_MODEL_V1_DELIVER_INITIAL_TOTEM_CONF, cpg_address,
@@ -11,8 +12,8 @@ use crate::corotypes::{CsError, cs_error_t};
 use crate::dispatch::dispatch;
 use crate::guard::{guarded, status};
 use libc::{c_int, c_uint, c_void};
-use quorate_client::raw::{Call, CpgJoining, Resumable};
-use quorate_client::{CPG_ATOMIC_MAX, Cpg, process};
+use quorate_client::raw::{CpgFinalizing, CpgJoining};
+use quorate_client::{CPG_ATOMIC_MAX, Cpg};
 use quorate_ffi::cancellation_point;
 use std::ptr;
 use std::slice;
@@ -96,17 +97,22 @@ pub unsafe extern "C-unwind" fn cpg_model_initialize(
 /// Leaves the group, closes the connection and frees the handle and its lists.
 ///
 /// A cpg_dispatch() that waits in another thread returns CS_ERR_BAD_HANDLE. Can be called in a callback: the
-/// dispatch returns CS_ERR_BAD_HANDLE after it. In a forked child it frees the child's copy, and does not affect
-/// the parent's connection.
+/// dispatch returns CS_ERR_BAD_HANDLE after it. In a forked child it frees the child's copy, and leaves a group
+/// that the child has joined. The parent's connection stays open, and the parent stays in a group that it has joined.
 ///
 /// @return CS_OK, also if corosync has ended; CS_ERR_BAD_HANDLE
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn cpg_finalize(handle: cpg_handle_t) -> cs_error_t {
-    let is_own = guarded(|| Ok(Session::of(handle)?.state.generation == process::generation()));
-    if is_own == Ok(true) {
-        // So that the process can join the group again at once. The daemon notices the end of the connection in any case.
-        let _ = Session::status(handle, |cpg| cpg.finalize());
-    }
+    cancellation_point();
+    let call = GroupCall::default();
+    let progress = CpgFinalizing::default();
+    // So that the process can join the group again at once. The handle is freed even if the daemon does not answer.
+    let _ = status(|| {
+        let session = Session::of(handle)?;
+        let group = session.state.group();
+        let group = group.as_ref().map_or(&[][..], bytes_of);
+        Ok(Cpg::from(call.link(&session)).try_finalize(&progress, group)?)
+    });
     let finalized = Session::finalize(handle);
     if finalized == CsError::CS_OK {
         forget_iterations(handle);
@@ -126,8 +132,14 @@ pub extern "C-unwind" fn cpg_finalize(handle: cpg_handle_t) -> cs_error_t {
 /// `fd` must be NULL or writable.
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn cpg_fd_get(handle: cpg_handle_t, fd: *mut c_int) -> cs_error_t {
+    let descriptor = || {
+        // After a failure the first connection's descriptor is still valid.
+        let _ = replace_if_retired(handle);
+        guarded(|| Session::of(handle).map(|session| session.state.replacement.forbid()))?;
+        Session::fd(handle)
+    };
     // SAFETY: the contract of `fd` is the same.
-    unsafe { store(fd, || Session::fd(handle)) }
+    unsafe { store(fd, descriptor) }
 }
 
 /// Runs callbacks for queued events.
@@ -175,12 +187,16 @@ pub unsafe extern "C-unwind" fn cpg_join(
         Err(error) => return error,
     };
     cancellation_point();
-    let (call, progress) = (Call::new(), CpgJoining::default());
+    if let Err(error) = replace_if_retired(handle) {
+        return error;
+    }
+    let call = GroupCall::default();
+    let progress = CpgJoining::default();
     status(|| {
         let session = Session::of(handle)?;
         let left = session.state.group();
         let left = left.as_ref().map_or(&[][..], bytes_of);
-        let cpg = Cpg::from(Resumable::new(&session.connection, &call));
+        let cpg = Cpg::from(call.link(&session));
         cpg.try_join(&progress, name, session.callbacks.flags, left)?;
         session.state.set_group(name);
         Ok(())
@@ -213,7 +229,12 @@ pub unsafe extern "C-unwind" fn cpg_leave(
         Err(error) => return error,
     };
     let joined = joined.as_ref().map(bytes_of);
-    Session::status(handle, |cpg| cpg.try_leave(joined.unwrap_or(given)))
+    cancellation_point();
+    let call = GroupCall::default();
+    status(|| {
+        let session = Session::of(handle)?;
+        Ok(Cpg::from(call.link(&session)).try_leave(joined.unwrap_or(given))?)
+    })
 }
 
 /// Returns the members of a group, which need not be the one that was joined.

@@ -3,6 +3,7 @@
 mod calls;
 mod iterations;
 mod multicast;
+mod replacement;
 mod service;
 mod types;
 

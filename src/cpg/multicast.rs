@@ -1,5 +1,6 @@
 //! Functions that send messages.
 
+use super::replacement::GroupCall;
 use super::service::Session;
 use super::types::cpg_handle_t;
 use crate::arguments::Guarantee;
@@ -7,7 +8,7 @@ use crate::corotypes::{CsError, cs_error_t};
 use crate::error::Failure;
 use crate::guard::status;
 use libc::{c_uint, c_void, iovec};
-use quorate_client::raw::{Call, CpgOutgoing, Link, Resumable};
+use quorate_client::raw::{CpgOutgoing, Link};
 use quorate_client::{CPG_ATOMIC_MAX, Cpg, cpg};
 use quorate_ffi::{Kept, cancellation_point};
 use std::slice;
@@ -25,8 +26,8 @@ const TURN: Duration = Duration::from_millis(1);
 /// @param iovec the parts of the message
 /// @param iov_len their number
 ///
-/// @return CS_OK, also if the handle has not joined a group and the message is not long; CS_ERR_TRY_AGAIN: nothing was
-/// sent, because too many messages are queued, or nodes are joining or leaving the cluster; CS_ERR_INVALID_PARAM: `iovec`
+/// @return CS_OK, also if the handle has not joined a group and the message is not long; CS_ERR_TRY_AGAIN: no member
+/// receives it, because too many messages are queued, or nodes are joining or leaving the cluster; CS_ERR_INVALID_PARAM: `iovec`
 /// is NULL. For long messages also: CS_ERR_NOT_EXIST: not a member; CS_ERR_INTERRUPT: the group's members have changed, and
 /// none receives the message; CS_ERR_TOO_BIG: it has 4 GiB or more; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT;
 /// CS_ERR_NO_MEMORY
@@ -54,8 +55,12 @@ pub unsafe extern "C-unwind" fn cpg_mcast_joined(
     let bytes = |part: &iovec| unsafe { slice::from_raw_parts(part.iov_base.cast(), part.iov_len) };
     let parts = parts.map(bytes);
     if total <= CPG_ATOMIC_MAX {
-        return Session::status(handle, |cpg| {
-            cpg.multicast_parts(cpg::Guarantee(guarantee), parts.clone())
+        cancellation_point();
+        let call = GroupCall::default();
+        return status(|| {
+            let session = Session::of(handle)?;
+            let cpg = Cpg::from(call.link(&session));
+            Ok(cpg.multicast_parts(cpg::Guarantee(guarantee), parts.clone())?)
         });
     }
     if u32::try_from(total).is_err() {
@@ -85,10 +90,11 @@ fn multicast_large<'p>(
     parts: impl Iterator<Item = &'p [u8]> + Clone,
 ) -> cs_error_t {
     cancellation_point();
-    let (call, mut sending) = (Call::new(), Kept::none());
+    let call = GroupCall::default();
+    let mut sending = Kept::none();
     let sent = status(|| {
         let session = Session::of(handle)?;
-        let link = Resumable::new(&session.connection, &call);
+        let link = call.link(&session);
         if sending.get().is_none() {
             if !session.state.sender.enter() {
                 return Ok(link.restart(TURN)?);
@@ -157,7 +163,7 @@ pub unsafe extern "C-unwind" fn cpg_zcb_free(
 /// @param msg the message
 /// @param msg_len its length in bytes
 ///
-/// @return as cpg_mcast_joined()
+/// @return as cpg_mcast_joined(), but CS_ERR_TRY_AGAIN in place of CS_ERR_INTERRUPT
 ///
 /// # Safety
 ///
@@ -174,5 +180,9 @@ pub unsafe extern "C-unwind" fn cpg_zcb_mcast_joined(
         iov_len: msg_len,
     };
     // SAFETY: one part, readable by this function's contract.
-    unsafe { cpg_mcast_joined(handle, guarantee, &part, 1) }
+    match unsafe { cpg_mcast_joined(handle, guarantee, &part, 1) } {
+        // The original sends up to 1 MiB whole, so programs do not expect an interruption.
+        CsError::CS_ERR_INTERRUPT => CsError::CS_ERR_TRY_AGAIN,
+        result => result,
+    }
 }

@@ -1,11 +1,12 @@
 //! What libcpg adds to the layer of all client libraries: its callbacks, events and large messages.
 
+use super::replacement::Replacement;
 use super::types::{CPG_MAX_NAME_LENGTH, cpg_address, cpg_model_v1_data, cpg_name, cpg_ring_id};
 use crate::session::{self, Service, Sessions};
 use libc::c_char;
 use quorate_client::raw::{
-    Connecting, CpgAddress, CpgBuffer, CpgEvent, CpgFragments, CpgSmallBuffer, Link, Resumable,
-    Taken,
+    Connecting, Connection, CpgAddress, CpgBuffer, CpgEvent, CpgFragments, CpgSmallBuffer, Link,
+    Resumable, Taken,
 };
 use quorate_client::{Cpg, Error, Options, process};
 use quorate_ffi::Kept;
@@ -37,8 +38,9 @@ pub(super) struct State {
     /// The group that was joined last.
     group: Mutex<Option<cpg_name>>,
     pub(super) sender: Sender,
+    pub(super) replacement: Replacement,
     /// The process that has connected.
-    pub(super) generation: u32,
+    generation: u32,
 }
 
 impl Default for State {
@@ -48,6 +50,7 @@ impl Default for State {
             spare: Mutex::default(),
             group: Mutex::default(),
             sender: Sender::default(),
+            replacement: Replacement::default(),
             generation: process::generation(),
         }
     }
@@ -138,6 +141,11 @@ impl Service for LibCpg {
 
     fn start(options: &Options) -> Result<Connecting, Error> {
         Cpg::start(options)
+    }
+
+    #[inline(always)]
+    fn replacement(state: &State) -> Option<&Connection> {
+        state.replacement.get()
     }
 
     fn next_event<'a>(

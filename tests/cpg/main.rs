@@ -1,12 +1,16 @@
 //! Compares our libcpg with the original on private corosync clusters. `host_programs` has what all client libraries
 //! have in common; `sim` runs the same programs in simulated clusters.
 
+mod forks;
+
 use std::path::PathBuf;
-use std::process::{Command, ExitCode};
+use std::process::{Command, ExitCode, Stdio};
 use std::{env, fs};
 
 use quorate_testkit::compare::{assert_same, run, run_tool_with_both, run_with_both};
-use quorate_testkit::{CProgram, Cluster, Library, Load, Requirements, Suite, add_tests, wait};
+use quorate_testkit::{
+    CProgram, Cluster, Library, Load, Requirements, Suite, Transport, add_tests, wait,
+};
 
 const TOOL: &str = "corosync-cpgtool";
 
@@ -22,9 +26,11 @@ fn main() -> ExitCode {
         [
             calls_return_same_results,
             members_with_either_library_receive_same_events,
+            large_message_with_full_queue_returns_try_again,
             threads_on_one_handle_lose_no_message
         ]
     );
+    forks::run_all(&mut suite, &needs);
     let needs = needs.program(TOOL);
     add_tests!(suite, &needs, [cpgtool_prints_same_output]);
     suite.run()
@@ -120,6 +126,41 @@ fn members_with_either_library_receive_same_events() {
     ] {
         for (original, got) in originals.iter().zip(run(libraries)) {
             assert_same(&format!("{libraries:?}"), original, &got);
+        }
+    }
+}
+
+/// Node 2 is frozen until the call returns. A call that blocks until corosync drops the node returns another result.
+fn large_message_with_full_queue_returns_try_again() {
+    let cluster = Cluster::builder()
+        .transport(Transport::Udpu)
+        .nodes(2)
+        .token(20_000)
+        .start();
+    for arguments in [["6000000", "1"], ["9000000", "30"]] {
+        for library in Library::BOTH {
+            let mut command = cluster
+                .node(1)
+                .command(program("full_queue"))
+                .with_args(arguments);
+            library.apply(&mut command, Load::Path);
+            command
+                .stdin(Stdio::piped())
+                .stdout(Stdio::piped())
+                .stderr(Stdio::null());
+            let printed = command
+                .spawn()
+                .expect("it starts")
+                .run_with_commands(|line| {
+                    match line {
+                        "pause" => cluster.node(2).pause(),
+                        "resume" => cluster.node(2).resume(),
+                        _ => return false,
+                    }
+                    true
+                });
+            let what = format!("{library:?}, {arguments:?}");
+            assert_same(&what, "CS_ERR_TRY_AGAIN\nintact\nCS_OK\n", &printed);
         }
     }
 }

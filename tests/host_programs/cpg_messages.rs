@@ -4,8 +4,9 @@
 use std::path::PathBuf;
 use std::process::{Command, Output};
 
+use quorate_client::{Cpg, Options};
 use quorate_ipc::Service;
-use quorate_proto::CsError::{CS_ERR_TRY_AGAIN, CS_OK};
+use quorate_proto::CsError::{self, CS_ERR_INTERRUPT, CS_ERR_TRY_AGAIN, CS_OK};
 use quorate_proto::cpg::{Address, Event, MembershipReply, Request, fragment_kind, reply_id};
 use quorate_proto::status;
 use quorate_testkit::daemon::{
@@ -27,17 +28,30 @@ pub(super) fn run_all(suite: &mut Suite) {
     test("cpg_change_of_384_members_is_delivered", large_change);
     test("cpg_membership_get_writes_at_most_128_members", large_list);
     test("cpg_fragments_with_wrong_length_are_skipped", wrong_length);
-    test("cpg_fragment_is_sent_until_accepted", late_fragment);
+    test("cpg_rejected_fragment_is_sent_again", late_fragment);
+    test(
+        "cpg_fragment_never_accepted_returns_try_again",
+        never_accepted,
+    );
+    test("cpg_interruption_after_wait_returns_try_again", interrupted);
+    test(
+        "cpg_interrupted_zero_copy_returns_try_again",
+        interrupted_zero_copy,
+    );
+    test(
+        "cpg_flow_control_within_message_returns_try_again",
+        stopped_within_message,
+    );
     test("cpg_refused_fragment_prints_nothing", refused_fragment);
 }
 
-/// Runs `cpg_messages.c` with both libraries, the original first. `reply` sends the messages that follow a request,
-/// or leaves it to a correct daemon.
-fn run_both(
-    argument: &str,
-    reply: impl Fn(&mut FakeConnection, &Request<'_>, usize) -> bool + Send + Sync + 'static,
-) -> [Output; 2] {
-    let daemon = FakeDaemon::start(
+/// Sends the messages that follow a request, given its number. Returns false to leave that to a correct daemon.
+trait Reply: Fn(&mut FakeConnection, &Request<'_>, usize) -> bool + Send + Sync + 'static {}
+
+impl<F: Fn(&mut FakeConnection, &Request<'_>, usize) -> bool + Send + Sync + 'static> Reply for F {}
+
+fn start_daemon(reply: impl Reply) -> FakeDaemon {
+    FakeDaemon::start(
         &[Service::Cpg],
         IpcType::Rings,
         move |service, mut connection| {
@@ -53,18 +67,25 @@ fn run_both(
                 }
             }
         },
+    )
+}
+
+/// Runs `cpg_messages.c` with both libraries, the original first.
+fn run_both(argument: &str, reply: impl Reply) -> [Output; 2] {
+    let daemon = start_daemon(reply);
+    Library::BOTH.map(|library| run(argument, library, &daemon))
+}
+
+fn run(argument: &str, library: Library, daemon: &FakeDaemon) -> Output {
+    let mut command = Command::new(program());
+    lead(&mut command, library, daemon);
+    let output = command.arg(argument).output().expect("the program starts");
+    println!(
+        "    {library:?}: {}; {}",
+        output.status,
+        text(&output.stdout).replace('\n', "; ")
     );
-    Library::BOTH.map(|library| {
-        let mut command = Command::new(program());
-        lead(&mut command, library, &daemon);
-        let output = command.arg(argument).output().expect("the program starts");
-        println!(
-            "    {library:?}: {}; {}",
-            output.status,
-            text(&output.stdout).replace('\n', "; ")
-        );
-        output
-    })
+    output
 }
 
 fn program() -> PathBuf {
@@ -150,20 +171,74 @@ fn wrong_length() {
     assert_eq!(original.status.code(), None, "it crashes");
 }
 
-/// The daemon's queue is full after the first fragment.
-fn late_fragment() {
-    let [original, ours] = run_both("multicast", |connection, request, count| {
+/// Answers the fragments with these results, and repeats the last result.
+fn answering(results: &'static [CsError]) -> impl Reply {
+    move |connection: &mut FakeConnection, request: &Request<'_>, count: usize| {
         let is_fragment = matches!(request, Request::PartialMcast { .. });
         if is_fragment {
             // The first request joins the group, the second is the first fragment.
-            let result = if count == 3 { CS_ERR_TRY_AGAIN } else { CS_OK };
-            let reply = status(reply_id::PARTIAL_MCAST, result);
-            connection.send(MessageType::Reply, &reply);
+            let result = results[(count - 2).min(results.len() - 1)];
+            connection.send(MessageType::Reply, &status(reply_id::PARTIAL_MCAST, result));
         }
         is_fragment
-    });
-    assert_eq!(text(&ours.stdout), "CS_OK\n");
-    assert_eq!(text(&original.stdout), "CS_ERR_TRY_AGAIN\n");
+    }
+}
+
+/// The results of a message in three fragments: with the original, with our libcpg, and with the Rust API.
+fn multicast_results(reply: impl Reply) -> [String; 3] {
+    let daemon = start_daemon(reply);
+    let [original, ours] =
+        Library::BOTH.map(|library| text(run("multicast", library, &daemon).stdout.trim_ascii()));
+    let options = Options {
+        endpoint: daemon.endpoint(),
+        timeout: None,
+        busy_poll: false,
+    };
+    let cpg = Cpg::connect(&options).expect("the daemon accepts");
+    cpg.join("group").expect("the daemon accepts");
+    let sent = cpg.multicast(&vec![0; 3_000_000]);
+    let code = sent.map_or_else(|error| error.code(), |()| CS_OK);
+    [original, ours, format!("{code:?}")]
+}
+
+/// The daemon's queue is full after the first fragment.
+fn late_fragment() {
+    let results = multicast_results(answering(&[CS_OK, CS_ERR_TRY_AGAIN, CS_OK]));
+    assert_eq!(results, ["CS_ERR_TRY_AGAIN", "CS_OK", "CS_OK"]);
+}
+
+fn never_accepted() {
+    let results = multicast_results(answering(&[CS_OK, CS_ERR_TRY_AGAIN]));
+    assert_eq!(results, ["CS_ERR_TRY_AGAIN"; 3]);
+}
+
+fn interrupted() {
+    let after_wait = answering(&[CS_OK, CS_ERR_TRY_AGAIN, CS_ERR_INTERRUPT]);
+    assert_eq!(multicast_results(after_wait), ["CS_ERR_TRY_AGAIN"; 3]);
+    let at_once = answering(&[CS_OK, CS_ERR_INTERRUPT]);
+    assert_eq!(multicast_results(at_once), ["CS_ERR_INTERRUPT"; 3]);
+}
+
+/// The original sends no fragments here, so nothing can interrupt it.
+fn interrupted_zero_copy() {
+    let daemon = start_daemon(answering(&[CS_OK, CS_ERR_INTERRUPT]));
+    let ours = run("zero-copy", Library::Ours, &daemon);
+    assert_eq!(text(&ours.stdout), "CS_ERR_TRY_AGAIN\n");
+}
+
+/// The first fragment turns flow control on. Corosync uses level 2 for a full queue.
+fn stopped_within_message() {
+    for level in [2, 1] {
+        let results = multicast_results(move |connection, request, count| {
+            if let (Request::PartialMcast { .. }, Channel::Rings(rings)) =
+                (request, &connection.channel)
+            {
+                rings.request.set(header::FLOW_CONTROL, level);
+            }
+            answering(&[CS_OK, CS_ERR_INTERRUPT])(connection, request, count)
+        });
+        assert_eq!(results, ["CS_ERR_TRY_AGAIN"; 3], "level {level}");
+    }
 }
 
 /// The daemon accepts no requests after the program has joined.

@@ -1,6 +1,7 @@
 //! Closed process groups: messages that all members of a group receive in the same order.
 
 mod event;
+mod finalize;
 mod fragments;
 mod join;
 mod multicast;
@@ -8,6 +9,7 @@ mod query;
 mod receive;
 
 pub use event::{CpgEvent, Event, Member, Reason};
+pub use finalize::CpgFinalizing;
 pub use fragments::CpgFragments;
 pub use join::CpgJoining;
 pub use multicast::{CPG_ATOMIC_MAX, CpgOutgoing, Guarantee};
@@ -44,8 +46,8 @@ pub struct Cpg<L = Connection> {
     session: Session<L>,
     /// Instead of the process id.
     pid: Option<u32>,
-    /// The group that was left last.
-    left: Mutex<Vec<u8>>,
+    /// The group that was joined or left last.
+    last_group: Mutex<Vec<u8>>,
     fragments: Mutex<CpgFragments>,
     /// Held while fragments are sent, because receivers can't tell those of two messages apart.
     sending: Mutex<()>,
@@ -62,7 +64,7 @@ impl<L> Cpg<L> {
         Self {
             session,
             pid: None,
-            left: Mutex::new(Vec::new()),
+            last_group: Mutex::new(Vec::new()),
             fragments: Mutex::new(CpgFragments::new()),
             sending: Mutex::new(()),
         }

@@ -50,7 +50,7 @@ pub mod raw {
     pub use crate::cfg::CfgBuffer;
     pub use crate::cmap::CmapBuffer;
     pub use crate::cpg::{
-        CpgBuffer, CpgEvent, CpgFragments, CpgJoining, CpgOutgoing, CpgSmallBuffer,
+        CpgBuffer, CpgEvent, CpgFinalizing, CpgFragments, CpgJoining, CpgOutgoing, CpgSmallBuffer,
     };
     pub use crate::quorum::QuorumBuffer;
     pub use crate::session::{Link, Resumable, Taken};

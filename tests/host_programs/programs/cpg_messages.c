@@ -1,6 +1,6 @@
 /*
  * libcpg with a daemon that sends unusual messages, or accepts requests late.
- * Usage: cpg_messages dispatch | list | multicast
+ * Usage: cpg_messages dispatch | list | multicast | zero-copy
  */
 #include "cs_error.h"
 
@@ -58,6 +58,18 @@ static void multicast(cpg_handle_t handle)
 	printf("%s\n", cs_error_name(cpg_mcast_joined(handle, CPG_TYPE_AGREED, &part, 1)));
 }
 
+/* The original sends this size whole, and ours in two fragments. */
+static void multicast_zero_copy(cpg_handle_t handle)
+{
+	size_t bytes = 1024 * 1024;
+	void *message;
+
+	if (cpg_zcb_alloc(handle, bytes, &message) == CS_OK) {
+		memset(message, 0, bytes);
+		printf("%s\n", cs_error_name(cpg_zcb_mcast_joined(handle, CPG_TYPE_AGREED, message, bytes)));
+	}
+}
+
 int main(int count, char **arguments)
 {
 	cpg_callbacks_t callbacks = {on_message, on_change};
@@ -73,6 +85,8 @@ int main(int count, char **arguments)
 		printf("%s\n", cs_error_name(cpg_dispatch(handle, CS_DISPATCH_ALL)));
 	} else if (strcmp(arguments[1], "list") == 0) {
 		list(handle, &group);
+	} else if (strcmp(arguments[1], "zero-copy") == 0) {
+		multicast_zero_copy(handle);
 	} else {
 		multicast(handle);
 	}

@@ -3,7 +3,7 @@
 use super::{Cpg, Member, checked, rejected};
 use crate::Error;
 use crate::session::Link;
-use quorate_proto::cpg::{Address, Finalize, Join, Leave, reply_id};
+use quorate_proto::cpg::{Address, Join, Leave, reply_id};
 use quorate_proto::{CsError, NodeId, ReplyError};
 use std::cell::Cell;
 use std::sync::PoisonError;
@@ -50,8 +50,13 @@ impl<L: Link> Cpg<L> {
     ///
     /// As [`Self::join`].
     pub fn join_with(&self, group: &[u8], flags: u32) -> Result<(), Error> {
-        let left = self.left.lock().unwrap_or_else(PoisonError::into_inner);
-        self.try_join(&CpgJoining::default(), group, flags, &left)
+        let mut last = self
+            .last_group
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        self.try_join(&CpgJoining::default(), group, flags, &last)?;
+        *last = group.to_vec();
+        Ok(())
     }
 
     /// [`Self::join_with`] in steps. `left` is the group that the connection has left last, or empty.
@@ -71,12 +76,20 @@ impl<L: Link> Cpg<L> {
             return Err(Error::Argument("the group's name is empty"));
         }
         let request = Join::new(checked(group)?, self.pid(), flags);
+        // A daemon without the defect would accept the request, and never send an event.
+        if self.is_retired() {
+            return Err(rejected(CsError::CS_ERR_EXIST));
+        }
         loop {
             let (next, delay) = match progress.0.get() {
                 step @ (JoinStep::Join | JoinStep::LastJoin) => {
                     match self.session.status(request.as_bytes(), reply_id::JOIN) {
                         Err(Error::Reply(ReplyError::Rejected(CsError::CS_ERR_BUSY))) => {}
-                        done => return done,
+                        Ok(()) => {
+                            self.record_join();
+                            return Ok(());
+                        }
+                        failed => return failed,
                     }
                     // A daemon with the defect stays busy for ever.
                     if step == JoinStep::LastJoin || left.is_empty() {
@@ -109,7 +122,10 @@ impl<L: Link> Cpg<L> {
     #[doc(alias = "cpg_leave")]
     pub fn leave(&self, group: impl AsRef<[u8]>) -> Result<(), Error> {
         self.try_leave(group.as_ref())?;
-        *self.left.lock().unwrap_or_else(PoisonError::into_inner) = group.as_ref().to_vec();
+        *self
+            .last_group
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner) = group.as_ref().to_vec();
         Ok(())
     }
 
@@ -128,16 +144,6 @@ impl<L: Link> Cpg<L> {
                 done => return done,
             }
         }
-    }
-
-    /// Tells the daemon that the connection is about to end. When this returns, the process has left its group.
-    ///
-    /// # Errors
-    ///
-    /// As any request: see [`Error`].
-    pub fn finalize(&self) -> Result<(), Error> {
-        let request = Finalize::new();
-        self.session.status(request.as_bytes(), reply_id::FINALIZE)
     }
 
     fn pid(&self) -> u32 {

@@ -1,4 +1,8 @@
 //! Sends messages, whole or in fragments.
+//!
+//! A fragment is sent only while corosync reads requests. Otherwise the call would block until corosync has formed the
+//! next ring, and the change of members would then interrupt the message. Giving up in the middle of a message is safe:
+//! receivers discard an unfinished message at the sender's next first fragment.
 
 use super::{Cpg, rejected};
 use crate::Error;
@@ -16,7 +20,7 @@ pub const CPG_ATOMIC_MAX: usize = MAX_MSG_SIZE - 1024;
 /// The interval between attempts to send a fragment that the daemon does not accept.
 const RETRY: Duration = Duration::from_millis(10);
 
-/// The number of such attempts if no fragment of the message was sent yet.
+/// The number of such attempts for each fragment, as in corosync's library.
 const MAX_TRIES: u32 = 100;
 
 /// `cpg_guarantee_t`: a delivery guarantee. Corosync gives the strongest one to every message.
@@ -41,7 +45,10 @@ pub struct CpgOutgoing {
     request: Vec<u8>,
     /// Bytes of the message that the daemon has accepted.
     sent: usize,
+    /// Failed attempts to send the current fragment.
     tries: u32,
+    /// Whether the current attempt has passed flow control, so that its reply may be outstanding.
+    is_admitted: bool,
 }
 
 impl Cpg {
@@ -100,7 +107,8 @@ impl<L: Link> Cpg<L> {
     ///
     /// # Errors
     ///
-    /// `CS_ERR_TRY_AGAIN`, [`quorate_ipc::Error::FlowControl`]: nothing was sent, try again; `CS_ERR_INTERRUPT`: the
+    /// `CS_ERR_TRY_AGAIN`, [`quorate_ipc::Error::FlowControl`]: no member receives the message, try again.
+    /// The daemon gets about a second to accept each fragment. `CS_ERR_INTERRUPT`: the
     /// group's members changed, and none receives the message; `CS_ERR_NOT_EXIST`: not joined; `CS_ERR_TOO_BIG`: it
     /// has more than 4 GiB; otherwise as any request: see [`Error`].
     pub fn multicast_fragments<'p>(
@@ -126,30 +134,57 @@ impl<L: Link> Cpg<L> {
                 gather(request, fixed, parts.clone(), message.sent, len)?;
                 PartialMcast::complete(request, guarantee.0, total_word, kind);
             }
-            let reply = self
-                .session
-                .status(&message.request, reply_id::PARTIAL_MCAST);
-            let is_begun = message.sent > 0;
-            match reply {
+            match self.send_fragment(message) {
                 Ok(()) => {
                     message.sent += len;
+                    message.tries = 0;
                     message.request.clear();
                     if message.sent == total {
                         return Ok(());
                     }
                     self.session.link.restart(Duration::ZERO)?;
                 }
-                Err(Error::Reply(ReplyError::Rejected(CsError::CS_ERR_TRY_AGAIN))) if is_begun => {
-                    self.session.link.restart(RETRY)?;
-                }
-                Err(Error::Ipc(IpcError::FlowControl)) if is_begun || message.tries < MAX_TRIES => {
+                Err(error) if message.may_retry(&error) => {
                     message.tries += 1;
                     self.session.link.restart(RETRY)?;
+                }
+                // The members changed during a wait that the program did not ask for.
+                Err(error)
+                    if message.tries > 0 && is_rejection(&error, CsError::CS_ERR_INTERRUPT) =>
+                {
+                    *message = CpgOutgoing::default();
+                    return Err(rejected(CsError::CS_ERR_TRY_AGAIN));
                 }
                 Err(error) => return Err(error),
             }
         }
     }
+
+    /// Makes or resumes one attempt to send the current fragment.
+    fn send_fragment(&self, message: &mut CpgOutgoing) -> Result<(), Error> {
+        if !message.is_admitted {
+            self.session.link.connection().check_flow_control()?;
+        }
+        let reply = self
+            .session
+            .status(&message.request, reply_id::PARTIAL_MCAST);
+        message.is_admitted = matches!(reply, Err(Error::Ipc(IpcError::Pending(_))));
+        reply
+    }
+}
+
+impl CpgOutgoing {
+    /// Whether to repeat the current fragment after this error. A rejected first fragment is not repeated, because the
+    /// program loses nothing by starting again.
+    fn may_retry(&self, error: &Error) -> bool {
+        let is_stopped = matches!(error, Error::Ipc(IpcError::FlowControl));
+        let is_rejected = is_rejection(error, CsError::CS_ERR_TRY_AGAIN);
+        self.tries < MAX_TRIES && (is_stopped || (is_rejected && self.sent > 0))
+    }
+}
+
+fn is_rejection(error: &Error, code: CsError) -> bool {
+    matches!(error, Error::Reply(ReplyError::Rejected(found)) if *found == code)
 }
 
 /// Writes `len` bytes of the parts to a request, behind its fixed part. `skip` is their offset.

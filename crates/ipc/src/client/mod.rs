@@ -27,7 +27,7 @@ pub use connect::Connecting;
 use state::State;
 use std::convert::Infallible;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 use sys::Until;
 use transport::{Channel, Transport, through};
@@ -180,6 +180,25 @@ impl Connection {
     pub fn send_only(&self, request: [&[u8]; 2]) -> Result<(), Error> {
         let call = Call::new();
         complete(|| self.advance_send(&call, request))
+    }
+
+    /// Checks that the daemon reads requests now. While corosync's queue is full or its ring synchronizes,
+    /// [`Self::call`] sends its request anyway, and waits until that is over.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::FlowControl`], at any level of flow control; otherwise as [`Self::call`].
+    pub fn check_flow_control(&self) -> Result<(), Error> {
+        self.alive()?;
+        let level = through!(&self.channel, way => way.flow_control());
+        if level.map_err(|error| self.broken_by(error))? == 0 {
+            return Ok(());
+        }
+        let [setup] = sys::wait_ready([(self.setup.as_fd(), sys::END)], Some(Duration::ZERO))?;
+        if setup.hung_up {
+            return Err(self.broken_by(Error::Disconnected));
+        }
+        Err(Error::FlowControl)
     }
 
     /// Whether [`Self::send_only`] would return without waiting for room in the daemon's socket.
@@ -449,8 +468,20 @@ impl Connection {
 
     /// Whether this process may end the connection for all processes that share it, which wakes the
     /// program's polls: it has connected, or the process that has done so is gone, as after `daemon(3)`.
-    fn is_own(&self) -> bool {
+    pub fn is_own(&self) -> bool {
         process::generation() == self.forks.generation() || self.creator.is_some_and(sys::has_ended)
+    }
+
+    /// Whether this process may undo what process `pid` did with the connection: it is that process, or that process
+    /// is known to have ended.
+    pub fn acts_for(&self, pid: u32) -> bool {
+        let is_filtered = self.creator.is_none();
+        pid == std::process::id() || (!is_filtered && sys::has_ended(pid))
+    }
+
+    /// A word for the service's client, shared by all processes that have the connection. It starts as 0.
+    pub fn shared_word(&self) -> &AtomicU32 {
+        &self.state.get().service_word
     }
 }
 

@@ -46,6 +46,8 @@ pub(crate) struct State {
     pub(super) event_poll: SharedBusyPoll,
     /// When a call last had to wait for its reply, in microseconds since the connection was made.
     pub(super) last_wait: AtomicU32,
+    /// See [`super::Connection::shared_word`].
+    pub(super) service_word: AtomicU32,
     pub(super) kept: KeptReplies,
 }
 

@@ -1,0 +1,150 @@
+//! Ends a session, also in a forked child.
+//!
+//! Corosync removes a member when its connection closes. A child must not close the connection that it shares with its
+//! parent, so a child that has joined sends two requests instead. `Leave` removes the member. `Finalize` makes corosync
+//! forget the process id and the group, without which the child could not join again by another connection.
+//!
+//! After that the connection is *retired*: corosync answers its queries, but sends it no events. The connection's shared
+//! word tells all processes its state: [`NEVER_JOINED`], the id of the process that joined last, or [`RETIRED`].
+
+use super::Cpg;
+use crate::Error;
+use crate::session::Link;
+use quorate_ipc::Error as IpcError;
+use quorate_proto::CsError;
+use quorate_proto::cpg::{Finalize, Leave, reply_id};
+use std::cell::Cell;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+use zerocopy::IntoBytes;
+
+const NEVER_JOINED: u32 = 0;
+const RETIRED: u32 = u32::MAX;
+
+/// The interval between attempts while the daemon is busy.
+const RETRY: Duration = Duration::from_millis(10);
+
+/// The progress of [`Cpg::try_finalize`] between its steps. It has no destructor.
+#[derive(Debug, Default)]
+pub struct CpgFinalizing(Cell<Step>);
+
+#[derive(Clone, Copy, Debug, Default)]
+enum Step {
+    #[default]
+    Start,
+    /// This process will close the connection.
+    AnnounceClose,
+    /// The connection stays open, and the member with this process id must leave.
+    Leave(u32),
+    Retire,
+    Done,
+}
+
+impl<L: Link> Cpg<L> {
+    /// Tells the daemon that the session is about to end. Close or drop the session next, which removes the process
+    /// from its group.
+    ///
+    /// In a forked child, this leaves a group that the child has joined, and does not affect a group that the parent has
+    /// joined.
+    ///
+    /// # Errors
+    ///
+    /// As any request: see [`Error`].
+    pub fn finalize(&self) -> Result<(), Error> {
+        // A forked child may have inherited the locked mutex, but then it has not joined.
+        let group = self.last_group.try_lock();
+        let group = group.as_deref().map_or(&[][..], Vec::as_slice);
+        self.try_finalize(&CpgFinalizing::default(), group)
+    }
+
+    /// [`Self::finalize`] in steps. `group` is the group that the session has joined last, or empty.
+    ///
+    /// # Errors
+    ///
+    /// As [`Self::finalize`].
+    pub fn try_finalize(&self, progress: &CpgFinalizing, group: &[u8]) -> Result<(), Error> {
+        let link = &self.session.link;
+        loop {
+            let next = match progress.0.get() {
+                Step::Start => {
+                    progress.0.set(self.first_step(group));
+                    continue;
+                }
+                Step::AnnounceClose => return self.request_finalize(),
+                Step::Leave(pid) => self.remove_member(group, pid).map(|()| Step::Retire),
+                Step::Retire => self.retire().map(|()| Step::Done),
+                Step::Done => return Ok(()),
+            };
+            match next {
+                Ok(next) => {
+                    progress.0.set(next);
+                    link.restart(Duration::ZERO)?;
+                }
+                // A daemon that has died never lifts its flow control.
+                Err(error) if is_busy(&error) => match link.connection().check_flow_control() {
+                    Ok(()) | Err(IpcError::FlowControl) => link.restart(RETRY)?,
+                    Err(error) => return Err(error.into()),
+                },
+                Err(error) => return Err(error),
+            }
+        }
+    }
+
+    /// Whether a forked child has joined a group by this connection and finalized it. The connection still answers
+    /// queries, but cannot join a group.
+    pub fn is_retired(&self) -> bool {
+        let connection = self.session.link.connection();
+        connection.shared_word().load(Ordering::Relaxed) == RETIRED
+    }
+
+    /// Tells the processes that share the connection that this process has joined.
+    pub(super) fn record_join(&self) {
+        let word = self.session.link.connection().shared_word();
+        word.store(std::process::id(), Ordering::Relaxed);
+    }
+
+    fn first_step(&self, group: &[u8]) -> Step {
+        let connection = self.session.link.connection();
+        if connection.is_own() {
+            return Step::AnnounceClose;
+        }
+        match connection.shared_word().load(Ordering::Relaxed) {
+            NEVER_JOINED | RETIRED => Step::Done,
+            pid if !group.is_empty() && connection.acts_for(pid) => {
+                Step::Leave(self.pid.unwrap_or(pid))
+            }
+            _ => Step::Done,
+        }
+    }
+
+    fn remove_member(&self, group: &[u8], pid: u32) -> Result<(), Error> {
+        let request = Leave::new(super::checked(group)?, pid);
+        match self.session.status(request.as_bytes(), reply_id::LEAVE) {
+            // The program has already left the group.
+            Err(error @ Error::Reply(_)) if error.code() == CsError::CS_ERR_NOT_EXIST => Ok(()),
+            done => done,
+        }
+    }
+
+    fn retire(&self) -> Result<(), Error> {
+        let word = self.session.link.connection().shared_word();
+        word.store(RETIRED, Ordering::Relaxed);
+        self.request_finalize()
+    }
+
+    fn request_finalize(&self) -> Result<(), Error> {
+        let request = Finalize::new();
+        self.session.status(request.as_bytes(), reply_id::FINALIZE)
+    }
+}
+
+/// Whether the daemon accepts no requests now, or has not completed the join.
+fn is_busy(error: &Error) -> bool {
+    match error {
+        Error::Reply(_) => matches!(
+            error.code(),
+            CsError::CS_ERR_TRY_AGAIN | CsError::CS_ERR_BUSY
+        ),
+        other => matches!(other, Error::Ipc(IpcError::FlowControl)),
+    }
+}

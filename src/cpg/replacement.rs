@@ -1,0 +1,86 @@
+//! A second connection for a handle whose first connection a forked child has [retired](Cpg::is_retired).
+//!
+//! The replacement carries the group: joining, leaving, messages and events. Queries and iterations stay on the first
+//! connection, which remains open, so that other threads can complete their calls.
+//!
+//! A handle gets no replacement once the program knows its descriptor. The program would go on polling the first
+//! connection, and never learn of an event.
+
+use super::service::Session;
+use crate::corotypes::CsError;
+use crate::guard::guarded;
+use crate::handles::try_box;
+use quorate_client::Cpg;
+use quorate_client::raw::{Call, Connection, Resumable};
+use std::cell::OnceCell;
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering, fence};
+
+/// The second connection of a handle, if it has one.
+#[derive(Default)]
+pub(super) struct Replacement {
+    connection: OnceLock<Box<Connection>>,
+    /// Only the thread that sets this flag may set `connection`, so no thread or forked child waits for the lock.
+    is_final: AtomicBool,
+}
+
+impl Replacement {
+    #[inline(always)]
+    pub(super) fn get(&self) -> Option<&Connection> {
+        self.connection.get().map(Box::as_ref)
+    }
+
+    /// Keeps the handle on its present connection.
+    pub(super) fn forbid(&self) {
+        self.is_final.store(true, Ordering::Relaxed);
+    }
+}
+
+/// Connects again if the handle's connection is retired and may be replaced.
+#[inline(always)]
+pub(super) fn replace_if_retired(handle: u64) -> Result<(), CsError> {
+    let is_needed = guarded(|| {
+        let session = Session::of(handle)?;
+        let is_final = session.state.replacement.is_final.load(Ordering::Relaxed);
+        Ok(!is_final && Cpg::from(&session.connection).is_retired())
+    })?;
+    if !is_needed {
+        return Ok(());
+    }
+    Session::connect(
+        |_| Ok(()),
+        |connection| {
+            let session = Session::of(handle)?;
+            let connection = try_box(connection)?;
+            let replacement = &session.state.replacement;
+            let was_final = replacement.is_final.swap(true, Ordering::Relaxed);
+            if !was_final {
+                replacement.connection.get_or_init(|| connection);
+                // The hint names the first descriptor. The fence pairs with the one in `dispatch`.
+                fence(Ordering::SeqCst);
+                session.set_hint(0);
+            }
+            Ok(())
+        },
+    )
+}
+
+/// A call that concerns the group. All of its steps use the same connection. It has no destructor.
+#[derive(Default)]
+pub(super) struct GroupCall {
+    call: Call,
+    uses_replacement: OnceCell<bool>,
+}
+
+impl GroupCall {
+    /// The link for the next step.
+    #[inline(always)]
+    pub(super) fn link<'a>(&'a self, session: &'a Session) -> Resumable<'a> {
+        let replacement = session.state.replacement.get();
+        let uses_replacement = *self.uses_replacement.get_or_init(|| replacement.is_some());
+        match replacement {
+            Some(connection) if uses_replacement => Resumable::new(connection, &self.call),
+            _ => Resumable::new(&session.connection, &self.call),
+        }
+    }
+}
