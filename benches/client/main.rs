@@ -1,12 +1,14 @@
 //! `make bench-client`: compares the client libraries with the originals on one corosync. Writes its sections of
 //! the pages on performance, and docs/internals/benchmarks.svg.
 //! `cargo bench --bench client -- instructions` (or `latency`, `calls`, `loading`, `processors`, `scale`, `messages`) measures only that.
+//! `make bench-ncssdk` passes `ncssdk`, which measures libncssdk instead.
 //! Targets are printed, and are not part of the page.
 
 mod chart;
 mod count;
 mod driver;
 mod measure;
+mod ncssdk;
 mod scale;
 
 use quorate_testkit::bench::{document, figures, report};
@@ -28,10 +30,14 @@ fn main() {
         eprintln!("nothing was measured: {why}");
         std::process::exit(1);
     }
+    let asked = |what: &str| std::env::args().any(|argument| argument == what);
+    if asked("ncssdk") {
+        ncssdk::run();
+        return;
+    }
     let program = driver::program();
     let cluster = Cluster::builder().start();
     let node = cluster.node(1);
-    let asked = |what: &str| std::env::args().any(|argument| argument == what);
     if asked("instructions") {
         driver::pin(node, "0");
         print(&count::instructions(node, &program));
