@@ -15,6 +15,7 @@ use quorate_schedule::{Findings as _, Pace};
 use crate::machines::Machines;
 use crate::output::{Console, Mode, ProgramOutput};
 use crate::run::is_check;
+use crate::shared_log;
 use crate::supervisor::{Spec, Supervisor};
 
 /// What a test cluster is made of.
@@ -66,6 +67,9 @@ impl<'a> Cluster<'a> {
             scenario, console, ..
         } = setup;
         let (nodes, machines) = nodes(&setup)?;
+        if scenario.shares_log {
+            log = shared_log::tee(log, &machines.shared_dir())?;
+        }
         let mut scheduler = nodes.scheduler(scenario, setup.pace)?;
         if let Some(activities) = scheduler.findings_mut().activities() {
             *activities = setup.records_activities.then(Vec::new);

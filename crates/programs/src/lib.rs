@@ -19,6 +19,7 @@ mod private;
 pub mod real;
 mod run;
 mod serve;
+mod shared_log;
 pub mod signals;
 mod supervisor;
 pub mod sweep;

@@ -144,6 +144,11 @@ impl Machines {
         RealCluster::new(scenario, corosync.clone(), agent, &self.private)
     }
 
+    /// `QUORATE_SHARED_DIR`.
+    pub(crate) fn shared_dir(&self) -> PathBuf {
+        self.files.join(SHARED)
+    }
+
     /// The directory that lasts through a node's power cuts.
     fn node_dir(&self, node: NodeId) -> PathBuf {
         self.files.join(node_dir(node))

@@ -28,6 +28,7 @@ pub(super) struct RawScenario {
     pub(super) schedule: Option<Spanned<Word>>,
     pub(super) random: Option<Spanned<Word>>,
     pub(super) stalls: Option<bool>,
+    pub(super) share_log: Option<bool>,
     pub(super) lose_writes: Option<Spanned<Losses>>,
     pub(super) libraries: Option<Spanned<Word>>,
     pub(super) date: Option<Spanned<Value>>,
@@ -207,7 +208,7 @@ pub(super) fn gather_operations(step: &mut DeTable<'_>) {
 }
 
 /// Keys of the file that no table has. `[cluster.quorum]` and `[files]` would accept them without an effect.
-const KEYS_OF_FILE: [&str; 10] = [
+const KEYS_OF_FILE: [&str; 11] = [
     "invariant",
     "progress",
     "eventually",
@@ -215,6 +216,7 @@ const KEYS_OF_FILE: [&str; 10] = [
     "schedule",
     "random",
     "stalls",
+    "share_log",
     "lose_writes",
     "libraries",
     "date",

@@ -59,6 +59,8 @@ pub struct Scenario {
     pub options: RunOptions,
     /// Whether the programs' random numbers come from the seed.
     pub seeded_random: bool,
+    /// Whether checks and properties can read the event log in the shared directory.
+    pub shares_log: bool,
     /// The steps.
     pub steps: Vec<Step>,
     /// The expected exit code of the program.

@@ -24,6 +24,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
             progress_without_quorate_node_is_not_examined,
             property_runs_on_all_nodes_with_power,
             phase_file_has_name_and_date,
+            shared_log_equals_event_log,
             client_need_not_connect,
             arguments_are_validated
         ]
@@ -68,6 +69,14 @@ fn invariant_is_not_retried_and_ends_run() {
     assert!(directory.read("log").contains(r#""output":"why\n""#));
     assert_eq!(directory.read("tap").matches("not ok").count(), 1);
     assert_eq!(directory.life(1), "start");
+}
+
+fn shared_log_equals_event_log() {
+    let directory = Directory::new(&["share_log = true\n", SERVICE, &steps(&["pause = 2"])]);
+    let property = r#"grep -q '"event":"resumed"' $QUORATE_SHARED_DIR/log.jsonl"#;
+    printed(&directory.run(&["--log", "log", "--eventually", property]));
+    let shared = directory.read("kept/shared/log.jsonl");
+    assert_eq!(shared, directory.read("log"));
 }
 
 fn invariant_that_hangs_fails() {

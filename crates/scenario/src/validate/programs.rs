@@ -40,6 +40,7 @@ pub(super) fn add(
         };
     }
     scenario.seeded_random = is_seeded(&raw.random)?;
+    scenario.shares_log = raw.share_log == Some(true);
     if let Some(word) = &raw.libraries {
         let libraries = word.get_ref().parse();
         scenario.libraries = libraries.map_err(|kind| source.error(word.span(), kind))?;
