@@ -68,7 +68,7 @@ PKGCONFIG := libvotequorum.pc libquorum.pc libcmap.pc libcfg.pc libcpg.pc libcor
 HEADERS := $(addprefix include/corosync/,votequorum.h quorum.h cmap.h cfg.h cpg.h corotypes.h corodefs.h hdb.h)
 
 .PHONY: all libraries clients command manual headers notices install install-command uninstall deb rpm dist wheel check-deb deps cargo-deny lint msrv advisories test-programs debug-programs test check \
-	check-glibc check-old-kernel check-arch packages check-instrumented check-long fuzz bench bench-client bench-sim bench-search demo demo-real clean help FORCE
+	check-glibc check-old-kernel check-arch packages check-instrumented check-ncs-search check-ncs-real check-long fuzz bench bench-client bench-ncssdk bench-sim bench-search demo demo-real clean help FORCE
 
 all: libraries command manual $(addprefix $(BUILD)/pkgconfig/,$(PKGCONFIG)) ## build everything
 
@@ -305,7 +305,7 @@ lint: cargo-deny $(VENV) ## check format, lints, documentation, and the dependen
 	$(CARGO) fmt --all --check
 	shellcheck $(SCRIPTS)
 	$(VENV)/bin/ruff check $(PYTHON_FILES)
-	$(VENV)/bin/ruff format --check python
+	$(VENV)/bin/ruff format --check python examples/ncs_locks
 	$(VENV)/bin/mypy
 	$(DENY) check licenses bans sources
 	$(CARGO) clippy --workspace --all-targets -- -D warnings
@@ -349,10 +349,13 @@ test: test-programs ## run the tests that need neither root nor packages that ar
 check: deps ## run the tests, the random ones in their short form; with QUORATE_REQUIRE_ALL=1 a skipped test is a failure
 	@$(MAKE) --no-print-directory test
 
-bench: bench-client bench-sim bench-search ## run all benchmarks and update the pages on performance
+bench: bench-client bench-ncssdk bench-sim bench-search ## run all benchmarks and update the pages on performance
 
 bench-client: libraries ## compare the client libraries with the originals on a real daemon
 	@$(CARGO) bench --quiet --package quorate --bench client
+
+bench-ncssdk: libraries ## measure the locks and the epoch callback of libncssdk on three real daemons
+	@$(CARGO) bench --quiet --package quorate --bench client -- ncssdk
 
 EARLIER = $(abspath $(BUILD))/d12952db
 
@@ -371,9 +374,20 @@ bench-search: command $(EARLIER)/target/release/quorate ## count the runs to eac
 check-instrumented: ## run the tests that compile the crates again: fuzz targets, loom models, sanitizers, miri
 	$(CARGO) test --test instrumented
 
+NCS_LIBRARY ?= $(BUILD)/lib
+NCS_CAMPAIGN = examples/ncs_locks/campaign.py --quorate $(QUORATE) --library $(NCS_LIBRARY)
+
+check-ncs-search: $(NCSSDK) command ## check the guarantees of the libncssdk in NCS_LIBRARY in 3,000 simulated histories
+	$(NCS_CAMPAIGN) --runs 3000
+
+check-ncs-real: $(NCSSDK) command ## check those guarantees in 50 histories on real daemons
+	$(NCS_CAMPAIGN) --real --runs 50 --jobs 5
+
 check-long: ## run the long forms of all tests, check-instrumented, msrv, check-old-kernel, and other releases of corosync
 	QUORATE_LONG=1 $(MAKE) check
 	$(MAKE) check-instrumented msrv check-old-kernel
+	$(MAKE) check-ncs-search
+	$(MAKE) check-ncs-real
 	QUORATE_NCS_HISTORIES=100000 $(CARGO) test --release -p quorate-ncs --test histories -- --nocapture
 	QUORATE_VQSIM_SEED=$$(date +%s)000000 QUORATE_VQSIM_STEPS=10000 $(CARGO) test --release --test sim -- vqsim/engine --nocapture
 	QUORATE_CONFIGURATIONS=20 $(CARGO) test --release -p quorate-conf --test verdicts -- random --nocapture

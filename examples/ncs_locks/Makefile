@@ -1,0 +1,15 @@
+# Builds the application with libncssdk, and tests the library's guarantees. See README.md.
+
+QUORATE = quorate
+CFLAGS = -O2 -Wall -Wextra
+LDLIBS = -lncssdk -ldl
+
+locks: locks.c
+
+search: locks
+	$(QUORATE) search --operations all --scenario bases/three.toml
+
+clean:
+	rm -f locks
+
+.PHONY: search clean

@@ -1,0 +1,188 @@
+/*
+ * An application on libncssdk that prints each call, result and callback, for check.py.
+ *
+ *   locks server   stays registered, waits for the lock "volume", and holds it for a long time
+ *   locks monitor  stays registered, and tries the lock "volume" without waiting
+ *   locks job      registers every few seconds, works briefly under a lock, and deregisters
+ *
+ * Each role registers again after an eviction, which is the callback with Members == 0.
+ */
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <ncssdk.h>
+#include <poll.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <sys/random.h>
+#include <time.h>
+
+enum { RETRY_MS = 1000, WORK_MS = 300, ROUND_MS = 2000, ROUNDS_PER_TERM = 10, JOB_PAUSE_MS = 6000 };
+
+/* A call that uses this much CPU time has not slept while it waited. */
+static const clock_t SPIN_TIME = CLOCKS_PER_SEC;
+
+static NCS_HANDLE handle;
+static int eviction; /* an eventfd that is readable after an eviction */
+static clock_t cpu_at_call;
+
+/* Runs in a thread of the library. */
+static void on_epoch(NCS_HANDLE own, UINT32 epoch, UINT32 members, UINT32 failed, UINT32 master)
+{
+    (void)own;
+    printf("callback epoch=%u members=%#x failed=%#x master=%#x\n", epoch, members, failed, master);
+    if (members == 0)
+        eventfd_write(eviction, 1);
+}
+
+/* Sleeps, with -1 forever. Returns false as soon as this process is evicted. */
+static bool stay(int milliseconds)
+{
+    struct pollfd evicted = { .fd = eviction, .events = POLLIN };
+
+    return poll(&evicted, 1, milliseconds) <= 0;
+}
+
+static int about(int milliseconds)
+{
+    return milliseconds / 2 + rand() % milliseconds;
+}
+
+static void begin(const char *function, const char *key)
+{
+    printf("call %s %s\n", function, key);
+    cpu_at_call = clock();
+}
+
+/* Prints the result of a call, and returns whether the call succeeded. */
+static bool end(NCS_RETURN result)
+{
+    if (clock() - cpu_at_call > SPIN_TIME)
+        puts("spun");
+    if (result == NCS_SUCCESS)
+        puts("return success");
+    else if (result == NCS_TRYLOCK_HELD)
+        puts("return held");
+    else if (result == NCS_NOT_MEMBER)
+        puts("return not-member");
+    else
+        printf("return error-%u\n", result);
+    return result == NCS_SUCCESS;
+}
+
+static bool join(void)
+{
+    begin("NCS_Register", "");
+    return end(NCS_Register("locks", on_epoch, &handle));
+}
+
+static bool lock(const char *key)
+{
+    begin("NCS_Lock", key);
+    return end(NCS_Lock(handle, key, strlen(key)));
+}
+
+static bool try_lock(const char *key)
+{
+    UINT32 holder;
+
+    begin("NCS_TryLock", key);
+    return end(NCS_TryLock(handle, key, strlen(key), &holder));
+}
+
+static void unlock(const char *key)
+{
+    begin("NCS_UnLock", key);
+    end(NCS_UnLock(handle, key, strlen(key)));
+}
+
+static void query(void)
+{
+    UINT32 epoch, members;
+
+    begin("NCS_Query_Epoch", "");
+    if (end(NCS_Query_Epoch(handle, &epoch, &members)))
+        printf("queried epoch=%u members=%#x\n", epoch, members);
+}
+
+static void leave(void)
+{
+    eventfd_t count;
+
+    begin("NCS_Deregister", "");
+    end(NCS_Deregister(handle));
+    eventfd_read(eviction, &count);
+}
+
+static void server(void)
+{
+    while (lock("volume")) {
+        for (int round = 0; round < ROUNDS_PER_TERM && stay(about(ROUND_MS)); round++) {
+            query();
+            if (try_lock("report"))
+                unlock("report");
+        }
+        unlock("volume");
+    }
+    /* A call can fail before the callback of the eviction has run. */
+    stay(-1);
+}
+
+static void monitor(void)
+{
+    while (stay(about(ROUND_MS))) {
+        if (try_lock("volume"))
+            unlock("volume");
+    }
+    query();
+}
+
+static void job(void)
+{
+    /* NCS_Deregister releases this lock. */
+    try_lock("volume");
+    if (lock("report")) {
+        stay(about(WORK_MS));
+        query();
+        unlock("report");
+    }
+}
+
+int main(int argc, char **argv)
+{
+    const char *name = argc == 2 ? argv[1] : "";
+    void (*role)(void);
+    unsigned seed;
+    Dl_info library;
+
+    if (strcmp(name, "server") == 0) {
+        role = server;
+    } else if (strcmp(name, "monitor") == 0) {
+        role = monitor;
+    } else if (strcmp(name, "job") == 0) {
+        role = job;
+    } else {
+        fputs("usage: locks server|monitor|job\n", stderr);
+        return 2;
+    }
+    eviction = eventfd(0, EFD_NONBLOCK);
+    if (eviction < 0 || getrandom(&seed, sizeof seed, 0) < 0) {
+        perror("locks");
+        return 1;
+    }
+    srand(seed);
+    setlinebuf(stdout);
+    if (dladdr(dlsym(RTLD_NEXT, "NCS_Register"), &library))
+        printf("library %s\n", library.dli_fname);
+
+    for (;;) {
+        if (role == job)
+            stay(about(JOB_PAUSE_MS));
+        while (!join())
+            stay(about(role == job ? JOB_PAUSE_MS : RETRY_MS));
+        role();
+        leave();
+    }
+}
