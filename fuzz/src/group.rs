@@ -1,34 +1,45 @@
 //! A member of libncssdk's group that receives arbitrary messages.
 
-use quorate_ncs::{Address, Config, Effect, Input as Event, Machine, Reason, Request};
+use quorate_ncs::{
+    Address, Config, Effect, Half, Input as Event, Machine, Reason, Request, Survey, process_number,
+};
 
 use crate::input::Input;
 
 const INPUTS: usize = 64;
-const OWN: Address = Address { node: 1, pid: 100 };
-const OTHER: Address = Address { node: 2, pid: 200 };
+const OWN: Address = Address {
+    node: 1,
+    pid: process_number(100),
+};
 
 /// The daemon's events are consistent; messages are arbitrary bytes, or this member's own with one byte changed.
 pub fn ncs(data: &[u8]) {
     let mut input = Input(data);
+    // The other member runs a released library in half of the inputs.
+    let pid = if data.len() % 2 == 0 {
+        process_number(200)
+    } else {
+        200
+    };
+    let other = Address { node: 2, pid };
     let mut machine = Machine::new(Config {
         process: OWN,
         instance: 7,
     });
     let (mut sent, mut ring) = (Vec::new(), 4);
     carry_out(machine.handle(Event::Register { handle: 1 }), &mut sent);
-    change(&mut machine, &mut sent, ring, &[OWN, OTHER]);
+    change(&mut machine, &mut sent, ring, &[OWN, other], &[]);
     for _ in 0..INPUTS {
         if input.is_empty() || machine.is_lost() {
             break;
         }
         let kind = input.u8();
-        let from = if kind & 0x80 == 0 { OTHER } else { OWN };
+        let from = if kind & 0x80 == 0 { other } else { OWN };
         let key = |input: &mut Input<'_>| [input.u8() & 3; 3];
         let effects = match kind & 15 {
             0..=3 => {
                 let bytes = input.string();
-                machine.handle(Event::Deliver { from: OTHER, bytes })
+                machine.handle(Event::Deliver { from: other, bytes })
             }
             4..=7 => {
                 let Some(mut bytes) = pick(&mut sent, input.u8()) else {
@@ -44,14 +55,18 @@ pub fn ncs(data: &[u8]) {
                 })
             }
             8 => {
-                let members = [OWN, OTHER];
                 ring += 4;
-                change(
-                    &mut machine,
-                    &mut sent,
-                    ring,
-                    &members[..1 + usize::from(kind >> 7)],
-                );
+                if from == OWN {
+                    change(&mut machine, &mut sent, ring, &[OWN, other], &[]);
+                } else {
+                    change(
+                        &mut machine,
+                        &mut sent,
+                        ring,
+                        &[OWN],
+                        &[(other, Reason::NodeDown)],
+                    );
+                }
                 continue;
             }
             9 => machine.handle(Event::Register {
@@ -60,6 +75,7 @@ pub fn ncs(data: &[u8]) {
             10 => machine.handle(Event::Deregister {
                 handle: input.u8().into(),
             }),
+            11 if from == OWN => machine.handle(Event::Silence),
             11 => machine.handle(Event::RetryTransfer),
             12 => machine.handle(Event::Leaving {
                 node: input.u8().into(),
@@ -98,10 +114,21 @@ fn pick(sent: &mut Vec<Vec<u8>>, number: u8) -> Option<Vec<u8>> {
 }
 
 /// A new ring with these processes.
-fn change(machine: &mut Machine, sent: &mut Vec<Vec<u8>>, ring: u64, members: &[Address]) {
+fn change(
+    machine: &mut Machine,
+    sent: &mut Vec<Vec<u8>>,
+    ring: u64,
+    members: &[Address],
+    left: &[(Address, Reason)],
+) {
     let nodes: Vec<u32> = members.iter().map(|member| member.node).collect();
-    let left = [(OTHER, Reason::NodeDown)];
-    let left = if members.len() == 1 { &left[..] } else { &[] };
+    let survey = Survey {
+        ring,
+        joins: [(1, 1), (2, 1)].into(),
+        votes: [(1, 1), (2, 1)].into(),
+        expected_votes: 2,
+        half: Half::Quorate,
+    };
     let inputs = [
         Event::Quorum {
             ring,
@@ -117,6 +144,7 @@ fn change(machine: &mut Machine, sent: &mut Vec<Vec<u8>>, ring: u64, members: &[
             ring,
             nodes: &nodes,
         },
+        Event::Survey(&survey),
     ];
     for input in inputs {
         carry_out(machine.handle(input), sent);

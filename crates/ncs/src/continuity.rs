@@ -1,116 +1,326 @@
-//! Whether a group has kept quorum throughout when the ring's sequence number skips a ring.
+//! Decides whether the cluster can have continued without this node.
 //!
-//! A new ring's number follows the highest one that any of its nodes has stored. A node that was restarted or suspended
-//! while it was cut off therefore makes the number skip, and so does a ring that the group itself has missed, in which
-//! another group may have come and gone. The nodes that come from the group's last ring tell the two apart: if they are
-//! that whole ring, or have most of the votes, no other nodes had quorum meanwhile.
+//! # The argument
 //!
-//! Only corosync 3.1 names these nodes, and earlier versions of this library do not ask. All members must compute the same
-//! epoch, so every skipped ring counts as missed while the group has a *legacy* process, one of those two kinds. The others
-//! mark their instance, which every version passes on. A legacy process that sends the state can't say which members are
-//! marked: then all count as legacy until they have sent their [`Votes`] again.
+//! Take two successive rings for which this node was told of quorum; the way from one to the other is a [`Leg`]. The node
+//! was dropped on that leg if a ring without it had quorum meanwhile. Such a ring consists of nodes, and a node cannot have
+//! been part of it if the node has an *alibi*:
+//!
+//! * it stayed together with this node in every ring of the leg; or
+//! * the new ring's number, which exceeds every number that its nodes have seen, leaves no room for another ring; or
+//! * a process reports that the node comes from the same quorate ring, and has had no quorum since.
+//!
+//! Any two quorums have a node in common. So if the nodes with an alibi include a quorum (most of the votes, or all nodes
+//! of one of the two rings), no other quorum existed. Without that proof the membership ends.
+//!
+//! # Who stayed together
+//!
+//! Corosync reports a ring only after it has synchronized, and compares it only with the ring directly before. If a frozen
+//! node rejoins in a ring that breaks while it synchronizes, the next report therefore says that nobody has joined. But
+//! totem counts every join in cmap, also in rings that are never reported. A node that has more joins than the reports
+//! explain gets no alibi from a report that can hide a ring.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
-use crate::types::{Address, nodes_of};
-use crate::wire::structs;
+use crate::state::{RING_STEP, first_epoch};
+use crate::types::{node_bit, nodes_of};
 
-/// The upper half of a marked instance.
-const MARK: u64 = u32::from_be_bytes(*b"NCS2") as u64;
+/// A starting corosync adds this to its stored ring number.
+const RESTART_STEP: u64 = 1;
 
-/// \[OURS\] The [`Config::instance`](crate::Config::instance) of a process that feeds its machine
-/// [`Input::NodeList`](crate::Input::NodeList) and [`Input::Votes`](crate::Input::Votes).
-#[must_use]
-pub fn marked_instance(random: u32) -> u64 {
-    MARK << 32 | u64::from(random)
+/// \[OURS\] How often each node has joined this node's ring.
+pub type JoinCounts = BTreeMap<u32, u32>;
+
+/// \[OURS\] What the local corosync answers once a ring has quorum.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct Survey {
+    /// The sequence number of that ring.
+    pub ring: u64,
+    /// The values of `runtime.members.N.join_count`.
+    pub joins: JoinCounts,
+    /// The votes of each node.
+    pub votes: BTreeMap<u32, u32>,
+    /// The expected votes, with those of a quorum device.
+    pub expected_votes: u32,
+    /// Whether exactly half of the votes can be a quorum.
+    pub half: Half,
 }
 
-pub(crate) fn is_marked(instance: u64) -> bool {
-    instance >> 32 == MARK
+/// \[OURS\] Whether nodes with exactly half of the votes can have quorum.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum Half {
+    /// They cannot, which is corosync's default.
+    Inquorate,
+    /// They can, as with `auto_tie_breaker`.
+    Quorate,
+    /// One of two nodes can, but not after its start: `two_node` with `wait_for_all`.
+    QuorateUnlessRestarted,
 }
 
-/// \[OURS\] The votes of a cluster.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Votes {
-    /// Those of each configured node.
-    pub nodes: BTreeMap<u32, u32>,
-    /// Those of the complete cluster with its quorum device; 0 if unknown.
-    pub expected: u32,
-}
+impl Survey {
+    fn votes_of(&self, nodes: u32) -> u64 {
+        let votes = nodes_of(nodes).filter_map(|node| self.votes.get(&node));
+        votes.copied().map(u64::from).sum()
+    }
 
-impl Votes {
-    /// Whether `part` has more than half of the votes. Nodes of `seen` that were added to the cluster later have one.
-    fn is_majority(&self, part: u32, seen: u32) -> bool {
-        let of = |node| self.nodes.get(&node).map(|votes| u64::from(*votes));
-        let added = nodes_of(seen).filter(|node| of(*node).is_none()).count();
-        let all = u64::from(self.expected) + added as u64;
-        let own: u64 = nodes_of(part).map(|node| of(node).unwrap_or(1)).sum();
-        self.expected != 0 && own * 2 > all
+    fn is_majority(&self, nodes: u32) -> bool {
+        2 * self.votes_of(nodes) > u64::from(self.expected_votes)
+    }
+
+    /// Whether `nodes` have half of the votes, and the other half cannot have quorum.
+    fn is_blocking_half(&self, nodes: u32) -> bool {
+        self.half == Half::Inquorate && 2 * self.votes_of(nodes) == u64::from(self.expected_votes)
     }
 }
 
-/// The part of the shared state that legacy processes do not have.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Continuity {
-    /// Members and joining processes that are not known to be marked.
-    pub(crate) legacy: BTreeSet<Address>,
-    pub(crate) votes: Votes,
+/// A ring's sequence number and the bits of its nodes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) struct Ring {
+    pub(crate) number: u64,
+    pub(crate) nodes: u32,
 }
 
-structs! {
-    Votes { nodes, expected }
-    Continuity { legacy, votes }
+/// What corosync has reported about a ring.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Reported {
+    pub(crate) ring: Ring,
+    /// Nodes that were reported as leaving and are in the ring nevertheless.
+    pub(crate) returned: u32,
+    /// Whether the quorum service has listed the nodes that left. Before corosync 3.1 it never does.
+    pub(crate) has_node_list: bool,
+    /// False if the ring broke before its quorum result.
+    pub(crate) is_quorate: bool,
 }
 
-impl Continuity {
-    /// Of a group in which no process is known to be marked.
-    pub(crate) fn unknown(processes: impl Iterator<Item = Address>) -> Self {
+/// How the members apply one ring.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) struct Step {
+    pub(crate) ring: u64,
+    /// Nodes that have left and joined since the ring before.
+    pub(crate) returned: u32,
+    /// If false, the callback of a later ring includes this ring's changes.
+    pub(crate) has_callback: bool,
+}
+
+/// A node's way from a quorate ring to the next, through rings without a quorum result.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) struct Leg {
+    pub(crate) from: Ring,
+    pub(crate) to: Ring,
+    /// The nodes that stayed together with this node.
+    pub(crate) together: u32,
+    /// The nodes of the rings in between. They may have got a quorum result there that this node has not.
+    pub(crate) met: u32,
+    /// Whether the only change on the way was that the new nodes of `to` joined, all at once.
+    pub(crate) is_single_join: bool,
+}
+
+impl Leg {
+    fn starting_at(ring: Ring) -> Self {
         Self {
-            legacy: processes.collect(),
-            votes: Votes::default(),
+            from: ring,
+            to: ring,
+            together: ring.nodes,
+            met: 0,
+            is_single_join: true,
         }
     }
 
-    /// Whether no other nodes can have had quorum between the rings of the nodes `before` and `now`, of which `stayed` have
-    /// gone from one directly to the other.
-    pub(crate) fn is_unbroken(&self, before: u32, stayed: u32, now: u32) -> bool {
-        // Then corosync has abandoned the skipped ring before it reported which nodes that one had merged.
-        let is_unexplained = before == stayed && stayed == now;
-        self.legacy.is_empty()
-            && !is_unexplained
-            && (stayed == before || self.votes.is_majority(stayed, before | now))
+    /// Continues to `ring`, into which the nodes `stayed` have come together with this node.
+    fn extend(&mut self, ring: Ring, stayed: u32) {
+        self.is_single_join &= stayed == self.to.nodes;
+        if self.to != self.from {
+            self.met |= self.to.nodes;
+            self.is_single_join &= stayed == ring.nodes;
+        }
+        self.together &= stayed;
+        self.to = ring;
+    }
+
+    /// The nodes that have an alibi by corosync's reports alone.
+    fn alibis(&self, survey: &Survey) -> u32 {
+        let rise = self.to.number.saturating_sub(self.from.number);
+        if rise == RING_STEP {
+            // A node that restarts without raising the number has lost its ring file, and may have been in any ring.
+            return self.together | (self.to.nodes & !self.from.nodes);
+        }
+        let has_room_for_ring = rise >= 2 * RING_STEP;
+        let is_ring_of_restarted_node = survey.half == Half::QuorateUnlessRestarted
+            && self.met == 0
+            && rise == RESTART_STEP + 2 * RING_STEP;
+        if has_room_for_ring && !is_ring_of_restarted_node {
+            self.together
+        } else {
+            self.to.nodes
+        }
+    }
+
+    /// Whether the nodes `alibis` include a quorum.
+    fn includes_quorum(&self, alibis: u32, survey: &Survey) -> bool {
+        // A quorum device votes anew at each change, so the first ring is a quorum only until the second change.
+        survey.is_majority(alibis) || includes(alibis, self.to.nodes) || self.is_single_join
+    }
+
+    /// Whether corosync's reports prove that no other quorum existed.
+    fn is_proven(&self, survey: &Survey) -> bool {
+        self.includes_quorum(self.alibis(survey), survey)
+    }
+
+    /// Whether the legs of other nodes, or the other half's lack of votes, prove that no other quorum existed.
+    ///
+    /// Several sides can have this proof, and only the first verdict continues. So the proof is of no use after a ring in
+    /// which this node may have missed a verdict.
+    fn is_proven_with(&self, others: impl Iterator<Item = Self>, survey: &Survey) -> bool {
+        let mut alibis = self.together;
+        let mut met = self.met;
+        for other in others {
+            // A majority must not help another side to evict it.
+            if other.from == self.from && !survey.is_majority(other.together) {
+                alibis |= other.together;
+                met |= other.met;
+            }
+        }
+        includes(alibis, met)
+            && (self.includes_quorum(alibis, survey) || survey.is_blocking_half(alibis))
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+fn includes(all: u32, part: u32) -> bool {
+    part & !all == 0
+}
 
-    fn with_votes(votes: &[u32], expected: u32) -> Continuity {
-        let nodes = (1..).zip(votes.iter().copied()).collect();
-        Continuity {
-            legacy: BTreeSet::new(),
-            votes: Votes { nodes, expected },
+/// What a member without a majority tells the other sides.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) struct Testimony {
+    /// The leg that ends in the current ring.
+    pub(crate) leg: Leg,
+    pub(crate) epoch: u32,
+    /// The number of locks that the member's side holds.
+    pub(crate) locks: u32,
+}
+
+impl Testimony {
+    /// Of several sides with a proof, the side with the highest rank continues.
+    pub(crate) fn rank(&self) -> impl Ord + use<> {
+        let leg = self.leg;
+        // Every epoch is below the first epoch of the new ring, so this order survives a wrap-around.
+        let epoch = self.epoch.wrapping_sub(first_epoch(leg.to.number));
+        // A side that has formed a ring meanwhile was not frozen.
+        let was_running = leg.met != 0;
+        let lowest_node = Reverse(leg.together.trailing_zeros());
+        let nodes = leg.together.count_ones();
+        (epoch, nodes, was_running, self.locks, lowest_node)
+    }
+}
+
+/// Whether a member may continue.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Standing {
+    /// Its side has most of the votes, so no other side has a better claim.
+    Majority,
+    /// No other quorum existed, but another side may have a proof too.
+    Proven,
+    /// Its node may have been dropped.
+    Unproven,
+}
+
+/// A node's way from the last ring that its member has applied to the current ring.
+#[derive(Debug)]
+pub(crate) struct Journey {
+    pub(crate) steps: Vec<Step>,
+    /// The nodes that stayed together with this node all the way. Their members have the same state.
+    pub(crate) together: u32,
+    pub(crate) last_leg: Leg,
+    earlier_legs: Vec<Leg>,
+}
+
+impl Journey {
+    /// Traces the way from `start` through `rings`, on which totem has counted `joins`. `None` if no ring has quorum.
+    pub(crate) fn trace(
+        start: Ring,
+        rings: &[Reported],
+        joins: &JoinCounts,
+        survey: &Survey,
+    ) -> Option<Self> {
+        let mut unreported = unreported_joins(start, rings, joins);
+        let suspects = with_joins(&unreported);
+        let mut steps = Vec::new();
+        let mut legs = Vec::new();
+        let mut leg = Leg::starting_at(start);
+        let mut had_node_list = true;
+        // Once a return is assigned to a ring by guess, only the last epoch is sure to mean the same on all nodes.
+        let mut is_guessed = false;
+        for reported in rings {
+            let ring = reported.ring;
+            let is_complete = had_node_list
+                && reported.has_node_list
+                && ring.number.saturating_sub(leg.to.number) < 2 * RING_STEP;
+            had_node_list = reported.has_node_list;
+            let doubtful = if is_complete { 0 } else { suspects };
+            let seem_to_stay = leg.to.nodes & ring.nodes & !reported.returned;
+            let guessed = seem_to_stay & doubtful & with_joins(&unreported);
+            take_joins(&mut unreported, guessed);
+            is_guessed |= guessed != 0;
+            let has_quorum = reported.is_quorate || survey.is_majority(ring.nodes);
+            steps.push(Step {
+                ring: ring.number,
+                returned: reported.returned | guessed,
+                has_callback: has_quorum && !is_guessed,
+            });
+            leg.extend(ring, seem_to_stay & !doubtful);
+            leg.is_single_join &= doubtful == 0;
+            if reported.is_quorate {
+                legs.push(leg);
+                leg = Leg::starting_at(ring);
+            }
         }
+        steps.last_mut()?.has_callback = true;
+        Some(Self {
+            steps,
+            together: legs.iter().fold(start.nodes, |all, leg| all & leg.together),
+            last_leg: legs.pop()?,
+            earlier_legs: legs,
+        })
     }
 
-    #[test]
-    fn is_unbroken_requires_whole_ring_or_most_votes() {
-        for (votes, expected, [before, stayed, now], is_unbroken) in [
-            (&[][..], 0, [0b011, 0b011, 0b111], true),
-            (&[], 0, [0b111, 0b011, 0b111], false),
-            (&[1, 1, 1], 3, [0b111, 0b011, 0b111], true),
-            (&[1, 1, 1], 3, [0b111, 0b001, 0b111], false),
-            (&[1, 1, 1], 3, [0b111, 0b111, 0b111], false),
-            (&[1, 1, 5], 7, [0b111, 0b011, 0b111], false),
-            (&[1, 1, 5], 7, [0b111, 0b100, 0b111], true),
-            // A quorum device with two votes.
-            (&[1, 1, 1], 5, [0b111, 0b011, 0b111], false),
-            // Two nodes were added.
-            (&[1, 1, 1], 3, [0b11111, 0b00011, 0b11111], false),
-        ] {
-            let found = with_votes(votes, expected).is_unbroken(before, stayed, now);
-            assert_eq!(found, is_unbroken, "{votes:?} {before:b} {stayed:b}");
+    /// Judges the journey. `others` are the last legs of which other sides have testified.
+    pub(crate) fn standing(&self, others: impl Iterator<Item = Leg>, survey: &Survey) -> Standing {
+        if !self.earlier_legs.iter().all(|leg| leg.is_proven(survey)) {
+            Standing::Unproven
+        } else if survey.is_majority(self.last_leg.together) {
+            Standing::Majority
+        } else if self.last_leg.is_proven(survey) || self.last_leg.is_proven_with(others, survey) {
+            Standing::Proven
+        } else {
+            Standing::Unproven
         }
     }
+}
+
+/// The part of `joins` that the reports do not explain.
+fn unreported_joins(start: Ring, rings: &[Reported], joins: &JoinCounts) -> JoinCounts {
+    let mut unreported = joins.clone();
+    let mut before = start.nodes;
+    for reported in rings {
+        let nodes = reported.ring.nodes;
+        take_joins(&mut unreported, (nodes & !before) | reported.returned);
+        before = nodes;
+    }
+    unreported
+}
+
+/// Subtracts one join for each of `nodes`.
+fn take_joins(joins: &mut JoinCounts, nodes: u32) {
+    for node in nodes_of(nodes) {
+        if let Some(count) = joins.get_mut(&node) {
+            *count = count.saturating_sub(1);
+        }
+    }
+}
+
+/// The bits of the nodes that have a join.
+fn with_joins(joins: &JoinCounts) -> u32 {
+    let nodes = joins.iter().filter(|(_, count)| **count > 0);
+    nodes.fold(0, |mask, (node, _)| mask | node_bit(*node))
 }

@@ -6,7 +6,7 @@ use crate::types::{Key, MAX_LOCK_REQUESTS, Owner};
 use crate::wire::{Reader, Wire, WireError};
 
 /// A request in a key's queue.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct LockRequest {
     pub(crate) owner: Owner,
     /// The caller's number for it.
@@ -27,7 +27,7 @@ pub(crate) enum LockResult {
 }
 
 /// A queue for each held key, never empty; its front is the holder.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(crate) struct LockTable {
     queues: BTreeMap<Key, VecDeque<LockRequest>>,
     requests: usize,
@@ -101,6 +101,14 @@ impl LockTable {
 
     pub(crate) fn holder(&self, key: &Key) -> Option<Owner> {
         self.queues.get(key)?.front().map(|request| request.owner)
+    }
+
+    /// The number of keys whose holder `is_counted`.
+    pub(crate) fn count_held(&self, is_counted: impl Fn(&Owner) -> bool) -> u32 {
+        let holders = self.queues.values().filter_map(VecDeque::front);
+        holders
+            .map(|holder| u32::from(is_counted(&holder.owner)))
+            .sum()
     }
 
     #[cfg(test)]

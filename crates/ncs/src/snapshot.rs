@@ -1,7 +1,7 @@
 //! The state as bytes, for a joining process.
 
-use crate::continuity::Continuity;
 use crate::locks::LockRequest;
+use crate::released::ReleasedState;
 use crate::state::{Branch, State};
 use crate::types::Address;
 use crate::wire::{FRAGMENT, Fragment, Reader, Wire, WireError, structs};
@@ -11,7 +11,7 @@ structs! {
     LockRequest { owner, request }
 }
 
-/// The state, and its [`Continuity`] unless `receiver` is a legacy process, which would refuse it.
+/// The state, and its [`ReleasedState`] unless `receiver` is a legacy process, which would refuse it.
 pub(crate) fn encode(state: &State, receiver: Address) -> Vec<u8> {
     let mut out = Vec::new();
     (state.incarnation, state.branch).write(&mut out);
@@ -29,8 +29,8 @@ pub(crate) fn encode(state: &State, receiver: Address) -> Vec<u8> {
     state.members.write(&mut out);
     state.joining.write(&mut out);
     state.locks.write(&mut out);
-    if !state.continuity.legacy.contains(&receiver) {
-        state.continuity.write(&mut out);
+    if !state.released.legacy.contains(&receiver) {
+        state.released.write(&mut out);
     }
     out
 }
@@ -50,10 +50,10 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<State, WireError> {
         members: from.get()?,
         joining: from.get()?,
         locks: from.get()?,
-        continuity: Continuity::default(),
+        released: ReleasedState::default(),
     };
-    state.continuity = match from.is_empty() {
-        true => Continuity::unknown(state.processes()),
+    state.released = match from.is_empty() {
+        true => ReleasedState::unknown(state.processes()),
         false => from.get()?,
     };
     from.finish()?;
@@ -73,7 +73,7 @@ pub(crate) fn fragments(bytes: &[u8]) -> impl Iterator<Item = Fragment> + '_ {
 }
 
 /// Reassembles the fragments of one member's reply.
-#[derive(Debug, Default, Clone)]
+#[derive(Debug, Default, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Assembly {
     bytes: Vec<u8>,
     next: u32,
@@ -160,7 +160,7 @@ mod tests {
         let mut state = full(4);
         let bytes = encode(&state, JOINING);
         // A legacy process receives and sends the first part only.
-        state.continuity = Continuity::unknown(state.processes());
+        state.released = ReleasedState::unknown(state.processes());
         let legacy = encode(&state, JOINING);
         assert!(legacy.len() < bytes.len() && bytes.starts_with(&legacy));
         assert_eq!(decode(&legacy), Ok(state));

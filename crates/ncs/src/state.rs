@@ -5,12 +5,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use crate::continuity::{Continuity, Votes, is_marked};
 use crate::locks::{LockRequest, LockTable};
+use crate::released::{ReleasedState, Votes, is_marked};
 use crate::types::{Address, View, node_bit, nodes_of};
 use crate::wire::{Incarnation, JoinAnnounce, StateRequest};
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct State {
     pub(crate) incarnation: Incarnation,
     /// The branch that won the last merge.
@@ -31,18 +31,18 @@ pub(crate) struct State {
     /// Processes that have requested the state and are not members yet, with their instances.
     pub(crate) joining: BTreeMap<Address, u64>,
     pub(crate) locks: LockTable,
-    pub(crate) continuity: Continuity,
+    pub(crate) released: ReleasedState,
 }
 
 /// A part of the group that a ring merged with others, identified by its lowest process.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct Branch {
     pub(crate) ring: u64,
     pub(crate) head: Address,
 }
 
 /// The start of a new group.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Bootstrap {
     pub(crate) incarnation: Incarnation,
     pub(crate) members: Vec<Address>,
@@ -52,7 +52,7 @@ pub(crate) struct Bootstrap {
 }
 
 /// corosync raises the ring's sequence number by at least this with every ring, and keeps it on disk.
-const RING_STEP: u64 = 4;
+pub(crate) const RING_STEP: u64 = 4;
 
 /// The first epoch of a group that is bootstrapped in the ring `ring`.
 ///
@@ -91,7 +91,7 @@ impl State {
             members,
             joining: BTreeMap::new(),
             locks: LockTable::default(),
-            continuity: Continuity {
+            released: ReleasedState {
                 legacy,
                 votes: Votes::default(),
             },
@@ -130,12 +130,12 @@ impl State {
     pub(crate) fn request(&mut self, from: Address, request: StateRequest) -> Option<Address> {
         self.joining.insert(from, request.instance);
         let sender = self.transfer_sender(request.attempt);
-        let legacy = &mut self.continuity.legacy;
+        let legacy = &mut self.released.legacy;
         if !is_marked(request.instance) {
             legacy.insert(from);
         } else if sender.is_some_and(|sender| legacy.contains(&sender)) {
             // The joining process will not know more.
-            self.continuity = Continuity::unknown(self.processes());
+            self.released = ReleasedState::unknown(self.processes());
         } else {
             legacy.remove(&from);
         }
@@ -177,28 +177,23 @@ impl State {
     pub(crate) fn remove(&mut self, gone: &[Address]) -> Vec<LockRequest> {
         self.members.retain(|member| !gone.contains(member));
         self.joining.retain(|newcomer, _| !gone.contains(newcomer));
-        self.continuity
+        self.released
             .legacy
             .retain(|process| !gone.contains(process));
         self.locks.release(|owner| gone.contains(&owner.process))
     }
 
-    /// Applies a new ring. Returns the new view if a node joined or left, or may have done so meanwhile.
-    /// `arrived` are the nodes that come from other rings, if corosync has named them.
-    pub(crate) fn change_ring(
-        &mut self,
-        ring: u64,
-        nodes: u32,
-        arrived: Option<u32>,
-    ) -> Option<View> {
-        let mut lost = std::mem::take(&mut self.lost);
-        let mut missed_ring = ring.saturating_sub(self.ring) >= 2 * RING_STEP;
-        if let (true, Some(arrived)) = (missed_ring, arrived) {
-            let stayed = self.nodes & nodes & !(arrived | lost);
-            if self.continuity.is_unbroken(self.nodes, stayed, nodes) {
-                (missed_ring, lost) = (false, lost | arrived);
-            }
-        }
+    /// Removes the processes on some nodes. Returns the requests whose locks that has granted.
+    pub(crate) fn remove_nodes(&mut self, nodes: u32) -> Vec<LockRequest> {
+        let is_gone = |process: &Address| node_bit(process.node) & nodes != 0;
+        let gone: Vec<_> = self.processes().filter(is_gone).collect();
+        self.remove(&gone)
+    }
+
+    /// Applies a new ring, with which the nodes `returned` have left and joined. Returns the new view if a node joined or
+    /// left.
+    pub(crate) fn enter_ring(&mut self, ring: u64, nodes: u32, returned: u32) -> Option<View> {
+        let lost = std::mem::take(&mut self.lost) | returned;
         let left = self.nodes & (!nodes | lost);
         let stayed = self.nodes & !left;
         let joined = nodes & !stayed;
@@ -206,16 +201,11 @@ impl State {
         self.leaving &= stayed;
         self.nodes = nodes;
         self.ring = ring;
-        if left | joined == 0 && !missed_ring {
+        if left | joined == 0 {
             return None;
         }
-        self.epoch = if missed_ring {
-            // Another group may have been in the ring that this one missed.
-            first_epoch(ring)
-        } else {
-            self.epoch
-                .wrapping_add(left.count_ones() + joined.count_ones())
-        };
+        let changes = left.count_ones() + joined.count_ones();
+        self.epoch = self.epoch.wrapping_add(changes);
         if self.master & stayed == 0 {
             // A node that has just joined is a candidate only if there is no other.
             self.master = self.highest(if stayed == 0 { nodes } else { stayed });

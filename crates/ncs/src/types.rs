@@ -59,12 +59,12 @@ pub(crate) fn nodes_of(mask: u32) -> impl Iterator<Item = u32> {
 pub struct Address {
     /// corosync's node id.
     pub node: u32,
-    /// The process id, or a substitute if another process of the node has the same.
+    /// The number with which the process has joined: see [`process_number`](crate::process_number).
     pub pid: u32,
 }
 
 /// \[OURS\] Why a process joined or left the group: CPG's reasons.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Reason {
     /// It joined.
     Join,
@@ -144,7 +144,7 @@ pub(crate) struct Owner {
 }
 
 /// A call about a lock.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum LockCall {
     /// Wait for it and take it.
     Lock,

@@ -1,11 +1,11 @@
-//! Applies deliveries: the only place where the shared state changes.
+//! Applies deliveries to the shared state. `verdict.rs` applies rings, unless the released rules hold.
 
 use super::state_transfer::multicast;
-use super::{Delivery, Effect, Machine, Phase, Progress, mask};
-use crate::continuity::is_marked;
+use super::{Delivery, Effect, Machine, Phase, Progress, mask, nodes_down};
 use crate::locks::{LockRequest, LockResult};
+use crate::released::{self, is_marked};
 use crate::state::State;
-use crate::types::{Address, Code, Key, LockCall, Owner, Reason, View, node_bit, nodes_of};
+use crate::types::{Address, Code, Key, LockCall, Owner, View, node_bit, nodes_of};
 use crate::wire::Message;
 
 impl Machine {
@@ -17,24 +17,17 @@ impl Machine {
         let state = &mut synced.state;
         match entry {
             Delivery::Configuration { left, joined: _ } => {
-                let down = left
-                    .iter()
-                    .filter(|(_, reason)| *reason == Reason::NodeDown);
-                state.lost |= down.fold(0, |nodes, (process, _)| nodes | node_bit(process.node));
+                state.lost |= nodes_down(&left);
                 let gone: Vec<_> = left.iter().map(|(process, _)| *process).collect();
                 let granted = state.remove(&gone);
                 self.granted(&granted, out);
             }
             Delivery::Ring { ring, nodes } => {
-                let arrived = self.arrived.get(&ring).copied();
-                self.arrived.retain(|later, _| *later > ring);
-                let view = state.change_ring(ring, mask(&nodes), arrived);
-                self.ring_quorum.forget_before(ring);
-                let here = self.queue.first();
-                self.winners.retain(|(position, _)| *position > here);
-                if let Some(view) = view {
-                    self.changed(view, out);
-                }
+                let arrived = self.reports.node_lists.get(&ring).map(|list| list.joined);
+                let view = released::enter_ring(state, ring, mask(&nodes), arrived);
+                synced.joins = None;
+                self.reports.forget_before(ring);
+                self.report_view(view, out);
             }
             Delivery::Message {
                 from,
@@ -85,8 +78,8 @@ impl Machine {
         match message {
             Message::NodeAddress { node, ip } => state.set_address(node, ip),
             Message::Votes(votes) => {
-                state.continuity.legacy.remove(&from);
-                state.continuity.votes = votes;
+                state.released.legacy.remove(&from);
+                state.released.votes = votes;
                 self.is_sending_votes &= from != self.config.process;
             }
             Message::Leaving { node } => state.leaving |= node_bit(node) & state.nodes,
@@ -136,12 +129,14 @@ impl Machine {
             | Message::StateRequest(_)
             | Message::Ready { .. }
             | Message::MemberState { .. }
+            | Message::Testimony(_)
+            | Message::Verdict(_)
             | Message::Snapshot { .. } => {}
         }
     }
 
     /// Answers this process's own requests among those that got their locks.
-    fn granted(&mut self, entries: &[LockRequest], out: &mut Vec<Effect>) {
+    pub(super) fn granted(&mut self, entries: &[LockRequest], out: &mut Vec<Effect>) {
         for entry in entries {
             if entry.owner.process == self.config.process {
                 self.complete(entry.request, Code::Success, 0, out);
@@ -149,10 +144,11 @@ impl Machine {
         }
     }
 
-    fn changed(&mut self, view: View, out: &mut Vec<Effect>) {
-        if self.member().is_none() {
+    /// Calls back every handle of a member, if there is a new view.
+    pub(super) fn report_view(&self, view: Option<View>, out: &mut Vec<Effect>) {
+        let (Some(view), Some(_)) = (view, self.member()) else {
             return;
-        }
+        };
         for handle in self.handles.keys().copied() {
             out.push(Effect::Callback { handle, view });
         }
@@ -186,7 +182,7 @@ impl Machine {
     /// Sends the votes if the group lacks them, or does not know that this process is marked.
     pub(super) fn announce_votes(&mut self, out: &mut Vec<Effect>) {
         let Some(state) = self.member() else { return };
-        let known = &state.continuity;
+        let known = &state.released;
         let is_due = known.legacy.contains(&self.config.process)
             || (known.votes.expected == 0 && self.votes.expected != 0);
         if is_due && is_marked(self.config.instance) && !self.is_sending_votes {

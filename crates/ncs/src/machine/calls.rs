@@ -144,6 +144,13 @@ impl Machine {
         self.leaving |= node_bit(node) & mask(self.view_change.nodes());
     }
 
+    /// Ends a machine that was never admitted, without a result for its registrations.
+    pub(super) fn start_over(&mut self, out: &mut Vec<Effect>) {
+        self.phase = Phase::Lost;
+        self.handles.clear();
+        out.push(Effect::Rejoin);
+    }
+
     /// Ends the membership: the cluster continues without this process, or has no quorum.
     pub(super) fn lose_membership(&mut self, out: &mut Vec<Effect>) {
         let epoch = match std::mem::replace(&mut self.phase, Phase::Lost) {

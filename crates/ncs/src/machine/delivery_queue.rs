@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use crate::types::{Address, Reason};
 use crate::wire::Message;
 
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum Delivery {
     Message {
         from: Address,
@@ -48,7 +48,7 @@ pub(crate) enum Front {
 const MAX_DELIVERIES: usize = 1 << 17;
 
 /// A queue whose positions are numbered since the machine's start.
-#[derive(Debug, Default, Clone)]
+#[derive(Debug, Default, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct DeliveryQueue {
     entries: VecDeque<Delivery>,
     /// The position of the first delivery.
@@ -68,6 +68,10 @@ impl DeliveryQueue {
         let entry = self.entries.pop_front()?;
         self.first += 1;
         Some(entry)
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &Delivery> {
+        self.entries.iter()
     }
 
     pub(crate) fn first(&self) -> u64 {

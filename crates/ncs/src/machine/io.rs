@@ -2,7 +2,8 @@
 
 use std::net::IpAddr;
 
-use crate::continuity::Votes;
+use crate::continuity::Survey;
+use crate::released::Votes;
 use crate::types::{Address, Code, Reason, View};
 
 /// \[OURS\] An event. The crate's documentation says in which order events must arrive.
@@ -46,8 +47,14 @@ pub enum Input<'a> {
         ring: u64,
         /// Its nodes that do not come from this node's last ring.
         joined: &'a [u32],
+        /// The nodes of the last list that have not come into this ring together with this node.
+        left: &'a [u32],
     },
-    /// The votes in this node's configuration.
+    /// The answer to [`Machine::due_survey`](super::Machine::due_survey).
+    Survey(&'a Survey),
+    /// The machine has [waited for other sides](super::Machine::awaits_peers) long enough.
+    Silence,
+    /// The votes in this node's configuration, which released libraries in the group need.
     Votes(&'a Votes),
     /// A node's address in this node's configuration.
     NodeAddress {
@@ -135,4 +142,6 @@ pub enum Effect {
     },
     /// The membership is over: close the CPG connection, without waiting for callbacks.
     Leave,
+    /// Joining has to start over: close the CPG connection, and pass the waiting registrations to a new machine.
+    Rejoin,
 }

@@ -5,7 +5,9 @@ mod calls;
 mod delivery_queue;
 mod io;
 mod readiness;
+mod ring_reports;
 mod state_transfer;
+mod verdict;
 mod view_change;
 
 use std::collections::BTreeMap;
@@ -13,17 +15,20 @@ use std::net::IpAddr;
 
 use delivery_queue::{Delivery, DeliveryQueue};
 pub use io::{Effect, Input, Request};
-use readiness::{Readiness, RingQuorum};
+use readiness::{Decision, Readiness};
+use ring_reports::{NodeList, RingReports};
 use state_transfer::Joining;
+use verdict::Hearing;
 use view_change::{Announcement, Outcome, ViewChange};
 
-use crate::continuity::Votes;
-use crate::state::{Branch, State};
+use crate::continuity::{JoinCounts, Survey};
+use crate::released::Votes;
+use crate::state::State;
 use crate::types::{Address, Code, Key, LockCall, Reason, View, node_bit};
 use crate::wire::Message;
 
 /// \[OURS\] A machine's configuration.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Config {
     /// This process, as CPG will name it.
     pub process: Address,
@@ -51,19 +56,19 @@ pub struct Position {
 ///
 /// A machine lasts for one membership of the CPG group. Once that is over it answers
 /// [`Code::NotMember`]; the next registration requires a new machine and a new CPG connection.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Machine {
     config: Config,
     view_change: ViewChange,
     queue: DeliveryQueue,
-    ring_quorum: RingQuorum,
-    /// The nodes that came from other rings, for the rings that were not applied yet.
-    arrived: BTreeMap<u64, u32>,
+    reports: RingReports,
+    survey: Option<Survey>,
+    hearing: Hearing,
     votes: Votes,
     /// Whether a message with these votes is on its way.
     is_sending_votes: bool,
-    /// The branches that have won merges, and the positions where that was decided.
-    winners: Vec<(u64, Branch)>,
+    /// The decisions about queued rings, with the positions at which they were delivered.
+    decisions: Vec<(u64, Decision)>,
     phase: Phase,
     /// Whether an announcement of this process is on its way. There is never more than one: a second one
     /// could be delivered after the next view change and be counted there.
@@ -78,14 +83,14 @@ pub struct Machine {
 }
 
 /// A call without a result.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 struct Call {
     verb: LockCall,
     handle: u32,
     key: Key,
 }
 
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 enum Phase {
     /// Without the group's state.
     Joining(Joining),
@@ -94,14 +99,16 @@ enum Phase {
     Lost,
 }
 
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 struct Synced {
     state: State,
     progress: Progress,
+    /// This node's join counts in the state's ring. They are unknown after a ring by the released rules, until its survey.
+    joins: Option<JoinCounts>,
 }
 
 /// Progress of a process that has the group's state.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 enum Progress {
     /// Applies the deliveries since the state was sent.
     CatchingUp,
@@ -118,11 +125,12 @@ impl Machine {
             config,
             view_change: ViewChange::default(),
             queue: DeliveryQueue::default(),
-            ring_quorum: RingQuorum::default(),
-            arrived: BTreeMap::new(),
+            reports: RingReports::default(),
+            survey: None,
+            hearing: Hearing::default(),
             votes: Votes::default(),
             is_sending_votes: false,
-            winners: Vec::new(),
+            decisions: Vec::new(),
             phase: Phase::Joining(Joining::default()),
             is_announcing: false,
             handles: BTreeMap::new(),
@@ -134,7 +142,7 @@ impl Machine {
     }
 
     /// Processes an input and returns the effects.
-    #[must_use = "the effects must be carried out, in their queue"]
+    #[must_use = "the effects must be carried out, in their order"]
     pub fn handle(&mut self, input: Input<'_>) -> Vec<Effect> {
         let mut out = Vec::new();
         match input {
@@ -151,9 +159,21 @@ impl Machine {
                 ring,
                 quorate: true,
                 nodes,
-            } => self.ring_quorum.add(ring, nodes),
+            } => _ = self.reports.quorate.insert(ring, nodes.to_vec()),
             Input::Quorum { quorate: false, .. } => self.lose_membership(&mut out),
-            Input::NodeList { ring, joined } => _ = self.arrived.insert(ring, mask(joined)),
+            Input::NodeList { ring, joined, left } => {
+                let list = NodeList {
+                    joined: mask(joined),
+                    left: mask(left),
+                };
+                self.reports.node_lists.insert(ring, list);
+            }
+            Input::Survey(survey) => {
+                if self.due_survey() == Some(survey.ring) {
+                    self.survey = Some(survey.clone());
+                }
+            }
+            Input::Silence => self.end_wait_for_peers(),
             Input::Votes(votes) => self.votes.clone_from(votes),
             Input::NodeAddress { node, ip } => self.node_address(node, ip, &mut out),
             Input::Leaving { node } => self.node_leaving(node),
@@ -235,21 +255,24 @@ impl Machine {
         self.view_change.configuration(members, with_ring);
         if let Phase::Joining(joining) = &mut self.phase {
             // The member that was asked may have left.
-            joining.request_due |= with_ring || !left.is_empty();
-            if with_ring {
-                // The state at an earlier position belongs to processes that were separated from this one.
-                joining.forget_requests();
-                self.queue.skip_to(self.queue.end());
-            }
+            joining.request_due |= !left.is_empty();
         }
         self.enqueue(Delivery::Configuration {
             left: left.to_vec(),
             joined: joined.to_vec(),
         });
+        self.note_released_library();
     }
 
     fn ring(&mut self, ring: u64, nodes: &[u32], out: &mut Vec<Effect>) {
         self.view_change.set_ring(ring, nodes);
+        self.hearing = Hearing::default();
+        if let Phase::Joining(joining) = &mut self.phase {
+            // This process may have been separated from the members, even if CPG reports no change of the group.
+            joining.request_due = true;
+            joining.forget_requests();
+            self.queue.skip_to(self.queue.end());
+        }
         self.leaving &= mask(nodes);
         self.announced_leaving &= self.leaving;
         if self.is_unsupported() {
@@ -259,6 +282,13 @@ impl Machine {
             ring,
             nodes: nodes.to_vec(),
         });
+        self.note_released_library();
+    }
+
+    fn note_released_library(&mut self) {
+        if self.view_change.known_ring().is_some() && self.view_change.has_released_library() {
+            self.decide(Decision::ReleasedRules);
+        }
     }
 
     /// Enqueues a delivery unless it will never be applied.
@@ -271,6 +301,9 @@ impl Machine {
     }
 
     fn deliver(&mut self, from: Address, bytes: &[u8], out: &mut Vec<Effect>) {
+        if self.is_lost() {
+            return;
+        }
         let Ok(message) = Message::decode(bytes) else {
             return;
         };
@@ -286,6 +319,8 @@ impl Machine {
                 }
                 return;
             }
+            Message::Testimony(testimony) => return self.testimony_delivered(from, *testimony),
+            Message::Verdict(verdict) => return self.verdict_delivered(from, verdict.clone()),
             Message::StateRequest(request) => {
                 self.request_delivered(from, *request);
                 None
@@ -313,7 +348,7 @@ impl Machine {
             return self.lose_membership(out);
         }
         match outcome {
-            Some(Outcome::Winner(branch)) => self.winners.push((self.queue.end(), branch)),
+            Some(Outcome::Winner(branch)) => self.decide(Decision::Winner(branch)),
             Some(Outcome::Bootstrap(bootstrap)) if self.member().is_none() => {
                 self.bootstrap(bootstrap, out);
             }
@@ -336,15 +371,32 @@ impl Machine {
                 Readiness::Ready => {}
                 Readiness::MergeWon(branch) => self.set_branch(branch),
                 Readiness::Lost => return self.lose_membership(out),
-                Readiness::Blocked | Readiness::Merging => break,
+                Readiness::Overtaken => return self.start_over(out),
+                Readiness::Upheld(verdict) => {
+                    self.apply_verdict(&verdict, out);
+                    continue;
+                }
+                Readiness::Blocked | Readiness::Hearing | Readiness::Merging => break,
             }
             let Some(entry) = self.queue.pop() else { break };
             self.apply(entry, out);
         }
+        let applied = self.queue.first();
+        self.decisions.retain(|(position, _)| *position > applied);
+        self.note_join_counts();
+        self.take_part_in_hearing(out);
         self.announce_ready(out);
         self.announce_leaving(out);
         self.announce_votes(out);
     }
+}
+
+/// The bits of the nodes that have left the ring with some of the processes `left`.
+fn nodes_down(left: &[(Address, Reason)]) -> u32 {
+    let down = left
+        .iter()
+        .filter(|(_, reason)| *reason == Reason::NodeDown);
+    down.fold(0, |nodes, (process, _)| nodes | node_bit(process.node))
 }
 
 /// The bits of these nodes, as far as they have any.

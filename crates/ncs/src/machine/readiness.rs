@@ -1,24 +1,52 @@
-//! Whether the next delivery may be applied, and the quorum results on which that depends.
+//! Whether the next delivery may be applied.
+//!
+//! A new ring waits for the first [`Decision`] that CPG delivers after it. Members that stay together see the same order, so
+//! they apply each ring by the same rules, even if a released library joins or leaves meanwhile.
 
 use super::delivery_queue::{Front, RingChange};
 use super::{Machine, Phase};
+use crate::released;
 use crate::state::{Branch, State};
+use crate::types::{Address, node_bit};
+use crate::wire::Verdict;
+
+/// A delivery that decides how the rings before it are applied.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(super) enum Decision {
+    /// A member's verdict.
+    Verdict(Address, Verdict),
+    /// The group contains a released library, whose rules apply. A merge also needs its winner.
+    ReleasedRules,
+    /// This branch has won a merge by the released rules.
+    Winner(Branch),
+}
 
 /// Whether the next delivery may be applied.
 #[derive(Debug)]
 pub(super) enum Readiness {
     Ready,
-    /// Branches of the group have merged here, and this one has won.
-    MergeWon(Branch),
-    /// Information is missing.
+    /// Information from corosync is missing.
     Blocked,
-    /// Branches merge here; the members' states will decide.
+    /// A new ring waits for a verdict.
+    Hearing,
+    /// This member's side continues.
+    Upheld(Verdict),
+    /// A new ring has come before this process was admitted, so it cannot vouch for the state that it has received.
+    Overtaken,
+    /// Branches merge by the released rules; the members' states will decide.
     Merging,
-    /// This membership is over: no quorum, or another branch has won.
+    /// Branches have merged by the released rules, and this branch has won.
+    MergeWon(Branch),
+    /// This membership is over.
     Lost,
 }
 
 impl Machine {
+    /// Records a decision at the current end of the queue.
+    pub(super) fn decide(&mut self, decision: Decision) {
+        self.decisions.push((self.queue.end(), decision));
+    }
+
     pub(super) fn readiness(&self) -> Readiness {
         let Phase::Synced(synced) = &self.phase else {
             return Readiness::Blocked;
@@ -30,26 +58,62 @@ impl Machine {
         }
     }
 
-    /// A new ring is applied once it is known to have quorum and, if branches merge in it, once this one
+    fn ring_readiness(&self, state: &State, change: &RingChange) -> Readiness {
+        let decision = self
+            .decisions
+            .iter()
+            .filter(|(position, _)| *position >= change.end)
+            .map(|(_, decision)| decision)
+            .find(|decision| !change.merge || **decision != Decision::ReleasedRules);
+        match decision {
+            Some(Decision::ReleasedRules) => self.released_readiness(state, change, None),
+            Some(Decision::Winner(winner)) => self.released_readiness(state, change, Some(*winner)),
+            None if self.view_change.known_ring().is_none() => Readiness::Blocked,
+            None if self.view_change.has_released_library() => {
+                self.released_readiness(state, change, None)
+            }
+            _ if self.member().is_none() => Readiness::Overtaken,
+            None => Readiness::Hearing,
+            Some(Decision::Verdict(from, verdict)) => self.verdict_readiness(state, *from, verdict),
+        }
+    }
+
+    fn verdict_readiness(&self, state: &State, from: Address, verdict: &Verdict) -> Readiness {
+        let own_node = node_bit(self.config.process.node);
+        if !state.is_member(from) || verdict.together & own_node == 0 {
+            Readiness::Lost
+        } else if self.reports.next_quorate(verdict.ring).is_none() {
+            // With a quorum device, the nodes of one ring can get different results.
+            Readiness::Blocked
+        } else {
+            Readiness::Upheld(verdict.clone())
+        }
+    }
+
+    /// By the released rules, a ring is applied once it counts as quorate and, if branches merge in it, once this branch
     /// has won.
-    pub(super) fn ring_readiness(&self, state: &State, change: &RingChange) -> Readiness {
-        match self.ring_quorum.of(change.ring, &change.nodes) {
-            QuorumState::Pending => return Readiness::Blocked,
-            QuorumState::Missed => return Readiness::Lost,
-            QuorumState::Quorate => {}
+    fn released_readiness(
+        &self,
+        state: &State,
+        change: &RingChange,
+        winner: Option<Branch>,
+    ) -> Readiness {
+        let Some(next_quorate) = self.reports.next_quorate(change.ring) else {
+            return Readiness::Blocked;
+        };
+        if !self.reports.is_quorate(change.ring)
+            && !released::counts_as_quorate(&change.nodes, next_quorate)
+        {
+            return Readiness::Lost;
         }
         if !change.merge {
             return Readiness::Ready;
         }
-        match self
-            .winners
-            .iter()
-            .find(|(position, _)| *position >= change.end)
-        {
+        match winner {
             None => Readiness::Merging,
-            Some((_, winner)) if state.branch == *winner => Readiness::Ready,
-            Some((_, winner)) if self.branch(state, winner.ring) == Some(*winner) => {
-                Readiness::MergeWon(*winner)
+            Some(winner) if state.branch == winner => Readiness::Ready,
+            Some(winner) if self.branch(state, winner.ring) == Some(winner) => {
+                Readiness::MergeWon(winner)
             }
             Some(_) => Readiness::Lost,
         }
@@ -66,68 +130,5 @@ impl Machine {
         if let Phase::Synced(synced) = &mut self.phase {
             synced.state.branch = branch;
         }
-    }
-}
-
-/// The quorum result of a ring.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum QuorumState {
-    Quorate,
-    /// Not received yet.
-    Pending,
-    /// It will not be received: a later ring's result is here, and does not imply this one.
-    Missed,
-}
-
-/// The quorate rings, in the order of their results. A ring without quorum ends the machine, so it is
-/// not recorded.
-#[derive(Debug, Default, Clone)]
-pub(crate) struct RingQuorum {
-    quorate: Vec<(u64, Vec<u32>)>,
-}
-
-impl RingQuorum {
-    pub(crate) fn add(&mut self, ring: u64, nodes: &[u32]) {
-        self.quorate.push((ring, nodes.to_vec()));
-    }
-
-    pub(crate) fn has(&self, ring: u64) -> bool {
-        self.quorate.iter().any(|(known, _)| *known == ring)
-    }
-
-    pub(crate) fn of(&self, ring: u64, nodes: &[u32]) -> QuorumState {
-        if self.has(ring) {
-            return QuorumState::Quorate;
-        }
-        match self.quorate.iter().find(|(later, _)| *later > ring) {
-            None => QuorumState::Pending,
-            // If all nodes of a quorate ring were in the missed one, no other nodes had a quorum meanwhile.
-            Some((_, now)) if now.iter().all(|node| nodes.contains(node)) => QuorumState::Quorate,
-            Some(_) => QuorumState::Missed,
-        }
-    }
-
-    /// Forgets the rings before `ring`.
-    pub(crate) fn forget_before(&mut self, ring: u64) {
-        self.quorate.retain(|(known, _)| *known >= ring);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn missed_quorum_is_inferred_only_from_a_subset_ring() {
-        let mut ring_quorum = RingQuorum::default();
-        assert_eq!(ring_quorum.of(8, &[1, 2, 3]), QuorumState::Pending);
-        ring_quorum.add(4, &[1, 2, 3]);
-        assert_eq!(ring_quorum.of(8, &[1, 2, 3]), QuorumState::Pending);
-        ring_quorum.add(12, &[1, 2]);
-        assert_eq!(ring_quorum.of(8, &[1, 2, 3]), QuorumState::Quorate);
-        assert_eq!(ring_quorum.of(8, &[1, 3]), QuorumState::Missed);
-        assert_eq!(ring_quorum.of(12, &[]), QuorumState::Quorate);
-        ring_quorum.forget_before(12);
-        assert!(!ring_quorum.has(4) && ring_quorum.has(12));
     }
 }

@@ -10,7 +10,7 @@ use crate::types::Address;
 use crate::wire::{Fragment, JoinAnnounce, Message, StateRequest};
 
 /// A joining process without the state.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct Joining {
     serial: u32,
     /// Whether to send a request.
@@ -64,7 +64,7 @@ impl Machine {
         else {
             return;
         };
-        if let (true, Phase::Joining(joining)) = (self.may_announce(ring), &mut self.phase) {
+        if let (true, Phase::Joining(joining)) = (self.may_announce(), &mut self.phase) {
             out.extend(joining.request(self.config.instance));
         }
         if self.is_announcing || self.view_change.has_announced(me) {
@@ -94,9 +94,9 @@ impl Machine {
         })
     }
 
-    /// A joining process announces itself only in a ring that it knows to be quorate.
-    fn may_announce(&self, ring: u64) -> bool {
-        self.ring_quorum.has(ring) && !self.is_unsupported()
+    /// A joining process announces itself only in a quorate ring whose join counts it knows.
+    fn may_announce(&self) -> bool {
+        self.current_survey().is_some() && !self.is_unsupported()
     }
 
     fn join_announcement(&self, ring: u64) -> Option<Message> {
@@ -106,7 +106,7 @@ impl Machine {
             ring,
             addresses: addresses.collect(),
         };
-        self.may_announce(ring)
+        self.may_announce()
             .then_some(Message::JoinAnnounce(announcement))
     }
 
@@ -134,7 +134,11 @@ impl Machine {
         };
         self.queue.skip_to(position);
         let progress = Progress::CatchingUp;
-        self.phase = Phase::Synced(Box::new(Synced { state, progress }));
+        self.phase = Phase::Synced(Box::new(Synced {
+            state,
+            progress,
+            joins: None,
+        }));
     }
 
     /// Sends the state to a joining process.
@@ -198,8 +202,9 @@ impl Machine {
         self.phase = Phase::Synced(Box::new(Synced {
             state,
             progress: Progress::Member,
+            joins: None,
         }));
-        self.ring_quorum.forget_before(ring);
+        self.reports.forget_before(ring);
         self.admitted(out);
     }
 }

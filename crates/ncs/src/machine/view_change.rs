@@ -6,12 +6,12 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::continuity::is_marked;
+use crate::released::{is_marked, is_released};
 use crate::state::{Bootstrap, Branch, first_epoch};
 use crate::types::{Address, node_bit};
 use crate::wire::{Incarnation, JoinAnnounce};
 
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum Announcement {
     Joining(JoinAnnounce),
     Member { epoch: u32, head: Address },
@@ -22,11 +22,11 @@ pub(crate) enum Announcement {
 pub(crate) enum Outcome {
     /// There is no member: the processes bootstrap a new group.
     Bootstrap(Bootstrap),
-    /// Branches merge, and this one wins.
+    /// Branches merge by the released rules, and this branch wins.
     Winner(Branch),
 }
 
-#[derive(Debug, Default, Clone)]
+#[derive(Debug, Default, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct ViewChange {
     group: BTreeSet<Address>,
     announced: BTreeMap<Address, Announcement>,
@@ -66,6 +66,19 @@ impl ViewChange {
 
     pub(crate) fn has(&self, process: Address) -> bool {
         self.group.contains(&process)
+    }
+
+    pub(crate) fn processes(&self) -> impl Iterator<Item = Address> {
+        self.group.iter().copied()
+    }
+
+    pub(crate) fn has_released_library(&self) -> bool {
+        self.processes().any(is_released)
+    }
+
+    /// Whether a process has announced since the last change that it is no member.
+    pub(crate) fn is_joining(&self, process: Address) -> bool {
+        matches!(self.announced.get(&process), Some(Announcement::Joining(_)))
     }
 
     /// A joining process becomes a member: its earlier announcement is void.

@@ -1,15 +1,14 @@
 //! A membership's connections to corosync.
 
 use super::after;
-use crate::{Address, Code, Config, Input, Votes, marked_instance, node_bit};
+use super::configuration::{configured_nodes, expected_votes};
+use crate::{Address, Code, Config, Input, Votes, marked_instance, node_bit, process_number};
 use quorate_client::CsError::*;
 use quorate_client::raw::{CS_TRACK_CHANGES, QuorumBuffer, QuorumEvent};
 use quorate_client::wait::Wakeup;
 use quorate_client::{
-    Cmap, Cpg, Error, IpcError, Options, Quorum, ReplyError, TrackFlags, Value, VoteQuorum,
-    process, wait,
+    Cmap, Cpg, Error, IpcError, Options, Quorum, ReplyError, TrackFlags, VoteQuorum, process, wait,
 };
-use std::net::{IpAddr, ToSocketAddrs};
 use std::os::fd::AsFd;
 use std::time::{Duration, Instant};
 
@@ -24,13 +23,11 @@ const JOIN_FOR: Duration = Duration::from_secs(10);
 /// up yet. After that it is another process with the same id, as in another container.
 const MAX_STALE: u32 = 10;
 
-/// Above every process id.
-const NO_PROCESS: u32 = 1 << 30;
-
 pub(super) struct Connections {
     pub(super) cpg: Cpg,
     pub(super) quorum: Quorum,
     pub(super) votes: VoteQuorum,
+    pub(super) cmap: Cmap,
     /// Ends the reader's wait.
     pub(super) wakeup: Wakeup,
     /// Timeout for replies of corosync and of the group.
@@ -42,16 +39,7 @@ pub(super) struct Start {
     pub(super) config: Config,
     pub(super) ring: u64,
     pub(super) nodes: Vec<u32>,
-    pub(super) addresses: Vec<(u32, IpAddr)>,
     pub(super) votes: Votes,
-}
-
-/// An entry of corosync's node list.
-struct Configured {
-    node: u32,
-    /// That of its first link.
-    address: Option<String>,
-    votes: u32,
 }
 
 impl Connections {
@@ -96,13 +84,13 @@ impl Connections {
                 nodes: configured.iter().map(|it| (it.node, it.votes)).collect(),
                 expected: expected_votes(&cmap, &configured).map_err(refused)?,
             },
-            addresses: resolve(configured),
         };
         let wakeup = Wakeup::new().map_err(|error| refusal(&error.into()))?;
         let connections = Self {
             cpg,
             quorum,
             votes,
+            cmap,
             wakeup,
             limit: options.timeout,
         };
@@ -110,13 +98,15 @@ impl Connections {
     }
 
     /// Joins the group. corosync refuses that while nodes join or leave, and until it has cleaned up an
-    /// earlier connection of this process. Returns the process id used there: another number if another
-    /// process of this node has the same.
+    /// earlier connection of this process. Returns the process's number in the group, which is random if another
+    /// process of this node has the same id.
     fn join_group(&mut self, end: Option<Instant>) -> Result<u32, Code> {
         let longest = Instant::now() + JOIN_FOR;
         let end = end.map_or(longest, |end| end.min(longest));
-        let (mut number, mut taken) = (std::process::id(), 0);
+        let mut number = process_number(std::process::id());
+        let mut taken = 0;
         loop {
+            self.cpg.rename(number);
             match self.cpg.join(GROUP) {
                 Ok(()) => return Ok(number),
                 Err(Error::Reply(ReplyError::Rejected(CS_ERR_TRY_AGAIN)))
@@ -124,15 +114,13 @@ impl Connections {
                 Err(Error::Reply(ReplyError::Rejected(CS_ERR_EXIST))) if Instant::now() < end => {
                     taken += 1;
                     if taken > MAX_STALE {
-                        number = u32::from_ne_bytes(process::random()) >> 1 | NO_PROCESS;
-                        self.cpg.rename(number);
+                        number = process_number(u32::from_ne_bytes(process::random()));
                     }
                 }
                 Err(error) => return Err(refusal(&error)),
             }
-            // Also notices the daemon's end.
-            let [cpg, _] = self.cpg.descriptors();
-            wait::readable([cpg], Some(JOIN_EVERY)).map_err(|error| refusal(&error.into()))?;
+            // Not on the connection: an unread event of a new ring would end every pause at once.
+            wait::readable([], Some(JOIN_EVERY)).map_err(|error| refusal(&error.into()))?;
         }
     }
 
@@ -158,6 +146,7 @@ impl Connections {
         self.cpg.close();
         self.quorum.close();
         self.votes.close();
+        self.cmap.close();
     }
 }
 
@@ -182,9 +171,12 @@ pub(super) fn quorum_input(event: QuorumEvent<'_>) -> Input<'_> {
             quorate,
             nodes,
         },
-        QuorumEvent::NodeList { ring, joined, .. } => Input::NodeList {
+        QuorumEvent::NodeList {
+            ring, joined, left, ..
+        } => Input::NodeList {
             ring: ring.seq,
             joined,
+            left,
         },
     }
 }
@@ -211,62 +203,6 @@ fn current_quorum(
         }
         quorum.wait(left)?;
     }
-}
-
-fn number(cmap: &Cmap, key: &str) -> Result<Option<u32>, Error> {
-    Ok(match cmap.get(key)? {
-        Some(Value::U32(number)) => Some(number),
-        _ => None,
-    })
-}
-
-/// The votes of the complete cluster. A quorum device without a number of votes has at most one less than there are nodes.
-fn expected_votes(cmap: &Cmap, nodes: &[Configured]) -> Result<u32, Error> {
-    let device = match cmap.get("quorum.device.model")? {
-        Some(_) => {
-            number(cmap, "quorum.device.votes")?.unwrap_or(nodes.len().saturating_sub(1) as u32)
-        }
-        None => 0,
-    };
-    let sum = nodes
-        .iter()
-        .fold(device, |sum, it| sum.saturating_add(it.votes));
-    Ok(sum.max(number(cmap, "quorum.expected_votes")?.unwrap_or(0)))
-}
-
-fn configured_nodes(cmap: &Cmap) -> Result<Vec<Configured>, Error> {
-    let mut nodes = Vec::new();
-    for key in cmap.keys("nodelist.node.")? {
-        let Some(prefix) = key.strip_suffix(".nodeid") else {
-            continue;
-        };
-        let Some(node) = number(cmap, &key)? else {
-            continue;
-        };
-        let address = match cmap.get(format!("{prefix}.ring0_addr"))? {
-            Some(Value::Text(text)) => Some(text),
-            _ => None,
-        };
-        let votes = number(cmap, &format!("{prefix}.quorum_votes"))?.unwrap_or(1);
-        nodes.push(Configured {
-            node,
-            address,
-            votes,
-        });
-    }
-    Ok(nodes)
-}
-
-/// Resolves host names. A node without an address is the last candidate for master.
-fn resolve(nodes: Vec<Configured>) -> Vec<(u32, IpAddr)> {
-    let address = |text: String| {
-        let parsed = text.parse().ok();
-        parsed.or_else(|| Some((&*text, 0).to_socket_addrs().ok()?.next()?.ip()))
-    };
-    nodes
-        .into_iter()
-        .filter_map(|it| Some((it.node, address(it.address?)?)))
-        .collect()
 }
 
 /// The result of `NCS_Register` for an error. While corosync does not run, the node is not in the cluster.

@@ -98,16 +98,27 @@ impl<C: Copy + Send + 'static> Sdk<C> {
                     self.completions(request).notify();
                 }
             }
-            Effect::Leave => {
-                membership.is_closing = true;
-                membership.outbox.clear();
-                membership.connections.wakeup.wake();
+            Effect::Leave => membership.begin_closing(),
+            Effect::Rejoin => {
+                membership.begin_closing();
+                // The reader begins a membership for the registrations that have none.
+                for handle in core.handles.values_mut() {
+                    if handle.registration == Registration::Requested {
+                        handle.membership = None;
+                    }
+                }
             }
         }
     }
 }
 
 impl Membership {
+    fn begin_closing(&mut self) {
+        self.is_closing = true;
+        self.outbox.clear();
+        self.connections.wakeup.wake();
+    }
+
     /// Sends the outbox, as far as corosync has room. The reader sends the rest.
     pub(super) fn flush(&mut self) {
         while let Some(message) = self.outbox.front() {

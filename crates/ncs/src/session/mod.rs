@@ -2,7 +2,7 @@
 //!
 //! Two threads belong to it:
 //!
-//! * the *reader* has the connections to corosync (cpg, quorum, votequorum) and feeds the machine. It
+//! * the *reader* has the connections to corosync (cpg, quorum, votequorum, cmap) and feeds the machine. It
 //!   starts with a registration and ends when the last handle is deregistered or the node has left the
 //!   cluster. It runs no code of the program.
 //! * the *callback thread* runs the program's epoch callbacks, one at a time and in order. Nothing
@@ -22,16 +22,18 @@
 //!
 //! The process leaves the group as soon as corosync reports that its node has left the cluster, even while
 //! a callback runs: other nodes must not wait for the program's code. They can then get its locks before
-//! the program is notified. From that moment calls fail with [`Code::NotMember`](crate::Code), which a
-//! program must check before it writes; fencing covers the rest.
+//! the program is notified. From that moment calls fail with [`Code::NotMember`](crate::Code). Only fencing,
+//! or storage that checks the epoch, stops a write that the program has begun.
 
 mod callbacks;
 mod calls;
+mod configuration;
 mod connections;
 mod core;
 mod effects;
 mod reader;
 mod registration;
+mod survey;
 
 pub use callbacks::{Callback, Dispatch};
 pub use calls::Refused;

@@ -3,9 +3,10 @@
 use super::Sdk;
 use super::connections::{Connections, Start, quorum_input};
 use super::core::{Core, Membership, Registration};
+use super::survey::{Addresses, survey};
 use crate::{Address, Code, Input, Machine, Reason};
 use quorate_client::raw::{CpgAddress, CpgBuffer, CpgEvent, Event, EventBuffer, QuorumBuffer};
-use quorate_client::{Error, Options, ReplyError};
+use quorate_client::{Error, IpcError, Options, ReplyError};
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -17,7 +18,10 @@ const LEAVING: u32 = 3;
 /// Duration of a registration after which the state is requested from another member.
 const RETRY_TRANSFER_AFTER: Duration = Duration::from_secs(1);
 
-/// Interval for sending messages again for which corosync had no room.
+/// How long a side without a majority waits for stopped processes of other sides.
+const WAIT_FOR_PEERS: Duration = Duration::from_secs(1);
+
+/// Interval for repeating messages and surveys that corosync has refused for the moment.
 const RESEND_AFTER: Duration = Duration::from_millis(5);
 
 /// A lock or handle is released if its thread has not collected it after `MAX_CHECKS` checks. On a busy machine, threads
@@ -34,6 +38,9 @@ struct Reader<C: 'static> {
     votes: EventBuffer,
     requested: Instant,
     checked: Instant,
+    addresses: Addresses,
+    /// The ring in which the machine waits for other sides, and since when.
+    listening: Option<(u64, Instant)>,
 }
 
 impl<C: Copy + Send + 'static> Sdk<C> {
@@ -84,9 +91,6 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         };
         self.feed(&mut core, quorum);
         self.feed(&mut core, Input::Votes(&start.votes));
-        for (node, ip) in start.addresses {
-            self.feed(&mut core, Input::NodeAddress { node, ip });
-        }
         let requested = core.handles.iter().filter(|(_, handle)| {
             handle.registration == Registration::Requested && handle.membership.is_none()
         });
@@ -128,13 +132,15 @@ impl<C: Copy + Send + 'static> Reader<C> {
             votes: EventBuffer::new(),
             requested: Instant::now(),
             checked: Instant::now(),
+            addresses: Addresses::default(),
+            listening: None,
             connections,
         }
     }
 
     fn run(mut self) {
         loop {
-            if self.read().is_err() {
+            if self.serve().is_err() {
                 self.lose_daemon();
             }
             let Some(limit) = self.next_timeout() else {
@@ -144,6 +150,49 @@ impl<C: Copy + Send + 'static> Reader<C> {
                 self.lose_daemon();
             }
         }
+    }
+
+    /// Gives the machine all events that have arrived, and what it asks for.
+    fn serve(&mut self) -> Result<(), Error> {
+        // The time is checked first, so that a process that was stopped reads the answers before it gives up on them.
+        let expired = self
+            .listening
+            .filter(|(_, since)| since.elapsed() >= WAIT_FOR_PEERS);
+        self.read()?;
+        let Some((due_survey, awaited)) = self.requests_of_machine() else {
+            return Ok(());
+        };
+        if expired.is_some_and(|(ring, _)| Some(ring) == awaited) {
+            self.sdk.receive(Input::Silence);
+        }
+        match due_survey.map(|ring| self.take_survey(ring)) {
+            // A survey that corosync refuses stays due. It does so while the next ring synchronizes.
+            None
+            | Some(Err(
+                Error::Ipc(IpcError::FlowControl | IpcError::TimedOut)
+                | Error::Reply(ReplyError::Rejected(_)),
+            )) => Ok(()),
+            Some(result) => result,
+        }
+    }
+
+    /// The ring whose survey is due, and the ring in which the machine waits for other sides.
+    fn requests_of_machine(&self) -> Option<(Option<u64>, Option<u64>)> {
+        let core = self.sdk.lock_core();
+        let machine = &core.membership.as_ref()?.machine;
+        Some((machine.due_survey(), machine.awaits_peers()))
+    }
+
+    fn take_survey(&mut self, ring: u64) -> Result<(), Error> {
+        let cmap = &self.connections.cmap;
+        let survey = survey(ring, cmap, &self.connections.votes)?;
+        for (node, ip) in self.addresses.refresh(cmap, &survey.joins)? {
+            self.sdk.receive(Input::NodeAddress { node, ip });
+        }
+        // If another ring has formed meanwhile, the machine must know, because the survey may be of that ring.
+        self.read()?;
+        self.sdk.receive(Input::Survey(&survey));
+        Ok(())
     }
 
     /// Reads all events that have arrived.
@@ -234,6 +283,11 @@ impl<C: Copy + Send + 'static> Reader<C> {
         if membership.is_closing {
             return None;
         }
+        let is_survey_due = membership.machine.due_survey().is_some();
+        let awaited = membership.machine.awaits_peers();
+        if self.listening.map(|(ring, _)| ring) != awaited {
+            self.listening = awaited.map(|ring| (ring, Instant::now()));
+        }
         let is_requested = |registration| registration == Registration::Requested;
         let is_collected = |registration| registration == Registration::Registered;
         let mut handles = core.handles.values();
@@ -248,12 +302,15 @@ impl<C: Copy + Send + 'static> Reader<C> {
             self.sdk.feed(&mut core, Input::RetryTransfer);
         }
         let timeouts = [
-            (has_output, RESEND_AFTER),
-            (is_uncollected, CHECK_INTERVAL),
-            (is_joining, RETRY_TRANSFER_AFTER),
+            (has_output || is_survey_due, RESEND_AFTER),
+            (is_uncollected || awaited.is_some(), CHECK_INTERVAL),
+            (
+                is_joining,
+                RETRY_TRANSFER_AFTER.saturating_sub(self.requested.elapsed()),
+            ),
         ];
-        let next = timeouts.into_iter().find(|(is_set, _)| *is_set);
-        Some(next.map(|(_, timeout)| timeout))
+        let next = timeouts.into_iter().filter(|(is_set, _)| *is_set);
+        Some(next.map(|(_, timeout)| timeout).min())
     }
 }
 

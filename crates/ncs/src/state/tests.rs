@@ -48,7 +48,7 @@ fn new_group_epoch_exceeds_every_earlier_one() {
     let mut state = new_group(nodes);
     // The largest change there is: all other nodes are lost and back.
     state.lost = nodes & !1;
-    let epoch = state.change_ring(8, nodes, None).unwrap().epoch;
+    let epoch = state.enter_ring(8, nodes, 0).unwrap().epoch;
     assert_eq!(epoch, FIRST + 62);
     assert!(first_epoch(8) > epoch);
     assert_eq!(first_epoch(1 << 28), 0, "it wraps around");
@@ -59,11 +59,11 @@ fn master_stays_then_highest_address_follows() {
     let mut state = new_group(0b0010);
     assert_eq!(state.master, 0b0010);
     assert_eq!(
-        state.change_ring(8, 0b1111, None).unwrap().master,
+        state.enter_ring(8, 0b1111, 0).unwrap().master,
         0b0010,
         "the master stays"
     );
-    let view = state.change_ring(8, 0b1101, None).unwrap();
+    let view = state.enter_ring(8, 0b1101, 0).unwrap();
     assert_eq!(
         view,
         View {
@@ -75,7 +75,7 @@ fn master_stays_then_highest_address_follows() {
     );
     state.addresses.remove(&4);
     assert_eq!(
-        state.change_ring(8, 0b1100, None).unwrap().master,
+        state.enter_ring(8, 0b1100, 0).unwrap().master,
         0b0100,
         "a known address before an unknown one"
     );
@@ -85,13 +85,13 @@ fn master_stays_then_highest_address_follows() {
 fn joining_node_is_master_only_without_others() {
     let mut state = new_group(0b1100);
     assert_eq!(state.master, 0b0100);
-    assert_eq!(state.change_ring(8, 0b1001, None).unwrap().master, 0b1000);
+    assert_eq!(state.enter_ring(8, 0b1001, 0).unwrap().master, 0b1000);
 }
 
 #[test]
 fn two_nodes_leaving_together_raise_epoch_by_two() {
     let mut state = new_group(0b111);
-    let view = state.change_ring(8, 0b100, None).unwrap();
+    let view = state.enter_ring(8, 0b100, 0).unwrap();
     assert_eq!(
         view,
         View {
@@ -101,14 +101,14 @@ fn two_nodes_leaving_together_raise_epoch_by_two() {
             master: 0b100
         }
     );
-    assert_eq!(state.change_ring(8, 0b100, None), None);
+    assert_eq!(state.enter_ring(8, 0b100, 0), None);
 }
 
 #[test]
 fn node_failed_and_back_in_one_ring_raises_epoch_by_two() {
     let mut state = new_group(0b111);
     state.lost = 0b001;
-    let view = state.change_ring(8, 0b111, None).unwrap();
+    let view = state.enter_ring(8, 0b111, 0).unwrap();
     assert_eq!(
         view,
         View {
@@ -125,10 +125,10 @@ fn node_failed_and_back_in_one_ring_raises_epoch_by_two() {
 fn node_that_announced_leaving_has_not_failed() {
     let mut state = new_group(0b111);
     state.leaving = 0b010;
-    assert_eq!(state.change_ring(8, 0b100, None).unwrap().failed, 0b001);
-    assert_eq!(state.change_ring(8, 0b110, None).unwrap().failed, 0);
+    assert_eq!(state.enter_ring(8, 0b100, 0).unwrap().failed, 0b001);
+    assert_eq!(state.enter_ring(8, 0b110, 0).unwrap().failed, 0);
     assert_eq!(
-        state.change_ring(8, 0b100, None).unwrap().failed,
+        state.enter_ring(8, 0b100, 0).unwrap().failed,
         0b010,
         "an announcement counts once"
     );

@@ -95,6 +95,34 @@ structs! {
     Owner { process, handle }
 }
 
+impl Wire for bool {
+    fn write(&self, out: &mut Vec<u8>) {
+        out.push(u8::from(*self));
+    }
+
+    fn read(from: &mut Reader<'_>) -> Result<Self, WireError> {
+        match from.array()? {
+            [0] => Ok(false),
+            [1] => Ok(true),
+            [_] => Err(WireError::Invalid),
+        }
+    }
+}
+
+impl<T: Wire> Wire for Option<T> {
+    fn write(&self, out: &mut Vec<u8>) {
+        self.is_some().write(out);
+        if let Some(value) = self {
+            value.write(out);
+        }
+    }
+
+    fn read(from: &mut Reader<'_>) -> Result<Self, WireError> {
+        let is_some: bool = from.get()?;
+        is_some.then(|| from.get()).transpose()
+    }
+}
+
 impl<A: Wire, B: Wire> Wire for (A, B) {
     fn write(&self, out: &mut Vec<u8>) {
         self.0.write(out);

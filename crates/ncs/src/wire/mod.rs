@@ -16,12 +16,14 @@
 
 mod bytes;
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 pub(crate) use bytes::{Reader, Wire, structs};
 
-use crate::continuity::Votes;
-use crate::types::{Address, Key, LockCall, MAX_NODES};
+use crate::continuity::{JoinCounts, Leg, Ring, Step, Testimony};
+use crate::released::Votes;
+use crate::types::{Address, Key, LockCall, MAX_NODES, node_bit};
 
 const MAGIC: u32 = u32::from_le_bytes(*b"NCSQ");
 const VERSION: u16 = 1;
@@ -45,7 +47,7 @@ pub(crate) enum WireError {
 }
 
 /// Identifies a group from its bootstrap to the end of its last member.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct Incarnation {
     pub(crate) ring: u64,
     pub(crate) initiator: Address,
@@ -53,7 +55,7 @@ pub(crate) struct Incarnation {
     pub(crate) instance: u64,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum Message {
     /// A process without the group's state announces itself in a quorate ring.
     JoinAnnounce(JoinAnnounce),
@@ -94,9 +96,27 @@ pub(crate) enum Message {
     Withdraw { handle: u32, request: u64, key: Key },
     /// The cluster's votes, from a process with a marked instance.
     Votes(Votes),
+    /// A member without a majority says how its node has come into the current ring.
+    Testimony(Testimony),
+    /// A member has proof that its side may continue.
+    Verdict(Verdict),
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// How the members of one side apply the rings at which they have stopped.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(crate) struct Verdict {
+    /// The current ring. The verdict is void if it is delivered in another ring.
+    pub(crate) ring: u64,
+    /// The nodes whose members continue.
+    pub(crate) together: u32,
+    pub(crate) steps: Vec<Step>,
+    /// The joins that totem has counted on the way, if the sender knows the counts at its start.
+    pub(crate) joins: Option<JoinCounts>,
+    /// New addresses of other nodes, such as those that a reload has added.
+    pub(crate) addresses: BTreeMap<u32, IpAddr>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct JoinAnnounce {
     /// Tells the process from earlier ones with the same address.
     pub(crate) instance: u64,
@@ -104,7 +124,7 @@ pub(crate) struct JoinAnnounce {
     pub(crate) addresses: Vec<(u32, IpAddr)>,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct StateRequest {
     pub(crate) instance: u64,
     pub(crate) serial: u32,
@@ -112,7 +132,7 @@ pub(crate) struct StateRequest {
     pub(crate) attempt: u32,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Fragment {
     pub(crate) index: u32,
     pub(crate) count: u32,
@@ -124,6 +144,11 @@ structs! {
     JoinAnnounce { instance, ring, addresses }
     StateRequest { instance, serial, attempt }
     Fragment { index, count, bytes }
+    Ring { number, nodes }
+    Leg { from, to, together, met, is_single_join }
+    Testimony { leg, epoch, locks }
+    Step { ring, returned, has_callback }
+    Verdict { ring, together, steps, joins, addresses }
 }
 
 /// The number of each message, and its fields in the order of their bytes.
@@ -175,6 +200,8 @@ messages! {
     11: StateRequest(request),
     12: Withdraw { handle, request, key },
     13: Votes(votes),
+    14: Testimony(testimony),
+    15: Verdict(verdict),
 }
 
 impl Message {
@@ -189,6 +216,11 @@ impl Message {
         let is_valid = match &message {
             Self::JoinAnnounce(announce) => announce.addresses.len() <= MAX_NODES as usize,
             Self::Votes(votes) => votes.nodes.len() <= MAX_NODES as usize,
+            Self::Verdict(verdict) => {
+                let counted = verdict.joins.iter().flat_map(JoinCounts::keys);
+                let mut nodes = counted.chain(verdict.addresses.keys());
+                nodes.all(|node| node_bit(*node) != 0)
+            }
             Self::Snapshot { fragment, .. } => {
                 fragment.index < fragment.count
                     && fragment.count <= MAX_FRAGMENTS

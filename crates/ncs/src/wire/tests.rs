@@ -66,6 +66,34 @@ fn samples() -> Vec<Message> {
             request: 6,
             key,
         },
+        Message::Testimony(Testimony {
+            leg: Leg {
+                from: Ring {
+                    number: 8,
+                    nodes: 0b11,
+                },
+                to: Ring {
+                    number: 16,
+                    nodes: 0b111,
+                },
+                together: 0b1,
+                met: 0b101,
+                is_single_join: false,
+            },
+            epoch: 130,
+            locks: 2,
+        }),
+        Message::Verdict(Verdict {
+            ring: 16,
+            together: 0b11,
+            steps: vec![Step {
+                ring: 16,
+                returned: 0b100,
+                has_callback: true,
+            }],
+            joins: Some([(3, 1)].into()),
+            addresses: [(3, [10, 0, 0, 3].into())].into(),
+        }),
     ]
 }
 
@@ -107,7 +135,7 @@ fn message_of_wrong_length_is_refused() {
 #[test]
 fn message_of_other_version_is_unknown() {
     let bytes = Message::Leaving { node: 1 }.encode();
-    for (at, what) in [(0, b'X'), (4, 2), (5, 1), (6, 0), (6, 14), (7, 1)] {
+    for (at, what) in [(0, b'X'), (4, 2), (5, 1), (6, 0), (6, 16), (7, 1)] {
         let mut other = bytes.clone();
         other[at] = what;
         assert_eq!(

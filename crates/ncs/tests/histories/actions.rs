@@ -1,6 +1,8 @@
 //! Actions of programs, daemons and the network.
 
-use quorate_ncs::{Config, Input, Machine, Reason, Request, Votes, marked_instance, node_bit};
+use quorate_ncs::{
+    Config, Half, Input, Machine, Reason, Request, Survey, Votes, marked_instance, node_bit,
+};
 
 use crate::cluster::Item;
 use crate::program::{Call, QuorumEvent, Verb};
@@ -40,6 +42,27 @@ impl World {
             self.feed(p, Input::NodeAddress { node, ip }, None);
         }
         self.register(p);
+    }
+
+    pub(crate) fn take_due_survey(&mut self, p: usize) {
+        let program = &self.programs[p];
+        let Some(ring) = program.machine.as_ref().and_then(Machine::due_survey) else {
+            return;
+        };
+        let steps = &self.cluster.nodes[&program.address.node].steps;
+        let joins = |node: u32| {
+            let past = steps.iter().filter(|step| step.ring <= ring);
+            past.filter(|step| step.arrived & node_bit(node) != 0)
+                .count() as u32
+        };
+        let survey = Survey {
+            ring,
+            joins: self.ips.keys().map(|node| (*node, joins(*node))).collect(),
+            votes: self.ips.keys().map(|node| (*node, 1)).collect(),
+            expected_votes: self.ips.len() as u32,
+            half: Half::Inquorate,
+        };
+        self.feed(p, Input::Survey(&survey), None);
     }
 
     pub(crate) fn register(&mut self, p: usize) {
@@ -164,7 +187,8 @@ impl World {
             let joined = members
                 .iter()
                 .filter(|id| step.arrived & node_bit(**id) != 0);
-            let list = QuorumEvent::NodeList(step.ring, joined.copied().collect());
+            let list =
+                QuorumEvent::NodeList(step.ring, joined.copied().collect(), step.left.clone());
             self.send_quorum_event(*member, &list);
         }
         for node in notified {

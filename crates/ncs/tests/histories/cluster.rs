@@ -58,12 +58,10 @@ pub(crate) struct Outgoing {
 pub(crate) struct RingStep {
     pub(crate) ring: u64,
     pub(crate) nodes: u32,
-    /// Nodes that left and joined with this ring.
-    pub(crate) bounced: u32,
+    /// Nodes of the last ring that have not come along.
+    pub(crate) left: Vec<u32>,
     /// Nodes that come from other rings.
     pub(crate) arrived: u32,
-    /// Whether other nodes may have formed a ring since the last one of this node.
-    pub(crate) skips_ring: bool,
 }
 
 #[derive(Debug, Clone, Default)]

@@ -1,4 +1,5 @@
-//! Checks the rules in random histories of joins, leaves, crashes, partitions, merges and locks.
+//! Checks handles, several keys, the order of waiters, and groups with a released library in random histories.
+//! The test `model` checks the guarantees about membership.
 //!
 //! `QUORATE_NCS_HISTORIES` is their number; `world.rs` has the possible events, `checks.rs` the invariants.
 

@@ -9,8 +9,8 @@ use crate::cluster::{CpgEvent, QuorumResult};
 #[derive(Debug, Clone)]
 pub(crate) enum QuorumEvent {
     Result(QuorumResult),
-    /// A ring, and its nodes that come from other rings.
-    NodeList(u64, Vec<u32>),
+    /// A ring, the nodes that joined, and the nodes that left.
+    NodeList(u64, Vec<u32>, Vec<u32>),
     Leaving(u32),
 }
 
@@ -32,8 +32,6 @@ pub(crate) struct Call {
 #[derive(Debug, Default)]
 pub(crate) struct Handle {
     pub(crate) view: Option<View>,
-    /// The last ring that the handle's callbacks cover.
-    pub(crate) ring: u64,
     /// The keys it holds, until it requests their release.
     pub(crate) holds: BTreeSet<u8>,
 }

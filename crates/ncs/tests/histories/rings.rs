@@ -97,9 +97,6 @@ impl Cluster {
                 .filter(|process| gone.contains(&process.node))
                 .map(|process| (*process, Reason::NodeDown))
                 .collect();
-            let seen_go = left
-                .iter()
-                .fold(0, |mask, (process, _)| mask | node_bit(process.node));
             for (process, _) in &left {
                 node.group.remove(process);
             }
@@ -129,9 +126,8 @@ impl Cluster {
             node.steps.push(RingStep {
                 ring,
                 nodes,
-                bounced: seen_go & nodes,
+                left: gone,
                 arrived,
-                skips_ring: ring > node.ring + 4,
             });
             node.ring = ring;
             node.class = class;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use quorate_ncs::{Address, Code, Effect, Input, Reason};
+use quorate_ncs::{Address, Code, Effect, Input, Reason, process_number};
 
 use crate::checks::{Ledger, Tally};
 use crate::cluster::{Cluster, CpgEvent, Item, Outgoing};
@@ -83,6 +83,10 @@ impl World {
         world.has_legacy = world.below(2) == 0;
         for p in 0..world.programs.len() {
             world.programs[p].registers_again = world.below(3) == 0;
+            if !world.has_legacy || world.below(3) != 0 {
+                let pid = &mut world.programs[p].address.pid;
+                *pid = process_number(*pid);
+            }
         }
         world.step(Op::Reform(0, 0));
         world
@@ -157,7 +161,9 @@ impl World {
             let out = self.cluster.order(*node);
             self.post(out);
         } else {
-            self.dispatch(busy[choice - orderers.len()]);
+            let p = busy[choice - orderers.len()];
+            self.dispatch(p);
+            self.take_due_survey(p);
         }
         true
     }
@@ -207,9 +213,16 @@ impl World {
                     };
                     self.feed(p, input, None);
                 }
-                Some(QuorumEvent::NodeList(ring, joined)) => {
-                    let joined = &joined;
-                    self.feed(p, Input::NodeList { ring, joined }, None);
+                Some(QuorumEvent::NodeList(ring, joined, left)) => {
+                    self.feed(
+                        p,
+                        Input::NodeList {
+                            ring,
+                            joined: &joined,
+                            left: &left,
+                        },
+                        None,
+                    );
                 }
                 Some(QuorumEvent::Leaving(node)) => self.feed(p, Input::Leaving { node }, None),
                 None => {}
@@ -312,6 +325,10 @@ impl World {
                 code,
                 holder,
             } => self.completed(p, request, code, holder),
+            Effect::Rejoin => {
+                self.leave(p, Reason::Leave);
+                self.start(p);
+            }
             Effect::Leave => {
                 self.check_lost(p);
                 self.leave(p, Reason::Leave);

@@ -1,19 +1,31 @@
 //! The rules of libncssdk's group, each in a short history.
 
 mod calls;
+mod continuity;
 mod nodes;
 
-use quorate_ncs::{Address, Code, Config, Effect, Input, Machine, Reason, Request, View};
+use quorate_ncs::{
+    Address, Code, Config, Effect, Half, Input, Machine, Reason, Request, Survey, View,
+    process_number,
+};
 
-const ME: Address = Address { node: 1, pid: 10 };
+const ME: Address = Address {
+    node: 1,
+    pid: process_number(10),
+};
 /// The first epoch of a group that is bootstrapped in ring 4.
 const FIRST: u32 = 64;
-const OTHER: Address = Address { node: 2, pid: 20 };
+const OTHER: Address = Address {
+    node: 2,
+    pid: process_number(20),
+};
 
 /// The only machine of its group: it receives all its messages.
 struct Alone {
     machine: Machine,
     done: Vec<Effect>,
+    /// What its corosync answers.
+    survey: Survey,
 }
 
 impl Alone {
@@ -25,6 +37,7 @@ impl Alone {
         let mut alone = Self {
             machine: Machine::new(config),
             done: Vec::new(),
+            survey: survey(4, nodes),
         };
         let joined = &[(ME, Reason::Join)];
         alone.feed(Input::Configuration {
@@ -66,10 +79,24 @@ impl Alone {
             quorate: true,
             nodes,
         });
+        self.survey.ring = ring;
+        self.feed(Input::Survey(&self.survey.clone()));
     }
 
     fn done(&mut self) -> Vec<Effect> {
         std::mem::take(&mut self.done)
+    }
+}
+
+/// The survey of a cluster of `nodes`, which have one vote each.
+fn survey(ring: u64, nodes: &[u32]) -> Survey {
+    let ones = || nodes.iter().map(|node| (*node, 1)).collect();
+    Survey {
+        ring,
+        joins: ones(),
+        votes: ones(),
+        expected_votes: nodes.len() as u32,
+        half: Half::Inquorate,
     }
 }
 
@@ -202,6 +229,7 @@ fn retry_transfer_asks_the_next_member() {
         quorate: true,
         nodes,
     }));
+    sent.extend(machine.handle(Input::Survey(&survey(ring, nodes))));
     assert_eq!(sent.len(), 2, "a request and an announcement: {sent:?}");
     let again = machine.handle(Input::RetryTransfer);
     assert_eq!(again.len(), 1, "a request: {again:?}");

@@ -1,0 +1,65 @@
+//! What the quorum service has reported about the rings that are not applied yet.
+
+use std::collections::BTreeMap;
+
+use super::delivery_queue::{Delivery, DeliveryQueue};
+use super::{mask, nodes_down};
+use crate::continuity::{Reported, Ring};
+
+/// The bits of the nodes that joined and left with a ring. A node that has returned is in both.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) struct NodeList {
+    pub(super) joined: u32,
+    pub(super) left: u32,
+}
+
+#[derive(Debug, Default, Clone, PartialEq, Eq, Hash)]
+pub(super) struct RingReports {
+    /// The nodes of each quorate ring. A ring without quorum ends the machine, so it is not recorded.
+    pub(super) quorate: BTreeMap<u64, Vec<u32>>,
+    pub(super) node_lists: BTreeMap<u64, NodeList>,
+}
+
+impl RingReports {
+    pub(super) fn is_quorate(&self, ring: u64) -> bool {
+        self.quorate.contains_key(&ring)
+    }
+
+    /// The nodes of the first quorate ring from `ring` on.
+    pub(super) fn next_quorate(&self, ring: u64) -> Option<&[u32]> {
+        let (_, nodes) = self.quorate.range(ring..).next()?;
+        Some(nodes)
+    }
+
+    pub(super) fn forget_before(&mut self, ring: u64) {
+        self.quorate.retain(|known, _| *known >= ring);
+        self.node_lists.retain(|known, _| *known > ring);
+    }
+
+    /// Combines the reports of CPG and the quorum service for each ring in the queue.
+    pub(super) fn describe(&self, queue: &DeliveryQueue) -> Vec<Reported> {
+        let mut rings = Vec::new();
+        let mut down = 0;
+        for delivery in queue.iter() {
+            match delivery {
+                Delivery::Message { .. } => {}
+                Delivery::Configuration { left, .. } => down |= nodes_down(left),
+                Delivery::Ring { ring, nodes } => {
+                    let nodes = mask(nodes);
+                    let list = self.node_lists.get(ring);
+                    let left = std::mem::take(&mut down) | list.map_or(0, |list| list.left);
+                    rings.push(Reported {
+                        ring: Ring {
+                            number: *ring,
+                            nodes,
+                        },
+                        returned: left & nodes,
+                        has_node_list: list.is_some(),
+                        is_quorate: self.is_quorate(*ring),
+                    });
+                }
+            }
+        }
+        rings
+    }
+}

@@ -1,0 +1,362 @@
+//! Corosync as libncssdk sees it: rings, their synchronization, join counts and one CPG group.
+//!
+//! Any nodes can form a ring at any time. The other nodes stay in their old ring and hear nothing, as if they were frozen,
+//! cut off or dead. A ring can break after any step, and its last steps may reach only some nodes. Nodes that go on
+//! together first catch up with each other. As in corosync, a report compares the last reported members with the nodes that
+//! come from the ring directly before, so it hides what has happened in an unreported ring.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
+
+use quorate_ncs::{Address, Half, JoinCounts, Reason, Survey, node_bit};
+
+pub(crate) fn ids(nodes: u32) -> impl Iterator<Item = u32> {
+    (1..=u32::BITS - nodes.leading_zeros()).filter(move |node| nodes & node_bit(*node) != 0)
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum Voting {
+    Majority,
+    /// A device with one vote, which it gives to the half with node 1.
+    Device,
+    /// Each of two nodes has quorum, once it has met the other.
+    TwoNode,
+}
+
+/// What a ring delivers to its nodes.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(crate) enum Item {
+    CpgSynchronized(BTreeSet<Address>),
+    NodeList,
+    QuorumResult(bool),
+    Join(Address),
+    Leave(Address),
+    Message(Address, Arc<[u8]>),
+}
+
+/// What a daemon tells its programs. Rings are indexes into [`Corosync::rings`].
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(crate) enum Notice {
+    Message(Address, Arc<[u8]>),
+    Group {
+        members: Vec<Address>,
+        changed: Vec<Address>,
+        reason: Reason,
+    },
+    Ring(usize),
+    NodeList {
+        ring: usize,
+        joined: u32,
+        left: u32,
+    },
+    Quorum {
+        ring: usize,
+        quorate: bool,
+    },
+}
+
+/// How far a ring has synchronized.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) enum Stage {
+    Unreported,
+    ReportedByCpg,
+    Listed,
+    Complete,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(crate) struct Ring {
+    pub(crate) number: u64,
+    pub(crate) nodes: u32,
+    /// Whether any node was told that the ring has quorum.
+    pub(crate) had_quorum: bool,
+    /// The nodes that still get deliveries.
+    receivers: u32,
+    /// What the other nodes have missed.
+    missed: Vec<Item>,
+}
+
+/// A node's stay in a ring.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) struct Stay {
+    pub(crate) ring: usize,
+    /// The nodes that came from the same ring as this node.
+    pub(crate) together: u32,
+    pub(crate) stage: Stage,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+pub(crate) struct Daemon {
+    stored_number: u64,
+    /// Its rings since its start.
+    pub(crate) stays: Vec<Stay>,
+    cpg_nodes: u32,
+    listed_nodes: u32,
+    joins: JoinCounts,
+    pub(crate) group: BTreeSet<Address>,
+    pub(crate) outbox: VecDeque<Item>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(crate) struct Corosync {
+    voting: Voting,
+    daemons: Vec<Daemon>,
+    /// In the order of their forming.
+    pub(crate) rings: Vec<Ring>,
+    /// Notices that were not passed to the programs yet, with their nodes.
+    pub(crate) notices: Vec<(u32, Notice)>,
+}
+
+impl Corosync {
+    pub(crate) fn new(nodes: u32, voting: Voting) -> Self {
+        Self {
+            voting,
+            daemons: vec![Daemon::default(); nodes as usize],
+            rings: Vec::new(),
+            notices: Vec::new(),
+        }
+    }
+
+    pub(crate) fn all_nodes(&self) -> u32 {
+        (1 << self.daemons.len()) - 1
+    }
+
+    pub(crate) fn daemon(&self, node: u32) -> &Daemon {
+        &self.daemons[node as usize - 1]
+    }
+
+    pub(crate) fn daemon_mut(&mut self, node: u32) -> &mut Daemon {
+        &mut self.daemons[node as usize - 1]
+    }
+
+    fn ring_of(&self, node: u32) -> Option<usize> {
+        self.daemon(node).stays.last().map(|stay| stay.ring)
+    }
+
+    /// The node's ring, if the node has finished synchronizing it and so answers requests.
+    pub(crate) fn complete_ring(&self, node: u32) -> Option<usize> {
+        let stay = self.daemon(node).stays.last()?;
+        (stay.stage == Stage::Complete).then_some(stay.ring)
+    }
+
+    /// The node's ring, if that is whole and has nothing to deliver.
+    pub(crate) fn idle_ring(&self, node: u32) -> Option<usize> {
+        let index = self.complete_ring(node)?;
+        let is_idle =
+            |node| self.complete_ring(node) == Some(index) && self.daemon(node).outbox.is_empty();
+        let ring = &self.rings[index];
+        (ring.missed.is_empty() && ids(ring.nodes).all(is_idle)).then_some(index)
+    }
+
+    fn expected_votes(&self) -> u32 {
+        self.daemons.len() as u32 + u32::from(self.voting == Voting::Device)
+    }
+
+    pub(crate) fn has_most_votes(&self, nodes: u32) -> bool {
+        nodes.count_ones() > self.expected_votes() / 2
+    }
+
+    fn has_quorum(&self, nodes: u32) -> bool {
+        let is_half = nodes.count_ones() * 2 == self.daemons.len() as u32;
+        let had_quorum = |stay: &Stay| self.rings[stay.ring].had_quorum;
+        let wins_tie = match self.voting {
+            Voting::Majority => false,
+            Voting::Device => nodes & node_bit(1) != 0,
+            Voting::TwoNode => {
+                ids(nodes).all(|node| self.daemon(node).stays.iter().any(had_quorum))
+            }
+        };
+        self.has_most_votes(nodes) || (is_half && wins_tie)
+    }
+
+    pub(crate) fn survey(&self, node: u32, ring: u64) -> Survey {
+        Survey {
+            ring,
+            joins: self.daemon(node).joins.clone(),
+            votes: ids(self.all_nodes()).map(|node| (node, 1)).collect(),
+            expected_votes: self.expected_votes(),
+            half: match self.voting {
+                Voting::TwoNode => Half::QuorateUnlessRestarted,
+                Voting::Majority | Voting::Device => Half::Inquorate,
+            },
+        }
+    }
+
+    pub(crate) fn restart(&mut self, node: u32) {
+        *self.daemon_mut(node) = Daemon {
+            stored_number: self.daemon(node).stored_number + 1,
+            ..Daemon::default()
+        };
+    }
+
+    pub(crate) fn form_ring(&mut self, nodes: u32) {
+        let highest = ids(nodes).map(|node| self.daemon(node).stored_number).max();
+        let number = highest.expect("a ring has a node") + 4;
+        let origins: Vec<_> = ids(nodes).map(|node| (node, self.ring_of(node))).collect();
+        for &(node, origin) in &origins {
+            let companions = origins
+                .iter()
+                .filter(|(_, other)| origin.is_some() && *other == origin);
+            let together: u32 = companions.map(|(other, _)| node_bit(*other)).sum();
+            if let Some(old) = origin.map(|old| &self.rings[old]) {
+                if old.receivers & node_bit(node) == 0 && old.receivers & together != 0 {
+                    for item in old.missed.clone() {
+                        self.deliver(node, &item);
+                    }
+                }
+            }
+            let ring = self.rings.len();
+            let daemon = self.daemon_mut(node);
+            daemon.stored_number = number;
+            daemon.stays.push(Stay {
+                ring,
+                together,
+                stage: Stage::Unreported,
+            });
+            for joined in ids(nodes & !together) {
+                *daemon.joins.entry(joined).or_default() += 1;
+            }
+        }
+        self.rings.push(Ring {
+            number,
+            nodes,
+            had_quorum: false,
+            receivers: nodes,
+            missed: Vec::new(),
+        });
+    }
+
+    /// The sets of nodes that the next step of `node` can reach, the largest first. None if it cannot take a step.
+    pub(crate) fn audiences(&self, node: u32) -> Vec<u32> {
+        let Some(stay) = self.daemon(node).stays.last() else {
+            return Vec::new();
+        };
+        let ring = &self.rings[stay.ring];
+        let is_whole = ring.missed.is_empty();
+        let has_step = match stay.stage {
+            Stage::Complete => !self.daemon(node).outbox.is_empty(),
+            // Each step of the synchronization ends with a barrier of all nodes.
+            _ => is_whole,
+        };
+        if !has_step || ids(ring.nodes).any(|other| self.ring_of(other) != Some(stay.ring)) {
+            return Vec::new();
+        }
+        let is_possible = |nodes: &u32| {
+            let is_reached = *nodes == ring.receivers || (is_whole && nodes & !ring.nodes == 0);
+            let is_sender = match stay.stage {
+                Stage::Complete => nodes & node_bit(node) != 0,
+                _ => ids(*nodes).next() == Some(node),
+            };
+            is_reached && is_sender
+        };
+        (1..=ring.nodes).rev().filter(is_possible).collect()
+    }
+
+    /// Whether a step of `node` that reaches only `audience` cuts further nodes off.
+    pub(crate) fn is_cut(&self, node: u32, audience: u32) -> bool {
+        self.ring_of(node)
+            .is_some_and(|ring| self.rings[ring].receivers != audience)
+    }
+
+    /// Delivers the next step of the synchronization, or the next item that `node` sends.
+    pub(crate) fn step(&mut self, node: u32, audience: u32) {
+        let stay = *self
+            .daemon(node)
+            .stays
+            .last()
+            .expect("the node is in a ring");
+        let nodes = self.rings[stay.ring].nodes;
+        let item = match stay.stage {
+            Stage::Unreported => {
+                let local = |node| {
+                    self.daemon(node)
+                        .group
+                        .iter()
+                        .filter(move |it| it.node == node)
+                };
+                Item::CpgSynchronized(ids(nodes).flat_map(local).copied().collect())
+            }
+            Stage::ReportedByCpg => Item::NodeList,
+            Stage::Listed => Item::QuorumResult(self.has_quorum(nodes)),
+            Stage::Complete => self
+                .daemon_mut(node)
+                .outbox
+                .pop_front()
+                .expect("the node has an item"),
+        };
+        for receiver in ids(audience) {
+            self.deliver(receiver, &item);
+        }
+        let ring = &mut self.rings[stay.ring];
+        ring.had_quorum |= item == Item::QuorumResult(true);
+        ring.receivers = audience;
+        if audience != nodes {
+            ring.missed.push(item);
+        }
+    }
+
+    fn deliver(&mut self, node: u32, item: &Item) {
+        let daemon = &mut self.daemons[node as usize - 1];
+        let stay = daemon.stays.last_mut().expect("the node is in a ring");
+        let Stay { ring, together, .. } = *stay;
+        let nodes = self.rings[ring].nodes;
+        let mut notices = Vec::new();
+        match item {
+            Item::CpgSynchronized(processes) => {
+                stay.stage = Stage::ReportedByCpg;
+                let left = std::mem::replace(&mut daemon.cpg_nodes, nodes) & !together;
+                let down = daemon
+                    .group
+                    .iter()
+                    .filter(|it| node_bit(it.node) & left != 0);
+                notices.extend(daemon.change_group(down.copied().collect(), Reason::NodeDown));
+                notices.extend(daemon.change_group(processes - &daemon.group, Reason::NodeUp));
+                for ended in &daemon.group - processes {
+                    notices.extend(daemon.change_group([ended].into(), Reason::ProcDown));
+                }
+                notices.push(Notice::Ring(ring));
+            }
+            Item::NodeList => {
+                stay.stage = Stage::Listed;
+                let before = std::mem::replace(&mut daemon.listed_nodes, nodes);
+                let joined = nodes & !(before & together);
+                notices.push(Notice::NodeList {
+                    ring,
+                    joined,
+                    left: before & !together,
+                });
+            }
+            Item::QuorumResult(quorate) => {
+                stay.stage = Stage::Complete;
+                notices.push(Notice::Quorum {
+                    ring,
+                    quorate: *quorate,
+                });
+            }
+            Item::Join(process) => {
+                notices.extend(daemon.change_group([*process].into(), Reason::Join))
+            }
+            Item::Leave(process) => {
+                notices.extend(daemon.change_group([*process].into(), Reason::Leave))
+            }
+            Item::Message(from, bytes) => notices.push(Notice::Message(*from, Arc::clone(bytes))),
+        }
+        self.notices
+            .extend(notices.into_iter().map(|notice| (node, notice)));
+    }
+}
+
+impl Daemon {
+    /// Adds or removes processes.
+    fn change_group(&mut self, changed: BTreeSet<Address>, reason: Reason) -> Option<Notice> {
+        if changed.is_empty() {
+            return None;
+        }
+        self.group = &self.group ^ &changed;
+        Some(Notice::Group {
+            members: self.group.iter().copied().collect(),
+            changed: changed.into_iter().collect(),
+            reason,
+        })
+    }
+}

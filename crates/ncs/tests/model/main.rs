@@ -1,0 +1,235 @@
+//! Runs libncssdk's state machine through every history up to a bound, and through random longer ones.
+//!
+//! `corosync.rs` models the daemons, `program.rs` an application with one lock, and `world.rs` the events of a history.
+//! `guarantees.rs` compares what the applications have observed with what has happened to the cluster.
+//! With `QUORATE_LONG=1` the bounds are larger; use `--release` then.
+
+mod corosync;
+mod guarantees;
+mod program;
+mod world;
+
+use quorate_ncs::node_bit;
+use quorate_random::Rng;
+use stateright::{Checker, HasDiscoveries, Model, Property};
+
+use corosync::Voting;
+use guarantees::Guarantee;
+use world::{Event, Setup, World};
+
+const THREE_NODES: Setup = Setup {
+    nodes: 3,
+    programs_per_node: 1,
+    voting: Voting::Majority,
+    has_node_lists: true,
+    has_released_rules: false,
+    rings: 2,
+    actions: 0,
+};
+
+impl Model for Setup {
+    type State = World;
+    type Action = Event;
+
+    fn init_states(&self) -> Vec<World> {
+        World::beginnings(*self)
+    }
+
+    fn actions(&self, world: &World, events: &mut Vec<Event>) {
+        events.extend(world.possible_events().into_iter().flatten());
+    }
+
+    fn next_state(&self, world: &World, event: Event) -> Option<World> {
+        let mut world = world.clone();
+        world.apply(event);
+        Some(world)
+    }
+
+    fn properties(&self) -> Vec<Property<Self>> {
+        vec![
+            Property::always("eviction", |_, it: &World| it.keeps(Guarantee::Eviction)),
+            Property::always("one holder", |_, it: &World| it.keeps(Guarantee::OneHolder)),
+            Property::always("majority", |_, it: &World| it.keeps(Guarantee::Majority)),
+            Property::always("callbacks", |_, it: &World| it.keeps(Guarantee::Callbacks)),
+            Property::always("epoch", |_, it: &World| it.keeps(Guarantee::Epoch)),
+            Property::always("progress", |_, it: &World| it.keeps(Guarantee::Progress)),
+            Property::always("master", |_, it: &World| it.keeps(Guarantee::Master)),
+            Property::always("one side", |_, it: &World| it.keeps(Guarantee::OneSide)),
+        ]
+    }
+}
+
+fn is_long() -> bool {
+    std::env::var_os("QUORATE_LONG").is_some_and(|value| value == "1")
+}
+
+/// Checks every history within each bound, which is a number of new rings and a number of actions.
+fn check_all(setup: Setup, short: &[(u8, u8)], long: &[(u8, u8)]) {
+    for &(rings, actions) in if is_long() { long } else { short } {
+        let setup = Setup {
+            rings,
+            actions,
+            ..setup
+        };
+        let checker = setup.checker().finish_when(HasDiscoveries::AnyFailures);
+        let checker = checker.spawn_dfs().join();
+        if let Some(path) = checker.discoveries().into_values().next() {
+            let first = path.clone().into_states().swap_remove(0);
+            panic!("{}", first.describe(&path.into_actions()));
+        }
+        println!("{} states of {setup:?}", checker.unique_state_count());
+    }
+}
+
+#[test]
+fn three_nodes_keep_guarantees_in_every_history() {
+    check_all(THREE_NODES, &[(2, 0), (1, 1)], &[(3, 0), (2, 1)]);
+}
+
+#[test]
+fn corosync_without_node_lists_keeps_guarantees_in_every_history() {
+    let setup = Setup {
+        has_node_lists: false,
+        ..THREE_NODES
+    };
+    check_all(setup, &[(1, 1)], &[(3, 0)]);
+}
+
+#[test]
+fn two_nodes_keep_guarantees_in_every_history() {
+    for voting in [Voting::Majority, Voting::Device, Voting::TwoNode] {
+        let setup = Setup {
+            nodes: 2,
+            voting,
+            ..THREE_NODES
+        };
+        check_all(setup, &[(3, 0)], &[(4, 0), (2, 1)]);
+    }
+}
+
+/// Plays random events until none is possible or a guarantee is broken. Returns the events and the end.
+fn random_history(beginning: &World, random: &mut Rng) -> (Vec<Event>, World) {
+    // The weights of new rings, partial deliveries, actions and ordinary progress. Some histories are hectic, some calm.
+    let weights = [2, 1, 2, 4 << random.below(4)];
+    let mut world = beginning.clone();
+    let mut history = Vec::new();
+    loop {
+        let kinds = world.possible_events();
+        let possible = kinds
+            .iter()
+            .zip(weights)
+            .filter(|(kind, _)| !kind.is_empty());
+        let lots: Vec<_> = possible
+            .flat_map(|(kind, weight)| vec![kind; weight])
+            .collect();
+        if lots.is_empty() {
+            return (history, world);
+        }
+        let kind = *pick(&lots, random);
+        // Most sets of nodes have no quorum, and would soon leave no registration to examine.
+        let candidates = [(); 3].map(|()| *pick(kind, random));
+        let ring_size = |event: &Event| match event {
+            Event::Ring(nodes) => nodes.count_ones(),
+            _ => 0,
+        };
+        let event = candidates
+            .into_iter()
+            .max_by_key(ring_size)
+            .expect("three candidates");
+        history.push(event);
+        world.apply(event);
+    }
+}
+
+fn pick<'a, T>(all: &'a [T], random: &mut Rng) -> &'a T {
+    &all[random.below(all.len() as u64) as usize]
+}
+
+#[test]
+fn larger_clusters_keep_guarantees_in_random_histories() {
+    let histories = if is_long() { 50_000 } else { 150 };
+    let mut random = Rng::new(1);
+    for (nodes, programs_per_node, voting, has_node_lists) in [
+        (2, 2, Voting::Majority, true),
+        (2, 2, Voting::Device, true),
+        (2, 2, Voting::TwoNode, true),
+        (3, 1, Voting::Majority, true),
+        (3, 2, Voting::Majority, true),
+        (3, 1, Voting::Majority, false),
+        (4, 1, Voting::Majority, true),
+        (4, 1, Voting::Device, true),
+        (5, 1, Voting::Majority, true),
+    ] {
+        let setup = Setup {
+            nodes,
+            programs_per_node,
+            voting,
+            has_node_lists,
+            rings: 8,
+            actions: 8,
+            ..THREE_NODES
+        };
+        let beginnings = World::beginnings(setup);
+        for _ in 0..histories {
+            let beginning = pick(&beginnings, &mut random);
+            let (history, end) = random_history(beginning, &mut random);
+            assert!(
+                end.violation().is_none(),
+                "{}",
+                beginning.describe(&history)
+            );
+        }
+    }
+}
+
+/// The rules of the released library have known defects, so this shows that the properties can fail.
+#[test]
+fn released_rules_break_guarantees() {
+    let setup = Setup {
+        has_released_rules: true,
+        rings: 4,
+        actions: 3,
+        ..THREE_NODES
+    };
+    let mut unbroken = vec![
+        Guarantee::Eviction,
+        Guarantee::Majority,
+        Guarantee::Callbacks,
+        Guarantee::Progress,
+    ];
+    let beginnings = World::beginnings(setup);
+    let mut random = Rng::new(1);
+    for _ in 0..10_000 {
+        let (_, end) = random_history(pick(&beginnings, &mut random), &mut random);
+        unbroken.retain(|guarantee| end.keeps(*guarantee));
+        if unbroken.is_empty() {
+            return;
+        }
+    }
+    panic!("no history breaks {unbroken:?}");
+}
+
+/// Neither node has a majority, so each needs the word of the other node's program.
+#[test]
+fn short_partition_with_device_evicts_only_the_side_without_the_lock() {
+    let setup = Setup {
+        nodes: 2,
+        voting: Voting::Device,
+        rings: 3,
+        ..THREE_NODES
+    };
+    let mut world = World::beginnings(setup)
+        .pop()
+        .expect("a world with all programs");
+    for node in [1, 2] {
+        let audience = node_bit(node);
+        world.apply(Event::Ring(audience));
+        // CPG and the quorum service report the ring. Then votequorum waits for the device.
+        world.apply(Event::Step { node, audience });
+        world.apply(Event::Step { node, audience });
+    }
+    world.apply(Event::Ring(0b11));
+    world.settle();
+    assert_eq!(world.violation(), None);
+    assert_eq!(world.nodes_with_program(), [1]);
+}

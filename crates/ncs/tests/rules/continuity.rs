@@ -1,0 +1,81 @@
+//! When a node without a majority keeps its registration. The test `model` requires that only of a majority.
+
+use quorate_ncs::{Half, Input};
+
+use super::{Alone, FIRST};
+
+/// A quorate ring: its number, its nodes, and the nodes that come from other rings.
+type Ring = (u64, &'static [u32], &'static [u32]);
+
+/// Takes node 1 of a whole cluster from ring 4 through `rings`. Returns the rise of its epoch, unless it was evicted.
+fn rise(votes: &[u32], device: u32, half: Half, rings: &[Ring]) -> Option<u32> {
+    let mut before: Vec<u32> = (1..).take(votes.len()).collect();
+    let mut alone = Alone::in_ring(&before);
+    alone.survey.votes = (1..).zip(votes.iter().copied()).collect();
+    alone.survey.expected_votes = votes.iter().sum::<u32>() + device;
+    alone.survey.half = half;
+    alone.feed(Input::Register { handle: 7 });
+    for &(ring, nodes, joined) in rings {
+        let mut left = std::mem::replace(&mut before, nodes.to_vec());
+        left.retain(|node| !nodes.contains(node) || joined.contains(node));
+        for node in joined {
+            *alone.survey.joins.entry(*node).or_default() += 1;
+        }
+        alone.feed(Input::NodeList {
+            ring,
+            joined,
+            left: &left,
+        });
+        alone.ring(ring, nodes);
+    }
+    alone.machine.view(7).ok().map(|view| view.epoch - FIRST)
+}
+
+#[test]
+fn survivor_of_two_nodes_continues_through_failure_and_return() {
+    let rings: &[Ring] = &[(8, &[1], &[]), (23, &[1, 2], &[2])];
+    assert_eq!(
+        rise(&[1, 1], 0, Half::QuorateUnlessRestarted, rings),
+        Some(2)
+    );
+    assert_eq!(rise(&[1, 1], 1, Half::Inquorate, rings), Some(2));
+}
+
+#[test]
+fn quick_restart_of_other_node_evicts_only_if_that_node_may_have_had_quorum() {
+    let with_own_ring: &[Ring] = &[(13, &[1, 2], &[2])];
+    for (device, half, expected) in [
+        (0, Half::Inquorate, Some(2)),
+        (0, Half::QuorateUnlessRestarted, Some(2)),
+        (0, Half::Quorate, None),
+        (1, Half::Inquorate, None),
+    ] {
+        assert_eq!(
+            rise(&[1, 1], device, half, with_own_ring),
+            expected,
+            "{device} {half:?}"
+        );
+        assert_eq!(rise(&[1, 1], device, half, &[(9, &[1, 2], &[2])]), Some(2));
+    }
+}
+
+#[test]
+fn frozen_node_of_two_node_is_evicted_when_it_rejoins() {
+    let rings: &[Ring] = &[(12, &[1, 2], &[2])];
+    assert_eq!(rise(&[1, 1], 0, Half::QuorateUnlessRestarted, rings), None);
+}
+
+#[test]
+fn exchange_of_partner_evicts_only_if_a_ring_fits_between() {
+    for (ring, expected) in [(13, Some(3)), (16, None)] {
+        let rings: &[Ring] = &[(8, &[1, 2], &[]), (ring, &[1, 3], &[3])];
+        assert_eq!(rise(&[1, 1, 1], 0, Half::Inquorate, rings), expected);
+    }
+}
+
+#[test]
+fn nodes_that_lost_their_ring_files_evict_only_a_minority() {
+    let rings: &[Ring] = &[(8, &[1, 2, 3], &[2, 3])];
+    assert_eq!(rise(&[1, 1, 1], 0, Half::Inquorate, rings), None);
+    assert_eq!(rise(&[3, 1, 1], 0, Half::Inquorate, rings), Some(4));
+}
