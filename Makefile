@@ -68,7 +68,7 @@ PKGCONFIG := libvotequorum.pc libquorum.pc libcmap.pc libcfg.pc libcpg.pc libcor
 HEADERS := $(addprefix include/corosync/,votequorum.h quorum.h cmap.h cfg.h cpg.h corotypes.h corodefs.h hdb.h)
 
 .PHONY: all libraries clients command manual headers notices install install-command uninstall deb rpm dist wheel check-deb deps cargo-deny lint msrv advisories test-programs debug-programs test check \
-	check-glibc check-old-kernel check-arch packages check-instrumented check-ncs-search check-ncs-real check-long fuzz bench bench-client bench-ncssdk bench-sim bench-search demo demo-real clean help FORCE
+	check-glibc check-old-kernel check-arch packages check-instrumented check-ncs-search check-ncs-real check-ncs-upgrade check-long fuzz bench bench-client bench-ncssdk bench-sim bench-search demo demo-real clean help FORCE
 
 all: libraries command manual $(addprefix $(BUILD)/pkgconfig/,$(PKGCONFIG)) ## build everything
 
@@ -383,11 +383,23 @@ check-ncs-search: $(NCSSDK) command ## check the guarantees of the libncssdk in 
 check-ncs-real: $(NCSSDK) command ## check those guarantees in 50 histories on real daemons
 	$(NCS_CAMPAIGN) --real --runs 50 --jobs 5
 
+RELEASED_NCSSDK := $(abspath $(BUILD))/539228f5/build/lib/libncssdk.so.1.0.0
+
+$(RELEASED_NCSSDK):
+	mkdir -p $(BUILD)/539228f5
+	git archive 539228f5 | tar -x -C $(BUILD)/539228f5
+	env -u CARGO_TARGET_DIR -u MAKEFLAGS make -C $(BUILD)/539228f5 BUILD=build build/lib/$(@F)
+
+check-ncs-upgrade: libraries $(RELEASED_NCSSDK) ## upgrade and downgrade a running group of libncssdk; requires root and git's history
+	QUORATE_RELEASED_NCSSDK=$(RELEASED_NCSSDK) $(CARGO) test --workspace --test ncssdk -- upgrade/
+
 check-long: ## run the long forms of all tests, check-instrumented, msrv, check-old-kernel, and other releases of corosync
 	QUORATE_LONG=1 $(MAKE) check
 	$(MAKE) check-instrumented msrv check-old-kernel
 	$(MAKE) check-ncs-search
 	$(MAKE) check-ncs-real
+	$(MAKE) check-ncs-upgrade
+	QUORATE_NCS_MODEL=full $(CARGO) test --release -p quorate-ncs --test model -- --nocapture
 	QUORATE_NCS_HISTORIES=100000 $(CARGO) test --release -p quorate-ncs --test histories -- --nocapture
 	QUORATE_VQSIM_SEED=$$(date +%s)000000 QUORATE_VQSIM_STEPS=10000 $(CARGO) test --release --test sim -- vqsim/engine --nocapture
 	QUORATE_CONFIGURATIONS=20 $(CARGO) test --release -p quorate-conf --test verdicts -- random --nocapture

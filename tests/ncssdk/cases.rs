@@ -43,7 +43,7 @@ pub(crate) fn run(suite: &mut Suite, needs: &Requirements, cluster: &SharedClust
     });
     suite.test_with(ON_TWO_NODES, needs, || {
         run_test(
-            &Cluster::builder().nodes(2).start(),
+            &Cluster::on_any_transport().nodes(2).start(),
             "ncs_threads",
             ON_TWO_NODES,
         );
@@ -120,7 +120,9 @@ fn register_error(cluster: &Cluster, command: NodeCommand) -> String {
 
 /// With sockets instead of shared memory, the daemon's end is detected differently.
 fn every_function_works_over_ipc_sockets() {
-    let cluster = Cluster::builder().system("qb_ipc_type: socket").start();
+    let cluster = Cluster::on_any_transport()
+        .system("qb_ipc_type: socket")
+        .start();
     run_test(&cluster, "ncs_calls", "key_length_and_owner_are_checked");
     run_test(&cluster, "ncs_threads", "killed_daemon_ends_membership");
 }
@@ -146,7 +148,7 @@ fn limits(cluster: &Cluster) {
 /// Whether the node is in the ring or only configured.
 fn node_id_above_32_is_not_supported() {
     for (ids, nodes) in [(["nodeid: 33", ""], 1), (["nodeid: 1", "nodeid: 40"], 2)] {
-        let cluster = Cluster::builder()
+        let cluster = Cluster::on_any_transport()
             .nodes(nodes)
             .quorum("expected_votes: 1")
             .prepare();

@@ -17,7 +17,7 @@ pub(crate) fn run(suite: &mut Suite, needs: &Requirements) {
             program_survives_daemon_restart,
             program_restart_keeps_epoch_and_master,
             program_moved_to_new_node_sees_no_lower_epoch,
-            suspended_node_continues_with_no_lower_epoch,
+            suspended_node_is_evicted_and_sees_no_lower_epoch,
             node_with_higher_ring_number_counts_once,
             callback_registers_again_and_is_accepted,
             slow_callback_delays_no_other_node,
@@ -28,12 +28,12 @@ pub(crate) fn run(suite: &mut Suite, needs: &Requirements) {
 }
 
 fn three_nodes() -> Cluster {
-    Cluster::builder().nodes(3).start()
+    Cluster::on_any_transport().nodes(3).start()
 }
 
 /// Waits until the last callback of each member shows `nodes`, and checks that the members agree.
 /// Epochs are returned as [`count_epochs`] counts them.
-fn settle(members: &[&Member], nodes: u32) -> Vec<Vec<Callback>> {
+pub(crate) fn settle(members: &[&Member], nodes: u32) -> Vec<Vec<Callback>> {
     let mut logs: Vec<Vec<_>> = members
         .iter()
         .map(|member| {
@@ -52,7 +52,7 @@ fn refs(members: &[Member]) -> Vec<&Member> {
 }
 
 /// The last callback, with its absolute epoch.
-fn last_callback(member: &Member) -> Callback {
+pub(crate) fn last_callback(member: &Member) -> Callback {
     let callbacks = member.callbacks();
     parse(callbacks.last().expect("there are callbacks"))
 }
@@ -217,7 +217,7 @@ fn program_moved_to_new_node_sees_no_lower_epoch() {
 }
 
 /// Another group comes and goes while the only node with a program is suspended.
-fn suspended_node_continues_with_no_lower_epoch() {
+fn suspended_node_is_evicted_and_sees_no_lower_epoch() {
     let cluster = three_nodes();
     let suspended = Member::start(cluster.node(1), Callbacks::Thread);
     settle(&[&suspended], 0x7);
@@ -232,6 +232,8 @@ fn suspended_node_continues_with_no_lower_epoch() {
     cluster.node(1).resume();
     cluster.wait_all_members();
     suspended.wait_last("a later epoch", |last| parse(last).epoch > before.epoch);
+    suspended.wait_line("its return", |line| line == "registered again");
+    assert_came_back(&suspended);
 }
 
 /// The only program is on a node that keeps quorum. Another node forms rings of its own while it is cut off.
@@ -309,7 +311,7 @@ fn suspended_member_delays_no_joining_process() {
 
 /// The node ids are in the reverse order of the addresses.
 fn master_is_node_with_highest_address() {
-    let cluster = Cluster::builder().nodes(3).prepare();
+    let cluster = Cluster::on_any_transport().nodes(3).prepare();
     for node in cluster.nodes() {
         let text = std::fs::read_to_string(node.config_path()).expect("it was written");
         let swapped = text

@@ -34,7 +34,7 @@ struct Log {
 
 /// The programs on nodes 1 to 3. Those that stay have three callbacks: all nodes, without node 3, all.
 static LOGS: LazyLock<Vec<Log>> = LazyLock::new(|| {
-    let cluster = Cluster::builder().nodes(3).start();
+    let cluster = Cluster::on_any_transport().nodes(3).start();
     let members = Member::on_all(&cluster, Callbacks::Thread);
     cluster.node(3).kill();
     for (member, nodes) in members.iter().zip([0x3, 0x3, 0]) {

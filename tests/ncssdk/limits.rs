@@ -69,14 +69,18 @@ fn query_returns_while_daemons_socket_is_full() {
 }
 
 fn with_each_ipc_type() -> [(&'static str, Cluster); 2] {
-    ["qb_ipc_type: shm", "qb_ipc_type: socket"]
-        .map(|ipc_type| (ipc_type, Cluster::builder().system(ipc_type).start()))
+    ["qb_ipc_type: shm", "qb_ipc_type: socket"].map(|ipc_type| {
+        (
+            ipc_type,
+            Cluster::on_any_transport().system(ipc_type).start(),
+        )
+    })
 }
 
 /// All members are suspended, so a joining process gets no state. It times out, leaves nothing behind, and is
 /// admitted later.
 fn register_times_out_when_members_are_suspended() {
-    let cluster = Cluster::builder().nodes(3).start();
+    let cluster = Cluster::on_any_transport().nodes(3).start();
     let mut members = Member::on_all(&cluster, Callbacks::Thread);
     drop(members.pop());
     let signal = |what: Signal| {

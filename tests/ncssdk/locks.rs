@@ -157,7 +157,7 @@ impl Lockers {
 }
 
 fn no_two_holders_while_nodes_fail() {
-    let cluster = Cluster::builder().nodes(3).start();
+    let cluster = Cluster::on_any_transport().nodes(3).start();
     let mut lockers: Vec<_> = cluster.nodes().iter().map(Lockers::start).collect();
     wait_until("every node to have had every lock", || {
         let mut nodes_of_key: BTreeMap<u32, BTreeSet<u32>> = BTreeMap::new();

@@ -16,6 +16,7 @@ mod limits;
 mod locks;
 mod member;
 mod sessions;
+mod upgrade;
 
 /// The files whose `TEST`s declare their output.
 const HOST_PROGRAMS: [(&str, &str); 5] = [
@@ -35,7 +36,7 @@ fn main() -> ExitCode {
     let needs = Requirements::cluster().program("c++").ours();
     history::run(&mut suite);
     sessions::run(&mut suite, &needs);
-    let cluster = SharedClusters::new(Cluster::builder());
+    let cluster = SharedClusters::new(Cluster::on_any_transport());
     for (file, text) in HOST_PROGRAMS {
         for name in tests_in(text).filter(|name| !cases::SPECIAL.contains(name)) {
             suite.test_on(
@@ -53,6 +54,7 @@ fn main() -> ExitCode {
     epoch_change::run(&mut suite, &needs);
     limits::run(&mut suite, &needs);
     locks::run(&mut suite, &needs);
+    upgrade::run(&mut suite, &needs);
     suite.run()
 }
 

@@ -29,6 +29,15 @@ pub(crate) struct Member {
 
 impl Member {
     pub(crate) fn start(node: &Node, callbacks: Callbacks) -> Self {
+        Self::with_library(node, callbacks, None)
+    }
+
+    /// Starts the program with another build of libncssdk, if `library` names one.
+    pub(crate) fn with_library(
+        node: &Node,
+        callbacks: Callbacks,
+        library: Option<PathBuf>,
+    ) -> Self {
         let log = node
             .directory()
             .join(format!("member-{callbacks:?}-{}.log", logs_of(node)));
@@ -39,6 +48,9 @@ impl Member {
             Callbacks::Slow => "slow",
         };
         let mut command = node.command(program("ncs_member")).with_args([mode]);
+        if let Some(library) = library {
+            command.env("LD_PRELOAD", library);
+        }
         command
             .stdin(Stdio::piped())
             .stdout(File::create(&log).expect("a file can be made"));

@@ -1,7 +1,7 @@
 /*
  * A program as Novell's guide describes one: it registers an epoch callback, and when its node has
  * left the cluster it deregisters and polls until it is accepted again. Prints every callback.
- * Runs until it is killed, or standard input says "end".
+ * Runs until it is killed, or standard input says "end". After "trylock" it tries to take a lock.
  * Usage: ncs_member MODE
  *   thread  registers again in the main thread
  *   poll    the same, and runs its callbacks by ncs_dispatch()
@@ -75,6 +75,14 @@ static void print_query(void)
 	printf("query %s epoch=%u members=%#x\n", ncs_return_name(result), epoch, members);
 }
 
+static void print_trylock(void)
+{
+	UINT32 holder = 0;
+	NCS_RETURN result = NCS_TryLock(current, "key", 3, &holder);
+
+	printf("trylock %s holder=%#x\n", ncs_return_name(result), holder);
+}
+
 static void register_again(void)
 {
 	print_query();
@@ -116,6 +124,10 @@ int main(int count, char *arguments[])
 			}
 			if (strcmp(line, "continue\n") == 0) {
 				sem_post(&may_return);
+				continue;
+			}
+			if (strcmp(line, "trylock\n") == 0) {
+				print_trylock();
 				continue;
 			}
 			print_query();

@@ -13,7 +13,7 @@ pub(crate) const ROLE: &str = "--use-the-sessions";
 pub(crate) fn run(suite: &mut Suite, needs: &Requirements) {
     for (name, system) in [("shared_memory", ""), ("sockets", "qb_ipc_type: socket")] {
         suite.test_with(name, needs, move || {
-            let cluster = Cluster::builder().system(system).start();
+            let cluster = Cluster::on_any_transport().system(system).start();
             let this = std::env::current_exe().expect("a running program has a path");
             let mut command = cluster.node(1).command(this).with_args([ROLE]);
             let output = command.output().expect("this program starts again");

@@ -2,7 +2,7 @@
 //!
 //! `corosync.rs` models the daemons, `program.rs` an application with one lock, and `world.rs` the events of a history.
 //! `guarantees.rs` compares what the applications have observed with what has happened to the cluster.
-//! With `QUORATE_LONG=1` the bounds are larger; use `--release` then.
+//! With `QUORATE_NCS_MODEL=full` the bounds are larger; use `--release` then.
 
 mod corosync;
 mod guarantees;
@@ -60,7 +60,7 @@ impl Model for Setup {
 }
 
 fn is_long() -> bool {
-    std::env::var_os("QUORATE_LONG").is_some_and(|value| value == "1")
+    std::env::var_os("QUORATE_NCS_MODEL").is_some_and(|value| value == "full")
 }
 
 /// Checks every history within each bound, which is a number of new rings and a number of actions.
