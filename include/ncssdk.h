@@ -69,8 +69,8 @@ typedef struct NCS_POOL_INFO NCS_POOL_INFO;
  * Members == 0 means that this node is leaving the cluster. The program deregisters and polls
  * NCS_Register() until it is accepted.
  *
- * [OURS] The epoch counts in this way on every node that keeps quorum. It never goes back: a new group, and one
- * that may have missed a quorate ring, jumps to 16 times the ring's sequence number. See ncssdk_overview(3).
+ * [OURS] The epoch counts in this way on every node that keeps quorum. It never goes back: after all
+ * registrations have ended, it jumps to 16 times the ring's sequence number. See ncssdk_overview(3).
  *
  * [OURS] Node N has the bit 1 << (N - 1). A node is in the cluster while its partition has quorum. With
  * corosync 3.1 a node that was shut down counts as failed. The first callback shows the current state.

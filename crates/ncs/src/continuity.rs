@@ -11,7 +11,8 @@
 //! * a process reports that the node comes from the same quorate ring, and has had no quorum since.
 //!
 //! Any two quorums have a node in common. So if the nodes with an alibi include a quorum (most of the votes, or all nodes
-//! of one of the two rings), no other quorum existed. Without that proof the membership ends.
+//! of one of the two rings), no other quorum existed. The same is true if the remaining nodes have too few votes. Without
+//! such a proof the membership ends.
 //!
 //! # Who stayed together
 //!
