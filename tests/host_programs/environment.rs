@@ -277,7 +277,7 @@ fn privileged_program_reads_no_variable() {
         .section("uidgid {\n    uid: nobody\n}\n")
         .start();
     for library in Library::BOTH {
-        let directory = library.find().expect("it is built");
+        let directory = library.find().expect("the library is built");
         let mut program = super::program("variables").flag(&format!(
             "-Wl,--no-as-needed,-rpath,{}",
             directory.display()

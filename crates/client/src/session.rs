@@ -58,6 +58,16 @@ macro_rules! waiting_methods {
             self.session.link.descriptors()
         }
 
+        /// Checks that the daemon reads requests now. Otherwise a request waits until corosync's queue has room and its
+        /// ring has synchronized.
+        ///
+        /// # Errors
+        ///
+        /// As [`quorate_ipc::Connection::check_flow_control`].
+        pub fn check_flow_control(&self) -> Result<(), $crate::Error> {
+            Ok(self.session.link.check_flow_control()?)
+        }
+
         /// The descriptor to poll for events. Do not read or close it.
         pub fn fd(&self) -> std::os::fd::BorrowedFd<'_> {
             self.session.link.fd()

@@ -37,6 +37,11 @@ pub(crate) fn run_all(suite: &mut Suite) {
         &Requirements::none().ours(),
         calls_without_events_time_out,
     );
+    suite.test_with(
+        "full_queue_delays_no_callback",
+        &Requirements::none().ours(),
+        full_queue_delays_no_callback,
+    );
 }
 
 /// A step in a simulated cluster, the same in a real one, and the expected callbacks.
@@ -259,6 +264,15 @@ fn calls_without_events_time_out() {
         });
         assert_eq!(printed, expected, "{case}");
     }
+}
+
+fn full_queue_delays_no_callback() {
+    let scenario = source_root().join("tests/sim/conformance/ncssdk/full-queue.toml");
+    let mut command = Command::new(executable());
+    command.args(["run", "--quiet", "--scenario"]).arg(scenario);
+    command.env("MEMBER", program("ncs_member"));
+    let output = command.output().expect("quorate starts");
+    assert!(output.status.success(), "{output:?}");
 }
 
 fn program(name: &str) -> PathBuf {

@@ -166,7 +166,7 @@ impl<C: Copy + Send + 'static> Reader<C> {
             self.sdk.receive(Input::Silence);
         }
         match due_survey.map(|ring| self.take_survey(ring)) {
-            // A survey that corosync refuses stays due. It does so while the next ring synchronizes.
+            // The survey stays due if corosync is busy or refuses a request.
             None
             | Some(Err(
                 Error::Ipc(IpcError::FlowControl | IpcError::TimedOut)

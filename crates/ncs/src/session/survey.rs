@@ -17,6 +17,8 @@ const LOCAL_NODE: u32 = 0;
 
 /// Takes the survey of the ring `ring`.
 pub(super) fn survey(ring: u64, cmap: &Cmap, votequorum: &VoteQuorum) -> Result<Survey, Error> {
+    // While the reader waits for a reply, it can report neither a verdict nor a loss of quorum.
+    cmap.check_flow_control()?;
     let joins = join_counts(cmap)?;
     let mut votes = BTreeMap::new();
     for node in joins.keys() {
