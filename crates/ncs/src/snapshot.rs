@@ -52,9 +52,10 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<State, WireError> {
         locks: from.get()?,
         released: ReleasedState::default(),
     };
-    state.released = match from.is_empty() {
-        true => ReleasedState::unknown(state.processes()),
-        false => from.get()?,
+    state.released = if from.is_empty() {
+        ReleasedState::unknown(state.processes())
+    } else {
+        from.get()?
     };
     from.finish()?;
     let is_valid = state.master.count_ones() <= 1 && state.master & !state.nodes == 0;

@@ -4,7 +4,7 @@ use super::after;
 use super::configuration::{configured_nodes, expected_votes};
 use crate::{Address, Code, Config, Input, Votes, marked_instance, node_bit, process_number};
 use quorate_client::CsError::*;
-use quorate_client::raw::{CS_TRACK_CHANGES, QuorumBuffer, QuorumEvent};
+use quorate_client::raw::{CS_TRACK_CHANGES, Event, EventBuffer, QuorumBuffer, QuorumEvent};
 use quorate_client::wait::Wakeup;
 use quorate_client::{
     Cmap, Cpg, Error, IpcError, Options, Quorum, ReplyError, TrackFlags, VoteQuorum, process, wait,
@@ -23,6 +23,9 @@ const JOIN_FOR: Duration = Duration::from_secs(10);
 /// up yet. After that it is another process with the same id, as in another container.
 const MAX_STALE: u32 = 10;
 
+/// votequorum's state of a node that has announced that it leaves.
+const LEAVING: u32 = 3;
+
 pub(super) struct Connections {
     pub(super) cpg: Cpg,
     pub(super) quorum: Quorum,
@@ -40,6 +43,8 @@ pub(super) struct Start {
     pub(super) ring: u64,
     pub(super) nodes: Vec<u32>,
     pub(super) votes: Votes,
+    /// The nodes that have announced that they leave.
+    pub(super) leaving: Vec<u32>,
 }
 
 impl Connections {
@@ -65,7 +70,7 @@ impl Connections {
             return Err(Code::NotSupported);
         }
         let votes = VoteQuorum::connect(options).map_err(refused)?;
-        votes.track_start(0, CS_TRACK_CHANGES).map_err(refused)?;
+        let leaving = track_leaving_nodes(&votes).map_err(refused)?;
         let cpg = Cpg::connect(options).map_err(refused)?;
         let node = cpg.local_nodeid().map_err(refused)?.0;
         let process = Address {
@@ -80,6 +85,7 @@ impl Connections {
             config: Config { process, instance },
             ring,
             nodes,
+            leaving,
             votes: Votes {
                 nodes: configured.iter().map(|it| (it.node, it.votes)).collect(),
                 expected: expected_votes(&cmap, &configured).map_err(refused)?,
@@ -179,6 +185,26 @@ pub(super) fn quorum_input(event: QuorumEvent<'_>) -> Input<'_> {
             left,
         },
     }
+}
+
+/// The nodes that an event of votequorum reports as leaving.
+pub(super) fn leaving_nodes(event: Event<'_>) -> Vec<u32> {
+    let Event::Quorum { nodes, .. } = event else {
+        return Vec::new();
+    };
+    let leaving = nodes.iter().filter(|node| node.state == LEAVING);
+    leaving.map(|node| node.nodeid).collect()
+}
+
+/// Subscribes to votequorum, and reads the current state with which corosync answers.
+fn track_leaving_nodes(votes: &VoteQuorum) -> Result<Vec<u32>, Error> {
+    votes.track_start(0, CS_TRACK_CHANGES)?;
+    let mut buffer = EventBuffer::new();
+    let mut leaving = Vec::new();
+    while let Some(event) = votes.next_event(&mut buffer)? {
+        leaving.extend(leaving_nodes(event));
+    }
+    Ok(leaving)
 }
 
 fn current_quorum(

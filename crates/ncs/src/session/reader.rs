@@ -1,19 +1,16 @@
 //! The thread that reads from the connections to corosync.
 
 use super::Sdk;
-use super::connections::{Connections, Start, quorum_input};
+use super::connections::{Connections, Start, leaving_nodes, quorum_input};
 use super::core::{Core, Membership, Registration};
 use super::survey::{Addresses, survey};
 use crate::{Address, Code, Input, Machine, Reason};
-use quorate_client::raw::{CpgAddress, CpgBuffer, CpgEvent, Event, EventBuffer, QuorumBuffer};
+use quorate_client::raw::{CpgAddress, CpgBuffer, CpgEvent, EventBuffer, QuorumBuffer};
 use quorate_client::{Error, IpcError, Options, ReplyError};
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-
-/// votequorum's state of a node that has announced that it leaves.
-const LEAVING: u32 = 3;
 
 /// Duration of a registration after which the state is requested from another member.
 const RETRY_TRANSFER_AFTER: Duration = Duration::from_secs(1);
@@ -91,6 +88,9 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         };
         self.feed(&mut core, quorum);
         self.feed(&mut core, Input::Votes(&start.votes));
+        for &node in &start.leaving {
+            self.feed(&mut core, Input::Leaving { node });
+        }
         let requested = core.handles.iter().filter(|(_, handle)| {
             handle.registration == Registration::Requested && handle.membership.is_none()
         });
@@ -249,11 +249,8 @@ impl<C: Copy + Send + 'static> Reader<C> {
         let Some(event) = self.connections.votes.next_event(&mut self.votes)? else {
             return Ok(false);
         };
-        if let Event::Quorum { nodes, .. } = event {
-            for node in nodes.iter().filter(|node| node.state == LEAVING) {
-                let node = node.nodeid;
-                self.sdk.receive(Input::Leaving { node });
-            }
+        for node in leaving_nodes(event) {
+            self.sdk.receive(Input::Leaving { node });
         }
         Ok(true)
     }
