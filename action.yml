@@ -27,8 +27,8 @@ inputs:
     description: File for the JUnit report
     default: quorate.xml
   version:
-    description: A release, such as v0.1.0
-    default: latest
+    description: A release of the action's repository, such as v0.1.1, or latest; by default the action's own version
+    required: false
 
 runs:
   using: composite
@@ -37,9 +37,12 @@ runs:
       shell: bash
       env:
         VERSION: ${{ inputs.version }}
+        REPOSITORY: ${{ github.action_repository }}
       run: |
         name=quorate-linux-$(uname -m).tar.gz
-        releases=https://github.com/quorate/quorate/releases
+        # The context names no repository if a workflow uses the action from its own checkout.
+        releases=$GITHUB_SERVER_URL/${REPOSITORY:-$GITHUB_REPOSITORY}/releases
+        : "${VERSION:=v$(sed -n 's/^version = "\(.*\)"/\1/p' "$GITHUB_ACTION_PATH/Cargo.toml")}"
         case $VERSION in
           latest) from=$releases/latest/download ;;
           *) from=$releases/download/$VERSION ;;

@@ -11,7 +11,6 @@ Version: %{quorate_version}
 Release: 1%{?dist}
 Summary: Simulated corosync cluster for testing programs
 License: MIT OR Apache-2.0
-URL: https://github.com/quorate/quorate
 
 %description
 Runs unmodified programs on the nodes of a simulated cluster that speaks corosync's IPC protocol. Nodes crash, partition and

@@ -14,9 +14,9 @@ use yaml_rust2::{Yaml, YamlLoader};
 
 const DOCUMENT: &str = include_str!("../../docs/guide/ci.md");
 const ACTION: &str = include_str!("../../action.yml");
-const DOWNLOADS: &str = "https://github.com/quorate/quorate";
-const INSTALL: &str =
-    "cargo install --locked --root tools --git https://github.com/quorate/quorate quorate-cli";
+const REPOSITORY: &str = "YOUR_ORGANIZATION/quorate";
+const TAG: &str = concat!("v", env!("CARGO_PKG_VERSION"));
+const INSTALL: &str = r#"cargo install --locked --root tools --git "$QUORATE_URL" quorate-cli"#;
 
 /// Its only argument, `--foreground`, becomes the name of its state file.
 const DAEMON: &str = include_str!("../../examples/quorumd/quorumd.c");
@@ -124,7 +124,11 @@ fn broken_daemon() -> String {
 
 fn pipelines_fail_only_with_broken_daemon() {
     let server = Scratch::new("releases");
-    let latest = server.path().join("releases/latest/download");
+    let releases = server.path().join(REPOSITORY).join("releases");
+    let latest = releases.join("latest/download");
+    fs::create_dir_all(releases.join("download")).expect("the directory is writable");
+    std::os::unix::fs::symlink(&latest, releases.join("download").join(TAG))
+        .expect("the directory is writable");
     make("dist", &[format!("DIST={}", latest.display())]);
     let download = file("replaces `cargo install`");
     let pipelines = [github("cluster.yml"), gitlab(), jenkins()].map(|script| {
@@ -151,15 +155,17 @@ fn run_pipeline(script: &str, server: &Path, daemon: &str) -> (Option<i32>, Stri
     fs::write(repository.join("my_daemon.c"), daemon).expect("it can be written");
     let makefile = source_root().join("examples/quorumd/Makefile");
     fs::copy(makefile, repository.join("Makefile")).expect("it can be copied");
-    let script = script
-        .replace(DOWNLOADS, &format!("file://{}", server.display()))
-        .replace("x86_64", "$(uname -m)");
+    let server = format!("file://{}", server.display());
+    let script = script.replace("x86_64", "$(uname -m)");
     let output = Command::new("bash")
         .args(["-eo", "pipefail", "-c"])
         .arg(format!(
             "exec 2>&1; sudo() {{ :; }}; apt-get() {{ :; }}\n{script}"
         ))
         .env_clear()
+        .env("QUORATE_URL", format!("{server}/{REPOSITORY}"))
+        .env("GITHUB_SERVER_URL", server)
+        .env("GITHUB_ACTION_PATH", source_root())
         .env("PATH", "/usr/bin:/bin")
         .current_dir(repository)
         .output()
@@ -188,7 +194,7 @@ fn text(value: &Yaml) -> &str {
 
 fn github(name: &str) -> String {
     let workflow = parse(file(name));
-    let this_action = concat!("quorate/quorate@v", env!("CARGO_PKG_VERSION"));
+    let this_action = format!("{REPOSITORY}@{TAG}");
     let mut script = String::new();
     for step in workflow["jobs"]["cluster"]["steps"].clone() {
         match step["uses"].as_str() {
@@ -218,6 +224,10 @@ fn action_step(number: usize, inputs: &Yaml) -> String {
     let step = &action["runs"]["steps"][number];
     let mut script = String::from("(\n");
     for (variable, value) in step["env"].as_hash().expect("it has variables") {
+        if text(value) == "${{ github.action_repository }}" {
+            script += &format!("export {}={REPOSITORY}\n", text(variable));
+            continue;
+        }
         let name = text(value).trim_start_matches("${{ inputs.");
         let name = name.trim_end_matches(" }}");
         let input = &action["inputs"][name];

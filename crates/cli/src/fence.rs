@@ -61,7 +61,7 @@ const LONGEST_INPUT: u64 = 1 << 20;
 const METADATA: &str = r#"<?xml version="1.0"?>
 <resource-agent name="fence_quorate" shortdesc="Fence agent for nodes that Quorate simulates">
   <longdesc>Powers a node of the simulated cluster in which it runs off and on.</longdesc>
-  <vendor-url>https://github.com/quorate/quorate</vendor-url>
+  <vendor-url>man:quorate(1)</vendor-url>
   <parameters>
     <parameter name="action" unique="0" required="0">
       <getopt mixed="-o, --action=[action]"/>
