@@ -10,8 +10,8 @@ use quorate_proto::CsError;
 use quorate_scenario::log::{LogEvent, Record};
 use quorate_scenario::message::Refusal;
 use quorate_scenario::{
-    Check, CheckCommand, CommandResult, Coverage, NodeId, Nodes, Observations, Operation,
-    ProgramAction, Report, Scenario, Target,
+    Check, CheckCommand, CommandResult, Coverage, Libraries, NodeId, Nodes, Observations,
+    Operation, OriginalUses, ProgramAction, Report, Scenario, Target,
 };
 use quorate_schedule::{
     Activity, Agenda, Deed, Findings as _, Influence, Next, Output, Scheduler, State, StepDue,
@@ -534,6 +534,13 @@ impl<'a> Driver<'a> {
         report
             .checks
             .extend(Machines::unexamined(self.now(), &mut self.state.scheduler));
+        if self.state.scenario.libraries == Libraries::Quorate {
+            for warning in OriginalUses::of(self.directory()).warnings() {
+                report
+                    .checks
+                    .push(Check::skipped("Quorate's libraries", self.now(), warning));
+            }
+        }
         report
     }
 

@@ -59,7 +59,7 @@ pub use error::{ScenarioError, ScenarioErrorKind};
 pub use event_expectation::{EventExpectation, ExpectedEvent};
 pub use expectation::{Expectation, text as expected_text};
 pub use incident::{Cut, Heuristics, OwnConfig, PacketLoss};
-pub use libraries::{Libraries, Vendor};
+pub use libraries::{Libraries, OriginalUses, Vendor};
 pub use machine::{ClockStep, DiskError, Errno, Losses, Offset};
 pub use node_names::NodeNames;
 pub use nodes::{KNET_BACKOFF, Nodes, SimulatedOnly};

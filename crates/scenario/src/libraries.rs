@@ -1,9 +1,10 @@
 //! Whose client libraries a program uses: corosync's or Quorate's.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::fs::File;
-use std::io::{self, Read as _};
-use std::path::Path;
+use std::io::{self, Read as _, Write as _};
+use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
@@ -77,5 +78,67 @@ impl fmt::Display for Vendor {
             Self::Corosync => "corosync",
             Self::Quorate => "Quorate",
         })
+    }
+}
+
+/// The programs that have connected with corosync's libraries, after someone has asked for Quorate's.
+///
+/// They are the lines of a file in the cluster's directory, so that `quorate exec` can report them as well as the server.
+#[derive(Debug)]
+pub struct OriginalUses {
+    file: PathBuf,
+    /// The length of the lines that belong to earlier commands.
+    start: usize,
+}
+
+impl OriginalUses {
+    /// All uses in the cluster of this directory.
+    #[must_use]
+    pub fn of(cluster: &Path) -> Self {
+        Self {
+            file: cluster.join("original-libraries"),
+            start: 0,
+        }
+    }
+
+    /// Turns recording on, and leaves out what was recorded so far.
+    ///
+    /// # Errors
+    ///
+    /// If the file cannot be created.
+    pub fn record_from_now(cluster: &Path) -> io::Result<Self> {
+        let mut uses = Self::of(cluster);
+        let file = File::options().append(true).create(true).open(&uses.file)?;
+        uses.start = file.metadata()?.len() as usize;
+        Ok(uses)
+    }
+
+    /// Whether recording is on.
+    #[must_use]
+    pub fn are_recorded(&self) -> bool {
+        self.file.exists()
+    }
+
+    /// Records the process with this directory in `/proc`, if recording is on.
+    pub fn add(&self, process: &Path) {
+        if let Ok(mut file) = File::options().append(true).open(&self.file) {
+            let name = std::fs::read(process.join("comm"));
+            // A full file system also fails the connection, which is reported.
+            let _ = file.write_all(name.as_deref().unwrap_or(b"?\n"));
+        }
+    }
+
+    /// One message for each program.
+    #[must_use]
+    pub fn warnings(&self) -> BTreeSet<String> {
+        let bytes = std::fs::read(&self.file).unwrap_or_default();
+        let programs = String::from_utf8_lossy(bytes.get(self.start..).unwrap_or_default());
+        let warning = |program| {
+            format!(
+                "'{program}' ran on corosync's client libraries, not on Quorate's; let its start script keep \
+                 LD_LIBRARY_PATH, and remove an RPATH or LD_PRELOAD that names corosync's"
+            )
+        };
+        programs.lines().map(warning).collect()
     }
 }

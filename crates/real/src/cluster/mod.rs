@@ -364,6 +364,14 @@ impl RealCluster {
         };
         self.nodes.iter().flat_map(of_node).collect()
     }
+
+    /// The directory of a connection's process in the `/proc` of its node.
+    #[must_use]
+    pub fn process_directory(&self, connection: &Connection) -> Option<std::path::PathBuf> {
+        let node = self.nodes.get(&NodeId(connection.node))?;
+        let root = node.machine.borrow().root()?;
+        Some(root.join(format!("proc/{}", connection.process)))
+    }
 }
 
 impl Nodes for RealCluster {

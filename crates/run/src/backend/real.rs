@@ -8,9 +8,11 @@ use quorate_proto::CsError;
 use quorate_real::{Machine, RealCluster};
 use quorate_remote::{ClusterName, base};
 use quorate_scenario::message::{Connection, Refusal};
-use quorate_scenario::{DaemonState, KNET_BACKOFF, NodeId, Nodes, Operation, Scenario};
+use quorate_scenario::{
+    DaemonState, KNET_BACKOFF, NodeId, Nodes, Operation, OriginalUses, Scenario,
+};
 use quorate_schedule::{Pace, Scheduler};
-use quorate_sim::daemon::DaemonError;
+use quorate_sim::daemon::{ClientLibraries, DaemonError};
 use quorate_sim::scenario::Due;
 
 use super::{Backend, Change, Outlook};
@@ -28,6 +30,7 @@ pub struct Real {
     /// It has no listeners.
     server: Server,
     created: Instant,
+    libraries: ClientLibraries,
 }
 
 impl Real {
@@ -49,6 +52,7 @@ impl Real {
     pub fn new(server: Server, cluster: RealCluster) -> Self {
         let created = Instant::now();
         Self {
+            libraries: ClientLibraries::new(server.runtime_dir()),
             cluster,
             server,
             created,
@@ -58,6 +62,13 @@ impl Real {
     /// Takes note of the time, and of what the daemons have done.
     fn poll(&mut self, run: &mut RunState<'_>) -> Result<()> {
         self.cluster.poll(self.created.elapsed())?;
+        if OriginalUses::of(self.server.runtime_dir()).are_recorded() {
+            for connection in self.connections() {
+                if let Some(process) = self.cluster.process_directory(&connection) {
+                    self.libraries.identify(&process, &connection.service);
+                }
+            }
+        }
         self.follow(run)
     }
 

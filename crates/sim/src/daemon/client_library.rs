@@ -4,35 +4,58 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use quorate_ipc::server::ClientInfo;
-use quorate_scenario::Vendor;
+use quorate_scenario::{OriginalUses, Vendor};
 
 const MOST_KNOWN: usize = 1000;
 
 /// The libraries of clients that have been admitted, until their connection is logged.
-#[derive(Debug, Default)]
-pub(super) struct ClientLibraries {
+#[derive(Debug)]
+pub struct ClientLibraries {
+    originals: OriginalUses,
     by_file: BTreeMap<String, Option<Vendor>>,
     admitted: BTreeMap<(i32, &'static str), Vendor>,
     /// Earlier results by [`identity`], since some programs connect for each request, and their maps are long.
-    known: BTreeMap<(String, &'static str), Option<Vendor>>,
+    known: BTreeMap<(String, String), Option<Vendor>>,
 }
 
 impl ClientLibraries {
+    /// For the cluster of this directory.
+    #[must_use]
+    pub fn new(cluster: &Path) -> Self {
+        Self {
+            originals: OriginalUses::of(cluster),
+            by_file: BTreeMap::new(),
+            admitted: BTreeMap::new(),
+            known: BTreeMap::new(),
+        }
+    }
+
     /// Must be called before the handshake is answered, because the process may exit afterwards.
     pub(super) fn examine(&mut self, client: &ClientInfo) {
-        let (process, service) = (client.credentials.pid, client.service.name());
-        let Some(key) = identity(process).map(|identity| (identity, service)) else {
-            return;
-        };
+        let process = client.credentials.pid;
+        let service = client.service.name();
+        let directory = format!("/proc/{process}");
+        if let Some(vendor) = self.identify(directory.as_ref(), service) {
+            self.admitted.insert((process, service), vendor);
+        }
+    }
+
+    /// Returns whose library a process uses for a service, and adds a user of corosync's to the [`OriginalUses`].
+    /// `process` is its directory in `/proc`.
+    pub fn identify(&mut self, process: &Path, service: &str) -> Option<Vendor> {
+        let key = (identity(process)?, service.to_owned());
+        if let Some(known) = self.known.get(&key) {
+            return *known;
+        }
         if self.known.len() > MOST_KNOWN {
             self.known.clear();
         }
-        let known = self.known.get(&key).copied();
-        let vendor = known.unwrap_or_else(|| self.vendor(process, service));
-        self.known.insert(key, vendor);
-        if let Some(vendor) = vendor {
-            self.admitted.insert((process, service), vendor);
+        let vendor = self.vendor(process, service);
+        if vendor == Some(Vendor::Corosync) {
+            self.originals.add(process);
         }
+        self.known.insert(key, vendor);
+        vendor
     }
 
     /// What [`Self::examine`] has found.
@@ -46,8 +69,8 @@ impl ClientLibraries {
         self.admitted.clear();
     }
 
-    fn vendor(&mut self, process: i32, service: &str) -> Option<Vendor> {
-        let maps = std::fs::read(format!("/proc/{process}/maps")).ok()?;
+    fn vendor(&mut self, process: &Path, service: &str) -> Option<Vendor> {
+        let maps = std::fs::read(process.join("maps")).ok()?;
         let maps = String::from_utf8_lossy(&maps);
         let mapped = |library: &str| {
             let at = maps.find(&format!("/lib{library}.so"))?;
@@ -55,6 +78,10 @@ impl ClientLibraries {
             let line = maps[start..].lines().next()?;
             Some(&line[line.find('/')?..])
         };
+        // Cargo's library has the functions of all services. A program that preloads it also maps the originals.
+        if mapped("quorate_clients").is_some() {
+            return Some(Vendor::Quorate);
+        }
         let Some(file) = mapped(service) else {
             // It uses libncssdk, the Rust crate or a static library. The originals cannot work without libqb.
             let is_ours = mapped("ncssdk").is_some() || mapped("qb").is_none();
@@ -66,8 +93,8 @@ impl ClientLibraries {
 }
 
 /// What tells a process from others, and from itself before an `execve`: its id and name, its start, and its addresses.
-fn identity(process: i32) -> Option<String> {
-    let stat = std::fs::read(format!("/proc/{process}/stat")).ok()?;
+fn identity(process: &Path) -> Option<String> {
+    let stat = std::fs::read(process.join("stat")).ok()?;
     let stat = String::from_utf8_lossy(&stat);
     let (name, rest) = stat.rsplit_once(") ")?;
     let fields = Vec::from_iter(rest.split(' '));

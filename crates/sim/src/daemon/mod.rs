@@ -73,7 +73,7 @@ use quorate_ipc::{Error, Service};
 use thiserror::Error;
 
 use crate::Cluster;
-use client_library::ClientLibraries;
+pub use client_library::ClientLibraries;
 pub use client_process::ClientProcess;
 use client_process::ClientProcesses;
 use fault_injection::HeldMessages;
@@ -189,6 +189,7 @@ impl SimDaemons {
         let owner = server.user_id();
         let mut daemons = Self {
             cluster,
+            libraries: ClientLibraries::new(server.runtime_dir()),
             server,
             nodes: BTreeMap::new(),
             connections: BTreeMap::new(),
@@ -202,7 +203,6 @@ impl SimDaemons {
             held: HeldMessages::default(),
             trace: Trace::default(),
             processes: ClientProcesses::default(),
-            libraries: ClientLibraries::default(),
             owner,
             admits_others: false,
             config_file: None,
