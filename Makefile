@@ -30,15 +30,15 @@ DIST ?= $(BUILD)/dist
 VENV := $(BUILD)/venv
 OLDEST_PYTEST := $(BUILD)/pytest-6.2.5
 PROFILE ?= release
-# Further options of cargo for the command, but not for the C libraries.
-COMMAND_OPTIONS ?=
+LIBRARY_PROFILE := $(if $(filter release,$(PROFILE)),dropin,$(PROFILE))
 # For another processor, cargo takes CARGO_BUILD_TARGET from the environment, as .ci/arch sets it.
 CPU := $(subst powerpc,ppc,$(or $(firstword $(subst -, ,$(CARGO_BUILD_TARGET))),$(shell uname -m)))
 RELEASE := quorate-linux-$(CPU)
 TARGET_DIR := $(or $(CARGO_TARGET_DIR),target)$(CARGO_BUILD_TARGET:%=/%)
 # Cargo builds the profile dev in target/debug.
-PROFILE_DIR := $(TARGET_DIR)/$(if $(filter dev,$(PROFILE)),debug,$(PROFILE))
-STATICLIB := $(PROFILE_DIR)/libquorate_clients.a
+profile_dir = $(TARGET_DIR)/$(if $(filter dev,$(1)),debug,$(1))
+PROFILE_DIR := $(call profile_dir,$(PROFILE))
+STATICLIB := $(call profile_dir,$(LIBRARY_PROFILE))/libquorate_clients.a
 CONTROL_STATICLIB := $(PROFILE_DIR)/libquorate.a
 QUORATE := $(PROFILE_DIR)/quorate
 PRELOAD := $(BUILD)/lib/libquorate_preload.so
@@ -46,9 +46,10 @@ PRELOAD := $(BUILD)/lib/libquorate_preload.so
 PRIVATELIBDIR = $(dir $(BINDIR))lib/quorate
 
 STRIP_release := -Wl,--strip-debug
-LINK := -shared -Wl,--gc-sections -Wl,-Bsymbolic-functions \
+# crates/embed/src/link.rs links the copies that the command carries in the same way. crates/ffi explains -init.
+LINK := -shared -Wl,-init,quorate_library_loaded -Wl,--gc-sections -Wl,-Bsymbolic-functions \
 	-Wl,--no-undefined-version -Wl,-z,relro,-z,now,-z,defs,-z,noexecstack \
-	-Wl,--build-id $(STRIP_$(PROFILE))
+	-Wl,--build-id $(STRIP_$(PROFILE)) $(CFLAGS) $(LDFLAGS)
 WHOLE := -Wl,--whole-archive $(STATICLIB) -Wl,--no-whole-archive
 # Since glibc 2.34, libc has the functions of libpthread, libdl and librt.
 SYSTEM := -Wl,--as-needed -lgcc_s -lpthread -ldl -lrt -lc
@@ -62,24 +63,27 @@ COMMON := $(BUILD)/lib/libcorosync_common.so.4.0.0
 NCSSDK := $(BUILD)/lib/libncssdk.so.1.0.0
 CONTROL := $(BUILD)/lib/libquorate.so.0.1.0
 CLIENTS := $(VOTEQUORUM) $(QUORUM) $(CMAP) $(CFG) $(CPG)
-LIBRARIES := $(CLIENTS) $(COMMON) $(NCSSDK) $(CONTROL)
+DROPIN := $(CLIENTS) $(COMMON) $(NCSSDK)
+LIBRARIES := $(DROPIN) $(CONTROL)
 STATIC_LIBRARIES := $(addprefix $(BUILD)/lib/,libvotequorum.a libquorum.a libcmap.a libcfg.a libcpg.a libcorosync_common.a libncssdk.a)
 PKGCONFIG := libvotequorum.pc libquorum.pc libcmap.pc libcfg.pc libcpg.pc libcorosync_common.pc corosync.pc ncssdk.pc quorate.pc
 HEADERS := $(addprefix include/corosync/,votequorum.h quorum.h cmap.h cfg.h cpg.h corotypes.h corodefs.h hdb.h)
 
-.PHONY: all libraries clients command manual headers notices install install-command uninstall deb rpm dist wheel check-deb deps cargo-deny lint msrv advisories test-programs debug-programs test check \
+.PHONY: all dropin install-dropin suites libraries clients command manual headers notices install install-command uninstall deb rpm dist wheel check-deb deps cargo-deny lint msrv advisories test-programs debug-programs test check \
 	check-glibc check-old-kernel check-arch packages check-instrumented check-ncs-search check-ncs-real check-ncs-upgrade check-long fuzz bench bench-client bench-ncssdk bench-sim bench-search demo demo-real clean help FORCE
 
-all: libraries command manual $(addprefix $(BUILD)/pkgconfig/,$(PKGCONFIG)) ## build everything
+all: libraries command manual ## build everything
 
 include tests/released/released.mk
 
-libraries: $(LIBRARIES) $(STATIC_LIBRARIES)
+dropin: $(DROPIN) $(STATIC_LIBRARIES) $(addprefix $(BUILD)/pkgconfig/,$(PKGCONFIG)) ## build only the client libraries and libncssdk
+
+libraries: dropin $(CONTROL)
 
 clients: $(CLIENTS)
 
 $(STATICLIB): FORCE
-	$(CARGO) rustc --package quorate --lib --profile $(PROFILE) --features c-library --crate-type staticlib
+	$(CARGO) rustc --locked --package quorate --lib --profile $(LIBRARY_PROFILE) --features c-library --crate-type staticlib
 
 # The links of a library: libNAME.so.8 and libNAME.so for libNAME.so.8.1.0.
 soname = $(basename $(basename $(notdir $(1))))
@@ -112,9 +116,7 @@ $(NCSSDK): $(STATICLIB) abi/libncssdk.map
 		-Wl,--version-script=abi/libncssdk.map -o $@ $(WHOLE) $(SYSTEM)
 	$(make_links)
 
-$(CONTROL_STATICLIB): FORCE
-	$(CARGO) rustc --package libquorate --lib --profile $(PROFILE) --features c-library \
-		--crate-type staticlib
+$(CONTROL_STATICLIB): command ;
 
 $(CONTROL): $(CONTROL_STATICLIB) abi/libquorate.map
 	@mkdir -p $(@D)
@@ -136,23 +138,24 @@ $(STATIC_LIBRARIES): $(BUILD)/lib/%.a: $(STATICLIB) abi/%.map
 
 # The command, and the library that redirects programs to its simulated nodes.
 command: FORCE
-	$(CARGO) build --profile $(PROFILE) $(COMMAND_OPTIONS) --package quorate-cli --package quorate-preload
+	$(CARGO) build --locked --profile $(PROFILE) --package quorate-cli --package quorate-preload --package libquorate
 	@mkdir -p $(dir $(PRELOAD))
 	cp $(PROFILE_DIR)/libquorate_preload.so $(PRELOAD)
 
-pkgconfig = sed -e 's|@PREFIX@|$(PREFIX)|' -e 's|@LIBDIR@|$(LIBDIR)|' \
+pkgconfig = sed -e 's|@PREFIX@|$(PREFIX)|' -e 's|@LIBDIR@|$(LIBDIR)|' -e 's|@RUN_PATH@|$(if $(3), $(3))|' \
 	-e 's|@INCLUDEDIR@|$(INCLUDEDIR)|' -e 's|@QUORATE_VERSION@|$(QUORATE_VERSION)|' \
 	-e 's|@COROSYNC_VERSION@|$(COROSYNC_VERSION)|' -e 's|@COROSYNC_CONFDIR@|$(COROSYNC_CONFDIR)|' \
 	-e 's|@COROSYNC_LOGDIR@|$(COROSYNC_LOGDIR)|' -e 's|@PRIVATELIBDIR@|$(PRIVATELIBDIR)|' $(1) > $(2)
 
-# These describe the build tree. `make install` writes its own.
+# These describe the build tree. `make install` writes its own, without a run path.
+RUN_PATH := -Wl,--enable-new-dtags -Wl,-rpath,$${libdir}
 $(BUILD)/pkgconfig/%.pc: override PREFIX = $(CURDIR)
 $(BUILD)/pkgconfig/%.pc: override LIBDIR = $(abspath $(BUILD))/lib
 $(BUILD)/pkgconfig/%.pc: override PRIVATELIBDIR = $(abspath $(BUILD))/lib
 $(BUILD)/pkgconfig/%.pc: override INCLUDEDIR = $(CURDIR)/include
 $(BUILD)/pkgconfig/%.pc: pkgconfig/%.pc.in FORCE
 	@mkdir -p $(@D)
-	@$(call pkgconfig,$<,$@)
+	@$(call pkgconfig,$<,$@,$(RUN_PATH))
 
 # The names that a manual page describes. Its file has the first one.
 names = $$(sed -n '/^\.SH NAME/{n;s/ \\-.*//;s/,//g;p;q;}' $$page)
@@ -173,20 +176,16 @@ manual:
 	@rm -rf $(BUILD)/man
 	@$(call pages,$(BUILD)/man,$(wildcard man/*.?))
 
-# One call of cargo builds the command and the libraries' code, so that they share their dependencies.
-demo: ## run two programs through a partition, and find a bug in a replicated log
-	@echo "Building Quorate; the first time takes a minute or two."
-	@$(CARGO) build --quiet --locked --profile demo --package quorate-cli --package quorate
-	@$(MAKE) --silent PROFILE=demo BUILD=$(BUILD)/demo CARGO=true \
-		$(patsubst $(BUILD)/%,$(BUILD)/demo/%,$(VOTEQUORUM) $(QUORUM) $(CPG) $(NCSSDK))
-	@QUORATE=$(TARGET_DIR)/demo/quorate BUILD=$(BUILD)/demo CC="$(CC)" examples/demo.sh
+demo: ## show the drop-in's callbacks, test a daemon, and find a bug in a replicated log
+	@echo "Building Quorate with 'cargo build'; the first time takes about three minutes."
+	@$(CARGO) build --quiet --locked
+	@QUORATE=$(TARGET_DIR)/debug/quorate BUILD=$(BUILD)/demo CC="$(CC)" examples/demo.sh
 
-demo-real: libraries ## the same with real daemons; requires root and corosync
+demo-real: dropin ## the same with real daemons; requires root and corosync
 	@$(CARGO) run --quiet --package quorate-testkit --example demo
 
 headers: ## generate the headers in include/
 	QUORATE_WRITE_HEADERS=1 $(CARGO) test --quiet --test headers
-	QUORATE_WRITE_HEADERS=1 $(CARGO) test --quiet --package libquorate --test header
 
 # Installation does not build, so that `sudo make install` leaves no files of root in the source tree.
 require = for built in $(1); do test -e $$built || { echo "$$built is not built: run 'make' first" >&2; exit 1; }; done
@@ -197,9 +196,13 @@ install_pkgconfig = $(foreach pc,$(1),$(call pkgconfig,pkgconfig/$(pc).in,$(DEST
 install: ## install the results of make, which replace corosync's libraries; variables: DESTDIR PREFIX BINDIR LIBDIR INCLUDEDIR MANDIR
 	@$(call require,$(LIBRARIES) $(STATIC_LIBRARIES))
 	@$(MAKE) --no-print-directory install-command
-	$(INSTALL) -d $(DESTDIR)$(INCLUDEDIR)/corosync
+	@$(MAKE) --no-print-directory install-dropin
+
+install-dropin: ## install only the results of make dropin, with their headers and manual pages
+	@$(call require,$(DROPIN) $(STATIC_LIBRARIES))
+	$(INSTALL) -d $(addprefix $(DESTDIR),$(LIBDIR) $(INCLUDEDIR)/corosync $(PKGCONFIGDIR))
 	$(INSTALL) -m 644 $(STATIC_LIBRARIES) $(DESTDIR)$(LIBDIR)
-	$(call install_libraries,$(filter-out $(CONTROL),$(LIBRARIES)))
+	$(call install_libraries,$(DROPIN))
 	$(INSTALL) -m 644 $(HEADERS) $(DESTDIR)$(INCLUDEDIR)/corosync
 	$(INSTALL) -m 644 include/ncssdk.h $(DESTDIR)$(INCLUDEDIR)
 	@$(call pages,$(DESTDIR)$(MANDIR),$(filter-out $(COMMAND_PAGES),$(wildcard man/*.?)))
@@ -308,7 +311,7 @@ lint: cargo-deny $(VENV) ## check format, lints, documentation, and the dependen
 	$(VENV)/bin/ruff format --check python examples/ncs_locks
 	$(VENV)/bin/mypy
 	$(DENY) check licenses bans sources
-	$(CARGO) clippy --workspace --all-targets -- -D warnings
+	$(CARGO) clippy --workspace --all-targets --test '*' -- -D warnings
 	RUSTDOCFLAGS=-Dwarnings $(CARGO) doc --workspace --lib --examples --no-deps --quiet
 
 msrv: ## compile and test with the oldest supported Rust in a chroot; requires root and debootstrap
@@ -334,7 +337,7 @@ test-programs: all debug-programs
 
 # abidiff reads the libraries' types from their debug information. They are linked from the code that the tests use.
 debug-programs:
-	$(CARGO) build --workspace --lib --tests --examples
+	$(CARGO) build --workspace --lib --test '*' --examples
 	$(MAKE) --silent clients PROFILE=dev BUILD=$(BUILD)/debug CARGO=true
 	$(call build_crate,examples/rust)
 	$(call build_crate,tests/sim/virtual_time/runtimes/tokio)
@@ -343,7 +346,11 @@ debug-programs:
 
 build_crate = $(CARGO) build --locked --manifest-path $(1)/Cargo.toml --target-dir $(TARGET_DIR)
 
-test: test-programs ## run the tests that need neither root nor packages that are missing here
+test: ## run cargo test and the suites; tests that need root or a missing package are skipped
+	$(CARGO) test
+	@$(MAKE) --no-print-directory suites
+
+suites: test-programs ## run only the suites that cargo test leaves out
 	QUORATE_UNDER_TEST=$(abspath $(QUORATE)) tests/check.sh
 
 check: deps ## run the tests, the random ones in their short form; with QUORATE_REQUIRE_ALL=1 a skipped test is a failure
@@ -351,10 +358,10 @@ check: deps ## run the tests, the random ones in their short form; with QUORATE_
 
 bench: bench-client bench-ncssdk bench-sim bench-search ## run all benchmarks and update the pages on performance
 
-bench-client: libraries ## compare the client libraries with the originals on a real daemon
+bench-client: dropin ## compare the client libraries with the originals on a real daemon
 	@$(CARGO) bench --quiet --package quorate --bench client
 
-bench-ncssdk: libraries ## measure the locks and the epoch callback of libncssdk on three real daemons
+bench-ncssdk: dropin ## measure the locks and the epoch callback of libncssdk on three real daemons
 	@$(CARGO) bench --quiet --package quorate --bench client -- ncssdk
 
 EARLIER = $(abspath $(BUILD))/d12952db
@@ -390,7 +397,7 @@ $(RELEASED_NCSSDK):
 	git archive 539228f5 | tar -x -C $(BUILD)/539228f5
 	env -u CARGO_TARGET_DIR -u MAKEFLAGS make -C $(BUILD)/539228f5 BUILD=build build/lib/$(@F)
 
-check-ncs-upgrade: libraries $(RELEASED_NCSSDK) ## upgrade and downgrade a running group of libncssdk; requires root and git's history
+check-ncs-upgrade: dropin $(RELEASED_NCSSDK) ## upgrade and downgrade a running group of libncssdk; requires root and git's history
 	QUORATE_RELEASED_NCSSDK=$(RELEASED_NCSSDK) $(CARGO) test --workspace --test ncssdk -- upgrade/
 
 check-long: ## run the long forms of all tests, check-instrumented, msrv, check-old-kernel, and other releases of corosync

@@ -28,3 +28,9 @@ pub mod quorum;
 mod session;
 mod sync;
 pub mod votequorum;
+
+/// The dynamic linker calls this function when it loads a shared library of this crate.
+#[unsafe(no_mangle)]
+extern "C" fn quorate_library_loaded() {
+    quorate_ffi::silence_panics();
+}

@@ -1,12 +1,11 @@
 #!/bin/bash
-# Runs every test and adds up the results. The last line is "N passed, N failed, N skipped". Exits with 0
+# Runs the suites that `cargo test` leaves out, and adds up the results. The last line is "N passed, N failed, N skipped". Exits with 0
 # if no test failed and every test program printed its summary. Arguments are passed to the test programs.
 set -u
 
 # Cargo runs one test program after another, and the last tests of each leave the processors idle. So it gets this script
-# as its runner, which saves each program with its environment as a job. Examples in the documentation run at once.
+# as its runner, which saves each program with its environment as a job.
 if [ "${1:-}" = --save-job ]; then
-    [[ $3 = */deps/* ]] || exec "${@:3}"
     # No test needs cargo's directories of libraries, which each process of each test would search.
     unset LD_LIBRARY_PATH
     { export -p; printf 'cd %q && exec' "$PWD"; printf ' %q' "${@:3}"; } > "$2/${3##*/}.job"
@@ -27,10 +26,12 @@ run() {
     [ $status = 0 ] || mv "$log" "$log.failed"
 }
 
-cargo test --workspace --no-run || exit
+# The test targets with `test = false` in a Cargo.toml. `make check-instrumented` runs the suite "instrumented".
+mapfile -t suites < <(awk -v RS= -F '"' '/\[\[test\]\]/ && /\ntest = false/ && $2 != "instrumented" { print "--test=" $2 }' \
+    Cargo.toml ./*/Cargo.toml ./*/*/Cargo.toml)
+cargo test --workspace "${suites[@]}" \
+    --config "target.'cfg(unix)'.runner = ['$PWD/tests/check.sh', '--save-job', '$work']" -- "$@" || exit
 SECONDS=0
-run documentation cargo test --workspace --no-fail-fast \
-    --config "target.'cfg(unix)'.runner = ['$PWD/tests/check.sh', '--save-job', '$work']" -- "$@"
 
 # run_jobs COUNT JOB...: runs those that have not run yet, COUNT at once.
 # shellcheck disable=SC2016 # the inner shell expands $work
@@ -41,7 +42,7 @@ run_jobs() {
 export work
 export -f run
 # Suites that compute run beside the largest one, which often waits for real daemons. Of the others, the longest start first.
-run_jobs 2 "$work"/{sim,host_programs,ncssdk,rules,histories,packaging}-*.job
+run_jobs 2 "$work"/{sim,host_programs,ncssdk,packaging}-*.job
 run_jobs 5 "$work"/{votequorum-,released-,hostile-,quorum-,cfg-,}*.job
 cat "$work"/*.log* > "$work/all"
 

@@ -175,7 +175,7 @@ fn missing_test_is_reported() {
 
 #[test]
 fn python_page_has_every_method() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let root = &quorate_testkit::source_root();
     let page = fs::read_to_string(root.join("docs/reference/python.md")).unwrap();
     for module in ["_cluster", "_operations", "_node"] {
         let source = fs::read_to_string(root.join(format!("python/quorate/{module}.py"))).unwrap();

@@ -60,7 +60,7 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
-      - run: make test
+      - run: cargo test
 
   advisories:
     runs-on: ubuntu-latest

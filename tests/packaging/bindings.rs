@@ -128,7 +128,7 @@ fn passes_pytest(install: &str) {
         cp -r venv/lib/*/site-packages/quorate-*.dist-info/licenses .
         cp "$SOURCE"/python/tests/*.py .
         cc "$SOURCE/examples/quorumd/quorumd.c" -lvotequorum -lcorosync_common -o quorumd
-        venv/bin/quorate run -q -- corosync-quorumtool -s
+        venv/bin/quorate run -q --libraries quorate -- corosync-quorumtool -s
         QUORUMD=$PWD/quorumd timeout 600 venv/bin/python -m pytest -n2 --basetemp=tmp ./test_*.py"#
     );
     let output = shell(&script, scratch.path());
@@ -178,9 +178,10 @@ fn pip_from_git_passes_pytest() {
 fn crate_from_git_passes_guide() {
     let scratch = Scratch::new("crate");
     let script = r#"cargo init --quiet --lib --vcs none --name outside
-        cargo add --dev quorate-test --git "file://$SOURCE"
-        mkdir tests; cp "$SOURCE/crates/test/tests/guide.rs" tests
+        for crate in test ffi; do cargo add --dev quorate-$crate --git "file://$SOURCE"; done
+        mkdir tests; for file in guide.rs libraries.rs register.c; do cp "$SOURCE/crates/test/tests/$file" tests; done
         cargo test"#;
     let output = shell(script, scratch.path());
     assert!(output.contains("minority_loses_quorum ... ok"), "{output}");
+    assert!(output.contains("without full optimization"), "{output}");
 }

@@ -59,6 +59,23 @@ fn does_its_job(quorate: &Path) {
         /usr/sbin/corosync-quorumtool -s"#;
     let text = as_user(quorate, script);
     assert_eq!(text.matches("Total votes:      3").count(), 3, "{text}");
+    has_dropin(quorate);
+}
+
+/// The command gives programs libncssdk, and on request the replacements of corosync's libraries.
+fn has_dropin(quorate: &Path) {
+    let scratch = Scratch::new("command");
+    let program = CProgram::new("register").source("crates/test/tests/register.c");
+    let copy = scratch.path().join("register");
+    fs::copy(program.ours().link("ncssdk").build(), &copy).expect("the program was built");
+    let script = format!(r#""$1" run -q -- {}"#, copy.display());
+    assert_eq!(as_user(quorate, &script), "members 0x7\n");
+    let log = as_user(
+        quorate,
+        r#""$1" run -q --libraries quorate --log - -- corosync-quorumtool -s"#,
+    );
+    assert!(log.contains(r#""library":"quorate""#), "{log}");
+    assert!(!log.contains(r#""library":"corosync""#), "{log}");
 }
 
 fn works_when_copied_alone() {
@@ -155,10 +172,10 @@ fn works_from_cargo_install_path() {
 /// `cargo package` builds each crate from its package. The unpacked crates stand in for those of the registry.
 fn works_from_packaged_crates() {
     installed_by_cargo(
-        r#"cargo package --workspace --exclude quorate-testkit --allow-dirty
+        r#"cargo package --workspace --exclude quorate-testkit --exclude quorate-suites --allow-dirty
         mkdir "$ROOT/crates"; cd "$ROOT/crates"
-        for crate in "$CARGO_TARGET_DIR"/package/quorate-[a-z]*.crate; do tar -xf "$crate"; done
-        for crate in quorate-*; do
+        for crate in "$CARGO_TARGET_DIR"/package/*.crate; do tar -xf "$crate"; done
+        for crate in *; do
             echo "patch.crates-io.${crate%-*}.path = '$PWD/$crate'"
         done > "$ROOT/patch.toml"
         cargo install --debug --root "$ROOT" --config "$ROOT/patch.toml" --path quorate-cli-*"#,

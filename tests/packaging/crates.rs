@@ -13,12 +13,14 @@ pub(crate) fn run(suite: &mut Suite) {
 
 fn package_has_inputs_of_build_script() {
     let packaged = cargo("package --list --allow-dirty --package quorate");
-    let strings = include_str!("../../build.rs").split('"').skip(1).step_by(2);
-    let root = quorate_testkit::source_root();
-    let inputs =
-        Vec::from_iter(strings.filter(|name| !name.is_empty() && root.join(name).exists()));
-    assert!(inputs.contains(&"cbindgen.toml"), "{inputs:?}");
-    for input in inputs.into_iter().chain(["LICENSE-APACHE", "LICENSE-MIT"]) {
+    for input in [
+        "build.rs",
+        "abi",
+        "include",
+        "pkgconfig",
+        "LICENSE-APACHE",
+        "LICENSE-MIT",
+    ] {
         let mut files = packaged.lines().map(Path::new);
         assert!(
             files.any(|file| file.starts_with(input)),

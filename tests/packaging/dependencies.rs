@@ -28,7 +28,7 @@ const LIBRARIES: [(&str, &str, &[&str]); 3] = [
     // libquorate, which only tests link. It writes operations as scenarios do.
     (
         "libquorate",
-        "c-library",
+        "",
         &[
             "bitflags",
             "humantime",

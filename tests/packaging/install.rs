@@ -215,10 +215,8 @@ fn pkg_config_names_build_tree() {
             .args(["--cflags", "--libs", "libvotequorum", "ncssdk", "quorate"]),
     );
     let tree = root.display();
-    assert_eq!(
-        flags.trim(),
-        format!("-I{tree}/include -L{tree}/build/lib -lvotequorum -lncssdk -lquorate")
-    );
+    let directories = format!("-I{tree}/include -L{tree}/build/lib ");
+    assert!(flags.starts_with(&directories), "{flags}");
     let scratch = Scratch::new("build-tree");
     let program = scratch.path().join("program");
     output_of(

@@ -11,6 +11,7 @@ mod bindings;
 mod command;
 mod crates;
 mod dependencies;
+mod dropin;
 mod headers;
 mod install;
 mod loading;
@@ -42,6 +43,7 @@ fn main() -> ExitCode {
     );
     crates::run(&mut suite);
     dependencies::run(&mut suite);
+    dropin::run(&mut suite);
     notices::run(&mut suite);
     headers::run(&mut suite);
     types::run(&mut suite);

@@ -7,13 +7,22 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::process::Command;
 
-use quorate_testkit::{Library, Requirements, Suite, add_tests};
+use quorate_testkit::command::executable;
+use quorate_testkit::compile::output_directory;
+use quorate_testkit::{Library, Requirements, Scratch, Suite, add_tests};
 
 use crate::{REPLACEMENTS, output_of};
 
 pub(crate) fn run(suite: &mut Suite) {
     let needs = Requirements::none().ours().program("objdump");
-    add_tests!(suite, &needs, [unguarded_code_has_no_exception_tables]);
+    add_tests!(
+        suite,
+        &needs,
+        [
+            unguarded_code_has_no_exception_tables,
+            exported_libraries_have_none_either
+        ]
+    );
 }
 
 fn objdump(options: &[&str], file: &Path) -> String {
@@ -51,11 +60,24 @@ fn call_graph(file: &Path) -> BTreeMap<u64, (String, Vec<u64>)> {
 }
 
 fn unguarded_code_has_no_exception_tables() {
+    assert_no_tables(&Library::Ours.find().expect("the libraries are built"));
+}
+
+/// The copies in the command are compiled with other settings, which also differ between the profiles.
+fn exported_libraries_have_none_either() {
+    for command in [
+        executable().into(),
+        output_directory().with_file_name("quorate"),
+    ] {
+        let scratch = Scratch::new("unwinding");
+        output_of(Command::new(command).arg("export").arg(scratch.path()));
+        assert_no_tables(&scratch.path().join("lib"));
+    }
+}
+
+fn assert_no_tables(directory: &Path) {
     for library in REPLACEMENTS {
-        let file = Library::Ours
-            .find()
-            .expect("checked before")
-            .join(library.soname);
+        let file = directory.join(library.soname);
         let (tables, mut unvisited) = (with_tables(&file), call_graph(&file));
         let symbols = objdump(&["--dynamic-syms"], &file);
         let exported = symbols.lines().filter(|line| line.contains(" .text"));

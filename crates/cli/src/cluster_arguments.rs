@@ -123,15 +123,9 @@ impl ClusterArguments {
         Ok(())
     }
 
-    /// The libraries of `--libraries`, or else of the scenario. Fails if programs cannot get them.
-    pub(crate) fn libraries(&self, scenario: &Scenario) -> Result<Libraries, String> {
-        let (libraries, origin) = match self.libraries {
-            Some(libraries) => (libraries, "--libraries".to_owned()),
-            None => (scenario.libraries, format!("{}: libraries", scenario.file)),
-        };
-        quorate_spawn::libraries::validate(libraries)
-            .map_err(|reason| format!("{origin}: {reason}"))?;
-        Ok(libraries)
+    /// The libraries of `--libraries`, or else of the scenario.
+    pub(crate) fn libraries(&self, scenario: &Scenario) -> Libraries {
+        self.libraries.unwrap_or(scenario.libraries)
     }
 
     /// The seed, if one was given.
@@ -182,7 +176,7 @@ impl ClusterArguments {
             // Only a scenario says how a program has to use corosync.
             scenario.allow = Allowed::ALL.to_vec();
         }
-        scenario.libraries = self.libraries(&scenario)?;
+        scenario.libraries = self.libraries(&scenario);
         scenario.warnings.iter().for_each(crate::output::warn);
         let inputs = inputs.into_inner();
         Ok(Loaded {

@@ -10,6 +10,7 @@ mod completions;
 mod confinement;
 mod control;
 mod exit;
+mod export;
 mod fence;
 mod files;
 mod help;
@@ -59,6 +60,7 @@ enum Command {
     Status(status::Arguments),
     Watch(watch::Arguments),
     Timeline(timeline::Arguments),
+    Export(export::Arguments),
     Completions(completions::Arguments),
     #[command(hide = true)]
     Sweep,
@@ -159,6 +161,7 @@ fn run_command() -> Result<Exit, CommandError> {
         Command::Completions(arguments) => {
             completions::run(&arguments, &Arguments::command()).map_err(Into::into)
         }
+        Command::Export(arguments) => export::run(&arguments),
         Command::Timeline(arguments) => timeline::run(&arguments),
     }
 }

@@ -1,30 +1,63 @@
-//! Includes the shared library of a dependency in a program.
+//! Includes the C libraries of this workspace in a program, so that `cargo install` and `pip install` deliver them.
 //!
 //! Internal to Quorate: any release may change its interface.
 //!
-//! Stable cargo builds a dependency's `cdylib` but does not say where it is, and its name has a hash unless the dependency
-//! is a path. It does pass the `rlib` of the same build to rustc, in whose process a macro runs. Unlike a second cargo in a
-//! build script, this needs no network and uses the target, the profile and the sources that the user has chosen.
+//! Stable cargo builds a dependency's `cdylib` and `staticlib`, but does not say where they are, and may run a build script
+//! before they exist. It does pass the `rlib` of the same build to rustc, in whose process a macro runs. Unlike a second
+//! cargo in a build script, this needs no network and uses the target, the profile and the sources that the user has chosen.
 
 #![forbid(unsafe_code)]
 
-use std::path::Path;
+mod link;
+mod rustc;
 
-use proc_macro::TokenStream;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+use std::path::PathBuf;
+use std::{env, fs, io};
 
-/// The bytes of the `cdylib` of the dependency with this crate name, as `&[u8]`. Empty if the code is only checked.
+use proc_macro::{Literal, TokenStream};
+
+/// The file name of a shared library, and its content.
+type Library = (&'static str, Vec<u8>);
+
+/// Expands to a `(u64, &[(&str, &[u8])])`: a hash of all libraries, and the file name and content of each. The list is empty
+/// if the code is only checked.
+///
+/// The calling crate must depend on `quorate`, `libquorate` and `quorate-preload`, and its build script must set
+/// `QUORATE_SOURCES` to the directory that contains `abi`.
 #[proc_macro]
-pub fn include_cdylib(name: TokenStream) -> TokenStream {
-    let prefix = format!("{name}=");
-    let mut arguments = std::env::args_os().filter_map(|argument| argument.into_string().ok());
-    let code = match arguments
-        .find(|argument| argument.starts_with(&prefix) && argument.ends_with(".rlib"))
-    {
-        Some(argument) => {
-            let library = Path::new(&argument[prefix.len()..]).with_extension("so");
-            format!("include_bytes!({:?}).as_slice()", library.to_string_lossy())
+pub fn include_libraries(_: TokenStream) -> TokenStream {
+    let code = match libraries() {
+        Ok(libraries) => {
+            let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(&libraries);
+            let entries = libraries
+                .iter()
+                .map(|(name, bytes)| format!("({name:?}, {})", Literal::byte_string(bytes)));
+            format!("({hash}, &[{}])", Vec::from_iter(entries).join(","))
         }
-        None => "b\"\".as_slice()".to_owned(),
+        Err(error) => {
+            let message = format!("Quorate's C libraries cannot be linked: {error}");
+            format!("compile_error!({message:?})")
+        }
     };
     code.parse().expect("the code is an expression")
+}
+
+fn libraries() -> io::Result<Vec<Library>> {
+    let rlibs = ["quorate_clients", "quorate", "quorate_preload"].map(rustc::rlib_of);
+    let [Some(clients), Some(control), Some(preload)] = rlibs else {
+        return Ok(Vec::new());
+    };
+    let sources = env::var_os("QUORATE_SOURCES").map(PathBuf::from);
+    let sources = sources.ok_or_else(|| io::Error::other("QUORATE_SOURCES is not set"))?;
+    let mut libraries = link::link_all(
+        &clients.with_extension("a"),
+        &control.with_extension("a"),
+        &sources.join("abi"),
+    )?;
+    libraries.push((
+        "libquorate_preload.so",
+        fs::read(preload.with_extension("so"))?,
+    ));
+    Ok(libraries)
 }

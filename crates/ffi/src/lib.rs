@@ -44,6 +44,7 @@ pub use signals::{cancellation_point, set_blocks_signals};
 use signals::{hold_back, let_through};
 use std::mem::needs_drop;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The Rust side of a C function panicked.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -71,6 +72,7 @@ pub fn catch_panic<T, F: FnOnce() -> T>(code: F) -> Result<T, Panicked> {
 /// unwinding from any other instruction, as out of a signal handler, aborts.
 #[inline(never)]
 fn caught<T>(code: impl FnOnce() -> T) -> Result<T, Panicked> {
+    #[cfg(feature = "c-library")]
     silence_panics();
     catch_unwind(AssertUnwindSafe(code)).map_err(|_| Panicked)
 }
@@ -103,19 +105,16 @@ pub fn complete<T, W: Copy>(
     }
 }
 
-/// In the shipped libraries a panic is not reported on the host's stderr, which
-/// may be anything by now. The hook belongs to this library's own copy of the
-/// standard library.
+/// Keeps panics off the host's standard error, which may be any file by now.
+///
+/// Only a C library may call this, because only a C library has its own copy of Rust's panic hook. A shared library calls
+/// it from the function that the linker's `-init` names. The static libraries of `make` have no such function, and use the
+/// feature `c-library`. No manifest may enable that feature: cargo would extend it to the Rust programs of the same build.
 #[inline(always)]
-fn silence_panics() {
-    #[cfg(feature = "c-library")]
-    {
-        // Not a Once: a child forked while another thread is in there would
-        // wait for it for ever.
-        static DONE: std::sync::atomic::AtomicBool = std::sync::atomic::AtomicBool::new(false);
-        let relaxed = std::sync::atomic::Ordering::Relaxed;
-        if !DONE.load(relaxed) && !DONE.swap(true, relaxed) {
-            std::panic::set_hook(Box::new(|_| {}));
-        }
+pub fn silence_panics() {
+    // Not a Once: a child that is forked while another thread is in there would wait for ever.
+    static DONE: AtomicBool = AtomicBool::new(false);
+    if !DONE.load(Ordering::Relaxed) && !DONE.swap(true, Ordering::Relaxed) {
+        std::panic::set_hook(Box::new(|_| {}));
     }
 }

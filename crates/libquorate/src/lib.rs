@@ -17,3 +17,9 @@ mod registry;
 pub mod start;
 pub mod types;
 mod waiting;
+
+/// The dynamic linker calls this function when it loads a shared library of this crate.
+#[unsafe(no_mangle)]
+extern "C" fn quorate_library_loaded() {
+    quorate_ffi::silence_panics();
+}

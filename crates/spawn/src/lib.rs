@@ -4,7 +4,11 @@
 
 #![forbid(unsafe_code)]
 
+pub mod cache;
+pub mod carried;
 pub mod confinement;
+mod dynamic_section;
 pub mod environment;
+mod installed;
 pub mod libraries;
 pub mod preload;

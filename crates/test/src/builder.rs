@@ -79,8 +79,6 @@ impl Builder {
         let name = format!("rust-{}-{number}", std::process::id());
         let name: ClusterName = name.parse().map_err(setup)?;
         let chosen = scenario.libraries;
-        libraries::validate(chosen)
-            .map_err(|reason| setup(format_args!("{}: libraries: {reason}", scenario.file)))?;
         let server = TestCluster::start_with_log(&name, scenario, Pace::Manual, move |record| {
             timeline.add(record)
         })

@@ -2,6 +2,7 @@
 
 use std::ffi::OsStr;
 use std::fs::File;
+use std::io::Write as _;
 use std::io::{self, Read as _, Seek as _};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::PathBuf;
@@ -90,6 +91,11 @@ impl<'a> Node<'a> {
             };
         }
         libraries::yield_in(command);
+        if let Some(warning) = libraries::optimization_warning(command, cluster) {
+            static WARNED: std::sync::Once = std::sync::Once::new();
+            // `cargo test` would hide the output of `eprintln` in a test that passes.
+            WARNED.call_once(|| drop(writeln!(io::stderr(), "quorate: warning: {warning}")));
+        }
         static NUMBER: AtomicU64 = AtomicU64::new(0);
         let sanitizer_log = cluster.join(format!(
             "sanitizers-{}",

@@ -17,8 +17,19 @@ pub(crate) fn run_all(suite: &mut Suite) {
         [
             option_and_key_replace_installed_libraries,
             find_keeps_libraries,
-            command_without_libraries_says_how_to_get_them
+            originals_beside_command_are_not_taken_for_ours,
+            program_that_escapes_to_originals_gets_warning
         ]
+    );
+    add_tests!(
+        suite,
+        &Requirements::cluster().user_namespaces(),
+        [program_on_real_node_gets_warning]
+    );
+    add_tests!(
+        suite,
+        &Requirements::none().programs(&["cc", "patch"]),
+        [demo_prints_expected_output]
     );
     add_tests!(
         suite,
@@ -88,8 +99,18 @@ fn option_and_key_replace_installed_libraries() {
             Library::Original => "corosync",
             Library::Ours => "quorate",
         };
-        let expected = format!("{}\n{vendor}\n", expected.file().display());
-        assert_eq!(printed(&shell.run(&script)), expected, "{command}");
+        let output = printed(&shell.run(&script));
+        let (file, logged) = output
+            .trim()
+            .split_once('\n')
+            .expect("the script prints two lines");
+        assert_eq!(logged, vendor, "{command}");
+        let is_original = Library::Original.file().as_os_str() == file;
+        assert_eq!(
+            is_original,
+            expected == Library::Original,
+            "{command}: {file}"
+        );
     }
 }
 
@@ -100,21 +121,60 @@ fn find_keeps_libraries() {
     assert_eq!(printed(&shell().run(script)), "quorate\n");
 }
 
-fn command_without_libraries_says_how_to_get_them() {
+fn originals_beside_command_are_not_taken_for_ours() {
     let shell = shell();
     fs::create_dir_all(shell.path("usr/bin")).expect("the directory is writable");
     fs::copy(executable(), shell.path("usr/bin/quorate")).expect("the command can be copied");
     // As with /usr/bin/quorate, the libraries beside it are corosync's.
     let originals = Library::Original.find().expect("the library is required");
     symlink(originals, shell.path("usr/lib")).expect("the directory is writable");
-    for verb in ["run", "search", "exec"] {
-        let output = shell.run(&format!(
-            "usr/bin/quorate {verb} --libraries quorate -- ./wrap"
-        ));
-        assert_eq!(output.status.code(), Some(64), "{output:?}");
-        let message = "--libraries: Quorate's libvotequorum.so.8 is not beside the command; build";
-        assert!(errors(&output).contains(message), "{output:?}");
+    let script = "usr/bin/quorate run --libraries quorate --log log -- ./wrap >&2; ./vendor log";
+    assert_eq!(printed(&shell.run(script)), "quorate\n");
+}
+
+fn program_that_escapes_to_originals_gets_warning() {
+    let shell = shell();
+    let exec = "quorate serve --detach --owner $$ --name escape-$$; quorate exec --name escape-$$";
+    let preload = format!("env LD_PRELOAD={}", Library::Original.file().display());
+    for command in [
+        "quorate run -q",
+        "quorate search --runs 1 --steps 1 --operations partition",
+        exec,
+    ] {
+        for start in ["", "env -i", "env LD_LIBRARY_PATH=/opt/lib", &preload] {
+            let script =
+                format!("{command} --libraries quorate -- {start} sh -c './wrap; sleep 0.1'");
+            let output = shell.run(&script);
+            let has_warning = errors(&output).contains("'wrap' ran on corosync's client libraries");
+            assert_eq!(has_warning, !start.is_empty(), "{script}: {output:?}");
+        }
     }
+}
+
+fn program_on_real_node_gets_warning() {
+    let shell = Shell::new("libraries");
+    shell.write(
+        "one.toml",
+        "cluster.nodes = 1\n[[step]]\nconnected = 1\n[[step]]\nafter = '1s'\nheal = true\n",
+    );
+    let script = "quorate run -q --real --libraries quorate --scenario one.toml --stop-at-end -- \
+        env -u LD_LIBRARY_PATH corosync-cmapctl -t totem.";
+    shell.expect(
+        script,
+        0,
+        &["'corosync-cmapct' ran on corosync's client libraries"],
+    );
+}
+
+fn demo_prints_expected_output() {
+    let shell = Shell::new("demo");
+    let build = shell.path("demo").display().to_string();
+    let script = format!(
+        "QUORATE=$0 BUILD={build} CC=cc '{}/examples/demo.sh'",
+        source_root().display()
+    );
+    let output = shell.expect(&script, 0, &[]).replace(&build, "build/demo");
+    assert_eq!(output, include_str!("demo.txt"));
 }
 
 fn missing_libraries_are_supplied() {
@@ -159,17 +219,15 @@ fn readme_commands_succeed() {
         panic!("README.md has other blocks");
     };
     let shell = Shell::new("readme");
-    for name in ["examples", "build"] {
-        symlink(source_root().join(name), shell.path(name)).expect("the directory is writable");
-    }
-    fs::create_dir_all(shell.path("target/release")).expect("the directory is writable");
-    symlink(executable(), shell.path("target/release/quorate")).expect("the directory is writable");
-    shell.write("Makefile", "built:\n\t@:\n");
+    symlink(source_root().join("examples"), shell.path("examples"))
+        .expect("the directory is writable");
+    fs::create_dir_all(shell.path("target/debug")).expect("the directory is writable");
+    symlink(executable(), shell.path("target/debug/quorate")).expect("the directory is writable");
     shell.write("restart.toml", scenario);
     let bug = daemon
         .replace("cc ", "cc -DBUG ")
         .replace("state\n", "state || echo failed with $?\n");
-    let output = without_corosync(&shell, &format!("{uses}{daemon}{bug}"));
+    let output = without_corosync(&shell, &format!("cargo() {{ :; }}\n{uses}{daemon}{bug}"));
     let mut rest = output.as_str();
     for part in [
         "QUORATE: 3 of 3 votes",

@@ -400,15 +400,13 @@ fn novell_guide_fails_over_only_with_two_node() {
     };
     let scratch = Scratch::new("novell");
     let path = |name: &str| scratch.path().join(name);
-    for name in ["examples", "include", "build"] {
-        symlink(source_root().join(name), path(name)).expect("a link");
-    }
-    fs::create_dir_all(path("target/release")).expect("a directory");
-    symlink(executable(), path("target/release/quorate")).expect("a link");
+    symlink(source_root().join("examples"), path("examples")).expect("a link");
+    fs::create_dir_all(path("target/debug")).expect("a directory");
+    symlink(executable(), path("target/debug/quorate")).expect("a link");
     let workers = |scenario: &str| {
         fs::write(path("failover.toml"), scenario).expect("it can be written");
         let mut shell = Command::new("sh");
-        shell.args(["-ec", between("\n    make\n", "\n\n")]);
+        shell.args(["-ec", between("\n    cargo build\n", "\n\n")]);
         let output = shell
             .current_dir(scratch.path())
             .output()

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use quorate_programs::exec::{Visit, entrance, is_private};
 use quorate_programs::{NotPreloaded, real};
-use quorate_scenario::{Libraries, NodeNames};
+use quorate_scenario::{Libraries, NodeNames, OriginalUses};
 use quorate_spawn::{environment, libraries, preload};
 
 use super::{ClusterSelection, is_run};
@@ -80,8 +80,6 @@ fn run_dir(cluster: &ClusterSelection, node: Option<&String>) -> Result<PathBuf,
 }
 
 pub(crate) fn exec(arguments: &Exec) -> Result<Exit, CommandError> {
-    libraries::validate(arguments.libraries.unwrap_or_default())
-        .map_err(|reason| CommandError::usage(format_args!("--libraries: {reason}")))?;
     let run_dir = run_dir(&arguments.cluster, arguments.node.as_ref())?;
     let cluster = run_dir.parent().unwrap_or(&run_dir);
     let visit = Visit::new(&run_dir, arguments.libraries)?;
@@ -100,7 +98,18 @@ pub(crate) fn exec(arguments: &Exec) -> Result<Exit, CommandError> {
             .replace_process(name, &arguments.words)
             .map_err(failed)?;
     }
+    let originals = match arguments
+        .libraries
+        .unwrap_or_else(|| libraries::chosen(cluster))
+    {
+        Libraries::Quorate => OriginalUses::record_from_now(cluster).ok(),
+        Libraries::Installed => None,
+    };
     let code = visit.run(&arguments.words, &Terminal);
+    originals
+        .iter()
+        .flat_map(OriginalUses::warnings)
+        .for_each(output::warn);
     not_preloaded.iter().for_each(|file| file.report(&Terminal));
     code.map(Exit::Program)
         .map_err(|error| CommandError::new(error, Exit::NotRunnable))

@@ -295,7 +295,7 @@ impl Arguments {
             _ => None,
         });
         replay.scenario.date = began;
-        replay.scenario.libraries = self.cluster.libraries(&replay.scenario)?;
+        replay.scenario.libraries = self.cluster.libraries(&replay.scenario);
         Ok(replay)
     }
 }

@@ -8,7 +8,8 @@ use quorate_real::{Disk, Machine};
 use quorate_scenario::Private;
 
 use super::{ADDRESS, syslog};
-use quorate_spawn::preload;
+use quorate_clock::programs::LIBRARY;
+use quorate_spawn::{cache, preload};
 
 /// Pacemaker looks for fence agents only in this directory.
 const FENCE_AGENT: &str = "/usr/sbin/fence_quorate";
@@ -30,6 +31,10 @@ pub(crate) fn machine(
     // The copy of the library in memory is out of reach in another PID namespace.
     let library = preload::lasting_library().map_err(io::Error::other)?;
     let mut kept = vec![command, library];
+    // The client libraries that the command carries are in the directory of this file.
+    if let Ok(cached) = cache::lasting_file(LIBRARY) {
+        kept.extend(cached.parent().map(Path::to_owned));
+    }
     kept.extend(std::env::current_dir());
     kept.extend(
         [directory, run_dir]

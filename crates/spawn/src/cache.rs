@@ -1,0 +1,106 @@
+//! Turns the [carried](crate::carried) libraries into files that the dynamic linker can load.
+//!
+//! The files stay after the command has ended: a shell of `quorate env` that lost the preload library would reach the
+//! machine's corosync. Each user and each build has its own directory.
+
+use std::fs::{self, DirBuilder, File, Permissions};
+use std::io::{self, Write as _};
+use std::os::fd::AsRawFd as _;
+use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _};
+use std::path::{Path, PathBuf};
+
+use nix::sys::memfd::{MFdFlags, memfd_create};
+use nix::sys::statvfs::{FsFlags, statvfs};
+use nix::unistd::{geteuid, gettid};
+
+use crate::carried;
+
+/// The library with this SONAME, for at least as long as this process runs.
+pub(crate) fn file(soname: &str) -> Result<PathBuf, String> {
+    lasting_file(soname)
+        .or_else(|why| in_memory(soname).map_err(|error| format!("{why}; in memory: {error}")))
+}
+
+/// The library with this SONAME, as a file that outlasts this process.
+pub fn lasting_file(soname: &str) -> Result<PathBuf, String> {
+    let variable = |name| std::env::var_os(name).map(PathBuf::from);
+    // Other users can read the first, which programs that change their user require.
+    let bases = [
+        Some("/var/tmp".into()),
+        Some(std::env::temp_dir()),
+        variable("XDG_CACHE_HOME").or(variable("HOME").map(|home| home.join(".cache"))),
+        variable("XDG_RUNTIME_DIR"),
+        Some("/dev/shm".into()),
+    ];
+    let mut reasons = Vec::new();
+    for base in bases.into_iter().flatten() {
+        match cached(&base, soname) {
+            Ok(path) => return Ok(path),
+            Err(error) => reasons.push(format!("{}: {error}", base.display())),
+        }
+    }
+    Err(format!(
+        "no directory can hold {soname}: {}",
+        reasons.join("; ")
+    ))
+}
+
+/// Whether the dynamic linker takes a path in its lists as it is.
+pub(crate) fn is_plain(path: &Path) -> bool {
+    let bytes = path.as_os_str().as_bytes();
+    path.is_absolute() && !bytes.iter().any(|byte| b" :;$".contains(byte))
+}
+
+/// Fails if the dynamic linker cannot load a library at or below this path.
+pub(crate) fn check_loadable(path: &Path) -> io::Result<()> {
+    if !is_plain(path) {
+        return Err(io::Error::other("the dynamic linker cannot read this path"));
+    }
+    if statvfs(path)?.flags().contains(FsFlags::ST_NOEXEC) {
+        return Err(io::Error::other("it is mounted with noexec"));
+    }
+    Ok(())
+}
+
+/// The copy in a directory below `base` that only this user can change. Writes it if it is missing or damaged.
+fn cached(base: &Path, soname: &str) -> io::Result<PathBuf> {
+    check_loadable(base)?;
+    let bytes = carried::library(soname)?;
+    let directory = base.join(format!(".quorate-{}-{:016x}", geteuid(), carried::hash()));
+    let public = || Permissions::from_mode(0o755);
+    match DirBuilder::new().mode(0o700).create(&directory) {
+        Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
+        _ => {}
+    }
+    let meta = directory.symlink_metadata()?;
+    if !meta.is_dir() || meta.uid() != geteuid().as_raw() || meta.mode() & 0o022 != 0 {
+        return Err(io::Error::other(
+            "another user can change the directory in it",
+        ));
+    }
+    let path = directory.join(soname);
+    if !fs::read(&path).is_ok_and(|found| found == bytes) {
+        fs::set_permissions(&directory, public())?;
+        let unfinished = directory.join(format!(
+            "{:x}",
+            u64::from_ne_bytes(quorate_client::process::random())
+        ));
+        fs::write(&unfinished, bytes)
+            .and_then(|()| fs::set_permissions(&unfinished, public()))
+            .and_then(|()| fs::rename(&unfinished, &path))
+            .inspect_err(|_| drop(fs::remove_file(&unfinished)))?;
+    }
+    Ok(path)
+}
+
+/// A copy that only programs of this user in this PID namespace can load.
+fn in_memory(soname: &str) -> io::Result<PathBuf> {
+    let mut file = File::from(memfd_create(soname, MFdFlags::MFD_CLOEXEC)?);
+    file.write_all(carried::library(soname)?)?;
+    // A confined program may open the descriptors of this thread, but not those of another.
+    let (process, thread) = (std::process::id(), gettid());
+    let path = format!("/proc/{process}/task/{thread}/fd/{}", file.as_raw_fd());
+    std::mem::forget(file);
+    Ok(path.into())
+}

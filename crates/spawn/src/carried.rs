@@ -1,0 +1,81 @@
+//! The libraries, headers and pkg-config templates that are compiled into the command and into `quorate-test`.
+
+use std::io;
+
+static BUILD: (u64, &[(&str, &[u8])]) = quorate_embed::include_libraries!();
+
+/// Pairs each name with the text of the file `PREFIX NAME SUFFIX` in the source tree.
+macro_rules! source_files {
+    ($prefix:literal, [$($name:literal),+ $(,)?], $suffix:literal) => {
+        &[$(($name, include_str!(concat!(env!("QUORATE_SOURCES"), "/", $prefix, $name, $suffix)))),+]
+    };
+}
+
+/// The path and the text of each header.
+pub static HEADERS: &[(&str, &str)] = source_files!(
+    "include/",
+    [
+        "corosync/cfg.h",
+        "corosync/cmap.h",
+        "corosync/corodefs.h",
+        "corosync/corotypes.h",
+        "corosync/cpg.h",
+        "corosync/hdb.h",
+        "corosync/quorum.h",
+        "corosync/votequorum.h",
+        "ncssdk.h",
+        "quorate.h"
+    ],
+    ""
+);
+
+/// The name and the template of each file for pkg-config.
+pub static PKGCONFIG: &[(&str, &str)] = source_files!(
+    "pkgconfig/",
+    [
+        "corosync.pc",
+        "libcfg.pc",
+        "libcmap.pc",
+        "libcorosync_common.pc",
+        "libcpg.pc",
+        "libquorum.pc",
+        "libvotequorum.pc",
+        "ncssdk.pc",
+        "quorate.pc"
+    ],
+    ".in"
+);
+
+/// The file in which `quorate export` lists what it has written. It is in the directory of the libraries.
+pub const EXPORT_LIST: &str = "quorate-export.txt";
+
+/// The file name and the content of each shared library.
+pub fn libraries() -> &'static [(&'static str, &'static [u8])] {
+    BUILD.1
+}
+
+/// Says what is wrong with the libraries if cargo has not optimized them, which the guard of `quorate-ffi` requires.
+pub fn optimization_warning() -> Option<&'static str> {
+    match env!("QUORATE_OPT_LEVEL") {
+        "2" | "3" => None,
+        _ => Some(
+            "Quorate's C libraries were compiled without full optimization, so a thread that is cancelled or exits during \
+             a call can abort its program; build with opt-level = 2, for example under [profile.dev.package.\"*\"] in Cargo.toml",
+        ),
+    }
+}
+
+/// A number that differs between builds with different libraries.
+pub(crate) fn hash() -> u64 {
+    BUILD.0
+}
+
+/// The content of the library with this SONAME.
+pub(crate) fn library(soname: &str) -> io::Result<&'static [u8]> {
+    let found = libraries()
+        .iter()
+        .find(|(file, _)| file.starts_with(soname));
+    let (_, bytes) =
+        found.ok_or_else(|| io::Error::other(format!("this build contains no {soname}")))?;
+    Ok(bytes)
+}

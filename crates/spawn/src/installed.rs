@@ -1,0 +1,76 @@
+//! Finds the libraries that are installed on this machine.
+
+use std::ffi::OsStr;
+use std::fs;
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
+
+use quorate_scenario::Vendor;
+
+use crate::carried::EXPORT_LIST;
+use crate::preload::own_directory;
+
+/// Quorate's library with this SONAME, if `make install` or a package has put it beside the command.
+pub(crate) fn beside_command(soname: &str) -> Option<PathBuf> {
+    // The RPM packages have one directory for the replacements, Debian's one for each service.
+    let service = soname.trim_start_matches("lib").split('.').next()?;
+    let below = ["", "quorate", &format!("quorate/{service}")];
+    let mut files = PLACES
+        .iter()
+        .flat_map(|place| below.map(|below| place.join(below).join(soname)));
+    files.find(|file| Vendor::of_file(file).is_ok_and(|vendor| vendor == Vendor::Quorate))
+}
+
+/// Whether the dynamic linker finds a library with this SONAME in its cache or in the system's directories.
+pub(crate) fn is_in_system(soname: &str) -> bool {
+    static CACHE: LazyLock<Vec<u8>> =
+        LazyLock::new(|| fs::read("/etc/ld.so.cache").unwrap_or_default());
+    let system = ["/lib", "/usr/lib", "/lib64", "/usr/lib64"].map(Path::new);
+    let mut directories = system
+        .iter()
+        .flat_map(|lib| [lib.to_path_buf(), lib.join(multiarch())]);
+    // The cache ends with the paths as C strings. It may name files that were removed.
+    let is_cached = |path: &[u8]| {
+        path.starts_with(b"/")
+            && path.ends_with(soname.as_bytes())
+            && Path::new(OsStr::from_bytes(path)).exists()
+    };
+    directories.any(|directory| directory.join(soname).exists())
+        || CACHE.split(|byte| *byte == 0).any(is_cached)
+}
+
+/// The directories of libraries beside this command. A test that runs its own cluster also uses those of the command
+/// `quorate`, which unlike the test's own are sure to be optimized.
+static PLACES: LazyLock<Vec<PathBuf>> = LazyLock::new(|| {
+    let other = other_command();
+    let multiarch = format!("../lib/{}", multiarch());
+    let mut places = Vec::new();
+    for directory in own_directory().iter().chain(&other) {
+        places.extend(["../lib", "../lib64", &multiarch].map(|place| directory.join(place)));
+    }
+    places.extend(other.map(|directory| directory.join("../../build/lib")));
+    // Exported libraries are not upgraded with the command.
+    places.retain(|place| place.is_dir() && !place.join(EXPORT_LIST).exists());
+    places
+});
+
+/// The directory of the command `quorate`, if this process is another program.
+fn other_command() -> Option<PathBuf> {
+    if std::env::current_exe().ok()?.ends_with("quorate") {
+        return None;
+    }
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let in_path = std::env::split_paths(&path).map(|directory| directory.join("quorate"));
+    let named = std::env::var_os("QUORATE_COMMAND").map(PathBuf::from);
+    let command = named
+        .into_iter()
+        .chain(in_path)
+        .find(|file| file.is_file())?;
+    Some(command.canonicalize().ok()?.parent()?.to_owned())
+}
+
+fn multiarch() -> String {
+    let cpu = std::env::consts::ARCH.replace("powerpc64", "powerpc64le");
+    format!("{cpu}-linux-gnu")
+}

@@ -1,1 +1,0 @@
-../../crates/proto/src/corotypes.rs

@@ -1,1 +1,0 @@
-../../crates/proto/src/votequorum/info_flags.rs

@@ -1,0 +1,64 @@
+//! C programs can link and preload `libquorate_clients.so`, the shared library of `cargo build`.
+
+use std::os::unix::fs::symlink;
+
+use quorate_testkit::{Shell, Suite, add_tests, source_root};
+
+pub(crate) fn run_all(suite: &mut Suite) {
+    add_tests!(
+        suite,
+        [
+            linked_library_delivers_all_callbacks,
+            preloaded_library_serves_versioned_calls,
+            library_stays_loaded_after_dlclose
+        ]
+    );
+}
+
+/// A directory with links to the library, to the `source` tree and to the `exported` libraries.
+fn shell() -> Shell {
+    let shell = Shell::new("cdylib");
+    let test = std::env::current_exe().expect("the test program has a path");
+    for (name, target) in [
+        (
+            "libquorate_clients.so",
+            test.with_file_name("libquorate_clients.so"),
+        ),
+        ("source", source_root()),
+        ("exported", crate::exported().to_owned()),
+    ] {
+        symlink(target, shell.path(name)).expect("the directory is writable");
+    }
+    shell
+}
+
+fn linked_library_delivers_all_callbacks() {
+    let script =
+        "cc source/examples/dropin.c -Isource/include -L. -Wl,-rpath,$PWD -lquorate_clients
+        quorate run -q --scenario source/examples/callbacks.toml --stop-at-end -- ./a.out";
+    let callbacks = [
+        "nodelist:       1 2\n",
+        "quorum:         quorate\n",
+        "expected votes: 4\n",
+        "members 0x3, failed 0x4",
+    ];
+    shell().expect(script, 0, &callbacks);
+}
+
+fn preloaded_library_serves_versioned_calls() {
+    let script = "cc -D_GNU_SOURCE source/tests/votequorum/wrap.c -Isource/{,tests/}include -Lexported/lib -lvotequorum
+        quorate run -q --log - -- env LD_PRELOAD=$PWD/libquorate_clients.so LD_DEBUG=bindings ./a.out 2>&1 |
+            grep -E 'a.out.*getinfo|client_connected|^expected'";
+    let binding =
+        "libquorate_clients.so [0]: normal symbol `votequorum_getinfo' [COROSYNC_VOTEQUORUM_1.0]";
+    shell().expect(
+        script,
+        0,
+        &[binding, "expected 3\n", r#""library":"quorate""#],
+    );
+}
+
+fn library_stays_loaded_after_dlclose() {
+    let script = "cc source/tests/basic/cdylib/unload.c -ldl; ./a.out ./libquorate_clients.so";
+    shell().expect(script, 0, &[]);
+}

@@ -1,0 +1,82 @@
+//! `quorate export` writes a directory that C programs can use, and leaves the user's files alone.
+
+use std::os::unix::fs::symlink;
+
+use quorate_testkit::{Shell, Suite, add_tests, source_root};
+
+pub(crate) fn run_all(suite: &mut Suite) {
+    add_tests!(
+        suite,
+        [
+            c_test_needs_only_the_directory,
+            file_of_user_prevents_all_writing,
+            moved_export_is_updated_unless_a_file_was_edited,
+            failed_write_leaves_no_file,
+            path_that_linker_cannot_read_is_refused
+        ]
+    );
+}
+
+fn c_test_needs_only_the_directory() {
+    let shell = Shell::new("export");
+    symlink(source_root(), shell.path("source")).expect("the directory is writable");
+    assert_eq!(
+        shell.expect("quorate export out", 0, &[]),
+        "",
+        "no warning is expected"
+    );
+    // The shell stands in for pkg-config, which need not be installed.
+    let script = r#"diff -r source/include out/include
+        eval "$(sed -En '/^[a-z]+=/p; s/^(Libs|Cflags): (.*)/\1="\2"/p' out/lib/pkgconfig/quorate.pc)"
+        cc source/tests/packaging/control_program.c $Cflags $Libs
+        env -i LD_PRELOAD=$preload ./a.out"#;
+    assert_eq!(shell.expect(script, 0, &[]), "3 1 3 3 3 1\n");
+}
+
+fn file_of_user_prevents_all_writing() {
+    for (create, file) in [
+        ("echo mine >", "out/lib/libcpg.so.4.1.0"),
+        ("echo mine >", "out/lib/quorate-export.txt"),
+        ("ln -s absent", "out/lib/libvotequorum.so.8"),
+        ("mkfifo", "out/lib/libncssdk.so.1.0.0"),
+        ("mkdir", "out/lib/libquorum.so"),
+    ] {
+        let shell = Shell::new("export");
+        let before = shell.expect(
+            &format!("mkdir -p out/lib; {create} {file}; ls -lRAi out"),
+            0,
+            &[],
+        );
+        shell.expect("quorate export out", 1, &[file, "nothing was written"]);
+        assert_eq!(shell.expect("ls -lRAi out", 0, &[]), before);
+    }
+}
+
+fn moved_export_is_updated_unless_a_file_was_edited() {
+    let shell = Shell::new("export");
+    shell.expect(
+        "quorate export old; quorate export old; mv old new; new/bin/quorate export new",
+        0,
+        &[],
+    );
+    assert!(shell.read("new/lib/pkgconfig/ncssdk.pc").contains("/new\n"));
+    shell.write("new/include/ncssdk.h", "edited");
+    shell.expect("quorate export new", 1, &["new/include/ncssdk.h"]);
+    assert_eq!(shell.read("new/include/ncssdk.h"), "edited");
+}
+
+fn failed_write_leaves_no_file() {
+    let shell = Shell::new("export");
+    shell.expect(
+        "mkdir out; touch out/bin; quorate export out",
+        1,
+        &["out/bin: "],
+    );
+    assert_eq!(shell.expect("ls -A out/lib", 0, &[]), "pkgconfig\n");
+}
+
+fn path_that_linker_cannot_read_is_refused() {
+    let shell = Shell::new("export");
+    shell.expect("quorate export a:b", 64, &["a:b: programs could not find"]);
+    assert!(!shell.path("a:b").exists());
+}

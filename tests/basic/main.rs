@@ -1,0 +1,32 @@
+//! What `cargo test` proves of the C libraries and the command. It needs a C compiler, and neither root nor corosync.
+
+mod cdylib;
+mod export;
+
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::sync::LazyLock;
+
+use quorate_testkit::Suite;
+use quorate_testkit::command::{printed, quorate_command};
+
+fn main() -> ExitCode {
+    let mut suite = Suite::from_arguments();
+    cdylib::run_all(&mut suite);
+    export::run_all(&mut suite);
+    suite.run()
+}
+
+/// The directory into which the command under test has exported its libraries.
+fn exported() -> &'static Path {
+    static DIRECTORY: LazyLock<PathBuf> = LazyLock::new(|| {
+        let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join("exported");
+        // cargo-nextest runs each test in a process of its own.
+        std::fs::create_dir_all(&directory).expect("the target directory is writable");
+        let file = std::fs::File::open(&directory).expect("the directory exists");
+        let _lock = nix::fcntl::Flock::lock(file, nix::fcntl::FlockArg::LockExclusive);
+        printed(&quorate_command("export", &[&directory]));
+        directory
+    });
+    &DIRECTORY
+}
