@@ -1,14 +1,15 @@
 #!/bin/bash
-# `make demo`: runs examples/dropin.c and examples/quorumd through a partition, and searches for a bug in examples/replicated.
+# `make demo`: runs examples/dropin.c and examples/quorumd through failures, and searches for a bug in examples/replicated.
 # The Makefile sets the variables.
 set -eu -o pipefail
 cd "$(dirname "$0")/.."
-command=$(realpath "$QUORATE")
+"$QUORATE" export "$BUILD"
 work=$(realpath "$BUILD")
+command=$work/bin/quorate
 
 # compile OUTPUT ARGUMENT...: the program finds our libraries by itself.
 compile() {
-    $CC -Iinclude -L"$work/lib" -Wl,--disable-new-dtags,-rpath,"$work/lib" -o "$@" -lcorosync_common
+    $CC -I"$work/include" -L"$work/lib" -Wl,--disable-new-dtags,-rpath,"$work/lib" -o "$@" -lcorosync_common
 }
 
 # quietly STATUS ARGUMENT...: runs quorate, and shows its output only if it ends with another status.
@@ -18,10 +19,10 @@ quietly() {
     [ "$status" = "$1" ] || { cat "$work/output" >&2; exit 1; }
 }
 
-echo "1. A C program on the drop-in libraries, while its node is cut off and returns:"
+echo "1. A C program on the drop-in libraries, while node 3 crashes and returns, and the votes change:"
 compile "$work/dropin" examples/dropin.c -lvotequorum -lncssdk
-quietly 0 run -q --scenario examples/partition.toml --stop-at-end -- "$work/dropin"
-sed "s|$PWD/||; s/^/     /" "$work/output"
+quietly 0 run -q --scenario examples/callbacks.toml --stop-at-end -- "$work/dropin"
+sed "s|$work/|$BUILD/|; s/^/     /" "$work/output"
 
 echo
 echo "2. A daemon on node 1 must stop its service when the node has no quorum:"
@@ -42,7 +43,7 @@ cd "$work/replicated"
 echo "   quorate search tries random failures, and reduces one that breaks it to:"
 quietly 123 search --scenario replicated.toml --seed 1000 --output found.toml
 sed -n '/^\[\[step\]\]/,/^$/{/^\[\[\|^pace\|^$/!s/^/     /p}' found.toml
-echo "   The result: $(tail -n 1 "$work/output")."
-echo
-echo "Replay: cd $BUILD/replicated; ../quorate run -q --scenario found.toml"
-ln -sf "$command" "$work/quorate"
+echo "   To replay it: cd $BUILD/replicated && ../bin/quorate run -q --scenario found.toml"
+echo "   The replay violates this property:"
+quietly 123 run -q --scenario found.toml
+sed -n '/^quorate: seed /q; /^quorate: expectation failed/,${s/^quorate: expectation failed at [^ ]* found.toml:[0-9]*: //; s/^/     /p}' "$work/output"

@@ -1,8 +1,8 @@
 /*
- * Prints the callbacks of libvotequorum and of Novell's SDK, and the file of each library.
+ * Prints the three callbacks of libvotequorum, the callback of Novell's SDK, and the file of each library.
  *
  *   cc dropin.c $(pkg-config --cflags --libs libvotequorum ncssdk) -o dropin
- *   quorate run -q --scenario partition.toml --stop-at-end -- ./dropin
+ *   quorate run -q --scenario callbacks.toml --stop-at-end -- ./dropin
  */
 #ifndef _GNU_SOURCE
 #define _GNU_SOURCE /* dl_iterate_phdr */
@@ -27,17 +27,33 @@ static int print_library(struct dl_phdr_info *object, size_t size, void *unused)
     return 0;
 }
 
+static void on_nodelist(votequorum_handle_t handle, uint64_t context, votequorum_ring_id_t ring, uint32_t entries,
+                        uint32_t nodes[])
+{
+    (void)handle, (void)context, (void)ring;
+    printf("nodelist:      ");
+    for (uint32_t i = 0; i < entries; i++) {
+        printf(" %u", nodes[i]);
+    }
+    printf("\n");
+}
+
+static void on_expected_votes(votequorum_handle_t handle, uint64_t context, uint32_t votes)
+{
+    (void)handle, (void)context;
+    printf("expected votes: %u\n", votes);
+}
+
 static void on_quorum(votequorum_handle_t handle, uint64_t context, uint32_t quorate, uint32_t entries,
                       votequorum_node_t nodes[])
 {
     (void)handle, (void)context, (void)entries, (void)nodes;
-    printf("votequorum: %s\n", quorate ? "quorate" : "not quorate");
+    printf("quorum:         %s\n", quorate ? "quorate" : "not quorate");
 }
 
 static void on_epoch(NCS_HANDLE handle, UINT32 epoch, UINT32 members, UINT32 failed, UINT32 master)
 {
-    (void)failed, (void)master;
-    printf("ncssdk:     epoch %u, members 0x%x\n", epoch, members);
+    printf("epoch:          %u, members 0x%x, failed 0x%x, master 0x%x\n", epoch, members, failed, master);
     if (members == 0) {
         /* This node has left the cluster, and must register again. */
         NCS_Deregister(handle);
@@ -47,7 +63,11 @@ static void on_epoch(NCS_HANDLE handle, UINT32 epoch, UINT32 members, UINT32 fai
 
 int main(void)
 {
-    votequorum_callbacks_t callbacks = {.votequorum_quorum_notify_fn = on_quorum};
+    votequorum_callbacks_t callbacks = {
+        .votequorum_nodelist_notify_fn = on_nodelist,
+        .votequorum_quorum_notify_fn = on_quorum,
+        .votequorum_expectedvotes_notify_fn = on_expected_votes,
+    };
     struct pollfd ready[2] = {{.events = POLLIN}, {.events = POLLIN}};
     votequorum_handle_t quorum;
     NCS_HANDLE group;
