@@ -189,14 +189,16 @@ TEST(register_fails_without_descriptors,
 	NCS_RETURN result = NCS_FAILURE;
 	int refused = 0, others = 0, last = 3;
 	struct resources before;
+	struct rlimit usual;
 
+	getrlimit(RLIMIT_NOFILE, &usual);
 	everything();
 	before = at_rest(2);
 	while (fcntl(last, F_GETFD) == 0) {
 		last++;
 	}
 	for (int spare = 0; spare < 40 && result != NCS_SUCCESS; spare++) {
-		struct rlimit limit = {(rlim_t)(last + spare), 4096};
+		struct rlimit limit = {(rlim_t)(last + spare), usual.rlim_max};
 
 		setrlimit(RLIMIT_NOFILE, &limit);
 		result = NCS_Register("hosts", ignore, &first);
@@ -206,6 +208,8 @@ TEST(register_fails_without_descriptors,
 			others++;
 		}
 	}
+	/* at_rest() opens files, possibly before the library has closed its connections. */
+	setrlimit(RLIMIT_NOFILE, &usual);
 	NCS_Deregister(first);
 	fprintf(stderr, "refused %d times\n", refused);
 	printf("refused %d, otherwise %d, at last %s, ", refused > 3, others, ncs_return_name(result));

@@ -113,6 +113,7 @@ TEST(overview_calls_are_answered_during_synchronization)
 	count = 0;
 	daemon_order("kill 3");
 	while (count_of(NODELIST) == 0) {
+		usleep(10000);
 		votequorum_qdevice_poll(device, DEVICE, 1, ring);
 		votequorum_dispatch(handle, CS_DISPATCH_ALL);
 	}
