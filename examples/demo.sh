@@ -1,5 +1,5 @@
 #!/bin/bash
-# `make demo`: runs examples/dropin.c and examples/quorumd through failures, and searches for a bug in examples/replicated.
+# `make demo`: runs examples/callbacks/monitor.c and examples/quorumd through failures, and searches for a bug in examples/replicated.
 # The Makefile sets the variables.
 set -eu -o pipefail
 cd "$(dirname "$0")/.."
@@ -20,9 +20,9 @@ quietly() {
 }
 
 echo "1. A C program on the drop-in libraries, while node 3 crashes and returns, and the votes change:"
-compile "$work/dropin" examples/dropin.c -lvotequorum -lncssdk
-quietly 0 run -q --scenario examples/callbacks.toml --stop-at-end -- "$work/dropin"
-sed "s|$work/|$BUILD/|; s/^/     /" "$work/output"
+compile "$work/monitor" examples/callbacks/monitor.c -lvotequorum -lncssdk
+quietly 0 run -q --scenario examples/callbacks/callbacks.toml --stop-at-end -- "$work/monitor"
+sed "s|$work/|$BUILD/|; s/^.*monitor: /     /" "$work/output"
 
 echo
 echo "2. A daemon on node 1 must stop its service when the node has no quorum:"

@@ -26,10 +26,11 @@
  * QUORATE_COMMAND, beside itself, or in PATH. The cluster inherits no descriptors and stops when
  * the process that started it exits.
  *
- * Time is virtual. It advances only in quorate_step(), quorate_advance_ms(), quorate_wait_idle()
+ * Time is virtual. It advances in quorate_step(), quorate_advance_ms(), quorate_wait_idle()
  * and quorate_wait_connected(), so that every run is the same. Advance it before you wait for an
- * event. Calls that the whole cluster must answer, such as votequorum_qdevice_register() and
- * NCS_Register(), block forever unless the cluster was started with --pace real.
+ * event. It also advances while the test is in NCS_Register() or in a call about a lock. Other calls
+ * that the whole cluster must answer, such as votequorum_qdevice_register(), need a cluster with
+ * --pace real. A test that hangs gets a message on standard error after some seconds.
  *
  * quorate_use_node() leads the test and its children to a node, with Quorate's client libraries and
  * with corosync's. Their clocks and timeouts follow virtual time if they are started with
@@ -234,7 +235,8 @@ quorate_t *quorate_start_with(const char *const *arguments);
 
 /**
  * Stops a cluster, closes all connections to its nodes and removes its files. The pointer is invalid
- * afterwards, except after QUORATE_ERR_TIMEOUT and QUORATE_ERR_INVALID.
+ * afterwards, except after QUORATE_ERR_TIMEOUT and QUORATE_ERR_INVALID. Warns on standard error of
+ * the steps of a scenario that were not reached, and of its expectations that did not hold.
  *
  * @return QUORATE_OK; QUORATE_ERR_HANDLE; QUORATE_ERR_SYSTEM: it has ended;
  * QUORATE_ERR_TIMEOUT: it does not reply; QUORATE_ERR_INVALID: QUORATE_TIMEOUT_MS is not a number
@@ -468,7 +470,8 @@ quorate_error_t quorate_advance_ms(quorate_t *cluster, uint64_t ms);
  * restarted or reconnected nodes have joined. Other connected programs handle each event before the
  * next one, and are idle when this returns. This process and its ancestors are ignored.
  *
- * All events for this process can be dispatched afterwards.
+ * All events for this process can be dispatched afterwards. Its epoch callbacks have run, or are ready
+ * for ncs_dispatch().
  *
  * @param limit_ms the timeout in milliseconds of real time
  *

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import ctypes
 import functools
 import inspect
 import os
@@ -25,6 +26,8 @@ _open: list[int] = []
 
 _popen_init = subprocess.Popen.__init__
 
+_NCSSDK = "libncssdk.so.1"
+
 _LISTENING = re.compile(rb" 00010000 .* (@|/var/run/|/run/|/tmp/)(cmap|cfg|cpg|quorum|votequorum)@*$", re.MULTILINE)
 
 
@@ -44,6 +47,14 @@ def _audit() -> None:
     sys.addaudithook(_refuse_escape)
 
 
+def _supply_ncssdk(server: Server) -> None:
+    """Loads the command's libncssdk unless the process finds its own, so that ctypes and extension modules get it."""
+    for library in (_NCSSDK, os.path.join(server.connection.directory, _NCSSDK)):
+        with contextlib.suppress(OSError):
+            ctypes.CDLL(library)
+            return
+
+
 def _restore(name: str, value: str | None) -> None:
     os.environ.pop(name, None)
     os.environ.update({} if value is None else {name: value})
@@ -56,6 +67,7 @@ def block(server: Server, node: int) -> Iterator[None]:
     server.require_simulation("a running process cannot enter a real node; run and spawn start one there")
     variables = server.variables(node)
     redirect(variables["LD_PRELOAD"].split()[0])
+    _supply_ncssdk(server)
     _audit()
 
     def init(process: subprocess.Popen[Any], *arguments: Any, **options: Any) -> None:

@@ -26,6 +26,9 @@ _numbers = itertools.count()
 #: Its attribute `active` is true while a thread starts a process that no `with node` block may move to its node.
 own_launch = threading.local()
 
+#: Further environment variables for the servers of this process.
+server_variables: dict[str, str] = {}
+
 
 @functools.cache
 def command() -> str:
@@ -54,7 +57,7 @@ def outside_environment(environment: Any) -> dict[str, str]:
 
 
 def _start(words: list[str], **options: Any) -> subprocess.Popen[bytes]:
-    environment = outside_environment(os.environ)
+    environment = outside_environment(os.environ) | server_variables
     own_launch.active = True
     try:
         return subprocess.Popen([command(), *words], stdin=subprocess.DEVNULL, env=environment, **options)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import weakref
 from collections.abc import Callable, Generator, Iterator
 from typing import Any
@@ -11,6 +12,7 @@ import pytest
 
 from ._cluster import Cluster
 from ._errors import NeedsSimulationError
+from ._server import server_variables
 
 # Not an item's stash, which pytest 6 lacks: every pytest of the environment loads this module.
 _CLUSTERS: weakref.WeakKeyDictionary[pytest.Item, list[Cluster]] = weakref.WeakKeyDictionary()
@@ -24,6 +26,10 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "cluster(nodes, config, scenario, seed, real): describes the fixture `cluster`")
+    # Output is not captured now. A server explains on this descriptor why a test hangs.
+    if not server_variables:
+        with contextlib.suppress(OSError):
+            server_variables["QUORATE_TEST_STDERR"] = str(os.dup(2))
 
 
 @pytest.fixture

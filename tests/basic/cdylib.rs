@@ -34,8 +34,8 @@ fn shell() -> Shell {
 
 fn linked_library_delivers_all_callbacks() {
     let script =
-        "cc source/examples/dropin.c -Isource/include -L. -Wl,-rpath,$PWD -lquorate_clients
-        quorate run -q --scenario source/examples/callbacks.toml --stop-at-end -- ./a.out";
+        "cc source/examples/callbacks/monitor.c -Isource/include -L. -Wl,-rpath,$PWD -lquorate_clients
+        quorate run -q --scenario source/examples/callbacks/callbacks.toml --stop-at-end -- ./a.out";
     let callbacks = [
         "nodelist:       1 2\n",
         "quorum:         quorate\n",

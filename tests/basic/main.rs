@@ -2,6 +2,9 @@
 
 mod cdylib;
 mod export;
+mod functions;
+mod ncssdk;
+mod subcommands;
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -14,6 +17,9 @@ fn main() -> ExitCode {
     let mut suite = Suite::from_arguments();
     cdylib::run_all(&mut suite);
     export::run_all(&mut suite);
+    functions::run_all(&mut suite);
+    ncssdk::run_all(&mut suite);
+    subcommands::run_all(&mut suite);
     suite.run()
 }
 

@@ -8,6 +8,7 @@ use std::{env, fs};
 use quorate_testkit::{Library, Requirements, Suite, add_tests, source_root};
 
 mod bindings;
+mod callbacks_guide;
 mod command;
 mod crates;
 mod dependencies;
@@ -55,6 +56,7 @@ fn main() -> ExitCode {
     install::run(&mut suite);
     command::run(&mut suite);
     bindings::run(&mut suite);
+    callbacks_guide::run(&mut suite);
     pipelines::run(&mut suite);
     rpm::run(&mut suite);
     suite.run()

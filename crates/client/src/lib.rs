@@ -52,6 +52,8 @@ pub mod raw {
     pub use crate::cpg::{
         CpgBuffer, CpgEvent, CpgFinalizing, CpgFragments, CpgJoining, CpgOutgoing, CpgSmallBuffer,
     };
+    #[doc(hidden)]
+    pub use crate::options::mark_thread_as_ncssdk;
     pub use crate::quorum::QuorumBuffer;
     pub use crate::session::{Link, Resumable, Taken};
     pub use crate::votequorum::EventBuffer;

@@ -2,6 +2,8 @@
 
 use quorate_ipc::Endpoint;
 use quorate_ipc::process::secure_variable;
+use quorate_proto::ncs_report::MARKED_MESSAGE_SIZE;
+use std::cell::Cell;
 use std::ffi::{OsStr, OsString};
 use std::time::Duration;
 
@@ -17,6 +19,16 @@ const BUSY_POLL: &str = "QUORATE_BUSY_POLL";
 /// Bytes of the largest message, as corosync's libraries request them. Smaller rings would save shared memory but delay
 /// bursts of events: corosync retries only every 50 ms when a ring is full.
 pub(crate) const MAX_MSG_SIZE: usize = 1 << 20;
+
+thread_local! {
+    static IS_THREAD_OF_NCSSDK: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Tells simulated nodes that the connections which this thread opens are libncssdk's. Internal to Quorate.
+#[doc(hidden)]
+pub fn mark_thread_as_ncssdk() {
+    IS_THREAD_OF_NCSSDK.set(true);
+}
 
 /// Options of a session.
 #[derive(Clone, Debug)]
@@ -72,8 +84,12 @@ impl Options {
 
     /// The options of a connection.
     pub(crate) fn for_connection(&self) -> quorate_ipc::Options {
+        let max_msg_size = match self.endpoint {
+            Endpoint::RunDir(_) if IS_THREAD_OF_NCSSDK.get() => MARKED_MESSAGE_SIZE,
+            _ => MAX_MSG_SIZE as u32,
+        };
         quorate_ipc::Options {
-            max_msg_size: MAX_MSG_SIZE as u32,
+            max_msg_size,
             timeout: self.timeout,
             busy_poll: self.busy_poll,
         }

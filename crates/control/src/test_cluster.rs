@@ -65,9 +65,11 @@ impl TestCluster {
     ) -> Result<Self, DriverError> {
         let (started, result) = mpsc::channel();
         let own_name = name.clone();
+        let test_thread = quorate_schedule::process::own_thread();
         let thread = Builder::new().name("quorate".to_owned()).spawn(move || {
             match serve(own_name, &scenario, pace, log) {
                 Ok(mut server) => {
+                    server.driver.set_test_thread(test_thread);
                     // The receiver waits for it.
                     let _ = started.send(Ok(()));
                     drop(started);

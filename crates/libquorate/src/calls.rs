@@ -439,7 +439,8 @@ pub extern "C-unwind" fn quorate_advance_ms(cluster: *mut quorate_t, ms: u64) ->
 /// restarted or reconnected nodes have joined. Other connected programs handle each event before the
 /// next one, and are idle when this returns. This process and its ancestors are ignored.
 ///
-/// All events for this process can be dispatched afterwards.
+/// All events for this process can be dispatched afterwards. Its epoch callbacks have run, or are ready
+/// for ncs_dispatch().
 ///
 /// @param limit_ms the timeout in milliseconds of real time
 ///

@@ -1,6 +1,7 @@
 //! Start and stop of clusters.
 
 use std::ffi::{CStr, OsStr, OsString};
+use std::io::Write as _;
 use std::os::unix::ffi::OsStrExt;
 use std::ptr;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -121,12 +122,14 @@ fn start(mut words: Vec<OsString>) -> Result<*mut quorate_t, Error> {
 }
 
 /// Stops a cluster, closes all connections to its nodes and removes its files. The pointer is invalid
-/// afterwards, except after QUORATE_ERR_TIMEOUT and QUORATE_ERR_INVALID.
+/// afterwards, except after QUORATE_ERR_TIMEOUT and QUORATE_ERR_INVALID. Warns on standard error of
+/// the steps of a scenario that were not reached, and of its expectations that did not hold.
 ///
 /// @return QUORATE_OK; QUORATE_ERR_HANDLE; QUORATE_ERR_SYSTEM: it has ended;
 /// QUORATE_ERR_TIMEOUT: it does not reply; QUORATE_ERR_INVALID: QUORATE_TIMEOUT_MS is not a number
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn quorate_stop(cluster: *mut quorate_t) -> quorate_error_t {
+    status("quorate_stop", || warn_about_scenario(cluster));
     status("quorate_stop", || {
         let cluster = registry::find(cluster)?;
         let stopped = cluster.stop();
@@ -143,4 +146,23 @@ pub extern "C-unwind" fn quorate_stop(cluster: *mut quorate_t) -> quorate_error_
         }
         stopped
     })
+}
+
+fn warn_about_scenario(cluster: *const quorate_t) -> Result<(), Error> {
+    let status = crate::query::all(cluster)?;
+    let mut text = String::new();
+    for failure in status.failures {
+        text += &format!("quorate: warning: expectation failed: {failure}\n");
+    }
+    if status.steps_left > 0 {
+        text += &format!(
+            "quorate: warning: not examined: the test has not reached {} of the scenario's steps; advance time further before quorate_stop()\n",
+            status.steps_left
+        );
+    }
+    if !text.is_empty() {
+        // The test may have closed its standard error.
+        let _ = std::io::stderr().write_all(text.as_bytes());
+    }
+    Ok(())
 }

@@ -15,6 +15,7 @@ pub mod cmap;
 mod corotypes;
 pub mod cpg;
 mod ids;
+pub mod ncs_report;
 pub mod quorum;
 mod reply;
 pub mod votequorum;

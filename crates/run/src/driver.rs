@@ -14,8 +14,8 @@ use quorate_scenario::{
     Operation, OriginalUses, ProgramAction, Report, Scenario, Target,
 };
 use quorate_schedule::{
-    Activity, Agenda, Deed, Findings as _, Influence, Next, Output, Scheduler, State, StepDue,
-    process,
+    Activity, Agenda, Deed, Findings as _, Goal, Influence, Next, Output, Pace, Scheduler, State,
+    StepDue, process,
 };
 use quorate_sim::daemon::{ClientProcess, DaemonError, Overflow, SimDaemons};
 use quorate_sim::scenario::{Due, Player};
@@ -29,6 +29,7 @@ use crate::log::EventLog;
 use crate::machines::{self, Machines};
 use crate::node_programs::NodeProgram;
 use crate::run_state::RunState;
+use crate::test_process::{TestProcesses, Watchdog};
 
 /// A cluster with its scenario, its scheduler and its log.
 pub struct Driver<'a> {
@@ -40,6 +41,8 @@ pub struct Driver<'a> {
     has_overflowed: bool,
     /// When the caller has last started a program.
     started_at: Option<Duration>,
+    tests: TestProcesses,
+    watchdog: Watchdog,
 }
 
 impl fmt::Debug for Driver<'_> {
@@ -76,6 +79,8 @@ impl<'a> Driver<'a> {
             state,
             has_overflowed: false,
             started_at: None,
+            tests: TestProcesses::default(),
+            watchdog: Watchdog::new(),
         })
     }
 
@@ -100,6 +105,7 @@ impl<'a> Driver<'a> {
         let wake_ups = [self.scheduler().next_wake_up(&agenda), agenda.action];
         let wake_up = wake_ups.into_iter().flatten().min();
         agenda.is_settled = outlook.is_stable
+            && !self.tests.are_busy()
             && self
                 .state
                 .settling
@@ -117,6 +123,35 @@ impl<'a> Driver<'a> {
             Due::Call | Due::Command | Due::Finished => StepDue::Never,
         };
         agenda
+    }
+
+    /// How far time has to advance for a test that is in a call of libncssdk.
+    pub(crate) fn goal_of_calls(&self, agenda: &Agenda) -> Goal {
+        match self.scheduler().pace() {
+            Pace::Manual => self
+                .tests
+                .goal(agenda, self.scheduler().next_wake_up(agenda)),
+            Pace::Idle | Pace::Real(_) => Goal::None,
+        }
+    }
+
+    /// Takes over what libncssdk has reported of the tests that control this cluster.
+    pub(crate) fn update_tests(&mut self) {
+        if let Some(daemons) = self.backend.daemons() {
+            self.tests.update(daemons);
+        }
+    }
+
+    /// Tells those tests why they hang. Returns the real time until the next call.
+    pub(crate) fn explain_hangs(&mut self, is_time_requested: bool) -> Option<Duration> {
+        let is_time_stopped = self.scheduler().pace() == Pace::Manual
+            && !is_time_requested
+            && !self.agenda(Agenda::default()).has_programs;
+        let daemons = self.backend.daemons()?;
+        Some(
+            self.watchdog
+                .look(daemons, self.tests.test_thread, is_time_stopped),
+        )
     }
 
     /// Answers the requests of programs, and returns whether there were any. A step that waits for a call runs before the
@@ -154,6 +189,7 @@ impl<'a> Driver<'a> {
                 .started
                 .extend(own.processes().chain(self.attached.processes()));
             processes.ignored = control.waiting_processes();
+            processes.ignored.extend(self.tests.waiting_processes());
             processes
         })?;
         if let Some(program) = scheduler.findings_mut().take_concurrent_sender() {
@@ -166,6 +202,12 @@ impl<'a> Driver<'a> {
             machines::disks(&mut self.state.scheduler).map(|it| std::mem::take(&mut it.syncs));
         for node in syncs.into_iter().flatten() {
             self.backend.count_fsync(&mut self.state, NodeId(node))?;
+        }
+        if state == State::Blocked {
+            let are_tests_blocked = self.tests.examine();
+            if !are_tests_blocked {
+                return Ok(State::Running);
+            }
         }
         // A control client may be waiting for the exit of an attached program.
         if state == State::Blocked && (self.attached.remove_exited() || self.backend.has_input()?) {
@@ -348,6 +390,11 @@ impl<'a> Driver<'a> {
         operation: &Operation,
     ) -> Result<std::result::Result<CsError, Refusal>> {
         self.backend.operate(&mut self.state, operation)
+    }
+
+    /// Names the thread that runs the test, if the cluster is in the test's process.
+    pub fn set_test_thread(&mut self, thread: Option<u32>) {
+        self.tests.test_thread = thread;
     }
 
     /// See [`Player::excuse`].

@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use quorate_remote::ClusterName;
-use quorate_schedule::{Agenda, FIRST_POLL, Influence, Next, Output, Pace, State};
+use quorate_schedule::{Agenda, FIRST_POLL, Goal, Influence, Next, Output, Pace, State};
 
 use crate::control::Control;
 use crate::driver::Driver;
@@ -108,6 +108,7 @@ impl<'a> EventLoop<'a> {
                 self.pass(programs)?,
                 self.control.serve(&mut self.driver, is_readable)?,
                 programs.follow(&mut self.driver)?,
+                self.explain_hangs(),
             ];
             if self.control.is_stopping() {
                 self.driver.validate_machines(true)?;
@@ -115,6 +116,13 @@ impl<'a> EventLoop<'a> {
             }
             is_readable = self.driver.wait(timeouts.into_iter().flatten().min())?;
         }
+    }
+
+    fn explain_hangs(&mut self) -> Timeout {
+        if self.control.is_of_run() {
+            return None;
+        }
+        self.driver.explain_hangs(self.control.has_waits())
     }
 
     /// Serves the programs, and continues with the cluster if they let it.
@@ -131,6 +139,9 @@ impl<'a> EventLoop<'a> {
                 return Ok(Some(FIRST_POLL));
             }
             programs.follow(&mut self.driver)?;
+        }
+        if !self.control.is_of_run() {
+            self.driver.update_tests();
         }
 
         let agenda = self.agenda(programs);
@@ -217,6 +228,14 @@ impl<'a> EventLoop<'a> {
             ..Agenda::default()
         };
         self.control.add_wishes(&self.driver, &mut wishes);
-        self.driver.agenda(wishes)
+        let mut agenda = self.driver.agenda(wishes);
+        if !self.control.has_waits_that_end() {
+            match self.driver.goal_of_calls(&agenda) {
+                Goal::None => {}
+                Goal::Settled if agenda.is_settled => {}
+                goal => agenda.goal = goal,
+            }
+        }
+        agenda
     }
 }

@@ -19,6 +19,7 @@ mod node_programs;
 mod run_state;
 mod settle;
 mod standstill;
+mod test_process;
 
 pub use backend::{Backend, Real, Simulated};
 pub use connector::start_connector;

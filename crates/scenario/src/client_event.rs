@@ -7,12 +7,21 @@ use quorate_engine::NodeId;
 use quorate_ipc::Service;
 
 use crate::api::{Argument, SERVICES, api};
+use crate::log::Epoch;
+
+/// The name under which libncssdk stands beside corosync's services.
+pub const NCSSDK: &str = "ncssdk";
+
+/// The name of an event, and the names of its arguments.
+type Signature = (&'static str, &'static [&'static str]);
+
+const EPOCH: Signature = ("epoch", &["epoch", "members", "failed", "master"]);
 
 /// An event of a service, as its callback receives it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ClientEvent {
-    /// The service.
-    pub service: Service,
+    /// The name of the service, or [`NCSSDK`].
+    pub service: &'static str,
     /// The callback: its name in C without the service's, `_fn` and `_notify`.
     pub name: &'static str,
     /// The callback's arguments by name; contexts and process ids are left out.
@@ -39,17 +48,20 @@ pub struct ClientTrace {
     pub connected: BTreeSet<NodeId>,
 }
 
-/// The events of a service, or of all, with the names of their arguments.
-fn events(
-    service: Option<Service>,
-) -> impl Iterator<Item = &'static (&'static str, &'static [&'static str])> {
-    let services = SERVICES.into_iter();
-    let services = services.filter(move |other| service.is_none_or(|service| service == *other));
-    services.flat_map(|service| api(service).events)
+/// The name of each source of events, and its events.
+pub(crate) fn sources() -> impl Iterator<Item = (&'static str, &'static [Signature])> {
+    let services = SERVICES.map(|service| (service.name(), api(service).events));
+    services.into_iter().chain([(NCSSDK, [EPOCH].as_slice())])
+}
+
+/// The events of a service, or of all services.
+fn events(service: Option<&str>) -> impl Iterator<Item = &'static Signature> {
+    let chosen = sources().filter(move |(name, _)| service.is_none_or(|service| service == *name));
+    chosen.flat_map(|(_, events)| events)
 }
 
 /// The names of an event's arguments; of every service that has the event, if none is given.
-pub(crate) fn arguments_of(service: Option<Service>, event: &str) -> Option<Vec<&'static str>> {
+pub(crate) fn arguments_of(service: Option<&str>, event: &str) -> Option<Vec<&'static str>> {
     let matching = events(service).filter(|(name, _)| *name == event);
     let arguments = Vec::from_iter(matching.flat_map(|(_, arguments)| *arguments).copied());
     // Every event has an argument.
@@ -58,7 +70,7 @@ pub(crate) fn arguments_of(service: Option<Service>, event: &str) -> Option<Vec<
 
 /// The names of a service's events; of all services' events, if none is given.
 #[must_use]
-pub fn events_of(service: Option<Service>) -> Vec<&'static str> {
+pub fn events_of(service: Option<&str>) -> Vec<&'static str> {
     let mut names = Vec::new();
     for (name, _) in events(service) {
         if !names.contains(name) {
@@ -76,7 +88,7 @@ impl ClientEvent {
         let (name, arguments) = (api.decode_event)(bytes)?;
         let (_, names) = api.events.iter().find(|(other, _)| *other == name)?;
         Some(ClientEvent {
-            service,
+            service: service.name(),
             name,
             arguments: names.iter().copied().zip(arguments).collect(),
         })
@@ -95,18 +107,29 @@ impl ClientEvent {
     }
 }
 
+impl From<&Epoch> for ClientEvent {
+    fn from(epoch: &Epoch) -> Self {
+        let (name, names) = EPOCH;
+        let values = [
+            Argument::Number(epoch.epoch.into()),
+            Argument::Nodes(epoch.members.clone()),
+            Argument::Nodes(epoch.failed.clone()),
+            Argument::Number(epoch.master.into()),
+        ];
+        Self {
+            service: NCSSDK,
+            name,
+            arguments: names.iter().copied().zip(values).collect(),
+        }
+    }
+}
+
 /// `votequorum quorum quorate true, members 1 2, nodes 1 2 3`
 impl fmt::Display for ClientEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let arguments = self.arguments.iter();
         let arguments = Vec::from_iter(arguments.map(|(name, value)| format!("{name} {value}")));
-        write!(
-            f,
-            "{} {} {}",
-            self.service.name(),
-            self.name,
-            arguments.join(", ")
-        )
+        write!(f, "{} {} {}", self.service, self.name, arguments.join(", "))
     }
 }
 
@@ -165,12 +188,12 @@ mod tests {
         ] {
             let event = ClientEvent::decode(service, &bytes).unwrap();
             assert_eq!(event.to_string(), expected);
-            let known = arguments_of(Some(service), event.name).unwrap();
+            let known = arguments_of(Some(service.name()), event.name).unwrap();
             let mut names = event.arguments.iter().map(|(name, _)| *name);
             assert!(names.all(|name| known.contains(&name)), "{expected}");
         }
         assert_eq!(ClientEvent::decode(Service::Cmap, &[0; 24]), None);
-        assert_eq!(arguments_of(Some(Service::Cfg), "quorum"), None);
+        assert_eq!(arguments_of(Some("cfg"), "quorum"), None);
         assert_eq!(arguments_of(None, "shutdown"), Some(vec!["flags"]));
     }
 }

@@ -14,7 +14,8 @@ impl Counts {
         *self.0.entry(name.into()).or_default() += times;
     }
 
-    fn merge(&mut self, other: Self) {
+    /// Adds other counts.
+    pub fn merge(&mut self, other: Self) {
         for (name, times) in other.0 {
             self.add(name, times);
         }
@@ -30,6 +31,8 @@ pub struct Coverage {
     pub triggers: Counts,
     /// Calls of programs, by the function's name.
     pub calls: Counts,
+    /// Calls that libncssdk has made for itself, which a search may also disturb.
+    pub internal_calls: Counts,
     /// Errors that programs received.
     pub errors: Counts,
     /// Events that programs were sent: `cpg deliver`. Those of a service that they use are listed even with 0.
@@ -44,6 +47,7 @@ impl Coverage {
         self.operations.merge(other.operations);
         self.triggers.merge(other.triggers);
         self.calls.merge(other.calls);
+        self.internal_calls.merge(other.internal_calls);
         self.errors.merge(other.errors);
         self.events.merge(other.events);
     }

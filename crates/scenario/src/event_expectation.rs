@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use quorate_engine::NodeId;
-use quorate_ipc::Service;
 
 use crate::api::Argument;
 use crate::client_event::{ClientEvent, Delivered};
@@ -31,7 +30,7 @@ pub struct ExpectedEvent {
     /// The node of the program.
     pub node: Option<NodeId>,
     /// The service.
-    pub service: Option<Service>,
+    pub service: Option<&'static str>,
     /// The event's name.
     pub event: String,
     /// The compared arguments.
@@ -155,7 +154,7 @@ impl fmt::Display for ExpectedEvent {
             write!(f, "node {node}: ")?;
         }
         if let Some(service) = self.service {
-            write!(f, "{} ", service.name())?;
+            write!(f, "{service} ")?;
         }
         write!(f, "{}", self.event)?;
         for (number, (name, value)) in self.arguments.iter().enumerate() {
@@ -191,7 +190,7 @@ mod tests {
         let event = |&(node, quorate, read): &(u32, bool, bool)| Delivered {
             node: NodeId(node),
             event: ClientEvent {
-                service: Service::Quorum,
+                service: "quorum",
                 name: "quorum",
                 arguments: vec![("quorate", Argument::Flag(quorate))],
             },

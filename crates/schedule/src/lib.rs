@@ -9,6 +9,7 @@
 mod agenda;
 mod block_detector;
 mod broker;
+mod chosen_threads;
 mod descriptors;
 mod findings;
 mod kernel_timers;
@@ -29,6 +30,7 @@ mod virtual_clock;
 mod waits;
 
 pub use agenda::{Agenda, Goal, Next, Pace, StepDue};
+pub use chosen_threads::{ChosenThreads, read_of_threads};
 pub use findings::{Activity, Deed, Findings};
 pub use linux_threads::LinuxThreads;
 pub use machines::Machines;

@@ -27,6 +27,16 @@ pub(crate) fn start_order(process: u32) -> u32 {
     process.wrapping_sub(*OWN)
 }
 
+/// The id of the calling thread.
+pub fn own_thread() -> Option<u32> {
+    fs::read_link("/proc/thread-self")
+        .ok()?
+        .file_name()?
+        .to_str()?
+        .parse()
+        .ok()
+}
+
 /// The children of a process.
 pub fn children(process: u32) -> Vec<u32> {
     let threads = threads(process).into_iter();

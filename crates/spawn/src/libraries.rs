@@ -32,8 +32,11 @@ const REPLACEMENTS: [&str; 6] = [
     "libcorosync_common.so.4",
 ];
 
+/// The SONAME of libncssdk.
+pub const NCSSDK: &str = "libncssdk.so.1";
+
 /// The libraries that no distribution has.
-const ONLY_OURS: [&str; 2] = ["libncssdk.so.1", "libquorate.so.0"];
+const ONLY_OURS: [&str; 2] = [NCSSDK, "libquorate.so.0"];
 
 /// The directories of links, for [`ONLY_OURS`], for corosync's libraries that the system lacks, and for all of corosync's.
 const OWN: &str = "lib-own";
@@ -152,7 +155,7 @@ fn program_of(command: &Command) -> Option<PathBuf> {
 }
 
 /// The file of Quorate's library with this SONAME.
-fn file_of(soname: &'static str) -> Result<PathBuf, String> {
+pub fn file_of(soname: &'static str) -> Result<PathBuf, String> {
     static FILES: Mutex<BTreeMap<&str, Result<PathBuf, String>>> = Mutex::new(BTreeMap::new());
     let find = || beside_command(soname).map_or_else(|| cache::file(soname), Ok);
     let mut files = FILES.lock().unwrap_or_else(PoisonError::into_inner);

@@ -92,9 +92,7 @@ impl<'a> Node<'a> {
         }
         libraries::yield_in(command);
         if let Some(warning) = libraries::optimization_warning(command, cluster) {
-            static WARNED: std::sync::Once = std::sync::Once::new();
-            // `cargo test` would hide the output of `eprintln` in a test that passes.
-            WARNED.call_once(|| drop(writeln!(io::stderr(), "quorate: warning: {warning}")));
+            warn_once(warning);
         }
         static NUMBER: AtomicU64 = AtomicU64::new(0);
         let sanitizer_log = cluster.join(format!(
@@ -160,4 +158,10 @@ fn spawn_confined(command: &mut Command) -> io::Result<Child> {
     };
     let joined = thread::scope(|scope| scope.spawn(confined).join());
     joined.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+}
+
+/// Prints the warning about unoptimized libraries. `cargo test` would hide the output of `eprintln` in a test that passes.
+pub(crate) fn warn_once(warning: &str) {
+    static WARNED: std::sync::Once = std::sync::Once::new();
+    WARNED.call_once(|| drop(writeln!(io::stderr(), "quorate: warning: {warning}")));
 }

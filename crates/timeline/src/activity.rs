@@ -258,6 +258,18 @@ impl Activity {
             // What a program reads by iteration, and the end of it.
             LogEvent::Request { request, .. } if request.starts_with("cmap_iter") => return None,
             LogEvent::Reply { reply, .. } if reply == "CS_ERR_NO_SECTIONS" => return None,
+            // The program sees only the epochs and locks that libncssdk makes of such a connection.
+            LogEvent::ClientConnected { ncssdk: true, .. } => return None,
+            LogEvent::Epoch(epoch) => ("receives", epoch.to_string()),
+            LogEvent::NcsCall(call) => ("calls", call.to_string()),
+            LogEvent::NcsReturn { call, result } => match (call.function.as_str(), result.as_str())
+            {
+                ("NCS_Lock" | "NCS_TryLock", "NCS_SUCCESS") => {
+                    ("gets", format!("the lock \"{}\"", call.key))
+                }
+                (_, "NCS_SUCCESS") => return None,
+                _ => ("gets", result.clone()),
+            },
             LogEvent::ClientConnected {
                 client, service, ..
             } => {

@@ -6,6 +6,8 @@ mod determinism;
 mod event_log;
 
 use std::cell::RefCell;
+use std::fs::File;
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -15,6 +17,7 @@ use determinism::Trace;
 pub(crate) use event_log::EventLog;
 use nix::sys::prctl::set_child_subreaper;
 use nix::sys::signalfd::SignalFd;
+use quorate_conf::input::is_standard;
 use quorate_programs::sweep::Sweeper;
 use quorate_programs::trial::{self, RunResult};
 use quorate_programs::{Cluster, Exits, NotPreloaded, Setup, signals};
@@ -65,6 +68,7 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
 }
 
 fn run_plan(arguments: &Arguments, plan: &Plan) -> Result<Exit, Failure> {
+    let reports = Reports::open(arguments)?;
     let log = EventLog::open(arguments.quiet, arguments.log.as_deref())?;
     // Real nodes have networks of their own.
     if !arguments.in_search
@@ -86,19 +90,16 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> Result<Exit, Failure> {
     let outcome = run_once(arguments, plan, &signals, log, arguments.keep.as_deref());
     let mut outcome = outcome.inspect_err(|Failure(message)| {
         // The report of an earlier run must not stand for this one. The first error is the one to show.
-        let _ = write_reports(
-            arguments,
-            &Report {
-                name: plan.scenario.name.clone(),
-                seed: plan.scenario.seed,
-                checks: vec![Check::new(
-                    "the run is complete",
-                    Duration::ZERO,
-                    Some(message.clone()),
-                )],
-                output: String::new(),
-            },
-        );
+        let _ = reports.write(&Report {
+            name: plan.scenario.name.clone(),
+            seed: plan.scenario.seed,
+            checks: vec![Check::new(
+                "the run is complete",
+                Duration::ZERO,
+                Some(message.clone()),
+            )],
+            output: String::new(),
+        });
     })?;
     let file = &plan.scenario.file;
     let deviations = plan.deviations.iter();
@@ -148,7 +149,7 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> Result<Exit, Failure> {
             success = false;
         }
     }
-    write_reports(arguments, &outcome.report)?;
+    reports.write(&outcome.report)?;
     let exit = match outcome.exits.failure {
         _ if !success => Exit::Expectation,
         _ if !outcome.log_is_complete => Exit::Internal,
@@ -161,13 +162,37 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> Result<Exit, Failure> {
     Ok(exit)
 }
 
-fn write_reports(arguments: &Arguments, report: &Report) -> Result<(), String> {
-    let write = |file: &Option<PathBuf>, text: String| match file {
-        Some(file) => signals::unblocked(|| files::write(file, &text))?,
-        None => Ok(()),
-    };
-    write(&arguments.tap, crate::report::tap(report))?;
-    write(&arguments.junit, crate::report::junit(report))
+/// The destinations of `--tap` and `--junit`.
+struct Reports<'a> {
+    arguments: &'a Arguments,
+    /// Standard output, if a report goes there. Programs then print to standard error, so that the report stays valid.
+    standard_output: Option<File>,
+}
+
+impl<'a> Reports<'a> {
+    fn open(arguments: &'a Arguments) -> std::io::Result<Self> {
+        let mut files = arguments.tap.iter().chain(&arguments.junit);
+        let is_reserved = files.any(|file| is_standard(file));
+        let standard_output = is_reserved.then(trial::take_standard_output).transpose()?;
+        Ok(Self {
+            arguments,
+            standard_output,
+        })
+    }
+
+    fn write(&self, report: &Report) -> Result<(), String> {
+        let write = |file: &Option<PathBuf>, text: String| {
+            let Some(file) = file else { return Ok(()) };
+            signals::unblocked(|| match self.standard_output.as_ref() {
+                Some(mut output) if is_standard(file) => output
+                    .write_all(text.as_bytes())
+                    .map_err(|error| format!("-: {error}")),
+                _ => files::write(file, &text),
+            })?
+        };
+        write(&self.arguments.tap, crate::report::tap(report))?;
+        write(&self.arguments.junit, crate::report::junit(report))
+    }
 }
 
 /// Reports the expectations that did not hold; if all did, warns of what was not examined.

@@ -18,6 +18,7 @@ use quorate_run::{DriverError, start_connector};
 use quorate_scenario::Scenario;
 use quorate_scenario::log::Record;
 use quorate_schedule::process::exit_descriptor;
+use quorate_spawn::libraries::{self, NCSSDK};
 use quorate_spawn::preload;
 
 use crate::cluster_arguments::{ClusterArguments, Loaded};
@@ -174,6 +175,10 @@ fn serve(
     if let Ok(library) = preload::lasting_library() {
         // For `quorate_use_node`, which reports if it is missing.
         std::os::unix::fs::symlink(library, directory.join(LIBRARY))?;
+    }
+    if let Ok(library) = libraries::file_of(NCSSDK) {
+        // For a Python test that loads the library into its own process.
+        std::os::unix::fs::symlink(library, directory.join(NCSSDK))?;
     }
     // Standard output may be closed.
     let _ = output::print(introduction(name, scenario));

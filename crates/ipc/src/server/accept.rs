@@ -117,6 +117,7 @@ impl Server {
             listener: ListenerId(pending.listener),
             service: listener.service,
             credentials: request.credentials,
+            requested_size: request.max_msg_size,
         };
         authorize(&client)?;
         let sizes = (self.limits.message_size)(client.service);

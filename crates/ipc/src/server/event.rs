@@ -21,6 +21,8 @@ pub struct ClientInfo {
     pub service: Service,
     /// The client's process and user.
     pub credentials: Credentials,
+    /// The message size that the client has requested.
+    pub requested_size: u32,
 }
 
 /// An event that the server reports to its owner.

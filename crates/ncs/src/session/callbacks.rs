@@ -5,6 +5,7 @@ use super::{Sdk, Step, Wait, wait};
 use crate::{Code, View};
 use quorate_client::process;
 use quorate_client::wait::Wakeup;
+use quorate_proto::ncs_report::News;
 use std::os::fd::{AsFd, AsRawFd, RawFd};
 use std::sync::Arc;
 
@@ -88,11 +89,15 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         core.update_ready();
         if dispatch == Dispatch::Library {
             core.running = Some((process::this_thread(), next.handle));
+            core.reporter.send(|| News::Busy);
         }
+        let view = next.view;
+        core.reporter
+            .send(|| News::Epoch([view.epoch, view.members, view.failed, view.master]));
         let function = core.known(next.handle)?.callback;
         Ok(Step::Done(Callback {
             handle: next.handle,
-            view: next.view,
+            view,
             function,
         }))
     }
@@ -114,13 +119,17 @@ impl<C: Copy + Send + 'static> Sdk<C> {
     pub fn callback_thread_ended(&self, restart: impl FnOnce() -> bool) {
         let mut core = self.lock_core();
         core.running = None;
+        core.reporter.send(|| News::Idle);
         core.has_callback_thread = restart();
         self.changed.notify();
     }
 
     /// The callback thread's callback has returned.
     pub fn callback_ended(&self) {
-        self.lock_core().running = None;
+        let mut core = self.lock_core();
+        core.running = None;
+        core.reporter.send(|| News::Idle);
+        drop(core);
         self.changed.notify();
     }
 

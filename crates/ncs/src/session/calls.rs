@@ -38,6 +38,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         let mut core = self.lock_core();
         if !*is_done {
             core.known(handle)?;
+            core.reporter.called("NCS_Deregister", b"");
+            core.reporter.returned(Code::Success);
             self.remove(&mut core, handle);
             *is_done = true;
         }
@@ -92,9 +94,26 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         request: &mut Option<u64>,
     ) -> Result<Step<(), Wait>, Refused> {
         let mut core = self.lock_core();
+        let result = self.call_step(&mut core, call, handle, key, request);
+        match result {
+            Ok(Step::Wait(_)) => {}
+            Ok(Step::Done(())) => core.reporter.returned(Code::Success),
+            Err(refused) => core.reporter.returned(refused.code),
+        }
+        result
+    }
+
+    fn call_step(
+        &'static self,
+        core: &mut Core<C>,
+        call: LockCall,
+        handle: u32,
+        key: &[u8],
+        request: &mut Option<u64>,
+    ) -> Result<Step<(), Wait>, Refused> {
         let request = match *request {
             Some(request) => request,
-            None => *request.insert(self.start(&mut core, call, handle, key)?),
+            None => *request.insert(self.start(core, call, handle, key)?),
         };
         let Some(pending) = core.calls.get(&request) else {
             return Err(Code::Failure.into());
@@ -110,7 +129,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         match wait_until(self.completions(request), deadline) {
             Some(wait) => Ok(Step::Wait(wait)),
             None => {
-                self.withdraw(&mut core, request);
+                self.withdraw(core, request);
                 Err(Code::Failure.into())
             }
         }
@@ -123,6 +142,12 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         handle: u32,
         name: &[u8],
     ) -> Result<u64, Code> {
+        let function = match call {
+            LockCall::Lock => "NCS_Lock",
+            LockCall::TryLock => "NCS_TryLock",
+            LockCall::Unlock => "NCS_UnLock",
+        };
+        core.reporter.called(function, name);
         let deadline = after(core.member(handle)?.connections.limit);
         let key = Key::new(name).ok_or(Code::BadParameter)?;
         let thread = process::this_thread();

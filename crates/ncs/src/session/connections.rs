@@ -7,7 +7,8 @@ use quorate_client::CsError::*;
 use quorate_client::raw::{CS_TRACK_CHANGES, Event, EventBuffer, QuorumBuffer, QuorumEvent};
 use quorate_client::wait::Wakeup;
 use quorate_client::{
-    Cmap, Cpg, Error, IpcError, Options, Quorum, ReplyError, TrackFlags, VoteQuorum, process, wait,
+    Cmap, Cpg, Endpoint, Error, IpcError, Options, Quorum, ReplyError, TrackFlags, VoteQuorum,
+    process, wait,
 };
 use std::os::fd::AsFd;
 use std::time::{Duration, Instant};
@@ -33,6 +34,7 @@ pub(super) struct Connections {
     pub(super) cmap: Cmap,
     /// Ends the reader's wait.
     pub(super) wakeup: Wakeup,
+    pub(super) endpoint: Endpoint,
     /// Timeout for replies of corosync and of the group.
     pub(super) limit: Option<Duration>,
 }
@@ -98,6 +100,7 @@ impl Connections {
             votes,
             cmap,
             wakeup,
+            endpoint: options.endpoint.clone(),
             limit: options.timeout,
         };
         Ok((connections, start))

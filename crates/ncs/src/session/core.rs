@@ -2,8 +2,10 @@
 
 use super::callbacks::Dispatch;
 use super::connections::Connections;
+use super::reporter::Reporter;
 use crate::types::Key;
 use crate::{Code, Machine, View};
+use quorate_client::Options;
 use quorate_client::wait::Wakeup;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -29,6 +31,9 @@ pub(super) struct Core<C> {
     /// Readable while a callback waits for `ncs_dispatch`.
     pub(super) ready: Option<Arc<Wakeup>>,
     is_ready: bool,
+    /// The options for the next membership, if they have changed while the reader runs.
+    pub(super) next_options: Option<Options>,
+    pub(super) reporter: Reporter,
 }
 
 /// One membership in the group.
@@ -106,6 +111,8 @@ impl<C> Core<C> {
             default_dispatch: Dispatch::Library,
             ready: None,
             is_ready: false,
+            next_options: None,
+            reporter: Reporter::SILENT,
         }
     }
 

@@ -33,6 +33,7 @@ mod core;
 mod effects;
 mod reader;
 mod registration;
+mod reporter;
 mod survey;
 
 pub use callbacks::{Callback, Dispatch};

@@ -7,6 +7,7 @@ use super::survey::{Addresses, survey};
 use crate::{Address, Code, Input, Machine, Reason};
 use quorate_client::raw::{CpgAddress, CpgBuffer, CpgEvent, EventBuffer, QuorumBuffer};
 use quorate_client::{Error, IpcError, Options, ReplyError};
+use quorate_proto::ncs_report::News;
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -27,6 +28,8 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 const MAX_CHECKS: u32 = 100;
 
 struct Reader<C: 'static> {
+    /// Whether the reader has reported that it will continue after a timeout.
+    is_busy: bool,
     sdk: &'static Sdk<C>,
     connections: Arc<Connections>,
     membership: u64,
@@ -42,13 +45,16 @@ struct Reader<C: 'static> {
 
 impl<C: Copy + Send + 'static> Sdk<C> {
     /// The reader: one membership after the other, as long as handles are requested.
-    pub(super) fn run_reader(&'static self, options: &Options) {
+    pub(super) fn run_reader(&'static self, mut options: Options) {
+        quorate_client::raw::mark_thread_as_ncssdk();
         loop {
             // After a panic the program is notified that its node has left.
-            let result = catch_unwind(AssertUnwindSafe(|| self.run_membership(options)));
+            let result = catch_unwind(AssertUnwindSafe(|| self.run_membership(&options)));
             let refusal = result.unwrap_or(Err(Code::Failure)).err();
             let mut core = self.lock_core();
             self.end_membership(&mut core, refusal);
+            core.reporter.send(|| News::Idle);
+            options = core.next_options.take().unwrap_or(options);
             let is_requested = |registration| registration == Registration::Requested;
             let mut handles = core.handles.values();
             if !handles.any(|handle| is_requested(handle.registration)) {
@@ -134,6 +140,7 @@ impl<C: Copy + Send + 'static> Reader<C> {
             checked: Instant::now(),
             addresses: Addresses::default(),
             listening: None,
+            is_busy: false,
             connections,
         }
     }
@@ -297,6 +304,12 @@ impl<C: Copy + Send + 'static> Reader<C> {
         } else if self.requested.elapsed() >= RETRY_TRANSFER_AFTER {
             self.requested = Instant::now();
             self.sdk.feed(&mut core, Input::RetryTransfer);
+        }
+        let is_busy = has_output || is_survey_due || awaited.is_some();
+        if self.is_busy != is_busy {
+            self.is_busy = is_busy;
+            core.reporter
+                .send(|| if is_busy { News::Busy } else { News::Idle });
         }
         let timeouts = [
             (has_output || is_survey_due, RESEND_AFTER),

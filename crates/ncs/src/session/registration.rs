@@ -1,6 +1,7 @@
 //! Registering a callback.
 
 use super::core::{CallingThread, Core, Handle, Registration};
+use super::reporter::Reporter;
 use super::{Sdk, Step, Wait, after, wait_until};
 use crate::{Code, Input};
 use quorate_client::process::{self, Signals};
@@ -26,9 +27,25 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         publish: impl FnOnce(u32),
     ) -> Result<Step<(), Wait>, Code> {
         let mut core = self.lock_core();
+        let result = self.registration_step(&mut core, callback, handle, publish);
+        match result {
+            Ok(Step::Wait(_)) => {}
+            Ok(Step::Done(())) => core.reporter.returned(Code::Success),
+            Err(code) => core.reporter.returned(code),
+        }
+        result
+    }
+
+    fn registration_step(
+        &'static self,
+        core: &mut Core<C>,
+        callback: C,
+        handle: &mut Option<u32>,
+        publish: impl FnOnce(u32),
+    ) -> Result<Step<(), Wait>, Code> {
         let handle = match *handle {
             Some(handle) => handle,
-            None => *handle.insert(self.request(&mut core, callback)?),
+            None => *handle.insert(self.request(core, callback)?),
         };
         let registered = core.handles.get_mut(&handle).ok_or(Code::Failure)?;
         match registered.registration {
@@ -36,7 +53,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
                 match wait_until(&self.changed, registered.caller.deadline) {
                     Some(wait) => Ok(Step::Wait(wait)),
                     None => {
-                        self.remove(&mut core, handle);
+                        self.remove(core, handle);
                         Err(Code::Failure)
                     }
                 }
@@ -49,7 +66,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
                 Ok(Step::Done(()))
             }
             Registration::Refused(code) => {
-                self.remove(&mut core, handle);
+                self.remove(core, handle);
                 Err(code)
             }
             Registration::Registered => Err(Code::Failure),
@@ -60,6 +77,19 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         let options = Options::from_environment().map_err(|_: OptionsError| Code::BadParameter)?;
         let thread = process::this_thread();
         self.remove_all(core, |caller| caller.thread == thread);
+        let shares_membership = core.membership.as_ref().is_some_and(|membership| {
+            let is_used = core
+                .handles
+                .values()
+                .any(|handle| handle.membership == Some(membership.id));
+            // A test may deregister, and at once register on another node.
+            !membership.is_closing
+                && (is_used || membership.connections.endpoint == options.endpoint)
+        });
+        if !shares_membership {
+            core.reporter = Reporter::to(&options.endpoint);
+        }
+        core.reporter.called("NCS_Register", b"");
         let handle = core.new_handle();
         core.handles.insert(
             handle,
@@ -76,10 +106,12 @@ impl<C: Copy + Send + 'static> Sdk<C> {
                 },
             },
         );
-        if core.membership.as_ref().is_some_and(|it| !it.is_closing) {
+        if shares_membership {
             self.request_membership(core, handle);
-        } else if !core.has_reader {
-            let run = move || self.run_reader(&options);
+        } else if core.has_reader {
+            core.next_options = Some(options);
+        } else {
+            let run = move || self.run_reader(options);
             if process::start_thread(c"ncs-reader", STACK, Signals::Blocked, run).is_err() {
                 core.handles.remove(&handle);
                 return Err(Code::NoResources);

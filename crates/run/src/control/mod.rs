@@ -42,6 +42,21 @@ impl Control {
         self.is_stopping
     }
 
+    /// Whether the cluster is that of a run, which no test controls from outside.
+    pub(crate) fn is_of_run(&self) -> bool {
+        self.name.is_none()
+    }
+
+    /// Whether a client waits, or lets time follow the wall clock.
+    pub(crate) fn has_waits(&self) -> bool {
+        !self.waits.is_empty()
+    }
+
+    /// Whether a client waits for a reply, and so decides how far time advances.
+    pub(crate) fn has_waits_that_end(&self) -> bool {
+        self.waits.values().any(Wait::has_end)
+    }
+
     /// The clients that wait for a reply, and their ancestors.
     pub(crate) fn waiting_processes(&self) -> Vec<u32> {
         self.waits

@@ -102,6 +102,10 @@ impl Wait {
         }
     }
 
+    pub(super) fn has_end(&self) -> bool {
+        !matches!(self.until, Until::Never(_))
+    }
+
     pub(super) fn processes(&self) -> &[u32] {
         &self.clients
     }

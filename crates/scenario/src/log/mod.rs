@@ -1,5 +1,6 @@
 //! The event log, as text or as JSON lines.
 
+mod ncssdk;
 mod read;
 mod view;
 
@@ -13,6 +14,7 @@ use quorate_proto::CsError;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::libraries::Vendor;
+pub use ncssdk::{Epoch, NcsCall};
 use quorate_conf::escape;
 pub use read::{LogError, LogLine, LogReader, read_log};
 pub use view::{NodeView, OWN_FLAGS, View};
@@ -185,7 +187,22 @@ pub enum LogEvent {
         /// Whose library it has used, if that is known.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         library: Option<Vendor>,
+        /// Whether libncssdk has opened the connection for itself.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        ncssdk: bool,
     },
+    /// A program has called libncssdk.
+    NcsCall(NcsCall),
+    /// A call of libncssdk has returned.
+    NcsReturn {
+        /// The call.
+        #[serde(flatten)]
+        call: NcsCall,
+        /// As in `NCS_SUCCESS`.
+        result: String,
+    },
+    /// libncssdk has called a program's epoch callback.
+    Epoch(Epoch),
     /// A client disconnected.
     #[serde(alias = "client_gone")]
     ClientDisconnected {
@@ -285,6 +302,9 @@ impl LogEvent {
             | LogEvent::Notification { .. }
             | LogEvent::ClientConnected { .. }
             | LogEvent::ClientDisconnected { .. }
+            | LogEvent::NcsCall(_)
+            | LogEvent::NcsReturn { .. }
+            | LogEvent::Epoch(_)
             | LogEvent::Output { .. }
             | LogEvent::Timer { .. } => true,
             LogEvent::Log { level, .. } => ["info", "notice"].contains(&level.as_ref()),
@@ -428,7 +448,14 @@ impl fmt::Display for LogEvent {
             LogEvent::ClientConnected {
                 client,
                 service,
+                ncssdk: true,
+                ..
+            } => write!(f, "libncssdk connected to {service} as client {client}"),
+            LogEvent::ClientConnected {
+                client,
+                service,
                 library,
+                ..
             } => {
                 write!(f, "client {client} connected to {service}")?;
                 library.map_or(Ok(()), |vendor| write!(f, " with {vendor}'s library"))
@@ -439,6 +466,9 @@ impl fmt::Display for LogEvent {
                 text,
             } => write!(f, "fault: client {client}: {text}"),
             LogEvent::Fault { client: None, text } => write!(f, "fault: {text}"),
+            LogEvent::NcsCall(call) => write!(f, "a program calls {call}"),
+            LogEvent::NcsReturn { call, result } => write!(f, "{call} returns {result}"),
+            LogEvent::Epoch(epoch) => write!(f, "a program receives {epoch}"),
             LogEvent::Timer { timer } => write!(f, "timer {timer} expired"),
             LogEvent::Qdevice { action } => write!(f, "quorum device: {action}"),
             LogEvent::Key {

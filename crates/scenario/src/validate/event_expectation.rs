@@ -3,16 +3,14 @@
 use std::ops::Range;
 
 use quorate_engine::NodeId;
-use quorate_ipc::Service;
 use toml::{Spanned, Value};
 
 use super::situation::States;
 use super::source::Source;
 use crate::api::Argument;
-use crate::client_event::{arguments_of, events_of};
+use crate::client_event::{arguments_of, events_of, sources};
 use crate::error::{ScenarioError, ScenarioErrorKind};
 use crate::event_expectation::{EventExpectation, ExpectedEvent};
-use crate::fault::service_named;
 use crate::raw::RawEvent;
 use crate::values::number;
 
@@ -53,8 +51,14 @@ type Misplaced = (Range<usize>, ScenarioErrorKind);
 fn expected(known: &States, event: &Spanned<RawEvent>) -> Result<ExpectedEvent, Misplaced> {
     let table = event.get_ref();
     let of = table.get("service").map(|name| {
-        let service = name.get_ref().as_str().and_then(service_named);
-        service.ok_or((name.span(), ScenarioErrorKind::Service))
+        let names = Vec::from_iter(sources().map(|(known, _)| known));
+        let service = names
+            .iter()
+            .find(|known| name.get_ref().as_str() == Some(known));
+        let reason = || format!("not a service; expected one of {}", names.join(", "));
+        service
+            .copied()
+            .ok_or_else(|| (name.span(), reason().into()))
     });
     let of = of.transpose()?;
     let (event, names) = named(of, table.get("event"), event.span())?;
@@ -80,6 +84,9 @@ fn expected(known: &States, event: &Spanned<RawEvent>) -> Result<ExpectedEvent, 
                 let known = names.contains(&name.as_str());
                 let value = argument(value).filter(|_| known);
                 let value = value.ok_or_else(|| fail(unknown_argument(&names)))?;
+                if expected.event == "epoch" {
+                    validate_epoch_argument(name, &value).map_err(fail)?;
+                }
                 expected.arguments.push((name.clone(), value));
             }
         }
@@ -89,7 +96,7 @@ fn expected(known: &States, event: &Spanned<RawEvent>) -> Result<ExpectedEvent, 
 
 /// Returns the event and the names of its arguments.
 fn named(
-    of: Option<Service>,
+    of: Option<&str>,
     value: Option<&Spanned<Value>>,
     table: Range<usize>,
 ) -> Result<(String, Vec<&'static str>), Misplaced> {
@@ -104,10 +111,24 @@ fn named(
     match arguments_of(of, event) {
         Some(names) => Ok((event.to_owned(), names)),
         None => {
-            let service = of.map_or("any service", Service::name);
+            let service = of.unwrap_or("any service");
             let reason = format!("not an event of {service}; expected one of {events}");
             Err((span, reason.into()))
         }
+    }
+}
+
+/// Catches a mask, which is how the callback has its nodes in C.
+fn validate_epoch_argument(name: &str, value: &Argument) -> Result<(), ScenarioErrorKind> {
+    match (name, value) {
+        ("members" | "failed", Argument::Nodes(_)) | ("epoch" | "master", Argument::Number(_)) => {
+            Ok(())
+        }
+        ("members" | "failed", _) => {
+            Err("expected a list of node ids, such as [1, 2]; write [] for a mask of 0".into())
+        }
+        ("master", _) => Err("expected a node id".into()),
+        _ => Err("expected a number".into()),
     }
 }
 

@@ -47,7 +47,7 @@ impl Behaviours {
             (_, Argument::Message(_, size)) => size.checked_ilog(4).unwrap_or(0),
             (_, Argument::Number(_) | Argument::Text(_)) => 0,
         });
-        let shape = shape.fold(hash((event.service.name(), event.name)), |all, one| {
+        let shape = shape.fold(hash((event.service, event.name)), |all, one| {
             hash((all, one))
         });
         let has_nodes = |(_, argument): &_| matches!(argument, Argument::Nodes(_));

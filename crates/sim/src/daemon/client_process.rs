@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use quorate_ipc::Service;
+use quorate_scenario::client_event::NCSSDK;
 
 use super::{Connection, SimDaemons};
 
@@ -44,13 +44,14 @@ pub(super) struct ClientProcesses {
 }
 
 impl ClientProcesses {
-    pub(super) fn connected(&mut self, id: u32, service: Service, now: Duration) {
+    pub(super) fn connected(&mut self, connection: &Connection, now: Duration) {
+        let id = connection.process;
         let Some(all) = &mut self.all else { return };
         if !all.iter().any(|process| process.id == id) {
             self.new.push(id);
         }
         let mut known = all.iter_mut();
-        let service = service.name();
+        let service = connection.api_name();
         match known.find(|process| process.id == id && process.service == service) {
             Some(process) => process.connected = now,
             None => all.push(ClientProcess {
@@ -113,9 +114,22 @@ impl ClientProcesses {
 }
 
 impl Connection {
+    /// The name of the API through which the program uses the connection.
+    fn api_name(&self) -> &'static str {
+        if self.is_internal {
+            NCSSDK
+        } else {
+            self.service.name()
+        }
+    }
+
     /// The number of these events that its client has to read.
     fn expected(&self, events: usize) -> usize {
-        if self.expects_events { events } else { 0 }
+        if self.expects_events && !self.is_internal {
+            events
+        } else {
+            0
+        }
     }
 }
 
@@ -124,7 +138,7 @@ fn find<'a>(
     connection: &Connection,
 ) -> Option<&'a mut ClientProcess> {
     let mut all = all.iter_mut();
-    let (id, service) = (connection.process, connection.service.name());
+    let (id, service) = (connection.process, connection.api_name());
     all.find(|process| process.id == id && process.service == service)
 }
 

@@ -2,6 +2,7 @@
 
 use quorate_ipc::Service;
 use quorate_ipc::server::{ClientInfo, ConnId};
+use quorate_proto::ncs_report::MARKED_MESSAGE_SIZE;
 use quorate_scenario::log::LogEvent;
 
 use super::{Client, Connection, DaemonError, SimDaemons};
@@ -37,6 +38,7 @@ impl SimDaemons {
                 .counters
                 .is_check
                 .is_some_and(|is| is(self.process_of(conn))),
+            is_internal: info.requested_size == MARKED_MESSAGE_SIZE,
             is_subscribed: false,
             expects_events: service != Service::Cpg,
             requests: 0,
@@ -44,13 +46,13 @@ impl SimDaemons {
         };
         self.connections.insert(conn, connection);
         self.trace.connected(node);
-        self.processes
-            .connected(connection.process, service, self.cluster.now());
+        self.processes.connected(&connection, self.cluster.now());
         self.hold_events_of(conn);
         let event = LogEvent::ClientConnected {
             client: number,
             service: service.name().into(),
             library: self.libraries.of(info),
+            ncssdk: connection.is_internal,
         };
         self.cluster.record_on(node, event);
     }

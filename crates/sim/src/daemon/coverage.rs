@@ -5,17 +5,23 @@ use std::collections::BTreeMap;
 use quorate_engine::NodeId;
 use quorate_ipc::Service;
 use quorate_proto::CsError;
-use quorate_scenario::client_event::{ClientEvent, events_of};
+use quorate_scenario::client_event::{ClientEvent, NCSSDK, events_of};
 use quorate_scenario::fault::Function;
+use quorate_scenario::log::Epoch;
 use quorate_scenario::{Behaviour, Counts, Coverage};
 
 use super::behaviours::Behaviours;
 use super::{Connection, SimDaemons};
 
-/// The counts of all nodes.
+const EPOCH: (&str, &str) = (NCSSDK, "epoch");
+const EVICTION: (&str, &str) = (NCSSDK, "epoch (Members == 0)");
+
+/// The counts of all nodes. What libncssdk does for itself guides a search, but is not counted as the program's.
 #[derive(Debug, Default)]
 pub(super) struct Counters {
     calls: BTreeMap<&'static str, u64>,
+    internal_calls: Counts,
+    ncs_calls: Counts,
     /// By service and callback.
     events: BTreeMap<(&'static str, &'static str), u64>,
     errors: Counts,
@@ -25,15 +31,19 @@ pub(super) struct Counters {
 }
 
 impl Counters {
-    pub(super) fn call(&mut self, node: NodeId, function: Function) {
+    pub(super) fn call(&mut self, client: Connection, function: Function) {
+        let node = client.node;
         match &mut self.behaviours {
             Some(all) if function.subscribes().is_some() => all.change(node, function.name),
             Some(all) => all.add(node, function.name),
             None => {}
         }
+        if client.is_internal {
+            return self.internal_calls.add(function.name, 1);
+        }
         *self.calls.entry(function.name).or_default() += 1;
         if function.connects() {
-            for event in events_of(Some(function.service)) {
+            for event in events_of(Some(function.service.name())) {
                 self.events
                     .entry((function.service.name(), event))
                     .or_default();
@@ -41,32 +51,58 @@ impl Counters {
         }
     }
 
-    pub(super) fn event(&mut self, node: NodeId, event: &ClientEvent) {
+    pub(super) fn event(&mut self, client: Connection, event: &ClientEvent) {
         if let Some(behaviours) = &mut self.behaviours {
-            behaviours.event(node, event);
+            behaviours.event(client.node, event);
         }
-        *self
-            .events
-            .entry((event.service.name(), event.name))
-            .or_default() += 1;
+        if !client.is_internal {
+            *self.events.entry((event.service, event.name)).or_default() += 1;
+        }
     }
 
-    pub(super) fn reply(&mut self, node: NodeId, error: CsError) {
+    pub(super) fn reply(&mut self, client: Connection, error: CsError) {
         if error != CsError::CS_OK {
-            self.error(node, &error.to_string());
+            self.error(client, &error.to_string());
         }
     }
 
-    fn error(&mut self, node: NodeId, name: &str) {
-        self.errors.add(name, 1);
+    fn error(&mut self, client: Connection, name: &str) {
+        if !client.is_internal {
+            self.errors.add(name, 1);
+        }
         if let Some(behaviours) = &mut self.behaviours {
-            behaviours.add(node, name);
+            behaviours.add(client.node, name);
         }
     }
 
     /// The client library returns the error without a request, so the calls cannot be counted.
-    pub(super) fn connection_lost(&mut self, node: NodeId) {
-        self.error(node, "lost connection (CS_ERR_LIBRARY)");
+    pub(super) fn connection_lost(&mut self, client: Connection) {
+        self.error(client, "lost connection (CS_ERR_LIBRARY)");
+    }
+
+    pub(super) fn ncs_call(&mut self, function: &str) {
+        self.ncs_calls.add(function, 1);
+        for event in [EPOCH, EVICTION] {
+            self.events.entry(event).or_default();
+        }
+    }
+
+    pub(super) fn ncs_return(&mut self, node: NodeId, result: &str) {
+        if result != "NCS_SUCCESS" {
+            self.errors.add(result, 1);
+            if let Some(behaviours) = &mut self.behaviours {
+                behaviours.add(node, result);
+            }
+        }
+    }
+
+    pub(super) fn epoch(&mut self, epoch: &Epoch) {
+        let event = if epoch.members.is_empty() {
+            EVICTION
+        } else {
+            EPOCH
+        };
+        *self.events.entry(event).or_default() += 1;
     }
 }
 
@@ -75,10 +111,10 @@ impl SimDaemons {
     pub(super) fn count(
         &mut self,
         connection: Connection,
-        count: impl FnOnce(&mut Counters, NodeId),
+        count: impl FnOnce(&mut Counters, Connection),
     ) {
         if !connection.is_check {
-            count(&mut self.trace.counters, connection.node);
+            count(&mut self.trace.counters, connection);
         }
     }
 
@@ -108,6 +144,8 @@ impl SimDaemons {
     pub fn coverage(&self) -> Coverage {
         let counters = &self.trace.counters;
         let mut coverage = Coverage {
+            calls: counters.ncs_calls.clone(),
+            internal_calls: counters.internal_calls.clone(),
             errors: counters.errors.clone(),
             ..Coverage::default()
         };

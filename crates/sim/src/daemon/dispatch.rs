@@ -143,7 +143,7 @@ impl SimDaemons {
         for (conn, connection) in closed.collect::<Vec<_>>() {
             let unread = self.server.unread_events(conn);
             self.trace.mark_unread(conn, unread);
-            self.count(connection, |all, node| all.connection_lost(node));
+            self.count(connection, |all, client| all.connection_lost(client));
             self.processes.lost(&connection, unread, self.cluster.now());
             self.connections.remove(&conn);
             self.held.remove(conn);

@@ -20,7 +20,9 @@ impl SimDaemons {
     ///
     /// If polling fails.
     pub fn wait(&mut self, limit: Option<Duration>) -> Result<bool, DaemonError> {
-        Ok(self.server.wait(limit)?)
+        let is_readable = self.server.wait(limit)?;
+        self.ncs_reports.read();
+        Ok(is_readable)
     }
 
     /// Whether a client or a watched descriptor has to be served before virtual time may advance.
@@ -57,7 +59,8 @@ impl SimDaemons {
         let some_closed = !self.closed.is_empty();
         let limit = if some_closed { Some(EXIT_GRACE) } else { limit };
         let events = self.poll(limit)?;
-        let anything = some_closed || !events.is_empty();
+        let has_reports = self.handle_ncs_reports();
+        let anything = some_closed || has_reports || !events.is_empty();
         if events.is_empty() {
             self.reap_closed()?;
         }
@@ -122,7 +125,7 @@ impl SimDaemons {
     ) -> Result<(), E> {
         if let (Some(connection), Some(function)) = (self.connections.get(&conn), function) {
             let node = connection.node;
-            self.count(*connection, |all, node| all.call(node, function));
+            self.count(*connection, |all, client| all.call(client, function));
             on_call(&mut self.cluster, &Call { node, function })?;
             self.dispatch_all()?;
         }

@@ -53,6 +53,7 @@ mod event_loop;
 mod fault_injection;
 mod flow_control;
 mod lockstep;
+mod ncssdk;
 mod node_services;
 mod overflow;
 mod retries;
@@ -79,6 +80,8 @@ use client_process::ClientProcesses;
 use fault_injection::HeldMessages;
 use flow_control::FlowControl;
 pub use lockstep::HeldOutput;
+pub use ncssdk::NcsProcess;
+use ncssdk::NcsReports;
 use node_services::NodeServices;
 pub use overflow::Overflow;
 use overflow::limits;
@@ -125,6 +128,8 @@ struct Connection {
     process: u32,
     /// The client belongs to a check or a property, and not to a program.
     is_check: bool,
+    /// Whether libncssdk has opened the connection for itself.
+    is_internal: bool,
     /// The client receives events.
     is_subscribed: bool,
     /// The client has reason to read its events. Corosync sends cpg's rings also to one that has never joined a group.
@@ -152,6 +157,7 @@ pub struct SimDaemons {
     activity: bool,
     held: HeldMessages,
     trace: Trace,
+    ncs_reports: NcsReports,
     processes: ClientProcesses,
     libraries: ClientLibraries,
     /// User id of the simulation.
@@ -187,7 +193,12 @@ impl SimDaemons {
     fn with_server(cluster: Cluster, mut server: Server) -> Result<Self, DaemonError> {
         server.record_sent();
         let owner = server.user_id();
+        let path = server.runtime_dir().to_owned();
+        let ncs_reports =
+            NcsReports::create(&path).map_err(|error| DaemonError::Directory { path, error })?;
+        server.watch_unreported(ncs_reports.fd())?;
         let mut daemons = Self {
+            ncs_reports,
             cluster,
             libraries: ClientLibraries::new(server.runtime_dir()),
             server,

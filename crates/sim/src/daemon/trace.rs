@@ -16,7 +16,8 @@ use super::{Connection, SimDaemons};
 /// Events sent to clients, once tracing is on.
 #[derive(Debug, Default)]
 pub(super) struct Trace {
-    events: Option<Vec<(ConnId, Delivered)>>,
+    /// An epoch callback has no connection.
+    events: Option<Vec<(Option<ConnId>, Delivered)>>,
     connected: BTreeSet<NodeId>,
     pub(super) counters: Counters,
 }
@@ -25,10 +26,24 @@ impl Trace {
     /// Marks the last `count` events of a connection as unread.
     pub(super) fn mark_unread(&mut self, conn: ConnId, mut count: usize) {
         for (other, event) in self.events.iter_mut().flatten().rev() {
-            if *other == conn {
+            if *other == Some(conn) {
                 event.read = count == 0;
                 count = count.saturating_sub(1);
             }
+        }
+    }
+
+    /// Records a callback that the program has got.
+    pub(super) fn add_callback(&mut self, node: NodeId, event: ClientEvent) {
+        if let Some(events) = &mut self.events {
+            events.push((
+                None,
+                Delivered {
+                    node,
+                    event,
+                    read: true,
+                },
+            ));
         }
     }
 
@@ -46,6 +61,7 @@ impl SimDaemons {
     /// The events sent to clients since [`trace_clients`](Self::trace_clients), in order, and
     /// whether the client has read them.
     pub fn client_trace(&mut self) -> ClientTrace {
+        self.handle_ncs_reports();
         for conn in self.connections.keys().copied().collect::<Vec<_>>() {
             let unread = self.server.unread_events(conn);
             self.trace.mark_unread(conn, unread);
@@ -88,14 +104,17 @@ impl SimDaemons {
             };
             self.cluster.record_on(connection.node, event);
         }
-        self.count(connection, |all, node| all.event(node, &event));
+        self.count(connection, |all, client| all.event(client, &event));
+        if connection.is_internal {
+            return;
+        }
         self.processes.event_sent(&connection);
         if event.name.ends_with("deliver") {
             self.processes.message_sent(&connection, self.cluster.now());
         }
         if let Some(events) = &mut self.trace.events {
             let (node, read) = (connection.node, true);
-            events.push((sent.conn, Delivered { node, event, read }));
+            events.push((Some(sent.conn), Delivered { node, event, read }));
         }
     }
 
@@ -123,7 +142,7 @@ impl SimDaemons {
         const ERROR: usize = 16;
         let error = bytes.get(ERROR..).and_then(|rest| rest.first_chunk());
         let error = CsError::from_reply(error.map_or(0, |bytes| i32::from_ne_bytes(*bytes)));
-        self.count(connection, |all, node| all.reply(node, error));
+        self.count(connection, |all, client| all.reply(client, error));
         let (client, reply) = (connection.number, error.to_string());
         self.trace_call(connection, LogEvent::Reply { client, reply });
     }

@@ -61,14 +61,16 @@ impl Generator {
     /// Takes what programs did in [the history without steps](Self::nothing). Steps wait for the functions that they
     /// called there, and hold the events of their services.
     pub fn learn(&mut self, coverage: &Coverage) {
-        for (name, times) in &coverage.calls.0 {
+        let mut calls = coverage.calls.clone();
+        calls.merge(coverage.internal_calls.clone());
+        for (name, times) in &calls.0 {
             let Some(function) = Function::named(name) else {
                 continue;
             };
             // Only the order of magnitude counts, which stays if threads race.
             let weight = match *times / self.base.scenario().config.nodes().len().max(1) as u64 {
                 // Programs make most other calls only when they connect, however many those are.
-                _ if !function.has_reply() => 4 * coverage.calls.0.len(),
+                _ if !function.has_reply() => 4 * calls.0.len(),
                 0..10 => 1,
                 _ => 4,
             };

@@ -1,0 +1,90 @@
+//! Tells a simulated cluster about calls and callbacks: see [`quorate_proto::ncs_report`].
+
+use std::fs::{self, File};
+use std::io::Write as _;
+use std::os::unix::fs::{FileTypeExt as _, OpenOptionsExt as _};
+use std::path::{Path, PathBuf};
+
+use quorate_client::Endpoint;
+use quorate_proto::ncs_report::{FIFO, News, Report};
+
+use crate::Code;
+
+/// The directory of the simulated node. On a real corosync it is `None`, and the methods do nothing.
+pub(super) struct Reporter(Option<PathBuf>);
+
+impl Reporter {
+    pub(super) const SILENT: Self = Self(None);
+
+    pub(super) fn to(endpoint: &Endpoint) -> Self {
+        match endpoint {
+            Endpoint::RunDir(run_dir) => Self(Some(run_dir.clone())),
+            Endpoint::Corosync | Endpoint::Filesystem(_) => Self::SILENT,
+        }
+    }
+
+    pub(super) fn called(&self, function: &str, key: &[u8]) {
+        self.send(|| {
+            // Programs often pass a string with its terminating NUL.
+            let key = key.strip_suffix(b"\0").unwrap_or(key);
+            News::Call {
+                function: function.to_owned(),
+                key: key.escape_ascii().to_string(),
+            }
+        });
+    }
+
+    pub(super) fn returned(&self, code: Code) {
+        self.send(|| News::Return(name_in_c(code).to_owned()));
+    }
+
+    pub(super) fn send(&self, news: impl FnOnce() -> News) {
+        if let Some(run_dir) = &self.0 {
+            // The cluster may have ended, or be of an earlier release. The program must work all the same.
+            let _ = write(run_dir, news());
+        }
+    }
+}
+
+fn write(run_dir: &Path, news: News) -> Option<()> {
+    let number_in = |path: &Path| {
+        path.file_name()?
+            .to_str()?
+            .trim_start_matches("node")
+            .parse()
+            .ok()
+    };
+    let thread = fs::read_link("/proc/thread-self").unwrap_or_default();
+    let report = Report {
+        node: number_in(run_dir)?,
+        process: std::process::id(),
+        thread: number_in(&thread).unwrap_or_default(),
+        news,
+    };
+    // A writer that is also a reader never gets SIGPIPE.
+    let mut fifo = File::options()
+        .read(true)
+        .write(true)
+        .custom_flags(libc::O_NONBLOCK | libc::O_NOFOLLOW)
+        .open(run_dir.with_file_name(FIFO))
+        .ok()?;
+    if !fifo.metadata().ok()?.file_type().is_fifo() {
+        return None;
+    }
+    fifo.write_all(format!("{report}\n").as_bytes()).ok()
+}
+
+fn name_in_c(code: Code) -> &'static str {
+    match code {
+        Code::Success => "NCS_SUCCESS",
+        Code::Failure => "NCS_FAILURE",
+        Code::BadParameter => "NCS_BAD_PARAMETER",
+        Code::NotSupported => "NCS_NOT_SUPPORTED",
+        Code::NoResources => "NCS_NO_RESOURCES",
+        Code::TryLockHeld => "NCS_TRYLOCK_HELD",
+        Code::AllocError => "NCS_ALLOC_ERROR",
+        Code::Unknown => "NCS_UNKNOWN",
+        Code::NotMember => "NCS_NOT_MEMBER",
+        Code::BadHandle => "NCS_BAD_HANDLE",
+    }
+}

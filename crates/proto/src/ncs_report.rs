@@ -1,0 +1,90 @@
+//! What libncssdk tells a simulated cluster about the program's calls and callbacks.
+//!
+//! Epochs and locks exist only inside the library, so a simulated daemon cannot see them in its traffic. On a simulated node
+//! the library therefore writes one line for each [`Report`] into the cluster's FIFO. Unlike a connection, the FIFO also works
+//! while the node's corosync is down. On a real corosync the library reports nothing.
+
+use std::fmt;
+
+/// The name of the FIFO, which is beside the directories of the nodes.
+pub const FIFO: &str = "ncssdk-reports";
+
+/// The message size that libncssdk requests of a simulated node. It marks a connection as not the program's own.
+pub const MARKED_MESSAGE_SIZE: u32 = (1 << 20) - 8;
+
+/// The start of the names of libncssdk's threads.
+pub const THREAD_PREFIX: &str = "ncs-";
+
+/// A line of the FIFO.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Report {
+    /// The node of the program.
+    pub node: u32,
+    /// The id of the process in its own PID namespace.
+    pub process: u32,
+    /// The id of the thread in that namespace.
+    pub thread: u32,
+    /// What has happened.
+    pub news: News,
+}
+
+/// What libncssdk reports.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum News {
+    /// The thread begins a call.
+    Call {
+        /// As in `NCS_Lock`.
+        function: String,
+        /// The key of the lock in printable ASCII, or nothing.
+        key: String,
+    },
+    /// The thread's call returns this result, as in `NCS_SUCCESS`.
+    Return(String),
+    /// The thread runs an epoch callback with these arguments: `GroupEpoch`, `Members`, `FailedMask` and `MasterMask`.
+    Epoch([u32; 4]),
+    /// The library's thread has unfinished work although it may be asleep: a callback, or a request to repeat.
+    Busy,
+    /// The library's thread has finished that work.
+    Idle,
+}
+
+impl Report {
+    /// Parses a line without its end. `None` for what a later release has added.
+    #[must_use]
+    pub fn parse(line: &str) -> Option<Self> {
+        let fields = Vec::from_iter(line.split('\t'));
+        let number = |index: usize| fields.get(index)?.parse().ok();
+        let news = match *fields.get(3..)? {
+            ["call", function, key] => News::Call {
+                function: function.to_owned(),
+                key: key.to_owned(),
+            },
+            ["return", result] => News::Return(result.to_owned()),
+            ["epoch", ..] => News::Epoch([number(4)?, number(5)?, number(6)?, number(7)?]),
+            ["busy"] => News::Busy,
+            ["idle"] => News::Idle,
+            _ => return None,
+        };
+        Some(Self {
+            node: number(0)?,
+            process: number(1)?,
+            thread: number(2)?,
+            news,
+        })
+    }
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}\t{}\t{}\t", self.node, self.process, self.thread)?;
+        match &self.news {
+            News::Call { function, key } => write!(f, "call\t{function}\t{key}"),
+            News::Return(result) => write!(f, "return\t{result}"),
+            News::Epoch([epoch, members, failed, master]) => {
+                write!(f, "epoch\t{epoch}\t{members}\t{failed}\t{master}")
+            }
+            News::Busy => f.write_str("busy"),
+            News::Idle => f.write_str("idle"),
+        }
+    }
+}

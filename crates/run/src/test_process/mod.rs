@@ -1,0 +1,177 @@
+//! Lets libncssdk work in the process of a test that controls the cluster.
+//!
+//! Time ignores a test's process, and advances only when the test asks for that. libncssdk needs two exceptions:
+//!
+//! * The library's threads turn corosync's events into epochs. Time waits for those threads, so that the callbacks of a
+//!   change have run, or can be dispatched, when the test's `wait_idle` returns.
+//! * A thread in `NCS_Register` or `NCS_Lock` waits for messages, and cannot ask for time meanwhile. So such a call counts as a
+//!   request to advance time until the call returns.
+//!
+//! A test's process is one that has selected its node while it ran. Programs have their node in their initial environment.
+
+mod watchdog;
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::time::Duration;
+
+use quorate_proto::ncs_report::THREAD_PREFIX;
+use quorate_schedule::process::{ancestors, run_dir_of};
+use quorate_schedule::{Agenda, ChosenThreads, Goal, StepDue, read_of_threads};
+use quorate_sim::daemon::{NcsProcess, SimDaemons};
+
+pub(crate) use watchdog::Watchdog;
+
+/// The virtual time that passes by itself while the test waits for a lock that a program holds.
+const LONGEST_LOCK_WAIT: Duration = Duration::from_secs(600);
+
+/// The real time for which a sleeping thread of the library counts as busy. A callback may wait for the test itself.
+const PATIENCE: Duration = Duration::from_secs(2);
+
+/// The processes of tests that use libncssdk.
+#[derive(Debug, Default)]
+pub(crate) struct TestProcesses {
+    /// `None` for a process that is a program.
+    known: BTreeMap<u32, Option<TestProcess>>,
+    /// The thread that runs the test, if that is not the first thread of its process.
+    pub(crate) test_thread: Option<u32>,
+}
+
+#[derive(Debug, Default)]
+struct TestProcess {
+    /// The process itself and its ancestors.
+    lineage: Vec<u32>,
+    watched: ChosenThreads,
+    work: Work,
+}
+
+/// What the library has reported of a process.
+#[derive(Debug, Default)]
+struct Work {
+    /// The threads that are in a call, and since when.
+    callers: BTreeMap<u32, Duration>,
+    /// Whether a thread of the library has unfinished work.
+    is_busy: bool,
+    /// How many threads the library must have. A new thread is recognized only once it has set its name.
+    least_threads: usize,
+}
+
+impl Work {
+    fn add(&mut self, reported: &NcsProcess) {
+        self.callers.extend(
+            reported
+                .calls
+                .iter()
+                .map(|(thread, (_, since))| (*thread, *since)),
+        );
+        self.is_busy |= reported
+            .busy
+            .values()
+            .any(|since| since.elapsed() < PATIENCE);
+        if reported.reported_at.elapsed() < PATIENCE {
+            // The callback thread never ends, and a call that waits also has the reader.
+            self.least_threads = if self.callers.is_empty() { 1 } else { 2 };
+        }
+    }
+}
+
+/// Whether a process exists and is no zombie, which has no executable.
+fn is_alive(process: u32) -> bool {
+    std::fs::read_link(format!("/proc/{process}/exe")).is_ok()
+}
+
+/// Whether a process has selected a node of this cluster while it ran.
+fn is_test(process: u32, cluster: &Path) -> bool {
+    is_alive(process) && run_dir_of(process).is_none_or(|run_dir| !run_dir.starts_with(cluster))
+}
+
+impl TestProcesses {
+    /// Takes over what libncssdk has reported.
+    pub(crate) fn update(&mut self, daemons: &mut SimDaemons) {
+        if daemons.ncs_processes().is_empty() {
+            return;
+        }
+        // Only a connection proves the id: a process on a private node reports the id of another PID namespace.
+        for client in daemons.clients() {
+            self.known.entry(client.pid).or_insert_with(|| {
+                let new = || TestProcess {
+                    lineage: ancestors(client.pid),
+                    ..TestProcess::default()
+                };
+                is_test(client.pid, daemons.server().runtime_dir()).then(new)
+            });
+        }
+        let reported = daemons.ncs_processes();
+        self.known.retain(|id, test| {
+            if !is_alive(*id) {
+                reported.retain(|(_, other), _| other != id);
+                return false;
+            }
+            if let Some(test) = test {
+                test.work = Work::default();
+                let own = reported.iter().filter(|((_, other), _)| other == id);
+                own.for_each(|(_, process)| test.work.add(process));
+            }
+            true
+        });
+    }
+
+    fn all(&self) -> impl Iterator<Item = (u32, &TestProcess)> {
+        self.known
+            .iter()
+            .filter_map(|(id, test)| Some((*id, test.as_ref()?)))
+    }
+
+    /// The tests that are in a call, and their ancestors. Time ignores them as it ignores a waiting control client.
+    pub(crate) fn waiting_processes(&self) -> impl Iterator<Item = u32> {
+        let waiting = self.all().filter(|(_, test)| !test.work.callers.is_empty());
+        waiting.flat_map(|(_, test)| test.lineage.iter().copied())
+    }
+
+    /// Whether the library has work left in a test, so that the cluster has not settled.
+    pub(crate) fn are_busy(&self) -> bool {
+        self.all().any(|(_, test)| test.work.is_busy)
+    }
+
+    /// How far time has to advance for the calls of tests. `wake_up` is the next deadline of a program.
+    pub(crate) fn goal(&self, agenda: &Agenda, wake_up: Option<Duration>) -> Goal {
+        let step = match agenda.step {
+            StepDue::At(at) => Some(at),
+            StepDue::Never | StepDue::Settled(_) => None,
+        };
+        let mut goal = Goal::None;
+        for (id, test) in self.all() {
+            for (thread, since) in &test.work.callers {
+                // While another thread waits for a lock, the test may want to see that the holder keeps it.
+                let holds_up_test = *thread == self.test_thread.unwrap_or(id);
+                let next = wake_up.into_iter().chain(step).min();
+                match next {
+                    Some(at) if holds_up_test && at <= *since + LONGEST_LOCK_WAIT => {
+                        return Goal::Time(at);
+                    }
+                    _ => goal = Goal::Settled,
+                }
+            }
+        }
+        goal
+    }
+
+    /// Examines the library's threads and its callers, and returns whether all are blocked.
+    pub(crate) fn examine(&mut self) -> bool {
+        self.known.iter_mut().all(|(id, test)| {
+            let Some(test) = test else { return true };
+            let mut threads = read_of_threads(*id, "comm");
+            let named = threads
+                .values()
+                .filter(|name| name.starts_with(THREAD_PREFIX))
+                .count();
+            threads.retain(|thread, name| {
+                name.starts_with(THREAD_PREFIX) || test.work.callers.contains_key(thread)
+            });
+            named >= test.work.least_threads
+                && test
+                    .watched
+                    .examine(*id, &Vec::from_iter(threads.into_keys()))
+        })
+    }
+}

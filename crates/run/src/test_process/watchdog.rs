@@ -1,0 +1,182 @@
+//! Tells a test why it hangs, if it waits for something that only the test itself could bring about.
+//!
+//! The client libraries print nothing, and the server of a C test has no standard error. So the message goes to the standard
+//! error of the process that waits. The call is not ended: another thread or process may still end the wait.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::Write as _;
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::time::{Duration, Instant};
+
+use quorate_scenario::{DaemonState, NodeId, Nodes};
+use quorate_schedule::process::{children, run_dir_of};
+use quorate_schedule::read_of_threads;
+use quorate_sim::daemon::SimDaemons;
+use rustix::fs::OFlags;
+
+use super::is_test;
+
+/// The real time between two looks. A message follows if nothing has changed between them.
+const INTERVAL: Duration = Duration::from_secs(2);
+
+/// Names the descriptor of the test's standard error, if that is not 2: pytest shows descriptor 2 only after the test.
+const TEST_STDERR: &str = "QUORATE_TEST_STDERR";
+
+/// Parts of the names of the kernel's functions in which the client libraries wait.
+const LIBRARY_WAITS: [&str; 3] = ["futex", "poll", "unix_stream"];
+
+/// A process that may hang.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Clone)]
+struct Suspect {
+    process: u32,
+    /// A virtual time that stays the same during one wait.
+    since: Duration,
+    message: String,
+}
+
+#[derive(Debug)]
+pub(crate) struct Watchdog {
+    looked_at: Instant,
+    suspects: BTreeSet<Suspect>,
+    told: BTreeSet<Suspect>,
+}
+
+impl Watchdog {
+    pub(crate) fn new() -> Self {
+        Self {
+            looked_at: Instant::now(),
+            suspects: BTreeSet::new(),
+            told: BTreeSet::new(),
+        }
+    }
+
+    /// Looks at the tests if that is due, and returns the real time until the next look.
+    pub(crate) fn look(
+        &mut self,
+        daemons: &mut SimDaemons,
+        test_thread: Option<u32>,
+        is_time_stopped: bool,
+    ) -> Duration {
+        if let Some(rest) = INTERVAL.checked_sub(self.looked_at.elapsed()) {
+            return rest;
+        }
+        let mut suspects = callers(daemons, test_thread, is_time_stopped);
+        if suspects.is_empty() && is_time_stopped {
+            suspects = sleepers(daemons);
+        }
+        let lasting = &suspects & &self.suspects;
+        for suspect in lasting.difference(&self.told) {
+            tell(suspect);
+        }
+        *self = Self {
+            looked_at: Instant::now(),
+            suspects,
+            told: lasting,
+        };
+        INTERVAL
+    }
+}
+
+/// The processes whose own thread is in a call of libncssdk.
+fn callers(
+    daemons: &mut SimDaemons,
+    test_thread: Option<u32>,
+    is_time_stopped: bool,
+) -> BTreeSet<Suspect> {
+    let mut calls = Vec::new();
+    for (&(node, process), reported) in &*daemons.ncs_processes() {
+        let call = reported.calls.get(&test_thread.unwrap_or(process));
+        calls.extend(call.map(|(call, since)| (node, process, call.clone(), *since)));
+    }
+    let cluster = daemons.cluster();
+    let mut suspects = BTreeSet::new();
+    for (node, process, call, since) in calls {
+        // This also rules out an id from another PID namespace.
+        if !read_of_threads(process, "comm")
+            .values()
+            .any(|name| name.trim_end() == "ncs-reader")
+        {
+            continue;
+        }
+        let reason = if !is_test(process, daemons.server().runtime_dir()) {
+            if !is_time_stopped || cluster.is_idle() {
+                continue;
+            }
+            "virtual time stands still; let the test advance it, as quorate_wait_connected() does"
+        } else if is_paused(cluster, node) {
+            "the node is paused; resume it before the call"
+        } else if call.function == "NCS_Lock" {
+            "the lock has a holder, or a fault holds the request back; release the lock first, or use NCS_TryLock"
+        } else {
+            "a fault or a stopped program holds the reply back; end that before the call"
+        };
+        let message = format!("{call} on node {node} does not return, because {reason}");
+        suspects.insert(Suspect {
+            process,
+            since,
+            message,
+        });
+    }
+    suspects
+}
+
+/// The connected tests whose threads all wait as in a client library.
+fn sleepers(daemons: &SimDaemons) -> BTreeSet<Suspect> {
+    let cluster = daemons.cluster();
+    let mut suspects = BTreeSet::new();
+    for client in daemons.clients() {
+        let process = client.pid;
+        let is_waiting = |wchan: &String| LIBRARY_WAITS.iter().any(|part| wchan.contains(part));
+        let has_program = || {
+            children(process)
+                .into_iter()
+                .any(|child| run_dir_of(child).is_some())
+        };
+        if !is_test(process, daemons.server().runtime_dir())
+            || !read_of_threads(process, "wchan").values().all(is_waiting)
+            || has_program()
+        {
+            continue;
+        }
+        let node = client.node;
+        let advice = if is_paused(cluster, node) {
+            "the node is paused; resume it before you call its corosync"
+        } else if cluster.is_idle() {
+            "the cluster is idle, so no further event will come; dispatch with CS_DISPATCH_ALL or NCS_DISPATCH_ALL"
+        } else {
+            "virtual time stands still; call quorate_wait_idle() before you wait for an event, or start the cluster with --pace real"
+        };
+        let message = format!("the test is blocked on node {node}, and {advice}");
+        suspects.insert(Suspect {
+            process,
+            since: cluster.now(),
+            message,
+        });
+    }
+    suspects
+}
+
+fn is_paused(cluster: &dyn Nodes, node: NodeId) -> bool {
+    cluster.daemon_state(node) == Some(DaemonState::Paused)
+}
+
+fn tell(suspect: &Suspect) {
+    let line = format!("quorate: {}\n", suspect.message);
+    // Nobody could be told of a failure to write.
+    if suspect.process == std::process::id() {
+        let _ = std::io::stderr().write_all(line.as_bytes());
+        return;
+    }
+    let descriptor = match std::env::var(TEST_STDERR) {
+        Ok(named) if suspect.process == std::os::unix::process::parent_id() => named,
+        _ => "2".to_owned(),
+    };
+    let flags = OFlags::NONBLOCK | OFlags::NOCTTY;
+    let path = format!("/proc/{}/fd/{descriptor}", suspect.process);
+    let stderr = File::options()
+        .append(true)
+        .custom_flags(flags.bits() as i32)
+        .open(path);
+    let _ = stderr.and_then(|mut stderr| stderr.write_all(line.as_bytes()));
+}

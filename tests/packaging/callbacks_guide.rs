@@ -1,0 +1,99 @@
+//! The commands and files of "Unit-test your callbacks" work with an installation in a private prefix.
+
+use std::fs;
+
+use quorate_testkit::compile::make;
+use quorate_testkit::{Requirements, Shell, Suite, add_tests, source_root};
+
+const GUIDE: &str = include_str!("../../docs/guide/unit-test-callbacks.md");
+
+pub(crate) fn run(suite: &mut Suite) {
+    let needs = Requirements::none()
+        .ours()
+        .programs(&["make", "cc", "pkg-config"]);
+    add_tests!(
+        suite,
+        &needs,
+        [excerpts_are_in_example, commands_print_what_guide_shows]
+    );
+    for (tool, script, passed) in [
+        (
+            "cmake",
+            "cmake -B b; cmake --build b; ctest --test-dir b",
+            "100% tests passed",
+        ),
+        ("meson", "meson setup b; meson test -C b", "subtests passed"),
+        (
+            "automake",
+            "autoreconf --install; mkdir b; cd b; ../configure; make check",
+            "PASS: test_monitor",
+        ),
+    ] {
+        suite.test_with(&format!("{tool}_runs_tests"), &needs.clone().program(tool), move || {
+            let shell = example();
+            make("install", &[format!("PREFIX={}", shell.path("prefix").display())]);
+            let variables = "export MAKEFLAGS= PKG_CONFIG_PATH=$PWD/prefix/lib/pkgconfig PATH=$PWD/prefix/bin:$PATH";
+            let mut command = std::process::Command::new("sh");
+            command.args(["-ec", &format!("{variables}; {script}")]).current_dir(shell.path(""));
+            let output = crate::output_of(&mut command);
+            assert!(output.contains(passed), "{output}");
+        });
+    }
+}
+
+/// A copy of `examples/callbacks`.
+fn example() -> Shell {
+    let shell = Shell::new("callbacks");
+    for file in fs::read_dir(source_root().join("examples/callbacks"))
+        .expect("the example exists")
+        .flatten()
+    {
+        if file.path().is_file() {
+            fs::copy(file.path(), shell.0.path().join(file.file_name()))
+                .expect("the directory is writable");
+        }
+    }
+    shell
+}
+
+/// The language and the text of each block of code.
+fn blocks() -> impl Iterator<Item = (&'static str, &'static str)> {
+    GUIDE
+        .split("```")
+        .skip(1)
+        .step_by(2)
+        .filter_map(|block| block.split_once('\n'))
+}
+
+fn text_in(language: &str) -> String {
+    blocks()
+        .filter(|block| block.0 == language)
+        .map(|block| block.1)
+        .collect()
+}
+
+fn excerpts_are_in_example() {
+    let files = example().expect("cat *.*", 0, &[]);
+    for (_, excerpt) in blocks().filter(|(language, _)| !["sh", "text"].contains(language)) {
+        assert!(
+            files.contains(excerpt),
+            "the example does not contain:\n{excerpt}"
+        );
+    }
+}
+
+fn commands_print_what_guide_shows() {
+    let shell = example();
+    let run = || {
+        let output = shell.expect(&text_in("sh"), 0, &[]);
+        let lines = output
+            .lines()
+            .map(|line| line.rsplit("monitor: ").next().unwrap_or(line));
+        Vec::from_iter(lines).join("\n")
+    };
+    let first = run();
+    assert!(first.contains(&text_in("text")), "{first}");
+    for _ in 0..3 {
+        assert_eq!(run(), first);
+    }
+}
