@@ -46,4 +46,4 @@ sed -n '/^\[\[step\]\]/,/^$/{/^\[\[\|^pace\|^$/!s/^/     /p}' found.toml
 echo "   To replay it: cd $BUILD/replicated && ../bin/quorate run -q --scenario found.toml"
 echo "   The replay violates this property:"
 quietly 123 run -q --scenario found.toml
-sed -n '/^quorate: seed /q; /^quorate: expectation failed/,${s/^quorate: expectation failed at [^ ]* found.toml:[0-9]*: //; s/^/     /p}' "$work/output"
+sed -n '/^quorate: seed /q; /^quorate: expectation failed/,/^quorate: seed /{s/^quorate: expectation failed at [^ ]* found.toml:[0-9]*: //; s/^/     /p}' "$work/output"

@@ -2,7 +2,6 @@
 
 use crate::arguments::DispatchFlags;
 use crate::corotypes::{CsError, cs_dispatch_flags};
-use crate::error::Failure;
 use crate::guard::guarded;
 use crate::session::{Service, Session};
 use quorate_client::raw::{Call, EventPause, Resumable, Signal, Taken};
@@ -57,7 +56,7 @@ fn deliver<S: Service>(
     };
     if limit.is_zero() && is_still_idle::<S>(handle) {
         return if one {
-            Err(Failure::NoEvent.into())
+            Err(CsError::CS_ERR_TRY_AGAIN)
         } else {
             Ok(())
         };
@@ -90,7 +89,7 @@ fn deliver<S: Service>(
         match (signal.is_none() || is_skipped, mode) {
             (false, _) | (true, CS_DISPATCH_ONE | CS_DISPATCH_BLOCKING) => {}
             (true, CS_DISPATCH_ALL) => return Ok(()),
-            (true, CS_DISPATCH_ONE_NONBLOCKING) => return Err(Failure::NoEvent.into()),
+            (true, CS_DISPATCH_ONE_NONBLOCKING) => return Err(CsError::CS_ERR_TRY_AGAIN),
         }
     }
 }

@@ -8,8 +8,6 @@ use quorate_client::{Error, IpcError, OptionsError};
 pub(crate) enum Failure {
     /// The handle is not in use.
     BadHandle,
-    /// No event is queued.
-    NoEvent,
     /// Memory is out.
     NoMemory,
     /// An environment variable has an invalid value.
@@ -48,7 +46,6 @@ impl From<Failure> for CsError {
         match failure {
             Failure::BadHandle => Self::CS_ERR_BAD_HANDLE,
             Failure::Environment => Self::CS_ERR_INVALID_PARAM,
-            Failure::NoEvent => Self::CS_ERR_TRY_AGAIN,
             Failure::NoMemory => Self::CS_ERR_NO_MEMORY,
             Failure::Session(error) => error.code(),
         }

@@ -47,11 +47,13 @@ impl Service for LibCmap {
         };
         let mut key = [0; CMAP_KEYNAME_MAXLEN + 1];
         key[..event.name.len()].copy_from_slice(event.name);
-        let [new, old] = [event.new, event.old].map(|value| cmap_notify_value {
-            r#type: value.value_type.into(),
-            len: value.bytes.len(),
-            data: value.bytes.as_ptr().cast(),
-        });
+        let to_c = |value_type: u32, bytes: &[u8]| cmap_notify_value {
+            r#type: value_type,
+            len: bytes.len(),
+            data: bytes.as_ptr().cast(),
+        };
+        let new = to_c(event.new.value_type.into(), event.new.bytes);
+        let old = to_c(event.old.value_type.into(), event.old.bytes);
         // SAFETY: the program registered this function; key and values are valid while it runs.
         unsafe {
             (callback.notify)(

@@ -76,7 +76,9 @@ impl Service for LibQuorum {
                 left,
             } => {
                 if let Some(notify) = callbacks.nodelist {
-                    let [members, joined, left] = [members, joined, left].map(list);
+                    let members = list(members);
+                    let joined = list(joined);
+                    let left = list(left);
                     // SAFETY: as above.
                     unsafe {
                         notify(

@@ -44,9 +44,21 @@ fn with_tables(file: &Path) -> BTreeSet<u64> {
     frames.split("\n\n").filter_map(function).collect()
 }
 
-/// The name of each function, and the targets of its direct calls and jumps.
+/// The name of each function, and the targets of its calls and jumps.
 fn call_graph(file: &Path) -> BTreeMap<u64, (String, Vec<u64>)> {
+    // Without link-time optimization, calls go through the global offset table.
+    let slot = |line: &str| {
+        Some((
+            address(line.split(' ').next()?)?,
+            address(line.split_once("*ABS*+0x")?.1)?,
+        ))
+    };
+    let slots = BTreeMap::from_iter(objdump(&["--dynamic-reloc"], file).lines().filter_map(slot));
     let target = |line: &str| {
+        if let Some((_, comment)) = line.split_once("# ") {
+            let operand = address(comment.split(' ').next()?)?;
+            return Some(slots.get(&operand).copied().unwrap_or(operand));
+        }
         let (instruction, _) = line.split('#').next()?.split_once(" <")?;
         address(instruction.split_whitespace().last()?)
     };

@@ -186,11 +186,15 @@ pub(super) fn wait_descriptors<const N: usize>(
     fds: [(RawFd, i16); N],
     limit: Option<Duration>,
 ) -> Result<[Ready; N], i32> {
-    let mut set = fds.map(|(fd, events)| libc::pollfd {
-        fd,
-        events,
+    // `map` of an array has an exception table, so a thread that exits in it would abort the process.
+    let mut set = [libc::pollfd {
+        fd: -1,
+        events: 0,
         revents: 0,
-    });
+    }; N];
+    for index in 0..N {
+        (set[index].fd, set[index].events) = fds[index];
+    }
     // Rounded up, so that a limit of 0.3 ms does not become a busy loop.
     let ms = limit.map_or(-1, |limit| {
         i32::try_from(limit.as_nanos().div_ceil(1_000_000)).unwrap_or(i32::MAX)
@@ -204,5 +208,9 @@ pub(super) fn wait_descriptors<const N: usize>(
         }
         return Ok([Ready::default(); N]);
     }
-    Ok(set.map(|fd| Ready::of(fd.revents)))
+    let mut ready = [Ready::default(); N];
+    for index in 0..N {
+        ready[index] = Ready::of(set[index].revents);
+    }
+    Ok(ready)
 }
