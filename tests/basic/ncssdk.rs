@@ -119,7 +119,7 @@ fn received_has_epochs_and_no_internal_events() {
             "master = 2",
             "master = 1",
             123,
-            "master 1] was not the next",
+            "members 1 2] was not the next",
         ),
         (
             "received_exactly = [",

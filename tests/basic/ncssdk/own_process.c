@@ -53,6 +53,8 @@ static void lose_and_regain(NCS_EPOCH_CHANGE_CALLBACK *callback)
 		assert(quorate_up(cluster, 3) == QUORATE_OK);
 		expect(0x7);
 	}
+	/* Otherwise the end of the cluster would cause one more callback. */
+	assert(NCS_Deregister(handle) == NCS_SUCCESS);
 }
 
 static void each_node_is_evicted(void)

@@ -55,7 +55,7 @@ fn expected(known: &States, event: &Spanned<RawEvent>) -> Result<ExpectedEvent, 
         let service = names
             .iter()
             .find(|known| name.get_ref().as_str() == Some(known));
-        let reason = || format!("not a service; expected one of {}", names.join(", "));
+        let reason = || format!("expected \"{}\"", names.join("\", \""));
         service
             .copied()
             .ok_or_else(|| (name.span(), reason().into()))
