@@ -27,8 +27,9 @@ run() {
 }
 
 # The test targets with `test = false` in a Cargo.toml. `make check-instrumented` runs the suite "instrumented".
-mapfile -t suites < <(awk -v RS= -F '"' '/\[\[test\]\]/ && /\ntest = false/ && $2 != "instrumented" { print "--test=" $2 }' \
-    Cargo.toml ./*/Cargo.toml ./*/*/Cargo.toml)
+mapfile -t suites < <(awk -F '"' '/^\[/ { table = $0 } /^name/ { name = $2 }
+    /^test = false/ && table == "[[test]]" && name != "instrumented" { print "--test=" name }' \
+    tests/Cargo.toml crates/*/Cargo.toml)
 cargo test --workspace "${suites[@]}" \
     --config "target.'cfg(unix)'.runner = ['$PWD/tests/check.sh', '--save-job', '$work']" -- "$@" || exit
 SECONDS=0
