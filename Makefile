@@ -148,7 +148,7 @@ pkgconfig = sed -e 's|@PREFIX@|$(PREFIX)|' -e 's|@LIBDIR@|$(LIBDIR)|' -e 's|@RUN
 	-e 's|@COROSYNC_LOGDIR@|$(COROSYNC_LOGDIR)|' -e 's|@PRIVATELIBDIR@|$(PRIVATELIBDIR)|' $(1) > $(2)
 
 # These describe the build tree. `make install` writes its own, without a run path.
-RUN_PATH := -Wl,--enable-new-dtags -Wl,-rpath,$${libdir}
+RUN_PATH := -Wl,--enable-new-dtags,-rpath,$${libdir}
 $(BUILD)/pkgconfig/%.pc: override PREFIX = $(CURDIR)
 $(BUILD)/pkgconfig/%.pc: override LIBDIR = $(abspath $(BUILD))/lib
 $(BUILD)/pkgconfig/%.pc: override PRIVATELIBDIR = $(abspath $(BUILD))/lib

@@ -158,11 +158,11 @@ fn program_on_real_node_gets_warning() {
         "cluster.nodes = 1\n[[step]]\nconnected = 1\n[[step]]\nafter = '1s'\nheal = true\n",
     );
     let script = "quorate run -q --real --libraries quorate --scenario one.toml --stop-at-end -- \
-        env -u LD_LIBRARY_PATH corosync-cmapctl -t totem.";
+        env -u LD_LIBRARY_PATH corosync-quorumtool -m";
     shell.expect(
         script,
         0,
-        &["'corosync-cmapct' ran on corosync's client libraries"],
+        &["'corosync-quorum' ran on corosync's client libraries"],
     );
 }
 

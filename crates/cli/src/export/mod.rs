@@ -101,7 +101,7 @@ fn fill_in(template: &str, prefix: &str) -> String {
         ("@LIBDIR@", "${prefix}/lib"),
         ("@PRIVATELIBDIR@", "${prefix}/lib"),
         ("@INCLUDEDIR@", "${prefix}/include"),
-        ("@RUN_PATH@", " -Wl,--enable-new-dtags -Wl,-rpath,${libdir}"),
+        ("@RUN_PATH@", " -Wl,--enable-new-dtags,-rpath,${libdir}"),
         ("@QUORATE_VERSION@", env!("CARGO_PKG_VERSION")),
         ("@COROSYNC_VERSION@", COROSYNC_VERSION),
         ("@COROSYNC_CONFDIR@", "/etc/corosync"),
