@@ -1,4 +1,4 @@
-//! Turns the [carried](crate::carried) libraries into files that the dynamic linker can load.
+//! Turns the [carried] libraries into files that the dynamic linker can load.
 //!
 //! The files stay after the command has ended: a shell of `quorate env` that lost the preload library would reach the
 //! machine's corosync. Each user and each build has its own directory.
