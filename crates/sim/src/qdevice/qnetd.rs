@@ -106,7 +106,8 @@ impl Qnetd {
             self.reports.push(Report {
                 node,
                 configured: Vec::new(),
-                ring: RingId::default(),
+                // A device names its ring in its first message.
+                ring,
                 members: Vec::new(),
                 passes,
                 decision: Decision::New,
