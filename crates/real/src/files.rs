@@ -116,7 +116,7 @@ pub(crate) fn key(cluster: &[u8], keys: &Keys) -> Vec<u8> {
     key
 }
 
-fn addresses(config: &ClusterConfig) -> impl Iterator<Item = IpAddr> {
+pub(crate) fn addresses(config: &ClusterConfig) -> impl Iterator<Item = IpAddr> {
     let links = config.nodes().iter().flat_map(|node| node.links());
     links.map(|(_, address)| address)
 }

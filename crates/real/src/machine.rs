@@ -59,6 +59,13 @@ impl Machine {
         self.booted()?.spawn(command)
     }
 
+    /// `None` while the machine has no power.
+    pub(crate) fn namespaces(&self) -> Option<&Namespaces> {
+        self.namespaces
+            .as_ref()
+            .filter(|namespaces| !namespaces.have_ended())
+    }
+
     pub(crate) fn booted(&mut self) -> io::Result<&Namespaces> {
         let namespaces = match self.namespaces.take().filter(|old| !old.have_ended()) {
             Some(namespaces) => namespaces,

@@ -11,7 +11,6 @@
 //! in a real partition.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
 use std::io::{self, Read as _, Write as _};
 use std::net::IpAddr;
 use std::os::fd::{AsFd as _, AsRawFd as _, OwnedFd};
@@ -73,11 +72,13 @@ impl Rules {
 }
 
 /// A node's end of the network.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Port {
     socket: Arc<OwnedFd>,
     /// Each with the number of its link.
     addresses: Vec<(usize, IpAddr)>,
+    /// The length of the IPv4 networks' prefix.
+    prefix: u8,
 }
 
 #[derive(Debug)]
@@ -117,15 +118,17 @@ impl Network {
         &mut self,
         node: NodeId,
         namespaces: &Namespaces,
-        addresses: Vec<(usize, IpAddr)>,
+        mut addresses: Vec<(usize, IpAddr)>,
         prefix: u8,
     ) -> io::Result<()> {
-        let known = self
-            .switch
-            .lock()
-            .ports
-            .get(&node)
-            .map(|port| Arc::clone(&port.socket));
+        let known = self.switch.lock().ports.get(&node).cloned();
+        // A daemon may still use an address that its file no longer has.
+        for (link, old) in known.iter().flat_map(|port| &port.addresses) {
+            if addresses.iter().all(|(_, new)| new != old) {
+                addresses.push((*link, *old));
+            }
+        }
+        let known = known.map(|port| port.socket);
         let mut script = match known {
             Some(_) => String::new(),
             None => format!(
@@ -133,27 +136,42 @@ impl Network {
                  link set wire arp off up\nlink set eth0 arp off up\nroute add default dev eth0\n"
             ),
         };
-        for (_, address) in addresses
-            .iter()
-            .filter(|(_, address)| !address.is_loopback())
-        {
-            // Writing to a string does not fail.
-            let _ = match address {
-                IpAddr::V4(_) => writeln!(script, "address replace {address}/{prefix} dev eth0"),
-                IpAddr::V6(_) => writeln!(
-                    script,
-                    "address replace {address}/64 dev eth0 nodad\nroute replace ::/0 dev eth0"
-                ),
-            };
-        }
+        script += &assignments(&addresses, prefix);
         ip(namespaces, &script)?;
         let socket =
             known.map_or_else(|| namespaces.entrance.packet_socket(WIRE).map(Arc::new), Ok)?;
-        self.switch
-            .lock()
-            .ports
-            .insert(node, Port { socket, addresses });
+        self.switch.lock().ports.insert(
+            node,
+            Port {
+                socket,
+                addresses,
+                prefix,
+            },
+        );
         self.changes.write_all(&[0])
+    }
+
+    /// Takes these addresses away from a node, as far as it has them.
+    pub(crate) fn withdraw(
+        &mut self,
+        node: NodeId,
+        namespaces: &Namespaces,
+        addresses: &BTreeSet<IpAddr>,
+    ) -> io::Result<()> {
+        let mut switch = self.switch.lock();
+        let port = switch.ports.get_mut(&node);
+        let is_withdrawn = |(_, address): &(usize, IpAddr)| addresses.contains(address);
+        let Some(port) = port.filter(|port| port.addresses.iter().any(is_withdrawn)) else {
+            return Ok(());
+        };
+        port.addresses.retain(|own| !is_withdrawn(own));
+        // Deleting one address would also delete the later ones of its network.
+        let kept = assignments(&port.addresses, port.prefix);
+        drop(switch);
+        ip(
+            namespaces,
+            &format!("address flush dev eth0\n{kept}route replace default dev eth0\n"),
+        )
     }
 
     pub(crate) fn detach(&mut self, node: NodeId) -> io::Result<()> {
@@ -176,6 +194,18 @@ impl Drop for Network {
         let _ = self.changes.shutdown(std::net::Shutdown::Both);
         let _ = self.thread.take().map(JoinHandle::join);
     }
+}
+
+/// The commands that give `eth0` these addresses.
+fn assignments(addresses: &[(usize, IpAddr)], ipv4_prefix: u8) -> String {
+    let commands = addresses.iter().map(|(_, address)| match address {
+        _ if address.is_loopback() => String::new(),
+        IpAddr::V4(_) => format!("address replace {address}/{ipv4_prefix} dev eth0\n"),
+        IpAddr::V6(_) => {
+            format!("address replace {address}/64 dev eth0 nodad\nroute replace ::/0 dev eth0\n")
+        }
+    });
+    commands.collect()
 }
 
 /// Runs commands of ip(8), one on each line.

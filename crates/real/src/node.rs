@@ -8,6 +8,7 @@ use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
 use std::rc::Rc;
+use std::time::{Duration, Instant};
 
 use nix::sys::memfd::{MFdFlags, memfd_create};
 use nix::sys::signal::{Signal, kill};
@@ -42,6 +43,7 @@ pub(crate) struct Node {
     agent: Option<(Child, Observations)>,
     qdevice: Option<Child>,
     is_qdevice_frozen: bool,
+    is_qdevice_enabled: bool,
     /// Whether corosync has started without a quorum device.
     lacks_qdevice: bool,
     pub(crate) qnetd: Option<Child>,
@@ -69,6 +71,7 @@ impl Node {
             agent: None,
             qdevice: None,
             is_qdevice_frozen: false,
+            is_qdevice_enabled: true,
             lacks_qdevice: false,
             qnetd: None,
         };
@@ -169,7 +172,7 @@ impl Node {
     /// Starts corosync-qdevice if corosync.conf has a device, once for each start of corosync.
     pub(crate) fn start_qdevice(&mut self) -> io::Result<()> {
         let has_device = self.config.keys().str("quorum.device.model").is_some();
-        if !(has_device && self.lacks_qdevice) {
+        if !(has_device && self.is_qdevice_enabled && self.lacks_qdevice) {
             return Ok(());
         }
         self.lacks_qdevice = false;
@@ -186,6 +189,21 @@ impl Node {
                 .stored("/run/corosync-qdevice".as_ref()),
         )?;
         self.qdevice = Some(self.machine.borrow_mut().spawn(daemon)?);
+        Ok(())
+    }
+
+    /// Does what `systemctl enable --now corosync-qdevice` does, or `disable --now`.
+    pub(crate) fn set_qdevice_enabled(&mut self, is_enabled: bool) -> io::Result<()> {
+        if is_enabled && self.config.keys().str("quorum.device.model").is_none() {
+            return Err(io::Error::other("corosync.conf has no quorum device"));
+        }
+        self.is_qdevice_enabled = is_enabled;
+        if is_enabled {
+            // If corosync does not answer yet, `observe` starts the device.
+            self.lacks_qdevice = self.qdevice.is_none() && self.observed.is_some();
+            return self.start_qdevice();
+        }
+        self.qdevice.take().into_iter().for_each(terminate);
         Ok(())
     }
 
@@ -302,6 +320,23 @@ impl Node {
         };
         maps.lines().filter_map(client).collect()
     }
+}
+
+/// Asks a daemon to end, and kills it if it does not.
+fn terminate(mut child: Child) {
+    const PATIENCE: Duration = Duration::from_secs(10);
+    const INTERVAL: Duration = Duration::from_millis(10);
+
+    let deadline = Instant::now() + PATIENCE;
+    if let Ok(None) = child.try_wait() {
+        for signal in [Signal::SIGTERM, Signal::SIGCONT] {
+            let _ = kill(Pid::from_raw(child.id() as i32), signal);
+        }
+    }
+    while matches!(child.try_wait(), Ok(None)) && Instant::now() < deadline {
+        std::thread::sleep(INTERVAL);
+    }
+    end(child);
 }
 
 /// Kills a daemon and waits for its end.

@@ -95,7 +95,7 @@ impl Operation {
     #[must_use]
     pub fn is_simulated_only(&self) -> bool {
         match self {
-            Self::Qdevice(device) => !device.action.is_failure(),
+            Self::Qdevice(device) => device.action.replaces_qnetd(),
             Self::RingSeq(_) | Self::FlowControl(_) | Self::FaultOn(_) | Self::FaultOff(_) => true,
             other => other.requires_virtual_time(),
         }

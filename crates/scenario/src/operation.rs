@@ -385,13 +385,15 @@ pub enum DeviceAction {
     Stop,
     /// Unregisters and stops the device.
     Unregister,
+    /// Enables and starts the service `corosync-qdevice`, or disables it and stops it cleanly.
+    Enabled(bool),
 }
 
 impl DeviceAction {
-    /// Whether it can happen to a `corosync-qdevice`. The others require devices that the scenario controls.
+    /// Whether it requires devices that the scenario controls, in place of `corosync-qdevice`.
     #[must_use]
-    pub fn is_failure(self) -> bool {
-        matches!(self, Self::Hang(_) | Self::Stop)
+    pub fn replaces_qnetd(self) -> bool {
+        !matches!(self, Self::Hang(_) | Self::Stop | Self::Enabled(_))
     }
 }
 
@@ -409,6 +411,7 @@ struct DeviceTable {
     hang: Option<bool>,
     stop: Option<bool>,
     unregister: Option<bool>,
+    enabled: Option<bool>,
 }
 
 impl TryFrom<DeviceTable> for Device {
@@ -424,10 +427,12 @@ impl TryFrom<DeviceTable> for Device {
             table.hang.map(|on| Some(DeviceAction::Hang(on))),
             flag(table.stop, DeviceAction::Stop),
             flag(table.unregister, DeviceAction::Unregister),
+            table.enabled.map(|on| Some(DeviceAction::Enabled(on))),
         ];
         let [Some(action)] = Vec::from_iter(given.into_iter().flatten())[..] else {
             return Err(
-                "requires exactly one of vote, master_wins, hang, stop and unregister".into(),
+                "requires exactly one of vote, master_wins, hang, stop, unregister and enabled"
+                    .into(),
             );
         };
         let node = table.node;
@@ -447,6 +452,7 @@ impl From<Device> for DeviceTable {
             DeviceAction::Hang(hangs) => table.hang = Some(hangs),
             DeviceAction::Stop => table.stop = Some(true),
             DeviceAction::Unregister => table.unregister = Some(true),
+            DeviceAction::Enabled(on) => table.enabled = Some(on),
         }
         table
     }

@@ -7,7 +7,8 @@ use quorate_conf::ClusterConfig;
 use quorate_proto::CsError;
 use quorate_scenario::log::LogEvent;
 use quorate_scenario::{
-    DaemonState, DeviceAction, KNET_BACKOFF, NodeId, Nodes as _, Operation, ProgramAction, Target,
+    DaemonState, Device, DeviceAction, KNET_BACKOFF, NodeId, Nodes as _, Operation, ProgramAction,
+    Target,
 };
 
 use super::RealCluster;
@@ -138,7 +139,16 @@ impl RealCluster {
                 }
                 self.fault(operation);
             }
-            Operation::Qdevice(device) if device.action.is_failure() => {
+            Operation::Qdevice(Device {
+                node,
+                action: DeviceAction::Enabled(is_enabled),
+            }) => {
+                self.on_each(&[*node], |cluster, id| {
+                    cluster.node(id)?.set_qdevice_enabled(*is_enabled)
+                })?;
+                self.fault(operation);
+            }
+            Operation::Qdevice(device) if !device.action.replaces_qnetd() => {
                 let signal = match device.action {
                     DeviceAction::Hang(true) => Signal::SIGSTOP,
                     DeviceAction::Hang(false) => Signal::SIGCONT,
@@ -173,19 +183,21 @@ impl RealCluster {
                     .iter()
                     .try_for_each(|listed| self.node(listed.id).map(drop))?;
                 let has_moved = files::server_socket(config) != files::server_socket(&self.config);
-                if let Some(host) = self.server_host().filter(|_| has_moved) {
-                    self.node(host)?.qnetd.take().into_iter().for_each(end);
-                    self.node(SERVER)?.is_on = false;
-                }
+                let obsolete_server = if has_moved { self.server_host() } else { None };
                 self.config = (**config).clone();
                 for id in Vec::from_iter(self.nodes.keys().copied()) {
                     self.install(id, config)?;
                 }
-                self.start_server()?;
                 if self.daemon_state(*node) == Some(DaemonState::Up) {
                     self.record(Some(*node), LogEvent::Reload);
                     self.require(*node, operation)?;
                 }
+                // The cluster may need the old server's vote until the reload.
+                if let Some(host) = obsolete_server {
+                    self.node(host)?.qnetd.take().into_iter().for_each(end);
+                    self.node(SERVER)?.is_on = false;
+                }
+                self.start_server()?;
             }
             Operation::SetVotes(votes) => return self.request(votes.sender(), operation),
             Operation::SetExpected(votes) => return self.request(votes.node, operation),
@@ -238,6 +250,9 @@ impl RealCluster {
     }
 
     fn up(&mut self, id: NodeId) -> io::Result<()> {
+        for other in Vec::from_iter(self.nodes.keys().copied()) {
+            self.withdraw_foreign_addresses(other)?;
+        }
         self.boot(id)?;
         self.start_server()?;
         let (corosync, agent) = (self.corosync.clone(), self.agent.clone());
@@ -274,9 +289,28 @@ impl RealCluster {
     fn install(&mut self, id: NodeId, config: &ClusterConfig) -> io::Result<()> {
         let node = self.node(id)?;
         node.install(config)?;
-        match node.is_on && config.node(id).is_some() {
-            true => self.attach(id),
-            false => Ok(()),
+        if node.is_on && config.node(id).is_some() {
+            self.attach(id)?;
+        }
+        self.withdraw_foreign_addresses(id)
+    }
+
+    /// A machine gives up the addresses that its file now gives to other nodes. Otherwise it would answer their packets by
+    /// ICMP errors, at each of which knet takes the link down.
+    fn withdraw_foreign_addresses(&mut self, id: NodeId) -> io::Result<()> {
+        let node = self.node(id)?;
+        let own = node.config.node(id);
+        // A daemon that a reload has removed, or has given another id, keeps its addresses until it stops.
+        if !node.is_on || (own.is_none() && node.state != DaemonState::Down) {
+            return Ok(());
+        }
+        let is_foreign =
+            |address: &_| own.is_none_or(|own| !own.addresses.contains(&Some(*address)));
+        let foreign = files::addresses(&node.config).filter(is_foreign).collect();
+        let machine = std::rc::Rc::clone(&node.machine);
+        match machine.borrow().namespaces() {
+            Some(namespaces) => self.network.withdraw(id, namespaces, &foreign),
+            None => Ok(()),
         }
     }
 

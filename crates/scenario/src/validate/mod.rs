@@ -132,7 +132,7 @@ fn scenario(file: &str, text: &str, read: Read<'_>) -> Result<Scenario, Scenario
         .iter()
         .chain(steps.iter().filter_map(|step| step.operation.as_ref()));
     let has_device_step = operations
-        .any(|operation| matches!(operation, Operation::Qdevice(it) if !it.action.is_failure()));
+        .any(|operation| matches!(operation, Operation::Qdevice(it) if it.action.replaces_qnetd()));
     let mut scenario = Scenario {
         name: raw.name.clone().unwrap_or_else(|| file.to_owned()),
         file: file.to_owned(),

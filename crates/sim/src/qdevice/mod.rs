@@ -90,6 +90,8 @@ pub(crate) struct Devices {
     /// Nodes in another partition than `corosync-qnetd`, and those whose heuristics fail.
     cut_off: BTreeSet<Node>,
     failing: BTreeSet<Node>,
+    /// Nodes on which `corosync-qdevice` does not start with corosync.
+    disabled: BTreeSet<Node>,
     /// Programs that register quorum devices, and wait until the simulated ones have ended.
     registrations: Vec<(ClientId, Request)>,
 }
@@ -106,6 +108,7 @@ impl Devices {
             rng: Rng::new(seed ^ u64::from_be_bytes(*b"qdevices")),
             cut_off: BTreeSet::new(),
             failing: BTreeSet::new(),
+            disabled: BTreeSet::new(),
             registrations: Vec::new(),
         }
     }
@@ -114,6 +117,13 @@ impl Devices {
     pub(crate) fn act(&mut self, node: Node, action: DeviceAction, cx: &mut Context<'_>) -> bool {
         match (action, self.devices.contains_key(&node)) {
             (DeviceAction::Start { vote }, false) => self.start(node, Some(vote), cx),
+            (DeviceAction::Enabled(true), _) => return self.enable(node, cx),
+            (DeviceAction::Enabled(false), is_running) => {
+                self.disabled.insert(node);
+                if is_running {
+                    self.unregister(node, cx);
+                }
+            }
             (_, false) => return false,
             (DeviceAction::Start { vote } | DeviceAction::Vote(vote), true) => {
                 cx.record(node, if vote { "votes" } else { "does not vote" });
@@ -133,6 +143,22 @@ impl Devices {
             }
             (DeviceAction::Unregister, true) => self.unregister(node, cx),
         }
+        true
+    }
+
+    /// Returns false if the node's configuration has no device that `corosync-qdevice` can run.
+    fn enable(&mut self, node: Node, cx: &mut Context<'_>) -> bool {
+        let Some(server) = Qnetd::new(&cx.services.config(node).keys) else {
+            return false;
+        };
+        self.disabled.remove(&node);
+        self.awaits_configuration = false;
+        self.is_qnetd_running |= self.qnetd.is_none();
+        // The server takes a cluster's algorithm and tie-breaker from the first device that connects.
+        if self.sessions.is_empty() {
+            self.qnetd = Some(server);
+        }
+        self.node_started(node, cx);
         true
     }
 
@@ -164,7 +190,9 @@ impl Devices {
 
     /// A device that follows `corosync-qnetd` starts with its node.
     pub(crate) fn node_started(&mut self, node: Node, cx: &mut Context<'_>) {
-        if self.qnetd.is_some() && !self.devices.contains_key(&node) {
+        let keys = &cx.services.config(node).keys;
+        let is_wanted = keys.get("quorum.device.model").is_some() && !self.disabled.contains(&node);
+        if is_wanted && self.qnetd.is_some() && !self.devices.contains_key(&node) {
             self.start(node, None, cx);
         }
     }

@@ -264,7 +264,10 @@ impl State {
             }
             Operation::Qdevice(device) => {
                 self.hung_devices.remove(&device.node);
-                if device.action == DeviceAction::Stop {
+                if matches!(
+                    device.action,
+                    DeviceAction::Stop | DeviceAction::Enabled(false)
+                ) {
                     self.killed_devices.insert(device.node);
                 }
             }

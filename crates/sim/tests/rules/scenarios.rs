@@ -522,7 +522,7 @@ fn parse_errors_name_place_and_key() {
         ),
         (
             step("pace = \"idle\"\nqdevice = { node = 1 }\n"),
-            "5:11: qdevice: requires exactly one of vote, master_wins, hang, stop and unregister",
+            "5:11: qdevice: requires exactly one of vote, master_wins, hang, stop, unregister and enabled",
         ),
         (
             step("pace = \"idle\"\nset_key = { node = 1, key = \"a.b\" }\n"),

@@ -75,7 +75,7 @@ impl World {
                     self.devices.insert(node.0, vote);
                 }
                 DeviceAction::Stop | DeviceAction::Unregister => drop(self.devices.remove(&node.0)),
-                DeviceAction::MasterWins(_) | DeviceAction::Hang(_) => {}
+                DeviceAction::MasterWins(_) | DeviceAction::Hang(_) | DeviceAction::Enabled(_) => {}
             },
             _ => {}
         }

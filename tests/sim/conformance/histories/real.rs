@@ -211,7 +211,9 @@ impl Real {
             }
             DeviceAction::Unregister => return assert_eq!(device.run("unregister"), "1"),
             DeviceAction::Stop => return,
-            DeviceAction::Hang(_) => unreachable!("only timed histories let a device hang"),
+            DeviceAction::Hang(_) | DeviceAction::Enabled(_) => {
+                unreachable!("these histories have no corosync-qdevice")
+            }
         }
         self.devices.insert(on, device);
     }
