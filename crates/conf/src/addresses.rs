@@ -1,6 +1,7 @@
 //! Addresses and names that corosync accepts, and with which a node or a link does not work.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::net::IpAddr;
 
 use quorate_engine::NodeId;
@@ -18,6 +19,24 @@ pub struct Addresses {
     /// The links of nodes that reach no other machine.
     pub dead_links: Vec<(NodeId, u8)>,
     pub(super) advice: Vec<Advice>,
+}
+
+/// What is known of a node's address on a link. Use it to show or compare addresses: those of [`NodeConfig`] may be made up.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Address {
+    /// The file states the address, or its host name resolves.
+    Known(IpAddr),
+    /// A host name that only the cluster's machines can resolve, in lower case.
+    Unresolved(String),
+}
+
+impl fmt::Display for Address {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Known(address) => address.fmt(f),
+            Self::Unresolved(name) => name.fmt(f),
+        }
+    }
 }
 
 /// Whether no other machine reaches this address.
@@ -49,6 +68,17 @@ fn resembles_address(name: &str) -> bool {
 }
 
 impl ClusterConfig {
+    /// The address of a node on a link; `None` if the node does not have the link.
+    #[must_use]
+    pub fn address(&self, node: &NodeConfig, link: usize) -> Option<Address> {
+        let address = (*node.addresses.get(link)?)?;
+        if !self.totem.made_up.contains(&address) {
+            return Some(Address::Known(address));
+        }
+        let key = node_key(node.position, &format!("ring{link}_addr"));
+        Some(Address::Unresolved(self.keys.text(&key)?.to_lowercase()))
+    }
+
     /// Examines the addresses and names of the nodes.
     #[must_use]
     pub fn addresses(&self) -> Addresses {
@@ -68,8 +98,11 @@ impl ClusterConfig {
                     found.add(&node_key(node.position, "name"), reason, change);
                 }
             }
-            for (link, address) in node.links().filter(|(_, address)| !is_local(*address)) {
-                let first: &NodeConfig = owners.entry(address).or_insert(node);
+            let links = node.links().filter(|(_, address)| !is_local(*address));
+            for (link, address) in
+                links.filter_map(|(link, _)| Some((link, self.address(node, link)?)))
+            {
+                let first: &NodeConfig = owners.entry(address.clone()).or_insert(node);
                 if first.id != node.id {
                     let reason = format!(
                         "{} and {} both have the address {address}: one of them does not start, \
@@ -140,7 +173,8 @@ impl Addresses {
                     node.name
                 );
                 self.add(&key, reason, "give each link a network of its own");
-            } else if let Some(name) = slip.filter(|name| config.machine.is_made_up(name)) {
+            } else if let Some(name) = slip.filter(|name| config.machine.has_made_up(name, address))
+            {
                 let reason = format!(
                     "'{name}' is not an address: corosync starts only if it is a host's name"
                 );

@@ -1,6 +1,7 @@
 //! Settings that corosync accepts and that are dangerous.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 
 use quorate_engine::{Compat, Effect, Engine, KeyValue, NodeId, QuorumConfig};
 
@@ -152,8 +153,13 @@ impl ClusterConfig {
             let advice = advice
                 .sets("quorum.device.model", "net")
                 .sets("quorum.device.votes", 1);
-            // An address for documentation stands for the server's.
-            advice.sets("quorum.device.net.host", "192.0.2.1")
+            // An address for documentation stands for the server's. It must not be a node's.
+            let taken = Vec::from_iter(self.nodes.iter().flat_map(|node| &node.addresses));
+            let mut examples = (1..=u8::MAX).map(|last| IpAddr::from([192, 0, 2, last]));
+            match examples.find(|address| !taken.contains(&&Some(*address))) {
+                Some(server) => advice.sets("quorum.device.net.host", server),
+                None => advice,
+            }
         };
         if options.two_node && nodes > 2 {
             let reason = format!(

@@ -61,6 +61,12 @@ impl ClusterConfig {
         device.filter(|device| !device.model.is_empty())
     }
 
+    /// Whether the file has a quorum device, even one that [does not run](Self::device).
+    #[must_use]
+    pub fn has_device(&self) -> bool {
+        self.keys.get("quorum.device.model").is_some()
+    }
+
     fn text(&self, key: &str) -> Option<String> {
         self.keys.get(key).map(ToString::to_string)
     }

@@ -306,10 +306,7 @@ impl Keys {
     }
 
     /// The keys with this prefix, without it.
-    pub(super) fn below<'a>(
-        &'a self,
-        prefix: &'a str,
-    ) -> impl Iterator<Item = (&'a str, &'a Value)> {
+    pub fn below<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = (&'a str, &'a Value)> {
         let range = self.0.range(prefix.to_owned()..);
         range.map_while(move |(key, value)| Some((key.strip_prefix(prefix)?, value)))
     }

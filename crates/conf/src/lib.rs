@@ -14,7 +14,6 @@ mod addresses;
 mod advice;
 mod derive;
 mod device;
-mod edit;
 mod error;
 mod escape;
 mod finding;
@@ -37,11 +36,10 @@ mod typing;
 mod unused_keys;
 mod versions;
 
-pub use addresses::Addresses;
+pub use addresses::{Address, Addresses};
 pub use advice::closest_to_half;
 pub use derive::{NodeConfig, quorum_config};
 pub use device::{Device, is_on};
-pub use edit::{Change, Edit, Effect, Procedure};
 pub use error::ConfigError;
 pub use escape::{escape, escape_xml};
 pub use finding::Advice;
@@ -55,6 +53,7 @@ pub use timeouts::Timing;
 pub use totem::Transport;
 pub use typing::{is_quorum_key, key_value};
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use quorate_engine::NodeId;
@@ -336,6 +335,42 @@ impl ClusterConfig {
     pub fn set_totem_parameters(&mut self, keys: &Keys) -> Vec<(String, Value)> {
         self.totem.parameters = timeouts::Parameters::read(keys, self.nodes.len());
         self.totem.parameters.runtime_keys()
+    }
+
+    /// This configuration as a daemon has it that ran with `before` and has reloaded once; `None` if that makes no difference.
+    ///
+    /// Up to 3.1.10, corosync computes knet's ping timers before it reads the new token timeout.
+    #[must_use]
+    pub fn with_ping_timers_after(&self, before: &Self) -> Option<Self> {
+        let token = before.totem.parameters.get("token");
+        (token != self.totem.token_of_pings).then(|| {
+            let mut reloaded = self.clone();
+            reloaded.totem.token_of_pings = token;
+            reloaded
+        })
+    }
+
+    /// The numbers of the links on which nodes have addresses.
+    #[must_use]
+    pub fn links(&self) -> BTreeSet<usize> {
+        self.totem.links_with_members().collect()
+    }
+
+    /// The port of a link and its `knet_transport`; `None` if there is no such link.
+    #[must_use]
+    pub fn socket(&self, link: usize) -> Option<(u16, &str)> {
+        self.totem.socket(link)
+    }
+
+    /// The file from which corosync reads the cluster's key; `None` if corosync needs no key, or `totem.key` contains it.
+    #[must_use]
+    pub fn key_file(&self) -> Option<String> {
+        if Totem::crypto(&self.keys) == (false, false) {
+            return None;
+        }
+        let is_inline = self.keys.get("totem.key").is_some();
+        let default = (!is_inline).then(|| machine::KEY_FILE.to_owned());
+        self.keys.text("totem.keyfile").or(default)
     }
 
     /// `totem.transport`.

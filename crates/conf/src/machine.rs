@@ -1,12 +1,14 @@
 //! What the verdict on a corosync.conf depends on besides the file: host names, and files and
 //! directories that it names.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, ToSocketAddrs};
 use std::path::Path;
+use std::sync::{Mutex, PoisonError};
 
 /// The key that corosync reads if the configuration names none.
-const KEY_FILE: &str = "/etc/corosync/authkey";
+pub(super) const KEY_FILE: &str = "/etc/corosync/authkey";
 /// The shortest key in bytes.
 const KEY_MIN: u64 = 128;
 
@@ -60,6 +62,7 @@ pub(super) enum KeyFileError {
 pub struct Machine {
     hosts: Vec<(IpAddr, String)>,
     other: bool,
+    remembers_lookups: bool,
 }
 
 impl Machine {
@@ -108,9 +111,31 @@ impl Machine {
         self.other
     }
 
-    /// Whether this text gets its address only because the machine is another one.
-    pub(super) fn is_made_up(&self, name: &str) -> bool {
-        self.resolve(name, IpVersion::V4) == Some(made_up_address(name, IpVersion::V4))
+    /// Whether a name has resolved to this address only because the machine is another one.
+    pub(super) fn has_made_up(&self, name: &str, address: IpAddr) -> bool {
+        let made_up = [IpVersion::V4, IpVersion::V6].map(|version| made_up_address(name, version));
+        self.other && is_host_name(name) && made_up.contains(&address)
+    }
+
+    /// Asks the system's resolver only once for each name, for a command that reads many versions of a file.
+    #[must_use]
+    pub fn remembering_lookups(mut self) -> Self {
+        self.remembers_lookups = true;
+        self
+    }
+
+    fn look_up(&self, name: &str) -> Vec<IpAddr> {
+        static ANSWERS: Mutex<BTreeMap<String, Vec<IpAddr>>> = Mutex::new(BTreeMap::new());
+
+        let ask = || {
+            let found = (name, 0).to_socket_addrs().into_iter().flatten();
+            found.map(|address| address.ip()).collect()
+        };
+        if !self.remembers_lookups {
+            return ask();
+        }
+        let mut answers = ANSWERS.lock().unwrap_or_else(PoisonError::into_inner);
+        answers.entry(name.to_owned()).or_insert_with(ask).clone()
     }
 
     /// The address of a host name, by the added names only, or of an address as text.
@@ -131,10 +156,7 @@ impl Machine {
         let same = |(_, other): &&(IpAddr, String)| other.eq_ignore_ascii_case(name);
         let listed = self.hosts.iter().filter(same).map(|(address, _)| *address);
         let listed = version.choose(listed);
-        let system = || {
-            let found = (name, 0).to_socket_addrs().ok()?;
-            version.choose(found.map(|address| address.ip()))
-        };
+        let system = || version.choose(self.look_up(name));
         let made_up = || match literal_address(name) {
             // Its interface is that of the other machine.
             Some(address) if self.other => version.choose([address]),
@@ -221,7 +243,7 @@ pub(super) fn strerror(number: i32) -> String {
 /// An address in a network for documentation or tests, made of the name.
 fn made_up_address(name: &str, version: IpVersion) -> IpAddr {
     let hash = name.bytes().fold(0x811c_9dc5_u32, |hash, byte| {
-        (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193)
+        (hash ^ u32::from(byte.to_ascii_lowercase())).wrapping_mul(0x0100_0193)
     });
     match version {
         IpVersion::V6 => Ipv6Addr::from((0x2001_0db8 << 96) | u128::from(hash)).into(),

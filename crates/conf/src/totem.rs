@@ -60,6 +60,10 @@ pub(super) struct Totem {
     local: Option<usize>,
     has_local_node: bool,
     pub(super) parameters: Parameters,
+    /// The token timeout from which the ping timers were computed.
+    pub(super) token_of_pings: u32,
+    /// The addresses that stand for unknown host names.
+    pub(super) made_up: Vec<IpAddr>,
     /// Errors that do not end a check.
     failures: Vec<Failure>,
 }
@@ -195,13 +199,23 @@ impl Totem {
     /// The interval and the timeout of a link's pings in milliseconds, and the count of its pongs.
     fn ping_values(&self, link: &Link) -> [u32; 3] {
         let or = |value, default| if value == 0 { default } else { value };
-        let (token, pongs) = (self.parameters.get("token"), or(link.pong_count, 2));
+        let token = self.token_of_pings;
+        let pongs = or(link.pong_count, 2);
         let interval = token.checked_div(pongs.wrapping_mul(2)).unwrap_or(0);
         [
             or(link.ping_interval, interval),
             or(link.ping_timeout, token / pongs),
             pongs,
         ]
+    }
+
+    pub(super) fn links_with_members(&self) -> impl Iterator<Item = usize> {
+        (0..LINKS).filter(|link| !self.links[*link].members.is_empty())
+    }
+
+    pub(super) fn socket(&self, link: usize) -> Option<(u16, &str)> {
+        let link = self.links.get(link)?;
+        link.configured.then_some((link.port, &link.transport))
     }
 
     pub(super) fn pings(&self, link: usize) -> Option<Pings> {
@@ -230,7 +244,7 @@ impl Totem {
             for (id, address) in &link.members {
                 let changed = |(other, before): &&(u32, IpAddr)| other == id && before != address;
                 if old.members.iter().any(|member| changed(&member)) {
-                    let what = format!("the address {address} of node {id} on link {number}");
+                    let what = format!("the address of node {id} on link {number}");
                     return Some(failure(Problem::AddressChanged, "nodelist", [&what]));
                 }
             }
@@ -577,6 +591,9 @@ impl Totem {
         let resolved = machine.resolve(address, self.ip_version);
         let resolved = resolved
             .ok_or_else(|| unresolved(Problem::NodeAddress, key, address, self.ip_version))?;
+        if machine.has_made_up(address, resolved) {
+            self.made_up.push(resolved);
+        }
         self.links[number].members.push((id, resolved));
         self.links[number].configured = true;
         Ok(())
@@ -584,6 +601,7 @@ impl Totem {
 
     fn read_parameters(&mut self, keys: &mut Keys, _: &Machine) -> Result<(), Failure> {
         self.parameters = Parameters::read(keys, self.links[0].members.len());
+        self.token_of_pings = self.parameters.get("token");
         Ok(())
     }
 
@@ -716,10 +734,11 @@ impl Totem {
             }
         }
         for (number, link) in self.configured() {
-            let Some((_, first)) = link.members.first() else {
+            let is_known = |(_, address): &&(u32, IpAddr)| !self.made_up.contains(address);
+            let mut members = link.members.iter().filter(is_known);
+            let Some((_, first)) = members.next() else {
                 continue;
             };
-            let mut members = link.members.iter();
             let differs = |(_, address): &&(u32, IpAddr)| address.is_ipv4() != first.is_ipv4();
             if let Some((_, address)) = members.find(differs) {
                 let values: [&dyn ToString; 3] = [&number, address, first];

@@ -32,7 +32,6 @@ mod apply;
 mod cluster;
 pub mod daemon;
 mod delivery;
-pub mod failures;
 mod fault;
 mod knet;
 mod log_text;

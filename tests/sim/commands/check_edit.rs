@@ -7,7 +7,7 @@ use quorate_testkit::command::{errors, executable, printed, quorate};
 use quorate_testkit::{Scratch, Suite, add_tests};
 use serde_json::{Value, json};
 
-use super::check_files::{DEVICE, File, texts};
+use super::check_files::{DEVICE, File, list, texts};
 
 pub(crate) fn run_all(suite: &mut Suite) {
     add_tests!(
@@ -18,6 +18,11 @@ pub(crate) fn run_all(suite: &mut Suite) {
             version_that_has_not_risen_gets_advice,
             restart_warns_of_fencing,
             refused_files_are_named,
+            common_edits_get_procedure,
+            preconditions_precede_reload,
+            new_token_takes_second_reload,
+            intermediate_file_keeps_layout_and_gets_own_version,
+            made_up_address_is_neither_shown_nor_compared,
         ]
     );
 }
@@ -36,7 +41,7 @@ impl Files {
         Self { scratch }
     }
 
-    fn check(&self, options: &[&str]) -> Output {
+    pub(crate) fn check(&self, options: &[&str]) -> Output {
         let mut command = Command::new(executable());
         command
             .args(["check", "--other-machine", "new.conf", "--from", "old.conf"])
@@ -52,10 +57,59 @@ impl Files {
         serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", errors(&output)))
     }
 
+    /// Also requires that the text, the JSON and the scenario have the same steps, and that the scenario passes.
+    pub(crate) fn assert_procedure(
+        &self,
+        options: &[&str],
+        procedure: &str,
+        keeps_quorum: Option<bool>,
+    ) {
+        let verdict = self.json(&[options, &["--scenarios", "rows"]].concat());
+        let edit = &verdict["edit"];
+        assert_eq!(
+            (&edit["procedure"], &edit["keeps_quorum"]),
+            (&json!(procedure), &json!(keeps_quorum)),
+            "{edit:#}"
+        );
+        let is_safe = verdict["advice"] == json!([])
+            && (keeps_quorum == Some(true) || procedure == "nothing");
+        let strict = self.check(&[options, &["--strict"]].concat());
+        assert_eq!(strict.status.code(), Some(i32::from(!is_safe)), "{edit:#}");
+
+        let scenario = self.scratch.path().join("rows/00-edit.toml");
+        let written = fs::read_to_string(&scenario).unwrap_or_default();
+        let comments = Vec::from_iter(written.lines().filter_map(|line| line.strip_prefix("# ")));
+        let steps = (1..).zip(list(&edit["steps"]));
+        assert_eq!(
+            comments,
+            Vec::from_iter(
+                steps.map(|(number, step)| format!(
+                    "{number}. {}",
+                    one_line(step.as_str().unwrap())
+                ))
+            )
+        );
+        assert_eq!(
+            comments.is_empty(),
+            ["nothing", "repair", "unknown"].contains(&procedure)
+        );
+        if let Some(last) = comments.last() {
+            assert!(last.contains("corosync-quorumtool -s"), "{last}");
+            assert!(
+                one_line(&String::from_utf8_lossy(&strict.stdout)).contains(&comments.join(" "))
+            );
+            printed(&quorate(&["--scenario".as_ref(), scenario.as_os_str()]));
+        }
+    }
+
     /// The text in one line.
     fn words(&self) -> String {
-        Vec::from_iter(printed(&self.check(&[])).split_whitespace()).join(" ")
+        one_line(&printed(&self.check(&[])))
     }
+}
+
+fn one_line(text: &str) -> String {
+    Vec::from_iter(text.split_whitespace()).join(" ")
 }
 
 fn procedure_and_quorum_follow_from_changes() {
@@ -69,19 +123,45 @@ fn procedure_and_quorum_follow_from_changes() {
         (edited("nodelist.node.0.quorum_votes=1"), "nothing", None),
         (edited("totem.token=2000"), "reload", Some(true)),
         ((three(), sized(5)), "reload", Some(true)),
-        ((three(), sized(7)), "reload", Some(false)),
+        ((three(), sized(7)), "stages", Some(true)),
         ((sized(5), three()), "reload", Some(true)),
-        ((sized(7), three()), "reload", Some(false)),
+        ((sized(7), three()), "stages", Some(true)),
         ((sized(4), sized(4).with(DEVICE)), "reload", Some(true)),
         (edited("quorum.wait_for_all=1"), "restart", Some(true)),
         (edited(renumbered), "restart", Some(true)),
         (
             (sized(2), sized(2).with("quorum.wait_for_all=1")),
-            "restart",
+            "stop",
             Some(false),
         ),
-        ((three(), sized(5).with(renumbered)), "stop", Some(false)),
-        ((single(), single().with(renumbered)), "stop", Some(false)),
+        ((three(), sized(5).with(renumbered)), "stages", Some(true)),
+        ((single(), single().with(renumbered)), "stages", Some(true)),
+        (
+            (File::of(3), three().with(renumbered)),
+            "stages",
+            Some(true),
+        ),
+        ((sized(1), sized(2)), "stages", Some(true)),
+        (
+            (
+                sized(2).with(DEVICE),
+                sized(2).with("quorum.two_node=1 nodelist.node.1.ring0_addr=10.0.0.12"),
+            ),
+            "stages",
+            Some(true),
+        ),
+        (
+            (
+                sized(4).with("quorum.auto_tie_breaker=1"),
+                sized(4).with(DEVICE),
+            ),
+            "stages",
+            Some(true),
+        ),
+        (edited("nodelist.node.ring1_addr="), "reload", Some(true)),
+        (edited("nodelist.node.ring0_addr="), "stages", Some(true)),
+        (edited("totem.netmtu=1400"), "unknown", None),
+        (edited("quorum.provider="), "unknown", None),
         (
             (
                 single(),
@@ -91,37 +171,147 @@ fn procedure_and_quorum_follow_from_changes() {
             Some(false),
         ),
     ] {
-        let files = Files::new(&old, &new);
-        let verdict = files.json(&["--scenarios", "rows"]);
-        let edit = &verdict["edit"];
-        assert_eq!(
-            (&edit["procedure"], &edit["keeps_quorum"]),
-            (&json!(procedure), &json!(keeps_quorum)),
-            "{edit}"
-        );
-        let is_safe = verdict["advice"] == json!([]) && keeps_quorum != Some(false);
-        assert_eq!(
-            files.check(&["--strict"]).status.code(),
-            Some(i32::from(!is_safe)),
-            "{edit}"
-        );
-        let scenario = files.scratch.path().join("rows/00-edit.toml");
-        assert_eq!(scenario.exists(), keeps_quorum.is_some());
-        if scenario.exists() {
-            printed(&quorate(&["--scenario".as_ref(), scenario.as_os_str()]));
-        }
+        Files::new(&old, &new).assert_procedure(&[], procedure, keeps_quorum);
     }
+}
+
+fn common_edits_get_procedure() {
+    let old = File::of(4).with(DEVICE).with("totem.secauth=on");
+    for (change, procedure) in [
+        ("totem.interface.1.knet_link_priority=9", "reload"),
+        ("totem.interface.0.mcastport=5405", "reload"),
+        ("totem.interface.0.mcastport=5415", "stages"),
+        ("totem.crypto_model=openssl", "reload"),
+        ("logging.debug=on logging.to_syslog=no", "reload"),
+        ("nodelist.node.0.name=m1", "reload"),
+        ("quorum.device.net.host=10.0.0.101", "reload"),
+        ("totem.cluster_name=other", "stages"),
+        ("totem.cluster_name=other quorum.device=", "restart"),
+    ] {
+        Files::new(&old, &old.clone().with(change)).assert_procedure(&[], procedure, Some(true));
+    }
+}
+
+fn preconditions_precede_reload() {
+    let encrypted = |nodes| File::of(nodes).with("totem.secauth=on");
+    for (old, new, precondition) in [
+        (
+            File::of(3),
+            encrypted(3),
+            "copy the same key to /etc/corosync/authkey",
+        ),
+        (
+            encrypted(3),
+            encrypted(3).with("totem.keyfile=/etc/next"),
+            "copy the same key to /etc/next",
+        ),
+        (encrypted(3), encrypted(4), "copy the cluster's key"),
+        (
+            File::of(3).with("nodelist.node.ring1_addr="),
+            File::of(3),
+            "UDP port 5406",
+        ),
+        (
+            File::of(4),
+            File::of(4).with(DEVICE).with("quorum.device.net.tls=on"),
+            "certificates",
+        ),
+    ] {
+        let words = Files::new(&old, &new).words();
+        let (before, _) = words.split_once("corosync-cfgtool -R").unwrap();
+        assert!(before.contains(precondition), "{words}");
+    }
+}
+
+fn new_token_takes_second_reload() {
+    let growing = |nodes| File::of(nodes).with("totem.token_coefficient=");
+    let udpu = || File::of(3).with("nodelist.node.ring1_addr= totem.transport=udpu");
+    for (old, new, reloads) in [
+        (File::of(3), File::of(3).with("totem.token=2000"), 2),
+        (growing(3), growing(4), 2),
+        (File::of(3), File::of(3).with("totem.join=60"), 1),
+        (udpu(), udpu().with("totem.token=2000"), 1),
+    ] {
+        let words = Files::new(&old, &new).words();
+        assert_eq!(
+            words.matches("corosync-cfgtool -R").count(),
+            reloads,
+            "{words}"
+        );
+    }
+}
+
+fn intermediate_file_keeps_layout_and_gets_own_version() {
+    let extra = b"# caf\xe9 {\nuidgid {\n\tuid: only-there\n}\nlogging {\n\tlogger_subsys {\n\t\tsubsys: QUORUM\n\t}\n}\n";
+    let text = |file: &File| [&extra[..], file.text().as_bytes()].concat();
+    let old = File::with_votes(&[1; 3])
+        .with("nodelist.node.ring1_addr= totem.config_version=7 quorum.expected_votes=3");
+    let moved = |version| {
+        old.clone().with(&format!(
+            "nodelist.node.1.ring0_addr=10.0.0.12 totem.config_version={version}"
+        ))
+    };
+    let files = Files::new(&old, &old);
+    fs::write(files.scratch.path().join("old.conf"), text(&old)).unwrap();
+    fs::write(files.scratch.path().join("new.conf"), text(&moved(9))).unwrap();
+    files.assert_procedure(&[], "stages", Some(true));
+    let without = old
+        .clone()
+        .with("nodelist.node.1= totem.config_version=8 quorum.expected_votes=2");
+    assert_eq!(
+        fs::read(files.scratch.path().join("rows/stage-1.conf")).unwrap(),
+        text(&without)
+    );
+
+    let verdict = Files::new(&old, &moved(8)).json(&[]);
+    assert!(
+        texts(&verdict["advice"], "change").contains(&"set it to 9"),
+        "{verdict}"
+    );
+}
+
+fn made_up_address_is_neither_shown_nor_compared() {
+    let pair = |first, second| {
+        File::of(2).with(&format!(
+            "nodelist.node.0.ring0_addr={first} nodelist.node.1.ring0_addr={second}"
+        ))
+    };
+    let old = pair("n1.invalid", "n2.invalid");
+    for (new, says) in [
+        (pair("10.0.0.1", "10.0.0.2"), "--hosts FILE"),
+        (pair("n1.invalid", "m2.invalid"), "--hosts FILE"),
+        (pair("n1.invalid", "fd00::2"), "--hosts FILE"),
+        (
+            pair("n1.invalid", "n1.invalid"),
+            "both have the address n1.invalid",
+        ),
+        (
+            pair("N1.invalid", "n2.invalid").with("totem.join=60"),
+            "What to do: reload",
+        ),
+    ] {
+        let files = Files::new(&old, &new);
+        let all = format!("{} {}", files.words(), files.json(&[]));
+        assert!(
+            all.contains(says) && !all.contains("198.1") && !all.contains("is refused"),
+            "{all}"
+        );
+    }
+    let files = Files::new(
+        &old,
+        &pair("10.0.0.1", "10.0.0.2").with("totem.config_version=2"),
+    );
+    fs::write(
+        files.scratch.path().join("hosts"),
+        "10.0.0.1 n1.invalid\n10.0.0.2 n2.invalid\n",
+    )
+    .unwrap();
+    files.assert_procedure(&["--hosts", "hosts"], "reload", Some(true));
 }
 
 fn key_that_was_not_compared_is_unknown() {
     let old = File::of(4).with(DEVICE);
-    for change in [
-        "totem.netmtu=1400",
-        "totem.cluster_name=other",
-        "nodelist.node.0.name=m1",
-        "quorum.device.timeout=5000",
-        "totem.new=1",
-    ] {
+    for change in ["totem.netmtu=1400", "totem.new=1"] {
         let files = Files::new(&old, &old.clone().with(change).with("totem.token=2000"));
         let edit = &files.json(&[])["edit"];
         let mut effects = texts(&edit["changes"], "reload");
@@ -148,12 +338,12 @@ fn version_that_has_not_risen_gets_advice() {
             !has_risen
         );
     }
-    // A node with the lower version does not stay.
+    // A node that restarted with the lower version would not stay.
     let lower = Files::new(
         &file(7),
         &file(6).with("nodelist.node.2.ring0_addr=10.0.0.13"),
     );
-    assert_eq!(lower.json(&[])["edit"]["keeps_quorum"], false);
+    assert_eq!(lower.json(&[])["edit"]["procedure"], "stages");
 }
 
 fn restart_warns_of_fencing() {

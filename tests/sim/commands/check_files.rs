@@ -106,7 +106,9 @@ impl File {
         for (key, value) in &self.0 {
             let mut sections = Vec::from_iter(key.split('.'));
             let name = sections.pop().expect("a key has a name");
-            if sections.first() == Some(&"nodelist") {
+            let is_interface =
+                matches!(sections[..], ["totem", "interface", link] if link != "member");
+            if sections.first() == Some(&"nodelist") || is_interface {
                 sections.remove(1);
             }
             let common = open
@@ -116,8 +118,11 @@ impl File {
                 .count();
             text += &"}\n".repeat(open.len() - common);
             for section in &sections[common..] {
-                let is_position = section.parse::<u32>().is_ok();
-                text += &format!("{} {{\n", if is_position { "node" } else { section });
+                text += &match section.parse::<u32>() {
+                    Ok(link) if is_interface => format!("interface {{\nlinknumber: {link}\n"),
+                    Ok(_) => "node {\n".to_owned(),
+                    Err(_) => format!("{section} {{\n"),
+                };
             }
             text += &format!("{name}: {value}\n");
             open = sections;

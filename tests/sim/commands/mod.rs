@@ -3,6 +3,7 @@
 mod campaign;
 mod check;
 pub(crate) mod check_advice;
+mod check_down;
 pub(crate) mod check_edit;
 pub(crate) mod check_files;
 mod check_table;
@@ -36,6 +37,7 @@ pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     campaign::run_all(suite);
     check::run_all(suite);
     check_advice::run_all(suite);
+    check_down::run_all(suite);
     check_edit::run_all(suite);
     check_table::run_all(suite);
     check_texts::run_all(suite);

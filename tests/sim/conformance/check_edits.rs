@@ -2,13 +2,13 @@
 
 use std::fs;
 
-use quorate_testkit::command::{errors, quorate};
+use quorate_testkit::command::{errors, printed, quorate};
 use quorate_testkit::random::is_long;
-use quorate_testkit::{Scratch, Suite};
+use quorate_testkit::{Scratch, Suite, add_tests};
 use serde_json::Value;
 
 use crate::commands::check_edit::Files;
-use crate::commands::check_files::{DEVICE, File, texts};
+use crate::commands::check_files::{DEVICE, File, HEURISTICS, LMS, list, texts};
 use crate::programs::qnetd;
 
 /// An edit, and a command that succeeds on node 1 only while the edit is in effect.
@@ -50,6 +50,7 @@ fn edits() -> Vec<Edit> {
     let encrypts = "count() { corosync-cmapctl -m stats -g stats.knet.handle.tx_crypt_packets; }; a=$(count); sleep 1; [ \"$a\" != \"$(count)\" ]";
     let (two, three) = (|| File::of(2), || File::of(3));
     let pair = || two().with("quorum.two_node=1");
+    let with_device = || two().with(DEVICE).with("quorum.device.timeout=2500");
     let timeouts = "totem.token=1500 totem.token_coefficient=100 totem.token_retransmits_before_loss_const=6 \
         totem.consensus=2500 totem.join=70 totem.max_messages=20 totem.window_size=60";
     let applied = [
@@ -170,6 +171,116 @@ fn edits() -> Vec<Edit> {
             "totem.crypto_cipher=aes128 totem.crypto_hash=sha512",
             &logged("nss/aes128/sha512"),
         ),
+        of(
+            "crypto_model",
+            three().with("totem.secauth=on"),
+            "totem.crypto_model=openssl",
+            &logged("openssl/aes256/sha256"),
+        ),
+        of(
+            "key",
+            three().with("totem.secauth=on"),
+            &format!("totem.key={}", "k".repeat(200)),
+            &logged("crypto reconfigured"),
+        ),
+        of(
+            "further_totem_keys",
+            three(),
+            "totem.token_retransmit=200 totem.token_warning=60 totem.hold=100 totem.send_join=10 totem.merge=300 \
+             totem.knet_mtu=1400 totem.knet_pmtud_interval=40",
+            &runtime(&[
+                ("token_retransmit", 200),
+                ("token_warning", 60),
+                ("hold", 100),
+                ("send_join", 10),
+                ("merge", 300),
+                ("knet_mtu", 1400),
+                ("knet_pmtud_interval", 40),
+            ]),
+        ),
+        of(
+            "compression",
+            three(),
+            "totem.knet_compression_model=zlib totem.knet_compression_level=2 totem.knet_compression_threshold=10",
+            "corosync-cmapctl -m stats -g stats.knet.handle.tx_compressed_packets | grep -v '= 0$'",
+        ),
+        of(
+            "link_priority",
+            three(),
+            "totem.interface.1.knet_link_priority=9",
+            &logged("best link: 1 (pri: 9)"),
+        ),
+        of(
+            "pings",
+            three().with("logging.debug=on"),
+            "totem.interface.1.knet_ping_interval=200 totem.interface.1.knet_ping_timeout=600 totem.interface.1.knet_pong_count=3",
+            &format!(
+                "{} && {}",
+                logged("interval: 200000 timeout: 600000"),
+                logged("pong count update: 3")
+            ),
+        ),
+        of(
+            "port",
+            three(),
+            "totem.interface.1.mcastport=5416",
+            "ss -uan | grep :5416",
+        ),
+        of(
+            "link_mode",
+            three(),
+            "totem.link_mode=active",
+            &logged("has 2 active links"),
+        ),
+        of("logging", three(), "logging.debug=on", &logged(" debug ")),
+        of(
+            "node_name",
+            three(),
+            "nodelist.node.0.name=renamed",
+            &status("renamed (local)"),
+        ),
+        of(
+            "node_id",
+            three(),
+            "nodelist.node.2.nodeid=9",
+            "corosync-cfgtool -s | grep 'nodeid: *9'",
+        ),
+        of(
+            "cluster_name",
+            three(),
+            "totem.cluster_name=other",
+            "corosync-cmapctl -g totem.cluster_name | grep other",
+        ),
+        of(
+            "tie_breaker_node",
+            File::of(4).with("quorum.auto_tie_breaker=1"),
+            "quorum.auto_tie_breaker_node=highest",
+            "corosync-cmapctl -g runtime.votequorum.atb_type | grep '= 2'",
+        ),
+        of(
+            "device_host",
+            with_device(),
+            "quorum.device.net.host=10.0.0.101",
+            "corosync-qdevice-tool -s | grep 10.0.0.101",
+        ),
+        of(
+            "device_algorithm",
+            with_device(),
+            "quorum.device.net.algorithm=lms",
+            "corosync-qdevice-tool -s | grep LMS",
+        ),
+        of(
+            "device_heuristics",
+            with_device(),
+            HEURISTICS,
+            "corosync-qdevice-tool -sv | grep 'Heuristics:.*Enabled'",
+        ),
+        of(
+            "device_votes",
+            with_device().with(LMS),
+            "quorum.device.votes=2",
+            &status("^Total votes: *4"),
+        ),
     ]
 }
 
@@ -183,6 +294,14 @@ const SHORT: [&str; 5] = [
 ];
 
 pub(crate) fn run_all(suite: &mut Suite) {
+    add_tests!(
+        suite,
+        &qnetd::requirements(),
+        [
+            first_reload_keeps_old_ping_timers,
+            address_of_removed_node_moves_to_new_machine
+        ]
+    );
     for edit in edits()
         .into_iter()
         .filter(|edit| is_long() || SHORT.contains(&edit.name))
@@ -198,6 +317,44 @@ pub(crate) fn run_all(suite: &mut Suite) {
             other.follow_procedure()
         });
     }
+}
+
+const OLD_CLUSTER: &str = "[cluster]\nconfig = 'old.conf'\n";
+
+/// The same scenario passes on real and on simulated nodes.
+fn first_reload_keeps_old_ping_timers() {
+    let files = Files::new(&File::of(2), &File::of(2).with("totem.token=1200"));
+    let mut text = OLD_CLUSTER.to_owned();
+    for timeout in [500, 600] {
+        text += "[[step]]\nreload = 'new.conf'\n";
+        text += &check_on(
+            2,
+            &format!(
+                "corosync-cmapctl -g runtime.config.totem.interface.0.knet_ping_timeout | grep '= {timeout}$'"
+            ),
+        );
+    }
+    run_on_real_daemons(&files.scratch, "timers.toml", &text);
+    let scenario = files.scratch.path().join("timers.toml");
+    printed(&quorate(&["--scenario".as_ref(), scenario.as_os_str()]));
+}
+
+/// If the old machine kept the address, it would answer each packet by an ICMP error, at which knet takes the link down.
+fn address_of_removed_node_moves_to_new_machine() {
+    let old = File::of(3).with(ONE_LINK);
+    let files = Files::new(&old, &old.clone().with("nodelist.node.2.nodeid=9"));
+    let steps = [
+        "leave = 3",
+        "reload = 'new.conf'",
+        "up = 9\nexpect = { members = [1, 2, 9] }",
+    ];
+    let steps = steps.map(|step| format!("[[step]]\n{step}\n")).concat();
+    let is_quiet = "a=$(grep ^Icmp: /proc/net/snmp) && sleep 3 && [ \"$a\" = \"$(grep ^Icmp: /proc/net/snmp)\" ]";
+    run_on_real_daemons(
+        &files.scratch,
+        "id.toml",
+        &[OLD_CLUSTER, &steps, &check_on(1, is_quiet)].concat(),
+    );
 }
 
 impl Edit {
@@ -217,7 +374,7 @@ impl Edit {
         let lacks = check(format!("! ({})", self.probe), 0);
         let mut text = format!("[cluster]\nconfig = 'old.conf'\nother_machine = true\n{lacks}");
         for node in 1..=self.old.nodes() {
-            text += &if node > self.new.nodes() {
+            text += &if !self.new.text().contains(&format!("nodeid: {node}\n")) {
                 format!("[[step]]\nleave = {node}\n")
             } else {
                 format!("[[step]]\nown_config = {{ node = {node}, file = 'new.conf' }}\n")
@@ -243,6 +400,7 @@ impl Edit {
         ]);
         let text = fs::read_to_string(rows.join("00-edit.toml"))
             .unwrap_or_else(|_| panic!("{}", verdict["edit"]));
+        let text = text + &verifications(&verdict);
         let probe = toml::Value::from(self.probe.as_str());
         run_on_real_daemons(
             &files.scratch,
@@ -252,7 +410,37 @@ impl Edit {
     }
 }
 
-fn run_on_real_daemons(scratch: &Scratch, name: &str, text: &str) {
+/// A step that runs a command once.
+pub(super) fn check_on(node: u64, command: &str) -> String {
+    format!(
+        "[[step]]\nnode = {node}\ncheck = {}\nwithin = '0s'\n",
+        toml::Value::from(command)
+    )
+}
+
+/// The nodes that run after a procedure.
+pub(super) fn running_nodes(verdict: &Value) -> Vec<u64> {
+    let classes = list(&verdict["failures"]["classes"]).iter();
+    classes.flat_map(list).filter_map(Value::as_u64).collect()
+}
+
+/// Steps that carry out the last step of a procedure.
+pub(super) fn verifications(verdict: &Value) -> String {
+    let mut script = "set -e".to_owned();
+    for verification in list(&verdict["edit"]["verify"]) {
+        let command = verification["command"].as_str().unwrap();
+        script += &format!("; out=$({command} 2>&1 | tr -s ' \t' ' '); echo \"$out\"");
+        for part in list(&verification["prints"]) {
+            script += &format!("; echo \"$out\" | grep -qwF -- {part}");
+        }
+    }
+    running_nodes(verdict)
+        .into_iter()
+        .map(|node| check_on(node, &script))
+        .collect()
+}
+
+pub(super) fn run_on_real_daemons(scratch: &Scratch, name: &str, text: &str) {
     let file = scratch.path().join(name);
     fs::write(&file, text).expect("the scenario can be written");
     let keep = scratch.path().join("kept");

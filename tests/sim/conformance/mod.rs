@@ -7,6 +7,7 @@ mod check_rows;
 mod check_statements;
 mod cpg;
 mod daemon_end;
+mod generated_edits;
 mod growth;
 mod histories;
 mod incidents;
@@ -26,6 +27,7 @@ pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     both::run_all(suite);
     cfg::run_all(suite);
     check_edits::run_all(suite);
+    generated_edits::run_all(suite);
     check_rows::run_all(suite);
     check_statements::run_all(suite);
     cpg::run_all(suite);

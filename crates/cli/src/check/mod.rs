@@ -1,26 +1,14 @@
 //! `quorate check`: judges a corosync.conf, and simulates the failures of its cluster.
 
-mod advice;
-mod edit;
-mod outcome;
-mod procedure;
 mod report;
-mod rows;
-mod rules;
-mod scenarios;
-mod summary;
-mod verdict;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use quorate_conf::{ClusterConfig, ConfigError, Edit, Machine, Review};
+use quorate_check::{CheckError, Question, SourceFile, Verdict, write_scenarios};
 
 use crate::exit::{CommandError, Exit};
-use crate::output::Color;
-use advice::Watchdog;
-use edit::EditVerdict;
-use verdict::Verdict;
+use crate::output::{self, Color};
 
 /// Check a corosync.conf, and show which failures its cluster survives.
 ///
@@ -33,23 +21,28 @@ pub(crate) struct Arguments {
     /// The corosync.conf [default: /etc/pve/corosync.conf, or else /etc/corosync/corosync.conf]
     #[arg(value_name = "FILE")]
     file: Option<PathBuf>,
-    /// The file that the cluster runs with: say how to change to FILE, and whether quorum holds meanwhile
+    /// The file that the cluster runs with: list the steps that change it to FILE without losing quorum
     #[arg(long, value_name = "OLD")]
     from: Option<PathBuf>,
+    /// Start from a cluster in which this has already failed: a node's name or id, a link such as link1, or device.
+    /// Repeat the option, or separate several names by commas
+    #[arg(long, value_name = "WHAT", value_delimiter = ',')]
+    down: Vec<String>,
     /// Resolve the host names in the file with this file first; it has the form of /etc/hosts
     #[arg(long, value_name = "FILE")]
     hosts: Option<PathBuf>,
-    /// The file is for other machines: make up addresses for unknown host names, and do not require
+    /// The file is for other machines: accept unknown host names, and do not require
     /// the key, directories and users that it names
     #[arg(long)]
     other_machine: bool,
     /// The timeout of the nodes' watchdog, which a stall must not come near [default: 60s, as in Proxmox]
     #[arg(long, value_name = "TIME", value_parser = crate::values::timeout)]
     watchdog: Option<Duration>,
-    /// Write each row of the table, and the edit of --from, into this new directory as scenarios for quorate run
+    /// Write each row of the table, and the edit of --from, into this new directory as scenarios for quorate run,
+    /// along with the intermediate files of the edit
     #[arg(long, value_name = "DIRECTORY")]
     scenarios: Option<PathBuf>,
-    /// Exit with 1 if there is advice, or if the edit of --from stops the cluster; notes do not count
+    /// Exit with 1 if there is advice, or if no simulated procedure for --from keeps quorum; notes do not count
     #[arg(long)]
     strict: bool,
     /// Print JSON instead of text
@@ -63,7 +56,7 @@ pub(crate) struct Arguments {
 const HELP: &str = "\
 Exit status:
    0  corosync starts with the file
-   1  it does, but there is advice or the edit stops the cluster, with --strict
+   1  it does, but there is advice or the edit is not known to be safe, with --strict
    2  corosync 3 refuses the file
   64  invalid arguments, a file can't be read, or corosync refuses that of --from
 
@@ -71,100 +64,54 @@ Examples:
   quorate check /etc/corosync/corosync.conf
   quorate check --other-machine --strict production.conf
   quorate check new.conf --from /etc/corosync/corosync.conf
+  quorate check --down node3 corosync.conf
   quorate check --watchdog 30s --scenarios rows corosync.conf
   quorate check --json corosync.conf | jq '.failures.cases[] | select(.quorate | length > 1)'";
 
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
-    let read = |path: &PathBuf| {
-        let error = |error| format!("{}: {error}", path.display());
-        quorate_conf::input::bytes(path).map_err(|cause| CommandError::usage(error(cause)))
+    let question = Question {
+        hosts: arguments.hosts.as_deref().map(read).transpose()?,
+        file: read(&arguments.file.clone().map_or_else(installed_file, Ok)?)?,
+        from: arguments.from.as_deref().map(read).transpose()?,
+        is_other_machine: arguments.other_machine,
+        down: arguments.down.clone(),
+        watchdog: arguments.watchdog,
     };
-    let mut machine = Machine::default();
-    let hosts = arguments.hosts.as_ref().map(read).transpose()?;
-    if let Some((path, hosts)) = arguments.hosts.as_ref().zip(hosts.as_ref()) {
-        let warnings;
-        (machine, warnings) = machine.with_hosts_file(&path.display().to_string(), hosts);
-        warnings.iter().for_each(crate::output::warn);
-    }
-    if arguments.other_machine {
-        machine = machine.other();
-    }
-    let path = arguments.file.clone().map_or_else(installed_file, Ok)?;
-    let (file, text) = (path.display().to_string(), read(&path)?);
-    let old_text = arguments.from.as_ref().map(read).transpose()?;
-    let old = arguments
-        .from
-        .as_ref()
-        .zip(old_text.as_ref())
-        .map(|(path, text)| {
-            let name = path.display().to_string();
-            let refused = |error: ConfigError| {
-                CommandError::usage(format!(
-                    "--from: no cluster runs with this file: {}",
-                    error.render()
-                ))
-            };
-            ClusterConfig::parse_on(&machine, &name, text)
-                .map(|config| (name, config))
-                .map_err(refused)
-        });
-    let old = old.transpose()?;
-    let mut review = Review::of(&machine, &file, &text);
-    let watchdog = Watchdog {
-        timeout: arguments
-            .watchdog
-            .map(|time| u64::try_from(time.as_millis()).unwrap_or(u64::MAX)),
-        is_proxmox: path.starts_with("/etc/pve")
-            || review.config.as_ref().is_some_and(is_of_proxmox),
-    };
-    let mut verdict = Verdict::new(file, &mut review, watchdog)?;
-    if let (Some((name, old)), Some(new), true) = (old, review.config.clone(), verdict.valid) {
-        let edit = EditVerdict::new(name, &Edit::new(&old, &new), verdict.failures.as_ref());
-        edit.advice()
-            .into_iter()
-            .for_each(|advice| review.advise(advice));
-        (verdict.advice, verdict.edit) = (review.advice.clone(), Some(edit));
-    }
-    if let Some(directory) = &arguments.scenarios {
-        let steps = verdict
-            .edit
-            .as_ref()
-            .and_then(|edit| edit.scenario.as_deref());
-        match &verdict.failures {
-            Some(failures) if !verdict.rows.is_empty() || steps.is_some() => {
-                let cluster = scenarios::Cluster {
-                    config: review.upgraded.as_ref().map_or(&text[..], String::as_bytes),
-                    hosts: hosts.as_deref(),
-                    is_other_machine: arguments.other_machine,
-                    splits_brain: verdict.advice.iter().any(|advice| advice.split_brain),
-                    failures,
-                    edit: old_text.as_deref().zip(steps),
-                };
-                let failed = |error| {
-                    CommandError::usage(format!("--scenarios {}: {error}", directory.display()))
-                };
-                scenarios::write(directory, &cluster, &verdict.rows).map_err(failed)?;
-            }
-            _ => crate::output::warn("--scenarios: there is no table, so nothing is written"),
+    let (machine, warnings) = question.machine();
+    warnings.iter().for_each(output::warn);
+    let verdict = Verdict::new(&question, &machine).map_err(|error| match error {
+        CheckError::OldFile(_) | CheckError::Down(_) => CommandError::usage(error),
+        CheckError::Simulation(_) => error.to_string().into(),
+    })?;
+    match &arguments.scenarios {
+        Some(directory) if verdict.has_scenarios() => {
+            write_scenarios(directory, &question, &verdict).map_err(|error| {
+                CommandError::usage(format!("--scenarios {}: {error}", directory.display()))
+            })?
         }
+        Some(_) => output::warn("--scenarios: there is no table, so nothing is written"),
+        None => {}
     }
     if arguments.json {
         crate::json::print(&verdict)?;
     } else {
-        crate::output::print_text(&report::report(&verdict, arguments.color.is_on()))?;
+        output::print_text(&report::report(&verdict, arguments.color.is_on()))?;
     }
-    let is_risky = !verdict.advice.is_empty()
-        || verdict
-            .edit
-            .as_ref()
-            .is_some_and(EditVerdict::stops_cluster);
     Ok(if !verdict.valid {
         Exit::Refused
-    } else if arguments.strict && is_risky {
+    } else if arguments.strict && !verdict.is_safe() {
         Exit::Advice
     } else {
         Exit::Success
     })
+}
+
+fn read(path: &Path) -> Result<SourceFile, CommandError> {
+    let name = path.display().to_string();
+    match quorate_conf::input::bytes(path) {
+        Ok(text) => Ok(SourceFile { name, text }),
+        Err(error) => Err(CommandError::usage(format!("{name}: {error}"))),
+    }
 }
 
 /// The corosync.conf of this machine. Proxmox copies its own to corosync's, and lets only root read it.
@@ -179,12 +126,4 @@ fn installed_file() -> Result<PathBuf, CommandError> {
     found
         .map(PathBuf::from)
         .ok_or_else(|| CommandError::usage(reason))
-}
-
-/// pvecm writes a version and every node's votes, which pcs and crmsh leave out.
-fn is_of_proxmox(config: &ClusterConfig) -> bool {
-    let has = |key: &str| config.keys().get(key).is_some();
-    let mut nodes = config.nodes().iter();
-    has("totem.config_version")
-        && nodes.all(|node| has(&format!("nodelist.node.{}.quorum_votes", node.position)))
 }

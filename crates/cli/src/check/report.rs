@@ -1,12 +1,10 @@
 //! The text of `quorate check`, for 80 columns.
 
-use quorate_conf::{self as conf, Advice, Procedure, escape};
+use quorate_check::{
+    COROSYNC, EditVerdict, Effect, Procedure, ReloadEffect, Sign, Statement, Verdict, seconds,
+};
+use quorate_conf::{Advice, escape};
 use quorate_timeline::text::{Text, plural, wrap};
-
-use super::edit::EditVerdict;
-use super::outcome::{Effect, seconds};
-use super::summary::{Sign, Statement};
-use super::verdict::{COROSYNC, Verdict};
 
 const WIDTH: usize = 80;
 /// The number of errors, pieces of advice and notes that are shown.
@@ -46,7 +44,9 @@ impl Report {
     fn item(&mut self, color: &str, mark: &str, text: &str) {
         let mut mark = format!("  {mark} ");
         let indent = " ".repeat(mark.chars().count());
-        for line in wrap(text, WIDTH - indent.len()) {
+        // An option stays on the line of its command. The text is escaped, so it contains no NUL.
+        for line in wrap(&escape(text).replace(" -", "\0-"), WIDTH - indent.len()) {
+            let line = line.replace('\0', " ");
             self.line(&[
                 (color, std::mem::replace(&mut mark, indent.clone())),
                 ("", line),
@@ -110,12 +110,21 @@ impl Report {
 
     fn edit(&mut self, edit: &EditVerdict) {
         self.title(&format!("Changes from {}", edit.from));
+        let is_refused = edit
+            .changes
+            .iter()
+            .any(|change| change.reload == ReloadEffect::Refused);
         for change in edit.changes.iter().take(SHOWN) {
             let (color, mark, effect) = match change.reload {
-                conf::Effect::Applied => (GOOD, "+", "a reload applies it"),
-                conf::Effect::Ignored => (WARNING, "!", "a reload ignores it"),
-                conf::Effect::Refused => (BAD, "!", "a reload is refused"),
-                conf::Effect::Unknown => (WARNING, "?", "the effect of a reload is unknown"),
+                ReloadEffect::Applied if is_refused => (
+                    WARNING,
+                    "!",
+                    "a reload applies it only without the refused changes",
+                ),
+                ReloadEffect::Applied => (GOOD, "+", "a reload applies it"),
+                ReloadEffect::Ignored => (WARNING, "!", "a reload ignores it"),
+                ReloadEffect::Refused => (BAD, "!", "a reload is refused"),
+                ReloadEffect::Unknown => (WARNING, "?", "the effect of a reload is unknown"),
             };
             self.item(color, mark, &format!("{}: {effect}", escape(&change.text)));
         }
@@ -127,12 +136,18 @@ impl Report {
             Procedure::Nothing => "nothing",
             Procedure::Reload => "reload",
             Procedure::Restart => "restart the nodes one at a time",
+            Procedure::Stages => "make the edit in stages",
+            Procedure::Repair => "repair the cluster first",
             Procedure::Unknown => "unknown",
             Procedure::Stop => "stop the whole cluster",
         };
         self.title(&format!("What to do: {what}"));
         for (number, step) in (1..).zip(&edit.steps) {
-            self.item("", &format!("{number}."), step);
+            let mut mark = format!("{number}.");
+            for line in step.lines() {
+                self.item("", &mark, line);
+                mark = " ".repeat(mark.len());
+            }
         }
         self.statements(&edit.summary);
     }

@@ -64,6 +64,9 @@ impl RunningConfig {
         let (before, known) = (Arc::clone(&self.config), Arc::clone(&self.known));
         self.read(file);
         self.keys = Arc::new(keys);
+        if let Some(reloaded) = file.config.with_ping_timers_after(&before) {
+            self.config = Arc::new(reloaded);
+        }
         // Without its own entry corosync 3.1.7 does not know the addresses of its links. It keeps
         // those to other nodes, but those to new nodes do not work, also when its entry is back.
         let is_listed = file.ids.contains(&self.id);

@@ -1,10 +1,10 @@
 //! Advice that follows from the simulated failures.
 
 use quorate_conf::{Advice, ClusterConfig, Review, quorum_config};
-use quorate_sim::failures::{Case, Failure, Failures, simulate_failures};
 use quorate_timeline::text::plural;
 
-use super::outcome::{Effect, name, seconds};
+use crate::failures::{Case, Failure, Failures, simulate_failures};
+use crate::table::{Effect, name, seconds};
 
 /// The watchdog timeout of Proxmox's HA manager, in milliseconds.
 const PROXMOX: u64 = 60_000;
@@ -33,14 +33,14 @@ const FOLLOWED: usize = 8;
 
 /// What resets a node that stalls.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Watchdog {
+pub(crate) struct Watchdog {
     /// In milliseconds, if the user has stated it.
-    pub(super) timeout: Option<u64>,
+    pub(crate) timeout: Option<u64>,
     /// Proxmox has its own, and no sbd.
-    pub(super) is_proxmox: bool,
+    pub(crate) is_proxmox: bool,
 }
 
-pub(super) fn add(
+pub(crate) fn add(
     review: &mut Review,
     config: &ClusterConfig,
     failures: &Failures,
@@ -71,7 +71,7 @@ pub(super) fn add(
         let Ok(fixed) = config.fixed(advice) else {
             continue;
         };
-        let Ok(after) = simulate_failures(&fixed) else {
+        let Ok(after) = simulate_failures(&fixed, &[]) else {
             continue;
         };
         let new = simulated(&fixed, &after, stated)

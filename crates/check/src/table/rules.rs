@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use quorate_sim::failures::{Case, Failure, Failures};
 use quorate_timeline::text::plural;
 
 use super::outcome::{Kind, lost, name, names, outcome, split, votes};
+use crate::failures::{Case, Failure, Failures};
 
 /// A property of the nodes that fail. For a split these are the smaller side, or the half that is not favored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

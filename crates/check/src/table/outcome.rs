@@ -1,13 +1,14 @@
 //! The kind of a simulated case, and its outcome in words.
 
-use quorate_sim::failures::{Case, Failure, Failures};
 use quorate_timeline::text::plural;
 use serde::Serialize;
+
+use crate::failures::{Case, Failure, Failures};
 
 /// The effect on the nodes that still run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Effect {
+pub enum Effect {
     /// All of them are quorate.
     None,
     /// One part is quorate.
@@ -19,7 +20,7 @@ pub(super) enum Effect {
 }
 
 impl Effect {
-    pub(super) fn of(case: &Case) -> Self {
+    pub(crate) fn of(case: &Case) -> Self {
         match (case.quorate.len(), case.inquorate.len()) {
             (0, _) => Effect::Stop,
             (1, 0) => Effect::None,
@@ -56,19 +57,16 @@ pub(super) struct Split {
     pub(super) kind: Kind,
 }
 
-pub(super) const LARGER: &str = "the larger side";
-pub(super) const ONE_SIDE: &str = "one side";
-pub(super) const SERVERS_SIDE: &str = "the server's side";
-
 /// `0 s`, `2.2 s` or `50 s`.
-pub(super) fn seconds(milliseconds: u64) -> String {
+#[must_use]
+pub fn seconds(milliseconds: u64) -> String {
     match milliseconds {
         1..9950 if milliseconds % 1000 != 0 => format!("{:.1} s", milliseconds as f64 / 1e3),
         _ => format!("{} s", milliseconds.saturating_add(500) / 1000),
     }
 }
 
-pub(super) fn name(failures: &Failures, id: u32) -> String {
+pub(crate) fn name(failures: &Failures, id: u32) -> String {
     let node = failures.nodes.iter().find(|node| node.id == id);
     node.map_or(id.to_string(), |node| {
         quorate_conf::escape(&node.name).to_string()
@@ -97,11 +95,8 @@ pub(super) fn votes(failures: &Failures, ids: &[u32]) -> u64 {
 
 /// The nodes that lose power.
 pub(super) fn lost(case: &Case) -> Vec<u32> {
-    let node = |failure: &Failure| match failure {
-        Failure::Node(node) => Some(*node),
-        _ => None,
-    };
-    case.failures.iter().filter_map(node).collect()
+    let nodes = case.failures.iter().filter_map(Failure::node);
+    nodes.map(|node| node.0).collect()
 }
 
 pub(super) fn split(failures: &Failures, case: &Case) -> Option<Split> {
@@ -149,22 +144,41 @@ pub(super) fn kinds(failures: &Failures, case: &Case) -> Vec<Kind> {
     )
 }
 
+/// Whether the first [side](Split::sides) of a split is quorate, and the second is not.
+pub(super) fn keeps_first_side(failures: &Failures, case: &Case) -> bool {
+    split(failures, case).is_some_and(|split| quorate_sides(&split.sides, case) == [true, false])
+}
+
+/// Whether the case is a split into halves that favors neither, and leaves one of them quorate.
+pub(super) fn is_decided_tie(failures: &Failures, case: &Case) -> bool {
+    split(failures, case).is_some_and(|Split { sides, kind }| {
+        let [first, second] = quorate_sides(&sides, case);
+        kind == Kind::Halves(Favored::Neither) && first != second
+    })
+}
+
+fn quorate_sides(sides: &[Vec<u32>; 2], case: &Case) -> [bool; 2] {
+    let quorate = case.quorate.concat();
+    sides
+        .each_ref()
+        .map(|side| side.iter().any(|node| quorate.contains(node)))
+}
+
 /// The words for the nodes that are quorate, and for those that run without quorum.
 pub(super) fn outcome(failures: &Failures, case: &Case) -> [String; 2] {
     let Some(Split { sides, kind }) = split(failures, case) else {
         return [&case.quorate, &case.inquorate].map(|parts| sizes(parts));
     };
     let [first, second] = match kind {
-        Kind::Halves(Favored::Server(_)) => [SERVERS_SIDE, "the other side"],
+        Kind::Halves(Favored::Server(_)) => ["the server's side", "the other side"],
         Kind::Halves(Favored::Heuristics(_)) => ["the other side", "that side"],
-        Kind::Halves(_) => [ONE_SIDE, "the other side"],
-        _ => [LARGER, "the smaller side"],
+        Kind::Halves(_) => ["one side", "the other side"],
+        _ => ["the larger side", "the smaller side"],
     };
-    let quorate = case.quorate.concat();
-    let words = match sides.map(|side| side.iter().any(|node| quorate.contains(node))) {
+    let words = match quorate_sides(&sides, case) {
         [true, true] => ["both sides", "-"],
         [false, false] => ["-", "both sides"],
-        [false, true] if first != ONE_SIDE => [second, first],
+        [false, true] if kind != Kind::Halves(Favored::Neither) => [second, first],
         _ => [first, second],
     };
     words.map(str::to_owned)

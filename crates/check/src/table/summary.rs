@@ -3,17 +3,18 @@
 use std::collections::BTreeMap;
 
 use quorate_conf::ClusterConfig;
-use quorate_sim::failures::{Case, Failure, Failures};
 use quorate_timeline::text::plural;
 use serde::Serialize;
 
-use super::outcome::{Effect, Favored, Kind, LARGER, SERVERS_SIDE};
+use super::outcome::{Effect, Favored, Kind, keeps_first_side};
 use super::outcome::{always_quorate, kinds, lost, name, names, outcome, seconds, split, votes};
+use crate::failures::{Case, Failure, Failures};
 
 /// What a statement means for the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Sign {
+pub enum Sign {
+    /// Neither good nor bad.
     Fact,
     /// One part of the cluster continues.
     Survives,
@@ -21,13 +22,17 @@ pub(super) enum Sign {
     Weakness,
     /// The file cannot say it.
     Depends,
+    /// Quorate has not examined it.
     NotSimulated,
 }
 
+/// A sentence about a cluster or an edit.
 #[derive(Clone, Debug, Serialize)]
-pub(super) struct Statement {
-    pub(super) sign: Sign,
-    pub(super) text: String,
+pub struct Statement {
+    /// What the sentence means for the cluster.
+    pub sign: Sign,
+    /// The sentence.
+    pub text: String,
 }
 
 struct Summary<'a> {
@@ -35,7 +40,7 @@ struct Summary<'a> {
     statements: Vec<Statement>,
 }
 
-pub(super) fn summary(config: &ClusterConfig, failures: &Failures) -> Vec<Statement> {
+pub(crate) fn summary(config: &ClusterConfig, failures: &Failures) -> Vec<Statement> {
     let statements = Vec::new();
     let mut summary = Summary {
         failures,
@@ -44,15 +49,26 @@ pub(super) fn summary(config: &ClusterConfig, failures: &Failures) -> Vec<Statem
     summary.add_premises(config);
     match failures.cases.first().map(Effect::of) {
         None => {}
+        Some(Effect::Stop) if !failures.down.is_empty() => {
+            summary.say(Sign::Weakness, "the cluster has no quorum now")
+        }
         Some(Effect::Stop) => summary.say(Sign::Weakness, "the cluster never becomes quorate"),
         Some(Effect::SplitBrain) => {
             summary.say(Sign::Weakness, "SEVERAL parts are quorate from the start")
         }
         Some(_) if failures.classes.concat().len() < 2 => {
+            let which = if failures.down.is_empty() {
+                "only"
+            } else {
+                "last running"
+            };
             summary.say(
                 Sign::Weakness,
-                "the loss of the only node stops the cluster",
+                format!("the loss of the {which} node stops the cluster"),
             );
+            if !failures.down.is_empty() {
+                summary.add_device(config);
+            }
         }
         Some(_) => {
             summary.add_nodes();
@@ -86,6 +102,15 @@ impl<'a> Summary<'a> {
 
     fn add_premises(&mut self, config: &ClusterConfig) {
         let Failures { nodes, quorum, .. } = self.failures;
+        let down = &self.failures.down;
+        if !down.is_empty() {
+            let down = crate::down::describe(config, down);
+            self.say(
+                Sign::Fact,
+                format!("already down: {down}; every failure below comes on top of that"),
+            );
+        }
+        let running = nodes.len() - down.iter().filter(|failure| failure.is_node()).count();
         let device = match self.failures.device_votes {
             0 => String::new(),
             votes => format!(", {votes} of them from the quorum device"),
@@ -95,7 +120,7 @@ impl<'a> Summary<'a> {
             Sign::Fact,
             format!(
                 "{}, {total}{device}; quorum is {quorum}",
-                plural(nodes.len(), "node")
+                plural(running, "node")
             ),
         );
         let mut by_votes: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
@@ -128,7 +153,7 @@ impl<'a> Summary<'a> {
             );
             self.say(Sign::Weakness, text);
         }
-        if self.failures.device_votes == 0 && config.keys().get("quorum.device.model").is_some() {
+        if self.failures.device_votes == 0 && config.has_device() {
             self.say(
                 Sign::Weakness,
                 "the quorum device does not work; the figures are without its votes",
@@ -190,7 +215,11 @@ impl<'a> Summary<'a> {
 
     fn add_splits(&mut self, config: &ClusterConfig) {
         let failures = self.failures;
-        let device = config.device();
+        let device = if failures.device_votes > 0 {
+            config.device()
+        } else {
+            None
+        };
         let premise = match device {
             Some(device) if device.server.is_none() => ", if both sides reach the server",
             _ => "",
@@ -230,11 +259,8 @@ impl<'a> Summary<'a> {
         let at_sites = [0, 1]
             .map(|side| self.select(&[Kind::Uneven(Favored::Server(side))]))
             .concat();
-        let keeps_larger = |cases: &[&Case]| {
-            cases
-                .iter()
-                .all(|case| outcome(failures, case)[0] == LARGER)
-        };
+        let keeps_larger =
+            |cases: &[&Case]| cases.iter().all(|case| keeps_first_side(failures, case));
         let premise = if keeps_larger(&at_sites) { "" } else { premise };
         let any = if halves.is_empty() {
             "any split"
@@ -251,7 +277,7 @@ impl<'a> Summary<'a> {
             }
             Some(_) if failures.has_all_splits => {
                 let side = if keeps_larger(&uneven) {
-                    LARGER
+                    "the larger side"
                 } else {
                     "one side"
                 };
@@ -260,7 +286,7 @@ impl<'a> Summary<'a> {
             _ => {}
         }
         let halves = self.select(&[Kind::Halves(Favored::Server(0))]);
-        let needs_server = |case: &&Case| outcome(failures, case)[0] == SERVERS_SIDE;
+        let needs_server = |case: &&Case| keeps_first_side(failures, case);
         if halves.iter().any(needs_server) || !keeps_larger(&at_sites) && keeps_larger(&uneven) {
             let text = "if the server stands at one of two sites, the loss of that site can stop the cluster";
             self.say(Sign::Depends, text);

@@ -1,5 +1,6 @@
 //! Failures, and the state of a cluster after them.
 
+use quorate_engine::NodeId;
 use quorate_scenario::Operation;
 use serde::Serialize;
 
@@ -40,6 +41,14 @@ pub struct Case {
 }
 
 impl Failure {
+    /// The node that is lost.
+    pub(crate) fn node(&self) -> Option<NodeId> {
+        match self {
+            Self::Node(node) => Some(NodeId(*node)),
+            _ => None,
+        }
+    }
+
     /// Whether it is the loss of a node.
     #[must_use]
     pub fn is_node(&self) -> bool {

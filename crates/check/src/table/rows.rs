@@ -3,25 +3,25 @@
 use std::collections::BTreeMap;
 
 use quorate_conf::Device;
-use quorate_sim::failures::{Case, Failure, Failures, Limit};
 use quorate_timeline::text::plural;
 use serde::Serialize;
 
-use super::outcome::{Effect, Favored, Kind, ONE_SIDE, always_quorate, kinds, name, outcome};
+use super::outcome::{Effect, Favored, Kind, always_quorate, is_decided_tie, kinds, name, outcome};
 use super::rules::{describe, divide};
+use crate::failures::{Case, Failure, Failures, Limit};
 
 /// Failures of one kind with the same effect.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(super) struct Row {
-    pub(super) failure: String,
+pub struct Row {
+    pub failure: String,
     /// The nodes that are quorate, and those that run without quorum.
-    pub(super) quorate: String,
-    pub(super) inquorate: String,
-    pub(super) effect: Effect,
+    pub quorate: String,
+    pub inquorate: String,
+    pub effect: Effect,
     /// The longest of its cases.
-    pub(super) stall_ms: Option<u64>,
+    pub stall_ms: Option<u64>,
     /// One of its cases.
-    pub(super) case: Case,
+    pub case: Case,
 }
 
 struct Table<'a> {
@@ -31,10 +31,11 @@ struct Table<'a> {
     rows: Vec<Row>,
 }
 
-pub(super) fn rows(failures: &Failures, device: Option<Device>) -> Vec<Row> {
+pub(crate) fn rows(failures: &Failures, device: Option<Device>) -> Vec<Row> {
     let mut table = Table {
         failures,
-        has_remote_server: device.is_some_and(|device| device.server.is_none()),
+        has_remote_server: failures.device_votes > 0
+            && device.is_some_and(|device| device.server.is_none()),
         rows: Vec::new(),
     };
     if failures.nodes.len() < 2 {
@@ -171,8 +172,11 @@ impl Table<'_> {
 
     fn add(&mut self, failure: String, cases: &[&Case]) {
         let [mut quorate, inquorate] = outcome(self.failures, cases[0]);
-        if let Some(node) = always_quorate(self.failures, cases).filter(|_| quorate == ONE_SIDE) {
-            quorate = format!("the side with {}", name(self.failures, node));
+        match always_quorate(self.failures, cases) {
+            Some(node) if is_decided_tie(self.failures, cases[0]) => {
+                quorate = format!("the side with {}", name(self.failures, node))
+            }
+            _ => {}
         }
         self.rows.push(Row {
             failure,

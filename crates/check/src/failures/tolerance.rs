@@ -6,12 +6,12 @@
 use std::collections::BTreeSet;
 
 use quorate_engine::NodeId;
+use quorate_sim::{Cluster, OperationError};
 use serde::Serialize;
 
 use super::case::{Case, Failure};
 use super::selection::{EXHAUSTIVE, heaviest_first};
 use super::subject::Subject;
-use crate::cluster::{Cluster, OperationError};
 
 /// How many nodes may fail.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]

@@ -9,18 +9,17 @@ mod selection;
 mod subject;
 mod tolerance;
 
-pub use case::{Case, Failure};
-pub use tolerance::{Limit, Survives};
+pub(crate) use case::{Case, Failure};
+pub(crate) use subject::Subject;
+pub(crate) use tolerance::{Limit, Survives};
 
 use std::collections::BTreeSet;
 
 use quorate_conf::ClusterConfig;
 use quorate_engine::NodeId;
 use quorate_scenario::Operation;
+use quorate_sim::OperationError;
 use serde::Serialize;
-
-use crate::cluster::OperationError;
-use subject::Subject;
 
 /// A node of the node list.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
@@ -46,6 +45,8 @@ pub struct Failures {
     pub device_votes: u32,
     /// In the order of the file.
     pub nodes: Vec<ListedNode>,
+    /// What has failed before each case. All figures are for the rest of the cluster.
+    pub down: Vec<Failure>,
     /// The nodes that join, by classes of equal ones.
     pub classes: Vec<Vec<u32>>,
     /// The numbers of the links that work.
@@ -77,8 +78,11 @@ pub struct Failures {
 /// # Errors
 ///
 /// If corosync does not start with the configuration.
-pub fn simulate_failures(config: &ClusterConfig) -> Result<Failures, OperationError> {
-    let subject = Subject::start(config)?;
+pub(crate) fn simulate_failures(
+    config: &ClusterConfig,
+    down: &[Failure],
+) -> Result<Failures, OperationError> {
+    let subject = Subject::start(config, down)?;
     let first = subject.members.keys().map(|id| NodeId(*id));
     let mut ids = first.chain(subject.complete.nodes());
     let info = ids.find_map(|node| subject.complete.engine(node)?.node_info(node));
@@ -86,7 +90,7 @@ pub fn simulate_failures(config: &ClusterConfig) -> Result<Failures, OperationEr
         id: node.id.0,
         name: node.name.clone(),
         votes: config.votes(node),
-        joins: subject.members.contains_key(&node.id.0),
+        joins: subject.members.contains_key(&node.id.0) || down.contains(&Failure::Node(node.id.0)),
     });
     let mut failures = Failures {
         votes: info.as_ref().map_or(0, |info| info.total_votes),
@@ -95,6 +99,7 @@ pub fn simulate_failures(config: &ClusterConfig) -> Result<Failures, OperationEr
             .filter(|_| subject.device.is_some())
             .map_or(0, |info| info.qdevice_votes),
         nodes: listed.collect(),
+        down: down.to_vec(),
         classes: selection::classes(&subject),
         links: subject
             .members

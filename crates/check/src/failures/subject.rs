@@ -6,23 +6,22 @@ use std::time::Duration;
 use quorate_conf::{Addresses, ClusterConfig, Device, quorum_config};
 use quorate_engine::{Compat, Engine, NodeId};
 use quorate_scenario::{Heuristics, Link, Operation};
+use quorate_sim::{Cluster, OperationError};
 
 use super::case::{Case, Failure};
-use crate::cluster::{Cluster, OperationError};
-use crate::node::ids;
 
 /// The cluster whose failures are simulated.
 #[derive(Clone)]
-pub(super) struct Subject<'a> {
+pub(crate) struct Subject<'a> {
     pub(super) config: &'a ClusterConfig,
     pub(super) addresses: Addresses,
     pub(super) device: Option<Device>,
     /// The nodes that start and reach others, with their votes.
     pub(super) members: BTreeMap<u32, u32>,
     /// The operations that start it.
-    pub(super) setup: Vec<Operation>,
-    /// Before any failure.
-    pub(super) complete: Cluster,
+    pub(crate) setup: Vec<Operation>,
+    /// Before the failures of any case.
+    pub(crate) complete: Cluster,
 }
 
 /// Runs operations at once, and waits until nothing changes without a further one.
@@ -41,7 +40,43 @@ fn operate(cluster: &mut Cluster, operations: &[Operation]) -> Result<(), Operat
 }
 
 impl<'a> Subject<'a> {
-    pub(super) fn start(config: &'a ClusterConfig) -> Result<Self, OperationError> {
+    /// Starts the whole cluster, and then causes the failures that `down` names.
+    pub(crate) fn start(
+        config: &'a ClusterConfig,
+        down: &[Failure],
+    ) -> Result<Self, OperationError> {
+        let mut subject = Self::start_whole(config)?;
+        if down.is_empty() {
+            return Ok(subject);
+        }
+        if let Some(obstacle) = subject.obstacle(down) {
+            return Err(OperationError::NotSimulated(obstacle.to_owned()));
+        }
+        let mut down = down.to_vec();
+        down.retain(|failure| *failure != Failure::Device || subject.device.is_some());
+        // The nodes fail at once, which gives last_man_standing the least room to lower the quorum.
+        let nodes = Vec::from_iter(down.iter().filter_map(Failure::node));
+        let mut operations =
+            Vec::from_iter((!nodes.is_empty()).then_some(Operation::PowerOff(nodes)));
+        let others = (0..down.len()).flat_map(|index| subject.operations(&down, index));
+        operations.extend(others.filter(|operation| !matches!(operation, Operation::PowerOff(_))));
+        for operation in operations {
+            operate(&mut subject.complete, std::slice::from_ref(&operation))?;
+            if let Operation::LinkDown(Link { node, link }) = operation {
+                subject.addresses.dead_links.push((node, link));
+            }
+            subject.setup.push(operation);
+        }
+        if subject.loses_server(&down) {
+            subject.device = None;
+        }
+        subject
+            .members
+            .retain(|node, _| !down.contains(&Failure::Node(*node)));
+        Ok(subject)
+    }
+
+    fn start_whole(config: &'a ClusterConfig) -> Result<Self, OperationError> {
         let (addresses, device) = (config.addresses(), config.device());
         let mut complete = Cluster::new(config.clone(), Compat::COROSYNC_3_1, 1);
         complete.start_qnetd();
@@ -288,6 +323,10 @@ impl<'a> Subject<'a> {
             _ => Duration::ZERO,
         }
     }
+}
+
+fn ids(nodes: &[u32]) -> Vec<NodeId> {
+    nodes.iter().copied().map(NodeId).collect()
 }
 
 /// Whether there are nodes without a common link, given the links of each.

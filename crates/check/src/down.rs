@@ -1,0 +1,88 @@
+//! `--down`: the nodes, links and quorum device that have already failed.
+
+use quorate_conf::{ClusterConfig, escape};
+use quorate_engine::NodeId;
+
+use crate::failures::Failure;
+
+/// Reads the words of `--down`. The error says what to write.
+pub(crate) fn parse(config: &ClusterConfig, words: &[String]) -> Result<Vec<Failure>, String> {
+    let mut failures = Vec::new();
+    for word in words {
+        let failure = named(config, word.trim()).filter(|failure| exists(config, failure));
+        failures.push(failure.ok_or_else(|| unknown(config, word))?);
+    }
+    failures.sort();
+    failures.dedup();
+    let nodes = failures.iter().filter(|failure| failure.is_node());
+    if nodes.count() == config.nodes().len() {
+        return Err("no node is left; at least one node must run".to_owned());
+    }
+    if !failures.is_empty() && !config.has_votequorum() {
+        return Err(
+            "the cluster does not use votequorum, so its failures are not simulated".to_owned(),
+        );
+    }
+    Ok(failures)
+}
+
+/// A node's name takes precedence over all other meanings.
+fn named(config: &ClusterConfig, word: &str) -> Option<Failure> {
+    let mut nodes = config.nodes().iter();
+    if let Some(node) = nodes.find(|node| node.name.eq_ignore_ascii_case(word)) {
+        return Some(Failure::Node(node.id.0));
+    }
+    if ["device", "qdevice", "qnetd"].contains(&word) {
+        return Some(Failure::Device);
+    }
+    match word.strip_prefix("link") {
+        Some(number) => number.trim_start().parse().ok().map(Failure::Link),
+        None => word.parse().ok().map(Failure::Node),
+    }
+}
+
+fn exists(config: &ClusterConfig, failure: &Failure) -> bool {
+    match failure {
+        Failure::Node(node) => config.node(NodeId(*node)).is_some(),
+        Failure::Link(link) => config.links().contains(&usize::from(*link)),
+        _ => config.has_device(),
+    }
+}
+
+fn unknown(config: &ClusterConfig, word: &str) -> String {
+    let nodes = config.nodes().iter().map(|node| node.name.clone());
+    let links = config.links().into_iter().map(|link| format!("link{link}"));
+    let device = config.has_device().then(|| "device".to_owned());
+    let known = Vec::from_iter(nodes.chain(links).chain(device)).join(", ");
+    escape(&format!(
+        "the cluster has no '{word}'; expected a node id or one of {known}"
+    ))
+    .to_string()
+}
+
+/// The failures that remain after an edit. The edit ends a failure by removing what has failed, or by naming another server.
+pub(crate) fn after_edit(
+    down: &[Failure],
+    old: &ClusterConfig,
+    new: &ClusterConfig,
+) -> Vec<Failure> {
+    let is_replaced = |failure: &Failure| *failure == Failure::Device && !has_same_server(old, new);
+    let remains = |failure: &&Failure| exists(new, failure) && !is_replaced(failure);
+    down.iter().filter(remains).cloned().collect()
+}
+
+pub(crate) fn has_same_server(one: &ClusterConfig, other: &ClusterConfig) -> bool {
+    let keys = ["quorum.device.net.host", "quorum.device.net.port"];
+    keys.iter()
+        .all(|key| one.keys().get(key) == other.keys().get(key))
+}
+
+/// For example, `pve3, link 1`.
+pub(crate) fn describe(config: &ClusterConfig, down: &[Failure]) -> String {
+    let words = down.iter().filter_map(|failure| match failure {
+        Failure::Node(node) => Some(escape(&config.node(NodeId(*node))?.name).to_string()),
+        Failure::Link(link) => Some(format!("link {link}")),
+        _ => Some("the quorum device".to_owned()),
+    });
+    Vec::from_iter(words).join(", ")
+}

@@ -1,0 +1,135 @@
+//! What must be true of the machines before corosync gets a file. corosync checks none of it on the other nodes: a reload
+//! prints "Done" if it has succeeded on the local node alone.
+
+use quorate_conf::{ClusterConfig, Transport};
+use quorate_engine::NodeId;
+
+use super::changes::{Edit, addresses};
+use super::settings::{CLUSTER_NAME, ENCRYPTION};
+use super::step::names;
+use crate::down::has_same_server;
+
+/// The steps before the first stage of an edit.
+pub(super) fn of_edit(edit: &Edit<'_>, down: &[NodeId]) -> Vec<String> {
+    let mut steps = Vec::new();
+    if !down.is_empty() {
+        let nodes = names(edit.old, down);
+        steps.push(format!(
+            "make sure that corosync cannot start on {nodes} with the old file; leave out {nodes} below, and give a node \
+             that returns the new files and settings first"
+        ));
+    }
+    steps.extend(key(edit));
+    for key in ["totem.crypto_model", "totem.knet_compression_model"] {
+        match edit.new.keys().str(key) {
+            Some(model) if model != "none" && edit.changes_key(key) => {
+                steps.push(format!("check that 'corosync -v' lists {model} on all nodes, and that knet's plugin for it is installed"));
+            }
+            _ => {}
+        }
+    }
+    let log_files = edit
+        .changes
+        .iter()
+        .filter(|change| change.key.ends_with(".logfile"));
+    for file in log_files.filter_map(|change| edit.new.keys().str(&change.key)) {
+        steps.push(format!("create the directory of {file} on all nodes"));
+    }
+    steps.extend(device(edit));
+    steps
+}
+
+fn key(edit: &Edit<'_>) -> Option<String> {
+    let file = edit.new.key_file()?;
+    let compare = format!("'sha256sum {file}' must print the same sum on all nodes");
+    if edit.old.key_file().as_ref() != Some(&file) {
+        Some(format!(
+            "copy the same key to {file} on all nodes (corosync-keygen creates a key); {compare}, or the cluster will split"
+        ))
+    } else if !edit.added().is_empty() {
+        Some(format!(
+            "copy the cluster's key to {file} on each new node; {compare}"
+        ))
+    } else if ENCRYPTION.iter().any(|key| edit.changes_key(key)) {
+        Some(format!(
+            "check that all nodes still have the same key: {compare}"
+        ))
+    } else {
+        None
+    }
+}
+
+fn device(edit: &Edit<'_>) -> Vec<String> {
+    let mut steps = Vec::new();
+    let Some(device) = edit.new.device() else {
+        return steps;
+    };
+    let setting = |name| {
+        edit.new
+            .keys()
+            .get(&format!("quorum.device.net.{name}"))
+            .map(ToString::to_string)
+    };
+    let has_new_clients = !has_same_server(edit.old, edit.new) || !edit.added().is_empty();
+    if has_new_clients {
+        let host = setting("host").unwrap_or_default();
+        let port = setting("port").unwrap_or("5403".to_owned());
+        steps.push(format!(
+            "make sure that corosync-qnetd runs on {host}, and that all nodes have corosync-qdevice and reach TCP port {port} there"
+        ));
+    }
+    let has_tls = setting("tls").is_none_or(|tls| quorate_conf::is_on(&tls) != Some(false));
+    // A node's certificate contains the cluster's name.
+    if has_tls
+        && (has_new_clients
+            || edit.changes_key(CLUSTER_NAME)
+            || edit.changes_key("quorum.device.net.tls"))
+    {
+        let cluster = edit.new.cluster_name().unwrap_or_default();
+        steps.push(format!("give all nodes the server's certificates for the cluster {cluster} (corosync-qdevice-net-certutil)"));
+    }
+    if device.has_heuristics
+        && (edit.old.device().is_none() || edit.changes_key("quorum.device.heuristics"))
+    {
+        steps.push("check that the commands of the heuristics succeed on all nodes".to_owned());
+    }
+    steps
+}
+
+/// The steps before a stage installs its file, and after the nodes that the stage removes have stopped. What the
+/// `first` file of the whole edit uses needs no preparation.
+pub(super) fn of_stage(edit: &Edit<'_>, first: &ClusterConfig) -> Vec<String> {
+    let mut steps = Vec::new();
+    let addresses = edit
+        .new_addresses()
+        .into_iter()
+        .filter(|(node, address)| !addresses(first, node.id).contains(address));
+    let addresses =
+        Vec::from_iter(addresses.map(|(node, address)| format!("{} has {address}", node.name)));
+    if !addresses.is_empty() {
+        steps.push(format!(
+            "make sure that {}, and that all nodes reach each new address; do not remove an address that a running daemon uses",
+            addresses.join(", ")
+        ));
+    }
+    for link in edit.new.links() {
+        let is_new = [first, edit.old]
+            .iter()
+            .all(|config| config.socket(link) != edit.new.socket(link));
+        match edit.new.socket(link) {
+            Some((port, protocol)) if is_new => {
+                let protocol = protocol.to_uppercase();
+                steps.push(format!("make sure that the nodes' firewalls pass {protocol} port {port} for link {link}"));
+            }
+            _ => {}
+        }
+    }
+    let is_renamed = edit.changes_key("nodelist.node.name");
+    let lacks_link_0 = edit.new.transport() == Transport::Knet && !edit.new.links().contains(&0);
+    if lacks_link_0 && (is_renamed || edit.old.links().contains(&0)) {
+        let step = "check that each node's name in the next file is its host name: without ring0_addr, corosync finds its own \
+                    entry only by the name";
+        steps.push(step.to_owned());
+    }
+    steps
+}

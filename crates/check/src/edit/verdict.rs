@@ -1,0 +1,384 @@
+//! Chooses the recommendation for an edit, and says what it promises.
+
+use quorate_conf::{Advice, ClusterConfig, escape};
+use quorate_scenario::Operation;
+use quorate_sim::OperationError;
+use serde::Serialize;
+
+use super::changes::{Change, Edit, Need, ReloadEffect};
+use super::file::File;
+use super::plan::{NoPlan, Plan, keeping_quorum};
+use super::settings::{CLUSTER_NAME, CONFIG_VERSION};
+use super::stage::Stage;
+use super::step::names;
+use super::verification::{Verification, verifications};
+use super::{Procedure, Task};
+use crate::failures::Failure;
+use crate::scenarios::{self, CONFIG, OLD_CONFIG};
+use crate::table::{Sign, Statement};
+use crate::verdict::SourceFile;
+
+const FENCING: &str = "Pacemaker or Proxmox HA can fence a node while its corosync is down or without quorum. With \
+    Pacemaker, stop it on that node before corosync (pcs cluster stop, crm cluster stop). On Proxmox, first stop pve-ha-lrm on \
+    all nodes, then pve-ha-crm, and start them afterwards";
+
+const PROXMOX: &str = "on Proxmox, saving /etc/pve/corosync.conf copies and reloads the file, except on nodes whose corosync is \
+    stopped; copy it to /etc/corosync/corosync.conf there";
+
+const NAMES: &str = "these steps cover corosync alone. Pacemaker, Proxmox, DLM and GFS2 also store the names of the nodes \
+    or of the cluster, so read their manuals before you change a name";
+
+/// The result of `--from`, as the key `edit` of `--json`.
+#[derive(Debug, Serialize)]
+pub struct EditVerdict {
+    /// The name of the old file.
+    pub from: String,
+    /// The differences between the files.
+    pub changes: Vec<Change>,
+    config_version: ConfigVersion,
+    /// The kind of the recommendation.
+    pub procedure: Procedure,
+    /// The simulated steps for people, in order.
+    pub steps: Vec<String>,
+    pub(crate) stages: Vec<IntermediateFile>,
+    /// The commands of the last step.
+    verify: Vec<Verification>,
+    /// Whether all running nodes keep quorum during the procedure, and have it in the end; `None` if it was not simulated.
+    keeps_quorum: Option<bool>,
+    /// What the procedure promises, and what it leaves open.
+    pub summary: Vec<Statement>,
+    /// Whether the table of failures is known to describe the cluster after the procedure.
+    #[serde(skip)]
+    reaches_table: bool,
+    /// The scenario from the end of `[cluster]` on.
+    #[serde(skip)]
+    pub(crate) scenario: Option<String>,
+}
+
+#[derive(Debug, Serialize)]
+struct ConfigVersion {
+    old: Option<u64>,
+    new: Option<u64>,
+    has_risen: bool,
+}
+
+#[derive(Debug, Serialize)]
+pub(crate) struct IntermediateFile {
+    pub(crate) file: String,
+    /// The differences from the previous file.
+    changes: Vec<Change>,
+    #[serde(skip)]
+    pub(crate) text: Vec<u8>,
+}
+
+impl EditVerdict {
+    pub(crate) fn new(
+        old: (&SourceFile, &ClusterConfig),
+        new: (&SourceFile, &ClusterConfig),
+        down: &[Failure],
+    ) -> Self {
+        let old = File::of_user(old.0, old.1, OLD_CONFIG);
+        let new = File::of_user(new.0, new.1, CONFIG);
+        let edit = Edit::new(&old.config, &new.config);
+        let is_unchanged = edit.changes.is_empty() && old.version() == new.version();
+        let mut verdict = Self {
+            from: old.name.clone(),
+            changes: edit.changes.clone(),
+            config_version: ConfigVersion {
+                old: old.version(),
+                new: new.version(),
+                has_risen: new.version() > old.version(),
+            },
+            procedure: if is_unchanged {
+                Procedure::Nothing
+            } else {
+                Procedure::Unknown
+            },
+            steps: Vec::new(),
+            stages: Vec::new(),
+            verify: Vec::new(),
+            keeps_quorum: None,
+            summary: Vec::new(),
+            reaches_table: false,
+            scenario: None,
+        };
+        verdict.describe_version();
+        if is_unchanged {
+            return verdict;
+        }
+        if let Some(reason) = why_not_simulated(&edit, down) {
+            verdict.leave_open(reason);
+        } else if let Err(error) =
+            Task::new(&old, &new, down).and_then(|task| verdict.recommend(&task, &edit))
+        {
+            verdict.leave_open(error);
+        }
+        verdict
+    }
+
+    /// Whether `--strict` accepts the edit.
+    pub(crate) fn is_safe(&self) -> bool {
+        self.procedure == Procedure::Nothing
+            || (self.keeps_quorum == Some(true) && self.reaches_table)
+    }
+
+    /// Advice on a version that should have risen.
+    pub(crate) fn advice(&self) -> Option<Advice> {
+        let ConfigVersion {
+            old,
+            new,
+            has_risen,
+        } = self.config_version;
+        if has_risen || self.procedure == Procedure::Nothing {
+            None
+        } else if new.is_some() && new < old {
+            self.raise_version("it is lower than before: a node that starts with this file beside one with the old stops")
+        } else {
+            self.raise_version("it has not risen: Proxmox does not take the file, and a node that has missed the edit joins unnoticed")
+        }
+    }
+
+    /// Advice on a version that has risen, but leaves no room for the intermediate files.
+    pub(crate) fn advice_for_proxmox(&self) -> Option<Advice> {
+        let ConfigVersion { new, has_risen, .. } = self.config_version;
+        if has_risen && new < self.lowest_version() {
+            self.raise_version(
+                "it is too low to rise with each stage of the edit, as Proxmox requires",
+            )
+        } else {
+            None
+        }
+    }
+
+    fn lowest_version(&self) -> Option<u64> {
+        Some(
+            self.config_version
+                .old?
+                .saturating_add(self.stages.len() as u64 + 1),
+        )
+    }
+
+    fn raise_version(&self, reason: &str) -> Option<Advice> {
+        let version = self.lowest_version()?;
+        Some(
+            Advice::new(CONFIG_VERSION, reason, format!("set it to {version}"))
+                .sets(CONFIG_VERSION, version),
+        )
+    }
+
+    fn say(&mut self, sign: Sign, text: impl AsRef<str>) {
+        let text = escape(text.as_ref()).to_string();
+        self.summary.push(Statement { sign, text });
+    }
+
+    fn leave_open(&mut self, reason: impl std::fmt::Display) {
+        self.say(
+            Sign::NotSimulated,
+            format!("not simulated, so no procedure is recommended: {reason}"),
+        );
+    }
+
+    fn describe_version(&mut self) {
+        let ConfigVersion {
+            old,
+            new,
+            has_risen,
+        } = self.config_version;
+        let [old, new] =
+            [old, new].map(|version| version.map_or("none".to_owned(), |it| it.to_string()));
+        if has_risen {
+            self.say(
+                Sign::Fact,
+                format!("config_version has risen from {old} to {new}"),
+            );
+        } else {
+            let sign = if self.advice().is_some() {
+                Sign::Weakness
+            } else {
+                Sign::Fact
+            };
+            self.say(
+                sign,
+                format!("config_version has not risen: it was {old}, and is {new}"),
+            );
+        }
+    }
+
+    fn recommend(&mut self, task: &Task<'_>, edit: &Edit<'_>) -> Result<(), OperationError> {
+        if !edit.needs(Need::Stop) {
+            match keeping_quorum(task) {
+                Ok(plan) => return self.adopt(task, edit, plan),
+                Err(NoPlan::TooManyFiles) => {
+                    self.leave_open(
+                        "the edit has too many possible stages; divide it into smaller edits",
+                    );
+                    return Ok(());
+                }
+                Err(NoPlan::Exhausted(setback)) => {
+                    self.say(Sign::Weakness, format!("in the running cluster, {setback}, and Quorate has found no stages that avoid this"));
+                }
+            }
+            if !task.down.is_empty() && keeping_quorum(&Task::new(task.old, task.new, &[])?).is_ok()
+            {
+                let down = crate::down::describe(edit.old, task.down);
+                self.say(Sign::Fact, format!("the edit needs no stop once you have repaired {down}; then check it without --down"));
+                self.procedure = Procedure::Repair;
+                self.keeps_quorum = Some(false);
+                return Ok(());
+            }
+        }
+        let plan = Plan {
+            procedure: Procedure::Stop,
+            trial: Stage::new(task, task.old, task.new).by_stop(&task.start)?,
+            stages: Vec::new(),
+        };
+        self.adopt(task, edit, plan)
+    }
+
+    /// Takes the text, the JSON and the scenario from the steps of one trial.
+    fn adopt(
+        &mut self,
+        task: &Task<'_>,
+        edit: &Edit<'_>,
+        mut plan: Plan,
+    ) -> Result<(), OperationError> {
+        self.reaches_table = plan.trial.behaves_like(&task.goal)?;
+        self.verify = verifications(edit, &plan.trial.state());
+        let commands = Vec::from_iter(self.verify.iter().map(ToString::to_string));
+        plan.trial.instruct(format!(
+            "check the result on every running node:\n{}",
+            commands.join(";\n")
+        ));
+        self.procedure = plan.procedure;
+        self.steps = plan.trial.steps().map(|step| step.text.clone()).collect();
+        self.scenario =
+            Some(scenarios::setup(&task.setup, edit.old.nodes().len()) + &plan.trial.scenario());
+        self.describe_stages(task.old, &plan.stages);
+        self.describe_quorum(task, &plan);
+        if plan.procedure != Procedure::Stop {
+            self.say(Sign::Fact, PROXMOX);
+        }
+        let mut operations = plan.trial.steps().flat_map(|step| &step.operations);
+        if operations.any(|operation| matches!(operation, Operation::Leave(_))) {
+            self.say(Sign::Depends, FENCING);
+        }
+        if edit.changes_key(CLUSTER_NAME) || edit.changes_key("nodelist.node.name") {
+            self.say(Sign::Depends, NAMES);
+        }
+        Ok(())
+    }
+
+    fn describe_stages(&mut self, old: &File, stages: &[File]) {
+        let is_refused = self
+            .changes
+            .iter()
+            .any(|change| change.reload == ReloadEffect::Refused);
+        if is_refused
+            && self
+                .changes
+                .iter()
+                .any(|change| change.reload == ReloadEffect::Applied)
+        {
+            self.say(Sign::Fact, "a plain reload would apply none of the changes, because corosync refuses one of them");
+        }
+        for (previous, file) in std::iter::once(old).chain(stages).zip(stages) {
+            let changes = Edit::new(&previous.config, &file.config).changes;
+            let texts = Vec::from_iter(changes.iter().map(|change| &change.text[..]));
+            self.say(
+                Sign::Fact,
+                format!(
+                    "{} is {}, except that {}",
+                    file.name,
+                    previous.name,
+                    texts.join(", ")
+                ),
+            );
+            self.stages.push(IntermediateFile {
+                file: file.name.clone(),
+                changes,
+                text: file.draft.text(),
+            });
+        }
+        if !stages.is_empty() {
+            self.say(
+                Sign::Fact,
+                "--scenarios DIRECTORY writes the file of each stage",
+            );
+        }
+    }
+
+    fn describe_quorum(&mut self, task: &Task<'_>, plan: &Plan) {
+        let state = plan.trial.state();
+        let mut missing = task.startable_nodes(&task.new.config);
+        missing.retain(|node| state.get(node).is_none_or(|status| !status.quorate));
+        let had_quorum = task.start.state().values().any(|status| status.quorate);
+        self.keeps_quorum =
+            Some(had_quorum && missing.is_empty() && plan.procedure != Procedure::Stop);
+        if plan.procedure == Procedure::Stop {
+            self.say(Sign::Weakness, "the whole cluster is down meanwhile");
+        } else if !had_quorum {
+            self.say(Sign::Weakness, "the cluster has no quorum at the start; be sure that the other nodes are off, and not just unreachable");
+        } else if missing.is_empty() && task.down.is_empty() {
+            self.say(Sign::Survives, "quorum holds throughout, if all nodes are up at the start and nothing fails meanwhile");
+        } else if missing.is_empty() {
+            let down = crate::down::describe(&task.old.config, task.down);
+            self.say(
+                Sign::Survives,
+                format!("quorum holds throughout, if nothing fails besides {down}"),
+            );
+        }
+        if !missing.is_empty() {
+            self.say(
+                Sign::Weakness,
+                format!(
+                    "afterwards, quorum is missing on {}",
+                    names(&task.new.config, &missing)
+                ),
+            );
+        }
+        if self.reaches_table {
+            self.say(Sign::Fact, "what follows is the cluster afterwards");
+        } else {
+            self.say(Sign::Weakness, "afterwards the cluster does not behave as follows, until all nodes have stopped and started together");
+        }
+    }
+}
+
+fn why_not_simulated(edit: &Edit<'_>, down: &[Failure]) -> Option<&'static str> {
+    let Edit { old, new, .. } = edit;
+    let has_dead_link = [old, new]
+        .iter()
+        .any(|config| !config.addresses().dead_links.is_empty());
+    let is_broken = |config: &ClusterConfig| config.has_device() && config.device().is_none();
+    let runs_a_node = |config: &ClusterConfig| {
+        let absent = config.addresses().absent;
+        let mut nodes = config.nodes().iter();
+        nodes.any(|node| !absent.contains(&node.id) && !down.contains(&Failure::Node(node.id.0)))
+    };
+    if !old.has_votequorum() || !new.has_votequorum() {
+        Some("the cluster does not use votequorum")
+    } else if has_dead_link {
+        Some(
+            "a node has a loopback address; if its host name resolves differently on the nodes, pass --hosts FILE",
+        )
+    } else if !new.addresses().absent.is_empty() {
+        Some("a node cannot start with the new file; follow the advice first")
+    } else if !runs_a_node(old) || !runs_a_node(new) {
+        Some("no node runs before the edit, or none would run afterwards")
+    } else if is_broken(new) && (!is_broken(old) || edit.changes_key("quorum.device")) {
+        Some("the quorum device does not work with the new file; follow the advice first")
+    } else if edit.needs(Need::Stop) {
+        // A stop applies any other change too.
+        None
+    } else if edit.needs(Need::Hosts) {
+        Some(
+            "the addresses of some host names are unknown here; pass the nodes' /etc/hosts with --hosts FILE",
+        )
+    } else if edit.needs(Need::Unknown) {
+        Some(
+            "the effect of a change is unknown; check the other changes without it, and try it on a test cluster",
+        )
+    } else {
+        None
+    }
+}

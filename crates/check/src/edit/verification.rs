@@ -1,0 +1,129 @@
+//! The commands that show whether a procedure has worked. What they must print comes from the simulated cluster.
+
+use std::fmt;
+
+use quorate_conf::{Address, Transport};
+use quorate_proto::votequorum as flags;
+use quorate_scenario::message::NodeStatus;
+use serde::Serialize;
+
+use super::changes::{Edit, Need};
+use super::settings::CONFIG_VERSION;
+use super::trial::State;
+
+/// A node applies all changes of a file or none, so a few of them are proof enough.
+const SAMPLES: usize = 2;
+
+/// The flags in the words and the order of corosync-quorumtool.
+const FLAGS: [(u32, &str); 7] = [
+    (flags::VOTEQUORUM_INFO_TWONODE, "2Node"),
+    (flags::VOTEQUORUM_INFO_QUORATE, "Quorate"),
+    (flags::VOTEQUORUM_INFO_WAIT_FOR_ALL, "WaitForAll"),
+    (flags::VOTEQUORUM_INFO_LAST_MAN_STANDING, "LastManStanding"),
+    (flags::VOTEQUORUM_INFO_AUTO_TIE_BREAKER, "AutoTieBreaker"),
+    (flags::VOTEQUORUM_INFO_ALLOW_DOWNSCALE, "AllowDownscale"),
+    (flags::VOTEQUORUM_INFO_QDEVICE_REGISTERED, "Qdevice"),
+];
+
+/// A command to run on each running node.
+#[derive(Clone, Debug, Serialize)]
+pub(super) struct Verification {
+    command: String,
+    /// Parts of its output, in which one space stands for any number of blanks.
+    prints: Vec<String>,
+}
+
+impl Verification {
+    fn new(command: impl Into<String>, prints: impl IntoIterator<Item = String>) -> Self {
+        Self {
+            command: command.into(),
+            prints: prints.into_iter().collect(),
+        }
+    }
+}
+
+impl fmt::Display for Verification {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "'{}' prints \"{}\"",
+            self.command,
+            self.prints.join("\", \"")
+        )
+    }
+}
+
+pub(super) fn verifications(edit: &Edit<'_>, state: &State) -> Vec<Verification> {
+    let status = state.values().next();
+    let mut all = Vec::from_iter(status.map(quorum));
+    all.extend(changed_keys(edit).into_iter().map(|key| {
+        let value = edit.new.keys().get(&key);
+        let prints = value.map_or("CS_ERR_NOT_EXIST".to_owned(), |value| format!("= {value}"));
+        Verification::new(format!("corosync-cmapctl -g {key}"), [prints])
+    }));
+    all.extend(ping_timeout(edit));
+    all.extend(addresses(edit, state));
+    all.extend(status.and_then(|status| server(edit, status)));
+    all
+}
+
+fn quorum(status: &NodeStatus) -> Verification {
+    let flags = FLAGS.iter().filter(|(flag, _)| status.flags & flag != 0);
+    let flags: String = flags.map(|(_, word)| format!(" {word}")).collect();
+    let prints = [
+        format!("Nodes: {}", status.members.len()),
+        format!("Total votes: {}", status.total_votes),
+        format!("Quorum: {}", status.quorum),
+        format!("Flags:{flags}"),
+    ];
+    Verification::new("corosync-quorumtool -s", prints)
+}
+
+fn changed_keys(edit: &Edit<'_>) -> Vec<String> {
+    let settings = edit.changes.iter().map(|change| change.key.clone());
+    let renamed = edit
+        .common()
+        .into_iter()
+        .filter(|[old, new]| old.name != new.name);
+    let names = renamed.map(|[_, new]| format!("nodelist.node.{}.name", new.position));
+    let all = std::iter::once(CONFIG_VERSION.to_owned())
+        .chain(settings)
+        .chain(names);
+    let differs = |key: &String| edit.old.keys().get(key) != edit.new.keys().get(key);
+    let mut keys = Vec::from_iter(all.filter(|key| key != "totem.key").filter(differs));
+    // Even a refused reload removes keys, so a new value proves more.
+    keys.sort_by_key(|key| edit.new.keys().get(key).is_none());
+    keys.truncate(SAMPLES);
+    keys
+}
+
+fn ping_timeout(edit: &Edit<'_>) -> Option<Verification> {
+    let link = *edit.new.links().first()?;
+    let timeout = edit.new.pings(link)?.timeout.as_millis();
+    // The token timeout also depends on the number of nodes, which a stage may have changed.
+    let may_have_changed = edit.old.timing().token != edit.new.timing().token
+        || edit.lasting_links() != edit.new.links();
+    let command =
+        format!("corosync-cmapctl -g runtime.config.totem.interface.{link}.knet_ping_timeout");
+    may_have_changed.then(|| Verification::new(command, [format!("= {timeout}")]))
+}
+
+fn addresses(edit: &Edit<'_>, state: &State) -> Option<Verification> {
+    let mut new = edit.new_addresses();
+    new.retain(|(node, address)| {
+        state.contains_key(&node.id) && matches!(address, Address::Known(_))
+    });
+    let is_shown = edit.new.transport() == Transport::Knet && state.len() > 1 && !new.is_empty();
+    let prints = new
+        .iter()
+        .take(SAMPLES)
+        .map(|(_, address)| address.to_string());
+    is_shown.then(|| Verification::new("corosync-cfgtool -n", prints))
+}
+
+fn server(edit: &Edit<'_>, status: &NodeStatus) -> Option<Verification> {
+    let host = edit.new.keys().str("quorum.device.net.host")?;
+    let has_restarted = edit.needs(Need::DeviceRestart) && status.qdevice.as_ref()?.casts_vote;
+    let prints = [format!("QNetd host: {host}"), "State: Connected".to_owned()];
+    has_restarted.then(|| Verification::new("corosync-qdevice-tool -s", prints))
+}

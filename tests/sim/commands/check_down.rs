@@ -1,0 +1,155 @@
+//! `quorate check --down`.
+
+use std::fs;
+
+use quorate_testkit::command::{errors, printed, quorate};
+use quorate_testkit::{Suite, add_tests};
+use serde_json::json;
+
+use super::check_edit::Files;
+use super::check_files::{DEVICE, File, LMS, check, json, texts};
+
+pub(crate) fn run_all(suite: &mut Suite) {
+    add_tests!(
+        suite,
+        [
+            table_starts_from_failures,
+            advice_is_that_of_whole_cluster,
+            procedure_starts_from_failures,
+            unknown_name_is_usage_error,
+        ]
+    );
+}
+
+fn table_starts_from_failures() {
+    for (file, down, statement) in [
+        (File::of(5), "n5", "survives any 1 node"),
+        (
+            File::of(5),
+            "4,n5",
+            "the loss of any node stops the cluster",
+        ),
+        (File::of(3), "n1,n2", "the cluster has no quorum now"),
+        (
+            File::of(3),
+            "link1",
+            "the loss of the only link stops the cluster",
+        ),
+        (File::of(3), "link0,link1", "the cluster has no quorum now"),
+        (File::of(4).with(DEVICE), "n1", "survives any 1 node"),
+        (
+            File::of(4).with(DEVICE),
+            "n1,device",
+            "the loss of any node stops the cluster",
+        ),
+        (
+            File::of(3).with(DEVICE).with(LMS),
+            "device",
+            "the loss of any node stops the cluster",
+        ),
+        (
+            File::of(2).with(DEVICE),
+            "n2",
+            "without the quorum device, the cluster stops",
+        ),
+        (
+            File::of(2)
+                .with(DEVICE)
+                .with("quorum.device.net.host=10.0.0.2"),
+            "n2",
+            "the cluster has no quorum now",
+        ),
+    ] {
+        let files = Files::new(&file, &file);
+        let verdict = files.json(&["--down", down, "--scenarios", "rows"]);
+        let summary = texts(&verdict["summary"], "text");
+        assert!(summary.contains(&statement), "{down}: {summary:#?}");
+        let rows = fs::read_dir(files.scratch.path().join("rows")).unwrap();
+        for row in rows
+            .map(|row| row.unwrap().path())
+            .filter(|row| row.extension().unwrap() == "toml")
+        {
+            printed(&quorate(&["--scenario".as_ref(), row.as_os_str()]));
+        }
+    }
+}
+
+fn advice_is_that_of_whole_cluster() {
+    let file = File::of(3);
+    let verdict = json(&file.text(), &["--down", "n3"]);
+    assert_eq!(verdict["advice"], file.json()["advice"]);
+    assert_eq!(verdict["failures"]["down"], json!([{"node": 3}]));
+}
+
+fn procedure_starts_from_failures() {
+    let pair = || File::of(2).with(DEVICE);
+    for (old, change, down, procedure, keeps_quorum) in [
+        (File::of(3), "totem.token=2000", "n3", "reload", true),
+        (File::of(3), "totem.link_mode=active", "n3", "repair", false),
+        (File::of(5), "totem.link_mode=active", "n3", "restart", true),
+        (File::of(3), "nodelist.node.2=", "n3", "reload", true),
+        (File::of(3), "nodelist.node.1=", "n3", "repair", false),
+        (
+            File::of(3),
+            "nodelist.node.1= nodelist.node.2=",
+            "n2,n3",
+            "reload",
+            false,
+        ),
+        (
+            File::of(3),
+            "nodelist.node.ring1_addr=",
+            "link1",
+            "reload",
+            true,
+        ),
+        (
+            File::of(3),
+            "nodelist.node.ring0_addr=",
+            "link1",
+            "repair",
+            false,
+        ),
+        (
+            File::of(3),
+            "nodelist.node.2.ring0_addr=10.0.0.13",
+            "link1",
+            "stages",
+            true,
+        ),
+        (
+            pair(),
+            "quorum.device.net.host=10.0.0.101",
+            "device",
+            "reload",
+            true,
+        ),
+        (
+            pair(),
+            "quorum.device.net.host=10.0.0.101",
+            "n2",
+            "repair",
+            false,
+        ),
+    ] {
+        let files = Files::new(&old, &old.clone().with(change));
+        files.assert_procedure(&["--down", down], procedure, Some(keeps_quorum));
+    }
+}
+
+fn unknown_name_is_usage_error() {
+    for (down, message) in [
+        (
+            "n4",
+            "no 'n4'; expected a node id or one of n1, n2, n3, link0, link1",
+        ),
+        ("link2", "no 'link2'"),
+        ("device", "no 'device'"),
+        ("", "no ''"),
+        ("1,2,3", "at least one node must run"),
+    ] {
+        let output = check(&File::of(3).text(), &["--down", down]);
+        assert_eq!(output.status.code(), Some(64));
+        assert!(errors(&output).contains(message), "{}", errors(&output));
+    }
+}
