@@ -74,7 +74,7 @@ impl<'a> Cluster<'a> {
         if let Some(activities) = scheduler.findings_mut().activities() {
             *activities = setup.records_activities.then(Vec::new);
         }
-        let mode = if scenario.options.program_events {
+        let mode = if scenario.schedule.is_seeded() {
             Mode::Labelled
         } else if setup.reports_output {
             Mode::Forwarded

@@ -95,7 +95,7 @@ impl Machines {
         let mut machines = Self {
             files,
             phase_file: None,
-            has_host_names: scenario.options.host_names,
+            has_host_names: scenario.schedule.is_seeded(),
             seed: scenario.seeded_random.then_some(scenario.seed),
             confines: false,
             variables: BTreeMap::new(),

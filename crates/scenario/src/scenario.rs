@@ -55,8 +55,8 @@ pub struct Scenario {
     pub libraries: Libraries,
     /// What the programs must achieve.
     pub properties: Properties,
-    /// What `schedule = "seeded"` or a `[[program]]` switches on.
-    pub options: RunOptions,
+    /// `schedule = "seeded"`, `stalls = true` or a `[[program]]` makes it seeded.
+    pub schedule: Schedule,
     /// Whether the programs' random numbers come from the seed.
     pub seeded_random: bool,
     /// Whether checks and properties can read the event log in the shared directory.
@@ -188,36 +188,30 @@ impl Step {
     }
 }
 
-/// The ways in which a run with a seeded schedule differs from a plain one, which has none of them.
+/// Who decides the order in which programs run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct RunOptions {
-    /// In virtual time, the simulation acts only while all programs are blocked, and wakes one process at a time.
-    pub lockstep: bool,
-    /// Programs start, receive signals and end one at a time, in an order that the seed chooses.
-    pub ordered_programs: bool,
-    /// In lockstep, a thread is sometimes held at a lock, a `fork` or a call of corosync.
-    pub stalls: bool,
-    /// The seed decides what corosync leaves open when a ring breaks.
-    pub ring_races: bool,
-    /// The starts, ends and output of programs are events of the log.
-    pub program_events: bool,
-    /// Programs have the host name of their node.
-    pub host_names: bool,
-    /// A search varies the kinds of steps, their timing and the seed from one history to the next.
-    pub swarm: bool,
+pub enum Schedule {
+    /// The kernel runs the programs, and their requests are answered as they arrive.
+    #[default]
+    Plain,
+    /// The seed decides, so that a run repeats:
+    ///
+    /// * In virtual time, the simulation acts only while all programs are blocked, and wakes one thread at a time (lockstep).
+    /// * Programs start, receive signals and end one at a time. They have the host name of their node, and their starts,
+    ///   ends and output are events of the log.
+    /// * The seed decides what corosync leaves open when a ring breaks.
+    /// * A search varies the kinds of steps, their timing and the seed from one history to the next.
+    Seeded,
+    /// As `Seeded`, and a thread is sometimes held at a lock, a `fork` or a call of corosync.
+    SeededWithStalls,
 }
 
-impl RunOptions {
-    /// The options of a seeded schedule.
-    pub const SEEDED: Self = Self {
-        lockstep: true,
-        ordered_programs: true,
-        stalls: false,
-        ring_races: true,
-        program_events: true,
-        host_names: true,
-        swarm: true,
-    };
+impl Schedule {
+    /// Whether the seed decides, with or without stalls.
+    #[must_use]
+    pub fn is_seeded(self) -> bool {
+        self != Self::Plain
+    }
 }
 
 impl Scenario {
@@ -265,12 +259,11 @@ impl Scenario {
         self.setup.iter().chain(steps)
     }
 
-    /// Adds a program, which makes the schedule [seeded](RunOptions::SEEDED).
+    /// Adds a program, which makes the schedule [seeded](Schedule::Seeded).
     pub fn add_program(&mut self, program: Program) {
-        self.options = RunOptions {
-            stalls: self.options.stalls,
-            ..RunOptions::SEEDED
-        };
+        if self.schedule == Schedule::Plain {
+            self.schedule = Schedule::Seeded;
+        }
         self.programs.push(program);
     }
 

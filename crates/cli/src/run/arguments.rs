@@ -252,7 +252,7 @@ impl Arguments {
         if let Some(keep) = &self.keep {
             validate_keep(keep, &scenario, self.real.real)?;
         }
-        let is_virtual = scenario.options.lockstep
+        let is_virtual = scenario.schedule.is_seeded()
             || scenario.operations().any(Operation::requires_virtual_time);
         let pace = if (has_steps || is_virtual) && !self.real.real {
             Pace::Idle

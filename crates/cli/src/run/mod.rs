@@ -232,7 +232,7 @@ fn run_once(
     let events = RefCell::new(Vec::new());
     let excerpt = RefCell::new(FailureExcerpt::default());
     let log = Box::new(|records: &[Record]| {
-        if arguments.in_search && plan.scenario.options.program_events {
+        if arguments.in_search && plan.scenario.schedule.is_seeded() {
             records
                 .iter()
                 .for_each(|record| excerpt.borrow_mut().add(record));
@@ -244,7 +244,7 @@ fn run_once(
         log.write(records)
     });
     let mut cluster = Cluster::start(setup, log)?;
-    if arguments.in_search && plan.scenario.options.lockstep {
+    if arguments.in_search && plan.scenario.schedule.is_seeded() {
         cluster.driver().begin_observations();
     }
     let not_preloaded = NotPreloaded::from_now(cluster.driver().directory());

@@ -138,7 +138,7 @@ pub(super) fn explore(
         scope.spawn(|| {
             let order = order;
             std::thread::scope(|scope| {
-                for _ in 0..arguments.jobs(plan.generator.scenario().options.lockstep) {
+                for _ in 0..arguments.jobs(plan.generator.scenario().schedule.is_seeded()) {
                     scope.spawn(|| workers.work(&order));
                 }
             });

@@ -309,7 +309,7 @@ impl<'a, 'b> Run<'a, 'b> {
             operation.target().is_some() || matches!(operation, Operation::PowerOn(_))
         };
         main.was_ended_by_step()
-            && (self.scenario.options.ordered_programs
+            && (self.scenario.schedule.is_seeded()
                 || self.scenario.properties.follow_repairs()
                 || self.scenario.operations().any(acts))
     }
@@ -491,7 +491,7 @@ impl<'a, 'b> Run<'a, 'b> {
         let Phase::Terminating(since, last) = &mut self.phase else {
             return;
         };
-        let must_repeat = self.scenario.options.ordered_programs
+        let must_repeat = self.scenario.schedule.is_seeded()
             && self.timed_out.is_none()
             && self.interrupted.is_none();
         if since.elapsed() > TERMINATION_TIMEOUT {

@@ -1,6 +1,6 @@
 //! The programs in a cluster: starts, signals, kills and restarts them.
 //!
-//! With `ordered_programs`, whatever makes a program run waits in a queue until the loop lets the caller act, which is
+//! With a seeded schedule, whatever makes a program run waits in a queue until the loop lets the caller act, which is
 //! when all programs are blocked. Programs therefore start, and handle signals, one after another.
 
 mod core_file;
@@ -105,7 +105,7 @@ impl<'a> Supervisor<'a> {
         output: Rc<RefCell<ProgramOutput>>,
     ) -> Self {
         let mut order: Vec<_> = (0..specs.len()).collect();
-        if scenario.options.ordered_programs {
+        if scenario.schedule.is_seeded() {
             order.sort_by_key(|&at| {
                 Rng::new(scenario.seed ^ u64::from(specs[at].node.0) << 32).next_u64()
             });
@@ -140,7 +140,7 @@ impl<'a> Supervisor<'a> {
                 .map_err(io::Error::other)?;
         }
         let setup = driver.take_program_actions();
-        if self.scenario.options.ordered_programs {
+        if self.scenario.schedule.is_seeded() {
             for (target, action) in setup {
                 self.act_on(driver, &target, action)?;
             }
@@ -231,7 +231,7 @@ impl<'a> Supervisor<'a> {
         for (target, action) in driver.take_program_actions() {
             self.act_on(driver, &target, action)?;
         }
-        while !self.scenario.options.ordered_programs && self.wake_next(driver)? {}
+        while !self.scenario.schedule.is_seeded() && self.wake_next(driver)? {}
         Ok(())
     }
 
@@ -359,7 +359,7 @@ impl<'a> Supervisor<'a> {
             began_without_corosync: driver.nodes().daemon_state(node) != Some(DaemonState::Up),
             ..Life::default()
         };
-        if self.scenario.options.program_events {
+        if self.scenario.schedule.is_seeded() {
             let program = program.spec.name.clone();
             driver.log_event(node, LogEvent::ProgramStarted { program });
         }
@@ -381,7 +381,7 @@ impl<'a> Supervisor<'a> {
         // The program may have failed before, and left processes that were still ending. An exit status shows that only
         // if the program cannot have run since the step.
         let code = code(child.wait()?);
-        let is_exact = self.scenario.options.lockstep && driver.scheduler().can_skip();
+        let is_exact = self.scenario.schedule.is_seeded() && driver.scheduler().can_skip();
         let has_crashed = Signal::try_from(code - 128).is_ok_and(signals::is_crash);
         let has_exited = (1..=125).contains(&code) || NOT_EXECUTED.contains(&code);
         if has_crashed || (is_exact && has_exited) {
@@ -453,7 +453,7 @@ impl<'a> Supervisor<'a> {
                 program.restart_at = program.spec.restart_after.map(|after| ended.at + after);
             }
         }
-        if self.scenario.options.program_events {
+        if self.scenario.schedule.is_seeded() {
             let mut text = match ended.signal() {
                 Some(signal) => format!("was killed by {signal}"),
                 None => format!("exited with {code}"),

@@ -9,7 +9,7 @@ use quorate_real::Machine;
 use quorate_remote::{ClusterName, base};
 use quorate_scenario::fault::Call;
 use quorate_scenario::message::{Connection, Refusal};
-use quorate_scenario::{NodeId, Nodes, Operation, Scenario};
+use quorate_scenario::{NodeId, Nodes, Operation, Scenario, Schedule};
 use quorate_schedule::{
     Influence, LinuxThreads, Pace, Processes, Release, Scheduler, Seeded, process,
 };
@@ -103,9 +103,10 @@ impl Backend for Simulated {
     }
 
     fn scheduler(&self, scenario: &Scenario, pace: Pace) -> io::Result<Scheduler> {
-        let lockstep = (scenario.options.lockstep && pace == Pace::Idle).then_some(scenario.seed);
+        let lockstep =
+            (scenario.schedule.is_seeded() && pace == Pace::Idle).then_some(scenario.seed);
         let directory = self.server().runtime_dir();
-        let has_stalls = scenario.options.stalls;
+        let has_stalls = scenario.schedule == Schedule::SeededWithStalls;
         let seeded = lockstep.map(|seed| Seeded { seed, has_stalls });
         let threads = LinuxThreads::new(directory, pace, scenario.date, seeded)?;
         Ok(Scheduler::new(pace, Box::new(threads), lockstep))

@@ -16,7 +16,7 @@ use crate::machine::Losses;
 use crate::operation::Operation;
 use crate::program::{Main, Private, Program, Property, PropertyNodes};
 use crate::raw::{RawMain, RawProgram, RawScenario};
-use crate::scenario::{RunOptions, Scenario};
+use crate::scenario::{Scenario, Schedule};
 use crate::values::{Word, ids};
 
 /// The end of the year 2200. Clocks count nanoseconds in 63 bits.
@@ -32,12 +32,11 @@ pub(super) fn add(
         Some(word) if &**word.get_ref() != "seeded" => source.fail(word, "expected \"seeded\""),
         word => Ok(word.is_some()),
     };
-    let stalls = raw.stalls == Some(true);
-    if is_seeded(&raw.schedule)? || stalls {
-        scenario.options = RunOptions {
-            stalls,
-            ..RunOptions::SEEDED
-        };
+    if is_seeded(&raw.schedule)? {
+        scenario.schedule = Schedule::Seeded;
+    }
+    if raw.stalls == Some(true) {
+        scenario.schedule = Schedule::SeededWithStalls;
     }
     scenario.seeded_random = is_seeded(&raw.random)?;
     scenario.shares_log = raw.share_log == Some(true);

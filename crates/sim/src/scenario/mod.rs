@@ -21,7 +21,7 @@ use crate::cluster::{Cluster, OperationError};
 pub fn new_cluster(scenario: &Scenario) -> Cluster {
     let mut cluster = Cluster::new(scenario.config.clone(), scenario.compat, scenario.seed);
     cluster.add_nodes(scenario.added_nodes());
-    cluster.set_ring_races(scenario.options.ring_races);
+    cluster.set_ring_races(scenario.schedule.is_seeded());
     cluster.set_instant_links(scenario.has_instant_links);
     cluster.set_faults(scenario.faults.clone());
     if scenario.qnetd {

@@ -53,7 +53,7 @@ impl BaseScenario {
         // A valid scenario is a table.
         let mut table: toml::Table = toml::from_str(text).unwrap_or_default();
         // Other programs may rely on the present date, and on names that differ from run to run.
-        if scenario.options.lockstep {
+        if scenario.schedule.is_seeded() {
             table.entry("date").or_insert(DATE.into());
             table.entry("random").or_insert("seeded".into());
         }

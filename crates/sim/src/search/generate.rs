@@ -127,14 +127,14 @@ impl Generator {
     /// Whether a history does the same in each run, so that others can be derived from it.
     #[must_use]
     pub fn is_repeatable(&self) -> bool {
-        self.scenario().options.lockstep && !self.is_for_real_daemons
+        self.scenario().schedule.is_seeded() && !self.is_for_real_daemons
     }
 
     /// Appends up to `count` steps, which have their own few kinds and their own timing.
     pub(super) fn extend(&self, history: &mut History, random: &mut RandomSteps<'_>, count: usize) {
         let scenario = self.scenario();
         let (mut kinds, mut timing) = (self.kinds.clone(), Timing::BY_CLOCK);
-        if scenario.options.swarm {
+        if scenario.schedule.is_seeded() {
             kinds = random.swarm(&kinds);
         }
         if self.is_repeatable() {

@@ -235,7 +235,7 @@ impl StepKind {
             | Self::Reload
             | Self::Qdevice => false,
             _ if self.concerns_machine() => false,
-            Self::FlowControl | Self::LateReader | Self::RingSeq => scenario.options.swarm,
+            Self::FlowControl | Self::LateReader | Self::RingSeq => scenario.schedule.is_seeded(),
             _ => !self.requires_programs() || !scenario.programs.is_empty(),
         }
     }

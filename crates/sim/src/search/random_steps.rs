@@ -56,7 +56,7 @@ impl<'a> RandomSteps<'a> {
             all_kinds: generator.kinds(),
             programs: &scenario.programs,
             services: &generator.services,
-            is_swarm: scenario.options.swarm,
+            is_swarm: scenario.schedule.is_seeded(),
             cuts_partly: is_real,
             cuts_one_way: is_real || scenario.config.transport() == Transport::Knet,
             target: None,

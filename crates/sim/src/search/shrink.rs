@@ -133,7 +133,7 @@ impl Shrinking<'_> {
     /// schedule, in which the failure hides.
     fn remove_with_other_seed(&mut self) -> bool {
         let count = self.best.steps.len();
-        if !self.best.base.scenario().options.swarm || count < 2 {
+        if !self.best.base.scenario().schedule.is_seeded() || count < 2 {
             return false;
         }
         let mut changes = (0..SEEDS).flat_map(|seed| (0..count).map(move |at| (seed, at)));
