@@ -33,6 +33,22 @@ pub(crate) enum Exit {
     Program(u8),
 }
 
+impl Exit {
+    /// The status of a `quorate run` that has reached its end; the first rule that applies decides.
+    ///
+    /// `has_held` is false if an expectation or a property has not held, a program has misused corosync, the timeout has
+    /// expired, or a second run has differed. `program` is the status of the program that fails the run, or 128 + N if
+    /// signal N has left the run incomplete.
+    pub(crate) fn of_run(has_held: bool, is_log_complete: bool, program: Option<i32>) -> Self {
+        match program {
+            _ if !has_held => Self::Expectation,
+            _ if !is_log_complete => Self::Internal,
+            Some(status) => Self::Program(status as u8),
+            None => Self::Success,
+        }
+    }
+}
+
 impl From<Exit> for ExitCode {
     fn from(exit: Exit) -> Self {
         Self::from(match exit {

@@ -26,10 +26,6 @@ const AT_ONCE: Timeout = Some(Duration::ZERO);
 pub enum Stop {
     /// What the caller has waited for is over: its programs, or the scenario.
     Ended,
-    /// A property does not hold.
-    PropertyFailed,
-    /// The real time that the run may take is over.
-    TimedOut,
     /// A control client, a signal or the end of the cluster's owner has requested it.
     Requested,
 }

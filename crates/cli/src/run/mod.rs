@@ -150,12 +150,7 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> Result<Exit, Failure> {
         }
     }
     reports.write(&outcome.report)?;
-    let exit = match outcome.exits.failure {
-        _ if !success => Exit::Expectation,
-        _ if !outcome.log_is_complete => Exit::Internal,
-        Some(code) => Exit::Program(code as u8),
-        None => Exit::Success,
-    };
+    let exit = Exit::of_run(success, outcome.log_is_complete, outcome.exits.failure);
     if !matches!(exit, Exit::Success | Exit::Program(0)) {
         crate::real::keep_logs(&outcome.daemon_logs);
     }

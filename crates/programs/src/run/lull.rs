@@ -11,8 +11,8 @@ const FIRST_INTERVAL: Duration = Duration::from_micros(100);
 pub(super) struct Lull(Option<Duration>);
 
 impl Lull {
-    /// When to ask again; `None` if the check begins now.
-    pub(super) fn awaited(&mut self, driver: &mut Driver<'_>) -> Option<Duration> {
+    /// Lets a check wait for the turns of threads. Returns when to try again; `None` if the check begins now.
+    pub(super) fn postpone(&mut self, driver: &mut Driver<'_>) -> Option<Duration> {
         let now = driver.now();
         let due = *self.0.get_or_insert(now);
         let waited = now - due;

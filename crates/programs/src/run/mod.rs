@@ -1,22 +1,26 @@
 //! Runs programs through a scenario, and puts the verdict together.
+//!
+//! [`life`] decides when a run proceeds and ends, and [`exits`] decides which program fails it.
 
 mod command;
+mod conductor;
 mod exits;
+mod life;
 mod lull;
 mod moments;
-mod phases;
 mod properties;
 mod repairs;
+mod termination;
 
 use std::io;
 use std::os::fd::AsFd as _;
 
 pub(crate) use command::is_check;
+use conductor::Conductor;
 use exits::End;
 pub use exits::Exits;
 use nix::sys::signalfd::SignalFd;
-use phases::{Purpose, Run};
-use quorate_run::{Driver, DriverError, Stop};
+use quorate_run::{Driver, DriverError};
 use quorate_scenario::{Check, NodeId, Report};
 
 use crate::cluster::Cluster;
@@ -47,7 +51,8 @@ impl Cluster<'_> {
         debugging: Option<&Debugging>,
         signals: &SignalFd,
     ) -> Result<(Report, Exits), DriverError> {
-        let (scenario, events) = (self.scenario, &mut self.event_loop);
+        let scenario = self.scenario;
+        let events = &mut self.event_loop;
         events.driver.watch_fd(signals.as_fd())?;
         self.programs
             .machines
@@ -57,7 +62,7 @@ impl Cluster<'_> {
             .transpose()?;
         self.programs.machines.debugged = debugging.map(|it| it.node);
         self.programs.begin(&mut events.driver)?;
-        let mut run = Run::new(
+        let mut run = Conductor::new(
             scenario,
             ending,
             &mut self.programs,
@@ -66,7 +71,8 @@ impl Cluster<'_> {
         );
         run.debugger = debugger;
 
-        let has_exited = events.run(&mut run)? == Stop::Ended;
+        let remainder = run.finish_phase(events)?;
+        let has_exited = run.timed_out.is_none() && !run.properties.has_failed();
         if has_exited {
             events.driver.drain()?;
         }
@@ -79,8 +85,8 @@ impl Cluster<'_> {
             0
         };
 
-        run.purpose = Purpose::Remainder;
-        events.run(&mut run)?;
+        run.enter(remainder, &mut events.driver)?;
+        let cleanup = run.finish_phase(events)?;
         let unexamined = unexamined(&run, ending, &events.driver);
         if run.properties.has_failed() {
             // Their files stay as the property saw them.
@@ -102,9 +108,8 @@ impl Cluster<'_> {
         // The programs free their files when they end.
         let full = run.programs.machines.shortage();
 
-        run.purpose = Purpose::Cleanup;
-        run.begin_termination();
-        events.run(&mut run)?;
+        run.enter(cleanup, &mut events.driver)?;
+        run.finish_phase(events)?;
 
         let driver = &mut events.driver;
         if let Some(debugger) = &mut run.debugger {
@@ -153,7 +158,7 @@ impl Cluster<'_> {
 }
 
 /// What the run has not examined if it ends now.
-fn unexamined(run: &Run<'_, '_>, ending: &Ending, driver: &Driver<'_>) -> Option<String> {
+fn unexamined(run: &Conductor<'_, '_>, ending: &Ending, driver: &Driver<'_>) -> Option<String> {
     let steps = driver.player().unfinished();
     let ends_by_itself = ending.stops_at_end || run.programs.main().is_none();
     if let Some(goal) = run.properties.awaited() {

@@ -256,7 +256,7 @@ impl<'a> Properties<'a> {
             self.judge(driver, task, result);
             return Ok(());
         }
-        if let Some(later) = self.lull.awaited(driver) {
+        if let Some(later) = self.lull.postpone(driver) {
             self.not_before = later;
             return Ok(());
         }

@@ -121,7 +121,7 @@ impl Programs for Fake {
             Some(Does::SleepUntil(_) | Does::Check) | None => {}
         }
         world.passes += 1;
-        Ok((world.passes > world.max_passes).then_some(Stop::TimedOut))
+        Ok((world.passes > world.max_passes).then_some(Stop::Requested))
     }
 
     fn follow(&mut self, driver: &mut Driver<'_>) -> Result<Option<Duration>, DriverError> {

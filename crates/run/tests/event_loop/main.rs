@@ -28,7 +28,7 @@ fn world(program: &[Does]) -> World {
 fn running_program_holds_time() {
     for does in [Run(2000), Hesitate(2000)] {
         let outcome = run(Pace::Idle, STEP_AT_20, world(&[does]));
-        assert_eq!(outcome.stop, Stop::TimedOut);
+        assert_eq!(outcome.stop, Stop::Requested);
         assert_eq!(outcome.world.time, outcome.began);
         assert_eq!(outcome.world.history, []);
     }
@@ -127,7 +127,7 @@ fn real_pace_follows_wall_clock_while_program_runs() {
 fn manual_pace_runs_only_idle_steps_without_request() {
     let steps = format!("{IDLE_STEP}, {STEP_AT_20}");
     let outcome = run(Pace::Manual, &steps, world(&[SleepUntil(s(10))]));
-    assert_eq!(outcome.stop, Stop::TimedOut);
+    assert_eq!(outcome.stop, Stop::Requested);
     assert_eq!(outcome.world.history, [("step", outcome.began)]);
     assert_eq!(outcome.world.time, outcome.began);
 }

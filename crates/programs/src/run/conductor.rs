@@ -1,29 +1,28 @@
-//! Leads a run from its first step to the end of its programs, as the loop's caller.
+//! The loop's caller in a run. It starts programs and commands when they are due, and carries out the transitions that
+//! [`Phase::next`] decides on.
 
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 use nix::sys::signalfd::SignalFd;
-use quorate_run::{Driver, DriverError, Programs, Standstill, Stop};
+use quorate_run::{Driver, DriverError, EventLoop, Programs, Standstill, Stop};
 use quorate_scenario::{Check, Operation, Scenario};
 use quorate_schedule::{Influence, POLL, Pace};
 use quorate_sim::scenario::Due;
 
 use super::Ending;
 use super::command::RunningCommand;
+use super::life::{AllPrograms, Facts, Goals, MainProgram, Moment, Part, Phase, Steps};
 use super::lull::Lull;
 use super::properties::{Goal, Properties};
 use super::repairs::{repairs, revivals};
+use super::termination::Termination;
 use crate::debugger::Debugger;
-use crate::launch::{self, TERMINATION_TIMEOUT};
 use crate::output::Console;
 use crate::signals;
 use crate::supervisor::{Program, Supervisor};
 
 type Result<T> = std::result::Result<T, DriverError>;
-
-/// How long a busy program may delay SIGTERM for the next one, unless the order has to repeat.
-const BUSY_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How long a property's command is left alone, unless it calls corosync, sleeps or ends. Examining it costs as much as
 /// running it. The output of any command is trimmed at this interval.
@@ -32,43 +31,17 @@ const COMMAND_TIME: Duration = Duration::from_millis(20);
 /// The interval at which a program at a breakpoint is examined.
 const DEBUGGER_POLL: Duration = Duration::from_millis(3);
 
-/// How far a run has got after its last step. Each phase ends when the programs have settled.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Phase {
-    /// Steps run, or the last one has.
-    Steps,
-    /// The repairs that precede this goal have been made.
-    Repaired(Goal),
-    /// The goal's properties are tried until they hold. After the last goal, the run continues for as long as its main
-    /// program.
-    Awaiting(Goal),
-    /// The invariants are examined for the last time.
-    Concluding,
-    /// The programs are sent SIGTERM. It has the moments at which the first and the last one received it.
-    Terminating(Instant, Option<Instant>),
-}
-
-/// What the loop is run for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Purpose {
-    /// The main program runs to its end, or all programs do.
-    Programs,
-    /// The steps and properties that are left then run. Steps do not wait for programs.
-    Remainder,
-    /// The programs that are left then end.
-    Cleanup,
-}
-
 /// The programs, checks and properties of a run.
-pub(super) struct Run<'a, 'b> {
+pub(super) struct Conductor<'a, 'b> {
     scenario: &'a Scenario,
     ending: &'b Ending,
     pub(super) programs: &'b mut Supervisor<'a>,
     pub(super) properties: Properties<'a>,
     signals: &'b SignalFd,
     console: &'b dyn Console,
-    pub(super) purpose: Purpose,
     phase: Phase,
+    /// Present from [`Part::Terminating`] on.
+    termination: Option<Termination>,
     /// The command that the scenario waits for.
     command: Option<RunningCommand>,
     lull: Lull,
@@ -82,21 +55,22 @@ pub(super) struct Run<'a, 'b> {
     pub(super) debugger: Option<Debugger<'b>>,
 }
 
-impl Programs for Run<'_, '_> {
+impl Programs for Conductor<'_, '_> {
     fn collect(&mut self, driver: &mut Driver<'_>, is_readable: bool) -> Result<Option<Stop>> {
         if is_readable {
             self.read(driver)?;
         }
         self.wait_for_debugger(driver)?;
-        let stop = match self.purpose {
-            Purpose::Programs => self
-                .failure(driver)
-                .or(self.are_done().then_some(Stop::Ended)),
-            Purpose::Remainder => self.force_steps(driver)?,
-            Purpose::Cleanup => return Ok(self.programs.have_ended().then_some(Stop::Ended)),
-        };
-        if stop.is_some() {
-            return Ok(stop);
+        match self.phase {
+            Phase::Running(_) => self.note_timeout(driver),
+            Phase::Remainder(_) => self.force_steps(driver)?,
+            Phase::Cleanup | Phase::Over => {}
+        }
+        if self.next_phase(Moment::Pass, driver).is_some() {
+            return Ok(Some(Stop::Ended));
+        }
+        if self.phase == Phase::Cleanup {
+            return Ok(None);
         }
         if let Some(shortage) = driver.shortage() {
             return Err(std::io::Error::other(shortage.to_string()).into());
@@ -118,18 +92,18 @@ impl Programs for Run<'_, '_> {
             .for_each(|notice| report(notice));
         let mut timeouts = Vec::new();
         if self.programs.has_running() || !self.commands().is_empty() {
-            let is_bounded = match self.phase {
+            let is_bounded = match self.phase.part() {
                 _ if self.is_debugged() => true,
-                Phase::Steps => false,
-                Phase::Awaiting(_) => self.properties.awaited().is_some(),
-                Phase::Repaired(_) | Phase::Concluding | Phase::Terminating(..) => true,
+                Part::Steps => false,
+                Part::Awaiting(_) => self.properties.awaited().is_some(),
+                Part::Repaired(_) | Part::Concluding | Part::Terminating => true,
             };
             timeouts.extend(self.standstill.observe(driver, is_bounded, report));
         }
         let has_no_caller = self.programs.have_ended() && self.programs.main().is_none();
         if has_no_caller
             && driver.player().due() == Due::Call
-            && self.purpose != Purpose::Cleanup
+            && self.phase != Phase::Cleanup
             && !self.is_action_due(driver)
         {
             driver.force_step()?;
@@ -139,8 +113,11 @@ impl Programs for Run<'_, '_> {
             command.trim_output()?;
             timeouts.push(COMMAND_TIME);
         }
-        if let Phase::Terminating(..) = self.phase {
-            self.hasten_termination();
+        if let Some(termination) = &mut self.termination {
+            let must_repeat = self.scenario.schedule.is_seeded()
+                && self.timed_out.is_none()
+                && self.interrupted.is_none();
+            termination.hasten(self.programs, must_repeat);
             timeouts.push(POLL);
         }
         if let (Some(deadline), None) = (self.deadline, &self.timed_out) {
@@ -167,20 +144,7 @@ impl Programs for Run<'_, '_> {
     }
 
     fn awaits_settling(&self, driver: &Driver<'_>) -> bool {
-        let is_main_running = self
-            .programs
-            .main()
-            .is_some_and(|main| main.ended().is_none());
-        match self.phase {
-            Phase::Terminating(..) => true,
-            _ if driver.player().due() != Due::Finished || self.properties.is_busy() => false,
-            Phase::Awaiting(_) if self.properties.is_unmet() => false,
-            Phase::Steps if self.programs.iter().any(Program::awaits_restart_after_step) => false,
-            Phase::Steps | Phase::Awaiting(_) => {
-                self.properties.awaited().is_some() || self.ending.stops_at_end || !is_main_running
-            }
-            Phase::Repaired(_) | Phase::Concluding => true,
-        }
+        self.next_phase(Moment::Settled, driver).is_some()
     }
 
     fn intervenes(&mut self, at: Duration) -> bool {
@@ -192,13 +156,20 @@ impl Programs for Run<'_, '_> {
         if self.is_action_due(driver) {
             return self.run_action(driver).map(Some);
         }
-        let has_acted = (self.purpose != Purpose::Cleanup && self.start_command(driver)?)
-            || (is_settled && self.awaits_settling(driver) && self.begin_next_phase(driver)?);
+        let mut has_acted = false;
+        if self.phase != Phase::Cleanup {
+            has_acted = self.start_command(driver)?;
+        }
+        if is_settled && !has_acted {
+            if let Some(phase) = self.next_phase(Moment::Settled, driver) {
+                has_acted = self.proceed(phase, driver)?;
+            }
+        }
         Ok(has_acted.then_some(Duration::ZERO))
     }
 }
 
-impl<'a, 'b> Run<'a, 'b> {
+impl<'a, 'b> Conductor<'a, 'b> {
     pub(super) fn new(
         scenario: &'a Scenario,
         ending: &'b Ending,
@@ -213,8 +184,8 @@ impl<'a, 'b> Run<'a, 'b> {
             properties: Properties::new(scenario, ending.node, driver),
             signals,
             console,
-            purpose: Purpose::Programs,
-            phase: Phase::Steps,
+            phase: Phase::Running(Part::Steps),
+            termination: None,
             command: None,
             lull: Lull::default(),
             standstill: Standstill::default(),
@@ -226,8 +197,127 @@ impl<'a, 'b> Run<'a, 'b> {
         }
     }
 
+    /// Runs the loop to the end of the present phase, and returns the phase to [enter](Self::enter).
+    pub(super) fn finish_phase(&mut self, events: &mut EventLoop<'_>) -> Result<Phase> {
+        events.run(self)?;
+        let next = self.next_phase(Moment::Pass, &events.driver);
+        Ok(next.expect("only the end of a phase stops the loop of a run"))
+    }
+
+    fn next_phase(&self, moment: Moment, driver: &Driver<'_>) -> Option<Phase> {
+        self.phase.next(moment, &self.facts(driver))
+    }
+
+    fn facts(&self, driver: &Driver<'_>) -> Facts {
+        Facts {
+            main: match self.programs.main() {
+                Some(main) if main.ended().is_none() => MainProgram::Running,
+                Some(main) if !self.may_return(main) => MainProgram::Ended,
+                _ => MainProgram::Absent,
+            },
+            programs: match self.programs.iter().next() {
+                None => AllPrograms::None,
+                Some(_) if self.programs.have_ended() => AllPrograms::Ended,
+                Some(_) => AllPrograms::Active,
+            },
+            steps: match driver.player().due() {
+                Due::Finished => Steps::Finished,
+                _ if driver.scheduler().can_skip() => Steps::InVirtualTime,
+                _ => Steps::InRealTime,
+            },
+            goals: match self.properties.awaited() {
+                None => Goals::Met,
+                Some(_) if self.properties.is_unmet() => Goals::Unmet,
+                Some(goal) => Goals::Next(goal),
+            },
+            has_properties: !self.scenario.properties.is_empty(),
+            has_invariants: !self.scenario.properties.invariants.is_empty(),
+            stops_at_end: self.ending.stops_at_end,
+            is_examining: self.properties.is_busy(),
+            awaits_restart: self.programs.iter().any(Program::awaits_restart_after_step),
+            has_property_failed: self.properties.has_failed(),
+            has_timed_out: self.timed_out.is_some(),
+            is_interrupted: self.interrupted.is_some(),
+        }
+    }
+
+    /// Changes the phase, and does what a new part of the scenario begins with.
+    pub(super) fn enter(&mut self, phase: Phase, driver: &mut Driver<'_>) -> Result<()> {
+        let before = std::mem::replace(&mut self.phase, phase);
+        match phase.part() {
+            part if part == before.part() => {}
+            Part::Steps => {}
+            Part::Repaired(goal) => {
+                let now = driver.now();
+                self.programs.machines.begin_phase(driver, goal.key())?;
+                let repairs = repairs(goal, self.scenario, driver.nodes(), self.programs);
+                self.repair(driver, repairs)?;
+                self.properties.begin_attempts(now);
+            }
+            Part::Awaiting(goal) => {
+                self.revive(driver, goal)?;
+                self.properties.attempt(driver.now());
+            }
+            Part::Concluding => self.properties.examine_invariants(),
+            Part::Terminating => {
+                self.judge_usage(driver, true);
+                self.termination = Some(Termination::begin(self.programs));
+            }
+        }
+        Ok(())
+    }
+
+    /// Continues after the programs have settled. Returns false if there was nothing to do.
+    fn proceed(&mut self, phase: Phase, driver: &mut Driver<'_>) -> Result<bool> {
+        driver.end_steps();
+        let mut has_acted = phase != self.phase;
+        self.enter(phase, driver)?;
+        if let Some(termination) = &mut self.termination {
+            has_acted |= termination.signal_next(self.programs);
+        }
+        Ok(has_acted)
+    }
+
     pub(super) fn is_terminating(&self) -> bool {
-        matches!(self.phase, Phase::Terminating(..))
+        self.phase.part() == Part::Terminating
+    }
+
+    /// Looks at the wall clock. If the run's time is over, records what the run was waiting for.
+    fn note_timeout(&mut self, driver: &Driver<'_>) {
+        if self.timed_out.is_none() && self.deadline.is_some_and(|end| Instant::now() >= end) {
+            self.timed_out = Some(Standstill::explain_fully(driver));
+        }
+    }
+
+    /// Runs the remaining steps at once, until the phase is over or the loop has something to wait for. The timeout counts
+    /// only while the run waits.
+    fn force_steps(&mut self, driver: &mut Driver<'_>) -> Result<()> {
+        while self.interrupted.is_none() && !self.properties.has_failed() {
+            self.collect_command(driver)?;
+            if self.next_phase(Moment::Pass, driver).is_some() {
+                break;
+            }
+            if self.facts(driver).steps != Steps::InVirtualTime {
+                self.note_timeout(driver);
+                break;
+            }
+            if self.command.is_some() {
+                break;
+            }
+            if self.is_action_due(driver) || self.properties.is_busy() {
+                self.note_timeout(driver);
+                if self.timed_out.is_none() {
+                    break;
+                }
+            }
+            let has_command = self.start_command(driver)?;
+            if !has_command {
+                driver.force_step()?;
+                self.follow_steps(driver)?;
+                self.read(driver)?;
+            }
+        }
+        Ok(())
     }
 
     fn is_debugged(&self) -> bool {
@@ -249,9 +339,9 @@ impl<'a, 'b> Run<'a, 'b> {
         if was_debugged {
             let now = Instant::now();
             self.deadline = self.scenario.timeout.map(|limit| now + limit);
-            if let Phase::Terminating(since, last) = &mut self.phase {
-                (*since, *last) = (now, last.and(Some(now)));
-            }
+            self.termination
+                .iter_mut()
+                .for_each(Termination::restart_timeouts);
         }
         Ok(())
     }
@@ -281,28 +371,6 @@ impl<'a, 'b> Run<'a, 'b> {
         self.programs.collect(driver)
     }
 
-    /// Looks at the wall clock, and returns what cuts the run short, if anything does.
-    fn failure(&mut self, driver: &Driver<'_>) -> Option<Stop> {
-        if self.timed_out.is_none() && self.deadline.is_some_and(|end| Instant::now() >= end) {
-            self.timed_out = Some(Standstill::explain_fully(driver));
-        }
-        let timed_out = self.timed_out.is_some().then_some(Stop::TimedOut);
-        timed_out.or(self.properties.has_failed().then_some(Stop::PropertyFailed))
-    }
-
-    /// Whether the main program has exited, or all programs have after a signal.
-    fn are_done(&self) -> bool {
-        match self.programs.main() {
-            // After SIGTERM at the end of the scenario, the others may report results as well.
-            _ if self.is_terminating() => self.programs.have_ended(),
-            Some(main) if !self.may_return(main) => main.ended().is_some(),
-            _ => {
-                let has_none = self.programs.iter().next().is_none();
-                self.programs.have_ended() && (self.interrupted.is_some() || has_none)
-            }
-        }
-    }
-
     /// Whether a step has ended the main program, in a scenario that means it to come and go.
     fn may_return(&self, main: &Program) -> bool {
         let acts = |operation: &Operation| {
@@ -312,33 +380,6 @@ impl<'a, 'b> Run<'a, 'b> {
             && (self.scenario.schedule.is_seeded()
                 || self.scenario.properties.follow_repairs()
                 || self.scenario.operations().any(acts))
-    }
-
-    /// Runs the remaining steps at once, until the scenario is over or the loop has something to wait for.
-    fn force_steps(&mut self, driver: &mut Driver<'_>) -> Result<Option<Stop>> {
-        loop {
-            if self.interrupted.is_some() {
-                return Ok(Some(Stop::Requested));
-            } else if self.properties.has_failed() {
-                return Ok(Some(Stop::PropertyFailed));
-            }
-            self.collect_command(driver)?;
-            let is_finished = driver.player().due() == Due::Finished;
-            if is_finished && (self.is_terminating() || self.scenario.properties.is_empty()) {
-                return Ok(Some(Stop::Ended));
-            }
-            let cannot_force = is_finished || !driver.scheduler().can_skip();
-            let is_awaited = self.is_action_due(driver) || self.properties.is_busy();
-            if cannot_force {
-                return Ok(self.failure(driver));
-            } else if self.command.is_some() || (is_awaited && self.failure(driver).is_none()) {
-                return Ok(None);
-            } else if !self.start_command(driver)? {
-                driver.force_step()?;
-                self.follow_steps(driver)?;
-                self.read(driver)?;
-            }
-        }
     }
 
     /// Takes the effects of the last steps on programs and properties.
@@ -360,8 +401,9 @@ impl<'a, 'b> Run<'a, 'b> {
         }
         self.properties.act(self.programs, driver)?;
         let is_retried = self.properties.is_unmet() && !self.properties.is_busy();
-        if let (Phase::Awaiting(goal), true) = (self.phase, is_retried) {
-            self.revive(driver, goal)?;
+        match self.phase.part() {
+            Part::Awaiting(goal) if is_retried => self.revive(driver, goal)?,
+            _ => {}
         }
         let command = self.properties.command().and_then(RunningCommand::process);
         let is_awaited = command.is_some() && driver.scheduler().pace() == Pace::Idle;
@@ -370,40 +412,6 @@ impl<'a, 'b> Run<'a, 'b> {
         } else {
             Duration::ZERO
         })
-    }
-
-    /// Continues after the last step, since the programs have settled. Returns false if there is nothing to do.
-    fn begin_next_phase(&mut self, driver: &mut Driver<'_>) -> Result<bool> {
-        driver.end_steps();
-        match (self.phase, self.properties.awaited()) {
-            (Phase::Steps | Phase::Awaiting(_), Some(goal)) => {
-                let now = driver.now();
-                self.programs.machines.begin_phase(driver, goal.key())?;
-                let repairs = repairs(goal, self.scenario, driver.nodes(), self.programs);
-                self.repair(driver, repairs)?;
-                self.properties.begin_attempts(now);
-                self.phase = Phase::Repaired(goal);
-            }
-            (Phase::Repaired(goal), _) => {
-                self.revive(driver, goal)?;
-                self.properties.attempt(driver.now());
-                self.phase = Phase::Awaiting(goal);
-            }
-            (Phase::Steps | Phase::Awaiting(_), None)
-                if !self.scenario.properties.invariants.is_empty() =>
-            {
-                self.properties.examine_invariants();
-                self.phase = Phase::Concluding;
-            }
-            (Phase::Steps | Phase::Awaiting(_) | Phase::Concluding, _) => {
-                self.judge_usage(driver, true);
-                self.begin_termination();
-                self.terminate_next();
-            }
-            // One process after another receives it, so that their last requests have the same order in every run.
-            (Phase::Terminating(..), _) => return Ok(self.terminate_next()),
-        }
-        Ok(true)
     }
 
     /// A program that was stopped, waited for corosync or is slow may have followed a step's SIGTERM only now.
@@ -431,19 +439,17 @@ impl<'a, 'b> Run<'a, 'b> {
 
     /// Starts the command that the scenario waits for, and returns whether there is one.
     fn start_command(&mut self, driver: &mut Driver<'_>) -> Result<bool> {
-        if driver.player().due() == Due::Command
-            && self.command.is_none()
-            && self.lull.awaited(driver).is_some()
-        {
-            return Ok(false);
+        if driver.player().due() == Due::Command && self.command.is_none() {
+            let later = self.lull.postpone(driver);
+            if later.is_some() {
+                return Ok(false);
+            }
         }
         let Some(check) = driver.start_command() else {
             return Ok(false);
         };
-        let (machines, node) = (
-            &mut self.programs.machines,
-            check.node.unwrap_or(self.ending.node),
-        );
+        let machines = &mut self.programs.machines;
+        let node = check.node.unwrap_or(self.ending.node);
         self.command = Some(RunningCommand::start(
             machines,
             driver,
@@ -469,37 +475,5 @@ impl<'a, 'b> Run<'a, 'b> {
     /// The commands of a step and of a property.
     fn running_commands(&self) -> impl Iterator<Item = &RunningCommand> {
         self.command.iter().chain(self.properties.command())
-    }
-
-    /// Starts no more programs, and lets SIGTERM end those that run.
-    pub(super) fn begin_termination(&mut self) {
-        self.programs.begin_end(Signal::SIGTERM);
-        if !self.is_terminating() {
-            self.phase = Phase::Terminating(Instant::now(), None);
-        }
-    }
-
-    fn terminate_next(&mut self) -> bool {
-        if let Phase::Terminating(_, last) = &mut self.phase {
-            *last = Some(Instant::now());
-        }
-        self.programs.terminate_next()
-    }
-
-    /// Does not wait any longer for programs that do not settle, and kills them after [`TERMINATION_TIMEOUT`].
-    fn hasten_termination(&mut self) {
-        let Phase::Terminating(since, last) = &mut self.phase else {
-            return;
-        };
-        let must_repeat = self.scenario.schedule.is_seeded()
-            && self.timed_out.is_none()
-            && self.interrupted.is_none();
-        if since.elapsed() > TERMINATION_TIMEOUT {
-            // This is repeated only if they still run after the same time.
-            *since = Instant::now();
-            self.programs.signal(launch::KILL);
-        } else if !must_repeat && last.is_none_or(|last| last.elapsed() > BUSY_TIMEOUT) {
-            self.terminate_next();
-        }
     }
 }

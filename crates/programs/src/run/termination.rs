@@ -1,0 +1,56 @@
+//! Ends the programs of a run: SIGTERM for one process after another, so that their last requests have the same order in
+//! every run, and SIGKILL for those that outlast it.
+
+use std::time::{Duration, Instant};
+
+use nix::sys::signal::Signal;
+
+use crate::launch::{self, TERMINATION_TIMEOUT};
+use crate::supervisor::Supervisor;
+
+/// How long a busy program may delay SIGTERM for the next one, unless the order has to repeat.
+const BUSY_TIMEOUT: Duration = Duration::from_secs(1);
+
+#[derive(Debug)]
+pub(super) struct Termination {
+    began: Instant,
+    last_signal: Option<Instant>,
+}
+
+impl Termination {
+    /// No program starts from now on.
+    pub(super) fn begin(programs: &mut Supervisor<'_>) -> Self {
+        programs.begin_end(Signal::SIGTERM);
+        Self {
+            began: Instant::now(),
+            last_signal: None,
+        }
+    }
+
+    /// Returns false if every process has had its signal.
+    pub(super) fn signal_next(&mut self, programs: &mut Supervisor<'_>) -> bool {
+        self.last_signal = Some(Instant::now());
+        programs.terminate_next()
+    }
+
+    /// Stops waiting for programs that do not settle, and kills them after [`TERMINATION_TIMEOUT`].
+    pub(super) fn hasten(&mut self, programs: &mut Supervisor<'_>, must_repeat: bool) {
+        if self.began.elapsed() > TERMINATION_TIMEOUT {
+            // This is repeated only if they still run after the same time.
+            self.began = Instant::now();
+            programs.signal(launch::KILL);
+        } else if !must_repeat
+            && self
+                .last_signal
+                .is_none_or(|last| last.elapsed() > BUSY_TIMEOUT)
+        {
+            self.signal_next(programs);
+        }
+    }
+
+    /// Time in a debugger does not count.
+    pub(super) fn restart_timeouts(&mut self) {
+        self.began = Instant::now();
+        self.last_signal = self.last_signal.and(Some(self.began));
+    }
+}
