@@ -61,7 +61,7 @@ pub enum HeldKind {
 }
 
 impl Server {
-    /// Begins lockstep. [`Self::poll`] then does not wait, and returns what the last [`Self::is_ready`] has found.
+    /// Begins lockstep. [`Self::poll`] then does not wait, and returns what the last [`Self::receive_input`] has found.
     pub fn begin_lockstep(&mut self) {
         self.lockstep.get_or_insert_default();
     }

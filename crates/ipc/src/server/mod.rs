@@ -306,7 +306,7 @@ impl Server {
     /// # Errors
     ///
     /// Only if epoll fails.
-    pub fn is_ready(&mut self) -> Result<bool, Error> {
+    pub fn receive_input(&mut self) -> Result<bool, Error> {
         if self.is_in_lockstep() {
             return self.collect_all();
         }

@@ -107,7 +107,7 @@ pub trait Backend {
     }
 
     /// Collects new input, and returns whether a program or a watched descriptor has to be served before time advances.
-    fn has_input(&mut self) -> Result<bool> {
+    fn receive_input(&mut self) -> Result<bool> {
         Ok(false)
     }
 

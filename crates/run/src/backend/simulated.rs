@@ -195,8 +195,8 @@ impl Backend for Simulated {
         }
     }
 
-    fn has_input(&mut self) -> Result<bool> {
-        Ok(self.0.is_ready()?)
+    fn receive_input(&mut self) -> Result<bool> {
+        Ok(self.0.receive_input()?)
     }
 
     fn serve(&mut self, run: &mut RunState<'_>) -> Result<bool> {

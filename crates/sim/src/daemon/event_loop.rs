@@ -30,8 +30,8 @@ impl SimDaemons {
     /// # Errors
     ///
     /// If polling fails.
-    pub fn is_ready(&mut self) -> Result<bool, DaemonError> {
-        Ok(!self.closed.is_empty() || self.server.is_ready()?)
+    pub fn receive_input(&mut self) -> Result<bool, DaemonError> {
+        Ok(!self.closed.is_empty() || self.server.receive_input()?)
     }
 
     /// Waits for requests until `limit` or a signal, and handles them. Returns whether there were

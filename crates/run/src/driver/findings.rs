@@ -1,0 +1,130 @@
+//! What has been found out about the programs: notices, their use of corosync, the report, and what a search learns.
+
+use std::time::Duration;
+
+use quorate_ipc::server::Shortage;
+use quorate_scenario::{Check, Coverage, Libraries, NodeId, Observations, OriginalUses, Report};
+use quorate_schedule::{Activity, Deed, Findings as _, process};
+use quorate_sim::daemon::{ClientProcess, Overflow, SimDaemons};
+
+use super::Driver;
+use crate::machines::{self, Machines};
+
+impl Driver<'_> {
+    /// What the machine lacks, if programs have failed to connect or cannot be examined because of it.
+    #[must_use]
+    pub fn shortage(&self) -> Option<&Shortage> {
+        let of_threads = self.scheduler().findings().shortage();
+        self.backend.server().shortage().or(of_threads)
+    }
+
+    /// The first connection that a simulated node has closed because its queue was full.
+    pub fn overflow(&mut self) -> Option<Overflow> {
+        self.backend.daemons()?.overflow()
+    }
+
+    /// New messages to the user: one for each program that does not run in virtual time, and one about a full queue.
+    pub fn take_notices(&mut self) -> Vec<String> {
+        let mut notices = std::mem::take(&mut self.state.scheduler.notices.messages);
+        notices.extend(
+            self.state
+                .scheduler
+                .findings_mut()
+                .take_warning()
+                .map(str::to_owned),
+        );
+        if let (Some(overflow), false) = (self.overflow(), self.has_overflowed) {
+            notices.push(overflow.to_string());
+            self.has_overflowed = true;
+        }
+        notices
+    }
+
+    /// What programs have done, if the scheduler has recorded it.
+    pub fn take_activities(&mut self) -> Vec<Activity> {
+        let activities = self.state.scheduler.findings_mut().activities();
+        activities.and_then(Option::take).unwrap_or_default()
+    }
+
+    /// The processes that have connected since the last call, if the daemons record them.
+    pub fn take_new_processes(&mut self) -> Vec<u32> {
+        let daemons = self.backend.daemons();
+        let new = daemons.map_or(Vec::new(), SimDaemons::take_new_processes);
+        let at = self.now();
+        if let Some(Some(activities)) = self.state.scheduler.findings_mut().activities() {
+            activities.extend(new.iter().map(|&process| Activity {
+                at,
+                program: process::name(process),
+                deed: Deed::Connects,
+            }));
+        }
+        new
+    }
+
+    /// How the recorded processes have used each service; `None` with real daemons, which do not tell.
+    pub fn client_processes(&mut self) -> Option<Vec<ClientProcess>> {
+        // A program that wakes up by the clock may read the messages since the last change then.
+        let since = if self.scheduler().has_deadline() {
+            self.state.settling.changed_at()
+        } else {
+            Duration::MAX
+        };
+        Some(self.backend.daemons()?.client_processes(since))
+    }
+
+    /// Whether a node's real corosync is down, or has started so recently that programs may not have noticed its absence.
+    #[must_use]
+    pub fn has_lately_lacked_corosync(&self, node: NodeId) -> bool {
+        let since = self.backend.serves_since(node);
+        since.is_none_or(|since| self.now() < since + self.state.scenario.settle)
+    }
+
+    /// Whether a node's disk has made a call fail since this time.
+    pub fn has_disk_failed(&mut self, node: NodeId, since: Duration) -> bool {
+        let at = machines::disks(&mut self.state.scheduler).and_then(|all| all.failed_at(node.0));
+        at.is_some_and(|at| Duration::from_nanos(at) >= since)
+    }
+
+    /// The results of the scenario, given the exit status of the program.
+    pub fn report(&mut self, exit_code: Option<i32>) -> Report {
+        let trace = self.backend.daemons().map(SimDaemons::client_trace);
+        let mut player = self.player().clone();
+        player.check_final_events(self.now(), &trace.unwrap_or_default());
+        let mut report = player.finish(self.nodes(), exit_code);
+        report
+            .checks
+            .extend(Machines::unexamined(self.now(), &mut self.state.scheduler));
+        if self.state.scenario.libraries == Libraries::Quorate {
+            for warning in OriginalUses::of(self.directory()).warnings() {
+                report
+                    .checks
+                    .push(Check::skipped("Quorate's libraries", self.now(), warning));
+            }
+        }
+        report
+    }
+
+    /// Records [`Self::observations`] from now on.
+    pub fn begin_observations(&mut self) {
+        if let Some(daemons) = self.backend.daemons() {
+            daemons.record_behaviours();
+            self.state.player.record_points();
+        }
+    }
+
+    /// What a search derives further histories from.
+    pub fn observations(&mut self) -> Observations {
+        let daemons = self.backend.daemons();
+        let behaviours = daemons.iter().flat_map(|daemons| daemons.behaviours());
+        self.state.player.observations(behaviours)
+    }
+
+    /// What has reached the programs so far, without the operations.
+    pub fn coverage(&mut self) -> Coverage {
+        let reached = self.backend.daemons().map(|daemons| daemons.coverage());
+        let mut coverage = self.state.machines.coverage.clone();
+        coverage.merge(reached.unwrap_or_default());
+        coverage.triggers = self.player().triggers().clone();
+        coverage
+    }
+}
