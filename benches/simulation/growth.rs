@@ -4,9 +4,9 @@ use std::fmt::Write as _;
 use std::fs;
 use std::time::Instant;
 
+use quorate_cluster::Cluster;
 use quorate_conf::ClusterConfig;
 use quorate_engine::{Compat, NodeId};
-use quorate_sim::Cluster;
 
 use crate::figures::{digits, median, percentile};
 

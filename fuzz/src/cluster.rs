@@ -5,7 +5,7 @@ use std::time::Duration;
 use quorate_conf::ClusterConfig;
 use quorate_engine::{Compat, NodeId, Request, RingId};
 use quorate_scenario::{DaemonState, DeviceAction};
-use quorate_sim::{Cluster, ViolationKind};
+use quorate_cluster::{Cluster, ViolationKind};
 
 use crate::input::Input;
 

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use quorate_conf::ClusterConfig;
 use quorate_scenario::Scenario;
-use quorate_sim::Cluster;
-use quorate_sim::scenario::{Due, Player};
+use quorate_cluster::Cluster;
+use quorate_player::{Due, Player};
 
 const FILE: &str = "fuzz";
 
@@ -49,7 +49,7 @@ fn play(scenario: &Scenario) {
     if scenario.config.nodes().len() > 6 {
         return;
     }
-    let Ok(mut cluster) = quorate_sim::scenario::start(&scenario) else {
+    let Ok(mut cluster) = quorate_player::start(&scenario) else {
         return;
     };
     let mut player = Player::new(scenario);

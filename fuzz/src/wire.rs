@@ -9,8 +9,8 @@ use quorate_engine::{Compat, NodeId};
 use quorate_ipc::Service;
 use quorate_ipc::handshake::{ConnectionRequest, ConnectionResponse};
 use quorate_proto::votequorum::GetInfo;
-use quorate_sim::Cluster;
-use quorate_sim::daemon::SimDaemons;
+use quorate_cluster::Cluster;
+use quorate_cluster::daemon::SimDaemons;
 use zerocopy::{FromBytes, IntoBytes};
 
 use crate::decoders::{decode_all_requests, decode_everything_else};

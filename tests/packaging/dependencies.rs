@@ -75,7 +75,7 @@ fn control_clients() {
         ("quorate-spawn", false),
         ("quorate-control", true),
     ] {
-        let found = packages_of(package, "").contains("quorate-sim");
+        let found = packages_of(package, "").contains("quorate-cluster");
         assert_eq!(found, has_simulator, "{package}");
     }
 }

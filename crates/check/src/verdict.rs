@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use quorate_cluster::OperationError;
 use quorate_conf::{Advice, ClusterConfig, ConfigError, Machine, Review};
-use quorate_sim::OperationError;
 use serde::Serialize;
 use thiserror::Error;
 

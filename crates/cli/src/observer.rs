@@ -10,8 +10,8 @@ use quorate_client::{
     Cmap, Endpoint, Error, NodeId, NodeState, Options, Quorum, TrackFlags, Value, VoteQuorum, Wait,
     quorum, wait,
 };
+use quorate_cluster::notification;
 use quorate_scenario::log::{LogEvent, NodeView, OWN_FLAGS, View};
-use quorate_sim::notification;
 
 /// The timeout for replies, unless QUORATE_TIMEOUT_MS is set: a stopped daemon must not block the
 /// command.

@@ -13,6 +13,7 @@ use std::rc::Rc;
 use std::time::UNIX_EPOCH;
 
 use quorate_clock::programs::FILES;
+use quorate_cluster::daemon::run_dir;
 use quorate_conf::ClusterConfig;
 use quorate_ipc::server::Shortage;
 use quorate_random::Rng;
@@ -20,7 +21,6 @@ use quorate_real::{Child, Corosync, Machine, RealCluster};
 use quorate_run::Driver;
 use quorate_scenario::{NodeId, Private, Scenario};
 use quorate_schedule::{Influence, Origin};
-use quorate_sim::daemon::run_dir;
 
 use crate::launch::{self, Options};
 use crate::private::{self, Syslog};

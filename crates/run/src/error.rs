@@ -1,7 +1,7 @@
 //! Why a test cluster cannot continue.
 
-use quorate_sim::OperationError;
-use quorate_sim::daemon::DaemonError;
+use quorate_cluster::OperationError;
+use quorate_cluster::daemon::DaemonError;
 use thiserror::Error;
 
 /// Why a simulation cannot continue. Neither programs nor control clients can cause this.

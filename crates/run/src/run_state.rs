@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use quorate_player::Player;
 use quorate_scenario::{Nodes, Scenario};
 use quorate_schedule::Scheduler;
-use quorate_sim::scenario::Player;
 
 use crate::log::{EventLog, Log};
 use crate::machines::Machines;

@@ -1,6 +1,6 @@
 //! Decides when programs have settled after a change of the cluster.
 //!
-//! A change is a step, or anything that keeps the cluster from being [stable](quorate_sim::Cluster::is_stable). Messages
+//! A change is a step, or anything that keeps the cluster from being [stable](quorate_cluster::Cluster::is_stable). Messages
 //! are not: most cluster daemons never stop sending them.
 
 use std::time::Duration;

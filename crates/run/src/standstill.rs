@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
+use quorate_player::Due;
 use quorate_schedule::{Agenda, Findings as _, Pace};
-use quorate_sim::scenario::Due;
 
 use crate::driver::Driver;
 

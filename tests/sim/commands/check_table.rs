@@ -102,7 +102,7 @@ fn survived(file: &File, lacks_device: bool, is_link: bool, at_once: bool) -> u3
     let base = "[cluster]\nconfig = 'file'\nother_machine = true\ncompat = ['corosync-3.1']\n";
     let scenario = Scenario::parse("base", base, &|_| Ok(text.clone().into_bytes()))
         .expect("the file is valid");
-    let mut whole = quorate_sim::scenario::start(&scenario).expect("the cluster starts");
+    let mut whole = quorate_player::start(&scenario).expect("the cluster starts");
     if lacks_device {
         whole
             .operate(&Operation::QnetdDown)

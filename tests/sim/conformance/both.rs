@@ -11,9 +11,9 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::PathBuf;
 
+use quorate_cluster::search::{BaseScenario, Generator, StepKind};
 use quorate_scenario::log::{LogEvent, Record};
 use quorate_scenario::{DaemonState, Nodes, Scenario};
-use quorate_sim::search::{BaseScenario, Generator, StepKind};
 use quorate_testkit::command::{as_nobody, config, errors, executable, finish, spawn};
 use quorate_testkit::compare::assert_same;
 use quorate_testkit::random::is_long;
@@ -209,7 +209,7 @@ fn random_scenario(directory: &Scratch, seed: u64) -> String {
     let kinds = Vec::from_iter(StepKind::ALL.into_iter().filter(has_kind));
     let history = Generator::new(base, &kinds, 6).history(seed).to_toml();
     let history = Scenario::parse("history", &history, &read).expect("it is valid");
-    let mut cluster = quorate_sim::scenario::start(&history).expect("it starts");
+    let mut cluster = quorate_player::start(&history).expect("it starts");
     text += "[expect]\nviolations = 'any'\n";
     for operation in history.operations().take(6) {
         cluster.operate(operation).expect("it is possible");

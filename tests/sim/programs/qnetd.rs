@@ -374,7 +374,7 @@ fn random_history(seed: u64, algorithm: &str) {
     let cluster = AnyCluster::simulated(algorithm, &config);
     let mut real = QnetdCluster::new(cluster, address);
     let parsed = ClusterConfig::parse("corosync.conf", &text).expect("it is valid");
-    let mut model = quorate_sim::Cluster::new(parsed, Compat::COROSYNC_3_1, seed);
+    let mut model = quorate_cluster::Cluster::new(parsed, Compat::COROSYNC_3_1, seed);
     model.start_qnetd();
     model.start_all().expect("the configuration is valid");
     let all: Vec<u32> = (1..=nodes as u32).collect();
@@ -468,7 +468,7 @@ fn failed_heuristics(algorithm: &str) {
     let _devices = [1, 2].map(|node| real.start_device(node));
     let text = fs::read(&config).expect("it was written");
     let parsed = ClusterConfig::parse("corosync.conf", text).expect("it is valid");
-    let mut model = quorate_sim::Cluster::new(parsed, Compat::COROSYNC_3_1, 1);
+    let mut model = quorate_cluster::Cluster::new(parsed, Compat::COROSYNC_3_1, 1);
     model.start_qnetd();
     model
         .set_heuristics(NodeId(1), false)
@@ -490,7 +490,7 @@ fn failed_heuristics(algorithm: &str) {
 }
 
 /// Waits until all nodes of the real programs' cluster have the model's votes.
-fn compare(real: &mut QnetdCluster, model: &quorate_sim::Cluster, history: &str) {
+fn compare(real: &mut QnetdCluster, model: &quorate_cluster::Cluster, history: &str) {
     println!("{history}");
     for engine in model.nodes().filter_map(|node| model.engine(node)) {
         let info = engine.node_info(NodeId::QDEVICE).expect("the local node");

@@ -28,10 +28,10 @@ mod verification;
 pub use changes::ReloadEffect;
 pub use verdict::EditVerdict;
 
+use quorate_cluster::{Cluster, OperationError};
 use quorate_conf::ClusterConfig;
 use quorate_engine::NodeId;
 use quorate_scenario::Operation;
-use quorate_sim::{Cluster, OperationError};
 use serde::Serialize;
 
 use crate::failures::{Failure, Subject};

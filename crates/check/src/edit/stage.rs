@@ -1,8 +1,8 @@
 //! The steps that take a cluster from one file to the next.
 
+use quorate_cluster::OperationError;
 use quorate_conf::{Address, ClusterConfig, NodeConfig};
 use quorate_engine::NodeId;
-use quorate_sim::OperationError;
 
 use super::Task;
 use super::changes::{Edit, Need, addresses};

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use quorate_cluster::{Cluster, OperationError};
 use quorate_engine::{KeyValue, NodeId};
 use quorate_scenario::log::LogEvent;
 use quorate_scenario::message::NodeStatus;
 use quorate_scenario::{Nodes, Operation, Reload};
-use quorate_sim::{Cluster, OperationError};
 use thiserror::Error;
 
 use super::step::Step;

@@ -1,8 +1,8 @@
 //! Chooses the recommendation for an edit, and says what it promises.
 
+use quorate_cluster::OperationError;
 use quorate_conf::{Advice, ClusterConfig, escape};
 use quorate_scenario::Operation;
-use quorate_sim::OperationError;
 use serde::Serialize;
 
 use super::changes::{Change, Edit, Need, ReloadEffect};

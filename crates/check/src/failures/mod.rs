@@ -15,10 +15,10 @@ pub(crate) use tolerance::{Limit, Survives};
 
 use std::collections::BTreeSet;
 
+use quorate_cluster::OperationError;
 use quorate_conf::ClusterConfig;
 use quorate_engine::NodeId;
 use quorate_scenario::Operation;
-use quorate_sim::OperationError;
 use serde::Serialize;
 
 /// A node of the node list.

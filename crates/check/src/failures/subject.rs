@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use quorate_cluster::{Cluster, OperationError};
 use quorate_conf::{Addresses, ClusterConfig, Device, quorum_config};
 use quorate_engine::{Compat, Engine, NodeId};
 use quorate_scenario::{Heuristics, Link, Operation};
-use quorate_sim::{Cluster, OperationError};
 
 use super::case::{Case, Failure};
 

@@ -5,8 +5,8 @@
 
 use std::collections::BTreeSet;
 
+use quorate_cluster::{Cluster, OperationError};
 use quorate_engine::NodeId;
-use quorate_sim::{Cluster, OperationError};
 use serde::Serialize;
 
 use super::case::{Case, Failure};

@@ -5,11 +5,11 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
+use quorate_cluster::replay::{Deviation, Replay, replay};
 use quorate_engine::{Compat, NodeId};
 use quorate_programs::{Debugging, Ending, Spec, specs, validate_keep};
 use quorate_scenario::log::LogEvent;
 use quorate_scenario::{Allowed, NodeNames, Operation, Program, Scenario};
-use quorate_sim::replay::{Deviation, Replay, replay};
 
 use super::debug::DebugArguments;
 use crate::cluster_arguments::ClusterArguments;

@@ -4,9 +4,9 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use quorate_cluster::search::{BaseScenario, Generator, HistoryCheck, StepKind};
 use quorate_engine::NodeId;
 use quorate_scenario::{Main, NodeNames, Program, Scenario};
-use quorate_sim::search::{BaseScenario, Generator, HistoryCheck, StepKind};
 
 use super::base_scenario;
 use super::explore::Shard;

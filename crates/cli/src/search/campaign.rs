@@ -1,7 +1,7 @@
 //! `--finds`: a directory for each distinct failure, which later searches try first.
 //!
 //! Two failures are the same if the same expectation fails with the same [gist](Failed::gist), and the history of the
-//! second has all [effects](quorate_sim::search::History::effects) that the first one needs. A find's name follows from
+//! second has all [effects](quorate_cluster::search::History::effects) that the first one needs. A find's name follows from
 //! these three, so the directories of several jobs merge by copying. A search never changes or removes a find.
 
 use std::collections::BTreeSet;

@@ -4,10 +4,10 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use quorate_cluster::search::History;
 use quorate_conf::input::is_standard;
 use quorate_programs::trial::Failed;
 use quorate_scenario::{Check, Report};
-use quorate_sim::search::History;
 
 use super::arguments::Arguments;
 use super::{Search, find};

@@ -6,9 +6,9 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 use std::time::Instant;
 
 use parking_lot::{Condvar, Mutex};
+use quorate_cluster::search::{Explorer, History, Novelty, Planned};
 use quorate_programs::trial::{Failed, Outcome, Stop, Trial};
 use quorate_scenario::Coverage;
-use quorate_sim::search::{Explorer, History, Novelty, Planned};
 use quorate_timeline::text::plural;
 
 use super::arguments::{Arguments, Plan};

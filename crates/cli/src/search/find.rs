@@ -4,10 +4,10 @@ use std::ffi::OsString;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
+use quorate_cluster::search::History;
 use quorate_conf::escape;
 use quorate_programs::trial::Failed;
 use quorate_scenario::Scenario;
-use quorate_sim::search::History;
 use toml::Value;
 use toml::de::{DeTable, DeValue};
 

@@ -20,9 +20,9 @@ pub(crate) use arguments::Arguments;
 use arguments::Plan;
 use campaign::Campaign;
 use explore::{Found, explore};
+use quorate_cluster::search::StepKind;
 use quorate_programs::trial::{Failed, Interrupt, Stop, Trial};
 use quorate_scenario::Check;
-use quorate_sim::search::StepKind;
 use quorate_timeline::text::{plural, wrap};
 
 use crate::exit::{CommandError, Exit};

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use quorate_cluster::search::{History, replace_triggers, shrink, shrink_losses};
 use quorate_programs::trial::{Stop, Trial};
 use quorate_scenario::Scenario;
-use quorate_sim::search::{History, replace_triggers, shrink, shrink_losses};
 use quorate_timeline::text::plural;
 
 use super::explore::Found;

@@ -1,7 +1,7 @@
 //! What the runs of a search have covered, as text.
 
+use quorate_cluster::search::Novelty;
 use quorate_scenario::Counts;
-use quorate_sim::search::Novelty;
 use quorate_timeline::text::{plural, wrap};
 
 use super::explore::Explored;

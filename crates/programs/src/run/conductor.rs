@@ -5,10 +5,10 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 use nix::sys::signalfd::SignalFd;
+use quorate_player::Due;
 use quorate_run::{Driver, DriverError, EventLoop, Programs, Standstill, Stop};
 use quorate_scenario::{Check, Operation, Scenario};
 use quorate_schedule::{Influence, POLL, Pace};
-use quorate_sim::scenario::Due;
 
 use super::Ending;
 use super::command::RunningCommand;

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use quorate_cluster::daemon::ClientProcess;
 use quorate_run::Driver;
 use quorate_scenario::{Allowed, Check, DaemonState, Scenario};
 use quorate_schedule::process::is_running;
-use quorate_sim::daemon::ClientProcess;
 
 use super::program::Program;
 use crate::machines::Role;

@@ -15,8 +15,8 @@ use std::time::Duration;
 
 use nix::sys::memfd::{MFdFlags, memfd_create};
 use parking_lot::RwLock;
+use quorate_cluster::search::History;
 use quorate_scenario::{Coverage, Observations};
-use quorate_sim::search::History;
 
 pub use interrupt::Interrupt;
 pub use result::{RunResult, take_standard_output};

@@ -6,13 +6,13 @@ mod simulated;
 use std::io;
 use std::time::Duration;
 
+use quorate_cluster::daemon::SimDaemons;
 use quorate_ipc::server::Server;
 use quorate_proto::CsError;
 use quorate_real::Machine;
 use quorate_scenario::message::{Connection, Refusal};
 use quorate_scenario::{NodeId, Nodes, Operation, Scenario};
 use quorate_schedule::{Pace, Processes, Release, Scheduler};
-use quorate_sim::daemon::SimDaemons;
 
 pub use real::Real;
 pub use simulated::Simulated;

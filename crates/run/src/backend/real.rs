@@ -3,7 +3,9 @@
 use std::io;
 use std::time::{Duration, Instant};
 
+use quorate_cluster::daemon::{ClientLibraries, DaemonError};
 use quorate_ipc::server::{Limits, Server};
+use quorate_player::Due;
 use quorate_proto::CsError;
 use quorate_real::{Machine, RealCluster};
 use quorate_remote::{ClusterName, base};
@@ -12,8 +14,6 @@ use quorate_scenario::{
     DaemonState, KNET_BACKOFF, NodeId, Nodes, Operation, OriginalUses, Scenario,
 };
 use quorate_schedule::{Pace, Scheduler};
-use quorate_sim::daemon::{ClientLibraries, DaemonError};
-use quorate_sim::scenario::Due;
 
 use super::{Backend, Change, Outlook};
 use crate::error::Result;

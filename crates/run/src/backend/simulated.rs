@@ -3,7 +3,10 @@
 use std::io;
 use std::time::{Duration, SystemTime};
 
+use quorate_cluster::Cluster;
+use quorate_cluster::daemon::{DaemonError, SimDaemons};
 use quorate_ipc::server::Server;
+use quorate_player::{Player, new_cluster, set_up};
 use quorate_proto::CsError;
 use quorate_real::Machine;
 use quorate_remote::{ClusterName, base};
@@ -13,9 +16,6 @@ use quorate_scenario::{NodeId, Nodes, Operation, Scenario, Schedule};
 use quorate_schedule::{
     Influence, LinuxThreads, Pace, Processes, Release, Scheduler, Seeded, process,
 };
-use quorate_sim::Cluster;
-use quorate_sim::daemon::{DaemonError, SimDaemons};
-use quorate_sim::scenario::{Player, new_cluster, set_up};
 
 use super::{Backend, Change, Outlook};
 use crate::error::{DriverError, Result};

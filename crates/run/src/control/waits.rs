@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
+use quorate_player::Due;
 use quorate_scenario::NodeId;
 use quorate_scenario::message::{ErrorKind, Reply};
 use quorate_schedule::process::ancestors;
 use quorate_schedule::{Agenda, Goal, POLL, Pace};
-use quorate_sim::scenario::Due;
 
 use super::done;
 use crate::driver::Driver;

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use quorate_cluster::daemon::{ClientProcess, Overflow, SimDaemons};
 use quorate_ipc::server::Shortage;
 use quorate_scenario::{Check, Coverage, Libraries, NodeId, Observations, OriginalUses, Report};
 use quorate_schedule::{Activity, Deed, Findings as _, process};
-use quorate_sim::daemon::{ClientProcess, Overflow, SimDaemons};
 
 use super::Driver;
 use crate::machines::{self, Machines};

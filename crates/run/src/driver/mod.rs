@@ -10,6 +10,8 @@ use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
+use quorate_cluster::daemon::DaemonError;
+use quorate_player::{Due, Player};
 use quorate_proto::CsError;
 use quorate_scenario::log::{LogEvent, Record};
 use quorate_scenario::message::Refusal;
@@ -17,8 +19,6 @@ use quorate_scenario::{
     Check, CheckCommand, CommandResult, NodeId, Nodes, Operation, ProgramAction, Scenario, Target,
 };
 use quorate_schedule::{Influence, Scheduler};
-use quorate_sim::daemon::DaemonError;
-use quorate_sim::scenario::{Due, Player};
 
 use crate::attached::Attached;
 use crate::backend::{Backend, Change};
@@ -143,7 +143,7 @@ impl<'a> Driver<'a> {
     /// The directory of a node's sockets.
     #[must_use]
     pub fn run_dir(&self, node: NodeId) -> PathBuf {
-        quorate_sim::daemon::run_dir(self.directory(), node)
+        quorate_cluster::daemon::run_dir(self.directory(), node)
     }
 
     /// Makes the loop begin a pass when this descriptor is readable, until it is closed.

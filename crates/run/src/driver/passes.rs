@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use quorate_player::Due;
 use quorate_scenario::{Check, NodeId};
 use quorate_schedule::{
     Agenda, Findings as _, Goal, Influence, Next, Output, Pace, State, StepDue,
 };
-use quorate_sim::scenario::Due;
 
 use super::Driver;
 use crate::backend::Change;

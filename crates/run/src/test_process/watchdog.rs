@@ -9,10 +9,10 @@ use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::time::{Duration, Instant};
 
+use quorate_cluster::daemon::SimDaemons;
 use quorate_scenario::{DaemonState, NodeId, Nodes};
 use quorate_schedule::process::{children, run_dir_of};
 use quorate_schedule::read_of_threads;
-use quorate_sim::daemon::SimDaemons;
 use rustix::fs::OFlags;
 
 use super::is_test;

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
+use quorate_cluster::synchrony::{Checker, Error};
 use quorate_engine::{NodeId, RingId};
 use quorate_scenario::log::{LogEvent, Record};
-use quorate_sim::synchrony::{Checker, Error};
 
 /// The check that ends a step.
 const MARK: &str = "true";

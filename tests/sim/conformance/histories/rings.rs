@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use quorate_cluster::RecordedRing;
 use quorate_engine::{NodeId, RingId};
-use quorate_sim::RecordedRing;
 use serde::{Deserialize, Serialize};
 
 /// A ring as it formed.

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::Duration;
 
+use quorate_cluster::Cluster;
 use quorate_conf::ClusterConfig;
 use quorate_engine::{Compat, NodeId};
 use quorate_scenario::Operation;
-use quorate_sim::Cluster;
 
 use super::configurations::{Configuration, TOKEN};
 use super::history::reloaded;

@@ -7,11 +7,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 
+use quorate_cluster::Cluster;
 use quorate_conf::ClusterConfig;
 use quorate_engine::{Compat, NodeId, QuorumConfig};
 use quorate_random::Rng;
 use quorate_scenario::DaemonState;
-use quorate_sim::Cluster;
 use quorate_testkit::vqsim::{Simulator, State};
 use quorate_testkit::{Requirements, Suite, add_tests};
 

@@ -1,0 +1,91 @@
+//! Plays the steps of a scenario on simulated or real nodes, and checks its expectations.
+//!
+//! Internal to Quorate: any release may change its interface.
+//!
+//! [`run`] shows how a [`Player`] is used. The loop of `quorate-run` does the same while programs run.
+#![forbid(unsafe_code)]
+
+mod compare;
+mod player;
+mod points;
+mod trigger;
+
+pub use player::{Due, Player};
+
+use quorate_cluster::{Cluster, OperationError};
+use quorate_scenario::client_event::ClientTrace;
+use quorate_scenario::{Report, Scenario};
+
+/// The cluster of a scenario, all of whose nodes are down.
+#[must_use]
+pub fn new_cluster(scenario: &Scenario) -> Cluster {
+    let mut cluster = Cluster::new(scenario.config.clone(), scenario.compat, scenario.seed);
+    cluster.add_nodes(scenario.added_nodes());
+    cluster.set_ring_races(scenario.schedule.is_seeded());
+    cluster.set_instant_links(scenario.has_instant_links);
+    cluster.set_faults(scenario.faults.clone());
+    if scenario.qnetd {
+        cluster.start_qnetd();
+    }
+    cluster
+}
+
+/// One change of a cluster.
+pub type Change<'a> = &'a dyn Fn(&mut Cluster) -> Result<(), OperationError>;
+
+/// Starts the nodes of a [new cluster](new_cluster) and runs the scenario's setup. `apply` receives each change, so that
+/// daemons can follow it before the next one.
+///
+/// # Errors
+///
+/// The first of `apply`.
+pub fn set_up<E>(
+    scenario: &Scenario,
+    mut apply: impl FnMut(Change<'_>) -> Result<(), E>,
+) -> Result<(), E> {
+    let until_idle: Change<'_> = &|cluster| {
+        cluster.run_until_idle();
+        Ok(())
+    };
+    if scenario.start {
+        apply(&Cluster::start_all)?;
+        apply(until_idle)?;
+    }
+    for operation in &scenario.setup {
+        apply(&|cluster| cluster.operate(operation).map(drop))?;
+        apply(until_idle)?;
+    }
+    Ok(())
+}
+
+/// The cluster of a scenario before its first step, without daemons.
+///
+/// # Errors
+///
+/// If the configuration is invalid.
+pub fn start(scenario: &Scenario) -> Result<Cluster, OperationError> {
+    let mut cluster = new_cluster(scenario);
+    set_up(scenario, |change| change(&mut cluster))?;
+    Ok(cluster)
+}
+
+/// Runs a scenario without programs.
+///
+/// # Errors
+///
+/// If the configuration is invalid.
+pub fn run(scenario: &Scenario) -> Result<(Report, Cluster), OperationError> {
+    let mut cluster = start(scenario)?;
+    let mut player = Player::new(scenario);
+    player.begin(cluster.now());
+    loop {
+        match player.due() {
+            Due::Finished => break,
+            Due::Call => player.skip_call(&cluster),
+            Due::Command => player.skip_command(&cluster),
+            Due::At(_) | Due::Idle => player.run_step(&mut cluster),
+        }
+        player.check_events(cluster.now(), &ClientTrace::default());
+    }
+    Ok((player.finish(&cluster, None), cluster))
+}

@@ -1,0 +1,136 @@
+//! Records the calls and events that follow each change, at which a search can aim a further step.
+//!
+//! They are counted as a [trigger](super::trigger) counts them. A seeded run repeats up to the new step, so that step
+//! runs at exactly the recorded point.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use quorate_cluster::Cluster;
+use quorate_engine::NodeId;
+use quorate_scenario::fault::Call;
+use quorate_scenario::{ClusterEvent, Point, PointKind};
+
+/// A longer time without a call or an event ends a round.
+const QUIET: Duration = Duration::from_millis(20);
+
+/// What follows a change later than this is ordinary traffic.
+const LAST_ROUND: u32 = 3;
+const LAST_RANK: u64 = 24;
+
+const MAX_POINTS: usize = 4000;
+
+/// Where a scenario is, while it waits for its next step.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Position {
+    pub(super) steps: usize,
+    /// The time from which `after` counts.
+    pub(super) previous: Duration,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Points {
+    pub(super) all: Vec<Point>,
+    /// The cluster's counts at the last observation.
+    totals: BTreeMap<(NodeId, ClusterEvent), u64>,
+    since_step: BTreeMap<(NodeId, PointKind), u64>,
+    since_change: BTreeMap<(NodeId, PointKind), u64>,
+    round: u32,
+    /// The time of the last call or event since the change.
+    last: Option<Duration>,
+    /// The nodes on which a program has connected in this round.
+    connecting: BTreeSet<NodeId>,
+    /// Whether a connected program has made a call since the change.
+    is_round_open: bool,
+}
+
+impl Points {
+    pub(super) fn step(&mut self) {
+        self.since_step.clear();
+        self.change();
+    }
+
+    fn change(&mut self) {
+        self.since_change.clear();
+        (self.round, self.last, self.is_round_open) = (0, None, false);
+    }
+
+    /// Without a `position`, no step can run at this call.
+    pub(super) fn call(&mut self, now: Duration, call: &Call, position: Option<Position>) {
+        self.pass_time(now);
+        if call.function.connects() {
+            self.change();
+            self.connecting.insert(call.node);
+        }
+        let is_setup = call.function.has_reply() && self.connecting.contains(&call.node);
+        let kind = PointKind::Call(call.function.name.to_owned());
+        self.count(now, (call.node, kind), is_setup, position);
+    }
+
+    /// Takes the events since the last time. Without a `position` they do not count.
+    pub(super) fn observe(&mut self, cluster: &Cluster, position: Option<Position>) {
+        for node in cluster.nodes() {
+            let progress = cluster.progress(node);
+            for event in ClusterEvent::ALL {
+                let total = progress.count(event);
+                let before = self.totals.insert((node, event), total).unwrap_or(total);
+                if position.is_none() {
+                    continue;
+                }
+                for _ in before..total {
+                    self.pass_time(cluster.now());
+                    if event == ClusterEvent::Membership {
+                        self.change();
+                    }
+                    self.count(
+                        cluster.now(),
+                        (node, PointKind::Event(event)),
+                        false,
+                        position,
+                    );
+                }
+            }
+        }
+    }
+
+    fn pass_time(&mut self, now: Duration) {
+        if self
+            .last
+            .replace(now)
+            .is_some_and(|last| now > last + QUIET)
+        {
+            self.round += 1;
+            self.connecting.clear();
+        }
+    }
+
+    fn count(
+        &mut self,
+        now: Duration,
+        key: (NodeId, PointKind),
+        is_setup: bool,
+        position: Option<Position>,
+    ) {
+        let [nth, rank] = [&mut self.since_step, &mut self.since_change].map(|counts| {
+            let count = counts.entry(key.clone()).or_default();
+            *count += 1;
+            *count
+        });
+        let is_work = matches!(key.1, PointKind::Call(_)) && !is_setup;
+        let opens_round = is_work && !std::mem::replace(&mut self.is_round_open, true);
+        let is_wanted = self.round <= LAST_ROUND && rank <= LAST_RANK && (!is_setup || rank == 1);
+        if let (Some(position), true) = (position, is_wanted && self.all.len() < MAX_POINTS) {
+            self.all.push(Point {
+                steps: position.steps,
+                wait: now - position.previous,
+                node: key.0.0,
+                kind: key.1,
+                nth,
+                rank,
+                round: self.round,
+                is_setup,
+                opens_round,
+            });
+        }
+    }
+}
