@@ -67,7 +67,7 @@ fn play(scenario: &Scenario) {
         }
     }
     cluster.run_until(cluster.now() + Duration::from_millis(1));
-    let report = player.finish(&cluster, Some(0));
+    let report = player.finish(&cluster, &Default::default(), Some(0));
     report
         .checks
         .iter()

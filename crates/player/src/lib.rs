@@ -87,5 +87,8 @@ pub fn run(scenario: &Scenario) -> Result<(Report, Cluster), OperationError> {
         }
         player.check_events(cluster.now(), &ClientTrace::default());
     }
-    Ok((player.finish(&cluster, None), cluster))
+    Ok((
+        player.finish(&cluster, &ClientTrace::default(), None),
+        cluster,
+    ))
 }

@@ -128,7 +128,7 @@ fn check(replay: &Replay) {
     for _ in &scenario.steps {
         player.run_step(&mut cluster);
     }
-    let report = player.finish(&cluster, None);
+    let report = player.finish(&cluster, &Default::default(), None);
     assert!(
         report.is_success(),
         "{:?}",

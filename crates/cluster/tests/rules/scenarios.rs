@@ -656,7 +656,7 @@ fn player_reports_exit_code_of_program() {
     player.run_step(&mut cluster);
     player.run_step(&mut cluster);
     assert_eq!(player.due(), Due::Finished);
-    let report = player.finish(&cluster, Some(3));
+    let report = player.finish(&cluster, &Default::default(), Some(3));
     let failed: Vec<_> = report.failures().map(|check| &check.name[..]).collect();
     assert_eq!(failed, ["the program ends with 0"]);
     assert_eq!(report.checks.len(), 8);

@@ -88,9 +88,8 @@ impl Driver<'_> {
     /// The results of the scenario, given the exit status of the program.
     pub fn report(&mut self, exit_code: Option<i32>) -> Report {
         let trace = self.backend.daemons().map(SimDaemons::client_trace);
-        let mut player = self.player().clone();
-        player.check_final_events(self.now(), &trace.unwrap_or_default());
-        let mut report = player.finish(self.nodes(), exit_code);
+        let player = self.player().clone();
+        let mut report = player.finish(self.nodes(), &trace.unwrap_or_default(), exit_code);
         report
             .checks
             .extend(Machines::unexamined(self.now(), &mut self.state.scheduler));

@@ -1,0 +1,159 @@
+//! Checks the expectations of each step, and those of `[expect]` at the end.
+
+use std::time::Duration;
+
+use quorate_scenario::client_event::ClientTrace;
+use quorate_scenario::{Check, EventExpectation, Nodes, Report};
+
+use super::{Player, State};
+use crate::compare::{differences, nodes_in};
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct ExpectedEvents<'a> {
+    /// The expected events of the last step, until they have been checked.
+    pub(super) unchecked: &'a [EventExpectation],
+    /// The number of received events that earlier steps have checked.
+    checked: usize,
+}
+
+impl Player<'_> {
+    /// Whether [`check_events`](Self::check_events) has to be called before anything else happens.
+    #[must_use]
+    pub fn expects_events(&self) -> bool {
+        !self.events.unchecked.is_empty()
+    }
+
+    /// Checks the events that programs have received since the beginning against the last step.
+    pub fn check_events(&mut self, at: Duration, received: &ClientTrace) {
+        let unchecked = std::mem::take(&mut self.events.unchecked);
+        if unchecked.is_empty() {
+            return;
+        }
+        let checked = std::mem::replace(&mut self.events.checked, received.events.len());
+        self.compare(unchecked, at, received, checked);
+    }
+
+    /// Ignores the first `checked` events.
+    fn compare(
+        &mut self,
+        expected: &[EventExpectation],
+        at: Duration,
+        received: &ClientTrace,
+        checked: usize,
+    ) {
+        let new = received.events.get(checked..).unwrap_or_default();
+        self.checks.extend(expected.iter().map(|expected| Check {
+            place: Some(self.scenario.place(expected.line)),
+            ..Check::new(
+                expected.to_string(),
+                at,
+                expected.difference(new, &received.connected),
+            )
+        }));
+    }
+
+    /// Examines the expectations that wait for an idle cluster, if it is idle.
+    pub fn verify_if_idle(&mut self, cluster: &dyn Nodes) {
+        if matches!(self.state, State::Idle(_)) && cluster.is_idle() {
+            self.verify(cluster);
+        }
+    }
+
+    pub(super) fn verify(&mut self, cluster: &dyn Nodes) {
+        let State::Idle(step) = self.state else {
+            return;
+        };
+        self.state = State::of(&step.conditions);
+        for expectation in &step.expect {
+            let nodes = nodes_in(expectation, cluster);
+            if nodes.is_empty() {
+                let reason =
+                    "it applies to no node, because none is up; name the nodes with the key node";
+                self.checks.push(Check {
+                    place: Some(self.scenario.place(expectation.line)),
+                    ..Check::skipped(format!("expect {expectation}"), cluster.now(), reason)
+                });
+            }
+            for node in nodes {
+                let differences = differences(expectation, cluster, node);
+                let failure = (!differences.is_empty()).then(|| differences.join("; "));
+                let name = format!("node {node}: {expectation}");
+                self.check(cluster, expectation.line, &name, failure);
+            }
+        }
+    }
+
+    pub(super) fn check(
+        &mut self,
+        cluster: &dyn Nodes,
+        line: usize,
+        name: &str,
+        failure: Option<String>,
+    ) {
+        self.checks.push(Check {
+            place: Some(self.scenario.place(line)),
+            ..Check::new(name.to_owned(), cluster.now(), failure)
+        });
+    }
+
+    /// Returns the report, given all events that programs have received, and the exit code of the program if there was one.
+    #[must_use]
+    pub fn finish(
+        mut self,
+        cluster: &dyn Nodes,
+        received: &ClientTrace,
+        exit_code: Option<i32>,
+    ) -> Report {
+        self.check_events(cluster.now(), received);
+        self.compare(&self.scenario.received, cluster.now(), received, 0);
+        let now = cluster.now();
+        if let Some(reason) = self.unfinished() {
+            self.checks
+                .push(Check::skipped("every step runs", now, reason));
+        }
+        match (self.scenario.exit_code, exit_code) {
+            (Some(expected), Some(code)) => {
+                let failure = (expected != code).then(|| format!("it ended with {code}"));
+                let name = format!("the program ends with {expected}");
+                self.checks.push(Check {
+                    summary: Some(format!(
+                        "expected the exit status {expected}, but the program ended with {code}"
+                    )),
+                    ..Check::new(name, now, failure)
+                });
+            }
+            (Some(expected), None) => {
+                let name = format!("exit_code = {expected}");
+                self.checks
+                    .push(Check::skipped(name, now, "no program has run to its end"));
+            }
+            (None, None) if self.scenario.main.is_some() => {
+                self.checks
+                    .push(Check::skipped("[main]", now, "it has not run to its end"));
+            }
+            (None, _) => {}
+        }
+        // No scenario can allow these.
+        for (at, error) in cluster.synchrony_errors() {
+            let name = "the nodes keep extended virtual synchrony".to_owned();
+            self.checks.push(Check::new(name, at, Some(error)));
+        }
+        if let Some(expected) = self.scenario.violations {
+            let violations = cluster.violations();
+            let found = violations.len();
+            let failure =
+                (expected != found).then(|| format!("found {found}: {}", violations.join("; ")));
+            let name = format!("{expected} violations of the invariants");
+            self.checks.push(Check {
+                summary: Some("the invariants are violated".to_owned()),
+                ..Check::new(name, now, failure)
+            });
+        }
+        Report {
+            name: self.scenario.name.clone(),
+            seed: self.scenario.seed,
+            checks: self.checks,
+            output: String::new(),
+        }
+    }
+}
