@@ -26,6 +26,7 @@ pub mod api;
 pub mod client_event;
 mod condition;
 mod coverage;
+mod damage;
 mod defaults;
 mod error;
 mod event_expectation;
@@ -55,6 +56,7 @@ pub use condition::{
     is_empty_command,
 };
 pub use coverage::{Counts, Coverage};
+pub use damage::Damage;
 pub use error::{ScenarioError, ScenarioErrorKind};
 pub use event_expectation::{EventExpectation, ExpectedEvent};
 pub use expectation::{Expectation, text as expected_text};

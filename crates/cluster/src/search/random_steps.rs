@@ -327,6 +327,7 @@ impl<'a> RandomSteps<'a> {
             }),
             StepKind::LateReader => {
                 let mut held = state
+                    .damage
                     .faults
                     .iter()
                     .filter(|name| faults::as_late_reader(name).is_some());
@@ -353,7 +354,7 @@ impl<'a> RandomSteps<'a> {
             }
             StepKind::Qdevice => self.device(state)?,
             StepKind::Fault => match self.rng.pick(&faults::BUSY).0.to_owned() {
-                name if state.faults.contains(&name) => Operation::FaultOff(name),
+                name if state.damage.faults.contains(&name) => Operation::FaultOff(name),
                 name => Operation::FaultOn(name),
             },
         })
@@ -361,9 +362,9 @@ impl<'a> RandomSteps<'a> {
 
     /// A failure of corosync-qnetd or of a node's device, or its end.
     fn device(&mut self, state: &State) -> Option<Operation> {
-        let hung = Vec::from_iter(state.hung_devices.iter().copied());
+        let hung = Vec::from_iter(state.damage.hung_devices.iter().copied());
         let (node, action) = match self.rng.below(5_u32) {
-            _ if state.is_qnetd_down && self.undoes(&state.all()) => {
+            _ if state.damage.is_qnetd_down && self.undoes(&state.all()) => {
                 return Some(Operation::QnetdUp);
             }
             _ if self.undoes(&hung) => (self.node(&hung)?, DeviceAction::Hang(false)),

@@ -1,12 +1,11 @@
 //! The state of nodes, programs and faults during a history, and the operations that it permits.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use quorate_engine::NodeId;
 use quorate_scenario::{
-    DaemonState, Device, DeviceAction, DiskError, Errno, Operation, Program, Scenario, Signal,
-    Signalling, Target, Transition,
+    DaemonState, Damage, DeviceAction, Operation, Program, Scenario, Signal, Signalling, Target,
+    Transition,
 };
 
 use super::faults::as_late_reader;
@@ -23,11 +22,8 @@ pub(super) struct State {
     pub(super) ended: BTreeSet<NodeId>,
     /// Those of them on which it was SIGTERM, after which a program does not restart by itself.
     pub(super) terminated: BTreeSet<NodeId>,
-    /// The groups of the last partition or cut; empty if the network is whole.
-    groups: Vec<Vec<NodeId>>,
-    pub(super) is_qnetd_down: bool,
-    pub(super) hung_devices: BTreeSet<NodeId>,
-    /// They start again with their node's corosync.
+    pub(super) damage: Damage,
+    /// Killed quorum devices start again with their node's corosync.
     killed_devices: BTreeSet<NodeId>,
     /// The node that a reload would add, unless one has.
     pub(super) node_to_add: Option<NodeId>,
@@ -36,10 +32,6 @@ pub(super) struct State {
     /// Whether the scenario has a quorum device that votes as corosync-qnetd decides.
     has_qnetd: bool,
     has_programs: bool,
-    /// The search's faults that are on.
-    pub(super) faults: Vec<String>,
-    /// Nodes whose disks may still fail.
-    pub(super) failing: BTreeSet<NodeId>,
     /// Present if only safe changes of votes are possible.
     pub(super) votes: Option<SafeVotes>,
 }
@@ -66,8 +58,10 @@ impl State {
         scenario
             .operations()
             .for_each(|operation| state.carry_out(operation));
-        // The scenario's own faults stay as they are.
-        state.faults.clear();
+        // The scenario's own faults, cut links and packet losses stay as they are.
+        state.damage.faults.clear();
+        state.damage.links_down.clear();
+        state.damage.loses_packets = false;
         if !state.has_programs {
             // Only `up` follows a power cut then.
             state.powered_off.clear();
@@ -76,7 +70,7 @@ impl State {
     }
 
     pub(super) fn is_partitioned(&self) -> bool {
-        !self.groups.is_empty()
+        !self.damage.groups.is_empty()
     }
 
     /// The most nodes that run and reach each other.
@@ -85,7 +79,8 @@ impl State {
         let members = |group: &Vec<NodeId>| {
             Vec::from_iter(up.iter().copied().filter(|node| group.contains(node)))
         };
-        self.groups
+        self.damage
+            .groups
             .iter()
             .map(members)
             .max_by_key(Vec::len)
@@ -112,22 +107,13 @@ impl State {
 
     /// The operations that end faults and pauses. With `are_all`, also those that heal, and start nodes and programs.
     pub(super) fn repairs(&self, programs: &[Program], are_all: bool) -> Vec<Operation> {
-        let mut repairs = Vec::from_iter(self.faults.iter().cloned().map(Operation::FaultOff));
-        let (error, time, action) = (Errno::Io, Duration::ZERO, DeviceAction::Hang(false));
-        repairs.extend(
-            self.failing
-                .iter()
-                .map(|&node| Operation::DiskError(DiskError { node, error, time })),
-        );
-        repairs.extend([Operation::Resume(self.all()), Operation::QnetdUp]);
-        repairs.extend(
-            self.hung_devices
-                .iter()
-                .map(|&node| Operation::Qdevice(Device { node, action })),
-        );
+        let mut repairs = Vec::from_iter(self.damage.call_repairs());
+        repairs.push(Operation::Resume(self.all()));
+        repairs.extend(self.damage.server_repair());
+        repairs.extend(self.damage.device_repairs());
         if are_all {
             let has_program = |node: &NodeId| programs_on(programs, *node).next().is_some();
-            repairs.extend(self.is_partitioned().then_some(Operation::Heal));
+            repairs.extend(self.damage.network_repairs());
             repairs.extend([Operation::Up(self.all()), Operation::PowerOn(self.all())]);
             repairs.extend(self.frozen.iter().copied().map(thaw));
             repairs.extend(
@@ -153,7 +139,7 @@ impl State {
                 self.terminated.remove(&target.node);
             }
             Operation::DiskError(error) if error.time.is_zero() => {
-                _ = self.failing.remove(&error.node)
+                _ = self.damage.failing_disks.remove(&error.node)
             }
             _ => {}
         }
@@ -173,15 +159,15 @@ impl State {
             Operation::Partition(_) | Operation::Cut(_) => self
                 .added
                 .is_none_or(|node| operation.transition().nodes.contains(&node)),
-            Operation::QnetdDown => self.has_qnetd && !self.is_qnetd_down,
-            Operation::QnetdUp => self.is_qnetd_down,
+            Operation::QnetdDown => self.has_qnetd && !self.damage.is_qnetd_down,
+            Operation::QnetdUp => self.damage.is_qnetd_down,
             Operation::Qdevice(device) => {
                 let is_thaw = device.action == DeviceAction::Hang(false);
                 // A failed device keeps its vote for a while, which corosync-qnetd may give to another partition.
                 self.has_qnetd
                     && (is_thaw || !self.is_partitioned())
                     && !self.killed_devices.contains(&device.node)
-                    && self.hung_devices.contains(&device.node) == is_thaw
+                    && self.damage.hung_devices.contains(&device.node) == is_thaw
             }
             _ => self
                 .votes
@@ -214,7 +200,8 @@ impl State {
             let new = self.added.or(self.node_to_add).map(|node| node.to_string());
             let is_on_new =
                 as_late_reader(name).is_some_and(|(_, node)| Some(node) == new.as_deref());
-            return (self.faults.contains(name) != on && !is_on_new).then(|| operation.clone());
+            return (self.damage.faults.contains(name) != on && !is_on_new)
+                .then(|| operation.clone());
         }
         if !self.permits(operation) {
             return None;
@@ -247,30 +234,16 @@ impl State {
     }
 
     pub(super) fn carry_out(&mut self, operation: &Operation) {
-        if let Some((name, on)) = switch(operation) {
-            self.faults.retain(|other| other != name);
-            self.faults.extend(on.then(|| name.clone()));
-        }
+        self.damage.follow(operation);
         let Transition { nodes, to, .. } = operation.transition();
         match operation {
-            Operation::Partition(groups) => self.groups.clone_from(groups),
-            Operation::Cut(cut) => self.groups = vec![cut.from.clone(), cut.to.clone()],
-            Operation::Heal => self.groups.clear(),
-            Operation::QnetdDown | Operation::QnetdUp => {
-                self.is_qnetd_down = *operation == Operation::QnetdDown
-            }
-            Operation::Qdevice(device) if device.action == DeviceAction::Hang(true) => {
-                self.hung_devices.insert(device.node);
-            }
-            Operation::Qdevice(device) => {
-                self.hung_devices.remove(&device.node);
-                if matches!(
-                    device.action,
-                    DeviceAction::Stop | DeviceAction::Enabled(false)
-                ) {
-                    self.killed_devices.insert(device.node);
+            Operation::Qdevice(device) => match device.action {
+                DeviceAction::Stop | DeviceAction::Enabled(false) => {
+                    _ = self.killed_devices.insert(device.node)
                 }
-            }
+                DeviceAction::Enabled(true) => _ = self.killed_devices.remove(&device.node),
+                _ => {}
+            },
             Operation::Reload(_) => {
                 if let Some(node) = self.node_to_add.take() {
                     self.added = Some(node);
@@ -279,7 +252,6 @@ impl State {
                     self.votes.iter_mut().for_each(|votes| votes.add(node));
                 }
             }
-            Operation::DiskError(_) => self.failing.extend(&nodes),
             Operation::SetVotes(_) | Operation::SetExpected(_) => {
                 self.votes = self.votes.as_ref().and_then(|votes| votes.after(operation));
             }
@@ -306,7 +278,6 @@ impl State {
             _ => {}
         }
         if to == Some(DaemonState::Down) || matches!(operation, Operation::Restart(_)) {
-            self.hung_devices.retain(|node| !nodes.contains(node));
             self.killed_devices.retain(|node| !nodes.contains(node));
         }
         // `ended` stays after `start_program`: a program may take longer than that to end.

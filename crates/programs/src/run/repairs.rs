@@ -1,9 +1,6 @@
 //! Undoes what steps have broken: first as far as no membership changes, for `progress`, and then all, for `eventually`.
 
-use std::collections::BTreeMap;
-use std::time::Duration;
-
-use quorate_scenario::{DaemonState, Device, DeviceAction, DiskError, Nodes, Operation, Scenario};
+use quorate_scenario::{DaemonState, Damage, Nodes, Operation, Scenario};
 
 use super::properties::Goal;
 use crate::supervisor::Supervisor;
@@ -15,39 +12,17 @@ pub(super) fn repairs(
     cluster: &dyn Nodes,
     programs: &Supervisor<'_>,
 ) -> Vec<Operation> {
-    // By their text, so that a later step cancels an earlier one.
-    let mut undo = BTreeMap::new();
-    for operation in scenario.operations() {
-        let repair = match operation {
-            Operation::FaultOn(name) => Operation::FaultOff(name.clone()),
-            Operation::LinkDown(link) => Operation::LinkUp(*link),
-            Operation::Partition(_) | Operation::Cut(_) | Operation::PacketLoss(_) => {
-                Operation::Heal
-            }
-            Operation::DiskError(error) => Operation::DiskError(DiskError {
-                time: Duration::ZERO,
-                ..*error
-            }),
-            Operation::Qdevice(device) if device.action == DeviceAction::Hang(true) => {
-                let action = DeviceAction::Hang(false);
-                Operation::Qdevice(Device { action, ..*device })
-            }
-            Operation::QnetdDown => Operation::QnetdUp,
-            other => {
-                undo.remove(&other.to_string());
-                continue;
-            }
-        };
-        undo.insert(repair.to_string(), repair);
+    let mut damage = Damage::default();
+    scenario
+        .operations()
+        .for_each(|operation| damage.follow(operation));
+    let mut repairs = Vec::from_iter(damage.call_repairs().chain(damage.device_repairs()));
+    if goal == Goal::Eventually {
+        repairs.extend(damage.network_repairs().chain(damage.server_repair()));
     }
-    let mut repairs = Vec::from_iter(undo.into_values());
+    // The order does not depend on that of the steps, which a search changes when it shrinks a history.
+    repairs.sort_by_cached_key(Operation::to_string);
     if goal == Goal::Progress {
-        repairs.retain(|it| {
-            matches!(
-                it,
-                Operation::FaultOff(_) | Operation::DiskError(_) | Operation::Qdevice(_)
-            )
-        });
         repairs.extend(revivals(goal, cluster, programs));
         return repairs;
     }
