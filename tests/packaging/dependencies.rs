@@ -61,7 +61,19 @@ const LIBRARIES: [(&str, &str, &[&str]); 3] = [
         ],
     ),
     // libquorate_preload
-    ("quorate-preload", "", &["libc"]),
+    (
+        "quorate-preload",
+        "",
+        &[
+            "libc",
+            "proc-macro2",
+            "quote",
+            "syn",
+            "unicode-ident",
+            "zerocopy",
+            "zerocopy-derive",
+        ],
+    ),
 ];
 
 pub(crate) fn run(suite: &mut Suite) {

@@ -3,7 +3,7 @@
 //! A file is named by its inode, since its path depends on the program's namespace. Only the simulation knows whether it
 //! belongs to the node's disk.
 
-use crate::words::{decode, encode};
+use zerocopy::{FromBytes as _, transmute};
 
 /// A file's device and inode numbers.
 pub type FileId = (u64, u64);
@@ -54,13 +54,14 @@ impl Request {
             Action::Asks(file, size) => (7, file, size),
             Action::AsksMapping(range) => (8, range, 0),
         };
-        encode([self.0.into(), action, a, b, c])
+        let words: [u64; LEN / 8] = [self.0.into(), action, a, b, c];
+        transmute!(words)
     }
 
     /// Reads a message; `None` if it is of another kind.
     #[must_use]
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
-        let [node, action, a, b, c] = decode(bytes)?;
+        let [node, action, a, b, c] = <[u64; LEN / 8]>::read_from_bytes(bytes).ok()?;
         let action = match action {
             1 => Action::Wrote((a, b), c),
             2 => Action::Truncated((a, b), c),

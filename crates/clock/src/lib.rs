@@ -19,7 +19,6 @@ pub mod disks;
 pub mod programs;
 pub mod timers;
 pub mod waits;
-mod words;
 
 use core::sync::atomic::{AtomicI32, AtomicI64, AtomicU32, AtomicU64, Ordering::Acquire};
 

@@ -4,7 +4,7 @@
 //! call of a program is a connection to [`SOCKET`](crate::SOCKET) with one [`Request`] and one [`Reply`]. If the simulation does not know
 //! the timer, it closes the connection without a reply.
 
-use crate::words::{decode, encode};
+use zerocopy::{FromBytes as _, transmute};
 
 /// The size of a request and of a reply, which is not that of the [request of a wait](crate::waits::Request).
 pub const LEN: usize = 48;
@@ -95,7 +95,7 @@ impl Request {
             TimerId::Posix(id) => 1 << 32 | u64::from(id),
             TimerId::Descriptor(inode) => 2 << 32 | u64::from(inode),
         };
-        encode(match self.1 {
+        let words: [u64; LEN / 8] = match self.1 {
             Action::Create {
                 is_date,
                 notification,
@@ -128,13 +128,14 @@ impl Request {
             Action::Received => [timer, 4, 0, 0, 0, 0],
             Action::Delete => [timer, 5, 0, 0, 0, 0],
             Action::Exec => [timer, 6, 0, 0, 0, 0],
-        })
+        };
+        transmute!(words)
     }
 
     /// Reads a message; `None` if it is malformed.
     #[must_use]
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
-        let [timer, action, a, b, c, d] = decode(bytes)?;
+        let [timer, action, a, b, c, d] = <[u64; LEN / 8]>::read_from_bytes(bytes).ok()?;
         let timer = match timer >> 32 {
             0 => TimerId::Alarm,
             1 => TimerId::Posix(timer as u32),
@@ -171,20 +172,22 @@ impl Reply {
     /// The message.
     #[must_use]
     pub fn to_bytes(self) -> [u8; LEN] {
-        encode([
+        let words: [u64; LEN / 8] = [
             self.rest,
             self.interval,
             self.overrun,
             self.signal.into(),
             self.is_queued.into(),
             self.is_cancelled.into(),
-        ])
+        ];
+        transmute!(words)
     }
 
     /// Reads a message; `None` if it is malformed.
     #[must_use]
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
-        let [rest, interval, overrun, signal, is_queued, is_cancelled] = decode(bytes)?;
+        let [rest, interval, overrun, signal, is_queued, is_cancelled] =
+            <[u64; LEN / 8]>::read_from_bytes(bytes).ok()?;
         Some(Self {
             rest,
             interval,

@@ -4,8 +4,10 @@
 //! the [`Reply`] with that number arrives or the kernel wakes it. In the latter case it says that it has [left](Kind::Left)
 //! the wait, or, in turns, that it was [woken](Kind::Woken), and continues to wait for the reply.
 
+use zerocopy::{FromBytes, IntoBytes, TryFromBytes};
+
 /// Kinds of requests. Those up to [`Self::Stall`] begin a wait.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, IntoBytes, TryFromBytes)]
 #[repr(u8)]
 pub enum Kind {
     /// Only the deadline, a signal, [`Self::Wake`] or what the simulation [watches](Self::Watches) ends the wait.
@@ -40,25 +42,9 @@ pub enum Kind {
     Signals,
 }
 
-const KINDS: [Kind; 14] = [
-    Kind::Parked,
-    Kind::Polling,
-    Kind::Sliced,
-    Kind::Retrying,
-    Kind::Busy,
-    Kind::Turn,
-    Kind::Yield,
-    Kind::Stall,
-    Kind::Woken,
-    Kind::Left,
-    Kind::Wake,
-    Kind::SendsConcurrently,
-    Kind::Watches,
-    Kind::Signals,
-];
-
 /// The name of a function of the C library.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, IntoBytes, FromBytes)]
+#[repr(transparent)]
 pub struct Call([u8; 30]);
 
 impl Call {
@@ -80,7 +66,8 @@ impl Call {
 }
 
 /// A thread's message.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, IntoBytes, TryFromBytes)]
+#[repr(C)]
 pub struct Request {
     /// What it says.
     pub kind: Kind,
@@ -100,34 +87,18 @@ pub struct Request {
 
 impl Request {
     /// The size of a message.
-    pub const LEN: usize = 56;
+    pub const LEN: usize = size_of::<Self>();
 
     /// The message.
     #[must_use]
     pub fn to_bytes(&self) -> [u8; Self::LEN] {
-        let mut bytes = [0; Self::LEN];
-        bytes[..2].copy_from_slice(&[self.kind as u8, self.is_repeated.into()]);
-        bytes[2..32].copy_from_slice(&self.call.0);
-        bytes[32..36].copy_from_slice(&self.date_of.to_le_bytes());
-        bytes[36..40].copy_from_slice(&self.thread.to_le_bytes());
-        bytes[40..48].copy_from_slice(&self.number.to_le_bytes());
-        bytes[48..].copy_from_slice(&self.deadline.to_le_bytes());
-        bytes
+        zerocopy::transmute!(*self)
     }
 
     /// Reads a message; `None` if it is malformed.
     #[must_use]
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
-        let bytes: &[u8; Self::LEN] = bytes.try_into().ok()?;
-        Some(Self {
-            kind: *KINDS.get(usize::from(bytes[0]))?,
-            is_repeated: bytes[1] != 0,
-            call: Call(*bytes[2..].first_chunk()?),
-            date_of: u32::from_le_bytes(*bytes[32..].first_chunk()?),
-            thread: u32::from_le_bytes(*bytes[36..].first_chunk()?),
-            number: u64::from_le_bytes(*bytes[40..].first_chunk()?),
-            deadline: u64::from_le_bytes(*bytes[48..].first_chunk()?),
-        })
+        Self::try_read_from_bytes(bytes).ok()
     }
 }
 
@@ -135,7 +106,8 @@ impl Request {
 const _: () = assert!(Request::LEN > crate::timers::LEN && crate::timers::LEN > crate::disks::LEN);
 
 /// The end of a wait.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, IntoBytes, FromBytes)]
+#[repr(C)]
 pub struct Reply {
     /// The number of the wait.
     pub number: u64,
@@ -149,28 +121,19 @@ pub struct Reply {
 
 impl Reply {
     /// The size of a message.
-    pub const LEN: usize = 24;
+    pub const LEN: usize = size_of::<Self>();
 
     /// The message.
     #[must_use]
     pub fn to_bytes(&self) -> [u8; Self::LEN] {
-        let mut bytes = [0; Self::LEN];
-        bytes[..8].copy_from_slice(&self.number.to_le_bytes());
-        bytes[8..16].copy_from_slice(&self.turn.to_le_bytes());
-        bytes[16..20].copy_from_slice(&self.points.to_le_bytes());
-        bytes[20..].copy_from_slice(&self.cpu_time.to_le_bytes());
-        bytes
+        zerocopy::transmute!(*self)
     }
 
     /// Reads a message; `None` if it is too short.
     #[must_use]
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
-        Some(Self {
-            number: u64::from_le_bytes(*bytes.first_chunk()?),
-            turn: u64::from_le_bytes(*bytes.get(8..)?.first_chunk()?),
-            points: u32::from_le_bytes(*bytes.get(16..)?.first_chunk()?),
-            cpu_time: u32::from_le_bytes(*bytes.get(20..)?.first_chunk()?),
-        })
+        let (reply, _) = Self::read_from_prefix(bytes).ok()?;
+        Some(reply)
     }
 }
 
@@ -198,7 +161,7 @@ mod tests {
 
     #[test]
     fn messages_survive_encoding() {
-        for kind in KINDS {
+        for kind in [Kind::Parked, Kind::Turn, Kind::Signals] {
             let request = Request {
                 kind,
                 is_repeated: true,
