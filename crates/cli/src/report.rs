@@ -130,7 +130,7 @@ mod tests {
             failure: failure.map(str::to_owned),
             skipped: None,
             command: None,
-            summary: None,
+            cause: None,
         };
         Report {
             name: "a <b>".to_owned(),

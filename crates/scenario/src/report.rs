@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use super::CommandResult;
+use super::{CommandResult, Failure};
 
 /// A checked expectation.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -20,8 +20,8 @@ pub struct Check {
     pub skipped: Option<String>,
     /// The result of the command, if the check is one.
     pub command: Option<CommandResult>,
-    /// What [`Self::summary()`] says, if the failure has details that depend on the history.
-    pub summary: Option<String>,
+    /// What the check fails as, unless that is [`Failure::Check`].
+    pub cause: Option<Failure>,
 }
 
 /// A line of a file.
@@ -63,7 +63,7 @@ impl Check {
             failure,
             skipped: None,
             command: None,
-            summary: None,
+            cause: None,
         }
     }
 
@@ -76,14 +76,16 @@ impl Check {
         }
     }
 
-    /// The failure without time, place and output: the same for the same failure in another history.
+    /// The failure as a value; `None` if the check has not failed.
     #[must_use]
-    pub fn summary(&self) -> String {
-        let failure = self.failure.as_ref().or(self.skipped.as_ref());
-        let failure = failure.map_or("", String::as_str);
-        self.summary
-            .clone()
-            .unwrap_or_else(|| format!("{}: {failure}", self.name))
+    pub fn as_failure(&self) -> Option<Failure> {
+        let difference = self.failure.clone()?;
+        let name = self.name.clone();
+        Some(
+            self.cause
+                .clone()
+                .unwrap_or(Failure::Check { name, difference }),
+        )
     }
 
     /// The name, after its place.

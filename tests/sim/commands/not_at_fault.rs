@@ -107,7 +107,11 @@ fn cpg_connection_without_group_has_no_unread_events() {
         "quorate run -q --scenario s.toml --stop-at-end -- ./client 1",
     );
     shell.expect(&format!("{run} idle"), 0, &[]);
-    shell.expect(&format!("{run} join"), 123, &["it read none from cpg"]);
+    shell.expect(
+        &format!("{run} join"),
+        123,
+        &["the program read none of the events from cpg"],
+    );
 }
 
 fn sigterm_skips_zombie() {

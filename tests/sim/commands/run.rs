@@ -230,8 +230,7 @@ fn failed_other_program_sets_exit_status() {
         "{report}"
     );
     let (code, shown, _) = run(&["sh", "-c", &script, "0"], "0");
-    let warning =
-        "quorate: warning: not examined: the programs use corosync: none of them has connected\n";
+    let warning = "quorate: warning: not examined: the programs use corosync: no program connected to corosync, so this run did not test any cluster behaviour\n";
     assert_eq!((code, shown.as_str()), (Some(0), warning));
     // The exit status of the main program has priority, and both failures are reported.
     let (code, shown, _) = run(&["sh", "-c", &script, "7"], "3");

@@ -132,12 +132,12 @@ fn unexamined_parts_warn_and_are_skipped() {
         (
             "",
             "run -q --node all JUNIT -- sleep 1",
-            "none of them has connected",
+            "no program connected to corosync, so this run did not test any cluster behaviour",
         ),
         (
             "",
             "run -q JUNIT --on 2 -- true -- true",
-            "none of them has connected",
+            "no program connected to corosync, so this run did not test any cluster behaviour",
         ),
         (
             "",

@@ -149,7 +149,7 @@ fn mistakes_of_daemons_are_failures() {
         .build();
     let program = program.to_str().expect("text");
     let restarts = "[cluster]\nnodes = 2\n[[step]]\nrestart = 1\n[[step]]\nkill = 2\n";
-    let subscribes = "it lost corosync and did not subscribe to";
+    let subscribes = "the program lost corosync and did not subscribe to";
     for (mistake, why, allow) in [
         ("none", String::new(), ""),
         (
@@ -165,7 +165,7 @@ fn mistakes_of_daemons_are_failures() {
         ),
         (
             "dispatch",
-            "it read none from cpg".to_owned(),
+            "the program read none of the events from cpg".to_owned(),
             "unread-events",
         ),
     ] {

@@ -164,7 +164,7 @@ impl<'a> Campaign<'a> {
         let mut description = Description {
             version: 1,
             release: format!("quorate {}", env!("CARGO_PKG_VERSION")),
-            failure: found.failed.first().to_owned(),
+            failure: found.failed.first().to_string(),
             gist: found.failed.gist.clone(),
             effects: found
                 .history

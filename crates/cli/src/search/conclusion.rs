@@ -49,9 +49,8 @@ pub(super) fn write_results(search: &Search<'_>, broken: Option<&str>) -> Result
     };
     let failed = search.found.as_ref().map(|found| &found.failed);
     let failure = failed
-        .map(|failed| failed.first())
-        .or(broken)
-        .map(str::to_owned);
+        .map(|failed| failed.first().to_string())
+        .or(broken.map(str::to_owned));
     let name = format!("none of {} runs fails", search.runs);
     let mut checks = Vec::new();
     let finds = search.campaign.iter().flat_map(|campaign| &campaign.finds);
@@ -67,7 +66,9 @@ pub(super) fn write_results(search: &Search<'_>, broken: Option<&str>) -> Result
         Check::new(
             name,
             Duration::ZERO,
-            find.failed.as_ref().map(|failed| failed.first().to_owned()),
+            find.failed
+                .as_ref()
+                .map(|failed| failed.first().to_string()),
         )
     }));
     checks.extend_from_slice(&search.skipped);

@@ -19,7 +19,7 @@ use crate::files::resolve;
 pub(super) fn text(
     arguments: &Arguments,
     history: &History,
-    why: &str,
+    why: &dyn std::fmt::Display,
     failed: Option<&Failed>,
     file: Option<&Path>,
 ) -> String {
@@ -59,7 +59,7 @@ pub(super) fn text(
     );
     format!(
         "# {}.\n{report}#\n{run}{}\n{real}\n{text}",
-        escape(why),
+        escape(&why.to_string()),
         options(arguments)
     )
 }

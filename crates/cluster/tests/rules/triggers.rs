@@ -82,7 +82,10 @@ fn or_after_runs_step_without_call_or_event() {
 #[test]
 fn on_event_without_event_fails() {
     let (report, _) = run_with("on_event = { event = 'membership', node = 1, nth = 2 }");
-    let failed: Vec<_> = report.failures().map(|check| check.summary()).collect();
+    let failed: Vec<_> = report
+        .failures()
+        .map(|check| check.as_failure().unwrap().to_string())
+        .collect();
     assert_eq!(
         failed,
         ["the event membership happens 2 times: it happened 1 times in 600s"]

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_scenario::client_event::ClientTrace;
-use quorate_scenario::{Check, EventExpectation, Nodes, Report};
+use quorate_scenario::{Check, EventExpectation, Failure, Nodes, Report};
 
 use super::{Player, State};
 use crate::compare::{differences, nodes_in};
@@ -116,9 +116,10 @@ impl Player<'_> {
                 let failure = (expected != code).then(|| format!("it ended with {code}"));
                 let name = format!("the program ends with {expected}");
                 self.checks.push(Check {
-                    summary: Some(format!(
-                        "expected the exit status {expected}, but the program ended with {code}"
-                    )),
+                    cause: Some(Failure::ExitStatus {
+                        expected,
+                        found: code,
+                    }),
                     ..Check::new(name, now, failure)
                 });
             }
@@ -145,7 +146,7 @@ impl Player<'_> {
                 (expected != found).then(|| format!("found {found}: {}", violations.join("; ")));
             let name = format!("{expected} violations of the invariants");
             self.checks.push(Check {
-                summary: Some("the invariants are violated".to_owned()),
+                cause: Some(Failure::ClusterInvariant),
                 ..Check::new(name, now, failure)
             });
         }

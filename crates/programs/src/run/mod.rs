@@ -21,7 +21,7 @@ use exits::End;
 pub use exits::Exits;
 use nix::sys::signalfd::SignalFd;
 use quorate_run::{Driver, DriverError};
-use quorate_scenario::{Check, NodeId, Report};
+use quorate_scenario::{Check, Failure, NodeId, Report};
 
 use crate::cluster::Cluster;
 use crate::debugger::{Debugger, Debugging};
@@ -122,7 +122,7 @@ impl Cluster<'_> {
         if let Some(limit) = scenario.timeout {
             let name = format!("the program ends within {limit:?} of real time");
             report.checks.push(Check {
-                summary: Some(format!("{name}: it was still running")),
+                cause: Some(Failure::Timeout(limit)),
                 ..Check::new(name, at, run.timed_out.take())
             });
         }
@@ -131,7 +131,8 @@ impl Cluster<'_> {
         report.checks.extend(run.programs.untested(at));
         let is_excused = ending.allows_no_connection || driver.client_processes().is_none();
         if !is_excused && run.programs.have_ignored_corosync() {
-            let reason = "none of them has connected";
+            let reason =
+                "no program connected to corosync, so this run did not test any cluster behaviour";
             report
                 .checks
                 .push(Check::skipped("the programs use corosync", at, reason));

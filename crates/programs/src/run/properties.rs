@@ -11,7 +11,7 @@ use nix::sys::signal::Signal;
 use quorate_run::Driver;
 use quorate_scenario::COMMAND_TIMEOUT;
 use quorate_scenario::{
-    Check, CommandResult, DaemonState, NodeId, Property, PropertyNodes, Scenario,
+    Check, CommandResult, DaemonState, Failure, NodeId, Property, PropertyNodes, Scenario,
 };
 
 use super::command::RunningCommand;
@@ -325,14 +325,17 @@ impl<'a> Properties<'a> {
         }
         self.has_failed = failure.is_some();
         let mut name = name(task.property, task.goal);
-        let summary = Some(format!("{name} does not hold"));
+        let cause = Some(Failure::Property {
+            key: task.goal.map_or("invariant", Goal::key).to_owned(),
+            command: task.property.command.clone(),
+        });
         if !task.is_on_main_node() {
             name = format!("node {}: {name}", task.node);
         }
         driver.add_check(Check {
             place: task.property.place.clone(),
             command: result,
-            summary,
+            cause,
             ..Check::new(name, now, failure)
         });
     }

@@ -6,8 +6,8 @@ use std::time::{Duration, SystemTime};
 
 use nix::sys::signal::Signal;
 use quorate_real::Child;
-use quorate_scenario::Check;
 use quorate_scenario::NodeId;
+use quorate_scenario::{Check, Failure, ProgramEnd};
 
 use super::core_file::CoreFile;
 use super::processes::continue_descendants;
@@ -103,9 +103,8 @@ impl Ended {
     }
 
     /// `ended with 139 (SIGSEGV)`
-    pub(crate) fn describe(self) -> String {
-        let name = self.signal().map(|signal| format!(" ({signal})"));
-        format!("ended with {}{}", self.code, name.unwrap_or_default())
+    pub(crate) fn describe(self) -> ProgramEnd {
+        ProgramEnd::Status(self.code, self.signal().map(|signal| signal.to_string()))
     }
 }
 
@@ -176,19 +175,19 @@ impl Program {
     /// The line of a report that says whether it has failed in this way. `now` is the end of the run.
     pub(crate) fn check(&self, failure: Option<Ended>, now: Duration) -> Check {
         let at = failure.or(self.ended()).map_or(now, |ended| ended.at);
-        let failure = failure.map(|ended| format!("it {}", self.describe(ended)));
+        let end = failure.map(|ended| self.describe(ended));
+        let failure = end.as_ref().map(|end| format!("it {end}"));
+        let name = self.spec.name.clone();
         Check {
-            summary: failure
-                .as_ref()
-                .map(|failure| format!("expected {} to succeed, but {failure}", self.spec.name)),
+            cause: end.map(|end| Failure::Program { name, end }),
             ..Check::new(format!("{}: exits successfully", self.title()), at, failure)
         }
     }
 
-    /// How it has failed, without a subject.
-    pub(crate) fn describe(&self, failure: Ended) -> String {
+    /// How it has failed.
+    pub(crate) fn describe(&self, failure: Ended) -> ProgramEnd {
         match &self.report {
-            Some(report) => format!("has a sanitizer's report: {}", report.summary),
+            Some(report) => ProgramEnd::Sanitizer(report.summary.clone()),
             None => failure.describe(),
         }
     }

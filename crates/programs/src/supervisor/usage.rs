@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_cluster::daemon::ClientProcess;
 use quorate_run::Driver;
-use quorate_scenario::{Allowed, Check, DaemonState, Scenario};
+use quorate_scenario::{Allowed, Check, DaemonState, Failure, Misuse, Scenario};
 use quorate_schedule::process::is_running;
 
 use super::program::Program;
@@ -50,11 +50,13 @@ pub(super) fn failures(
             Some(ended) => ended.code != 0 || program.was_ended_by_step(),
             None => !have_settled || program.child.is_none() || program.life.is_stopped,
         };
-        let Some(misuse) = Misuse::of(&own(&all, program), is_running).filter(|_| !is_exempt)
-        else {
+        if is_exempt {
+            continue;
+        }
+        let Some((misuse, at)) = first_misuse(&own(&all, program), is_running) else {
             continue;
         };
-        let allowed = misuse.allowed;
+        let allowed = misuse.allowed_by();
         let is_up = driver.nodes().daemon_state(program.spec.node) == Some(DaemonState::Up);
         // A scenario may have helpers and clients beside the programs on corosync.
         let is_helper = allowed == Allowed::NoConnection
@@ -66,81 +68,58 @@ pub(super) fn failures(
         {
             continue;
         }
-        let (name, word) = (misuse.name, allowed.name());
-        let failure = format!(
-            "{}; [expect] allow = [\"{word}\"] permits this",
-            misuse.failure
-        );
-        let name = format!("{}: {name}", program.title());
-        failures.push(Check::new(name, misuse.at.unwrap_or(now), Some(failure)));
+        let name = format!("{}: {}", program.title(), misuse.rule());
+        let mut check = Check::new(name, at.unwrap_or(now), Some(misuse.to_string()));
+        check.cause = Some(Failure::Misuse {
+            name: program.spec.name.clone(),
+            node: program.spec.node.0,
+            misuse,
+        });
+        failures.push(check);
     }
     failures
 }
 
-/// What a program did wrong. `quorate search` compares the texts between runs.
-#[derive(Debug, PartialEq, Eq)]
-struct Misuse {
-    allowed: Allowed,
-    /// The name of the check.
-    name: &'static str,
-    failure: String,
-    /// When it happened, if that is known.
-    at: Option<Duration>,
-}
-
-impl Misuse {
-    /// The first mistake of a program with these processes, some of which still run.
-    fn of(processes: &[&ClientProcess], runs: impl Fn(u32) -> bool) -> Option<Self> {
-        let misuse = |allowed, name, failure: String, at| {
-            Some(Self {
-                allowed,
-                name,
-                failure,
-                at,
-            })
+/// The first mistake of a program with these processes, some of which still run, and its time if that is known.
+fn first_misuse(
+    processes: &[&ClientProcess],
+    runs: impl Fn(u32) -> bool,
+) -> Option<(Misuse, Option<Duration>)> {
+    let Some(connected) = processes.iter().map(|process| process.connected).max() else {
+        return Some((Misuse::NeverConnected, None));
+    };
+    let lost = processes.iter().filter_map(|process| process.lost).max();
+    if lost.is_some_and(|lost| lost >= connected) {
+        return Some((Misuse::NotReconnected, lost));
+    }
+    for process in processes {
+        let Some(lost) = process.subscription_lost else {
+            continue;
         };
-        let Some(connected) = processes.iter().map(|process| process.connected).max() else {
-            let why = "none of its processes did".to_owned();
-            return misuse(Allowed::NoConnection, "connects to corosync", why, None);
-        };
-        let lost = processes.iter().filter_map(|process| process.lost).max();
-        if lost.is_some_and(|lost| lost >= connected) {
-            let why = "it lost corosync and did not".to_owned();
-            return misuse(Allowed::LostConnection, "reconnects to corosync", why, lost);
+        let service = process.service;
+        let is_renewed = processes.iter().any(|other| {
+            // Another process replaces it only if it has ended.
+            let replaces = other.id == process.id || !runs(process.id);
+            other.service == service && other.subscribed > Some(lost) && replaces
+        });
+        if !is_renewed {
+            return Some((Misuse::NotResubscribed(service.to_owned()), Some(lost)));
         }
-        for process in processes {
-            let Some(lost) = process.subscription_lost else {
-                continue;
-            };
-            let service = process.service;
-            let is_renewed = processes.iter().any(|other| {
-                // Another process replaces it only if it has ended.
-                let replaces = other.id == process.id || !runs(process.id);
-                other.service == service && other.subscribed > Some(lost) && replaces
-            });
-            if !is_renewed {
-                let why = format!("it lost corosync and did not subscribe to {service} again");
-                let name = "subscribes to events again";
-                return misuse(Allowed::LostConnection, name, why, Some(lost));
-            }
-        }
-        let mut totals = BTreeMap::new();
-        for process in processes.iter().filter(|process| process.events > 0) {
-            let (events, unread, pending) = totals.entry(process.service).or_insert((0, 0, 0));
-            *events += process.events;
-            *unread += process.unread;
-            *pending += process.pending;
-        }
-        let mut services = totals.iter();
-        let ignored = services.find(|(_, (events, unread, _))| unread >= events);
-        // corosync-quorumtool -m also leaves events unread, but only those of votequorum.
-        let hangs = !totals.is_empty() && totals.values().all(|(_, _, pending)| *pending > 0);
-        let why = match ignored {
-            Some((service, _)) => format!("it read none from {service}"),
-            None if hangs => "it has stopped reading them".to_owned(),
-            None => return None,
-        };
-        misuse(Allowed::UnreadEvents, "reads its events", why, None)
+    }
+    let mut totals = BTreeMap::new();
+    for process in processes.iter().filter(|process| process.events > 0) {
+        let (events, unread, pending) = totals.entry(process.service).or_insert((0, 0, 0));
+        *events += process.events;
+        *unread += process.unread;
+        *pending += process.pending;
+    }
+    let mut services = totals.iter();
+    let ignored = services.find(|(_, (events, unread, _))| unread >= events);
+    // corosync-quorumtool -m also leaves events unread, but only those of votequorum.
+    let hangs = !totals.is_empty() && totals.values().all(|(_, _, pending)| *pending > 0);
+    match ignored {
+        Some((service, _)) => Some((Misuse::IgnoresEvents((*service).to_owned()), None)),
+        None => hangs.then_some((Misuse::StoppedReading, None)),
     }
 }
 
@@ -166,36 +145,36 @@ mod tests {
     #[test]
     fn program_is_judged_by_all_its_processes() {
         let judge = |processes: &[ClientProcess]| {
-            let misuse = Misuse::of(&processes.iter().collect::<Vec<_>>(), |id| id == 1);
-            misuse.map(|misuse| (misuse.allowed, misuse.failure))
+            let misuse = first_misuse(&processes.iter().collect::<Vec<_>>(), |id| id == 1);
+            misuse.map(|(misuse, _)| misuse)
         };
         let at = |seconds| Some(Duration::from_secs(seconds));
-        let is = |processes: &[ClientProcess], allowed, failure: &str| {
-            assert_eq!(judge(processes), Some((allowed, failure.to_owned())));
+        let is = |processes: &[ClientProcess], misuse: &Misuse| {
+            assert_eq!(judge(processes).as_ref(), Some(misuse));
         };
         let (good, cpg) = (process("votequorum"), process("cpg"));
         assert_eq!(judge(&[good, cpg]), None);
-        is(&[], Allowed::NoConnection, "none of its processes did");
+        is(&[], &Misuse::NeverConnected);
 
-        let why = "it lost corosync and did not";
+        let why = &Misuse::NotReconnected;
         let lost = ClientProcess {
             lost: at(5),
             ..good
         };
-        is(&[lost], Allowed::LostConnection, why);
+        is(&[lost], why);
         let again = ClientProcess {
             connected: Duration::from_secs(6),
             ..cpg
         };
         assert_eq!(judge(&[lost, again]), None);
 
-        let why = "it lost corosync and did not subscribe to votequorum again";
+        let why = &Misuse::NotResubscribed("votequorum".to_owned());
         let unsubscribed = ClientProcess {
             subscribed: at(1),
             subscription_lost: at(5),
             ..lost
         };
-        is(&[unsubscribed, again], Allowed::LostConnection, why);
+        is(&[unsubscribed, again], why);
         let subscribed = ClientProcess {
             connected: Duration::from_secs(6),
             subscribed: at(6),
@@ -207,7 +186,7 @@ mod tests {
             id: 2,
             ..subscribed
         };
-        is(&[unsubscribed, helper], Allowed::LostConnection, why);
+        is(&[unsubscribed, helper], why);
         let ended = ClientProcess {
             id: 3,
             ..unsubscribed
@@ -217,8 +196,7 @@ mod tests {
         let unread = ClientProcess { unread: 2, ..good };
         is(
             &[unread, cpg],
-            Allowed::UnreadEvents,
-            "it read none from votequorum",
+            &Misuse::IgnoresEvents("votequorum".to_owned()),
         );
         assert_eq!(judge(&[unread, good]), None);
         let pending = ClientProcess {
@@ -226,8 +204,8 @@ mod tests {
             pending: 1,
             ..good
         };
-        let why = "it has stopped reading them";
-        is(&[pending], Allowed::UnreadEvents, why);
+        let why = &Misuse::StoppedReading;
+        is(&[pending], why);
         assert_eq!(judge(&[pending, cpg]), None);
     }
 }

@@ -16,7 +16,7 @@ use std::time::Duration;
 use nix::sys::memfd::{MFdFlags, memfd_create};
 use parking_lot::RwLock;
 use quorate_cluster::search::History;
-use quorate_scenario::{Coverage, Observations};
+use quorate_scenario::{Coverage, Failure, Observations};
 
 pub use interrupt::Interrupt;
 pub use result::{RunResult, take_standard_output};
@@ -54,8 +54,8 @@ pub struct Outcome {
 /// How a run failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failed {
-    /// The expectations that did not hold, in order, without times and line numbers.
-    pub why: Vec<String>,
+    /// All failures, the earliest first. There is at least one.
+    pub why: Vec<Failure>,
     /// The output of the programs and other messages of quorate.
     pub output: String,
     /// The output of the commands that failed.
@@ -87,8 +87,8 @@ impl Failed {
     }
 
     /// The first failure.
-    pub fn first(&self) -> &str {
-        self.why.first().map_or("", String::as_str)
+    pub fn first(&self) -> &Failure {
+        &self.why[0]
     }
 }
 
@@ -159,9 +159,9 @@ impl Trial {
     }
 
     /// The failure of a run, if it has this expectation among those that did not hold.
-    pub fn fails(&self, history: &History, why: &str) -> Result<Option<Failed>, Stop> {
+    pub fn fails(&self, history: &History, why: &Failure) -> Result<Option<Failed>, Stop> {
         let failed = self.run_with(history, &[])?.failed;
-        Ok(failed.filter(|failed| failed.why.iter().any(|other| other == why)))
+        Ok(failed.filter(|failed| failed.why.contains(why)))
     }
 
     /// With further options of `quorate run`.
@@ -222,10 +222,7 @@ impl Trial {
                 .iter()
                 .map(|failure| failure.output.as_str())
                 .collect(),
-            why: failures
-                .into_iter()
-                .map(|failure| failure.summary)
-                .collect(),
+            why: failures.into_iter().map(|check| check.failure).collect(),
             output: printed,
             excerpt,
             programs: messages,

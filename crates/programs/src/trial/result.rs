@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io;
 use std::os::fd::AsFd as _;
 
-use quorate_scenario::{Check, Coverage, Observations, Report};
+use quorate_scenario::{Check, Coverage, Failure, Observations, Report};
 use quorate_timeline::FailureExcerpt;
 use serde::{Deserialize, Serialize};
 
@@ -33,9 +33,8 @@ pub struct RunResult {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct FailedCheck {
-    /// The same for the same failure in another history.
-    pub(super) summary: String,
-    /// What the check's command printed, or the details that the summary leaves out.
+    pub(super) failure: Failure,
+    /// What the check's command printed, or the details that the failure leaves out.
     pub(super) output: String,
     /// Whether a command has printed that.
     pub(super) is_command: bool,
@@ -60,20 +59,26 @@ impl RunResult {
         } else {
             excerpt.text()
         };
-        let failures = failures.into_iter().map(|check| FailedCheck {
-            summary: check.summary(),
-            is_command: check.command.is_some(),
-            output: match (&check.command, &check.summary) {
-                (Some(command), _) => command.output.clone(),
-                (None, Some(_)) if exits.has_timed_out || exits.failure.is_none() => {
+        let failures = failures.into_iter().filter_map(|check| {
+            let failure = check.as_failure()?;
+            let has_details = !matches!(failure, Failure::Check { .. } | Failure::Misuse { .. });
+            let output = match &check.command {
+                Some(command) => command.output.clone(),
+                None if has_details && (exits.has_timed_out || exits.failure.is_none()) => {
                     format!("{check}\n")
                 }
-                (None, _) => String::new(),
-            },
+                None => String::new(),
+            };
+            Some(FailedCheck {
+                failure,
+                output,
+                is_command: check.command.is_some(),
+            })
         });
+        let skipped = |check: &Check| Some(format!("{}: {}", check.name, check.skipped.as_ref()?));
         Self {
             failures: failures.collect(),
-            skipped: report.skipped().map(Check::summary).collect(),
+            skipped: report.checks.iter().filter_map(skipped).collect(),
             has_timed_out: exits.has_timed_out,
             steps_seen: exits.steps_seen,
             reason: exits.reason.clone(),
