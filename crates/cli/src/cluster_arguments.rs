@@ -1,6 +1,7 @@
 //! The arguments that select the simulated cluster.
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
@@ -53,6 +54,8 @@ pub(crate) struct Loaded {
     pub(crate) text: String,
     /// The files that were read for it.
     pub(crate) inputs: Vec<PathBuf>,
+    /// The content of each file that the scenario names.
+    pub(crate) files: BTreeMap<String, Vec<u8>>,
 }
 
 impl ClusterArguments {
@@ -85,7 +88,7 @@ impl ClusterArguments {
 
     /// Reads the files. Without `--scenario`, returns one without steps.
     pub(crate) fn scenario(&self) -> Result<Loaded, String> {
-        let mut loaded = self.read(|_, path| input::bytes(path))?;
+        let mut loaded = self.read()?;
         if let Some(seed) = self.seed {
             loaded.scenario.seed = seed;
         }
@@ -138,11 +141,8 @@ impl ClusterArguments {
         &self.compat
     }
 
-    /// Reads the scenario. `read` gets the name and the path of each file that it names, and returns the content.
-    pub(crate) fn read(
-        &self,
-        read: impl Fn(&str, &Path) -> Result<Vec<u8>, String>,
-    ) -> Result<Loaded, String> {
+    /// Reads the scenario, without applying `--seed` and `--compat`.
+    pub(crate) fn read(&self) -> Result<Loaded, String> {
         if self.allow_users && !nix::unistd::geteuid().is_root() {
             return Err("--allow-users: requires root".to_owned());
         }
@@ -166,10 +166,14 @@ impl ClusterArguments {
                 option.cloned().unwrap_or(name.into())
             }
         };
-        let inputs = RefCell::new(Vec::from_iter(self.scenario.clone()));
+        let files = RefCell::new(BTreeMap::<String, Vec<u8>>::new());
         let scenario = Scenario::parse(&file, &text, &|name| {
-            inputs.borrow_mut().push(path(name));
-            read(name, &path(name))
+            let mut files = files.borrow_mut();
+            // A pipe can be read only once.
+            if !files.contains_key(name) {
+                files.insert(name.to_owned(), input::bytes(&path(name))?);
+            }
+            Ok(files[name].clone())
         });
         let mut scenario = scenario.map_err(|error| error.render())?;
         if self.scenario.is_none() {
@@ -178,11 +182,14 @@ impl ClusterArguments {
         }
         scenario.libraries = self.libraries(&scenario);
         scenario.warnings.iter().for_each(crate::output::warn);
-        let inputs = inputs.into_inner();
+        let files = files.into_inner();
+        let mut inputs = Vec::from_iter(self.scenario.clone());
+        inputs.extend(files.keys().map(|name| path(name)));
         Ok(Loaded {
             scenario,
             text,
             inputs,
+            files,
         })
     }
 

@@ -85,17 +85,8 @@ impl Identity {
     fn of(path: &Path) -> Option<Self> {
         match path.metadata() {
             Ok(meta) => meta.is_file().then(|| Self::Inode(meta.dev(), meta.ino())),
-            Err(_) => resolve(path).ok().map(Self::Path),
+            Err(_) => input::resolve(path).ok().map(Self::Path),
         }
-    }
-}
-
-/// The absolute path of a file that need not exist, without links in its directory.
-pub(crate) fn resolve(path: &Path) -> io::Result<PathBuf> {
-    let path = std::path::absolute(path)?;
-    match (path.parent(), path.file_name()) {
-        (Some(directory), Some(name)) => Ok(directory.canonicalize()?.join(name)),
-        _ => path.canonicalize(),
     }
 }
 

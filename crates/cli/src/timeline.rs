@@ -63,14 +63,6 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     Ok(Exit::Success)
 }
 
-/// Draws a whole log.
-pub(crate) fn write_svg(log: &Path, file: &Path) -> Result<(), String> {
-    files::write(
-        file,
-        &svg::draw(&read(log, Duration::ZERO..=Duration::MAX)?),
-    )
-}
-
 fn read(log: &Path, shown: RangeInclusive<Duration>) -> Result<Timeline, String> {
     let mut builder = Builder::new(shown);
     files::read_log(log, |line, _| builder.add(&line.record))?;

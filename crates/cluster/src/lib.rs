@@ -40,7 +40,6 @@ mod node;
 mod qdevice;
 pub mod replay;
 mod scenario_nodes;
-pub mod search;
 mod services;
 pub mod synchrony;
 mod timeline;

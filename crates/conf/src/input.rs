@@ -175,3 +175,12 @@ pub(crate) fn invisible(text: &[u8]) -> Option<String> {
         Some(format!("line {number} has {name}"))
     })
 }
+
+/// The absolute path of a file that need not exist, without links in its directory.
+pub fn resolve(path: &Path) -> std::io::Result<std::path::PathBuf> {
+    let path = std::path::absolute(path)?;
+    match (path.parent(), path.file_name()) {
+        (Some(directory), Some(name)) => Ok(directory.canonicalize()?.join(name)),
+        _ => path.canonicalize(),
+    }
+}

@@ -3,7 +3,7 @@
 //! Internal to Quorate: any release may change its interface.
 //!
 //! [`Cluster`] puts the loop of `quorate-run` together with the processes on its nodes, and either [runs](Cluster::run) them
-//! to a verdict or [serves](Cluster::serve) until it is stopped. A search starts its runs by [`trial`].
+//! to a verdict or [serves](Cluster::serve) until it is stopped.
 //! The executable has to pass the subcommands `launch` and `sweep` to [`launch`] and [`sweep`].
 #![forbid(unsafe_code)]
 #![deny(clippy::print_stdout, clippy::print_stderr)]
@@ -24,7 +24,6 @@ pub mod signals;
 mod supervisor;
 pub mod sweep;
 mod tail;
-pub mod trial;
 
 pub use cluster::{Cluster, Setup};
 pub use debugger::Debugging;
@@ -33,3 +32,4 @@ pub use not_preloaded::NotPreloaded;
 pub use output::{Console, Stream};
 pub use run::{Ending, Exits};
 pub use supervisor::{Spec, specs};
+pub use tail::Tail;

@@ -5,7 +5,7 @@ use std::{fmt, io};
 
 /// Keeps the last bytes that are written to it. Its text begins with a mark if earlier ones were cut.
 #[derive(Debug)]
-pub(crate) struct Tail {
+pub struct Tail {
     bytes: VecDeque<u8>,
     limit: usize,
     cut: u64,
@@ -13,7 +13,7 @@ pub(crate) struct Tail {
 
 impl Tail {
     /// The end of an output whose first `cut` bytes are missing.
-    pub(crate) fn new(limit: usize, cut: u64) -> Self {
+    pub fn new(limit: usize, cut: u64) -> Self {
         let bytes = VecDeque::new();
         Self { bytes, limit, cut }
     }

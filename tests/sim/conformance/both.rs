@@ -11,9 +11,9 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::PathBuf;
 
-use quorate_cluster::search::{BaseScenario, Generator, StepKind};
 use quorate_scenario::log::{LogEvent, Record};
 use quorate_scenario::{DaemonState, Nodes, Scenario};
+use quorate_search::histories::{BaseScenario, Generator, StepKind};
 use quorate_testkit::command::{as_nobody, config, errors, executable, finish, spawn};
 use quorate_testkit::compare::assert_same;
 use quorate_testkit::random::is_long;

@@ -19,10 +19,10 @@ use nix::sys::prctl::set_child_subreaper;
 use nix::sys::signalfd::SignalFd;
 use quorate_conf::input::is_standard;
 use quorate_programs::sweep::Sweeper;
-use quorate_programs::trial::{self, RunResult};
 use quorate_programs::{Cluster, Exits, NotPreloaded, Setup, signals};
 use quorate_scenario::log::Record;
 use quorate_scenario::{Check, Coverage, Observations, Report};
+use quorate_search::trial::{self, RunResult};
 use quorate_timeline::FailureExcerpt;
 
 use crate::exit::{CommandError, Exit};

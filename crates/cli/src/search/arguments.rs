@@ -4,12 +4,11 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use quorate_cluster::search::{BaseScenario, Generator, HistoryCheck, StepKind};
 use quorate_engine::NodeId;
 use quorate_scenario::{Main, NodeNames, Program, Scenario};
+use quorate_search::histories::{BaseScenario, Generator, HistoryCheck, StepKind};
+use quorate_search::{Options, Shard, base_scenario};
 
-use super::base_scenario;
-use super::explore::Shard;
 use crate::cluster_arguments::{ClusterArguments, Loaded};
 use crate::confinement::Confinement;
 use crate::files::{examine_output, named_by, validate_outputs};
@@ -150,10 +149,6 @@ Examples:
 /// What to search, after all files have been read.
 pub(super) struct Plan {
     pub(super) generator: Generator,
-    /// The seed of the first run.
-    pub(super) seed: u64,
-    /// What `--duration` counts from.
-    pub(super) began: Instant,
     /// The working directory, if it has to change.
     pub(super) directory: Option<PathBuf>,
 }
@@ -161,14 +156,13 @@ pub(super) struct Plan {
 impl Arguments {
     /// Reads the files and validates the arguments.
     pub(super) fn plan(&self) -> Result<Plan, String> {
-        let (
-            Loaded {
-                mut scenario,
-                mut inputs,
-                ..
-            },
-            mut table,
-        ) = base_scenario::read(&self.cluster)?;
+        let Loaded {
+            mut scenario,
+            mut inputs,
+            text,
+            files,
+        } = self.cluster.read()?;
+        let mut table = base_scenario::table(&scenario, &text, files, self.cluster.compat())?;
         self.properties.add_to(&mut scenario.properties)?;
         let (node, main, programs) = self.programs(&scenario)?;
         if main.is_none() && programs.is_empty() && scenario.programs.is_empty() {
@@ -223,8 +217,6 @@ impl Arguments {
         }
         Ok(Plan {
             generator,
-            seed: self.seed(),
-            began: Instant::now(),
             directory: self
                 .words
                 .is_empty()
@@ -254,9 +246,24 @@ impl Arguments {
         Ok(())
     }
 
-    /// The number of runs of all shards together, if it has a limit.
-    pub(super) fn runs(&self) -> Option<u64> {
-        self.runs.or(self.duration.is_none().then_some(1000))
+    /// The options of a search that begins now.
+    pub(super) fn options(&self, scenario: &Scenario) -> Options {
+        let mut replay_options = self.cluster.run_options();
+        if self.real.real {
+            replay_options.extend(self.real.run_options());
+        }
+        Options {
+            seed: self.seed(),
+            runs: self.runs.or(self.duration.is_none().then_some(1000)),
+            shard: self.shard,
+            deadline: self.duration.map(|time| Instant::now() + time),
+            jobs: self.jobs(scenario.schedule.is_seeded()),
+            timeout: self.timeout,
+            is_real: self.real.real,
+            confirms: self.confirm,
+            replay_options,
+            keep: self.keep.clone(),
+        }
     }
 
     /// The first node of the program, the main program if there is just one on one node, and the others.
@@ -370,7 +377,7 @@ impl Arguments {
         })
     }
 
-    pub(super) fn jobs(&self, is_in_lockstep: bool) -> usize {
+    fn jobs(&self, is_in_lockstep: bool) -> usize {
         // The command looks at files that parallel runs may share.
         let processors = std::thread::available_parallelism().map_or(1, usize::from);
         let default = match self.check {

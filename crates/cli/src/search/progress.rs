@@ -6,6 +6,8 @@ use std::time::{Duration, Instant};
 
 use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
 use parking_lot::Mutex;
+use quorate_search::{Activity, Progress};
+use quorate_timeline::text::plural;
 
 use crate::output;
 
@@ -25,12 +27,12 @@ pub(super) fn failure(message: impl Display) {
 /// The first interval of the lines. It grows, so that a night's search does not fill a log.
 const INTERVAL: Duration = Duration::from_secs(5);
 
-pub(super) struct Progress {
+pub(super) struct Bar {
     bar: ProgressBar,
     reported: Mutex<Instant>,
 }
 
-impl Progress {
+impl Bar {
     /// For this number of random histories.
     pub(super) fn of_runs(runs: u64) -> Self {
         Self::new(ProgressBar::new(runs), "{wide_bar} {msg}, {eta} left")
@@ -49,12 +51,25 @@ impl Progress {
         let reported = Mutex::new(Instant::now());
         Self { bar, reported }
     }
+}
 
-    /// A run has ended. The message gets the number of runs and their rate.
-    pub(super) fn advance(&self, message: impl FnOnce(u64, f64) -> String) {
+impl Progress for Bar {
+    fn advance(&self, activity: Activity) {
         let mut reported = self.reported.lock();
         let runs = self.bar.position() + 1;
-        let message = message(runs, runs as f64 / self.bar.elapsed().as_secs_f64());
+        let rate = runs as f64 / self.bar.elapsed().as_secs_f64();
+        let message = match (activity, self.bar.length()) {
+            (Activity::Exploring, Some(all)) => {
+                format!("{runs} of {}, {rate:.1} a second", plural(all, "run"))
+            }
+            (Activity::Exploring, None) => format!("{}, {rate:.1} a second", plural(runs, "run")),
+            (Activity::Shrinking(steps), _) => format!(
+                "shrinking: {} after {}",
+                plural(steps, "step"),
+                plural(runs, "run")
+            ),
+            (Activity::Replaying(all), _) => format!("replaying: {runs} of {all}"),
+        };
         if !self.bar.is_hidden() {
             self.bar.set_message(message);
         } else if reported.elapsed() >= INTERVAL.max(self.bar.elapsed() / 10) {
@@ -63,14 +78,9 @@ impl Progress {
         }
         self.bar.inc(1);
     }
-
-    /// Runs a second.
-    pub(super) fn rate(&self) -> f64 {
-        self.bar.position() as f64 / self.bar.elapsed().as_secs_f64()
-    }
 }
 
-impl Drop for Progress {
+impl Drop for Bar {
     fn drop(&mut self) {
         self.bar.finish_and_clear();
         BARS.remove(&self.bar);

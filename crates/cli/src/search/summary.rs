@@ -1,10 +1,9 @@
 //! What the runs of a search have covered, as text.
 
-use quorate_cluster::search::Novelty;
 use quorate_scenario::Counts;
+use quorate_search::Explored;
+use quorate_search::histories::Novelty;
 use quorate_timeline::text::{plural, wrap};
-
-use super::explore::Explored;
 
 /// The width of the first column.
 const INDENT: usize = 14;

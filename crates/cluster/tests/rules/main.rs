@@ -15,7 +15,6 @@ mod replay;
 mod restarts;
 mod ring_races;
 mod scenarios;
-mod search;
 mod synchrony;
 mod token_order;
 mod triggers;

@@ -5,9 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_cluster::search::{BaseScenario, Generator, StepKind};
 use quorate_random::Rng;
 use quorate_scenario::{Device, DeviceAction, NodeId, Operation, Reload, Scenario, Votes};
+use quorate_search::histories::{BaseScenario, Generator, StepKind};
 
 use super::configurations::Configuration;
 

@@ -1,44 +1,37 @@
 //! Writes the files and options of a search into one scenario, which runs in any directory and without options.
 
-use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::fmt::Write as _;
 use std::path::Path;
 
-use quorate_conf::input;
 use quorate_scenario::{Libraries, Main, Program, Properties, Property, PropertyNodes, Scenario};
 use toml::{Table, Value};
 
-use crate::cluster_arguments::{ClusterArguments, Loaded};
-
-/// The scenario of these arguments, and its table with the content of all files that it names.
-pub(super) fn read(cluster: &ClusterArguments) -> Result<(Loaded, Table), String> {
-    // A pipe can be read only once.
-    let files = RefCell::new(BTreeMap::<String, Vec<u8>>::new());
-    let loaded = cluster.read(|name, path| {
-        let mut files = files.borrow_mut();
-        if !files.contains_key(name) {
-            files.insert(name.to_owned(), input::bytes(path)?);
-        }
-        Ok(files[name].clone())
-    })?;
-    let mut table: Table = toml::from_str(&loaded.text).map_err(|error| error.to_string())?;
-    include(&mut table, files.into_inner());
+/// The table of a scenario with this text, which includes the files that it names and these further words of `compat`.
+///
+/// # Errors
+///
+/// If the text is not TOML.
+pub fn table(
+    scenario: &Scenario,
+    text: &str,
+    files: BTreeMap<String, Vec<u8>>,
+    compat: &[String],
+) -> Result<Table, String> {
+    let mut table: Table = toml::from_str(text).map_err(|error| error.to_string())?;
+    include(&mut table, files);
     if let Some(Value::Table(section)) = table.get_mut("cluster") {
-        append(section, "compat", cluster.compat());
+        append(section, "compat", compat);
     }
     // The search has its own values for these.
     for key in ["directory", "timeout", "libraries"] {
         table.remove(key);
     }
-    if loaded.scenario.libraries != Libraries::default() {
-        table.insert(
-            "libraries".to_owned(),
-            loaded.scenario.libraries.name().into(),
-        );
+    if scenario.libraries != Libraries::default() {
+        table.insert("libraries".to_owned(), scenario.libraries.name().into());
     }
-    Ok((loaded, table))
+    Ok(table)
 }
 
 /// Adds files to `[files]`, under names without the directories of this machine.
@@ -76,7 +69,7 @@ fn include(table: &mut Table, files: BTreeMap<String, Vec<u8>>) {
 }
 
 /// Replaces the main program.
-pub(super) fn set_main(table: &mut Table, main: Option<&Main>) {
+pub fn set_main(table: &mut Table, main: Option<&Main>) {
     table.remove("main");
     if let Some(Main { words, node }) = main {
         let mut keys = Table::from_iter([("command".to_owned(), command(words))]);
@@ -86,7 +79,7 @@ pub(super) fn set_main(table: &mut Table, main: Option<&Main>) {
 }
 
 /// Replaces the properties, which options may have changed.
-pub(super) fn set_properties(table: &mut Table, properties: &Properties) {
+pub fn set_properties(table: &mut Table, properties: &Properties) {
     let value = |property: &Property| {
         let command = Value::from(property.command.as_str());
         let nodes = match &property.nodes {
@@ -122,7 +115,7 @@ fn append<T: Clone + Into<Value>>(table: &mut Table, key: &str, values: &[T]) {
 }
 
 /// Adds programs of the command line to those of the scenario. Two with the same name on one node get a number.
-pub(super) fn add_programs(table: &mut Table, scenario: &Scenario, programs: &[Program]) {
+pub fn add_programs(table: &mut Table, scenario: &Scenario, programs: &[Program]) {
     let taken = scenario.programs.iter();
     let mut taken: BTreeSet<_> = taken
         .flat_map(|own| own.nodes.iter().map(|node| (*node, own.name.clone())))

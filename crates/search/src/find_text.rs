@@ -4,22 +4,30 @@ use std::ffi::OsString;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
-use quorate_cluster::search::History;
 use quorate_conf::escape;
-use quorate_programs::trial::Failed;
+use quorate_conf::input::resolve;
 use quorate_scenario::Scenario;
 use toml::Value;
 use toml::de::{DeTable, DeValue};
 
-use super::arguments::Arguments;
-use crate::files::resolve;
+use crate::explore::Found;
+use crate::histories::History;
+use crate::options::Options;
+use crate::trial::Failed;
+
+/// The [`text`] of a history that has failed.
+#[must_use]
+pub fn of_failure(options: &Options, found: &Found, file: Option<&Path>) -> String {
+    let why = found.failed.first().to_string();
+    text(options, &found.history, &why, Some(&found.failed), file)
+}
 
 /// The scenario of a history, below comments that say `why` it was found and how to run it. Without a `file` it is
 /// printed.
-pub(super) fn text(
-    arguments: &Arguments,
+pub fn text(
+    options: &Options,
     history: &History,
-    why: &dyn std::fmt::Display,
+    why: &str,
     failed: Option<&Failed>,
     file: Option<&Path>,
 ) -> String {
@@ -30,7 +38,7 @@ pub(super) fn text(
     if hangs {
         text += &format!(
             "timeout = \"{}\"\n",
-            humantime::format_duration(arguments.timeout)
+            humantime::format_duration(options.timeout)
         );
     }
     text += &history.to_toml();
@@ -47,7 +55,7 @@ pub(super) fn text(
     let text = printable(Scenario::without_defaults(&text));
     let run = "#   quorate run --scenario FILE";
     let mut real = String::new();
-    if !arguments.real.real && scenario.is_some_and(|it| it.simulated_only().is_none()) {
+    if !options.is_real && scenario.is_some_and(|it| it.simulated_only().is_none()) {
         let timeout = if hangs { " --timeout 600" } else { "" };
         real = format!("#\n# To try it on real daemons:\n#\n{run} --real{timeout}\n");
     }
@@ -59,24 +67,22 @@ pub(super) fn text(
     );
     format!(
         "# {}.\n{report}#\n{run}{}\n{real}\n{text}",
-        escape(&why.to_string()),
-        options(arguments)
+        escape(why),
+        replay_options(options)
     )
 }
 
 /// Names the file of a find, and the command that replays it.
-pub(super) fn whereabouts(arguments: &Arguments, file: &Path) -> String {
-    let (name, options) = (quoted(&file.into()), options(arguments));
+pub fn whereabouts(options: &Options, file: &Path) -> String {
+    let name = quoted(&file.into());
+    let options = replay_options(options);
     format!("the find is in {name}; replay it with:\n  quorate run --scenario {name}{options}")
 }
 
 /// The options that a replay requires, each after a space.
-fn options(arguments: &Arguments) -> String {
-    let mut options = arguments.cluster.run_options();
-    if arguments.real.real {
-        options.extend(arguments.real.run_options());
-    }
+fn replay_options(options: &Options) -> String {
     options
+        .replay_options
         .iter()
         .map(|word| format!(" {}", quoted(word)))
         .collect()

@@ -1,19 +1,16 @@
 //! Runs histories in parallel, and hands on their failures in the order of the runs.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::str::FromStr;
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::time::Instant;
 
 use parking_lot::{Condvar, Mutex};
-use quorate_cluster::search::{Explorer, History, Novelty, Planned};
-use quorate_programs::trial::{Failed, Outcome, Stop, Trial};
 use quorate_scenario::Coverage;
-use quorate_timeline::text::plural;
 
-use super::arguments::{Arguments, Plan};
-use super::conclusion::keep_slow;
-use super::progress::Progress;
+use crate::histories::{Explorer, Generator, History, Novelty, Planned};
+use crate::observer::{Activity, Event, Progress};
+use crate::search::Context;
+use crate::trial::{Failed, Outcome, Stop};
 
 /// The number of failures that wait while one is shrunk. Then the runs wait too.
 const QUEUE: usize = 64;
@@ -21,65 +18,36 @@ const QUEUE: usize = 64;
 /// The most histories that are kept because they were slow.
 const MAX_SLOW: usize = 10;
 
-/// The part of a search that one job makes.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Shard {
-    /// From 0.
-    index: u64,
-    count: u64,
-}
-
-impl FromStr for Shard {
-    type Err = &'static str;
-
-    fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let numbers = text
-            .split_once('/')
-            .map(|(one, all)| (one.parse::<u32>(), all.parse()));
-        match numbers {
-            Some((Ok(one), Ok(all))) if (1..=all).contains(&one) => Ok(Self {
-                index: u64::from(one) - 1,
-                count: all.into(),
-            }),
-            _ => Err("expected a job from 1 and the number of jobs, as in 3/20"),
-        }
-    }
-}
-
-impl Shard {
-    /// Its part of this number of runs.
-    pub(super) fn share(self, runs: u64) -> u64 {
-        runs.saturating_sub(self.index).div_ceil(self.count)
-    }
-
-    /// The number that one of its runs has in the whole search.
-    fn number(self, run: u64) -> u64 {
-        run.wrapping_mul(self.count).wrapping_add(self.index)
-    }
-}
-
 /// A history that fails.
-pub(super) struct Found {
-    pub(super) history: History,
-    pub(super) failed: Failed,
-    /// Its run, for people: `run 3 (seed 1003)`.
-    pub(super) origin: String,
+pub struct Found {
+    /// The history.
+    pub history: History,
+    /// How its last run has failed.
+    pub failed: Failed,
+    /// Its first run, for people: `run 3 (seed 1003)`.
+    pub origin: String,
 }
 
 /// The result of all runs.
 #[derive(Default)]
-pub(super) struct Explored {
-    /// The number of runs that have ended, and how many that were a second.
-    pub(super) runs: u64,
-    pub(super) rate: f64,
-    /// The number of those that were derived, and of those that have passed only alone.
-    pub(super) derived: u64,
+pub struct Explored {
+    /// The number of runs that have ended.
+    pub runs: u64,
+    /// Runs a second.
+    pub rate: f64,
+    /// The number of runs that have failed.
+    pub failures: u64,
+    /// The number of runs that were derived from earlier runs.
+    pub derived: u64,
+    /// The number of runs that have passed only alone.
     slow: usize,
-    pub(super) coverage: Coverage,
-    pub(super) novelty: Novelty,
+    /// What has reached the programs.
+    pub coverage: Coverage,
+    /// The behaviours that the programs have shown.
+    pub novelty: Novelty,
     /// What runs have not examined, with the number of those runs.
-    pub(super) skipped: BTreeMap<String, u64>,
-    pub(super) stop: Option<Stop>,
+    pub skipped: BTreeMap<String, u64>,
+    pub(crate) stop: Option<Stop>,
 }
 
 /// What the workers share. Runs have the numbers that they have in this shard.
@@ -98,31 +66,28 @@ struct Order {
 }
 
 struct Workers<'a> {
-    arguments: &'a Arguments,
-    plan: &'a Plan,
-    trial: &'a Trial,
-    deadline: Option<Instant>,
-    progress: Progress,
+    cx: Context<'a>,
+    ends_at_failure: bool,
+    progress: Box<dyn Progress>,
     shared: Mutex<Shared<'a>>,
     has_changed: Condvar,
 }
 
-/// Without `--finds`, the search ends at its first failure; `on_failure` may still get later ones.
-pub(super) fn explore(
-    arguments: &Arguments,
-    plan: &Plan,
-    trial: &Trial,
+/// If the search `ends_at_failure`, `on_failure` may still get the failures of runs that had begun.
+pub(crate) fn explore(
+    cx: Context<'_>,
+    generator: &Generator,
+    ends_at_failure: bool,
     mut on_failure: impl FnMut(Found) -> Result<(), Stop>,
 ) -> Explored {
-    let limit = arguments.runs().map(|runs| arguments.shard.share(runs));
+    let began = Instant::now();
+    let limit = cx.options.own_runs();
     let workers = Workers {
-        arguments,
-        plan,
-        trial,
-        deadline: arguments.duration.map(|time| plan.began + time),
-        progress: limit.map_or_else(Progress::spinner, Progress::of_runs),
+        cx,
+        ends_at_failure,
+        progress: cx.observer.begin(limit),
         shared: Mutex::new(Shared {
-            explorer: Explorer::new(&plan.generator),
+            explorer: Explorer::new(generator),
             end: limit.unwrap_or(u64::MAX),
             explored: Explored::default(),
         }),
@@ -138,7 +103,7 @@ pub(super) fn explore(
         scope.spawn(|| {
             let order = order;
             std::thread::scope(|scope| {
-                for _ in 0..arguments.jobs(plan.generator.scenario().schedule.is_seeded()) {
+                for _ in 0..cx.options.jobs {
                     scope.spawn(|| workers.work(&order));
                 }
             });
@@ -161,9 +126,9 @@ pub(super) fn explore(
         explorer, explored, ..
     } = workers.shared.into_inner();
     let mut novelty = explorer.finish();
-    novelty.last = novelty.last.map(|run| arguments.shard.number(run));
+    novelty.last = novelty.last.map(|run| cx.options.shard.number(run));
     Explored {
-        rate: workers.progress.rate(),
+        rate: explored.runs as f64 / began.elapsed().as_secs_f64(),
         novelty,
         ..explored
     }
@@ -174,6 +139,7 @@ impl Workers<'_> {
         while let Some(planned) = self.next() {
             let run = planned.run;
             let outcome = self
+                .cx
                 .trial
                 .run(&planned.history, || run >= self.shared.lock().end);
             let found = match outcome {
@@ -193,16 +159,21 @@ impl Workers<'_> {
     }
 
     fn seed(&self, run: u64) -> u64 {
-        self.plan
-            .seed
-            .wrapping_add(self.arguments.shard.number(run))
+        let options = self.cx.options;
+        options.seed.wrapping_add(options.shard.number(run))
     }
 
     fn next(&self) -> Option<Planned> {
         let mut shared = self.shared.lock();
         loop {
             let run = shared.explorer.next_run();
-            if run >= shared.end || self.deadline.is_some_and(|end| Instant::now() >= end) {
+            if run >= shared.end
+                || self
+                    .cx
+                    .options
+                    .deadline
+                    .is_some_and(|end| Instant::now() >= end)
+            {
                 return None;
             }
             match shared.explorer.plan(self.seed(run)) {
@@ -226,22 +197,23 @@ impl Workers<'_> {
             end,
             explored,
         } = &mut *self.shared.lock();
-        let (shard, run) = (self.arguments.shard, planned.run);
+        let shard = self.cx.options.shard;
+        let run = planned.run;
         let origin = match planned.parent {
             Some(parent) => format!("derived from run {}", shard.number(parent)),
             None => format!("seed {}", self.seed(run)),
         };
         let origin = format!("run {} ({origin})", shard.number(run));
         explored.runs += 1;
+        explored.failures += u64::from(outcome.failed.is_some());
         explored.derived += u64::from(planned.parent.is_some());
         explored.slow += usize::from(outcome.was_slow);
         if outcome.was_slow && explored.slow <= MAX_SLOW {
-            keep_slow(
-                self.arguments,
-                &self.seed(run).to_string(),
-                &origin,
-                &planned.history,
-            );
+            self.cx.observer.notify(Event::Slow {
+                seed: Some(self.seed(run)),
+                origin: &origin,
+                history: &planned.history,
+            });
         }
         // A run that fails ends early.
         let skipped = if outcome.failed.is_none() {
@@ -253,21 +225,14 @@ impl Workers<'_> {
             *explored.skipped.entry(skipped).or_default() += 1;
         }
         explored.coverage.merge(outcome.coverage);
-        self.progress
-            .advance(|done, rate| match self.arguments.runs() {
-                Some(runs) => format!(
-                    "{done} of {}, {rate:.1} a second",
-                    plural(shard.share(runs), "run")
-                ),
-                None => format!("{}, {rate:.1} a second", plural(done, "run")),
-            });
+        self.progress.advance(Activity::Exploring);
         let history = planned.history.clone();
         let found = outcome.failed.map(|failed| Found {
             history,
             failed,
             origin,
         });
-        if found.is_some() && self.arguments.finds.is_none() {
+        if found.is_some() && self.ends_at_failure {
             // Later runs cannot change the result.
             *end = run.min(*end);
         }

@@ -1,4 +1,5 @@
-//! Runs one history by `quorate run`, so that the printed scenario reproduces the result.
+//! Runs each history in a `quorate run` of its own. The printed scenario therefore reproduces exactly what the search saw,
+//! and a program that damages its host process ends only one run.
 
 mod interrupt;
 mod result;
@@ -15,14 +16,14 @@ use std::time::Duration;
 
 use nix::sys::memfd::{MFdFlags, memfd_create};
 use parking_lot::RwLock;
-use quorate_cluster::search::History;
+use quorate_programs::{Tail, launch};
 use quorate_scenario::{Coverage, Failure, Observations};
 
 pub use interrupt::Interrupt;
 pub use result::{RunResult, take_standard_output};
 
-use crate::launch;
-use crate::tail::Tail;
+use crate::histories::History;
+use crate::identity::gist;
 
 /// The file from which a run reads its history.
 const SCENARIO: &str = "/dev/stdin";
@@ -32,8 +33,6 @@ const MAX_OUTPUT: usize = 256 << 10;
 
 /// The lines that are shown of a run without a result.
 const LAST_LINES: usize = 20;
-
-const GIST_WORDS: usize = 12;
 
 /// The result of a run.
 #[derive(Debug)]
@@ -90,18 +89,6 @@ impl Failed {
     pub fn first(&self) -> &Failure {
         &self.why[0]
     }
-}
-
-/// The first line of a text that has a word without digits. Each run of other words becomes `#`.
-fn gist(text: &str) -> String {
-    let has_digit = |word: &str| word.contains(|letter: char| letter.is_ascii_digit());
-    let line = text
-        .lines()
-        .find(|line| !line.split_whitespace().all(has_digit));
-    let words = line.unwrap_or_default().split_whitespace();
-    let mut words = Vec::from_iter(words.map(|word| if has_digit(word) { "#" } else { word }));
-    words.dedup();
-    words[..words.len().min(GIST_WORDS)].join(" ")
 }
 
 /// Why a run has no result.

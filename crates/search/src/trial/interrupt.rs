@@ -10,7 +10,7 @@ use nix::sys::signalfd::SignalFd;
 use nix::unistd::Pid;
 use parking_lot::Mutex;
 
-use crate::signals;
+use quorate_programs::signals;
 
 /// The signal stays pending until the search ends. So it is always seen before the result of a run that a terminal has
 /// interrupted too.

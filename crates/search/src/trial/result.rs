@@ -8,7 +8,7 @@ use quorate_scenario::{Check, Coverage, Failure, Observations, Report};
 use quorate_timeline::FailureExcerpt;
 use serde::{Deserialize, Serialize};
 
-use crate::run::Exits;
+use quorate_programs::Exits;
 
 /// The result of a run, as JSON on its standard output.
 #[derive(Debug, Serialize, Deserialize)]

@@ -2,13 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use quorate_cluster::search::{BaseScenario, Explorer, Generator, History, StepKind, shrink};
 use quorate_scenario::{
     Coverage, DaemonState, Nodes, Observations, Operation, Point, PointKind, Scenario,
 };
+use quorate_search::histories::{BaseScenario, Explorer, Generator, History, StepKind, shrink};
 use quorate_testkit::random::{is_long, rounds};
 
-use crate::scenarios::parse;
+fn parse(text: &str) -> Result<Scenario, quorate_scenario::ScenarioError> {
+    Scenario::parse("s.toml", text, &|_| Err("no file".to_owned()))
+}
 
 fn generator(text: &str, kinds: &[StepKind], steps: usize) -> Generator {
     let base = BaseScenario::parse("base.toml", text, &|_| Err("no file".to_owned()));

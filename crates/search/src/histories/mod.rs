@@ -8,7 +8,7 @@
 //! others, 2012): where everything happens, one failure repairs the damage of another before it shows.
 //!
 //! ```
-//! use quorate_cluster::search::{BaseScenario, Generator, StepKind, shrink};
+//! use quorate_search::histories::{BaseScenario, Generator, StepKind, shrink};
 //!
 //! # fn main() -> Result<(), quorate_scenario::ScenarioError> {
 //! let base = BaseScenario::parse("base.toml", "[cluster]\nnodes = 3\n", &|_| Err("no".to_owned()))?;

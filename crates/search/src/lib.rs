@@ -1,0 +1,35 @@
+//! Searches random histories of a cluster for one in which a program fails: the work of `quorate search`.
+//!
+//! Internal to Quorate: any release may change its interface.
+//!
+//! [`Search::run`] is the place to start reading. This crate prints nothing: it tells an [`Observer`] what happens.
+//!
+//! | module | job |
+//! |---|---|
+//! | [`base_scenario`], [`histories`] | generate and simplify histories, without running them |
+//! | [`trial`] | runs one history |
+//! | `explore` | runs many histories in parallel |
+//! | `reduce` | shrinks, replays and confirms a failure |
+//! | `identity` | decides when two finds are the same |
+//! | `campaign`, [`find_text`] | store finds |
+#![forbid(unsafe_code)]
+#![deny(clippy::print_stdout, clippy::print_stderr)]
+
+pub mod base_scenario;
+mod campaign;
+mod explore;
+pub mod find_text;
+pub mod histories;
+mod identity;
+mod observer;
+mod options;
+mod reduce;
+mod search;
+pub mod trial;
+
+pub use campaign::{Campaign, Find, Standing};
+pub use explore::{Explored, Found};
+pub use observer::{Activity, Event, Observer, Progress};
+pub use options::{Options, Shard};
+pub use reduce::{Confirmation, Replays};
+pub use search::Search;

@@ -1,0 +1,76 @@
+//! How long and how a search runs.
+
+use std::ffi::OsString;
+use std::path::PathBuf;
+use std::str::FromStr;
+use std::time::{Duration, Instant};
+
+/// The options of `quorate search` that do not shape its histories.
+#[derive(Clone, Debug)]
+pub struct Options {
+    /// The seed of the first run.
+    pub seed: u64,
+    /// The number of runs of all shards together, if it has a limit.
+    pub runs: Option<u64>,
+    /// The part of those runs to make.
+    pub shard: Shard,
+    /// No history starts after this moment.
+    pub deadline: Option<Instant>,
+    /// The number of parallel runs.
+    pub jobs: usize,
+    /// The real time after which a run counts as hanging.
+    pub timeout: Duration,
+    /// Whether the histories run on real daemons.
+    pub is_real: bool,
+    /// Whether a simulated find is tried on real daemons.
+    pub confirms: bool,
+    /// The options that `quorate run` needs to replay a find.
+    pub replay_options: Vec<OsString>,
+    /// Where to save the nodes' files of the run that fails.
+    pub keep: Option<PathBuf>,
+}
+
+impl Options {
+    /// The number of runs of this shard, if it has a limit.
+    #[must_use]
+    pub fn own_runs(&self) -> Option<u64> {
+        self.runs.map(|runs| self.shard.share(runs))
+    }
+}
+
+/// The part of a search that one job makes.
+#[derive(Clone, Copy, Debug)]
+pub struct Shard {
+    /// From 0.
+    index: u64,
+    count: u64,
+}
+
+impl FromStr for Shard {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let numbers = text
+            .split_once('/')
+            .map(|(one, all)| (one.parse::<u32>(), all.parse()));
+        match numbers {
+            Some((Ok(one), Ok(all))) if (1..=all).contains(&one) => Ok(Self {
+                index: u64::from(one) - 1,
+                count: all.into(),
+            }),
+            _ => Err("expected a job from 1 and the number of jobs, as in 3/20"),
+        }
+    }
+}
+
+impl Shard {
+    /// Its part of this number of runs.
+    fn share(self, runs: u64) -> u64 {
+        runs.saturating_sub(self.index).div_ceil(self.count)
+    }
+
+    /// The number that one of its runs has in the whole search.
+    pub(crate) fn number(self, run: u64) -> u64 {
+        run.wrapping_mul(self.count).wrapping_add(self.index)
+    }
+}

@@ -1,0 +1,161 @@
+//! The course of a search.
+
+use crate::campaign::{Campaign, Find};
+use crate::explore::{Explored, Found, explore};
+use crate::histories::Generator;
+use crate::observer::{Event, Observer};
+use crate::options::Options;
+use crate::reduce::{self, Likeness};
+use crate::trial::{Stop, Trial};
+
+/// What every part of a search needs to run histories.
+#[derive(Clone, Copy)]
+pub(crate) struct Context<'a> {
+    pub(crate) options: &'a Options,
+    pub(crate) trial: &'a Trial,
+    pub(crate) observer: &'a dyn Observer,
+}
+
+/// A search. Its results are valid however it has stopped.
+pub struct Search<'a> {
+    cx: Context<'a>,
+    generator: Generator,
+    /// With a campaign, the search stores each distinct failure and continues.
+    campaign: Option<Campaign>,
+    /// What the random histories have covered, if they have begun.
+    pub explored: Option<Explored>,
+    /// Without a campaign: the first failure, as far as it has been shrunk.
+    pub found: Option<Found>,
+}
+
+impl<'a> Search<'a> {
+    /// A search that has not begun.
+    pub fn new(
+        generator: Generator,
+        campaign: Option<Campaign>,
+        options: &'a Options,
+        trial: &'a Trial,
+        observer: &'a dyn Observer,
+    ) -> Self {
+        let cx = Context {
+            options,
+            trial,
+            observer,
+        };
+        Self {
+            cx,
+            generator,
+            campaign,
+            explored: None,
+            found: None,
+        }
+    }
+
+    /// The finds of the campaign, stored and new.
+    #[must_use]
+    pub fn finds(&self) -> &[Find] {
+        self.campaign
+            .as_ref()
+            .map_or(&[], |campaign| &campaign.finds)
+    }
+
+    /// Whether a history or a stored find has failed.
+    #[must_use]
+    pub fn has_failure(&self) -> bool {
+        self.found.is_some() || self.finds().iter().any(|find| find.failed().is_some())
+    }
+
+    /// Runs the stored finds, then the history without steps, then random histories, and reduces what fails.
+    ///
+    /// # Errors
+    ///
+    /// If a signal or a fault of the machine ends the search early.
+    pub fn run(&mut self) -> Result<(), Stop> {
+        let cx = self.cx;
+        if let Some(campaign) = &mut self.campaign {
+            campaign.try_stored(cx)?;
+        }
+        if let Some(found) = self.run_without_steps()? {
+            if let Some(campaign) = &mut self.campaign {
+                return campaign.add(cx, found);
+            }
+            let found = self.found.insert(found);
+            if !found.failed.hung {
+                reduce::replay(cx, found)?;
+            }
+            return keep(cx, found);
+        }
+        self.explore()?;
+        let Some(found) = &mut self.found else {
+            return Ok(());
+        };
+        reduce::shrink_failure(cx, found, Likeness::Failure)?;
+        reduce::replay(cx, found)?;
+        if cx.options.confirms {
+            reduce::confirm(cx, found)?;
+        }
+        cx.observer.notify(Event::Reduced(&found.failed));
+        keep(cx, found)
+    }
+
+    /// If this run passes, the generator learns from it which calls the programs make.
+    fn run_without_steps(&mut self) -> Result<Option<Found>, Stop> {
+        const ORIGIN: &str = "the history without steps";
+
+        let history = self.generator.nothing();
+        let outcome = self.cx.trial.run(&history, || false)?;
+        if outcome.was_slow {
+            self.cx.observer.notify(Event::Slow {
+                seed: None,
+                origin: ORIGIN,
+                history: &history,
+            });
+        }
+        let Some(failed) = outcome.failed else {
+            self.generator.learn(&outcome.coverage);
+            return Ok(None);
+        };
+        self.cx.observer.notify(Event::FailsWithoutSteps(&failed));
+        Ok(Some(Found {
+            history,
+            failed,
+            origin: ORIGIN.to_owned(),
+        }))
+    }
+
+    fn explore(&mut self) -> Result<(), Stop> {
+        let cx = self.cx;
+        cx.observer.notify(Event::Exploring);
+        let ends_at_failure = self.campaign.is_none();
+        let mut explored = explore(cx, &self.generator, ends_at_failure, |new| {
+            match &mut self.campaign {
+                Some(campaign) => campaign.add(cx, new)?,
+                None => _ = self.found.get_or_insert(new),
+            }
+            Ok(())
+        });
+        let result = explored.stop.take().map_or(Ok(()), Err);
+        if matches!(result, Err(Stop::Broken(_))) && explored.failures == 0 {
+            return result;
+        }
+        for kind in self.generator.operations() {
+            explored.coverage.operations.add(kind, 0);
+        }
+        let explored = self.explored.insert(explored);
+        cx.observer.notify(Event::Explored(explored));
+        cx.observer.notify(match &self.found {
+            Some(found) => Event::Failed(found),
+            None => Event::Completed(explored, &self.generator),
+        });
+        result
+    }
+}
+
+/// Runs the history that was found once more, to save the nodes' files.
+fn keep(cx: Context<'_>, found: &Found) -> Result<(), Stop> {
+    if let Some(directory) = &cx.options.keep {
+        cx.trial
+            .run_with(&found.history, &["--keep".into(), directory.into()])?;
+    }
+    Ok(())
+}
