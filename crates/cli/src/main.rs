@@ -17,6 +17,7 @@ mod help;
 mod json;
 mod observer;
 mod output;
+mod program_arguments;
 mod property_arguments;
 mod real;
 mod record;

@@ -1,12 +1,10 @@
 //! The arguments of `quorate run`.
 
-use std::borrow::Cow;
-use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use quorate_cluster::replay::{Deviation, Replay, replay};
-use quorate_engine::{Compat, NodeId};
+use quorate_engine::Compat;
 use quorate_programs::{Debugging, Ending, Spec, specs, validate_keep};
 use quorate_scenario::log::LogEvent;
 use quorate_scenario::{Allowed, NodeNames, Operation, Program, Scenario};
@@ -15,6 +13,7 @@ use super::debug::DebugArguments;
 use crate::cluster_arguments::ClusterArguments;
 use crate::confinement::Confinement;
 use crate::files::{named_by, validate_outputs};
+use crate::program_arguments::{Command, Placement, ProgramArguments};
 use crate::property_arguments::PropertyArguments;
 use crate::real::RealArguments;
 use crate::values;
@@ -34,12 +33,8 @@ pub(crate) struct Arguments {
     /// Replay a recording made by `quorate record`
     #[arg(long, value_name = "FILE", conflicts_with_all = ["nodes", "config", "scenario", "seed", "real"])]
     replay: Option<PathBuf>,
-    /// The node of the program [default: the first, or the recorded one]. Several, or 'all', make it a [[program]]
-    #[arg(long, value_name = "NODES")]
-    node: Option<String>,
-    /// Run another program on these nodes; its command ends at the next --on or --
-    #[arg(long, value_name = "NODE> -- <COMMAND")]
-    on: Option<String>,
+    #[command(flatten)]
+    programs: ProgramArguments,
     /// How virtual time advances [default: idle with a scenario, a recording or several nodes, otherwise real]
     #[arg(long, value_enum, conflicts_with = "real")]
     pace: Option<Pace>,
@@ -76,9 +71,6 @@ pub(crate) struct Arguments {
     /// The caller has confined this process or warned, and reads the result from standard output
     #[arg(long, hide = true)]
     pub(super) in_search: bool,
-    /// The program and its arguments, in place of the scenario's [main]
-    #[arg(last = true, value_name = "PROGRAM")]
-    words: Vec<OsString>,
 }
 
 const HELP: &str = "\
@@ -141,13 +133,6 @@ impl From<Pace> for quorate_schedule::Pace {
     }
 }
 
-/// A program and its node.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Command {
-    pub(crate) node: NodeId,
-    pub(crate) words: Vec<OsString>,
-}
-
 /// What to run, after all files have been read.
 #[derive(Debug)]
 pub(super) struct Plan {
@@ -185,51 +170,27 @@ impl Arguments {
         };
         self.properties.add_to(&mut scenario.properties)?;
         scenario.timeout = self.timeout.or(scenario.timeout);
-        let (known, names) = (scenario.nodes(), NodeNames::of_config(&scenario.config));
-        let named = self
-            .node
-            .as_ref()
-            .map(|word| names.list_or_all(word, &known));
-        let named = named
-            .transpose()
-            .map_err(|error| format!("--node {error}"))?
-            .unwrap_or_default();
-        // A configuration without nodes is refused when it is read.
-        let stored = scenario.main.clone();
-        let main = named
-            .first()
-            .copied()
-            .or(recorded)
-            .or(stored.as_ref().and_then(|main| main.node));
-        let main = main.or(known.first().copied()).unwrap_or(NodeId(1));
-        let (mut own, others) = commands(&self.words, self.on.as_deref(), &names)?;
-        let mut directory = None;
-        if own.is_empty() {
-            own = stored.as_ref().map_or(&[], |main| &main.words);
-            directory = self.cluster.directory(&scenario);
-        }
-        let nodes = named.iter().map(|node| ("--node", node));
-        let mut nodes = nodes.chain(others.iter().map(|command| ("--on", &command.node)));
-        if let Some((option, node)) = nodes.find(|(_, node)| !known.contains(node)) {
-            return Err(format!(
-                "{option} {node}: node {node} is not in the cluster"
-            ));
-        }
+        let names = NodeNames::of_config(&scenario.config);
+        let Placement {
+            words,
+            is_typed,
+            node: main,
+            list,
+            others,
+        } = self.programs.place(&scenario, recorded)?;
+        let directory = if is_typed {
+            None
+        } else {
+            self.cluster.directory(&scenario)
+        };
         let mut foreground = Vec::new();
-        if self
-            .node
-            .as_ref()
-            .is_some_and(|word| names.node(word).is_err())
-        {
-            if own.is_empty() {
-                return Err("--node: several nodes require a program, after --".to_owned());
-            }
-            scenario.add_program(Program::new(own.to_vec(), named));
+        if let Some(nodes) = list {
+            scenario.add_program(Program::new(words, nodes));
             for Command { node, words } in others {
                 scenario.add_program(Program::new(words, vec![node]));
             }
         } else {
-            foreground.extend((!own.is_empty()).then(|| Spec::foreground(main, own.to_vec())));
+            foreground.extend((!words.is_empty()).then(|| Spec::foreground(main, words)));
             foreground.extend(
                 others
                     .into_iter()
@@ -265,7 +226,7 @@ impl Arguments {
             corosync: self.real.corosync(&scenario)?,
             ending: Ending {
                 node: main,
-                stops_at_end: self.stop_at_end || stored.is_some(),
+                stops_at_end: self.stop_at_end || scenario.main.is_some(),
                 allows_no_connection: self.cluster.has_scenario()
                     && scenario.allow.contains(&Allowed::NoConnection),
                 has_second_run: self.check_determinism,
@@ -297,100 +258,5 @@ impl Arguments {
         replay.scenario.date = began;
         replay.scenario.libraries = self.cluster.libraries(&replay.scenario);
         Ok(replay)
-    }
-}
-
-/// Splits the words after the first `--` into the main program's and the other commands. `on` is the node of the
-/// first one, unless that is the main program.
-pub(crate) fn commands<'a>(
-    words: &'a [OsString],
-    on: Option<&str>,
-    names: &NodeNames,
-) -> Result<(&'a [OsString], Vec<Command>), String> {
-    let mut others = Vec::new();
-    let mut node = on.map(Cow::from);
-    let mut rest = words;
-    while let Some(here) = node {
-        let end = rest.iter().position(|word| word == "--" || word == "--on");
-        let (command, further) = rest.split_at(end.unwrap_or(rest.len()));
-        if command.is_empty() {
-            return Err(format!(
-                "--on {here}: expected a command, as in --on {here} -- COMMAND"
-            ));
-        }
-        for id in names.list(&here).map_err(|error| format!("--on {error}"))? {
-            let (node, words) = (NodeId(id), command.to_vec());
-            others.push(Command { node, words });
-        }
-        (node, rest) = match further {
-            [] => (None, further),
-            [on, number, dashes, rest @ ..] if on == "--on" && dashes == "--" => {
-                (Some(number.to_string_lossy()), rest)
-            }
-            [on, ..] if on == "--on" => {
-                return Err(
-                    "--on: expected a node and a command, as in --on NODE -- COMMAND".to_owned(),
-                );
-            }
-            [_, rest @ ..] => (None, rest),
-        };
-    }
-    Ok((rest, others))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn parse(text: &str, on: Option<u32>) -> Result<Vec<(u32, String)>, String> {
-        let words: Vec<OsString> = text.split_whitespace().map(OsString::from).collect();
-        let on = on.map(|node| node.to_string());
-        let (own, others) = commands(&words, on.as_deref(), &NodeNames::default())?;
-        let main = Command {
-            node: NodeId(1),
-            words: own.to_vec(),
-        };
-        let shown = (!own.is_empty())
-            .then_some(main)
-            .into_iter()
-            .chain(others)
-            .map(|command| {
-                let words = command.words.join(std::ffi::OsStr::new(" "));
-                (command.node.0, words.into_string().unwrap())
-            });
-        Ok(shown.collect())
-    }
-
-    #[test]
-    fn commands_are_split_at_on_and_dashes() {
-        let is = |text: &str, on, expected: &[(u32, &str)]| {
-            let expected: Vec<_> = expected
-                .iter()
-                .map(|(n, c)| (*n, (*c).to_owned()))
-                .collect();
-            assert_eq!(parse(text, on), Ok(expected), "{text}");
-        };
-        is("", None, &[]);
-        is("a -- b --on 2 -- c", None, &[(1, "a -- b --on 2 -- c")]);
-        is("a b", Some(2), &[(2, "a b")]);
-        is("a b -- c -- d", Some(2), &[(1, "c -- d"), (2, "a b")]);
-        let three = [(1, "c"), (2, "a"), (3, "b -x")];
-        is("a --on 3 -- b -x -- c", Some(2), &three);
-        is("a --on 3 -- b", Some(2), &[(2, "a"), (3, "b")]);
-    }
-
-    #[test]
-    fn commands_without_program_or_node_are_refused() {
-        for text in [
-            "",
-            "-- a",
-            "a --on",
-            "a --on 3",
-            "a --on 3 b",
-            "a --on x -- b",
-            "a --on 3 --",
-        ] {
-            assert!(parse(text, Some(2)).is_err(), "{text}");
-        }
     }
 }

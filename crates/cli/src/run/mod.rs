@@ -11,8 +11,8 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+pub(crate) use arguments::Arguments;
 use arguments::Plan;
-pub(crate) use arguments::{Arguments, commands};
 use determinism::Trace;
 pub(crate) use event_log::EventLog;
 use nix::sys::prctl::set_child_subreaper;

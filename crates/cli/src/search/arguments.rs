@@ -1,20 +1,18 @@
 //! The arguments of `quorate search`.
 
-use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use quorate_engine::NodeId;
-use quorate_scenario::{Main, NodeNames, Program, Scenario};
+use quorate_scenario::{Main, Program, Scenario};
 use quorate_search::histories::{BaseScenario, Generator, HistoryCheck, StepKind};
 use quorate_search::{Options, Shard, base_scenario};
 
 use crate::cluster_arguments::{ClusterArguments, Loaded};
 use crate::confinement::Confinement;
 use crate::files::{examine_output, named_by, validate_outputs};
+use crate::program_arguments::{Placement, ProgramArguments};
 use crate::property_arguments::PropertyArguments;
 use crate::real::RealArguments;
-use crate::run;
 use crate::values;
 
 /// Search for a cluster history that makes a program fail.
@@ -30,12 +28,8 @@ pub(crate) struct Arguments {
     pub(super) cluster: ClusterArguments,
     #[command(flatten)]
     pub(super) real: RealArguments,
-    /// The nodes of the program: one, a list, or all [default: the first]
-    #[arg(long, value_name = "NODES")]
-    node: Option<String>,
-    /// Run another program on these nodes; its command ends at the next --on or --
-    #[arg(long, value_name = "NODES> -- <COMMAND")]
-    on: Option<String>,
+    #[command(flatten)]
+    programs: ProgramArguments,
     #[command(flatten)]
     properties: PropertyArguments,
     /// Save the directories of the nodes and of the run that fails
@@ -91,9 +85,6 @@ pub(crate) struct Arguments {
     pub(super) junit: Option<PathBuf>,
     #[command(flatten)]
     pub(super) confinement: Confinement,
-    /// The program and its arguments, in place of the scenario's [main]
-    #[arg(last = true, value_name = "PROGRAM")]
-    words: Vec<OsString>,
 }
 
 const HELP: &str = "\
@@ -164,7 +155,10 @@ impl Arguments {
         } = self.cluster.read()?;
         let mut table = base_scenario::table(&scenario, &text, files, self.cluster.compat())?;
         self.properties.add_to(&mut scenario.properties)?;
-        let (node, main, programs) = self.programs(&scenario)?;
+        let placement = self.programs.place(&scenario, None)?;
+        let node = placement.node;
+        let has_typed_program = placement.is_typed || !placement.others.is_empty();
+        let (main, programs) = as_keys(placement, &scenario);
         if main.is_none() && programs.is_empty() && scenario.programs.is_empty() {
             return Err(
                 "expected -- PROGRAM, or a scenario with [[program]] or [main]; see --help"
@@ -217,11 +211,11 @@ impl Arguments {
         }
         Ok(Plan {
             generator,
-            directory: self
-                .words
-                .is_empty()
-                .then(|| self.cluster.directory(&scenario))
-                .flatten(),
+            directory: if has_typed_program {
+                None
+            } else {
+                self.cluster.directory(&scenario)
+            },
         })
     }
 
@@ -264,61 +258,6 @@ impl Arguments {
             replay_options,
             keep: self.keep.clone(),
         }
-    }
-
-    /// The first node of the program, the main program if there is just one on one node, and the others.
-    fn programs(
-        &self,
-        scenario: &Scenario,
-    ) -> Result<(NodeId, Option<Main>, Vec<Program>), String> {
-        let stored = scenario.main.as_ref();
-        let (all, names) = (scenario.nodes(), NodeNames::of_config(&scenario.config));
-        let nodes = match &self.node {
-            Some(word) => names
-                .list_or_all(word, &all)
-                .map_err(|error| format!("--node {error}"))?,
-            None => Vec::from_iter(stored.and_then(|main| main.node).or(all.first().copied())),
-        };
-        let (own, others) = run::commands(&self.words, self.on.as_deref(), &names)?;
-        let own = match stored {
-            Some(main) if own.is_empty() => &main.words,
-            _ => own,
-        };
-        let named = nodes.iter().map(|node| ("--node", node));
-        let mut named = named.chain(others.iter().map(|other| ("--on", &other.node)));
-        if let Some((option, node)) = named.find(|(_, node)| !all.contains(node)) {
-            return Err(format!("{option} {node}: is not in the cluster"));
-        }
-        // A configuration without nodes is refused when it is read.
-        let first = nodes.first().copied().unwrap_or(NodeId(1));
-        let is_list = self
-            .node
-            .as_ref()
-            .is_some_and(|word| names.node(word).is_err());
-        if is_list && own.is_empty() {
-            return Err("--node: several nodes require a program, after --".to_owned());
-        }
-        let (mut main, mut programs) = (None, Vec::new());
-        let is_alone = others.is_empty() && scenario.programs.is_empty();
-        match own.to_vec() {
-            words if words.is_empty() => {}
-            words if !is_list && (is_alone || stored.is_some()) => {
-                main = Some(Main {
-                    words,
-                    node: (all.first() != Some(&first)).then_some(first),
-                })
-            }
-            words => programs.push(Program::new(words, nodes)),
-        }
-        for other in others {
-            match programs.last_mut() {
-                Some(last) if last.words == other.words && !last.nodes.contains(&other.node) => {
-                    last.nodes.push(other.node)
-                }
-                _ => programs.push(Program::new(other.words, vec![other.node])),
-            }
-        }
-        Ok((first, main, programs))
     }
 
     /// The kinds of steps that are possible with this scenario and these daemons.
@@ -388,4 +327,36 @@ impl Arguments {
         };
         self.jobs.map_or(default, usize::from)
     }
+}
+
+/// The programs of the command line as `[main]` and `[[program]]`, because a find must contain them. A scenario has no key
+/// for the further main programs that `--on` means in `run`, so several programs are each a `[[program]]`.
+fn as_keys(placement: Placement, scenario: &Scenario) -> (Option<Main>, Vec<Program>) {
+    let Placement {
+        words,
+        node,
+        list,
+        others,
+        ..
+    } = placement;
+    let is_alone = others.is_empty() && scenario.programs.is_empty();
+    let mut main = None;
+    let mut programs = Vec::new();
+    match list {
+        _ if words.is_empty() => {}
+        None if is_alone || scenario.main.is_some() => {
+            let node = (scenario.nodes().first() != Some(&node)).then_some(node);
+            main = Some(Main { words, node });
+        }
+        list => programs.push(Program::new(words, list.unwrap_or(vec![node]))),
+    }
+    for other in others {
+        match programs.last_mut() {
+            Some(last) if last.words == other.words && !last.nodes.contains(&other.node) => {
+                last.nodes.push(other.node)
+            }
+            _ => programs.push(Program::new(other.words, vec![other.node])),
+        }
+    }
+    (main, programs)
 }
