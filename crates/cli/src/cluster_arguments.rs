@@ -18,33 +18,55 @@ use quorate_schedule::Pace;
 pub(crate) struct ClusterArguments {
     /// The number of nodes, up to 2000 [default: 3]; corosync supports 384
     #[arg(long, value_name = "N", conflicts_with_all = ["config", "scenario"],
-          value_parser = clap::value_parser!(u32).range(1..=2000))]
+          value_parser = clap::value_parser!(u32).range(1..=2000), help_heading = "Cluster")]
     nodes: Option<u32>,
     /// Use the nodes and settings of this corosync.conf
-    #[arg(long, value_name = "FILE", conflicts_with = "scenario")]
+    #[arg(
+        long,
+        value_name = "FILE",
+        conflicts_with = "scenario",
+        help_heading = "Cluster"
+    )]
     config: Option<PathBuf>,
     /// Resolve the host names in corosync.conf with this file first; it has the form of /etc/hosts
-    #[arg(long, value_name = "FILE", requires = "config")]
+    #[arg(
+        long,
+        value_name = "FILE",
+        requires = "config",
+        help_heading = "Cluster",
+        hide_short_help = true
+    )]
     hosts: Option<PathBuf>,
     /// Accept a corosync.conf of other machines: make up addresses for unknown host names, and
     /// do not require the key, directories and users that it names
-    #[arg(long, requires = "config")]
+    #[arg(
+        long,
+        requires = "config",
+        help_heading = "Cluster",
+        hide_short_help = true
+    )]
     other_machine: bool,
     /// Run a scenario, see quorate-scenario(5)
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Cluster")]
     scenario: Option<PathBuf>,
     /// The random seed
-    #[arg(long, value_name = "SEED")]
+    #[arg(long, value_name = "SEED", help_heading = "Cluster")]
     seed: Option<u64>,
     /// Reproduce defects of corosync: uint8-quorum, lost-tracking, wrapping-votes, no-extra-info, or
     /// corosync-3.1 for all
-    #[arg(long, value_name = "WORD", value_delimiter = ',')]
+    #[arg(
+        long,
+        value_name = "WORD",
+        value_delimiter = ',',
+        help_heading = "Cluster",
+        hide_short_help = true
+    )]
     compat: Vec<String>,
     /// Admit the users of the uidgid section, like corosync; requires root
-    #[arg(long)]
+    #[arg(long, help_heading = "Cluster", hide_short_help = true)]
     allow_users: bool,
     /// The client libraries of programs: installed, and Quorate's where those are missing; or quorate
-    #[arg(long, value_name = "WHICH")]
+    #[arg(long, value_name = "WHICH", help_heading = "Cluster")]
     libraries: Option<Libraries>,
 }
 

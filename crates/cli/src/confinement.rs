@@ -13,7 +13,7 @@ const ESCAPING: &str = "static and set-user-ID programs, and those of sudo, can 
 #[derive(Clone, Copy, Debug, Default, clap::Args)]
 pub(crate) struct Confinement {
     /// Let static and set-user-ID programs reach a corosync of this machine; makes sudo work
-    #[arg(long)]
+    #[arg(long, help_heading = "Programs", hide_short_help = true)]
     no_confine: bool,
 }
 

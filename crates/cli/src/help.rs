@@ -1,34 +1,11 @@
-//! Lays out `-h` and `--help`: groups the options, and fits the texts after them to the terminal.
+//! Fits the texts after the options of `--help` to the terminal.
 //!
 //! clap breaks each line that is too long by itself. That leaves half lines in text that has line breaks already, and loses the columns of tables.
 
 use clap::Command;
 
-/// The options of `run` and `search` by heading: those that the guides use, and those that only `--help` has.
-const GROUPS: [(&str, &str, &str); 6] = [
-    (
-        "Cluster",
-        "nodes config scenario seed real replay libraries",
-        "hosts other-machine compat allow-users corosync pace",
-    ),
-    ("Programs", "node stop-at-end timeout", "on no-confine"),
-    (
-        "Properties",
-        "invariant progress eventually",
-        "within all-nodes check always",
-    ),
-    (
-        "Histories",
-        "runs duration operations shard",
-        "steps faults jobs",
-    ),
-    (
-        "Results",
-        "output finds confirm log keep junit quiet",
-        "tap",
-    ),
-    ("Debugging", "debug debugger", "check-determinism"),
-];
+/// Ends the `-h` of a subcommand that shows only the options which the guides use.
+pub(crate) const MORE: &str = "--help has all options, the exit statuses and examples.";
 
 /// A paragraph, a row of a table, or an example.
 struct Item {
@@ -40,28 +17,7 @@ struct Item {
 
 /// The command with all help texts in the terminal's width.
 pub(crate) fn fitted(command: Command) -> Command {
-    let command = command.mut_subcommands(|it| match it.get_name() {
-        "run" | "search" => grouped(it),
-        _ => it,
-    });
     fit(command, crate::output::width())
-}
-
-/// clap orders headings as their first options, and moves an option to the end when it is changed.
-fn grouped(mut command: Command) -> Command {
-    for (heading, common, rare) in GROUPS {
-        for (order, name) in common.split(' ').chain(rare.split(' ')).enumerate() {
-            let (id, is_rare) = (name.replace('-', "_"), order >= common.split(' ').count());
-            if command.get_arguments().any(|it| *it.get_id() == id) {
-                command = command.mut_arg(id, |it| {
-                    it.help_heading(heading)
-                        .display_order(order)
-                        .hide_short_help(is_rare)
-                });
-            }
-        }
-    }
-    command.after_help("--help has all options, the exit statuses and examples.")
 }
 
 fn fit(mut command: Command, width: usize) -> Command {

@@ -9,10 +9,15 @@ use quorate_scenario::{NodeNames, Scenario};
 #[derive(Debug, clap::Args)]
 pub(crate) struct ProgramArguments {
     /// The node of the program [default: the first, or the recorded one]. Several, or 'all', make it a [[program]]
-    #[arg(long, value_name = "NODES")]
+    #[arg(long, value_name = "NODES", help_heading = "Programs")]
     node: Option<String>,
     /// Run another program on these nodes; its command ends at the next --on or --
-    #[arg(long, value_name = "NODES> -- <COMMAND")]
+    #[arg(
+        long,
+        value_name = "NODES> -- <COMMAND",
+        help_heading = "Programs",
+        hide_short_help = true
+    )]
     on: Option<String>,
     /// The program and its arguments, in place of the scenario's [main]
     #[arg(last = true, value_name = "PROGRAM")]

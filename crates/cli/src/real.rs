@@ -9,10 +9,16 @@ use quorate_scenario::{Scenario, SimulatedOnly};
 #[derive(Debug, clap::Args)]
 pub(crate) struct RealArguments {
     /// Run the installed corosync on each node, in namespaces and in real time; needs no root
-    #[arg(long, conflicts_with_all = ["compat", "allow_users"])]
+    #[arg(long, conflicts_with_all = ["compat", "allow_users"], help_heading = "Cluster")]
     pub(crate) real: bool,
     /// The corosync of --real [default: the one in PATH]
-    #[arg(long, value_name = "FILE", requires = "real")]
+    #[arg(
+        long,
+        value_name = "FILE",
+        requires = "real",
+        help_heading = "Cluster",
+        hide_short_help = true
+    )]
     pub(crate) corosync: Option<PathBuf>,
 }
 

@@ -24,45 +24,61 @@ use crate::values;
 /// QUORATE_RUN_DIR and LD_PRELOAD, so those linked with corosync's own libraries work unmodified. The
 /// programs start when all nodes have formed a cluster, unless a scenario says otherwise.
 #[derive(Debug, clap::Args)]
-#[command(after_long_help = HELP)]
+#[command(after_help = crate::help::MORE, after_long_help = HELP)]
 pub(crate) struct Arguments {
     #[command(flatten)]
     pub(super) cluster: ClusterArguments,
     #[command(flatten)]
     pub(super) real: RealArguments,
     /// Replay a recording made by `quorate record`
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["nodes", "config", "scenario", "seed", "real"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["nodes", "config", "scenario", "seed", "real"], help_heading = "Cluster")]
     replay: Option<PathBuf>,
     #[command(flatten)]
     programs: ProgramArguments,
     /// How virtual time advances [default: idle with a scenario, a recording or several nodes, otherwise real]
-    #[arg(long, value_enum, conflicts_with = "real")]
+    #[arg(
+        long,
+        value_enum,
+        conflicts_with = "real",
+        help_heading = "Cluster",
+        hide_short_help = true
+    )]
     pace: Option<Pace>,
     #[command(flatten)]
     properties: PropertyArguments,
     /// Keep QUORATE_NODE_DIR and QUORATE_SHARED_DIR in this directory, as nodeN and shared
-    #[arg(long, value_name = "DIRECTORY")]
+    #[arg(long, value_name = "DIRECTORY", help_heading = "Results")]
     pub(super) keep: Option<PathBuf>,
     /// Send SIGTERM to the programs when the scenario is over and they are idle
-    #[arg(long)]
+    #[arg(long, help_heading = "Programs")]
     stop_at_end: bool,
     /// Terminate the programs after this much real time, as a failed expectation; a number is seconds
-    #[arg(long, value_name = "TIME", value_parser = values::timeout)]
+    #[arg(long, value_name = "TIME", value_parser = values::timeout, help_heading = "Programs")]
     timeout: Option<Duration>,
     /// Write all events to a file, as JSON lines
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Results")]
     pub(super) log: Option<PathBuf>,
     /// Run twice with --pace idle and compare the events
-    #[arg(long, conflicts_with = "real")]
+    #[arg(
+        long,
+        conflicts_with = "real",
+        help_heading = "Debugging",
+        hide_short_help = true
+    )]
     check_determinism: bool,
     /// Write the results as TAP 13
-    #[arg(long, value_name = "FILE")]
+    #[arg(
+        long,
+        value_name = "FILE",
+        help_heading = "Results",
+        hide_short_help = true
+    )]
     pub(super) tap: Option<PathBuf>,
     /// Write the results as JUnit XML
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Results")]
     pub(super) junit: Option<PathBuf>,
     /// Do not print events
-    #[arg(long, short)]
+    #[arg(long, short, help_heading = "Results")]
     pub(super) quiet: bool,
     #[command(flatten)]
     pub(super) confinement: Confinement,

@@ -12,12 +12,17 @@ pub(super) struct DebugArguments {
     ///
     /// The cluster waits at a breakpoint, and --timeout does not count. NODE:NAME selects one of several programs, or
     /// the process with this executable.
-    #[arg(long, value_name = "NODE[@TIME]", conflicts_with_all = ["real", "check_determinism"])]
+    #[arg(long, value_name = "NODE[@TIME]", conflicts_with_all = ["real", "check_determinism"], help_heading = "Debugging")]
     debug: Option<String>,
     /// The debugger and its options [default: gdb]
     ///
     /// It gets '-p PID', or the process id in place of {}.
-    #[arg(long, value_name = "COMMAND", requires = "debug")]
+    #[arg(
+        long,
+        value_name = "COMMAND",
+        requires = "debug",
+        help_heading = "Debugging"
+    )]
     debugger: Option<String>,
 }
 

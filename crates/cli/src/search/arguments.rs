@@ -22,7 +22,7 @@ use crate::values;
 /// partitions are quorate at once. Then shrinks the history while the program fails in the same way, and
 /// prints it as a scenario for 'quorate run'.
 #[derive(Debug, clap::Args)]
-#[command(after_long_help = HELP)]
+#[command(after_help = crate::help::MORE, after_long_help = HELP)]
 pub(crate) struct Arguments {
     #[command(flatten)]
     pub(super) cluster: ClusterArguments,
@@ -32,56 +32,72 @@ pub(crate) struct Arguments {
     programs: ProgramArguments,
     #[command(flatten)]
     properties: PropertyArguments,
-    /// Save the directories of the nodes and of the run that fails
-    #[arg(long, value_name = "DIRECTORY")]
-    pub(super) keep: Option<PathBuf>,
     /// The maximum number of runs [default: 1000; with --duration, no limit]
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", help_heading = "Histories")]
     runs: Option<u64>,
     /// Start no further history after this real time, as in 8h
-    #[arg(long, value_name = "TIME", value_parser = values::timeout)]
+    #[arg(long, value_name = "TIME", value_parser = values::timeout, help_heading = "Histories")]
     pub(super) duration: Option<Duration>,
     /// Continue after a failure, and keep each distinct one in this directory; try those that it has first
-    #[arg(long, value_name = "DIRECTORY", conflicts_with_all = ["output", "keep"])]
+    #[arg(long, value_name = "DIRECTORY", conflicts_with_all = ["output", "keep"], help_heading = "Results")]
     pub(super) finds: Option<PathBuf>,
     /// Make only every Nth run, as job I of N that search with the same options
     #[arg(
         long,
         value_name = "I/N",
         default_value = "1/1",
-        hide_default_value = true
+        hide_default_value = true,
+        help_heading = "Histories"
     )]
     pub(super) shard: Shard,
     /// Run a find on real daemons, and say how often it fails there
-    #[arg(long, conflicts_with_all = ["real", "allow_users"])]
+    #[arg(long, conflicts_with_all = ["real", "allow_users"], help_heading = "Results")]
     pub(super) confirm: bool,
     /// The maximum number of steps in a history
     #[arg(long, value_name = "N", default_value_t = 12,
-          value_parser = clap::value_parser!(u16).range(1..=1000))]
+          value_parser = clap::value_parser!(u16).range(1..=1000), help_heading = "Histories", hide_short_help = true)]
     steps: u16,
     /// The operations in a history, as in 'default,lose_writes' or 'all'; --help lists them
-    #[arg(long, value_name = "KIND", value_delimiter = ',')]
+    #[arg(
+        long,
+        value_name = "KIND",
+        value_delimiter = ',',
+        help_heading = "Histories"
+    )]
     operations: Vec<String>,
     /// Add faults of busy daemons: CS_ERR_TRY_AGAIN, late replies, late events
-    #[arg(long, conflicts_with = "real")]
+    #[arg(
+        long,
+        conflicts_with = "real",
+        help_heading = "Histories",
+        hide_short_help = true
+    )]
     faults: bool,
     /// A shell command that must exit with 0 at the end of every history, within 10 s of virtual time
-    #[arg(long, value_name = "COMMAND", value_parser = values::command)]
+    #[arg(long, value_name = "COMMAND", value_parser = values::command, help_heading = "Properties", hide_short_help = true)]
     check: Option<String>,
     /// Run --check after every step, while corosync runs on the program's node
-    #[arg(long, requires = "check")]
+    #[arg(
+        long,
+        requires = "check",
+        help_heading = "Properties",
+        hide_short_help = true
+    )]
     always: bool,
     /// The number of parallel runs [default: by the number of processors; 1 with --check]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024))]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024), help_heading = "Histories", hide_short_help = true)]
     jobs: Option<u16>,
     /// The real time after which a run counts as hanging; a number is seconds [with --real: 600]
-    #[arg(long, value_name = "TIME", default_value = "30", default_value_if("real", "true", "600"), value_parser = values::timeout)]
+    #[arg(long, value_name = "TIME", default_value = "30", default_value_if("real", "true", "600"), value_parser = values::timeout, help_heading = "Programs")]
     pub(super) timeout: Duration,
     /// Write the scenario to a file instead of standard output
-    #[arg(long, short, value_name = "FILE")]
+    #[arg(long, short, value_name = "FILE", help_heading = "Results")]
     pub(super) output: Option<PathBuf>,
+    /// Save the directories of the nodes and of the run that fails
+    #[arg(long, value_name = "DIRECTORY", help_heading = "Results")]
+    pub(super) keep: Option<PathBuf>,
     /// Write the result as JUnit XML
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Results")]
     pub(super) junit: Option<PathBuf>,
     #[command(flatten)]
     pub(super) confinement: Confinement,
