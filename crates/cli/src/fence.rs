@@ -8,9 +8,9 @@ use quorate_engine::NodeId;
 use quorate_scenario::Operation;
 use quorate_scenario::message::Request;
 
-use crate::control::ClusterSelection;
 use crate::exit::{CommandError, Exit};
 use crate::output;
+use crate::served::ClusterSelection;
 
 /// Power simulated nodes off and on, as a fence agent.
 ///

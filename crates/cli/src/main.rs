@@ -8,7 +8,6 @@ mod check;
 mod cluster_arguments;
 mod completions;
 mod confinement;
-mod control;
 mod exit;
 mod export;
 mod fence;
@@ -25,6 +24,7 @@ mod report;
 mod run;
 mod search;
 mod serve;
+mod served;
 mod status;
 mod timeline;
 mod values;
@@ -53,9 +53,9 @@ enum Command {
     Check(check::Arguments),
     Record(record::Arguments),
     Serve(serve::Arguments),
-    Exec(control::Exec),
-    Env(control::Env),
-    Ctl(control::Ctl),
+    Exec(served::Exec),
+    Env(served::Env),
+    Ctl(served::Ctl),
     Fence(fence::Arguments),
     Search(search::Arguments),
     Status(status::Arguments),
@@ -153,9 +153,9 @@ fn run_command() -> Result<Exit, CommandError> {
         Command::Check(arguments) => check::run(&arguments),
         Command::Record(arguments) => record::run(&arguments).map_err(Into::into),
         Command::Serve(arguments) => serve::run(&arguments),
-        Command::Exec(arguments) => control::exec(&arguments),
-        Command::Env(arguments) => control::env(&arguments),
-        Command::Ctl(arguments) => control::ctl(&arguments),
+        Command::Exec(arguments) => served::exec(&arguments),
+        Command::Env(arguments) => served::env(&arguments),
+        Command::Ctl(arguments) => served::ctl(&arguments),
         Command::Fence(arguments) => fence::run(&arguments),
         Command::Watch(arguments) => watch::run(&arguments).map_err(Into::into),
         Command::Status(arguments) => status::run(&arguments).map_err(Into::into),

@@ -11,7 +11,7 @@ use serde::Serialize;
 use crate::exit::Exit;
 use crate::observer::{self, Queried, connection_error, query};
 use crate::watch::page::{ABSENT, BAD, GOOD, PLAIN, Page, Row, WARNING};
-use crate::{control, json};
+use crate::{json, served};
 
 /// Show a consistent snapshot of the cluster, as the local node sees it.
 ///
@@ -29,7 +29,7 @@ pub(crate) struct Arguments {
 
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, String> {
     let mut options = observer::options()?;
-    options.timeout = control::timeout();
+    options.timeout = served::timeout();
     let connected = VoteQuorum::connect(&options).and_then(|votequorum| {
         let cmap = Cmap::connect(&options)?;
         Snapshot::take(&votequorum, &cmap)

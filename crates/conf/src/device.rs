@@ -8,7 +8,7 @@ use super::ClusterConfig;
 use super::addresses::is_local;
 use super::derive::{NodeConfig, quorum_config};
 use super::finding::Advice;
-use super::machine::{IpVersion, is_host_name};
+use super::surroundings::{IpVersion, is_host_name};
 use super::typing::strtoll;
 
 /// A quorum device that runs.

@@ -22,13 +22,13 @@ mod keys;
 mod known_keys;
 mod liveness;
 mod logging;
-mod machine;
 mod parser;
 mod pasted;
 mod problem;
 mod review;
 mod source_span;
 mod start;
+mod surroundings;
 mod text;
 mod timeouts;
 mod totem;
@@ -45,9 +45,9 @@ pub use escape::{escape, escape_xml};
 pub use finding::Advice;
 pub use keys::{Keys, RELOADED, Value, is_read_only};
 pub use liveness::{Heartbeat, Pings};
-pub use machine::{Machine, literal_address};
 pub use review::Review;
 pub use source_span::SourceSpan;
+pub use surroundings::{Machine, literal_address};
 pub use text::file_text;
 pub use timeouts::Timing;
 pub use totem::Transport;
@@ -369,7 +369,7 @@ impl ClusterConfig {
             return None;
         }
         let is_inline = self.keys.get("totem.key").is_some();
-        let default = (!is_inline).then(|| machine::KEY_FILE.to_owned());
+        let default = (!is_inline).then(|| surroundings::KEY_FILE.to_owned());
         self.keys.text("totem.keyfile").or(default)
     }
 

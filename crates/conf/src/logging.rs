@@ -2,8 +2,8 @@
 
 use super::error::Failure;
 use super::keys::Keys;
-use super::machine::{Machine, strerror};
 use super::problem::Problem;
+use super::surroundings::{Machine, strerror};
 
 /// Keys for all of corosync, with their values.
 const GLOBAL: [(&str, &[&str], Problem); 4] = [

@@ -7,8 +7,8 @@ use std::ops::Range;
 use super::accounts;
 use super::error::{ConfigError, Failure};
 use super::keys::{Keys, Value};
-use super::machine::Machine;
 use super::problem::Problem;
+use super::surroundings::Machine;
 use super::typing::{Kind, Section, kind_in};
 use crate::source_span::SourceSpan;
 

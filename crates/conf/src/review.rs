@@ -3,9 +3,9 @@
 use super::ClusterConfig;
 use super::error::ConfigError;
 use super::finding::Advice;
-use super::machine::Machine;
 use super::parser::{self, Parsed};
 use super::pasted::has_remark;
+use super::surroundings::Machine;
 use super::{unused_keys, versions};
 
 /// The errors, advice and notes of a corosync.conf.

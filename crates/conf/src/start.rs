@@ -7,8 +7,8 @@ use quorate_engine::{Compat, ConfigError, Engine, NodeId};
 use super::derive::quorum_config;
 use super::error::Failure;
 use super::keys::Keys;
-use super::machine::{Machine, strerror};
 use super::problem::Problem;
+use super::surroundings::{Machine, strerror};
 use super::totem::Totem;
 
 /// The number of messages that corosync can send again in a round of the token.

@@ -7,8 +7,8 @@ use std::time::Duration;
 use super::error::Failure;
 use super::keys::{Keys, Value, node_key};
 use super::liveness::Pings;
-use super::machine::{IpVersion, KeyFileError, Machine, is_host_name, literal_address};
 use super::problem::Problem;
+use super::surroundings::{IpVersion, KeyFileError, Machine, is_host_name, literal_address};
 use super::timeouts::{MIN_HOLD, MIN_TIMEOUT, Parameters};
 
 /// `totem.transport`.

@@ -7,9 +7,9 @@ use super::error::ConfigError;
 use super::finding::Advice;
 use super::keys::{Keys, Value};
 use super::known_keys::{matters, older};
-use super::machine::{IpVersion, Machine};
 use super::parser::{Entry, Parsed};
 use super::problem::Problem;
+use super::surroundings::{IpVersion, Machine};
 use super::totem::Totem;
 
 /// corosync 2's default of `totem.token`.

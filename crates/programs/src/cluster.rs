@@ -12,9 +12,9 @@ use quorate_scenario::Scenario;
 use quorate_scenario::log::Record;
 use quorate_schedule::{Findings as _, Pace};
 
-use crate::machines::Machines;
+use crate::course::is_check;
+use crate::node_environments::NodeEnvironments;
 use crate::output::{Console, Mode, ProgramOutput};
-use crate::run::is_check;
 use crate::shared_log;
 use crate::supervisor::{Spec, Supervisor};
 
@@ -66,9 +66,9 @@ impl<'a> Cluster<'a> {
         let Setup {
             scenario, console, ..
         } = setup;
-        let (nodes, machines) = nodes(&setup)?;
+        let (nodes, environments) = nodes(&setup)?;
         if scenario.shares_log {
-            log = shared_log::tee(log, &machines.shared_dir())?;
+            log = shared_log::tee(log, &environments.shared_dir())?;
         }
         let mut scheduler = nodes.scheduler(scenario, setup.pace)?;
         if let Some(activities) = scheduler.findings_mut().activities() {
@@ -91,7 +91,7 @@ impl<'a> Cluster<'a> {
         Ok(Self {
             scenario,
             event_loop: EventLoop::new(driver, setup.name.cloned())?,
-            programs: Supervisor::new(scenario, setup.programs, machines, Rc::clone(&output)),
+            programs: Supervisor::new(scenario, setup.programs, environments, Rc::clone(&output)),
             output,
             console,
         })
@@ -103,7 +103,7 @@ impl<'a> Cluster<'a> {
     }
 }
 
-fn nodes(setup: &Setup<'_>) -> Result<(Box<dyn Backend>, Machines), DriverError> {
+fn nodes(setup: &Setup<'_>) -> Result<(Box<dyn Backend>, NodeEnvironments), DriverError> {
     let Setup {
         scenario,
         name,
@@ -112,10 +112,11 @@ fn nodes(setup: &Setup<'_>) -> Result<(Box<dyn Backend>, Machines), DriverError>
     } = *setup;
     if let Some(corosync) = setup.corosync {
         let server = Real::directory(name)?;
-        let machines = Machines::new(scenario, server.runtime_dir(), Some(corosync), keep)?;
-        let cluster = machines.real_cluster(scenario, server.runtime_dir(), corosync);
+        let environments =
+            NodeEnvironments::new(scenario, server.runtime_dir(), Some(corosync), keep)?;
+        let cluster = environments.real_cluster(scenario, server.runtime_dir(), corosync);
         let cluster = cluster.map_err(|error| io::Error::other(format!("--real: {error}")))?;
-        return Ok((Box::new(Real::new(server, cluster)), machines));
+        return Ok((Box::new(Real::new(server, cluster)), environments));
     }
     let Simulated(mut daemons) = Simulated::new(scenario, name)?;
     if let Some(file) = setup.config_file {
@@ -128,6 +129,6 @@ fn nodes(setup: &Setup<'_>) -> Result<(Box<dyn Backend>, Machines), DriverError>
     if name.is_none() || !setup.programs.is_empty() {
         daemons.record_client_processes();
     }
-    let machines = Machines::new(scenario, daemons.server().runtime_dir(), None, keep)?;
-    Ok((Box::new(Simulated(daemons)), machines))
+    let environments = NodeEnvironments::new(scenario, daemons.server().runtime_dir(), None, keep)?;
+    Ok((Box::new(Simulated(daemons)), environments))
 }

@@ -9,15 +9,15 @@
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 
 mod cluster;
+mod course;
 mod debugger;
 pub mod exec;
 pub mod launch;
-mod machines;
+mod node_environments;
 mod not_preloaded;
 mod output;
 mod private;
 pub mod real;
-mod run;
 mod serve;
 mod shared_log;
 pub mod signals;
@@ -26,10 +26,10 @@ pub mod sweep;
 mod tail;
 
 pub use cluster::{Cluster, Setup};
+pub use course::{Ending, Exits};
 pub use debugger::Debugging;
-pub use machines::validate_keep;
+pub use node_environments::validate_keep;
 pub use not_preloaded::NotPreloaded;
 pub use output::{Console, Stream};
-pub use run::{Ending, Exits};
 pub use supervisor::{Spec, specs};
 pub use tail::Tail;

@@ -88,7 +88,7 @@ impl Cluster<'_> {
             events.driver.watch_fd(*fd)?;
         }
         // The server has to reach the sockets of all programs, and so is not confined with them.
-        self.programs.machines.confines = events.driver.backend().shares_network();
+        self.programs.environments.confines = events.driver.backend().shares_network();
         self.programs.begin(&mut events.driver)?;
         events.run(&mut Service {
             programs: &mut self.programs,

@@ -9,7 +9,7 @@ use std::time::Duration;
 use quorate_remote::ClusterName;
 use quorate_schedule::{Agenda, FIRST_POLL, Goal, Influence, Next, Output, Pace, State};
 
-use crate::control::Control;
+use crate::control_server::Control;
 use crate::driver::Driver;
 use crate::error::Result;
 
@@ -96,7 +96,7 @@ impl<'a> EventLoop<'a> {
         let mut is_readable = true;
         loop {
             let stop = programs.collect(&mut self.driver, is_readable)?;
-            self.driver.validate_machines(stop.is_some())?;
+            self.driver.validate_hardware(stop.is_some())?;
             if let Some(stop) = stop {
                 return Ok(stop);
             }
@@ -107,7 +107,7 @@ impl<'a> EventLoop<'a> {
                 self.explain_hangs(),
             ];
             if self.control.is_stopping() {
-                self.driver.validate_machines(true)?;
+                self.driver.validate_hardware(true)?;
                 return Ok(Stop::Requested);
             }
             is_readable = self.driver.wait(timeouts.into_iter().flatten().min())?;

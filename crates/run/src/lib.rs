@@ -9,12 +9,12 @@
 mod attached;
 mod backend;
 mod connector;
-mod control;
+mod control_server;
 mod driver;
 mod error;
 mod event_loop;
+mod hardware_faults;
 mod log;
-mod machines;
 mod node_programs;
 mod run_state;
 mod settle;

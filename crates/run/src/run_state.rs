@@ -6,8 +6,8 @@ use quorate_player::Player;
 use quorate_scenario::{Nodes, Scenario};
 use quorate_schedule::Scheduler;
 
+use crate::hardware_faults::HardwareFaults;
 use crate::log::{EventLog, Log};
-use crate::machines::Machines;
 use crate::node_programs::NodePrograms;
 use crate::settle::Settling;
 
@@ -19,7 +19,7 @@ pub struct RunState<'a> {
     pub(crate) scheduler: Scheduler,
     pub(crate) settling: Settling,
     pub(crate) programs: NodePrograms,
-    pub(crate) machines: Machines,
+    pub(crate) hardware_faults: HardwareFaults,
     pub(crate) log: Log<'a>,
     /// The number of the player's checks that the log has.
     checks_logged: usize,
@@ -30,7 +30,7 @@ impl<'a> RunState<'a> {
         Self {
             scenario,
             player: Player::new(scenario),
-            machines: Machines::new(scenario, &mut scheduler),
+            hardware_faults: HardwareFaults::new(scenario, &mut scheduler),
             scheduler,
             settling: Settling::new(scenario.settle),
             programs: NodePrograms::default(),
@@ -44,14 +44,14 @@ impl<'a> RunState<'a> {
         self.programs.take(nodes.take_program_actions());
         self.player.verify_if_idle(nodes);
         let (now, scheduler) = (nodes.now(), &mut self.scheduler);
-        let mut records = self.machines.take_events(scheduler);
+        let mut records = self.hardware_faults.take_events(scheduler);
         records.append(&mut nodes.take_log());
         self.log.write(&records);
         scheduler.set_time(now);
         let operations = nodes.take_machine_operations();
         if !operations.is_empty() {
             self.log
-                .write(&self.machines.follow(now, &operations, scheduler));
+                .write(&self.hardware_faults.follow(now, &operations, scheduler));
         }
     }
 

@@ -10,9 +10,9 @@ use quorate_conf::{ClusterConfig, Value, key_value};
 use quorate_engine::NodeId;
 use serde::{Deserialize, Serialize};
 
+use crate::disk_and_date::{ClockStep, DiskError, Losses};
 use crate::error::ScenarioErrorKind;
 use crate::incident::{Cut, Heuristics, OwnConfig, PacketLoss};
-use crate::machine::{ClockStep, DiskError, Losses};
 use crate::program::{Signalling, Target};
 use crate::state::DaemonState::{self, Down, Leaving, Paused, Up};
 use crate::values::{self, Literal, groups, node, nodes, only_true, optional_node};

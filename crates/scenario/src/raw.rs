@@ -10,7 +10,7 @@ use serde::{Deserialize, Deserializer};
 use toml::de::{DeTable, DeValue};
 use toml::{Spanned, Value};
 
-use crate::machine::Losses;
+use crate::disk_and_date::Losses;
 use crate::operation::Operation;
 use crate::values::{Id, Ids, Word};
 

@@ -12,7 +12,7 @@ use crate::agenda::Pace;
 use crate::block_detector::BlockDetector;
 use crate::findings::{Activity, Findings};
 use crate::kernel_timers::KernelTimers;
-use crate::machines::Machines;
+use crate::node_hardware::NodeHardware;
 use crate::page::nanoseconds;
 use crate::process::{self, is_running, program_of};
 use crate::scheduler::{PATIENT_POLL, POLL};
@@ -191,8 +191,8 @@ impl Threads for LinuxThreads {
         }
     }
 
-    fn machines(&mut self) -> Option<Machines<'_>> {
-        self.clock.as_mut().map(Machines)
+    fn hardware(&mut self) -> Option<NodeHardware<'_>> {
+        self.clock.as_mut().map(NodeHardware)
     }
 
     fn accept_waits(&mut self) -> io::Result<bool> {

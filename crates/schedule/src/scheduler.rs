@@ -18,7 +18,7 @@ use quorate_ipc::server::Held;
 
 use crate::agenda::{Agenda, Goal, Next, Pace, StepDue};
 use crate::findings::Findings;
-use crate::machines::Machines;
+use crate::node_hardware::NodeHardware;
 use crate::notices::Notices;
 use crate::outputs::{Output, Outputs, Release};
 use crate::threads::{Deadlines, Examined, Influence, Processes, Threads, WallClockProgram};
@@ -138,8 +138,8 @@ impl Scheduler {
     }
 
     /// The dates and disks of the nodes; `None` if programs use the machine's clocks.
-    pub fn machines(&mut self) -> Option<Machines<'_>> {
-        self.threads.machines()
+    pub fn hardware(&mut self) -> Option<NodeHardware<'_>> {
+        self.threads.hardware()
     }
 
     /// Readable when [`Self::accept_waits`] has something to do.

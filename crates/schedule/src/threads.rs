@@ -6,7 +6,7 @@ use std::os::fd::BorrowedFd;
 use std::time::{Duration, Instant};
 
 use crate::findings::Findings;
-use crate::machines::Machines;
+use crate::node_hardware::NodeHardware;
 use crate::turns::Origin;
 
 /// The threads of all programs. The defaults describe programs that cannot be observed, as those of real daemons.
@@ -25,7 +25,7 @@ pub trait Threads: Findings + Debug {
     fn set_time(&mut self, _now: Duration) {}
 
     /// The dates and disks of the nodes; `None` if programs use the machine's clocks.
-    fn machines(&mut self) -> Option<Machines<'_>> {
+    fn hardware(&mut self) -> Option<NodeHardware<'_>> {
         None
     }
 

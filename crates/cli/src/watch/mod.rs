@@ -13,9 +13,9 @@ use quorate_client::{Error, Options};
 use quorate_remote::Client;
 use quorate_scenario::log::LogEvent;
 
-use crate::control::ClusterSelection;
 use crate::exit::Exit;
 use crate::observer::{self, Connections, connection_error};
+use crate::served::ClusterSelection;
 use crate::status::Snapshot;
 use page::Page;
 use quorate_programs::signals;

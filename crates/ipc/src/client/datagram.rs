@@ -1,7 +1,7 @@
 //! The datagram connection type: a pair of sockets, one message per datagram.
 
 use super::check_size;
-use super::control::{Control, Count};
+use super::control_file::{Control, Count};
 use super::files;
 use super::state::{State, add};
 use super::transport::Transport;

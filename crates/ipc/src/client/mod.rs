@@ -5,7 +5,7 @@
 
 mod call;
 mod connect;
-mod control;
+mod control_file;
 mod datagram;
 pub(crate) mod file_ring;
 mod files;

@@ -1,9 +1,9 @@
 //! Nodes with `private` paths, whose programs and checks run in namespaces of the node.
 
-mod machine;
+mod layout;
 mod syslog;
 
-pub(crate) use machine::machine;
+pub(crate) use layout::machine;
 pub(crate) use syslog::Syslog;
 
 /// The file beside a private node's sockets that has the address of its namespaces. It is empty while there are none.

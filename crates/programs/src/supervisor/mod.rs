@@ -33,7 +33,7 @@ use quorate_scenario::{
 use quorate_schedule::process::ancestors;
 
 use crate::launch::{self, code};
-use crate::machines::{Machines, Role, Start};
+use crate::node_environments::{NodeEnvironments, Role, Start};
 use crate::output::ProgramOutput;
 use crate::private::Syslog;
 use crate::signals;
@@ -62,7 +62,7 @@ enum Wake {
 #[derive(Debug)]
 pub(crate) struct Supervisor<'a> {
     scenario: &'a Scenario,
-    pub(crate) machines: Machines,
+    pub(crate) environments: NodeEnvironments,
     output: Rc<RefCell<ProgramOutput>>,
     all: Vec<Program>,
     queue: VecDeque<(usize, Wake)>,
@@ -101,7 +101,7 @@ impl<'a> Supervisor<'a> {
     pub(crate) fn new(
         scenario: &'a Scenario,
         specs: &[Spec],
-        machines: Machines,
+        environments: NodeEnvironments,
         output: Rc<RefCell<ProgramOutput>>,
     ) -> Self {
         let mut order: Vec<_> = (0..specs.len()).collect();
@@ -112,7 +112,7 @@ impl<'a> Supervisor<'a> {
         }
         Self {
             scenario,
-            machines,
+            environments,
             output,
             all: specs.iter().cloned().map(Program::new).collect(),
             queue: order.into_iter().map(|at| (at, Wake::Start)).collect(),
@@ -134,7 +134,7 @@ impl<'a> Supervisor<'a> {
             .map(|it| &it.spec)
             .filter(|it| is_absent(it));
         self.powered_off.extend(absent.map(|spec| spec.node));
-        for syslog in self.machines.syslogs.values() {
+        for syslog in self.environments.syslogs.values() {
             driver
                 .watch_fd(syslog.socket.as_fd())
                 .map_err(io::Error::other)?;
@@ -189,12 +189,15 @@ impl<'a> Supervisor<'a> {
     /// Collects output and exit statuses.
     pub(crate) fn collect(&mut self, driver: &mut Driver<'_>) -> io::Result<()> {
         self.forward(driver);
-        self.machines.syslogs.values_mut().for_each(Syslog::receive);
+        self.environments
+            .syslogs
+            .values_mut()
+            .for_each(Syslog::receive);
         for at in 0..self.all.len() {
             let child = self.all[at].child.as_mut();
             if let Some(status) = child.map_or(Ok(None), |child| child.try_wait())? {
                 let node = self.all[at].spec.node;
-                match self.machines.take_reset(node)? {
+                match self.environments.take_reset(node)? {
                     Some(restarts) => self.reset(driver, node, restarts)?,
                     None => self.ended(driver, at, code(status)),
                 }
@@ -248,17 +251,17 @@ impl<'a> Supervisor<'a> {
             ProgramAction::Signal(_) => false,
             ProgramAction::Configure => {
                 return self
-                    .machines
+                    .environments
                     .install(target.node, driver.nodes().file_of(target.node));
             }
         };
         if is_cut {
-            if self.machines.debugged == Some(target.node) {
+            if self.environments.debugged == Some(target.node) {
                 // The namespaces end only when the debugger has seen the end of its process.
                 let own = self.all.iter().filter(|it| it.spec.node == target.node);
                 own.filter_map(Program::process).for_each(kill_descendants);
             }
-            self.machines.power_off(driver, target.node)?;
+            self.environments.power_off(driver, target.node)?;
         }
         for at in 0..self.all.len() {
             let spec = &self.all[at].spec;
@@ -350,7 +353,7 @@ impl<'a> Supervisor<'a> {
             stream: [at as u64, program.starts],
         };
         let launched = SystemTime::now();
-        program.child = Some(self.machines.spawn(driver, start)?);
+        program.child = Some(self.environments.spawn(driver, start)?);
         program.starts += 1;
         program.restart_at = None;
         program.life = Life {
@@ -397,7 +400,10 @@ impl<'a> Supervisor<'a> {
     fn ended(&mut self, driver: &mut Driver<'_>, at: usize, code: i32) {
         self.output.borrow_mut().close(at);
         self.forward(driver);
-        self.machines.syslogs.values_mut().for_each(Syslog::receive);
+        self.environments
+            .syslogs
+            .values_mut()
+            .for_each(Syslog::receive);
         self.show_syslog(driver);
         let program = &mut self.all[at];
         let ended = Ended {
@@ -506,7 +512,7 @@ impl<'a> Supervisor<'a> {
 
     /// Shows what programs have sent to syslog. Its order among their other output repeats only if they are blocked.
     pub(crate) fn show_syslog(&mut self, driver: &mut Driver<'_>) {
-        for (&node, syslog) in &mut self.machines.syslogs {
+        for (&node, syslog) in &mut self.environments.syslogs {
             let messages = std::mem::take(&mut syslog.messages);
             // The machine of corosync-qnetd has the id 0, and is no node of the log.
             if !messages.is_empty() && node != NodeId(0) {

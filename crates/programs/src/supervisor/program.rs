@@ -12,7 +12,7 @@ use quorate_scenario::{Check, Failure, ProgramEnd};
 use super::core_file::CoreFile;
 use super::processes::continue_descendants;
 use super::sanitizers::Report;
-use crate::machines::Role;
+use crate::node_environments::Role;
 
 /// What is to run.
 #[derive(Clone, Debug, PartialEq, Eq)]

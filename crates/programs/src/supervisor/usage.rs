@@ -9,7 +9,7 @@ use quorate_scenario::{Allowed, Check, DaemonState, Failure, Misuse, Scenario};
 use quorate_schedule::process::is_running;
 
 use super::program::Program;
-use crate::machines::Role;
+use crate::node_environments::Role;
 
 /// Whether corosync does not run on a program's node, or the program has not connected since it was gone.
 pub(super) fn lacks_corosync(driver: &mut Driver<'_>, program: &Program) -> bool {

@@ -8,7 +8,7 @@ use quorate_scenario::{Check, Coverage, Libraries, NodeId, Observations, Origina
 use quorate_schedule::{Activity, Deed, Findings as _, process};
 
 use super::Driver;
-use crate::machines::{self, Machines};
+use crate::hardware_faults::{self, HardwareFaults};
 
 impl Driver<'_> {
     /// What the machine lacks, if programs have failed to connect or cannot be examined because of it.
@@ -81,7 +81,8 @@ impl Driver<'_> {
 
     /// Whether a node's disk has made a call fail since this time.
     pub fn has_disk_failed(&mut self, node: NodeId, since: Duration) -> bool {
-        let at = machines::disks(&mut self.state.scheduler).and_then(|all| all.failed_at(node.0));
+        let at =
+            hardware_faults::disks(&mut self.state.scheduler).and_then(|all| all.failed_at(node.0));
         at.is_some_and(|at| Duration::from_nanos(at) >= since)
     }
 
@@ -90,9 +91,10 @@ impl Driver<'_> {
         let trace = self.backend.daemons().map(SimDaemons::client_trace);
         let player = self.player().clone();
         let mut report = player.finish(self.nodes(), &trace.unwrap_or_default(), exit_code);
-        report
-            .checks
-            .extend(Machines::unexamined(self.now(), &mut self.state.scheduler));
+        report.checks.extend(HardwareFaults::unexamined(
+            self.now(),
+            &mut self.state.scheduler,
+        ));
         if self.state.scenario.libraries == Libraries::Quorate {
             for warning in OriginalUses::of(self.directory()).warnings() {
                 report
@@ -121,7 +123,7 @@ impl Driver<'_> {
     /// What has reached the programs so far, without the operations.
     pub fn coverage(&mut self) -> Coverage {
         let reached = self.backend.daemons().map(|daemons| daemons.coverage());
-        let mut coverage = self.state.machines.coverage.clone();
+        let mut coverage = self.state.hardware_faults.coverage.clone();
         coverage.merge(reached.unwrap_or_default());
         coverage.triggers = self.player().triggers().clone();
         coverage

@@ -23,8 +23,8 @@ use quorate_schedule::{Influence, Scheduler};
 use crate::attached::Attached;
 use crate::backend::{Backend, Change};
 use crate::error::Result;
+use crate::hardware_faults;
 use crate::log::EventLog;
-use crate::machines;
 use crate::node_programs::NodeProgram;
 use crate::run_state::RunState;
 use crate::test_process::{TestProcesses, Watchdog};
@@ -64,7 +64,8 @@ impl<'a> Driver<'a> {
     ) -> Result<Self> {
         let mut state = RunState::new(scenario, scheduler, log);
         let mut operations = scenario.operations();
-        if let Some(reason) = operations.find_map(|it| machines::refusal(it, &mut state.scheduler))
+        if let Some(reason) =
+            operations.find_map(|it| hardware_faults::refusal(it, &mut state.scheduler))
         {
             return Err(std::io::Error::other(format!("{}: {reason}", scenario.file)).into());
         }
@@ -231,7 +232,10 @@ impl<'a> Driver<'a> {
     /// Writes events to the log.
     pub fn log(&mut self, records: &[Record]) {
         // They may be a program's reaction to an error of its disk.
-        let errors = self.state.machines.take_events(&mut self.state.scheduler);
+        let errors = self
+            .state
+            .hardware_faults
+            .take_events(&mut self.state.scheduler);
         if !errors.is_empty() {
             self.state.log.write(&errors);
         }

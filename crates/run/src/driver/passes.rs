@@ -10,10 +10,10 @@ use quorate_schedule::{
 
 use super::Driver;
 use crate::backend::Change;
-use crate::control::Control;
+use crate::control_server::Control;
 use crate::error::Result;
 use crate::event_loop::Programs;
-use crate::machines;
+use crate::hardware_faults;
 use crate::run_state::RunState;
 
 impl Driver<'_> {
@@ -131,8 +131,8 @@ impl Driver<'_> {
             let name = format!("{program}: one thread at a time sends on a handle");
             self.add_check(Check::new(name, agenda.now, Some(failure.to_owned())));
         }
-        let syncs =
-            machines::disks(&mut self.state.scheduler).map(|it| std::mem::take(&mut it.syncs));
+        let syncs = hardware_faults::disks(&mut self.state.scheduler)
+            .map(|it| std::mem::take(&mut it.syncs));
         for node in syncs.into_iter().flatten() {
             self.backend.count_fsync(&mut self.state, NodeId(node))?;
         }
@@ -246,11 +246,11 @@ impl Driver<'_> {
     }
 
     /// Fails if the disks or dates have not done what they should. At the end, this includes all programs that have run.
-    pub(crate) fn validate_machines(&mut self, is_end: bool) -> Result<()> {
+    pub(crate) fn validate_hardware(&mut self, is_end: bool) -> Result<()> {
         let scheduler = &mut self.state.scheduler;
-        if let (Some(disks), true) = (machines::disks(scheduler), is_end) {
+        if let (Some(disks), true) = (hardware_faults::disks(scheduler), is_end) {
             disks.examine_programs();
         }
-        Ok(self.state.machines.validate(scheduler)?)
+        Ok(self.state.hardware_faults.validate(scheduler)?)
     }
 }

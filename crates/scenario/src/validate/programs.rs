@@ -11,8 +11,8 @@ use toml::{Spanned, Value};
 
 use super::source::Source;
 use crate::condition::is_empty_command;
+use crate::disk_and_date::Losses;
 use crate::error::{ScenarioError, ScenarioErrorKind};
-use crate::machine::Losses;
 use crate::operation::Operation;
 use crate::program::{Main, Private, Program, Property, PropertyNodes};
 use crate::raw::{RawMain, RawProgram, RawScenario};

@@ -13,8 +13,8 @@ use super::waits::{Until, Wait};
 use super::{Control, done};
 use crate::driver::Driver;
 use crate::error::Result;
+use crate::hardware_faults;
 use crate::log::micros;
-use crate::machines;
 
 /// The maximum for [`Request::Advance`].
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
@@ -174,7 +174,7 @@ fn change(driver: &mut Driver<'_>, step: &str, files: &BTreeMap<String, Vec<u8>>
     if let Some(Err(reason)) = operation.target().map(|target| programs.find(&target)) {
         return Ok(Reply::refused(ErrorKind::Invalid, reason));
     }
-    if let Some(reason) = machines::refusal(&operation, driver.scheduler_mut()) {
+    if let Some(reason) = hardware_faults::refusal(&operation, driver.scheduler_mut()) {
         return Ok(Reply::refused(ErrorKind::State, reason));
     }
     // They are killed after the operation, so that corosync does not see them end.
@@ -184,7 +184,7 @@ fn change(driver: &mut Driver<'_>, step: &str, files: &BTreeMap<String, Vec<u8>>
     };
     driver.expect_interference();
     let result = driver.operate(&operation)?;
-    if let Err(error) = driver.validate_machines(false) {
+    if let Err(error) = driver.validate_hardware(false) {
         return Ok(Reply::refused(ErrorKind::State, error.to_string()));
     }
     Ok(match result {

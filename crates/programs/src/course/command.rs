@@ -15,7 +15,7 @@ use quorate_scenario::NodeId;
 use quorate_schedule::{Influence, Origin};
 
 use crate::launch::{self, code};
-use crate::machines::{Machines, Role, Start};
+use crate::node_environments::{NodeEnvironments, Role, Start};
 use crate::output::MAX_REPORTED;
 use crate::tail::Tail;
 
@@ -45,36 +45,36 @@ pub(super) struct RunningCommand {
 impl RunningCommand {
     /// Runs a shell command on a node.
     pub(super) fn start(
-        machines: &mut Machines,
+        environments: &mut NodeEnvironments,
         driver: &mut Driver<'_>,
         node: NodeId,
         command: &str,
     ) -> io::Result<Self> {
-        Self::launch(machines, driver, node, command, None)
+        Self::launch(environments, driver, node, command, None)
     }
 
     /// As [`Self::start`], for a command that is to be [repeated](Self::repeat). The caller calls [`Self::receive`] whenever a
     /// watched descriptor is readable.
     pub(super) fn start_repeatable(
-        machines: &mut Machines,
+        environments: &mut NodeEnvironments,
         driver: &mut Driver<'_>,
         node: NodeId,
         command: &str,
     ) -> io::Result<Self> {
         // Its namespaces end whenever it loses power.
-        if machines.is_private(node) {
-            return Self::start(machines, driver, node, command);
+        if environments.is_private(node) {
+            return Self::start(environments, driver, node, command);
         }
         let (socket, other) = UnixStream::pair()?;
         socket.set_nonblocking(true)?;
         driver.watch_fd(socket.as_fd()).map_err(io::Error::other)?;
-        let mut running = Self::launch(machines, driver, node, command, Some(other.into()))?;
+        let mut running = Self::launch(environments, driver, node, command, Some(other.into()))?;
         running.socket = Some(socket);
         Ok(running)
     }
 
     fn launch(
-        machines: &mut Machines,
+        environments: &mut NodeEnvironments,
         driver: &mut Driver<'_>,
         node: NodeId,
         command: &str,
@@ -90,7 +90,7 @@ impl RunningCommand {
             role: Role::Check,
             stream: [u64::MAX, driver.now().as_micros() as u64],
         };
-        let child = machines.spawn(driver, start)?;
+        let child = environments.spawn(driver, start)?;
         Ok(Self {
             node,
             command: command.to_owned(),
@@ -134,7 +134,7 @@ impl RunningCommand {
     /// Its result, once it has ended.
     pub(super) fn result(
         &mut self,
-        machines: &mut Machines,
+        environments: &mut NodeEnvironments,
         driver: &mut Driver<'_>,
     ) -> io::Result<Option<CommandResult>> {
         self.receive();
@@ -145,10 +145,10 @@ impl RunningCommand {
             return Ok(None);
         };
         // `quorate launch` exits with the status of the command, unless it is killed with the node.
-        let lost_power = status.signal().is_some() && machines.is_private(self.node);
+        let lost_power = status.signal().is_some() && environments.is_private(self.node);
         if lost_power && self.repetitions < REPETITIONS {
             let repetitions = self.repetitions + 1;
-            *self = Self::start(machines, driver, self.node, &self.command)?;
+            *self = Self::start(environments, driver, self.node, &self.command)?;
             self.repetitions = repetitions;
             return Ok(None);
         }

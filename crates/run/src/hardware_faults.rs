@@ -15,7 +15,7 @@ const VOLATILE: [&str; 2] = ["run", "dev/shm"];
 
 /// The disks and dates of the nodes.
 #[derive(Debug)]
-pub(crate) struct Machines {
+pub(crate) struct HardwareFaults {
     losses: Losses,
     /// The last error of each node's disk.
     errors: BTreeMap<NodeId, Errno>,
@@ -37,10 +37,10 @@ pub(crate) fn refusal(operation: &Operation, scheduler: &mut Scheduler) -> Optio
 }
 
 pub(crate) fn disks(scheduler: &mut Scheduler) -> Option<&mut Disks> {
-    Some(scheduler.machines()?.disks())
+    Some(scheduler.hardware()?.disks())
 }
 
-impl Machines {
+impl HardwareFaults {
     pub(crate) fn new(scenario: &Scenario, scheduler: &mut Scheduler) -> Self {
         if let Some(disks) = disks(scheduler) {
             let nodes = scenario.nodes().into_iter();
@@ -87,17 +87,17 @@ impl Machines {
         operation: &Operation,
         scheduler: &mut Scheduler,
     ) -> io::Result<Option<(NodeId, String)>> {
-        let Some(mut machines) = scheduler.machines() else {
+        let Some(mut hardware) = scheduler.hardware() else {
             return Ok(None);
         };
         match operation {
             Operation::LoseWrites(losses) => {
                 self.losses = losses.clone();
-                machines.set_losing(*losses != Losses::All(false));
+                hardware.set_losing(*losses != Losses::All(false));
             }
             Operation::PowerOff(nodes) if self.losses != Losses::All(false) => {
                 for &node in nodes {
-                    machines.cut_power(node.0, |path| self.losses.include(node, path))?;
+                    hardware.cut_power(node.0, |path| self.losses.include(node, path))?;
                 }
             }
             Operation::DiskError(disk) => {
@@ -106,7 +106,7 @@ impl Machines {
                     Errno::Io => SystemError::IO,
                 };
                 let was_failing =
-                    machines.fail_disk(disk.node.0, number.raw_os_error(), disk.time)?;
+                    hardware.fail_disk(disk.node.0, number.raw_os_error(), disk.time)?;
                 self.errors.insert(disk.node, disk.error);
                 let text = match disk.time {
                     Duration::ZERO => was_failing.then(|| "the disk works again".to_owned()),
@@ -115,7 +115,7 @@ impl Machines {
                 return Ok(text.map(|text| (disk.node, text)));
             }
             Operation::ClockStep(step) => {
-                machines.step_clock(step.node.0, step.by.micros.saturating_mul(1000))?;
+                hardware.step_clock(step.node.0, step.by.micros.saturating_mul(1000))?;
                 return Ok(Some((step.node, format!("the date steps by {}", step.by))));
             }
             _ => {}

@@ -55,12 +55,12 @@ impl Cluster<'_> {
         let events = &mut self.event_loop;
         events.driver.watch_fd(signals.as_fd())?;
         self.programs
-            .machines
+            .environments
             .begin_phase(&events.driver, "steps")?;
         let debugger = debugging
             .map(|it| Debugger::new(it, &events.driver, self.console))
             .transpose()?;
-        self.programs.machines.debugged = debugging.map(|it| it.node);
+        self.programs.environments.debugged = debugging.map(|it| it.node);
         self.programs.begin(&mut events.driver)?;
         let mut run = Conductor::new(
             scenario,
@@ -106,7 +106,7 @@ impl Cluster<'_> {
         exits.has_timed_out = run.timed_out.is_some();
         exits.steps_seen = run.programs.steps_seen();
         // The programs free their files when they end.
-        let full = run.programs.machines.shortage();
+        let full = run.programs.environments.shortage();
 
         run.enter(cleanup, &mut events.driver)?;
         run.finish_phase(events)?;

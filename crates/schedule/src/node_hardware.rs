@@ -16,9 +16,9 @@ const SYNC_TIME: [Duration; 2] = [Duration::from_millis(2), Duration::from_milli
 
 /// The machines of the nodes, as programs in virtual time see them. Errors mean that the system refuses their connections.
 #[derive(Debug)]
-pub struct Machines<'a>(pub(crate) &'a mut VirtualClock);
+pub struct NodeHardware<'a>(pub(crate) &'a mut VirtualClock);
 
-impl<'a> Machines<'a> {
+impl<'a> NodeHardware<'a> {
     /// The disks.
     #[must_use]
     pub fn disks(self) -> &'a mut Disks {

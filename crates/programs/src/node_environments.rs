@@ -29,7 +29,7 @@ use quorate_spawn::environment::{self, SHARED, Variable};
 
 /// The machines of a cluster's nodes.
 #[derive(Debug)]
-pub(crate) struct Machines {
+pub(crate) struct NodeEnvironments {
     /// Has the shared directory and one for each node.
     files: PathBuf,
     /// `QUORATE_PHASE_FILE`, once it exists.
@@ -74,7 +74,7 @@ pub(crate) enum Role {
     Check,
 }
 
-impl Machines {
+impl NodeEnvironments {
     /// Creates the directories in `keep`, or else in the `cluster`'s own, with which they are removed. With `corosync`, every
     /// machine can run real daemons.
     pub(crate) fn new(
@@ -92,7 +92,7 @@ impl Machines {
             std::os::unix::fs::symlink(&files, &own).map_err(failed)?;
         }
         quorate_spawn::libraries::choose(cluster, scenario.libraries).map_err(failed)?;
-        let mut machines = Self {
+        let mut environments = Self {
             files,
             phase_file: None,
             has_host_names: scenario.schedule.is_seeded(),
@@ -116,16 +116,18 @@ impl Machines {
                 let run_dir = run_dir(cluster, node);
                 let name = host_name(&scenario.config, node);
                 let new = std::fs::create_dir_all(&run_dir).and_then(|()| {
-                    machines.syslogs.insert(node, Syslog::new(&run_dir)?);
+                    environments.syslogs.insert(node, Syslog::new(&run_dir)?);
                     let mut new =
-                        private::machine(&private, name, &machines.node_dir(node), &run_dir)?;
+                        private::machine(&private, name, &environments.node_dir(node), &run_dir)?;
                     new.install(&scenario.config).map(|()| new)
                 });
                 let new = new.map_err(on(node))?;
-                machines.private.insert(node, Rc::new(RefCell::new(new)));
+                environments
+                    .private
+                    .insert(node, Rc::new(RefCell::new(new)));
             }
         }
-        Ok(machines)
+        Ok(environments)
     }
 
     /// The real daemons that run on these machines, all down.

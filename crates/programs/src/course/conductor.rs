@@ -249,7 +249,7 @@ impl<'a, 'b> Conductor<'a, 'b> {
             Part::Steps => {}
             Part::Repaired(goal) => {
                 let now = driver.now();
-                self.programs.machines.begin_phase(driver, goal.key())?;
+                self.programs.environments.begin_phase(driver, goal.key())?;
                 let repairs = repairs(goal, self.scenario, driver.nodes(), self.programs);
                 self.repair(driver, repairs)?;
                 self.properties.begin_attempts(now);
@@ -448,10 +448,10 @@ impl<'a, 'b> Conductor<'a, 'b> {
         let Some(check) = driver.start_command() else {
             return Ok(false);
         };
-        let machines = &mut self.programs.machines;
+        let environments = &mut self.programs.environments;
         let node = check.node.unwrap_or(self.ending.node);
         self.command = Some(RunningCommand::start(
-            machines,
+            environments,
             driver,
             node,
             &check.command,
@@ -464,7 +464,7 @@ impl<'a, 'b> Conductor<'a, 'b> {
         if !driver.player().expects_command() {
             self.command = None;
         } else if let Some(command) = &mut self.command {
-            if let Some(result) = command.result(&mut self.programs.machines, driver)? {
+            if let Some(result) = command.result(&mut self.programs.environments, driver)? {
                 self.command = None;
                 driver.command_ended(result);
             }

@@ -241,7 +241,7 @@ impl<'a> Properties<'a> {
     ) -> io::Result<()> {
         let now = driver.now();
         if let Some(mut running) = self.running.take() {
-            let result = running.command.result(&mut programs.machines, driver)?;
+            let result = running.command.result(&mut programs.environments, driver)?;
             if result.is_none() && now < running.since + COMMAND_TIMEOUT {
                 let next = now + FIRST_INTERVAL.max(now - running.since);
                 running.poll = next.min(running.since + COMMAND_TIMEOUT);
@@ -284,7 +284,9 @@ impl<'a> Properties<'a> {
         let ended = self.ended.remove(&(node, text));
         let command = match ended.and_then(|ended| ended.repeat(driver)) {
             Some(command) => command,
-            None => RunningCommand::start_repeatable(&mut programs.machines, driver, node, text)?,
+            None => {
+                RunningCommand::start_repeatable(&mut programs.environments, driver, node, text)?
+            }
         };
         let (since, poll) = (now, now);
         self.running = Some(Running {
