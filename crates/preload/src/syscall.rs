@@ -2,17 +2,19 @@
 
 use libc::{c_int, c_long, timer_t};
 
-use crate::clock::Clock;
-use crate::disk::Disk;
-use crate::errno::{fail, result_of};
-use crate::exec::completed;
-use crate::not_preloaded::examine;
-use crate::original::declare_original;
-use crate::{
-    alarm, broker, clock_gettime, cpu_time, epoll, exec, futex, handlers, hostname, locks, poll,
-    random, rare_waits, select, sigtimedwait, sleep, socket_timeouts, syncs, threads, timerfd,
-    timers, writes,
-};
+use crate::files::disk::Disk;
+use crate::files::{syncs, writes};
+use crate::locking::{futex, locks};
+use crate::processes::exec::completed;
+use crate::processes::not_preloaded::examine;
+use crate::processes::{broker, exec, handlers, hostname, threads};
+use crate::randomness::random;
+use crate::support::errno::{fail, result_of};
+use crate::support::original::declare_original;
+use crate::time::clock::Clock;
+use crate::time::{clock_gettime, cpu_time};
+use crate::timers::{alarm, posix_timers, timerfd};
+use crate::waits::{epoll, poll, rare_waits, select, sigtimedwait, sleep};
 
 /// Calls a function with arguments of a system call, and returns its result as one.
 macro_rules! call {
@@ -99,7 +101,8 @@ unsafe fn of_process(
             libc::SYS_execve => call!(exec::execve(a, b, c)),
             libc::SYS_execveat => {
                 examine(a as c_int, b as *const _);
-                let start = |envp| timers::during_exec(|| kernel([a, b, c, envp as usize, e, f]));
+                let start =
+                    |envp| posix_timers::during_exec(|| kernel([a, b, c, envp as usize, e, f]));
                 completed(d as *const _, start).unwrap_or_else(|| fail(libc::ENOMEM).into())
             }
             // A fork: one of the two is the flags, and the other a null stack.
@@ -112,7 +115,7 @@ unsafe fn of_process(
             | libc::SYS_rt_sigqueueinfo
             | libc::SYS_rt_tgsigqueueinfo
             | libc::SYS_pidfd_send_signal => handlers::announce(true)?,
-            libc::SYS_signalfd4 => crate::descriptors::expect_signalfd()?,
+            libc::SYS_signalfd4 => crate::scheduling::descriptors::expect_signalfd()?,
             libc::SYS_sched_yield => call!(locks::sched_yield()),
             libc::SYS_getrusage => call!(cpu_time::getrusage(a, b)),
             libc::SYS_chroot
@@ -147,7 +150,7 @@ unsafe fn of_posix_timer(
             libc::SYS_timer_create => {
                 let result = kernel(arguments);
                 if result == 0 {
-                    timers::created(a as _, b as _, id(*(c as *const u32)));
+                    posix_timers::created(a as _, b as _, id(*(c as *const u32)));
                 }
                 Some(result)
             }
@@ -155,12 +158,12 @@ unsafe fn of_posix_timer(
                 let set = |moved: &_| {
                     kernel([a, b, std::ptr::from_ref(moved) as usize, d, e, f]) as c_int
                 };
-                timers::set(id(a as u32), b as _, c as _, d as _, set).map(c_long::from)
+                posix_timers::set(id(a as u32), b as _, c as _, d as _, set).map(c_long::from)
             }
-            libc::SYS_timer_gettime => timers::get(id(a as u32), b as _).map(c_long::from),
-            libc::SYS_timer_getoverrun => timers::overrun(id(a as u32)).map(c_long::from),
+            libc::SYS_timer_gettime => posix_timers::get(id(a as u32), b as _).map(c_long::from),
+            libc::SYS_timer_getoverrun => posix_timers::overrun(id(a as u32)).map(c_long::from),
             libc::SYS_timer_delete => {
-                timers::delete(id(a as u32));
+                posix_timers::delete(id(a as u32));
                 None
             }
             _ => None,
@@ -178,7 +181,7 @@ unsafe fn of_disk(number: c_long, [a, b, c, d, ..]: [usize; 6]) -> Option<c_long
     // SAFETY: the arguments of a call that is known have its types.
     Some(unsafe {
         match number {
-            libc::SYS_write if is_stored() => call!(socket_timeouts::write(a, b, c)),
+            libc::SYS_write if is_stored() => call!(writes::write(a, b, c)),
             libc::SYS_pwrite64 if is_stored() => call!(writes::pwrite(a, b, c, d)),
             libc::SYS_fsync if is_stored() => call!(syncs::fsync(a)),
             libc::SYS_fdatasync if is_stored() => call!(syncs::fdatasync(a)),

@@ -1,0 +1,8 @@
+//! Opening, reading, writing and syncing, for the node's disk.
+
+pub(crate) mod disk;
+pub(crate) mod open;
+pub(crate) mod read;
+pub(crate) mod stdout;
+pub(crate) mod syncs;
+pub(crate) mod writes;

@@ -1,0 +1,124 @@
+//! `open` and `fopen`, for the files whose data this library changes: `/proc/uptime`, `/proc/loadavg` and devices of random numbers.
+
+use std::ffi::CStr;
+use std::io::Write as _;
+
+use libc::{FILE, c_char, c_int, mode_t};
+
+use crate::files::writes::after_creating;
+use crate::randomness::random;
+use crate::scheduling::turns;
+use crate::sockets::node_socket;
+use crate::support::cleanup::without_cancellation;
+use crate::support::errno::{errno, fail, set_errno};
+use crate::support::original::interpose;
+use crate::time::clock::Epoch;
+use crate::time::clock_gettime;
+
+/// Replaces a new descriptor of such a file in `/proc` by one with the text of this moment. Returns the descriptor.
+///
+/// # Safety
+///
+/// `path` is a string if the descriptor is valid.
+unsafe fn opened(path: *const c_char, fd: c_int) -> c_int {
+    // Opening a FIFO blocks.
+    turns::regain();
+    // SAFETY: by the contract.
+    let write = match (fd >= 0).then(|| unsafe { CStr::from_ptr(path) }.to_bytes()) {
+        Some(b"/proc/uptime") => write_uptime,
+        Some(b"/proc/loadavg") => write_load,
+        _ => return fd,
+    };
+    let (reason, mut text) = (errno(), Text::new([0; 128]));
+    without_cancellation(|| write(fd, &mut text).map(|()| replace(fd, &text)));
+    set_errno(reason);
+    fd
+}
+
+type Text = std::io::Cursor<[u8; 128]>;
+
+fn write_uptime(fd: c_int, text: &mut Text) -> Option<()> {
+    let (now, mut actual) = (clock_gettime::read(Epoch::Boot)?, [0_u8; 64]);
+    // SAFETY: a local variable of this size.
+    let size = unsafe { libc::pread(fd, actual.as_mut_ptr().cast(), actual.len(), 0) };
+    // The second number is the idle time of the CPUs.
+    let idle = actual
+        .get(..usize::try_from(size).ok()?)?
+        .rsplit(|byte| *byte == b' ')
+        .next()?;
+    write!(text, "{}.{:02} ", now.tv_sec, now.tv_nsec / 10_000_000).ok()?;
+    text.write_all(idle).ok()
+}
+
+fn write_load(_: c_int, text: &mut Text) -> Option<()> {
+    let load = turns::clock()?.load();
+    (0..3)
+        .try_for_each(|_| write!(text, "{}.{:02} ", load / 100, load % 100))
+        .ok()?;
+    // The numbers of threads, and the last process id.
+    text.write_all(b"1/1 1\n").ok()
+}
+
+fn replace(fd: c_int, text: &Text) {
+    // SAFETY: the name is terminated, and the text has this size.
+    unsafe {
+        let file = libc::memfd_create(c"proc".as_ptr(), libc::MFD_CLOEXEC);
+        if libc::pwrite(
+            file,
+            text.get_ref().as_ptr().cast(),
+            text.position() as usize,
+            0,
+        ) > 0
+        {
+            let flags = if libc::fcntl(fd, libc::F_GETFD) == 0 {
+                0
+            } else {
+                libc::O_CLOEXEC
+            };
+            libc::dup3(file, fd, flags);
+        }
+        node_socket::close(file);
+    }
+}
+
+/// A variadic function expects `mode` where it is declared here, and does not use it if the program has passed none.
+macro_rules! interpose_opens {
+    ($($name:ident($($dir:ident)?; $($mode:ident)?))*) => {
+        interpose! {
+            missing fail(libc::ENOSYS);
+            $(fn $name($($dir: c_int,)? path: *const c_char, flags: c_int $(; ... $mode: mode_t)?) -> c_int {
+                // SAFETY: the caller's own arguments.
+                let fd = unsafe { opened(path, $name::original()?($($dir,)? path, flags $(, $mode)?)) };
+                Some(if flags & (libc::O_CREAT | libc::O_TRUNC) == 0 { fd } else { after_creating(fd) })
+            })*
+        }
+    };
+}
+
+interpose_opens! {
+    open(; mode) open64(; mode) openat(dir; mode) openat64(dir; mode)
+    __open_2(;) __open64_2(;) __openat_2(dir;) __openat64_2(dir;)
+}
+
+interpose! {
+    missing std::ptr::null_mut::<FILE>();
+
+    fn fopen(path: *const c_char, mode: *const c_char) -> *mut FILE {
+        // SAFETY: the caller's own arguments, and the stream that they have opened.
+        unsafe {
+            let stream = fopen::original()?(path, mode);
+            if !stream.is_null() {
+                random::after_fopen(opened(path, libc::fileno(stream)), stream);
+                if *mode as u8 != b'r' {
+                    after_creating(libc::fileno(stream));
+                }
+            }
+            Some(stream)
+        }
+    }
+
+    fn fopen64(path: *const c_char, mode: *const c_char) -> *mut FILE {
+        // SAFETY: the caller's own arguments; the functions are equal on 64-bit CPUs.
+        Some(unsafe { fopen(path, mode) })
+    }
+}

@@ -1,0 +1,80 @@
+//! Keeps a program in virtual time after it has changed its user or its root directory.
+//!
+//! Such a program can no longer reach the cluster's directory. So before the change it maps the clock and opens a
+//! [broker connection](quorate_clock::BROKER), through which it passes its later connections.
+
+use libc::{c_char, c_int, uid_t};
+use quorate_clock::BROKER;
+
+use crate::scheduling::connection;
+use crate::sockets::node_socket::{Private, close, send_with_descriptor};
+use crate::support::errno::{errno, fail, set_errno};
+use crate::support::original::interpose;
+use crate::syscall::kernel;
+use crate::time::clock::Clock;
+
+const KIND: c_int = libc::SOCK_SEQPACKET | libc::SOCK_CLOEXEC;
+
+static CONNECTION: Private = Private::new();
+
+/// Opens the connection if there is none. Keeps `errno`, and returns `None` so that the original is called.
+pub(crate) fn prepare() -> Option<c_int> {
+    let (clock, reason) = (Clock::current()?, errno());
+    if let Some(socket) = CONNECTION
+        .get()
+        .map_or_else(|| connection::open(clock), |_| None)
+    {
+        let (message, flags) = (BROKER.as_ptr() as usize, libc::MSG_NOSIGNAL as usize);
+        let socket = CONNECTION.set(socket) as usize;
+        // SAFETY: the message is a constant of this size.
+        unsafe {
+            kernel(
+                libc::SYS_sendto,
+                [socket, message, BROKER.len(), flags, 0, 0],
+            )
+        };
+    }
+    set_errno(reason);
+    None
+}
+
+/// Replaces a socket by a connection to the simulation. Keeps `errno`.
+pub(crate) fn connect(socket: c_int) -> bool {
+    let (reason, mut ends) = (errno(), [0; 2]);
+    let connected = CONNECTION.get().is_some_and(|broker| {
+        // SAFETY: the array has two descriptors; the socket belongs to the caller.
+        unsafe {
+            if libc::socketpair(libc::AF_UNIX, KIND, 0, ends.as_mut_ptr()) < 0 {
+                return false;
+            }
+            let connected = send_with_descriptor(broker, BROKER, ends[0])
+                && libc::dup3(ends[1], socket, libc::O_CLOEXEC) >= 0;
+            ends.into_iter().for_each(close);
+            connected
+        }
+    });
+    set_errno(reason);
+    connected
+}
+
+macro_rules! interpose_changes {
+    ($($name:ident($($argument:ident: $type:ty),*);)*) => {
+        interpose! {
+            missing fail(libc::ENOSYS);
+            $(fn $name($($argument: $type),*) -> c_int {
+                prepare()
+            })*
+        }
+    };
+}
+
+interpose_changes! {
+    chroot(path: *const c_char);
+    pivot_root(new: *const c_char, old: *const c_char);
+    setns(fd: c_int, kind: c_int);
+    setuid(user: uid_t);
+    seteuid(effective: uid_t);
+    setreuid(real: uid_t, effective: uid_t);
+    setresuid(real: uid_t, effective: uid_t, saved: uid_t);
+    setfsuid(user: uid_t);
+}

@@ -1,0 +1,190 @@
+//! The functions that start a program: it gets the [`environment`] of the cluster.
+//!
+//! The C library calls its own `execve` directly, so every function is interposed.
+
+use libc::{FILE, c_char, c_int, c_void, pid_t};
+use quorate_clock::waits::Kind;
+
+use crate::processes::argument_list::with_list;
+use crate::processes::environment::{self, Strings, current};
+use crate::processes::not_preloaded::{examine, examine_in_path};
+use crate::randomness::random_stream;
+use crate::scheduling::turns;
+use crate::support::errno::fail;
+use crate::support::original::interpose;
+use crate::timers::posix_timers;
+use crate::waits::unannounced;
+
+/// Calls a function that replaces the program.
+fn during_exec<R>(exec: impl FnOnce() -> R) -> R {
+    posix_timers::during_exec(|| turns::during_exec(exec))
+}
+
+/// The result of a function that starts a process. It returns while the child is still being executed, so the turn ends.
+fn spawned<R>(call: &'static str, result: R) -> R {
+    turns::ask(Kind::Turn, call);
+    turns::may_stall(call);
+    result
+}
+
+/// Calls `start` with the environment of a new program. `None` if there is no memory.
+///
+/// # Safety
+///
+/// `envp` is null or a list of strings.
+pub(crate) unsafe fn completed<R>(envp: Strings, start: impl FnOnce(Strings) -> R) -> Option<R> {
+    // SAFETY: by the contract.
+    random_stream::with_variable(|stream| unsafe { environment::completed(envp, stream, start) })
+}
+
+/// Calls an original function with the completed environment as its last argument, or its last but one.
+macro_rules! start {
+    ($original:ident($($argument:expr),*; $envp:expr $(, $flags:expr)?), $no_memory:expr) => {{
+        let original = $original::original()?;
+        let started = completed($envp, |envp| original($($argument,)* envp $(, $flags)?));
+        Some(started.unwrap_or_else(|| $no_memory(libc::ENOMEM)))
+    }};
+}
+
+interpose! {
+    missing fail(libc::ENOSYS);
+
+    fn execve(path: *const c_char, argv: Strings, envp: Strings) -> c_int {
+        // SAFETY: the caller's own arguments.
+        unsafe {
+            examine(libc::AT_FDCWD, path);
+            during_exec(|| start!(execve(path, argv; envp), fail))
+        }
+    }
+
+    fn execvpe(file: *const c_char, argv: Strings, envp: Strings) -> c_int {
+        // SAFETY: the caller's own arguments.
+        unsafe {
+            examine_in_path(file);
+            during_exec(|| start!(execvpe(file, argv; envp), fail))
+        }
+    }
+
+    fn execveat(dir: c_int, path: *const c_char, argv: Strings, envp: Strings, flags: c_int) -> c_int {
+        // SAFETY: the caller's own arguments.
+        unsafe {
+            examine(dir, path);
+            during_exec(|| start!(execveat(dir, path, argv; envp, flags), fail))
+        }
+    }
+
+    fn fexecve(fd: c_int, argv: Strings, envp: Strings) -> c_int {
+        // SAFETY: the caller's own arguments.
+        unsafe { during_exec(|| start!(fexecve(fd, argv; envp), fail)) }
+    }
+}
+
+interpose! {
+    missing libc::ENOSYS;
+
+    fn posix_spawn(pid: *mut pid_t, path: *const c_char, actions: *const c_void, attributes: *const c_void, argv: Strings, envp: Strings) -> c_int {
+        // SAFETY: the caller's own arguments.
+        unsafe {
+            examine(libc::AT_FDCWD, path);
+            spawned("posix_spawn", start!(posix_spawn(pid, path, actions, attributes, argv; envp), c_int::from))
+        }
+    }
+
+    fn posix_spawnp(pid: *mut pid_t, file: *const c_char, actions: *const c_void, attributes: *const c_void, argv: Strings, envp: Strings) -> c_int {
+        // SAFETY: the caller's own arguments.
+        unsafe {
+            examine_in_path(file);
+            spawned("posix_spawnp", start!(posix_spawnp(pid, file, actions, attributes, argv; envp), c_int::from))
+        }
+    }
+
+    fn pidfd_spawn(fd: *mut c_int, path: *const c_char, actions: *const c_void, attributes: *const c_void, argv: Strings, envp: Strings) -> c_int {
+        // SAFETY: the caller's own arguments.
+        unsafe {
+            examine(libc::AT_FDCWD, path);
+            spawned("pidfd_spawn", start!(pidfd_spawn(fd, path, actions, attributes, argv; envp), c_int::from))
+        }
+    }
+
+    fn pidfd_spawnp(fd: *mut c_int, file: *const c_char, actions: *const c_void, attributes: *const c_void, argv: Strings, envp: Strings) -> c_int {
+        // SAFETY: the caller's own arguments.
+        unsafe {
+            examine_in_path(file);
+            spawned("pidfd_spawnp", start!(pidfd_spawnp(fd, file, actions, attributes, argv; envp), c_int::from))
+        }
+    }
+}
+
+interpose! {
+    missing fail(libc::ENOSYS);
+
+    fn system(command: *const c_char) -> c_int {
+        random_stream::with_variable(environment::restore);
+        let original = system::original()?;
+        // SAFETY: the caller's own argument.
+        Some(unannounced::call(|| unsafe { original(command) }))
+    }
+
+    fn wordexp(words: *const c_char, result: *mut c_void, flags: c_int) -> c_int {
+        random_stream::with_variable(environment::restore);
+        None
+    }
+}
+
+interpose! {
+    missing std::ptr::null_mut::<FILE>();
+
+    fn popen(command: *const c_char, mode: *const c_char) -> *mut FILE {
+        random_stream::with_variable(environment::restore);
+        // SAFETY: the caller's own arguments.
+        Some(spawned("popen", unsafe { popen::original()?(command, mode) }))
+    }
+}
+
+/// # Safety
+///
+/// As for the C library's function.
+#[unsafe(no_mangle)]
+unsafe extern "C-unwind" fn execv(path: *const c_char, argv: Strings) -> c_int {
+    // SAFETY: the caller's own arguments.
+    unsafe { execve(path, argv, current()) }
+}
+
+/// # Safety
+///
+/// As for the C library's function.
+#[unsafe(no_mangle)]
+unsafe extern "C-unwind" fn execvp(file: *const c_char, argv: Strings) -> c_int {
+    // SAFETY: the caller's own arguments.
+    unsafe { execvpe(file, argv, current()) }
+}
+
+/// Defines the functions that take their arguments as [a list](crate::processes::argument_list).
+macro_rules! with_lists {
+    ($arguments:tt $($name:ident => $start:expr;)*) => {
+        $(with_lists!(@ $name, $start, $arguments);)*
+    };
+    (@ $name:ident, $start:expr, [$($argument:ident)*]) => {
+        /// # Safety
+        ///
+        /// As for the C library's function.
+        #[unsafe(no_mangle)]
+        unsafe extern "C-unwind" fn $name(path: *const c_char, $($argument: *const c_char),*) -> c_int {
+            let list = [$($argument),*];
+            // SAFETY: the caller's own arguments; execle has the environment after the null.
+            unsafe { with_list(&list, |argv, after| $start(path, argv, after)) }
+        }
+    };
+}
+
+with_lists! {
+    [
+        a0 a1 a2 a3 a4 a5 a6 a7 a8 a9 a10 a11 a12 a13 a14 a15
+        a16 a17 a18 a19 a20 a21 a22 a23 a24 a25 a26 a27 a28 a29 a30 a31
+        a32 a33 a34 a35 a36 a37 a38 a39 a40 a41 a42 a43 a44 a45 a46 a47
+        a48 a49 a50 a51 a52 a53 a54 a55 a56 a57 a58 a59 a60 a61 a62 a63
+    ]
+    execl => |path, argv, _| execv(path, argv);
+    execlp => |file, argv, _| execvp(file, argv);
+    execle => |path, argv, envp: *const Strings| execve(path, argv, envp.read_volatile());
+}

@@ -1,0 +1,179 @@
+//! In turns, a signal handler runs only when its thread is released. That of a periodic timer gets the [overruns].
+//!
+//! The kernel still chooses the thread and keeps the flags and masks. It calls [`run`] in place of the program's handler.
+
+use std::cell::Cell;
+use std::ffi::c_void;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+use libc::{c_int, pid_t, pthread_t, sighandler_t, siginfo_t, sigval};
+use quorate_clock::waits::Kind;
+
+use crate::scheduling::connection::Connection;
+use crate::scheduling::{turns, wait};
+use crate::support::errno::{errno, fail, set_errno};
+use crate::support::original::interpose;
+use crate::timers::overruns;
+
+/// Signals that a thread's own instructions raise.
+const SYNCHRONOUS: [c_int; 7] = [
+    libc::SIGSEGV,
+    libc::SIGBUS,
+    libc::SIGFPE,
+    libc::SIGILL,
+    libc::SIGTRAP,
+    libc::SIGSYS,
+    libc::SIGABRT,
+];
+
+/// The program's handlers, by signal.
+static HANDLERS: [AtomicUsize; 65] = [const { AtomicUsize::new(0) }; 65];
+
+/// How many handlers have run in a thread.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Seen {
+    all: u32,
+    /// Those without `SA_RESTART`.
+    pub(crate) interrupting: u32,
+}
+
+thread_local! {
+    static SEEN: Cell<Seen> = const { Cell::new(Seen { all: 0, interrupting: 0 }) };
+}
+
+pub(crate) fn seen() -> Seen {
+    SEEN.get()
+}
+
+/// A handler with one parameter ignores the others.
+type Handler = unsafe extern "C-unwind" fn(c_int, *mut siginfo_t, *mut c_void);
+
+unsafe extern "C-unwind" fn run(number: c_int, info: *mut siginfo_t, context: *mut c_void) {
+    let reason = errno();
+    let handler = HANDLERS
+        .get(number as usize)
+        .map_or(0, |handler| handler.load(Relaxed));
+    // SAFETY: sigaction is plain data, and the call only writes one.
+    let flags = unsafe {
+        let mut action: libc::sigaction = std::mem::zeroed();
+        sigaction::original().map(|original| original(number, std::ptr::null(), &mut action));
+        action.sa_flags
+    };
+    if let Some(clock) = turns::clock() {
+        wait::interrupt(clock);
+        turns::regain();
+        let Seen { all, interrupting } = SEEN.get();
+        SEEN.set(Seen {
+            all: all.wrapping_add(1),
+            interrupting: interrupting.wrapping_add((flags & libc::SA_RESTART == 0).into()),
+        });
+    }
+    if flags & libc::SA_SIGINFO != 0 {
+        // SAFETY: with this flag the kernel has written it.
+        unsafe { overruns::complete(number, info) };
+    }
+    set_errno(reason);
+    // SAFETY: the program has installed this function as a handler.
+    if let Some(handler) = unsafe { std::mem::transmute::<usize, Option<Handler>>(handler) } {
+        // SAFETY: the kernel's own arguments.
+        unsafe { handler(number, info, context) };
+    }
+}
+
+/// Calls `install` with what the kernel gets for a handler. It returns the kernel's previous one, and this the program's.
+fn replace(
+    number: c_int,
+    new: sighandler_t,
+    install: impl FnOnce(sighandler_t) -> sighandler_t,
+) -> Option<sighandler_t> {
+    const SIG_HOLD: sighandler_t = 2;
+    let (own, saved) = (
+        run as Handler as sighandler_t,
+        HANDLERS.get(number as usize)?,
+    );
+    let is_function = new > SIG_HOLD && new != libc::SIG_ERR && new != own;
+    let is_replaced = is_function
+        && (overruns::is_watched(number) || (turns::are_taken() && !SYNCHRONOUS.contains(&number)));
+    let before = if is_replaced {
+        saved.swap(new, Relaxed)
+    } else {
+        saved.load(Relaxed)
+    };
+    let old = install(if is_replaced { own } else { new });
+    Some(if old == own { before } else { old })
+}
+
+interpose! {
+    missing fail(libc::ENOSYS);
+
+    fn sigaction(number: c_int, new: *const libc::sigaction, old: *mut libc::sigaction) -> c_int {
+        let (original, mut result) = (sigaction::original()?, 0);
+        // SAFETY: the caller's own arguments, or a copy with another handler.
+        unsafe {
+            let new = new.as_ref().copied();
+            let before = replace(number, new.map_or(libc::SIG_DFL, |new| new.sa_sigaction), |sa_sigaction| {
+                let new = new.map(|new| libc::sigaction { sa_sigaction, ..new });
+                result = original(number, wait::pointer(new.as_ref()), old);
+                old.as_ref().filter(|_| result == 0).map_or(libc::SIG_DFL, |old| old.sa_sigaction)
+            })?;
+            if result == 0 && !old.is_null() {
+                (*old).sa_sigaction = before;
+            }
+        }
+        Some(result)
+    }
+}
+
+macro_rules! interpose_installers {
+    ($($name:ident)*) => {
+        interpose! {
+            missing libc::SIG_ERR;
+            $(fn $name(number: c_int, new: sighandler_t) -> sighandler_t {
+                let original = $name::original()?;
+                // SAFETY: the caller's own arguments, or another handler.
+                replace(number, new, |new| unsafe { original(number, new) })
+            })*
+        }
+    };
+}
+
+interpose_installers!(signal bsd_signal sysv_signal __sysv_signal sigset);
+
+/// Precedes a call that may send a signal, which can wake any thread. Returns `None`, so that the original is called.
+pub(crate) fn announce<R>(sends: bool) -> Option<R> {
+    let (clock, reason) = (turns::regain()?, errno());
+    if sends {
+        Connection::own(clock).inspect(|own| own.tell(Kind::Signals, 0));
+        set_errno(reason);
+    }
+    None
+}
+
+macro_rules! interpose_senders {
+    ($($name:ident($($argument:ident: $type:ty),*);)*) => {
+        interpose! {
+            missing fail(libc::ENOSYS);
+            $(fn $name($($argument: $type),*) -> c_int {
+                announce(true)
+            })*
+        }
+    };
+}
+
+interpose! {
+    missing fail(libc::ENOSYS);
+
+    fn kill(process: pid_t, number: c_int) -> c_int {
+        announce(number != 0)
+    }
+}
+
+interpose_senders! {
+    killpg(group: pid_t, number: c_int);
+    tgkill(process: pid_t, thread: pid_t, number: c_int);
+    sigqueue(process: pid_t, number: c_int, value: sigval);
+    pidfd_send_signal(process: c_int, number: c_int, info: *mut siginfo_t, flags: c_int);
+    pthread_kill(thread: pthread_t, number: c_int);
+    pthread_sigqueue(thread: pthread_t, number: c_int, value: sigval);
+    pthread_cancel(thread: pthread_t);
+}

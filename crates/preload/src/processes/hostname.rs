@@ -1,0 +1,47 @@
+//! `uname` and `gethostname`: the host name is that of `QUORATE_HOSTNAME`.
+
+use libc::{c_char, c_int, size_t, utsname};
+
+use crate::processes::environment::HOSTNAME;
+use crate::support::errno::fail;
+use crate::support::original::interpose;
+
+/// `HOST_NAME_MAX` of Linux.
+const LONGEST: usize = 64;
+
+fn name() -> Option<&'static [u8]> {
+    let name = HOSTNAME.get()?.to_bytes();
+    Some(name.get(..LONGEST).unwrap_or(name))
+}
+
+interpose! {
+    missing fail(libc::ENOSYS);
+
+    fn uname(names: *mut utsname) -> c_int {
+        let name = name()?;
+        // SAFETY: the caller's own argument.
+        let result = unsafe { uname::original()?(names) };
+        if result == 0 {
+            let padded = std::array::from_fn(|at| name.get(at).map_or(0, |byte| *byte as c_char));
+            // SAFETY: the kernel has just written the structure.
+            unsafe { (*names).nodename = padded };
+        }
+        Some(result)
+    }
+
+    fn gethostname(buffer: *mut c_char, size: size_t) -> c_int {
+        let name = name()?;
+        for (at, byte) in name.iter().chain(&[0]).take(size).enumerate() {
+            // SAFETY: inside of the caller's buffer.
+            unsafe { buffer.add(at).write(*byte as c_char) };
+        }
+        Some(if name.len() < size { 0 } else { fail(libc::ENAMETOOLONG) })
+    }
+
+    /// `gethostname` in programs compiled with `_FORTIFY_SOURCE`.
+    ///
+    fn __gethostname_chk(buffer: *mut c_char, size: size_t, capacity: size_t) -> c_int {
+        // SAFETY: the caller's own arguments.
+        (size <= capacity).then(|| unsafe { gethostname(buffer, size) })
+    }
+}

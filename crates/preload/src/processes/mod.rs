@@ -1,0 +1,10 @@
+//! New programs and threads, signal handlers, changes of the user, and the host name.
+
+pub(crate) mod argument_list;
+pub(crate) mod broker;
+pub(crate) mod environment;
+pub(crate) mod exec;
+pub(crate) mod handlers;
+pub(crate) mod hostname;
+pub(crate) mod not_preloaded;
+pub(crate) mod threads;

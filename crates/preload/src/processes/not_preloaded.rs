@@ -1,0 +1,140 @@
+//! Records the programs whose calls this library cannot see, for the command to report.
+
+use std::ffi::CStr;
+
+use libc::{c_char, c_int};
+use quorate_clock::programs::{HEAD_LEN, NOT_PRELOADED, Obstacle};
+
+use crate::processes::environment::run_dir;
+use crate::sockets::node_socket::{close, open_in_cluster};
+use crate::support::cleanup::without_cancellation;
+
+#[used]
+#[unsafe(link_section = ".init_array")]
+static EXAMINE_SELF: extern "C" fn() = examine_self;
+
+/// Records this program if it is written in Go. It then has Go's build id as a note.
+extern "C" fn examine_self() {
+    unsafe extern "C" fn has_note(
+        info: *mut libc::dl_phdr_info,
+        _: usize,
+        _: *mut libc::c_void,
+    ) -> c_int {
+        // SAFETY: the dynamic linker describes the program, whose notes are mapped.
+        unsafe {
+            let headers = std::slice::from_raw_parts((*info).dlpi_phdr, (*info).dlpi_phnum.into());
+            let mut notes = headers
+                .iter()
+                .filter(|header| header.p_type == libc::PT_NOTE);
+            let is_go = notes.any(|header| {
+                let start = ((*info).dlpi_addr + header.p_vaddr) as *const u8;
+                let bytes = std::slice::from_raw_parts(start, header.p_memsz as usize);
+                bytes
+                    .windows(8)
+                    .any(|note| note[..4] == 4_u32.to_ne_bytes() && note[4..] == *b"Go\0\0")
+            });
+            // Any result but 0 stops before the libraries.
+            if is_go { 1 } else { -1 }
+        }
+    }
+    let Some(run_dir) = run_dir() else {
+        return;
+    };
+    // SAFETY: the callback ignores its data; the kernel has left the program's path as a string.
+    unsafe {
+        let path = libc::getauxval(libc::AT_EXECFN) as *const c_char;
+        if libc::dl_iterate_phdr(Some(has_note), std::ptr::null_mut()) == 1 && !path.is_null() {
+            record(run_dir, Obstacle::Go, CStr::from_ptr(path));
+        }
+    }
+}
+
+/// Examines the program at `path`, relative to the directory `dir`. Returns whether it is an executable file.
+///
+/// # Safety
+///
+/// `path` is null or a string.
+pub(crate) unsafe fn examine(dir: c_int, path: *const c_char) -> bool {
+    let (Some(run_dir), false) = (run_dir(), path.is_null()) else {
+        return false;
+    };
+    // SAFETY: `path` is a string by the contract; stat is plain data; the buffers are writable.
+    without_cancellation(|| unsafe {
+        let mut meta: libc::stat = std::mem::zeroed();
+        let is_file = libc::fstatat(dir, path, &mut meta, 0) == 0
+            && meta.st_mode & libc::S_IFMT == libc::S_IFREG;
+        if !is_file || meta.st_mode & 0o111 == 0 {
+            return false;
+        }
+        let mut head = [0_u8; HEAD_LEN];
+        let file = libc::openat(dir, path, libc::O_RDONLY | libc::O_CLOEXEC);
+        if file >= 0 {
+            libc::read(file, head.as_mut_ptr().cast(), HEAD_LEN);
+            close(file);
+        }
+        let owners = [meta.st_uid == libc::getuid(), meta.st_gid == libc::getgid()];
+        let (obstacle, path) = (
+            Obstacle::of(meta.st_mode, owners, &head),
+            CStr::from_ptr(path),
+        );
+        if let Some(obstacle) = obstacle.filter(|it| !it.is_loader(path.to_bytes())) {
+            record(run_dir, obstacle, path);
+        }
+        true
+    })
+}
+
+/// Examines the program that `execvp` would find.
+///
+/// # Safety
+///
+/// `file` is null or a string.
+pub(crate) unsafe fn examine_in_path(file: *const c_char) {
+    if file.is_null() || run_dir().is_none() {
+        return;
+    }
+    // SAFETY: strings by the contract and from getenv; `path` is only used if the NUL of `name` fits.
+    unsafe {
+        let name = CStr::from_ptr(file).to_bytes_with_nul();
+        if name.contains(&b'/') {
+            examine(libc::AT_FDCWD, file);
+            return;
+        }
+        let list = libc::getenv(c"PATH".as_ptr());
+        let list = list
+            .as_ref()
+            .map_or(c"/bin:/usr/bin", |_| CStr::from_ptr(list));
+        for directory in list.to_bytes().split(|byte| *byte == b':') {
+            let directory = if directory.is_empty() {
+                b"."
+            } else {
+                directory
+            };
+            let mut path = [0_u8; 512];
+            let bytes = directory.iter().chain(b"/").chain(name);
+            let fits = directory.len() + 1 + name.len() <= path.len();
+            path.iter_mut()
+                .zip(bytes)
+                .for_each(|(to, from)| *to = *from);
+            if fits && examine(libc::AT_FDCWD, path.as_ptr().cast()) {
+                return;
+            }
+        }
+    }
+}
+
+fn record(run_dir: &CStr, obstacle: Obstacle, path: &CStr) {
+    let flags = libc::O_WRONLY | libc::O_CREAT | libc::O_APPEND;
+    let file = open_in_cluster(run_dir, NOT_PRELOADED, flags);
+    if file < 0 {
+        return;
+    }
+    let parts = [&[obstacle as u8][..], path.to_bytes_with_nul()];
+    let parts = parts.map(|part| libc::iovec {
+        iov_base: part.as_ptr().cast_mut().cast(),
+        iov_len: part.len(),
+    });
+    // SAFETY: both parts are readable.
+    unsafe { libc::writev(file, parts.as_ptr(), 2) };
+    close(file);
+}

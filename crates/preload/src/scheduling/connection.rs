@@ -1,0 +1,212 @@
+//! Each thread's connection to the simulation, from its first wait to its end.
+//!
+//! The program knows nothing of the descriptor, and may close it. So it is recognised by its inode before each use.
+
+use std::cell::Cell;
+use std::ffi::c_void;
+use std::sync::atomic::Ordering::{Relaxed, SeqCst};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize};
+
+use libc::c_int;
+use quorate_clock::waits::{Call, Kind, Reply, Request};
+use quorate_clock::{NEVER, SOCKET};
+
+use crate::processes::{broker, environment};
+use crate::scheduling::descriptors::Poller;
+use crate::scheduling::turns;
+use crate::sockets::node_socket::{self, Private};
+use crate::support::cleanup::without_cancellation;
+use crate::support::errno::errno;
+use crate::syscall::direct;
+use crate::time::clock::Clock;
+
+/// What other threads of the process know of a thread.
+pub(crate) struct Slot {
+    is_taken: AtomicBool,
+    socket: Private,
+    pub(crate) poller: Poller,
+    /// The object for which it is [parked](crate::locking::parking), or 0, and the order of arrival.
+    pub(crate) address: AtomicUsize,
+    pub(crate) ticket: AtomicU64,
+}
+
+/// Further threads wait in real time.
+static SLOTS: [Slot; 8192] = [const {
+    Slot {
+        is_taken: AtomicBool::new(false),
+        socket: Private::new(),
+        poller: Poller::new(),
+        address: AtomicUsize::new(0),
+        ticket: AtomicU64::new(0),
+    }
+}; 8192];
+
+/// The number of slots that have ever been taken.
+static USED: AtomicUsize = AtomicUsize::new(0);
+
+/// One more than the key whose destructor frees a thread's slot; 0 before it is needed.
+static KEY: AtomicU32 = AtomicU32::new(0);
+
+thread_local! {
+    static OWN: Cell<Option<&'static Slot>> = const { Cell::new(None) };
+    /// The process that has connected, and the thread's id for requests. The child of a `vfork` shares them.
+    static IDS: Cell<(c_int, u32)> = const { Cell::new((0, 0)) };
+}
+
+/// The slots that may be taken.
+pub(crate) fn slots() -> &'static [Slot] {
+    SLOTS.get(..USED.load(SeqCst)).unwrap_or(&SLOTS)
+}
+
+impl Slot {
+    /// The calling thread's.
+    pub(crate) fn own() -> Option<&'static Self> {
+        OWN.get().or_else(|| {
+            let at = SLOTS
+                .iter()
+                .position(|it| !it.is_taken.swap(true, SeqCst))?;
+            USED.fetch_max(at + 1, SeqCst);
+            let slot = SLOTS.get(at)?;
+            OWN.set(Some(slot));
+            // SAFETY: the key exists, and its destructor does not use the value.
+            unsafe { libc::pthread_setspecific(key()?, std::ptr::from_ref(slot).cast()) };
+            Some(slot)
+        })
+    }
+
+    /// Ends the wait of this slot's thread.
+    pub(crate) fn wake(&self) {
+        if let Some(socket) = self.socket.get() {
+            Connection(socket).tell(Kind::Wake, 0);
+        }
+    }
+
+    fn free(&self) {
+        if let Some(socket) = self.socket.get() {
+            self.poller.close(Connection(socket));
+        }
+        self.socket.close();
+        self.address.store(0, Relaxed);
+        self.is_taken.store(false, SeqCst);
+    }
+}
+
+fn key() -> Option<libc::pthread_key_t> {
+    unsafe extern "C" fn at_exit(_: *mut c_void) {
+        if let Some(slot) = OWN.take() {
+            slot.free();
+        }
+    }
+    let mut key = 0;
+    // SAFETY: a local variable; the destructor lives as long as the process.
+    if KEY.load(SeqCst) == 0 && unsafe { libc::pthread_key_create(&mut key, Some(at_exit)) } == 0 {
+        KEY.store(key + 1, SeqCst);
+    }
+    KEY.load(SeqCst).checked_sub(1)
+}
+
+/// Closes the connections that the child of a `fork` has inherited.
+pub(crate) fn forget_all() {
+    slots().iter().for_each(Slot::free);
+    OWN.set(None);
+}
+
+/// Whether the calling thread is the child of a `vfork`, and so shares its variables with a thread that has connected.
+pub(crate) fn is_borrowed() -> bool {
+    // SAFETY: no arguments.
+    IDS.get().0 != unsafe { libc::getpid() }
+}
+
+/// A descriptor that is readable when there is a reply.
+#[derive(Clone, Copy)]
+pub(crate) struct Connection(pub(crate) c_int);
+
+impl Connection {
+    /// The calling thread's; `None` if it cannot reach the simulation.
+    pub(crate) fn own(clock: Clock) -> Option<Self> {
+        let slot = Slot::own().filter(|_| !clock.has_ended())?;
+        if let Some(socket) = slot.socket.get().filter(|_| !is_borrowed()) {
+            return Some(Self(socket));
+        }
+        // SAFETY: no arguments.
+        let (process, thread) = unsafe { (libc::getpid(), libc::gettid()) };
+        IDS.set((process, if thread == process { 0 } else { thread as u32 }));
+        Some(Self(slot.socket.set(open(clock)?)))
+    }
+
+    /// Sends a request. If the simulation has ended, [`Self::receive`] notices that.
+    pub(crate) fn send(self, request: Request) {
+        self.send_bytes(&request.to_bytes());
+    }
+
+    pub(crate) fn send_bytes(self, bytes: &[u8]) {
+        // SAFETY: the buffer has this size.
+        let send = || unsafe {
+            direct!(SYS_sendto(
+                self.0,
+                bytes.as_ptr(),
+                bytes.len(),
+                libc::MSG_NOSIGNAL
+            ))
+        };
+        while send() < 0 && errno() == libc::EINTR {}
+    }
+
+    /// Sends a request that begins no wait.
+    pub(crate) fn tell(self, kind: Kind, number: u64) {
+        self.send(request(kind, number));
+    }
+
+    /// The next reply if there is one. An error means that none will come.
+    pub(crate) fn receive(self, clock: Clock) -> Result<Option<Reply>, ()> {
+        let mut bytes = [0; Reply::LEN];
+        let (start, size) = (bytes.as_mut_ptr(), bytes.len());
+        // SAFETY: the buffer is a local variable of this size.
+        match unsafe { direct!(SYS_recvfrom(self.0, start, size, libc::MSG_DONTWAIT)) } {
+            1.. => Ok(Reply::from_bytes(&bytes)),
+            -1 if errno() == libc::EAGAIN => Ok(None),
+            -1 if errno() != libc::ECONNRESET => Err(()),
+            _ => {
+                clock.end_simulation();
+                Err(())
+            }
+        }
+    }
+}
+
+/// A request of the calling thread.
+pub(crate) fn request(kind: Kind, number: u64) -> Request {
+    Request {
+        kind,
+        is_repeated: false,
+        call: Call::new(""),
+        date_of: 0,
+        thread: IDS.get().1,
+        number,
+        deadline: NEVER,
+    }
+}
+
+/// A new socket that is connected to the simulation, unless that has ended.
+pub(crate) fn open(clock: Clock) -> Option<c_int> {
+    let dir = environment::run_dir().filter(|_| !clock.has_ended())?;
+    let connect = || {
+        let kind = libc::SOCK_SEQPACKET | libc::SOCK_CLOEXEC;
+        // SAFETY: no pointers.
+        let socket = unsafe { direct!(SYS_socket(libc::AF_UNIX, kind)) };
+        if socket < 0 {
+            return None;
+        }
+        if node_socket::connect(socket, dir, true, SOCKET.as_bytes()) >= 0
+            || broker::connect(socket)
+        {
+            return Some(socket);
+        }
+        if errno() == libc::ECONNREFUSED {
+            clock.end_simulation();
+        }
+        node_socket::close(socket);
+        None
+    };
+    turns::unscheduled(|| without_cancellation(connect))
+}

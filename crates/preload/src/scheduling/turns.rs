@@ -1,0 +1,114 @@
+//! With a seeded schedule, a thread runs only during its turn.
+//!
+//! A turn begins with the reply to a [wait](crate::scheduling::wait), and ends when the thread blocks. If it blocks in a call that this
+//! library does not announce, the simulation finds that in `/proc`, and begins the next turn. The kernel may then wake the
+//! thread while another one runs. So each interposed function first [regains](regain) the turn.
+
+use std::cell::Cell;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+
+use quorate_clock::waits::{Kind, Reply};
+use quorate_clock::{ANY_TURN, NEVER, NO_TURNS};
+
+use crate::scheduling::connection::{self, Connection};
+use crate::scheduling::wait::Wait;
+use crate::support::cleanup::without_cancellation;
+use crate::support::errno::{errno, set_errno};
+use crate::time::clock::Clock;
+use crate::time::cpu_time;
+use crate::tools::debugger;
+
+/// Constructors of other libraries run before this is set, and so without turns.
+static ARE_TAKEN: AtomicBool = AtomicBool::new(false);
+
+thread_local! {
+    /// The turn in which the thread was last released.
+    static TURN: Cell<u64> = const { Cell::new(NO_TURNS) };
+    /// See [`Reply::points`].
+    static POINTS: Cell<u32> = const { Cell::new(0) };
+    static IS_UNSCHEDULED: Cell<bool> = const { Cell::new(false) };
+}
+
+#[used]
+#[unsafe(link_section = ".init_array")]
+static START: extern "C" fn() = start;
+
+extern "C" fn start() {
+    debugger::offer();
+    if Clock::current().is_some_and(|clock| clock.turn() != NO_TURNS) {
+        ARE_TAKEN.store(true, Relaxed);
+        ask(Kind::Turn, "execve");
+    }
+}
+
+/// The clock, if the calling thread runs in turns.
+pub(crate) fn clock() -> Option<Clock> {
+    if !ARE_TAKEN.load(Relaxed) || IS_UNSCHEDULED.get() {
+        return None;
+    }
+    Clock::current().filter(|clock| !clock.has_ended())
+}
+
+pub(crate) fn are_taken() -> bool {
+    clock().is_some()
+}
+
+/// Calls `act`, in which this library calls its own interposed functions, as if there were no turns.
+pub(crate) fn unscheduled<R>(act: impl FnOnce() -> R) -> R {
+    let before = IS_UNSCHEDULED.replace(true);
+    let result = act();
+    IS_UNSCHEDULED.set(before);
+    result
+}
+
+/// Takes note of a reply.
+pub(crate) fn begin(reply: &Reply) {
+    TURN.set(reply.turn);
+    POINTS.set(reply.points);
+    cpu_time::begin_turn(reply.cpu_time);
+}
+
+/// Blocks until the thread's next turn. This is no cancellation point, and keeps `errno`.
+pub(crate) fn ask(kind: Kind, call: &'static str) {
+    let (Some(clock), reason) = (clock(), errno()) else {
+        return;
+    };
+    match Connection::own(clock) {
+        Some(_) => {
+            let wait = Wait::new(clock, kind, call, NEVER);
+            without_cancellation(|| wait.once(|socket, timeout| wait.park(socket, timeout)));
+        }
+        None => TURN.set(clock.turn()),
+    }
+    set_errno(reason);
+}
+
+/// Returns when it is the thread's turn; `None` if there are no turns. Keeps `errno`.
+pub(crate) fn regain() -> Option<Clock> {
+    let clock = clock()?;
+    if ![TURN.get(), ANY_TURN].contains(&clock.turn()) {
+        ask(Kind::Turn, "a call that was not announced");
+    }
+    Some(clock)
+}
+
+/// As [`regain`], at a point at which the thread may be held for a while.
+pub(crate) fn may_stall(call: &'static str) -> Option<Clock> {
+    let clock = regain()?;
+    if POINTS.replace(POINTS.get().saturating_sub(1)) == 1 {
+        ask(Kind::Stall, call);
+    }
+    Some(clock)
+}
+
+/// Calls a function that executes a program. The parent of a `vfork` continues before that has succeeded, and so loses its
+/// turn.
+pub(crate) fn during_exec<R>(exec: impl FnOnce() -> R) -> R {
+    let turn = TURN.get();
+    if are_taken() && connection::is_borrowed() {
+        TURN.set(NO_TURNS);
+    }
+    let result = exec();
+    TURN.set(turn);
+    result
+}

@@ -1,0 +1,93 @@
+//! `connect`: connections to the sockets of corosync's services go to the simulated node.
+//!
+//! Programs that were confined separately cannot reach each other's abstract sockets. The cluster's server connects them.
+
+use std::ffi::CStr;
+
+use libc::{c_int, sockaddr, sockaddr_un, socklen_t};
+use quorate_clock::programs::{CONNECTOR, SERVICES, SOCKET_DIRECTORIES};
+
+use crate::processes::environment::run_dir;
+use crate::sockets::node_socket::{self, PATH, PATH_LEN, close, send_with_descriptor};
+use crate::support::cleanup::without_cancellation;
+use crate::support::errno::{errno, fail, result_of};
+use crate::support::original::interpose;
+
+/// Makes libqb use sockets in the file system.
+const FORCE_FILESYSTEM: &CStr = c"/etc/libqb/force-filesystem-sockets";
+
+interpose! {
+    missing fail(libc::ENOSYS);
+
+    fn connect(fd: c_int, address: *const sockaddr, len: socklen_t) -> c_int {
+        // SAFETY: by the contract of `connect`, the address has `len` readable bytes.
+        let path = unsafe { unix_path(address, len) }?;
+        let dir = run_dir()?;
+        if let Some(service) = service_of(path) {
+            return Some(node_socket::connect(fd, dir, false, service.as_bytes()));
+        }
+        let name = path.strip_prefix(b"\0")?;
+        // SAFETY: the caller's own arguments.
+        let connected = unsafe { connect::original()?(fd, address, len) };
+        Some(match connected < 0 && errno() == libc::EPERM {
+            true => result_of(without_cancellation(|| connect_by_server(fd, dir, name))),
+            false => connected,
+        })
+    }
+}
+
+/// The bytes of `sun_path`, if this is the address of a Unix socket.
+///
+/// # Safety
+///
+/// `address` is null or has `len` readable bytes.
+unsafe fn unix_path<'a>(address: *const sockaddr, len: socklen_t) -> Option<&'a [u8]> {
+    if address.is_null() || len as usize > size_of::<sockaddr_un>() {
+        return None;
+    }
+    // SAFETY: by the contract.
+    let bytes = unsafe { std::slice::from_raw_parts(address.cast::<u8>(), len as usize) };
+    let (family, path) = bytes.split_first_chunk::<PATH>()?;
+    (c_int::from(libc::sa_family_t::from_ne_bytes(*family)) == libc::AF_UNIX).then_some(path)
+}
+
+/// The service whose socket this is. For an abstract one libqb gives the whole structure, padded with NULs, and the kernel
+/// compares all of it: a shorter address names another socket.
+fn service_of(path: &[u8]) -> Option<&'static str> {
+    let is_named = |name: &[u8], service: &str| {
+        let rest = name.strip_prefix(service.as_bytes());
+        rest.is_some_and(|rest| rest.iter().all(|byte| *byte == 0))
+    };
+    let named = |name| SERVICES.into_iter().find(|service| is_named(name, service));
+    if let Some(name) = path.strip_prefix(b"\0") {
+        return named(name).filter(|_| path.len() == PATH_LEN);
+    }
+    let path = path.split(|byte| *byte == 0).next()?;
+    let mut directories = SOCKET_DIRECTORIES.iter();
+    let service =
+        named(directories.find_map(|directory| path.strip_prefix(directory.as_bytes()))?)?;
+    // SAFETY: the path is terminated.
+    (unsafe { libc::access(FORCE_FILESYSTEM.as_ptr(), libc::F_OK) } == 0).then_some(service)
+}
+
+/// Passes the socket to the cluster's server, which connects it. Returns an errno, or 0.
+fn connect_by_server(fd: c_int, dir: &CStr, name: &[u8]) -> c_int {
+    // SAFETY: socket takes no pointers.
+    let server =
+        unsafe { libc::socket(libc::AF_UNIX, libc::SOCK_SEQPACKET | libc::SOCK_CLOEXEC, 0) };
+    if server < 0 {
+        return libc::EPERM;
+    }
+    let mut error = libc::EPERM;
+    if node_socket::connect(server, dir, true, CONNECTOR.as_bytes()) == 0
+        && send_with_descriptor(server, name, fd)
+    {
+        let reply = (&raw mut error).cast();
+        // SAFETY: a local variable of this size.
+        while unsafe { libc::recv(server, reply, size_of::<c_int>(), 0) } < 0
+            && errno() == libc::EINTR
+        {}
+    }
+    close(server);
+    error
+}

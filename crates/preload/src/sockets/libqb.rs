@@ -1,0 +1,78 @@
+//! Notices two threads that multicast on one handle of corosync's own libcpg at once.
+//!
+//! libqb writes a request into its ring without a lock, so that on a real machine the two messages can overwrite each other.
+//! In turns that never happens. A thread can only be stalled inside of the call, which another one then finds.
+
+use std::ffi::c_void;
+use std::sync::atomic::{AtomicPtr, Ordering::Relaxed};
+
+use libc::{iovec, size_t, ssize_t};
+use quorate_clock::waits::Kind;
+
+use crate::scheduling::connection::Connection;
+use crate::scheduling::turns;
+use crate::support::cleanup::with_cleanup;
+use crate::support::original::find_in_library;
+
+/// The id in the header of a multicast.
+const MULTICAST: i32 = 2;
+
+/// The connections on which a thread is multicasting.
+static SENDING: [AtomicPtr<c_void>; 16] = [const { AtomicPtr::new(std::ptr::null_mut()) }; 16];
+
+extern "C-unwind" fn leave(slot: *mut c_void) {
+    // SAFETY: an element of `SENDING`.
+    unsafe { &*slot.cast::<AtomicPtr<c_void>>() }.store(std::ptr::null_mut(), Relaxed);
+}
+
+/// # Safety
+///
+/// As for libqb's function.
+#[unsafe(no_mangle)]
+unsafe extern "C-unwind" fn qb_ipcc_sendv(
+    connection: *mut c_void,
+    parts: *const iovec,
+    count: size_t,
+) -> ssize_t {
+    type Send = unsafe extern "C-unwind" fn(*mut c_void, *const iovec, size_t) -> ssize_t;
+    static ORIGINAL: AtomicPtr<c_void> = AtomicPtr::new(std::ptr::null_mut());
+    let original = find_in_library(
+        &[c"libqb.so.100", c"libqb.so.0"],
+        c"qb_ipcc_sendv",
+        &ORIGINAL,
+    );
+    // SAFETY: the address is null, or that of the function of this name.
+    let Some(original) = (unsafe { std::mem::transmute::<*mut c_void, Option<Send>>(original) })
+    else {
+        return -libc::ENOSYS as ssize_t;
+    };
+    let send = || {
+        turns::may_stall("qb_ipcc_sendv");
+        // SAFETY: the caller's own arguments.
+        unsafe { original(connection, parts, count) }
+    };
+    // SAFETY: the caller's own parts. Of corosync's requests with this id, only a multicast has several.
+    let is_multicast = || unsafe {
+        count > 1
+            && (*parts).iov_len >= 4
+            && (*parts).iov_base.cast::<i32>().read_unaligned() == MULTICAST
+    };
+    let Some(clock) = turns::regain().filter(|_| is_multicast()) else {
+        return send();
+    };
+    if SENDING
+        .iter()
+        .any(|other| other.load(Relaxed) == connection)
+    {
+        Connection::own(clock).inspect(|own| own.tell(Kind::SendsConcurrently, 0));
+    }
+    let null = std::ptr::null_mut();
+    let mut slots = SENDING.iter();
+    match slots.find(|slot| {
+        slot.compare_exchange(null, connection, Relaxed, Relaxed)
+            .is_ok()
+    }) {
+        Some(slot) => with_cleanup(leave, std::ptr::from_ref(slot).cast_mut().cast(), send),
+        None => send(),
+    }
+}

@@ -1,0 +1,8 @@
+//! Sockets, and the connections of corosync's own libraries to the simulated node.
+
+pub(crate) mod connect;
+pub(crate) mod libqb;
+pub(crate) mod node_socket;
+pub(crate) mod rings;
+pub(crate) mod socket_timeouts;
+pub(crate) mod tcp;

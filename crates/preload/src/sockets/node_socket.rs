@@ -1,0 +1,217 @@
+//! Connects to the sockets of the simulated node of `QUORATE_RUN_DIR`.
+//!
+//! A socket is trusted if only this user or root can create one in its directory.
+
+use std::ffi::CStr;
+use std::mem::offset_of;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use libc::{c_int, sockaddr_un, socklen_t};
+
+use crate::support::errno::{errno, fail};
+use crate::syscall::direct;
+
+pub(crate) const PATH: usize = offset_of!(sockaddr_un, sun_path);
+/// The size of a socket's path, with its NUL.
+pub(crate) const PATH_LEN: usize = size_of::<sockaddr_un>() - PATH;
+
+/// Opens the node's directory, or the cluster's, which contains it (`parent`). Returns -1 and sets `errno` if
+/// it is not trusted.
+fn open_dir(dir: &CStr, parent: bool) -> c_int {
+    let flags = libc::O_PATH | libc::O_DIRECTORY | libc::O_CLOEXEC;
+    // SAFETY: the path is terminated.
+    let mut handle = unsafe { direct!(SYS_openat(libc::AT_FDCWD, dir.as_ptr(), flags)) };
+    if parent && handle >= 0 {
+        // SAFETY: the path is terminated; the descriptor was opened here.
+        let above = unsafe { direct!(SYS_openat(handle, c"..".as_ptr(), flags)) };
+        close(handle);
+        handle = above;
+    }
+    if handle >= 0 && !is_trusted(handle) {
+        close(handle);
+        return fail(libc::EACCES);
+    }
+    handle
+}
+
+/// Opens a file in the directory of the cluster to which a node's directory belongs; -1 if that fails.
+pub(crate) fn open_in_cluster(dir: &CStr, name: &str, flags: c_int) -> c_int {
+    let cluster = open_dir(dir, true);
+    if cluster < 0 {
+        return cluster;
+    }
+    let mut path = [0; 32];
+    path[..31]
+        .iter_mut()
+        .zip(name.bytes())
+        .for_each(|(to, from)| *to = from);
+    let flags = flags | libc::O_CLOEXEC | libc::O_NOFOLLOW;
+    // SAFETY: the path is terminated; the descriptor was opened above.
+    let file = unsafe { direct!(SYS_openat(cluster, path.as_ptr(), flags, 0o600)) };
+    close(cluster);
+    file
+}
+
+/// Closes a descriptor and keeps `errno`.
+pub(crate) fn close(fd: c_int) {
+    let reason = errno();
+    // SAFETY: callers own the descriptor.
+    unsafe { direct!(SYS_close(fd)) };
+    crate::support::errno::set_errno(reason);
+}
+
+/// The status of a descriptor; all zeros if it is closed.
+pub(crate) fn status(fd: c_int) -> libc::stat {
+    // SAFETY: stat is plain data, has the kernel's layout on all 64-bit CPUs, and is writable.
+    unsafe {
+        let mut status: libc::stat = std::mem::zeroed();
+        direct!(SYS_fstat(fd, &raw mut status));
+        status
+    }
+}
+
+/// The inode of a socket; 0 if the descriptor is closed.
+pub(crate) fn inode(socket: c_int) -> u32 {
+    status(socket).st_ino as u32
+}
+
+/// A socket that stays open without the program's knowledge: its inode in the upper half and its descriptor in the lower one.
+pub(crate) struct Private(AtomicU64);
+
+impl Private {
+    pub(crate) const fn new() -> Self {
+        Self(AtomicU64::new(0))
+    }
+
+    /// The socket, unless the program has closed it.
+    pub(crate) fn get(&self) -> Option<c_int> {
+        let both = self.0.load(Ordering::SeqCst);
+        (both != 0 && inode(both as c_int) == (both >> 32) as u32).then_some(both as c_int)
+    }
+
+    /// Takes a socket, and returns its new descriptor.
+    pub(crate) fn set(&self, socket: c_int) -> c_int {
+        let socket = move_high(socket);
+        let both = u64::from(inode(socket)) << 32 | u64::from(socket as u32);
+        self.0.store(both, Ordering::SeqCst);
+        socket
+    }
+
+    pub(crate) fn close(&self) {
+        self.get().into_iter().for_each(close);
+        self.0.store(0, Ordering::SeqCst);
+    }
+}
+
+/// Gives a descriptor a number that programs do not expect to be in use, if there is one.
+pub(crate) fn move_high(fd: c_int) -> c_int {
+    const LOWEST: usize = 200;
+    // SAFETY: no pointers.
+    match unsafe { direct!(SYS_fcntl(fd, libc::F_DUPFD_CLOEXEC, LOWEST)) } {
+        ..0 => fd,
+        high => {
+            close(fd);
+            high
+        }
+    }
+}
+
+/// Sends a message with a descriptor.
+pub(crate) fn send_with_descriptor(socket: c_int, bytes: &[u8], fd: c_int) -> bool {
+    const FD_LEN: u32 = size_of::<c_int>() as u32;
+    let mut part = libc::iovec {
+        iov_base: bytes.as_ptr().cast_mut().cast(),
+        iov_len: bytes.len(),
+    };
+    let mut control = [0_u64; 4];
+    // SAFETY: msghdr is plain data; `control` is aligned and has space for one descriptor.
+    unsafe {
+        let mut message: libc::msghdr = std::mem::zeroed();
+        (message.msg_iov, message.msg_iovlen) = (&raw mut part, 1);
+        message.msg_control = control.as_mut_ptr().cast();
+        message.msg_controllen = libc::CMSG_SPACE(FD_LEN) as usize;
+        let header = libc::CMSG_FIRSTHDR(&message);
+        (*header).cmsg_len = libc::CMSG_LEN(FD_LEN) as usize;
+        ((*header).cmsg_level, (*header).cmsg_type) = (libc::SOL_SOCKET, libc::SCM_RIGHTS);
+        libc::CMSG_DATA(header).cast::<c_int>().write_unaligned(fd);
+        direct!(SYS_sendmsg(socket, &raw const message, libc::MSG_NOSIGNAL)) >= 0
+    }
+}
+
+/// Connects to the socket `name` in the node's directory, or in the cluster's (`parent`). Without a listener
+/// it fails with `ECONNREFUSED`, as for an abstract socket.
+pub(crate) fn connect(fd: c_int, dir: &CStr, parent: bool, name: &[u8]) -> c_int {
+    let refused = |reason| match reason {
+        libc::ENOENT => libc::ECONNREFUSED,
+        other => other,
+    };
+    let handle = open_dir(dir, parent);
+    if handle < 0 {
+        return fail(refused(errno()));
+    }
+    let connected = connect_below(fd, dir, handle, parent, name);
+    close(handle);
+    if connected < 0 {
+        return fail(refused(errno()));
+    }
+    connected
+}
+
+/// Whether only this user or root can create a socket in the directory.
+fn is_trusted(dir: c_int) -> bool {
+    let meta = status(dir);
+    // SAFETY: geteuid takes nothing and cannot fail. Like the status it is the kernel's, also under fakeroot.
+    let own = unsafe { direct!(SYS_geteuid(0)) } as libc::uid_t;
+    let is_open = meta.st_mode != 0;
+    is_open && (meta.st_uid == 0 || meta.st_uid == own) && meta.st_mode & 0o022 == 0
+}
+
+fn connect_below(fd: c_int, dir: &CStr, handle: c_int, parent: bool, name: &[u8]) -> c_int {
+    let mut path = Path {
+        // SAFETY: sockaddr_un is plain data; all zeros is a valid value.
+        address: unsafe { std::mem::zeroed() },
+        len: 0,
+    };
+    path.address.sun_family = libc::AF_UNIX as libc::sa_family_t;
+    let above: &[u8] = if parent { b"/.." } else { b"" };
+    if dir.count_bytes() + above.len() + 1 + name.len() < PATH_LEN {
+        path.push(dir.to_bytes());
+        path.push(above);
+    } else {
+        path.push(b"/proc/self/fd/");
+        path.push_number(handle as u32);
+    }
+    path.push(b"/");
+    path.push(name);
+    let len = PATH + path.len + 1;
+    let address = std::ptr::from_ref(&path.address).cast();
+    let Some(connect) = crate::sockets::connect::connect::original() else {
+        return fail(libc::ENOSYS);
+    };
+    // SAFETY: the address is initialized and longer than `len` says.
+    unsafe { connect(fd, address, len as socklen_t) }
+}
+
+/// A socket address under construction.
+struct Path {
+    address: sockaddr_un,
+    len: usize,
+}
+
+impl Path {
+    /// Appends bytes, truncated to the capacity, which callers do not exceed.
+    fn push(&mut self, bytes: &[u8]) {
+        let room = &mut self.address.sun_path[self.len..PATH_LEN - 1];
+        for (slot, byte) in room.iter_mut().zip(bytes) {
+            *slot = *byte as libc::c_char;
+            self.len += 1;
+        }
+    }
+
+    fn push_number(&mut self, number: u32) {
+        if number >= 10 {
+            self.push_number(number / 10);
+        }
+        self.push(&[b'0' + (number % 10) as u8]);
+    }
+}

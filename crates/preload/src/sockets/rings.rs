@@ -1,0 +1,48 @@
+//! `posix_fallocate`: the rings of a simulated node stay sparse.
+//!
+//! libqb allocates every ring that it opens, 3 MiB for a connection. Pacemaker on five nodes would not fit into the 64 MB
+//! of a container's `/dev/shm`.
+
+use libc::{c_int, off_t};
+
+use crate::files::writes::allocation_error;
+use crate::processes::environment::run_dir;
+use crate::support::errno::{errno, set_errno};
+use crate::support::original::interpose;
+
+interpose! {
+    missing libc::ENOSYS;
+
+    fn posix_fallocate(fd: c_int, offset: off_t, len: off_t) -> c_int {
+        is_ring(fd).then_some(0).or_else(|| allocation_error(fd))
+    }
+
+    fn posix_fallocate64(fd: c_int, offset: off_t, len: off_t) -> c_int {
+        is_ring(fd).then_some(0).or_else(|| allocation_error(fd))
+    }
+}
+
+/// Whether the file is `CLUSTER/CONNECTION/qb-*-data`, whose length the node has set.
+fn is_ring(fd: c_int) -> bool {
+    let Some(run_dir) = run_dir() else {
+        return false;
+    };
+    let mut link = *b"/proc/self/fd/\0\0\0\0\0\0\0\0\0\0\0";
+    let (number, digits) = (
+        fd.unsigned_abs(),
+        fd.unsigned_abs().checked_ilog10().unwrap_or(0),
+    );
+    for (byte, power) in link.iter_mut().skip(14).zip((0..=digits).rev()) {
+        *byte = b'0' + (number / 10_u32.pow(power) % 10) as u8;
+    }
+    let (mut path, reason) = ([0_u8; 512], errno());
+    // SAFETY: `link` is terminated, and `path` is writable.
+    let len = unsafe { libc::readlink(link.as_ptr().cast(), path.as_mut_ptr().cast(), path.len()) };
+    set_errno(reason);
+    let path = path.get(..len as usize).unwrap_or_default();
+    // Only the name of the cluster's directory is compared, because its path may have links.
+    let cluster = run_dir.to_bytes().rsplit(|byte| *byte == b'/').nth(1);
+    let mut parts = path.rsplit(|byte| *byte == b'/');
+    let is_data = |name: &[u8]| name.starts_with(b"qb-") && name.ends_with(b"-data");
+    parts.next().is_some_and(is_data) && parts.nth(1) == cluster
+}

@@ -1,0 +1,415 @@
+//! `SO_RCVTIMEO` and `SO_SNDTIMEO`: the functions that block on a socket with a timeout.
+//!
+//! Each is made of calls that do not block, and of polls in virtual time. Sockets are examined only after the program has
+//! set a timeout. Other waits, such as `connect` or a stream of stdio, take real time, which the simulation reports.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use libc::{
+    c_int, c_uint, c_void, iovec, mmsghdr, msghdr, size_t, sockaddr, socklen_t, ssize_t, timespec,
+    timeval,
+};
+use quorate_clock::waits::Kind;
+
+use crate::files::read;
+use crate::scheduling::turns;
+use crate::scheduling::wait::{Wait, count_of, kernel_poll};
+use crate::support::errno::{errno, fail, set_errno};
+use crate::support::original::interpose;
+use crate::time::clock::{Clock, nanoseconds_at, timespec_of};
+use crate::waits::sleep::sleep_until;
+use crate::waits::unannounced;
+
+/// The virtual time between attempts if a socket polls as ready although the call would block.
+const RETRY_NS: u64 = 1_000_000;
+
+static HAS_TIMEOUTS: AtomicBool = AtomicBool::new(false);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Direction {
+    Receive,
+    Send,
+}
+
+use Direction::{Receive, Send};
+
+/// An option of a socket. Keeps `errno`.
+pub(crate) fn option<T>(fd: c_int, name: c_int, mut value: T) -> T {
+    let (reason, mut len) = (errno(), size_of::<T>() as socklen_t);
+    // SAFETY: a local variable of this size; the types of options are plain data.
+    unsafe {
+        libc::getsockopt(
+            fd,
+            libc::SOL_SOCKET,
+            name,
+            (&raw mut value).cast(),
+            &mut len,
+        )
+    };
+    set_errno(reason);
+    value
+}
+
+/// A call that may block until a deadline.
+#[derive(Clone, Copy)]
+struct TimedCall {
+    clock: Clock,
+    direction: Direction,
+    fd: c_int,
+    deadline: u64,
+}
+
+impl TimedCall {
+    /// `None` if the call has no timeout.
+    fn new(direction: Direction, fd: c_int, flags: c_int) -> Option<Self> {
+        let special = match direction {
+            Receive if flags & libc::MSG_WAITALL != 0 => {
+                libc::MSG_OOB | libc::MSG_ERRQUEUE | libc::MSG_PEEK
+            }
+            Receive => libc::MSG_OOB | libc::MSG_ERRQUEUE,
+            Send => libc::MSG_FASTOPEN,
+        };
+        if !HAS_TIMEOUTS.load(Ordering::Relaxed) || flags & (libc::MSG_DONTWAIT | special) != 0 {
+            return None;
+        }
+        let clock = Clock::regained()?;
+        let name = if direction == Send {
+            libc::SO_SNDTIMEO
+        } else {
+            libc::SO_RCVTIMEO
+        };
+        let time = option(
+            fd,
+            name,
+            timeval {
+                tv_sec: 0,
+                tv_usec: 0,
+            },
+        );
+        let timeout = (time.tv_sec as u64)
+            .saturating_mul(1_000_000_000)
+            .saturating_add(time.tv_usec as u64 * 1000);
+        // SAFETY: no pointers.
+        let blocks =
+            timeout > 0 && unsafe { libc::fcntl(fd, libc::F_GETFL) } & libc::O_NONBLOCK == 0;
+        blocks.then(|| Self {
+            clock,
+            direction,
+            fd,
+            deadline: clock.now().saturating_add(timeout),
+        })
+    }
+
+    /// Waits until the socket is ready. Otherwise sets `errno`.
+    fn wait(self) -> bool {
+        let events = if self.direction == Send {
+            libc::POLLOUT
+        } else {
+            libc::POLLIN
+        };
+        let own = libc::pollfd {
+            fd: self.fd,
+            events,
+            revents: 0,
+        };
+        let wait = Wait::new(
+            self.clock,
+            Kind::Polling,
+            "a call on a socket",
+            self.deadline,
+        );
+        let attempt = || {
+            Some(kernel_poll(&mut [own], Some(timespec_of(0)), None)).filter(|ready| *ready != 0)
+        };
+        let ready = count_of(wait.until_ready(own, attempt));
+        if ready == 0 {
+            set_errno(libc::EAGAIN);
+        }
+        ready > 0
+    }
+
+    /// Repeats a call that does not block until it has a result, or the wait ends.
+    fn repeat(self, attempt: impl Fn() -> ssize_t) -> ssize_t {
+        let (reason, mut was_ready) = (errno(), false);
+        loop {
+            let result = attempt();
+            if result >= 0 {
+                set_errno(reason);
+            }
+            if result >= 0 || errno() != libc::EAGAIN || self.clock.now() >= self.deadline {
+                return result;
+            }
+            let retry = self.deadline.min(self.clock.now() + RETRY_NS);
+            if was_ready && sleep_until(self.clock, retry) != 0 {
+                return fail(libc::EINTR) as ssize_t;
+            }
+            was_ready = self.wait();
+            if !was_ready {
+                return -1;
+            }
+        }
+    }
+}
+
+fn message_of(parts: *const iovec, count: usize) -> msghdr {
+    // SAFETY: msghdr is plain data.
+    let mut message: msghdr = unsafe { std::mem::zeroed() };
+    (message.msg_iov, message.msg_iovlen) = (parts.cast_mut(), count);
+    message
+}
+
+pub(crate) fn part_of(buffer: *const c_void, size: size_t) -> iovec {
+    iovec {
+        iov_base: buffer.cast_mut(),
+        iov_len: size,
+    }
+}
+
+/// `recvmsg` or `sendmsg`; `None` if the call has no timeout.
+///
+/// # Safety
+///
+/// As for these functions.
+unsafe fn transfer(
+    direction: Direction,
+    fd: c_int,
+    message: *mut msghdr,
+    flags: c_int,
+) -> Option<ssize_t> {
+    let call = TimedCall::new(direction, fd, flags)?;
+    let (receive, send) = (recvmsg::original()?, sendmsg::original()?);
+    let transfer = |message: *mut msghdr, flags: c_int| {
+        // SAFETY: the caller's message, or one with a part of its buffers.
+        call.repeat(|| unsafe {
+            match direction {
+                Receive => receive(fd, message, flags | libc::MSG_DONTWAIT),
+                Send => send(fd, message, flags | libc::MSG_DONTWAIT),
+            }
+        })
+    };
+    let first = transfer(message, flags);
+    let is_whole = direction == Send || flags & libc::MSG_WAITALL != 0;
+    if first <= 0 || !is_whole || option(fd, libc::SO_TYPE, 0) != libc::SOCK_STREAM {
+        return Some(first);
+    }
+    // A stream may have taken or delivered only the first bytes.
+    let (mut done, mut start) = (first as usize, 0);
+    // SAFETY: the kernel has accepted the message.
+    for part in unsafe { std::slice::from_raw_parts((*message).msg_iov, (*message).msg_iovlen) } {
+        while done < start + part.iov_len {
+            let rest = part_of(
+                part.iov_base.wrapping_byte_add(done - start),
+                start + part.iov_len - done,
+            );
+            match transfer(&mut message_of(&rest, 1), flags | libc::MSG_NOSIGNAL) {
+                more @ 1.. => done += more as usize,
+                _ => return Some(done as ssize_t),
+            }
+        }
+        start += part.iov_len;
+    }
+    Some(done as ssize_t)
+}
+
+/// `readv` or `writev`; `None` if the call has no timeout.
+///
+/// # Safety
+///
+/// As for these functions.
+pub(crate) unsafe fn transfer_parts(
+    direction: Direction,
+    fd: c_int,
+    parts: *const iovec,
+    count: c_int,
+) -> Option<ssize_t> {
+    let count = usize::try_from(count)
+        .ok()
+        .filter(|count| (1..=libc::UIO_MAXIOV as usize).contains(count))?;
+    // SAFETY: by the contract.
+    unsafe { transfer(direction, fd, &mut message_of(parts, count), 0) }
+}
+
+/// `recvmmsg` or `sendmmsg`, by a call for each message, which also returns whether to continue.
+///
+/// # Safety
+///
+/// As for these functions.
+unsafe fn transfer_many(
+    messages: *mut mmsghdr,
+    count: c_uint,
+    transfer: impl Fn(*mut msghdr, usize) -> (ssize_t, bool),
+) -> c_int {
+    let count = count.min(libc::UIO_MAXIOV as c_uint) as usize;
+    for index in 0..count {
+        // SAFETY: inside of the caller's array.
+        let message = unsafe { &mut *messages.add(index) };
+        let (size, continues) = transfer(&mut message.msg_hdr, index);
+        if size < 0 {
+            return if index == 0 { -1 } else { index as c_int };
+        }
+        message.msg_len = size as c_uint;
+        if !continues {
+            return index as c_int + 1;
+        }
+    }
+    count as c_int
+}
+
+/// The result of `accept` if no connection arrives in time.
+fn await_connection(fd: c_int) -> Option<c_int> {
+    let listens = || option(fd, libc::SO_ACCEPTCONN, 0) != 0;
+    match TimedCall::new(Receive, fd, 0) {
+        Some(call) => (listens() && !call.wait()).then_some(-1),
+        None => (turns::are_taken() && listens())
+            .then(|| read::await_input("accept", fd, || None))?
+            .map(|_| -1),
+    }
+}
+
+/// Receives in turns; `None` if the original can be called.
+fn receive(
+    call: &'static str,
+    fd: c_int,
+    flags: c_int,
+    original: impl Fn(c_int) -> ssize_t,
+) -> Option<ssize_t> {
+    turns::may_stall(call)?;
+    if flags & (libc::MSG_DONTWAIT | libc::MSG_OOB | libc::MSG_ERRQUEUE) != 0 {
+        return None;
+    }
+    let attempt = || {
+        Some(original(flags | libc::MSG_DONTWAIT))
+            .filter(|size| *size >= 0 || errno() != libc::EAGAIN)
+    };
+    read::await_input(call, fd, attempt).or_else(|| Some(unannounced::call(|| original(flags))))
+}
+
+/// Sends in turns; `None` if the original can be called.
+fn send_by(call: &'static str, original: impl FnOnce() -> ssize_t) -> Option<ssize_t> {
+    turns::may_stall(call)?;
+    Some(unannounced::call(original))
+}
+
+interpose! {
+    missing fail(libc::ENOSYS);
+
+    fn setsockopt(fd: c_int, level: c_int, name: c_int, value: *const c_void, size: socklen_t) -> c_int {
+        if level == libc::SOL_SOCKET && [libc::SO_RCVTIMEO, libc::SO_SNDTIMEO].contains(&name) {
+            HAS_TIMEOUTS.store(true, Ordering::Relaxed);
+        }
+        None
+    }
+
+    fn accept(fd: c_int, address: *mut sockaddr, len: *mut socklen_t) -> c_int {
+        await_connection(fd)
+    }
+
+    fn accept4(fd: c_int, address: *mut sockaddr, len: *mut socklen_t, flags: c_int) -> c_int {
+        await_connection(fd)
+    }
+
+    fn recv(fd: c_int, buffer: *mut c_void, size: size_t, flags: c_int) -> ssize_t {
+        let original = recv::original()?;
+        // SAFETY: the caller's own arguments.
+        unsafe {
+            transfer(Receive, fd, &mut message_of(&part_of(buffer, size), 1), flags)
+                .or_else(|| receive("recv", fd, flags, |flags| original(fd, buffer, size, flags)))
+        }
+    }
+
+    fn recvfrom(fd: c_int, buffer: *mut c_void, size: size_t, flags: c_int, address: *mut sockaddr, len: *mut socklen_t) -> ssize_t {
+        if TimedCall::new(Receive, fd, flags).is_none() {
+            let original = recvfrom::original()?;
+            // SAFETY: the caller's own arguments.
+            return receive("recvfrom", fd, flags, |flags| unsafe { original(fd, buffer, size, flags, address, len) });
+        }
+        let part = part_of(buffer, size);
+        let mut message = message_of(&part, 1);
+        // SAFETY: the caller's own arguments.
+        unsafe {
+            if !address.is_null() {
+                (message.msg_name, message.msg_namelen) = (address.cast(), *len.as_ref()?);
+            }
+            let result = transfer(Receive, fd, &mut message, flags)?;
+            if result >= 0 && !address.is_null() {
+                len.write(message.msg_namelen);
+            }
+            Some(result)
+        }
+    }
+
+    /// `recv` in programs compiled with `_FORTIFY_SOURCE`.
+    ///
+    fn __recv_chk(fd: c_int, buffer: *mut c_void, size: size_t, capacity: size_t, flags: c_int) -> ssize_t {
+        // SAFETY: the caller's own arguments.
+        (size <= capacity).then(|| unsafe { recv(fd, buffer, size, flags) })
+    }
+
+    /// `recvfrom` in such programs.
+    ///
+    fn __recvfrom_chk(
+        fd: c_int, buffer: *mut c_void, size: size_t, capacity: size_t, flags: c_int, address: *mut sockaddr, len: *mut socklen_t
+    ) -> ssize_t {
+        // SAFETY: the caller's own arguments.
+        (size <= capacity).then(|| unsafe { recvfrom(fd, buffer, size, flags, address, len) })
+    }
+
+    fn recvmsg(fd: c_int, message: *mut msghdr, flags: c_int) -> ssize_t {
+        let original = recvmsg::original()?;
+        // SAFETY: the caller's own arguments.
+        unsafe { transfer(Receive, fd, message, flags).or_else(|| receive("recvmsg", fd, flags, |flags| original(fd, message, flags))) }
+    }
+
+    fn recvmmsg(fd: c_int, messages: *mut mmsghdr, count: c_uint, flags: c_int, timeout: *mut timespec) -> c_int {
+        let clock = Clock::current()?;
+        // Linux compares this timeout with the clock after each message, and not while it waits for one.
+        let deadline = match timeout.is_null() {
+            true => TimedCall::new(Receive, fd, flags).and(Some(None))?,
+            // SAFETY: the caller's own argument.
+            false => Some(clock.now().saturating_add(unsafe { nanoseconds_at(timeout) }?)),
+        };
+        let receive = |message, index| {
+            let later = if index > 0 && flags & libc::MSG_WAITFORONE != 0 { libc::MSG_DONTWAIT } else { 0 };
+            // SAFETY: the caller's own arguments.
+            let size = unsafe { recvmsg(fd, message, flags & !libc::MSG_WAITFORONE | later) };
+            if let Some(deadline) = deadline.filter(|_| size >= 0) {
+                // SAFETY: the caller's own argument, not null.
+                unsafe { timeout.write(clock.until(deadline)) };
+            }
+            (size, deadline.is_none_or(|deadline| clock.now() < deadline))
+        };
+        // SAFETY: the caller's own arguments.
+        Some(unsafe { transfer_many(messages, count, receive) })
+    }
+
+    fn send(fd: c_int, buffer: *const c_void, size: size_t, flags: c_int) -> ssize_t {
+        let original = send::original()?;
+        // SAFETY: the caller's own arguments.
+        unsafe {
+            transfer(Send, fd, &mut message_of(&part_of(buffer, size), 1), flags)
+                .or_else(|| send_by("send", || original(fd, buffer, size, flags)))
+        }
+    }
+
+    fn sendto(fd: c_int, buffer: *const c_void, size: size_t, flags: c_int, address: *const sockaddr, len: socklen_t) -> ssize_t {
+        let part = part_of(buffer, size);
+        let mut message = message_of(&part, 1);
+        (message.msg_name, message.msg_namelen) = (address.cast_mut().cast(), len);
+        let original = sendto::original()?;
+        // SAFETY: the caller's own arguments.
+        unsafe { transfer(Send, fd, &mut message, flags).or_else(|| send_by("sendto", || original(fd, buffer, size, flags, address, len))) }
+    }
+
+    fn sendmsg(fd: c_int, message: *const msghdr, flags: c_int) -> ssize_t {
+        let original = sendmsg::original()?;
+        // SAFETY: the caller's own arguments, which are not written.
+        unsafe { transfer(Send, fd, message.cast_mut(), flags).or_else(|| send_by("sendmsg", || original(fd, message, flags))) }
+    }
+
+    fn sendmmsg(fd: c_int, messages: *mut mmsghdr, count: c_uint, flags: c_int) -> c_int {
+        // On a stream, a message may be sent in part.
+        TimedCall::new(Send, fd, flags).filter(|_| option(fd, libc::SO_TYPE, 0) != libc::SOCK_STREAM)?;
+        // SAFETY: the caller's own arguments.
+        Some(unsafe { transfer_many(messages, count, |message, _| (sendmsg(fd, message, flags), true)) })
+    }
+}

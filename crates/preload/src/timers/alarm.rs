@@ -1,0 +1,111 @@
+//! `ITIMER_REAL`: `alarm`, `ualarm`, `setitimer` and `getitimer`.
+
+use std::sync::atomic::{AtomicI32, Ordering};
+
+use libc::{c_int, c_uint, itimerval, timespec, timeval, useconds_t};
+use quorate_clock::timers::{Action, Reply, TimerId};
+
+use crate::processes::environment::run_dir;
+use crate::support::errno::fail;
+use crate::support::original::interpose;
+use crate::time::clock::{Clock, nanoseconds, timespec_of, timeval_of};
+use crate::timers::posix_timers::timer_create;
+use crate::timers::timer_requests::{Setting, atomically, request};
+
+const SECOND: u64 = 1_000_000_000;
+
+fn set(value: u64, interval: u64) -> Option<Reply> {
+    let before = Setting {
+        value,
+        interval,
+        is_absolute: false,
+        cancels: false,
+    }
+    .apply(TimerId::Alarm);
+    if before.is_none() && value != 0 {
+        atomically(reveal_real_alarm);
+    }
+    before
+}
+
+/// An alarm of the kernel is invisible from outside, unlike a POSIX timer. So a process that cannot reach its cluster
+/// creates one, for which the simulation keeps to real time.
+fn reveal_real_alarm() -> Option<()> {
+    static PROCESS: AtomicI32 = AtomicI32::new(0);
+    // SAFETY: the path is terminated; sigevent is plain data, and the id is written to a local variable.
+    unsafe {
+        let is_cut_off =
+            libc::access(run_dir()?.as_ptr(), libc::X_OK) != 0 || Clock::current().is_some();
+        if is_cut_off && PROCESS.swap(libc::getpid(), Ordering::Relaxed) != libc::getpid() {
+            let mut event: libc::sigevent = std::mem::zeroed();
+            event.sigev_notify = libc::SIGEV_NONE;
+            timer_create::original()?(libc::CLOCK_MONOTONIC, &mut event, &mut std::ptr::null_mut());
+        }
+    }
+    Some(())
+}
+
+fn nanoseconds_of(time: timeval) -> Option<u64> {
+    nanoseconds(&timespec {
+        tv_sec: time.tv_sec,
+        tv_nsec: time.tv_usec.checked_mul(1000)?,
+    })
+}
+
+/// Writes the setting of the timer, and returns 0.
+///
+/// # Safety
+///
+/// `setting` is null or valid.
+unsafe fn write_setting(reply: Reply, setting: *mut itimerval) -> c_int {
+    // A running timer has at least a microsecond left.
+    let rest = reply.rest.max(if reply.rest > 0 { 1000 } else { 0 });
+    let [it_value, it_interval] = [rest, reply.interval].map(|time| timeval_of(timespec_of(time)));
+    if !setting.is_null() {
+        // SAFETY: by the contract.
+        unsafe {
+            setting.write(itimerval {
+                it_value,
+                it_interval,
+            })
+        };
+    }
+    0
+}
+
+interpose! {
+    missing 0;
+
+    fn alarm(seconds: c_uint) -> c_uint {
+        let rest = set(u64::from(seconds) * SECOND, 0)?.rest;
+        // Rounded as Linux does: an alarm that is running has at least one second left.
+        let rounded = rest.saturating_add(SECOND / 2) / SECOND;
+        Some(rounded.max(u64::from(rest > 0)) as c_uint)
+    }
+
+    fn ualarm(value: useconds_t, interval: useconds_t) -> useconds_t {
+        let [value, interval] = [value, interval].map(|time| nanoseconds_of(timeval { tv_sec: 0, tv_usec: time.into() }));
+        Some((set(value?, interval?)?.rest / 1000) as useconds_t)
+    }
+}
+
+interpose! {
+    missing fail(libc::ENOSYS);
+
+    fn setitimer(which: c_int, new: *const itimerval, old: *mut itimerval) -> c_int {
+        (which == libc::ITIMER_REAL as c_int).then_some(())?;
+        // SAFETY: the caller's own argument. Linux takes null for a stopped timer.
+        let before = match unsafe { new.as_ref() } {
+            Some(new) => set(nanoseconds_of(new.it_value)?, nanoseconds_of(new.it_interval)?)?,
+            None => set(0, 0)?,
+        };
+        // SAFETY: the caller's own argument.
+        Some(unsafe { write_setting(before, old) })
+    }
+
+    fn getitimer(which: c_int, now: *mut itimerval) -> c_int {
+        (which == libc::ITIMER_REAL as c_int && !now.is_null()).then_some(())?;
+        // SAFETY: the caller's own argument.
+        Some(unsafe { write_setting(request(TimerId::Alarm, Action::Get)?, now) })
+    }
+}

@@ -1,0 +1,88 @@
+//! Lets programs with sanitizers start, and records their reports for the run or the test.
+//!
+//! A report need not end the program, and the test may have redirected its standard error. So the sanitizers' hooks append a
+//! line to the file of [`SANITIZER_LOG`]. A runtime that is linked statically, as by clang, keeps its own hooks, and only
+//! its fatal reports are recorded. With gcc's `-static-libasan` that requires `-rdynamic`.
+
+use std::ffi::{CStr, c_char, c_void};
+
+use quorate_clock::programs::SANITIZER_LOG;
+
+use crate::processes::environment::variable;
+use crate::syscall::direct;
+
+/// AddressSanitizer refuses to start unless it is the first library. It calls this function for its default options.
+#[unsafe(no_mangle)]
+extern "C" fn __asan_default_options() -> *const c_char {
+    c"verify_asan_link_order=0".as_ptr()
+}
+
+/// Called at the end of a report, to print its summary.
+///
+/// # Safety
+///
+/// `summary` is a string.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn __sanitizer_report_error_summary(summary: *const c_char) {
+    // SAFETY: by the contract. The runtime's function of this name has this type.
+    unsafe {
+        record(CStr::from_ptr(summary));
+        let own = libc::dlsym(
+            libc::RTLD_NEXT,
+            c"__sanitizer_report_error_summary".as_ptr(),
+        );
+        if !own.is_null() {
+            std::mem::transmute::<*mut c_void, extern "C" fn(*const c_char)>(own)(summary);
+        }
+    }
+}
+
+/// UndefinedBehaviorSanitizer has no summary by default.
+#[unsafe(no_mangle)]
+extern "C" fn __ubsan_on_report() {
+    record(c"UndefinedBehaviorSanitizer: runtime error");
+}
+
+extern "C" fn on_death() {
+    record(c"a sanitizer has ended the process");
+}
+
+#[used]
+#[unsafe(link_section = ".init_array")]
+static WATCH_DEATH: extern "C" fn() = watch_death;
+
+extern "C" fn watch_death() {
+    if variable(SANITIZER_LOG).is_none() {
+        return;
+    }
+    // SAFETY: the name is terminated, and the function has this type in <sanitizer/common_interface_defs.h>.
+    unsafe {
+        let set = libc::dlsym(
+            libc::RTLD_DEFAULT,
+            c"__sanitizer_set_death_callback".as_ptr(),
+        );
+        if !set.is_null() {
+            std::mem::transmute::<*mut c_void, extern "C" fn(extern "C" fn())>(set)(on_death);
+        }
+    }
+}
+
+/// Makes the system calls itself, because a sanitizer intercepts their functions and holds its locks during a report.
+fn record(line: &CStr) {
+    let Some(path) = variable(SANITIZER_LOG) else {
+        return;
+    };
+    let parts = [line.to_bytes(), b"\n"].map(|part| libc::iovec {
+        iov_base: part.as_ptr().cast_mut().cast(),
+        iov_len: part.len(),
+    });
+    let flags = libc::O_WRONLY | libc::O_CREAT | libc::O_APPEND | libc::O_CLOEXEC;
+    // SAFETY: the path is terminated, and both parts are readable.
+    unsafe {
+        let file = direct!(SYS_openat(libc::AT_FDCWD, path.as_ptr(), flags, 0o600));
+        if file >= 0 {
+            direct!(SYS_writev(file, parts.as_ptr(), parts.len()));
+            direct!(SYS_close(file));
+        }
+    }
+}

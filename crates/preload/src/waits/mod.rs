@@ -1,0 +1,9 @@
+//! Waiting for time, descriptors and signals.
+
+pub(crate) mod epoll;
+pub(crate) mod poll;
+pub(crate) mod rare_waits;
+pub(crate) mod select;
+pub(crate) mod sigtimedwait;
+pub(crate) mod sleep;
+pub(crate) mod unannounced;

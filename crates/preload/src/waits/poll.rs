@@ -1,0 +1,127 @@
+//! `poll` and `ppoll`.
+//!
+//! The thread waits for the program's descriptors and the simulation's socket, on a copy of the array: the
+//! program sees neither the additional entry nor, after a signal, a change.
+
+use libc::{c_int, c_short, nfds_t, pollfd, sigset_t, size_t, timespec};
+use quorate_clock::waits::Kind;
+
+use crate::scheduling::wait::{Wait, count_of, poll_real_raw, readable};
+use crate::support::errno::fail;
+use crate::support::original::interpose;
+use crate::support::scratch;
+use crate::time::busy_wait;
+use crate::time::clock::{Clock, timespec_of};
+
+const _: () = assert!(size_of::<pollfd>() == size_of::<u64>());
+
+/// The wait of a function like `ppoll`, for at most `timeout` nanoseconds.
+///
+/// # Safety
+///
+/// `mask` is null or valid.
+pub(crate) unsafe fn wait_of<'a>(
+    clock: Clock,
+    call: &'static str,
+    timeout: u64,
+    mask: *const sigset_t,
+) -> Wait<'a> {
+    if timeout == 0 {
+        busy_wait::count(clock);
+    }
+    Wait {
+        // SAFETY: by the contract.
+        mask: unsafe { mask.as_ref() },
+        ..Wait::new(
+            clock,
+            Kind::Polling,
+            call,
+            if timeout == 0 {
+                0
+            } else {
+                clock.after(timeout)
+            },
+        )
+    }
+}
+
+/// # Safety
+///
+/// As for `ppoll`.
+unsafe fn poll_for(
+    clock: Clock,
+    fds: *mut pollfd,
+    count: usize,
+    timeout: u64,
+    mask: *const sigset_t,
+) -> c_int {
+    // SAFETY: by the contract.
+    let wait = unsafe { wait_of(clock, "poll", timeout, mask) };
+    let attempt = || {
+        // SAFETY: the caller's own arguments.
+        Some(unsafe { poll_real_raw(fds, count, Some(timespec_of(0)), wait.mask) })
+            .filter(|ready| *ready != 0)
+    };
+    let block = |socket, timeout| {
+        // SAFETY: the copy has room for `count + 1` entries; the array is the caller's, and of this length, since the kernel
+        // has just accepted it.
+        let ready = scratch::with_words(count + 1, |copy| unsafe {
+            let copy = copy.cast::<pollfd>();
+            (0..count).for_each(|at| copy.add(at).write(fds.add(at).read()));
+            copy.add(count).write(readable(socket));
+            poll_real_raw(copy, count + 1, timeout, wait.mask)
+                - c_int::from((*copy.add(count)).revents != 0)
+        });
+        ready.unwrap_or_else(|| fail(libc::ENOMEM))
+    };
+    let list = |each: &mut dyn FnMut(c_int, c_short)| {
+        // SAFETY: as above.
+        let entries = (0..count).map(|at| unsafe { fds.add(at).read() });
+        entries
+            .filter(|entry| entry.fd >= 0)
+            .for_each(|entry| each(entry.fd, entry.events));
+        true
+    };
+    count_of(
+        Wait {
+            descriptors: Some(&list),
+            ..wait
+        }
+        .until(attempt, block),
+    )
+}
+
+interpose! {
+    missing fail(libc::ENOSYS);
+
+    fn poll(fds: *mut pollfd, count: nfds_t, timeout: c_int) -> c_int {
+        let clock = Clock::regained()?;
+        let timeout = clock.timeout_ms(timeout)?;
+        // SAFETY: the caller's own arguments.
+        Some(unsafe { poll_for(clock, fds, count as usize, timeout, std::ptr::null()) })
+    }
+
+    fn ppoll(fds: *mut pollfd, count: nfds_t, timeout: *const timespec, mask: *const sigset_t) -> c_int {
+        let clock = Clock::regained()?;
+        // SAFETY: the caller's own arguments.
+        Some(unsafe { poll_for(clock, fds, count as usize, clock.timeout_at(timeout)?, mask) })
+    }
+
+    /// `poll` in programs compiled with `_FORTIFY_SOURCE`. The original ends the program if the array is too small.
+    ///
+    fn __poll_chk(fds: *mut pollfd, count: nfds_t, timeout: c_int, size: size_t) -> c_int {
+        let is_valid = size / size_of::<pollfd>() >= count as usize;
+        // SAFETY: the caller's own arguments.
+        is_valid.then(|| unsafe { poll(fds, count, timeout) })
+    }
+
+    /// `ppoll` in such programs.
+    ///
+    fn __ppoll_chk(
+        fds: *mut pollfd, count: nfds_t, timeout: *const timespec, mask: *const sigset_t, size: size_t
+    ) -> c_int {
+        let is_valid = size / size_of::<pollfd>() >= count as usize;
+        // SAFETY: the caller's own arguments.
+        is_valid.then(|| unsafe { ppoll(fds, count, timeout, mask) })
+    }
+}

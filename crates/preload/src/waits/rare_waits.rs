@@ -1,0 +1,133 @@
+//! Timed waits for threads, message queues, System V's semaphores and asynchronous requests.
+
+use libc::{
+    c_char, c_int, c_uint, c_void, clockid_t, mqd_t, pthread_t, sembuf, size_t, ssize_t, timespec,
+};
+use quorate_clock::waits::Kind;
+
+use crate::locking::objects::{self, Object, time_until};
+use crate::scheduling::wait::Wait;
+use crate::support::errno::{error_of, fail, result_of};
+use crate::support::original::interpose;
+use crate::time::clock::{Clock, Epoch, nanoseconds_at};
+
+/// Waits by a function that takes a relative time, and returns the error `timed_out` after it. `None` in real time, and
+/// without a valid timeout.
+///
+/// # Safety
+///
+/// `timeout` is null or valid.
+unsafe fn wait_for(
+    call: &'static str,
+    timeout: *const timespec,
+    timed_out: c_int,
+    attempt: impl Fn(&timespec) -> c_int,
+) -> Option<c_int> {
+    let clock = Clock::regained()?;
+    // SAFETY: by the contract.
+    let deadline = clock.after(unsafe { nanoseconds_at(timeout) }?);
+    let replace = |error, from, to| if error == from { to } else { error };
+    let wait = Wait::new(clock, Kind::Sliced, call, deadline);
+    let error = objects::wait(wait, Object::Other, Epoch::Boot, |until| {
+        replace(
+            attempt(&time_until(Epoch::Boot, until)),
+            timed_out,
+            libc::ETIMEDOUT,
+        )
+    });
+    Some(replace(error, libc::ETIMEDOUT, timed_out))
+}
+
+interpose! {
+    missing libc::ENOSYS;
+
+    fn pthread_timedjoin_np(thread: pthread_t, result: *mut *mut c_void, until: *const timespec) -> c_int {
+        let original = pthread_timedjoin_np::original()?;
+        // SAFETY: the caller's own arguments, but for the time.
+        unsafe {
+            let wait = objects::timed("pthread_timedjoin_np", Epoch::Unix, until)?.uninterruptible();
+            Some(objects::wait(wait, Object::Shared(0), Epoch::Unix, |until| original(thread, result, until)))
+        }
+    }
+
+    fn pthread_clockjoin_np(thread: pthread_t, result: *mut *mut c_void, clock: clockid_t, until: *const timespec) -> c_int {
+        let (original, epoch) = (pthread_clockjoin_np::original()?, Epoch::of(clock)?);
+        // SAFETY: the caller's own arguments, but for the time.
+        unsafe {
+            let wait = objects::timed("pthread_clockjoin_np", epoch, until)?.uninterruptible();
+            Some(objects::wait(wait, Object::Shared(0), epoch, |until| original(thread, result, clock, until)))
+        }
+    }
+}
+
+interpose! {
+    missing libc::EAI_SYSTEM;
+
+    fn gai_suspend(requests: *const c_void, count: c_int, timeout: *const timespec) -> c_int {
+        let original = gai_suspend::original()?;
+        // SAFETY: the caller's own arguments, but for the time.
+        let error = unsafe { wait_for("gai_suspend", timeout, libc::EAI_AGAIN, |rest| original(requests, count, rest)) }?;
+        const EAI_INTR: c_int = -104;
+        Some(if error == libc::EINTR { EAI_INTR } else { error })
+    }
+}
+
+interpose! {
+    missing fail(libc::ENOSYS);
+
+    fn aio_suspend(requests: *const c_void, count: c_int, timeout: *const timespec) -> c_int {
+        let original = aio_suspend::original()?;
+        // SAFETY: the caller's own arguments, but for the time.
+        unsafe { wait_for("aio_suspend", timeout, libc::EAGAIN, |rest| error_of(original(requests, count, rest))) }.map(result_of)
+    }
+
+    fn aio_suspend64(requests: *const c_void, count: c_int, timeout: *const timespec) -> c_int {
+        // SAFETY: the caller's own arguments; the functions are equal on 64-bit CPUs.
+        Some(unsafe { aio_suspend(requests, count, timeout) })
+    }
+
+    fn mq_timedreceive(
+        queue: mqd_t, message: *mut c_char, size: size_t, priority: *mut c_uint, until: *const timespec
+    ) -> ssize_t {
+        let original = mq_timedreceive::original()?;
+        let received = std::cell::Cell::new(0);
+        let attempt = |until: &timespec| {
+            // SAFETY: the caller's own arguments, but for the time.
+            received.set(unsafe { original(queue, message, size, priority, until) });
+            error_of(if received.get() < 0 { -1 } else { 0 })
+        };
+        // SAFETY: the caller's own argument.
+        let wait = unsafe { objects::timed("mq_timedreceive", Epoch::Unix, until) }?;
+        Some(match objects::wait(wait, Object::Other, Epoch::Unix, attempt) {
+            0 => received.get(),
+            error => result_of(error) as ssize_t,
+        })
+    }
+
+    fn mq_timedsend(
+        queue: mqd_t, message: *const c_char, size: size_t, priority: c_uint, until: *const timespec
+    ) -> c_int {
+        let original = mq_timedsend::original()?;
+        // SAFETY: the caller's own arguments, but for the time.
+        unsafe {
+            let wait = objects::timed("mq_timedsend", Epoch::Unix, until)?;
+            let attempt = |until: &timespec| error_of(original(queue, message, size, priority, until));
+            Some(result_of(objects::wait(wait, Object::Other, Epoch::Unix, attempt)))
+        }
+    }
+
+    fn semtimedop(set: c_int, operations: *mut sembuf, count: size_t, timeout: *const timespec) -> c_int {
+        let original = semtimedop::original().filter(|_| Clock::current().is_some())?;
+        // An operation that must not wait fails with the same error as one that has timed out.
+        let no_wait = |at: usize| {
+            // SAFETY: the caller's own array.
+            let flags = unsafe { (*operations.add(at)).sem_flg };
+            c_int::from(flags) & libc::IPC_NOWAIT != 0
+        };
+        if (0..count).any(no_wait) {
+            return None;
+        }
+        // SAFETY: the caller's own arguments, but for the time.
+        unsafe { wait_for("semtimedop", timeout, libc::EAGAIN, |rest| error_of(original(set, operations, count, rest))) }.map(result_of)
+    }
+}

@@ -1,0 +1,196 @@
+//! `select` and `pselect`.
+//!
+//! As for [`poll`](crate::waits::poll), the thread waits on copies, whose size depends on the highest
+//! descriptor and not on `FD_SETSIZE`.
+
+use libc::{c_int, c_short, fd_set, sigset_t, timespec, timeval};
+
+use crate::scheduling::wait::{Wait, count_of, pointer};
+use crate::support::errno::fail;
+use crate::support::original::interpose;
+use crate::support::scratch;
+use crate::time::clock::{Clock, forever, timespec_of, timeval_of};
+use crate::waits::poll::wait_of;
+
+const BITS: usize = u64::BITS as usize;
+
+/// The sets of a call: for reading, writing and exceptions. Each is null or has `words` words.
+#[derive(Clone, Copy)]
+struct Sets {
+    sets: [*mut fd_set; 3],
+    words: usize,
+}
+
+impl Sets {
+    /// Copies the sets to `copy`, which has `words` words for each, and zeros.
+    ///
+    /// # Safety
+    ///
+    /// The sets are valid, and `words` is not smaller than their size.
+    unsafe fn copy_to(self, copy: *mut u64, words: usize) -> [*mut fd_set; 3] {
+        let mut copies = [std::ptr::null_mut(); 3];
+        for (number, set) in self.sets.into_iter().enumerate() {
+            // SAFETY: inside of the copy.
+            let target = unsafe { copy.add(number * words) };
+            for at in (0..self.words).filter(|_| !set.is_null()) {
+                // SAFETY: inside of both.
+                unsafe {
+                    target
+                        .add(at)
+                        .write(set.cast::<u64>().add(at).read_unaligned())
+                };
+            }
+            copies[number] = target.cast();
+        }
+        copies
+    }
+
+    /// Lists the first `count` descriptors as [`Descriptors`](crate::scheduling::descriptors::Descriptors) does. `poll` reports the end of
+    /// any connection, and `select` only of one that is read.
+    ///
+    /// # Safety
+    ///
+    /// The sets are valid.
+    unsafe fn list(self, count: usize, each: &mut dyn FnMut(c_int, c_short)) -> bool {
+        (0..count).all(|fd| {
+            // SAFETY: inside of the set.
+            let word =
+                |set: *mut fd_set| unsafe { set.cast::<u64>().add(fd / BITS).read_unaligned() };
+            let sets = self
+                .sets
+                .into_iter()
+                .zip([libc::POLLIN, libc::POLLOUT, libc::POLLPRI]);
+            let chosen =
+                sets.filter(|(set, _)| !set.is_null() && word(*set) >> (fd % BITS) & 1 != 0);
+            let events = chosen.fold(0, |events, (_, event)| events | event);
+            if events != 0 {
+                each(fd as c_int, events);
+            }
+            events == 0 || events & libc::POLLIN != 0
+        })
+    }
+
+    /// Copies the results back.
+    ///
+    /// # Safety
+    ///
+    /// As for [`copy_to`](Self::copy_to), which returned `copies`.
+    unsafe fn copy_from(self, copies: [*mut fd_set; 3]) {
+        for (set, copy) in self.sets.into_iter().zip(copies) {
+            for at in (0..self.words).filter(|_| !set.is_null()) {
+                // SAFETY: inside of both.
+                let word = unsafe { copy.cast::<u64>().add(at).read() };
+                // SAFETY: as above.
+                unsafe { set.cast::<u64>().add(at).write_unaligned(word) };
+            }
+        }
+    }
+}
+
+/// The original `pselect`.
+fn kernel_select(
+    count: usize,
+    [read, write, except]: [*mut fd_set; 3],
+    timeout: Option<timespec>,
+    mask: *const sigset_t,
+) -> c_int {
+    let Some(pselect) = pselect::original() else {
+        return fail(libc::ENOSYS);
+    };
+    let timeout = pointer(timeout.as_ref());
+    // SAFETY: callers pass sets of this size.
+    unsafe { pselect(count as c_int, read, write, except, timeout, mask) }
+}
+
+/// Waits for at most `timeout` nanoseconds.
+///
+/// # Safety
+///
+/// As for `pselect`.
+unsafe fn select_for(
+    clock: Clock,
+    count: usize,
+    sets: [*mut fd_set; 3],
+    timeout: u64,
+    mask: *const sigset_t,
+) -> c_int {
+    let sets = Sets {
+        sets,
+        words: count.div_ceil(BITS),
+    };
+    // SAFETY: by the contract.
+    let wait = unsafe { wait_of(clock, "select", timeout, mask) };
+    let attempt = || {
+        // SAFETY: the caller's own sets; the copy has this size.
+        let ready = scratch::with_words(3 * sets.words, |copy| unsafe {
+            let copies = sets.copy_to(copy, sets.words);
+            let ready = kernel_select(count, copies, Some(timespec_of(0)), mask);
+            let is_over = ready > 0 || (ready == 0 && clock.now() >= wait.deadline);
+            if is_over {
+                sets.copy_from(copies);
+            }
+            (is_over || ready < 0).then_some(ready)
+        });
+        ready.unwrap_or_else(|| Some(fail(libc::ENOMEM)))
+    };
+    let block = |socket: c_int, timeout| {
+        let (at, bit) = usize::try_from(socket).map_or((0, 0), |at| (at, 1_u64 << (at % BITS)));
+        let highest = count.max(at + 1);
+        let words = highest.div_ceil(BITS);
+        // SAFETY: as above; the socket's bit is inside of the copy.
+        let ready = scratch::with_words(3 * words, |copy| unsafe {
+            let (copies, word) = (sets.copy_to(copy, words), copy.add(at / BITS));
+            *word |= bit;
+            match kernel_select(highest, copies, timeout, mask) {
+                ready @ 1.. => ready - c_int::from(*word & bit != 0),
+                other => other,
+            }
+        });
+        ready.unwrap_or_else(|| fail(libc::ENOMEM))
+    };
+    // SAFETY: the caller's own sets.
+    let list = |each: &mut dyn FnMut(c_int, c_short)| unsafe { sets.list(count, each) };
+    count_of(
+        Wait {
+            descriptors: Some(&list),
+            ..wait
+        }
+        .until(attempt, block),
+    )
+}
+
+interpose! {
+    missing fail(libc::ENOSYS);
+
+    fn select(
+        count: c_int, read: *mut fd_set, write: *mut fd_set, except: *mut fd_set, timeout: *mut timeval
+    ) -> c_int {
+        let (clock, sets) = (Clock::regained()?, [read, write, except]);
+        let count = usize::try_from(count).ok()?;
+        // SAFETY: the caller's own argument.
+        let Some(limit) = (unsafe { timeout.as_ref() }) else {
+            // SAFETY: the caller's own arguments.
+            return Some(unsafe { select_for(clock, count, sets, forever()?, std::ptr::null()) });
+        };
+        // Linux accepts more than a second's microseconds.
+        let seconds = u64::try_from(limit.tv_sec).ok()?.saturating_mul(1_000_000_000);
+        let rest = u64::try_from(limit.tv_usec).ok()?.saturating_mul(1000);
+        let limit = seconds.saturating_add(rest);
+        let deadline = clock.after(limit);
+        // SAFETY: the caller's own arguments.
+        let ready = unsafe { select_for(clock, count, sets, limit, std::ptr::null()) };
+        // SAFETY: as above.
+        unsafe { timeout.write(timeval_of(clock.until(deadline))) };
+        Some(ready)
+    }
+
+    fn pselect(
+        count: c_int, read: *mut fd_set, write: *mut fd_set, except: *mut fd_set,
+        timeout: *const timespec, mask: *const sigset_t
+    ) -> c_int {
+        let (clock, count) = (Clock::regained()?, usize::try_from(count).ok()?);
+        let sets = [read, write, except];
+        // SAFETY: the caller's own arguments.
+        Some(unsafe { select_for(clock, count, sets, clock.timeout_at(timeout)?, mask) })
+    }
+}

@@ -1,0 +1,44 @@
+//! `sigtimedwait`.
+//!
+//! The thread waits for a signalfd of the same signals and for the simulation's socket, then takes the signal.
+
+use std::ffi::c_void;
+
+use libc::{c_int, siginfo_t, sigset_t, timespec};
+
+use crate::scheduling::descriptors::signalfd;
+use crate::scheduling::wait::readable;
+use crate::sockets::node_socket;
+use crate::support::cleanup::with_cleanup;
+use crate::support::errno::{errno, fail};
+use crate::support::original::interpose;
+use crate::time::clock::{Clock, timespec_of};
+use crate::timers::overruns;
+use crate::waits::poll::wait_of;
+
+interpose! {
+    missing fail(libc::ENOSYS);
+
+    fn sigtimedwait(set: *const sigset_t, info: *mut siginfo_t, timeout: *const timespec) -> c_int {
+        let (clock, original) = (Clock::regained()?, sigtimedwait::original()?);
+        // SAFETY: the caller's own arguments, but for the time.
+        let take = |timeout: *const timespec| unsafe { overruns::complete(original(set, info, timeout), info) };
+        if timeout.is_null() {
+            return Some(crate::waits::unannounced::call(|| take(timeout)));
+        }
+        // SAFETY: the caller's own argument.
+        let wait = unsafe { wait_of(clock, "sigtimedwait", clock.timeout_at(timeout)?, std::ptr::null()) };
+        let attempt = || Some(take(&timespec_of(0))).filter(|signal| *signal >= 0 || errno() != libc::EAGAIN);
+        let block = |socket, timeout| {
+            // SAFETY: the caller's own set, which was just accepted.
+            let pending = signalfd::original().map_or(-1, |open| unsafe { open(-1, set, libc::SFD_CLOEXEC) });
+            with_cleanup(close, pending as usize as *mut c_void, || wait.poll(readable(pending), socket, timeout))
+        };
+        let result = wait.until(attempt, block);
+        Some(result.unwrap_or_else(|error| fail(if error == libc::ETIMEDOUT { libc::EAGAIN } else { error })))
+    }
+}
+
+extern "C-unwind" fn close(fd: *mut c_void) {
+    node_socket::close(fd as usize as c_int);
+}

@@ -1,0 +1,79 @@
+//! `sleep`, `nanosleep` and their variants.
+
+use libc::{c_int, c_uint, clockid_t, timespec, useconds_t};
+use quorate_clock::waits::Kind;
+
+use crate::scheduling::wait::Wait;
+use crate::support::errno::{fail, result_of};
+use crate::support::original::interpose;
+use crate::time::busy_wait;
+use crate::time::clock::{Clock, Epoch, nanoseconds_at, timespec_of};
+
+/// Sleeps until a deadline, or a signal: returns 0 or `EINTR`.
+pub(crate) fn sleep_until(clock: Clock, deadline: u64) -> c_int {
+    sleep_in(Wait::new(clock, Kind::Parked, "sleep", deadline))
+}
+
+fn sleep_in(wait: Wait<'_>) -> c_int {
+    if wait.clock.now() >= wait.deadline {
+        busy_wait::count(wait.clock);
+    }
+    wait.sleep()
+}
+
+/// Sleeps for a relative time. Returns an error code and, with `EINTR`, writes the remaining time.
+fn sleep_for(clock: Clock, time: u64, rest: *mut timespec) -> c_int {
+    let deadline = clock.after(time);
+    let error = sleep_until(clock, deadline);
+    if error != 0 && !rest.is_null() {
+        // SAFETY: the caller's own argument, not null.
+        unsafe { rest.write(clock.until(deadline)) };
+    }
+    error
+}
+
+interpose! {
+    missing fail(libc::ENOSYS);
+
+    fn sleep(seconds: c_uint) -> c_uint {
+        let mut rest = timespec_of(0);
+        sleep_for(Clock::regained()?, u64::from(seconds) * 1_000_000_000, &mut rest);
+        Some(rest.tv_sec as c_uint)
+    }
+
+    fn usleep(time: useconds_t) -> c_int {
+        let time = u64::from(time) * 1000;
+        Some(result_of(sleep_for(Clock::regained()?, time, std::ptr::null_mut())))
+    }
+
+    fn nanosleep(time: *const timespec, rest: *mut timespec) -> c_int {
+        let clock = Clock::regained()?;
+        // SAFETY: the caller's own argument.
+        Some(result_of(sleep_for(clock, unsafe { nanoseconds_at(time) }?, rest)))
+    }
+}
+
+interpose! {
+    missing libc::ENOSYS;
+
+    fn clock_nanosleep(id: clockid_t, flags: c_int, time: *const timespec, rest: *mut timespec) -> c_int {
+        let (clock, epoch) = (Clock::regained()?, Epoch::of(id)?);
+        // SAFETY: the caller's own argument.
+        let time = unsafe { nanoseconds_at(time) }?;
+        if flags & libc::TIMER_ABSTIME == 0 {
+            return Some(sleep_for(clock, time, rest));
+        }
+        Some(sleep_in(Wait::absolute(clock, "sleep", epoch, time)))
+    }
+}
+
+interpose! {
+    missing -2;
+
+    fn thrd_sleep(time: *const timespec, rest: *mut timespec) -> c_int {
+        let clock = Clock::regained()?;
+        // SAFETY: the caller's own argument.
+        let error = sleep_for(clock, unsafe { nanoseconds_at(time) }?, rest);
+        Some(if error == 0 { 0 } else { -1 })
+    }
+}

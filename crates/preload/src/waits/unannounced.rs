@@ -1,0 +1,93 @@
+//! Functions that block in the kernel without a timeout, and whose result does not depend on when the thread continues.
+//!
+//! In turns, the simulation finds such a thread blocked, and the thread asks for a turn when the kernel has woken it.
+
+use std::ffi::c_void;
+
+use libc::{
+    FILE, c_char, c_int, c_uint, id_t, idtype_t, off_t, pid_t, pthread_barrier_t, pthread_t,
+    rusage, sembuf, siginfo_t, sigset_t, size_t, ssize_t,
+};
+
+use crate::scheduling::turns;
+use crate::support::errno::fail;
+use crate::support::original::interpose;
+use crate::time::{busy_wait, cpu_time};
+
+/// Calls a function that may block.
+pub(crate) fn call<R>(function: impl FnOnce() -> R) -> R {
+    turns::regain();
+    let result = function();
+    turns::regain();
+    result
+}
+
+macro_rules! interpose_unannounced {
+    ($($name:ident($($argument:ident: $type:ty),*) -> $result:ty;)*) => {
+        interpose! {
+            missing 0;
+            $(fn $name($($argument: $type),*) -> $result {
+                let original = turns::clock().and($name::original())?;
+                // SAFETY: the caller's own arguments.
+                Some(call(|| unsafe { original($($argument),*) }))
+            })*
+        }
+    };
+}
+
+interpose_unannounced! {
+    pthread_join(thread: pthread_t, result: *mut *mut c_void) -> c_int;
+    thrd_join(thread: pthread_t, result: *mut c_int) -> c_int;
+    pthread_barrier_wait(barrier: *mut pthread_barrier_t) -> c_int;
+    waitid(kind: idtype_t, id: id_t, info: *mut siginfo_t, options: c_int) -> c_int;
+    pclose(stream: *mut FILE) -> c_int;
+    sigwait(set: *const sigset_t, number: *mut c_int) -> c_int;
+    flock(fd: c_int, operation: c_int) -> c_int;
+    lockf(fd: c_int, operation: c_int, length: off_t) -> c_int;
+    semop(set: c_int, operations: *mut sembuf, count: size_t) -> c_int;
+    mq_receive(queue: c_int, message: *mut c_char, size: size_t, priority: *mut c_uint) -> ssize_t;
+    getline(line: *mut *mut c_char, size: *mut size_t, stream: *mut FILE) -> ssize_t;
+    __getdelim(line: *mut *mut c_char, size: *mut size_t, end: c_int, stream: *mut FILE) -> ssize_t;
+}
+
+interpose! {
+    missing std::ptr::null_mut();
+
+    fn fgets(line: *mut c_char, size: c_int, stream: *mut FILE) -> *mut c_char {
+        let original = turns::clock().and(fgets::original())?;
+        // SAFETY: the caller's own arguments.
+        Some(call(|| unsafe { original(line, size, stream) }))
+    }
+}
+
+interpose! {
+    missing fail(libc::ENOSYS);
+
+    fn wait4(process: pid_t, status: *mut c_int, options: c_int, usage: *mut rusage) -> pid_t {
+        let (clock, original) = (turns::clock()?, wait4::original()?);
+        // SAFETY: the caller's own arguments.
+        let child = call(|| unsafe { original(process, status, options, usage) });
+        match child {
+            0 => busy_wait::count(clock),
+            // SAFETY: the caller's own argument.
+            1.. => cpu_time::add_child(unsafe { usage.as_mut() }),
+            _ => {}
+        }
+        Some(child)
+    }
+
+    fn wait3(status: *mut c_int, options: c_int, usage: *mut rusage) -> pid_t {
+        // SAFETY: the caller's own arguments.
+        turns::clock().map(|_| unsafe { wait4(-1, status, options, usage) })
+    }
+
+    fn waitpid(process: pid_t, status: *mut c_int, options: c_int) -> pid_t {
+        // SAFETY: the caller's own arguments.
+        turns::clock().map(|_| unsafe { wait4(process, status, options, std::ptr::null_mut()) })
+    }
+
+    fn wait(status: *mut c_int) -> pid_t {
+        // SAFETY: the caller's own argument.
+        turns::clock().map(|_| unsafe { wait4(-1, status, 0, std::ptr::null_mut()) })
+    }
+}
