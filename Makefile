@@ -46,7 +46,7 @@ PRELOAD := $(BUILD)/lib/libquorate_preload.so
 PRIVATELIBDIR = $(dir $(BINDIR))lib/quorate
 
 STRIP_release := -Wl,--strip-debug
-# crates/embed/src/link.rs links the copies that the command carries in the same way. crates/ffi explains -init.
+# simulator/runtime/embed/src/link.rs links the copies that the command carries in the same way. crates/ffi explains -init.
 LINK := -shared -Wl,-init,quorate_library_loaded -Wl,--gc-sections -Wl,-Bsymbolic-functions \
 	-Wl,--no-undefined-version -Wl,-z,relro,-z,now,-z,defs,-z,noexecstack \
 	-Wl,--build-id $(STRIP_$(PROFILE)) $(CFLAGS) $(LDFLAGS)

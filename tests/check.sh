@@ -29,7 +29,7 @@ run() {
 # The test targets with `test = false` in a Cargo.toml. `make check-instrumented` runs the suite "instrumented".
 mapfile -t suites < <(awk -F '"' '/^\[/ { table = $0 } /^name/ { name = $2 }
     /^test = false/ && table == "[[test]]" && name != "instrumented" { print "--test=" name }' \
-    tests/Cargo.toml crates/*/Cargo.toml)
+    tests/Cargo.toml crates/*/Cargo.toml simulator/*/*/Cargo.toml)
 cargo test --workspace "${suites[@]}" \
     --config "target.'cfg(unix)'.runner = ['$PWD/tests/check.sh', '--save-job', '$work']" -- "$@" || exit
 SECONDS=0

@@ -21,7 +21,7 @@ fn files_below(directory: &Path, extensions: &[&str], found: &mut Vec<PathBuf>) 
 /// Every identifier in the sources, and the names of the files.
 fn identifiers() -> HashSet<String> {
     let mut paths = Vec::new();
-    for directory in ["tests", "crates", "src", "fuzz/fuzz_targets"] {
+    for directory in ["tests", "crates", "simulator", "src", "fuzz/fuzz_targets"] {
         files_below(&source_root().join(directory), &["rs", "c"], &mut paths);
     }
     // This file names tests that do not exist.
@@ -56,8 +56,8 @@ fn named_tests(document: &str) -> Vec<String> {
 /// Whether a suite, package, file or test has this name; `*` matches anything.
 fn exists(identifiers: &HashSet<String>, name: &str) -> bool {
     if name.starts_with("quorate") {
-        let packages = source_root().join("crates");
-        return name == "quorate" || packages.join(&name["quorate-".len()..]).is_dir();
+        let packages = fs::read_to_string(source_root().join("Cargo.lock")).expect("text");
+        return packages.contains(&format!("name = \"{name}\""));
     }
     let last = name.trim_end_matches('/').rsplit(['/', ':']).next();
     let last = last.unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Effects of the attacks of `crates/ipc/tests` and `crates/cluster/tests/hostile` on the original server,
+//! Effects of the attacks of `crates/ipc/tests` and `simulator/model/cluster/tests/hostile` on the original server,
 //! corosync 3.1.7 with libqb 2.0.6. Each attack has its own daemon. The number in a test's
 //! name is that of the weakness in the comments of `crates/ipc/tests`.
 
