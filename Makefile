@@ -321,7 +321,7 @@ check-glibc: ## build and run with glibc 2.31 in a chroot; requires root and deb
 	.ci/glibc
 
 check-old-kernel: command ## check virtual time on Linux 5.10 in a virtual machine; requires root and debootstrap
-	tests/old_kernel.sh $(QUORATE)
+	tests/simulator/old_kernel.sh $(QUORATE)
 
 check-arch: ## build and test for ARCH (arm64, ppc64el or s390x) in a chroot; requires root and debootstrap
 	.ci/arch $(ARCH)
@@ -340,9 +340,9 @@ debug-programs:
 	$(CARGO) build --workspace --lib --test '*' --examples
 	$(MAKE) --silent clients PROFILE=dev BUILD=$(BUILD)/debug CARGO=true
 	$(call build_crate,examples/rust)
-	$(call build_crate,tests/sim/virtual_time/runtimes/tokio)
+	$(call build_crate,tests/simulator/virtual_time/runtimes/tokio)
 	! pkg-config --exists libcfg libcmap libcpg libquorum libvotequorum || \
-		$(call build_crate,tests/votequorum/rust-corosync)
+		$(call build_crate,tests/dropin/votequorum/rust-corosync)
 
 build_crate = $(CARGO) build --locked --manifest-path $(1)/Cargo.toml --target-dir $(TARGET_DIR)
 
@@ -414,7 +414,7 @@ check-long: ## run the long forms of all tests, check-instrumented, msrv, check-
 	QUORATE_SOAK_SECONDS=60 $(CARGO) test --test host_programs -- soak
 	QUORATE_SOAK_SECONDS=60 $(CARGO) test --package quorate-cli --test sim -- soak
 	QUORATE_CPG_MESSAGES=10000000 $(CARGO) test --test cpg -- threads
-	tests/other_releases.sh trixie sid
+	tests/dropin/other_releases.sh trixie sid
 
 FUZZ_SECONDS ?= 600
 fuzz: ## fuzz each target for FUZZ_SECONDS, with AddressSanitizer if there is a nightly toolchain

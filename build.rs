@@ -1,6 +1,6 @@
 //! Sets the linker options of the `cdylib`, and tells `quorate-spawn`, which carries the libraries, how they are built.
 //!
-//! cbindgen generates the headers in `include/` when you run `make headers`: see `tests/headers.rs`.
+//! cbindgen generates the headers in `include/` when you run `make headers`: see `tests/dropin/headers.rs`.
 
 fn main() {
     // The libraries have to be linked again when a version script changes.

@@ -1,7 +1,7 @@
 version: 2
 updates:
   - package-ecosystem: cargo
-    directories: [/, /fuzz, /tests/loom, /tests/votequorum/rust-corosync, /tests/sim/virtual_time/runtimes/tokio, /examples/rust]
+    directories: [/, /fuzz, /tests/dropin/loom, /tests/dropin/votequorum/rust-corosync, /tests/simulator/virtual_time/runtimes/tokio, /examples/rust]
     schedule:
       interval: monthly
     groups:

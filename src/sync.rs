@@ -1,4 +1,4 @@
-//! Atomics: loom's in `tests/loom`, otherwise the standard library's.
+//! Atomics: loom's in `tests/dropin/loom`, otherwise the standard library's.
 
 #[cfg(loom)]
 pub(crate) use loom::sync::atomic::{AtomicPtr, AtomicU32, AtomicU64, Ordering};

@@ -21,7 +21,7 @@ pub(crate) const MODE: &str = "finds";
 /// Names the only bug to measure.
 const ONLY: &str = "QUORATE_BUG";
 
-const BUGS: &str = "tests/sim/programs/replicated";
+const BUGS: &str = "tests/simulator/programs/replicated";
 const SEEDS: u32 = 10;
 
 /// A search that has found nothing after this many runs counts with this number.

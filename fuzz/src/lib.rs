@@ -5,7 +5,7 @@ mod cluster;
 mod decoders;
 mod group;
 mod input;
-#[path = "../../crates/testkit/src/hostile/raw_client.rs"]
+#[path = "../../tests/support/src/hostile/raw_client.rs"]
 #[expect(dead_code, reason = "the tests use more of it")]
 mod raw;
 mod reassembly;

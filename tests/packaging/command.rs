@@ -132,7 +132,7 @@ fn runs_program_with_address_sanitizer() {
         "install-command",
         &[format!("PREFIX={}", scratch.path().display())],
     );
-    let program = CProgram::new("start").source("tests/sim/commands/confinement/start.c");
+    let program = CProgram::new("start").source("tests/simulator/commands/confinement/start.c");
     let program = program
         .flag("-fsanitize=address")
         .link("votequorum")

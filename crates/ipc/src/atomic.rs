@@ -1,4 +1,4 @@
-//! The atomic types of memory that threads and processes share: loom's in `tests/loom`.
+//! The atomic types of memory that threads and processes share: loom's in `tests/dropin/loom`.
 
 #[cfg(loom)]
 pub(crate) use loom::sync::atomic::{AtomicU32, AtomicU64, Ordering};

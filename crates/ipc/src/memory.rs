@@ -1,4 +1,4 @@
-//! A ring in plain memory, for fuzzing and for the models in `tests/loom`.
+//! A ring in plain memory, for fuzzing and for the models in `tests/dropin/loom`.
 
 use crate::atomic::{AtomicU32, AtomicU64};
 use crate::ring::Words;

@@ -12,7 +12,7 @@
 //! operations, also in libqb. The consumer acquires the semaphore's value, then the magic number: without the
 //! first, it could find a chunk counted but not yet committed. It releases its index after it has copied the
 //! chunk, and the producer acquires the index before it reuses the space. libqb's consumer stores its index
-//! without a barrier, for which a producer cannot make up. `tests/loom` has models of all this.
+//! without a barrier, for which a producer cannot make up. `tests/dropin/loom` has models of all this.
 //!
 //! # Access
 //!

@@ -8,14 +8,14 @@ use super::case::{Case, Program, data, read};
 
 const VOTEQUORUM: &[&str] = &["libvotequorum.so.8"];
 
-/// Tests of `tests/ncssdk` that mount file systems or create namespaces.
+/// Tests of `tests/dropin/ncssdk` that mount file systems or create namespaces.
 const NEEDS_ROOT: [&str; 3] = [
     "register_fails_when_shared_memory_is_full",
     "register_fails_without_shared_memory",
     "same_pid_in_another_container_is_admitted",
 ];
 
-/// Tests of `tests/ncssdk` with hundreds of threads or registrations, which take too long in an unoptimized simulator.
+/// Tests of `tests/dropin/ncssdk` with hundreds of threads or registrations, which take too long in an unoptimized simulator.
 const TOO_SLOW: [&str; 6] = [
     "calls_jump_at_random_points",
     "reloading_leaks_nothing",
@@ -65,9 +65,9 @@ fn recorded(subject: &str, program: Program, arguments: &str) -> Case {
 
 fn votequorum_tests() -> Vec<Case> {
     let mut cases = Vec::new();
-    for file in c_files("tests/votequorum").keys() {
+    for file in c_files("tests/dropin/votequorum").keys() {
         let program = Program {
-            source: &format!("votequorum/{file}.c"),
+            source: &format!("dropin/votequorum/{file}.c"),
             start: OnNode("device"),
             originals: VOTEQUORUM,
         };
@@ -78,12 +78,12 @@ fn votequorum_tests() -> Vec<Case> {
 
 fn votequorum_calls() -> Vec<Case> {
     let calls = Program {
-        source: "votequorum/calls.c",
+        source: "dropin/votequorum/calls.c",
         start: OnNode("three-nodes"),
         originals: VOTEQUORUM,
     };
     let watch = Program {
-        source: "votequorum/watch.c",
+        source: "dropin/votequorum/watch.c",
         start: OnNode("failures"),
         ..calls
     };
@@ -93,7 +93,7 @@ fn votequorum_calls() -> Vec<Case> {
     };
     // No released libvotequorum exports these functions.
     let extra_info = Program {
-        source: "sim/conformance/qdevice_extra_info.c",
+        source: "simulator/conformance/qdevice_extra_info.c",
         start: ByScript {
             scenario: "extra-info",
             script: "extra_info.sh",
@@ -107,7 +107,7 @@ fn votequorum_calls() -> Vec<Case> {
         extra_info.case(
             "votequorum/extra_info_reaches_other_node",
             "",
-            File("sim/conformance/qdevice_extra_info.expected"),
+            File("simulator/conformance/qdevice_extra_info.expected"),
         ),
     ];
     for section in [
@@ -125,12 +125,12 @@ fn votequorum_calls() -> Vec<Case> {
 
 fn quorum() -> Vec<Case> {
     let calls = Program {
-        source: "quorum/calls.c",
+        source: "dropin/quorum/calls.c",
         start: OnNode("three-nodes"),
         originals: &["libquorum.so.5"],
     };
     let watch = Program {
-        source: "quorum/watch.c",
+        source: "dropin/quorum/watch.c",
         start: OnNode("failures"),
         ..calls
     };
@@ -143,7 +143,7 @@ fn quorum() -> Vec<Case> {
 
 fn cmap() -> Vec<Case> {
     let calls = Program {
-        source: "cmap/calls.c",
+        source: "dropin/cmap/calls.c",
         start: OnNode("three-nodes"),
         originals: &["libcmap.so.4"],
     };
@@ -152,7 +152,7 @@ fn cmap() -> Vec<Case> {
 
 fn cfg() -> Vec<Case> {
     let calls = Program {
-        source: "cfg/calls.c",
+        source: "dropin/cfg/calls.c",
         start: OnNode("three-nodes"),
         originals: &["libcfg.so.7", "libcmap.so.4"],
     };
@@ -170,7 +170,7 @@ fn cfg() -> Vec<Case> {
 
 fn cpg() -> Vec<Case> {
     let calls = Program {
-        source: "cpg/calls.c",
+        source: "dropin/cpg/calls.c",
         start: OnNode("three-nodes"),
         originals: &["libcpg.so.4"],
     };
@@ -205,7 +205,7 @@ fn corosync_common() -> Vec<Case> {
 fn ncssdk_tests() -> Vec<Case> {
     let mut cases = Vec::new();
     for file in ["calls", "threads", "forks", "hosts", "exits"] {
-        let source = &format!("ncssdk/ncs_{file}.c");
+        let source = &format!("dropin/ncssdk/ncs_{file}.c");
         for test in tests_in(&read(source.as_ref())) {
             if NEEDS_ROOT.contains(&test) || TOO_SLOW.contains(&test) {
                 continue;
@@ -233,7 +233,7 @@ fn ncssdk_tests() -> Vec<Case> {
 
 fn ncssdk_timeouts() -> Vec<Case> {
     let program = Program {
-        source: "ncssdk/ncs_limits.c",
+        source: "dropin/ncssdk/ncs_limits.c",
         start: OnNode("one-node"),
         originals: &[],
     };
@@ -259,7 +259,7 @@ fn ncssdk_timeouts() -> Vec<Case> {
 
 fn libquorate() -> Vec<Case> {
     let control = Program {
-        source: "libquorate/control.c",
+        source: "simulator/libquorate/control.c",
         start: Directly,
         originals: &[],
     };

@@ -1,4 +1,4 @@
-/* The functions of libquorate that tests/libquorate/control.c does not call successfully. */
+/* The functions of libquorate that tests/simulator/libquorate/control.c does not call successfully. */
 #include <signal.h>
 #include <sys/stat.h>
 

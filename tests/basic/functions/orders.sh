@@ -1,4 +1,4 @@
-# Runs the arguments on node 1 of `quorate run`, and carries out the program's calls of daemon_order() (tests/include/test.h).
+# Runs the arguments on node 1 of `quorate run`, and carries out the program's calls of daemon_order() (tests/support/include/test.h).
 set -eu -o pipefail
 ctl() { "$QUORATE_COMMAND" ctl "$@"; }
 replies=$QUORATE_NODE_DIR/replies

@@ -1,5 +1,5 @@
 /* The cpg_zcb functions. Simulated nodes refuse the shared files that the original library uses for them. */
-#include "../../cpg/cpg_common.h"
+#include "../../dropin/cpg/cpg_common.h"
 #include "test.h"
 
 static char received[16];

@@ -1,4 +1,4 @@
-//! Short outages, with and without the pings of knet. `tests/sim/conformance/timed.rs` compares them with real daemons.
+//! Short outages, with and without the pings of knet. `tests/simulator/conformance/timed.rs` compares them with real daemons.
 
 use quorate_scenario::log::LogEvent;
 

@@ -1,6 +1,6 @@
 //! What it takes to change a key outside the node list, with corosync 3.1.7 and corosync-qdevice 3.0.
 //!
-//! `tests/sim/conformance/check_edits.rs` compares these tables with real daemons. Any other key is unknown, even if
+//! `tests/simulator/conformance/check_edits.rs` compares these tables with real daemons. Any other key is unknown, even if
 //! corosync's source suggests an answer.
 
 use super::changes::Need;

@@ -1,0 +1,112 @@
+//! Compares our libcfg with the original on private corosync clusters. `host_programs` has what all client libraries
+//! have in common.
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use quorate_testkit::compare::{assert_same, run, run_tool_with_both, run_with_both};
+use quorate_testkit::{
+    CProgram, Cluster, Library, Load, Requirements, Suite, add_tests, wait_until,
+};
+
+const TOOL: &str = "corosync-cfgtool";
+
+fn main() -> ExitCode {
+    let mut suite = Suite::from_arguments();
+    let needs = Requirements::cluster()
+        .ours()
+        .header("corosync/cfg.h")
+        .header("corosync/cmap.h")
+        .program(TOOL);
+    add_tests!(
+        suite,
+        &needs,
+        [
+            calls_return_same_results,
+            shutdown_returns_same_results,
+            cfgtool_prints_same_output
+        ]
+    );
+    suite.run()
+}
+
+fn program() -> PathBuf {
+    CProgram::new("cfg-calls")
+        .source("tests/dropin/cfg/calls.c")
+        .link("cfg")
+        .link("cmap")
+        .flag("-pthread")
+        .build()
+}
+
+/// Three nodes with a token timeout that a busy machine does not reach: corosync refuses calls while
+/// its membership changes.
+fn cluster() -> Cluster {
+    let cluster = Cluster::builder().nodes(3).token(10_000).start();
+    cluster.node(1).wait_links_measured(2);
+    cluster
+}
+
+fn calls_return_same_results() {
+    let cluster = cluster();
+    let (node, program) = (cluster.node(1), program());
+    let long = "r".repeat(300);
+    for (arguments, part) in [
+        (&["status", "0", "1", "2", "3", "9"][..], "\"0 10.77.0.1\""),
+        (
+            &["addresses", "0", "1", "2", "3", "9"],
+            "local_get = CS_OK 1",
+        ),
+        (&["tracking"], "dispatch = CS_ERR_TRY_AGAIN"),
+        (&["kill", "9", "reason"], "CS_ERR_NOT_EXIST"),
+        (&["kill", "9", &long[..255]], "CS_ERR_NOT_EXIST"),
+        (&["kill", "9", &long[..256]], "kill_node"),
+        (&["kill", "9", &long], "kill_node"),
+        (&["shutdown", "0", "n"], "try_shutdown = CS_ERR_BUSY"),
+        (&["shutdown", "0", "yn"], "try_shutdown = CS_ERR_BUSY"),
+        (&["shutdown", "0", "sn"], "try_shutdown = CS_ERR_BUSY"),
+        (&["shutdown", "0", "fn"], "try_shutdown = CS_ERR_BUSY"),
+    ] {
+        let text = run_with_both(node, &program, arguments);
+        assert!(text.contains(part), "{arguments:?}: {text}");
+    }
+}
+
+/// Accepted attempts, each of which ends the daemon.
+fn shutdown_returns_same_results() {
+    let cluster = Cluster::builder().start();
+    let (node, program) = (cluster.node(1), program());
+    for arguments in [["shutdown", "0", "yy"], ["shutdown", "1", "ny"]] {
+        let [original, ours] = Library::BOTH.map(|library| {
+            let text = run(node, &program, &arguments, library, Load::Path);
+            wait_until("the daemon to end", || match node.is_running() {
+                true => Err("it runs".to_owned()),
+                false => Ok(()),
+            });
+            node.start();
+            cluster.wait_all_members();
+            text
+        });
+        assert!(original.contains("try_shutdown = CS_OK"), "{original}");
+        assert_same(&arguments.join(" "), &original, &ours);
+    }
+}
+
+fn cfgtool_prints_same_output() {
+    let cluster = cluster();
+    let node = cluster.node(1);
+    for (arguments, part) in [
+        (&["-s"][..], "Local node ID 1"),
+        (&["-n"], "nodeid: 2"),
+        (&["-b", "-s"], "Local node ID 1"),
+        (&["-a", "2"], "10.77.0.2"),
+        (&["-a", "99"], "exit status"),
+        (&["-k", "99"], "exit status: 1"),
+        (&["-L"], "exit status: 0"),
+        (&["-R"], "exit status: 0"),
+        (&["-h"], "exit status"),
+    ] {
+        let text = run_tool_with_both(node, TOOL, arguments, str::to_owned);
+        assert!(text.contains(part), "{arguments:?}: {text}");
+    }
+}

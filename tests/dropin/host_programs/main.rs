@@ -1,0 +1,67 @@
+//! Unusual host programs with the original library and with ours: both must behave as
+//! `docs/reference/differences-libraries.md` documents.
+//!
+//! Each `TEST` in a C file of this directory is a test. The modules here run the programs of `programs/`, which need more
+//! than a node: a faulty daemon, another user, a sandbox.
+
+use std::process::ExitCode;
+
+use quorate_testkit::{
+    CProgram, Cluster, Ended, HostTest, Library, Node, NodeCommand, ProgramOutcome, Requirements,
+    SharedClusters, Suite,
+};
+
+mod cpg_messages;
+mod descriptor;
+mod environment;
+mod hostile;
+mod malformed_replies;
+mod plugins;
+mod runtimes;
+mod sandboxes;
+mod shared_files;
+mod soak;
+
+fn main() -> ExitCode {
+    let mut suite = Suite::from_arguments();
+    let needs = Requirements::cluster().ours();
+    let cluster = SharedClusters::new(Cluster::on_any_transport());
+    // services/cfg.h defines only what this test needs.
+    let cfg = HostTest::named("failed_allocations_return_no_memory", Some("cfg"));
+    for test in HostTest::all().iter().cloned().chain([cfg]) {
+        let service = test.service.map(|name| format!("/{name}"));
+        let name = format!("{}/{}{}", test.file, test.name, service.unwrap_or_default());
+        suite.test_on(&cluster, &name, &needs, move |cluster| test.run(cluster));
+    }
+    sandboxes::run_all(&mut suite, &needs, &cluster);
+    runtimes::run_all(&mut suite, &needs, &cluster);
+    environment::run_all(&mut suite, &needs, &cluster);
+    descriptor::run_all(&mut suite);
+    hostile::run_all(&mut suite);
+    malformed_replies::run_all(&mut suite);
+    shared_files::run_all(&mut suite);
+    cpg_messages::run_all(&mut suite);
+    plugins::run_all(&mut suite, &needs, &cluster);
+    soak::run_all(&mut suite, &needs, &cluster);
+    suite.run()
+}
+
+/// A program of `programs/`.
+fn program(name: &str) -> CProgram {
+    CProgram::new(name).source(&format!("tests/dropin/host_programs/programs/{name}.c"))
+}
+
+/// The node, with its daemon up again if a test has killed it.
+fn running(cluster: &Cluster) -> &Node {
+    let node = cluster.node(1);
+    if !node.is_running() {
+        node.start();
+    }
+    node
+}
+
+/// How the program ended, what it printed, and its errors.
+fn run_program(node: &Node, command: NodeCommand, library: Library) -> (Ended, String, String) {
+    let outcome = ProgramOutcome::of(node, command, library);
+    (outcome.ended, outcome.printed, outcome.errors)
+}

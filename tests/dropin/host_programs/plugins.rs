@@ -1,0 +1,60 @@
+//! Programs that load and unload the library with dlopen().
+
+use quorate_testkit::host_test::{SERVICES, assert_checks_hold, for_service};
+use quorate_testkit::random::rounds;
+use quorate_testkit::{Cluster, Library, Node, Requirements, SharedClusters, Suite};
+
+use super::{program, running};
+
+pub(super) fn run_all(suite: &mut Suite, needs: &Requirements, cluster: &SharedClusters) {
+    for service in SERVICES {
+        let name = format!("plugins_unloaded/{service}");
+        suite.test_on(cluster, &name, needs, move |cluster| {
+            unload(cluster, service)
+        });
+    }
+    let name = "library_loaded_repeatedly_leaks_nothing";
+    suite.test_on(cluster, name, needs, |cluster| reload(running(cluster)));
+}
+
+/// Two shared objects are linked with the service's library, and the program is not.
+fn unload(cluster: &Cluster, service: &str) {
+    let plugins = ["one", "other"].map(|name| {
+        let plugin = for_service(service, &format!("plugin-{name}.so")).shared();
+        plugin
+            .source("tests/dropin/host_programs/programs/plugin.c")
+            .build()
+    });
+    let program = program("plugins").build();
+    assert_checks_hold(cluster, |node| node.command(&program).with_args(&plugins));
+}
+
+/// In a program that is not linked with the library.
+fn reload(node: &Node) {
+    let program = program("dlopen").build();
+    for library in Library::BOTH {
+        let output = node
+            .command(&program)
+            .with_args([library.file()])
+            .output()
+            .expect("the program starts");
+        let errors = String::from_utf8_lossy(&output.stderr);
+        print!("    {library:?}: {errors}");
+        assert!(output.status.success(), "{}: {errors}", output.status);
+        // What is made once for a process is made once for each life of the library.
+        let more = errors
+            .split(' ')
+            .find_map(|word| word.rsplit('\n').next()?.parse::<usize>().ok());
+        let times = rounds(1000) + 1;
+        let used =
+            format!("used {times} times, still mapped 0, lost: descriptors 0, rings 0, memory");
+        let printed = String::from_utf8_lossy(&output.stdout);
+        assert!(printed.starts_with(&used), "{library:?}: {printed}{errors}");
+        let limit = if library == Library::Ours {
+            256 * times
+        } else {
+            1000 * times
+        };
+        assert!(more.is_none_or(|bytes| bytes < limit), "{errors}");
+    }
+}

@@ -1,0 +1,76 @@
+//! Programs with the original libcpg receive the same events in the same order in a real and a
+//! simulated cluster.
+
+mod stream;
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::PathBuf;
+
+use quorate_testkit::command::{config, printed, simulated};
+use quorate_testkit::compare::assert_same;
+use quorate_testkit::{CProgram, Cluster, Requirements, Scratch, Suite, add_tests};
+
+use stream::{
+    different_order_is_detected, messages_during_partition_agree, messages_have_total_order,
+};
+
+pub(crate) fn run_all(suite: &mut Suite) {
+    let needs = Requirements::cluster()
+        .program("setpriv")
+        .user_namespaces()
+        .header("corosync/cpg.h");
+    add_tests!(
+        suite,
+        &needs,
+        [
+            calls_return_same,
+            messages_have_total_order,
+            messages_during_partition_agree
+        ]
+    );
+    add_tests!(suite, [different_order_is_detected]);
+}
+
+fn program(name: &str) -> PathBuf {
+    CProgram::new(&format!("cpg-{name}"))
+        .source(&format!("tests/dropin/cpg/{name}.c"))
+        .link("cpg")
+        .build()
+}
+
+/// A directory that is writable for programs of other users.
+fn shared_scratch() -> Scratch {
+    let scratch = Scratch::new("groups");
+    fs::set_permissions(scratch.path(), fs::Permissions::from_mode(0o777)).expect("its own");
+    scratch
+}
+
+/// Every function, with success and errors.
+fn calls_return_same() {
+    let program = program("calls");
+    let scratch = Scratch::new("groups");
+    for nodes in [1, 3] {
+        let config = config(&scratch, nodes);
+        let cluster = Cluster::builder().nodes(nodes).start();
+        // The last section leaves state in the real cluster.
+        for section in [
+            "handles",
+            "names",
+            "states",
+            "fragments",
+            "iterations",
+            "two_connections",
+            "stale_members",
+        ] {
+            let command = cluster.node(1).command(&program).with_args([section]);
+            let real = printed(&{ command }.output().expect("it runs"));
+            let simulated = printed(&simulated(
+                &config,
+                &[program.as_os_str(), section.as_ref()],
+            ));
+            assert_same(&format!("{section}, {nodes} nodes"), &real, &simulated);
+            assert!(real.lines().count() > 8, "{section} printed {real}");
+        }
+    }
+}

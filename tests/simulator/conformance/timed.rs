@@ -1,0 +1,173 @@
+//! Histories whose steps are timed by the clock, on real daemons and in the simulation.
+//!
+//! Real daemons run a [`History`] three times: as it is, and with shorter and with longer outages. Each of these runs must be like
+//! the simulation's for some seed. If all three have the same outcome, then every seed must have it.
+//!
+//! The long form runs real daemons, and with `QUORATE_RECORD=1` stores what they did in `timed/recorded`. The short form compares
+//! with these files.
+
+mod history;
+mod seen;
+
+use std::fs::{self, Permissions};
+use std::os::unix::fs::{PermissionsExt as _, symlink};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use quorate_testkit::command::{errors, executable, finish, spawn};
+use quorate_testkit::random::is_long;
+use quorate_testkit::{CProgram, Requirements, Scratch, Suite, add_tests, source_root};
+
+use history::History;
+use seen::{Seen, brief_states_are_optional_and_order_is_not};
+
+/// The seeds among which a real run is looked for, and those that must all have its outcome.
+const SOME_SEEDS: u64 = 24;
+const ALL_SEEDS: u64 = 4;
+
+/// How often real daemons run a history until the simulation can explain it. On a busy machine they are late.
+const ATTEMPTS: usize = 2;
+
+/// The histories that show limits of docs/reference/limits.md. In 26 and 68 links come up one by one while the nodes gather. In 34
+/// a quorum device waits for TCP to retransmit, and in 60 the time that one takes to start decides who wins.
+const BEYOND_THE_MODEL: [u64; 4] = [26, 34, 60, 68];
+
+pub(crate) fn run_all(suite: &mut Suite) {
+    add_tests!(suite, [brief_states_are_optional_and_order_is_not]);
+    let headers = [
+        "corosync/cpg.h",
+        "corosync/quorum.h",
+        "corosync/votequorum.h",
+    ];
+    let needs = Requirements::none().programs(&["cc"]);
+    let needs = headers.into_iter().fold(needs, Requirements::header);
+    for file in fs::read_dir(recorded()).expect("it is there").flatten() {
+        let name = format!(
+            "recorded_{}",
+            file.file_name().to_string_lossy().replace(".txt", "")
+        );
+        suite.test_with(&name, &needs, move || {
+            replay(&fs::read_to_string(file.path()).expect("text"));
+        });
+    }
+    let daemons = ["corosync", "corosync-qdevice", "corosync-qnetd", "ip", "cc"];
+    let needs = needs.user_namespaces().programs(&daemons);
+    let seeds = (0..).filter(|seed| !BEYOND_THE_MODEL.contains(seed));
+    for seed in seeds.take(if is_long() { 100 } else { 0 }) {
+        suite.test_with(&format!("random_{seed:02}"), &needs, move || compare(seed));
+    }
+}
+
+fn recorded() -> PathBuf {
+    source_root().join("tests/simulator/conformance/timed/recorded")
+}
+
+fn compare(seed: u64) {
+    let (judge, history) = (Judge::new(), History::random(seed));
+    let real = history.variants().map(|variant| {
+        let mut real = judge.run(&variant, None);
+        for _ in 1..ATTEMPTS {
+            if let Err(difference) = judge.explain(&variant, &real) {
+                println!("again: {difference}");
+                real = judge.run(&variant, None);
+            }
+        }
+        real
+    });
+    if std::env::var_os("QUORATE_RECORD").is_some() {
+        let text = format!("{history}\n{}\n{}\n{}", real[0], real[1], real[2]);
+        fs::write(recorded().join(format!("{seed:02}.txt")), text).expect("it can be written");
+    }
+    judge.assert_agrees(&history, &real);
+}
+
+fn replay(recording: &str) {
+    let parts = Vec::from_iter(recording.split("\n\n"));
+    let history = History::parse(parts[0]);
+    let variants = history.variants();
+    let real = [0, 1, 2].map(|at| Seen::parse(parts[at + 1]).with_starts(&variants[at].starts()));
+    Judge::new().assert_agrees(&history, &real);
+}
+
+/// A directory with the program.
+struct Judge(Scratch);
+
+impl Judge {
+    fn new() -> Self {
+        let scratch = Scratch::new("timed");
+        fs::set_permissions(scratch.path(), Permissions::from_mode(0o777)).expect("it is ours");
+        let probe = CProgram::new("probe").source("tests/simulator/conformance/timed/probe.c");
+        let probe = probe.link("cpg").link("quorum").link("votequorum").build();
+        symlink(probe, scratch.path().join("probe")).expect("a link");
+        Self(scratch)
+    }
+
+    fn assert_agrees(&self, history: &History, real: &[Seen; 3]) {
+        for (variant, real) in history.variants().iter().zip(real) {
+            self.explain(variant, real)
+                .unwrap_or_else(|difference| panic!("{difference}"));
+        }
+        let starts = history.starts();
+        let outcome = real[1].outcome(&starts);
+        if real.iter().all(|run| run.outcome(&starts) == outcome) {
+            for seed in 0..ALL_SEEDS {
+                let simulated = self.run(history, Some(seed));
+                assert_eq!(
+                    simulated.outcome(&starts),
+                    outcome,
+                    "{history}real:\n{}seed {seed}:\n{simulated}",
+                    real[1]
+                );
+            }
+        }
+    }
+
+    /// Looks for a seed with which the simulation does what real daemons did.
+    fn explain(&self, history: &History, real: &Seen) -> Result<(), String> {
+        let mut tried = String::new();
+        for seed in 0..SOME_SEEDS {
+            let simulated = self.run(history, Some(seed));
+            if simulated.is_like(real, history.tolerance()) {
+                return Ok(());
+            }
+            if seed < 2 {
+                tried += &format!("seed {seed}:\n{simulated}");
+            }
+        }
+        Err(format!(
+            "no seed is like the real run\n{history}real:\n{real}{tried}"
+        ))
+    }
+
+    /// Runs a history in the simulation, or without a seed on real daemons.
+    fn run(&self, history: &History, seed: Option<u64>) -> Seen {
+        // When a real outage begins, the heartbeats and polls of quorum devices are in any phase.
+        let start = Duration::from_millis(10_000 + seed.map_or(0, |seed| seed * 1_670 % 20_000));
+        let path = self.0.path();
+        fs::write(path.join("s.toml"), history.scenario(start)).expect("it can be written");
+        let daemons = seed.map_or_else(|| "--real".to_owned(), |seed| format!("--seed={seed}"));
+        let mut command = std::process::Command::new(executable());
+        command.args([
+            "run",
+            "--quiet",
+            "--timeout=300",
+            "--scenario=s.toml",
+            "--log=log.jsonl",
+            &daemons,
+        ]);
+        let mut outputs = (0..5).map(|_| finish(spawn(command.current_dir(path))));
+        let output = outputs
+            .find(|output| !errors(output).contains("Assertion `sender_node != NULL' failed"));
+        let output = output.expect("real corosync starts at last");
+        assert!(
+            output.status.success(),
+            "{daemons}\n{history}{}",
+            errors(&output)
+        );
+        let log = fs::read_to_string(path.join("log.jsonl")).expect("a log");
+        let records = log
+            .lines()
+            .map(|line| serde_json::from_str(line).expect("a record"));
+        Seen::of_log(records).with_starts(&history.starts())
+    }
+}

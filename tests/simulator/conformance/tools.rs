@@ -1,0 +1,52 @@
+//! Programs that call libcmap and libquorum print the same in a real and a simulated cluster.
+
+use std::ffi::OsStr;
+
+use quorate_testkit::command::{config, printed, simulated};
+use quorate_testkit::compare::assert_same;
+use quorate_testkit::{CProgram, Cluster, Library, Requirements, Scratch, Suite, add_tests};
+
+pub(crate) fn run_all(suite: &mut Suite) {
+    let needs = Requirements::cluster()
+        .program("setpriv")
+        .ours()
+        .header("corosync/cmap.h")
+        .header("corosync/quorum.h");
+    add_tests!(
+        suite,
+        &needs,
+        [libcmap_calls_return_same, libquorum_calls_return_same]
+    );
+}
+
+fn libcmap_calls_return_same() {
+    compare_calls(
+        "cmap",
+        "tests/dropin/cmap/calls.c",
+        "  one: test.key event 4",
+    );
+}
+
+fn libquorum_calls_return_same() {
+    compare_calls("quorum", "tests/dropin/quorum/calls.c", "event nodelist");
+}
+
+/// Runs a program on a real cluster, and with both libraries in a simulated one. `part` must be in its output.
+fn compare_calls(service: &str, source: &str, part: &str) {
+    let program = CProgram::new(&format!("{service}-calls"))
+        .source(source)
+        .link(service)
+        .build();
+    let scratch = Scratch::new(service);
+    let config = config(&scratch, 3);
+    let cluster = Cluster::builder().nodes(3).start();
+    let real = printed(&cluster.node(1).command(&program).output().expect("it runs"));
+    assert!(real.contains(part), "{real}");
+    for library in Library::BOTH {
+        let directory = library.find().expect("checked before");
+        let path = format!("LD_LIBRARY_PATH={}", directory.display());
+        let command = [OsStr::new("env"), path.as_ref(), program.as_ref()];
+        let simulated = printed(&simulated(&config, &command));
+        assert_same(&format!("{service}, {library:?}"), &real, &simulated);
+    }
+}

@@ -1,0 +1,93 @@
+//! Each node has its own date, which steps change.
+
+use std::process::Command;
+
+use quorate_testkit::command::{finish, printed, spawn};
+use quorate_testkit::{CProgram, Requirements, Suite, add_tests};
+
+use super::{Test, program, step};
+use crate::virtual_time::build;
+
+/// The ways that wait until a time of `CLOCK_REALTIME`.
+const BY_DATE: &str = "clock_nanosleep_until timerfd_until sem_timedwait pthread_cond_timedwait cnd_timedwait mtx_timedlock \
+    pthread_mutex_timedlock pthread_rwlock_timedrdlock pthread_rwlock_timedwrlock pthread_timedjoin_np mq_timedsend \
+    mq_timedreceive timer_create_until busy_clock busy_poll futex_waitv";
+
+pub(super) fn run_all(suite: &mut Suite) {
+    add_tests!(
+        suite,
+        &Requirements::none(),
+        [step_concerns_one_node_and_lasts]
+    );
+    add_tests!(
+        suite,
+        &Requirements::none().program("cc"),
+        [
+            only_waits_for_dates_follow_step,
+            timers_overrun_and_are_cancelled
+        ]
+    );
+}
+
+fn clock_step(by: &str) -> String {
+    format!("clock_step = {{ node = 1, by = '{by}' }}")
+}
+
+fn step_concerns_one_node_and_lasts() {
+    let script = "echo $(date -u +%H:%M) $(cut -c1-3 /proc/uptime); sleep 100";
+    let scenario = [
+        program(script).replace("nodes = 1", "nodes = 'all'"),
+        format!("[[setup]]\n{}\n", clock_step("-30m")),
+        step("1s", &clock_step("+2h")),
+        step("1s", "power_off = 1"),
+        step("1s", "power_on = 1"),
+    ];
+    let output = Test::new("date = '2030-01-01T12:00:00Z'", &scenario.concat()).run(&[]);
+    let text = printed(&output);
+    let mut lines = Vec::from_iter(
+        text.lines()
+            .filter_map(|line| Some(line.split_once("node ")?.1.replace("  ", ""))),
+    );
+    lines.sort();
+    assert_eq!(
+        lines,
+        ["1 p: 11:30 100", "1 p: 13:30 100", "2 p: 12:00 100"]
+    );
+}
+
+/// Each way waits for 3 s. After half a second, the date steps by a second.
+fn only_waits_for_dates_follow_step() {
+    for source in ["waits", "timers", "rare_waits"] {
+        let program = build(source, &format!("{source}_by_date"), &[]);
+        let list = printed(&finish(spawn(Command::new(&program).arg("--list"))));
+        for way in list.lines() {
+            let seconds = [("", "-1s"), ("schedule = 'seeded'", "+1s")].map(|(head, by)| {
+                let output = Test::new(head, &step("500ms", &clock_step(by)))
+                    .run(&["-q", "--", &program, way]);
+                let text = String::from_utf8_lossy(&output.stdout);
+                let last = text
+                    .split_whitespace()
+                    .last()
+                    .and_then(|last| last.parse::<f64>().ok());
+                last.map(|seconds| seconds.round() as u32)
+            });
+            let expected = if BY_DATE.split_whitespace().any(|other| other == way) {
+                [4, 2]
+            } else {
+                [3, 3]
+            };
+            assert_eq!(seconds, expected.map(Some), "{way}");
+        }
+    }
+}
+
+fn timers_overrun_and_are_cancelled() {
+    let program = CProgram::new("dates")
+        .source("tests/simulator/machines/dates.c")
+        .build();
+    let output =
+        Test::new("", &step("1s", &clock_step("1h"))).run(&["--", &program.to_string_lossy()]);
+    let expected =
+        "relative EAGAIN 8\nperiodic 360 8\ncancelled ECANCELED 398\ncancelled EAGAIN 398\n";
+    assert_eq!(printed(&output), expected);
+}

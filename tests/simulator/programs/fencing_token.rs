@@ -1,0 +1,92 @@
+//! The storage of `examples/ncs_worker.c` rejects a dropped node by the epoch of its lock.
+
+use std::fs;
+use std::os::unix::fs::symlink;
+
+use quorate_testkit::{CProgram, Requirements, Shell, Suite, add_tests, source_root};
+
+pub(crate) fn run_all(suite: &mut Suite) {
+    let needs = Requirements::none().program("cc").ours();
+    add_tests!(
+        suite,
+        &needs,
+        [
+            tokens_are_compared_across_the_wrap,
+            guide_scenario_prints_what_the_guide_shows
+        ]
+    );
+    suite.test_with("late_write_is_rejected", &needs, || {
+        for seed in 0..5 {
+            late_write_is_rejected(&format!("--seed {seed}"));
+        }
+    });
+    let real = needs.user_namespaces().programs(&["corosync", "ip"]);
+    suite.test_with("late_write_on_real_daemons_is_rejected", &real, || {
+        late_write_is_rejected("--real");
+    });
+}
+
+fn with_worker() -> Shell {
+    let shell = Shell::new("fencing-token");
+    let program =
+        CProgram::new("worker").source("tests/simulator/programs/fencing_token/control.c");
+    symlink(program.ours().link("ncssdk").build(), shell.path("worker")).expect("a link");
+    shell
+}
+
+/// The counts that the storage has accepted from a worker.
+fn counts(output: &str) -> Vec<u32> {
+    let records = output.lines().filter(|line| line.starts_with("stored "));
+    let counts = records.filter_map(|line| line.rsplit(' ').next()?.parse().ok());
+    counts.collect()
+}
+
+fn late_write_is_rejected(option: &str) {
+    let shell = with_worker();
+    shell.write("s.toml", include_str!("fencing_token/frozen-holder.toml"));
+    shell.expect(&format!("quorate run {option} --scenario s.toml"), 0, &[]);
+    let first = shell.read("first");
+    let second = shell.read("second");
+    let both = format!("{option}\nfirst:\n{first}second:\n{second}");
+    let (before, _) = first.split_once("token ").expect(&both);
+    // The control: a check before the write would have let the write pass.
+    assert!(before.ends_with("query succeeds\n"), "{both}");
+    // No write of the dropped node came after the new holder's read.
+    assert_eq!(counts(before).last(), counts(&second).first(), "{both}");
+    assert!(!second.contains("rejected"), "{both}");
+}
+
+/// The epoch of a new cluster is small, which makes it later than the epochs just before the wrap.
+fn tokens_are_compared_across_the_wrap() {
+    let shell = with_worker();
+    let scenario = "[cluster]\nnodes = 1\n[[step]]\nat = '5s'\nconnected = 1";
+    shell.write("s.toml", scenario);
+    for (stored, is_accepted) in [(1, true), (u32::MAX, true), (1 << 30, false)] {
+        let record = [stored, 7].map(u32::to_ne_bytes).concat();
+        shell.write("count", &record);
+        let script = "quorate run -q --stop-at-end --scenario s.toml -- ./worker count";
+        let output = shell.expect(script, 0, &[]);
+        if is_accepted {
+            assert!(counts(&output).starts_with(&[7, 8]), "{output}");
+        } else {
+            assert!(output.contains("is rejected"), "{output}");
+            assert_eq!(fs::read(shell.path("count")).expect("a file"), record);
+        }
+    }
+}
+
+fn guide_scenario_prints_what_the_guide_shows() {
+    let guide = fs::read_to_string(source_root().join("docs/guide/novell-sdk.md")).expect("text");
+    let (_, section) = guide.split_once("`frozen.toml`").expect("the section");
+    let block = |start: &str| {
+        let (_, rest) = section.split_once(start).expect("the block");
+        rest.split_once("```").expect("the block ends").0
+    };
+    let shell = Shell::new("fencing-guide");
+    let program = CProgram::new("ncs_worker").source("examples/ncs_worker.c");
+    let program = program.ours().link("ncssdk").build();
+    symlink(program, shell.path("ncs_worker")).expect("a link");
+    shell.write("frozen.toml", block("```toml\n"));
+    let script = "quorate run -q --scenario frozen.toml > out; sed 's/.*node . *//' out";
+    assert_eq!(shell.expect(script, 0, &[]), block("```text\n"));
+}

@@ -1,0 +1,86 @@
+//! `examples/ncs_locks`: libncssdk keeps its guarantees in random histories, and in those that once broke them.
+//!
+//! `ncs_locks/NAME.jsonl` is the log of `regressions/NAME.toml` with the library of 539228f5, without the lines that
+//! the checker skips, and only up to the violation. These logs prove that the checker still notices each defect.
+
+use std::process::Command;
+
+use quorate_testkit::command::executable;
+use quorate_testkit::{Library, Requirements, Suite, add_tests, source_root};
+
+/// A stored log, its cluster, and a rule that the log violates.
+const DEFECTS: [(&str, &str, &str); 9] = [
+    ("frozen-holder", "three-udpu", "1-not-evicted"),
+    (
+        "outage-during-device-vote",
+        "four-device",
+        "2-majority-evicted",
+    ),
+    ("quick-restart", "three-udpu", "2-callback-missing"),
+    (
+        "starting-node-dies",
+        "three-knet",
+        "2-majority-epoch-jumped",
+    ),
+    (
+        "frozen-node-returns-in-broken-ring",
+        "three-udpu",
+        "3-epoch-went-back",
+    ),
+    ("stopped-bystander", "three-knet", "4-call-delayed"),
+    ("added-node-becomes-master", "four-knet", "5-wrong-master"),
+    ("ring-during-register", "three-knet", "6-spin"),
+    ("ring-during-register", "three-knet", "nothing-examined"),
+];
+
+pub(crate) fn run_all(suite: &mut Suite) {
+    let python = Requirements::none().program("python3");
+    add_tests!(suite, &python, [checker_rejects_logs_of_known_defects]);
+    let needs = python.programs(&["cc", "make"]).ours();
+    add_tests!(
+        suite,
+        &needs,
+        [library_passes_regressions, library_passes_random_histories]
+    );
+}
+
+fn script(name: &str) -> Command {
+    let mut command = Command::new("python3");
+    command.current_dir(source_root().join("examples/ncs_locks"));
+    command.args(["-B", name]);
+    command
+}
+
+fn assert_campaign_passes(arguments: &[&str]) {
+    let library = Library::Ours.find().expect("the libraries are built");
+    let mut command = script("campaign.py");
+    command.args(["--jobs=1", "--quorate", executable(), "--library"]);
+    let output = command.arg(library).args(arguments).output();
+    let output = output.expect("python3 starts");
+    assert!(
+        output.status.success(),
+        "{}{}",
+        String::from_utf8_lossy(&output.stdout),
+        String::from_utf8_lossy(&output.stderr)
+    );
+}
+
+fn library_passes_regressions() {
+    assert_campaign_passes(&["--regressions", "--runs=40"]);
+}
+
+fn library_passes_random_histories() {
+    assert_campaign_passes(&["--runs=40"]);
+}
+
+fn checker_rejects_logs_of_known_defects() {
+    for (name, cluster, rule) in DEFECTS {
+        let log = source_root().join(format!("tests/simulator/programs/ncs_locks/{name}.jsonl"));
+        let mut command = script("check.py");
+        command.arg(format!("clusters/{cluster}.conf")).arg(log);
+        let output = command.output().expect("python3 starts");
+        assert_eq!(output.status.code(), Some(1), "{name}: {output:?}");
+        let report = String::from_utf8_lossy(&output.stdout);
+        assert!(report.contains(rule), "{name} violates {rule}: {output:?}");
+    }
+}

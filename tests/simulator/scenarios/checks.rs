@@ -1,0 +1,244 @@
+//! What scenarios check of programs: commands, connections, and whether they use corosync.
+
+use std::fs;
+use std::process::{Command, Output};
+
+use quorate_testkit::command::{errors, executable, finish, printed, quorate, spawn};
+use quorate_testkit::{CProgram, Requirements, Scratch, Suite, add_tests};
+
+pub(crate) fn run_all(suite: &mut Suite) {
+    let needs = Requirements::none()
+        .program("sh")
+        .program("corosync-quorumtool");
+    add_tests!(
+        suite,
+        &needs,
+        [
+            command_is_retried_in_virtual_time,
+            failed_command_is_repeated_after_activity,
+            failed_command_is_reported,
+            connected_waits_for_program,
+            unused_corosync_is_a_failure
+        ]
+    );
+    let library = needs.clone().program("cc").header("corosync/cpg.h");
+    add_tests!(suite, &library, [mistakes_of_daemons_are_failures]);
+    add_tests!(
+        suite,
+        &needs,
+        [
+            program_that_outlives_main_program_is_not_judged,
+            first_step_runs_on_formed_cluster,
+            search_finds_history_that_fails_check
+        ]
+    );
+}
+
+/// Runs a shell script in a scenario, in a directory with the reports.
+fn run(scenario: &str, script: &str) -> (Output, Scratch) {
+    let scratch = Scratch::new("checks");
+    fs::write(scratch.path().join("scenario.toml"), scenario).expect("a file");
+    let mut command = Command::new(executable());
+    command.args([
+        "run",
+        "--quiet",
+        "--scenario",
+        "scenario.toml",
+        "--stop-at-end",
+    ]);
+    command.args(["--tap", "tap", "--junit", "junit", "--log", "log"]);
+    command.args(["--", "sh", "-c", script]);
+    (finish(spawn(command.current_dir(scratch.path()))), scratch)
+}
+
+const MONITORS: &str = "corosync-quorumtool -m >/dev/null";
+
+fn command_is_retried_in_virtual_time() {
+    let scenario = "[cluster]\nnodes = 2\n[[step]]\nafter = \"0s\"\ncheck = \"cat file\"\nwithin = \"1m\"\n\
+        [[step]]\nnode = 2\ncheck = \"corosync-quorumtool -s | grep 'Node ID: *2'\"\n";
+    let (output, scratch) = run(scenario, &format!("sleep 40; echo done >file; {MONITORS}"));
+    printed(&output);
+    let tap = fs::read_to_string(scratch.path().join("tap")).expect("it is written");
+    assert!(tap.contains("ok 1 - scenario.toml:5: cat file\n"), "{tap}");
+    assert!(
+        tap.contains("  exit_status: 0\n  output: \"done\\n\"\n  time_us: 40"),
+        "{tap}"
+    );
+    let log = fs::read_to_string(scratch.path().join("log")).expect("it is written");
+    assert!(
+        log.contains("\"event\":\"check\",\"check\":\"cat file\"}"),
+        "{log}"
+    );
+}
+
+fn failed_command_is_reported() {
+    let scenario =
+        "[cluster]\nnodes = 2\n[[step]]\ncheck = \"echo seen; exit 3\"\nwithin = \"2s\"\n";
+    let (output, scratch) = run(scenario, MONITORS);
+    let shown = errors(&output);
+    assert_eq!(output.status.code(), Some(123), "{shown}");
+    let why = "scenario.toml:4: echo seen; exit 3: it ended with 3 after 2s\nseen\n";
+    assert!(shown.contains(why), "{shown}");
+    let junit = fs::read_to_string(scratch.path().join("junit")).expect("it is written");
+    assert!(
+        junit.contains("<system-out>exit status 3\nseen&#10;</system-out>"),
+        "{junit}"
+    );
+}
+
+/// At first, after half a second, and at the end; in between only if a program may have changed something.
+fn failed_command_is_repeated_after_activity() {
+    let scenario =
+        "[cluster]\nnodes = 2\n[[step]]\ncheck = \"echo >>attempts; false\"\nwithin = \"10s\"\n";
+    let polls = format!("while :; do {MONITORS} & sleep 3; kill $!; done");
+    for (script, expected) in [(MONITORS, 3), (polls.as_str(), 6)] {
+        let (_, scratch) = run(scenario, script);
+        let attempts = fs::read(scratch.path().join("attempts")).expect("it is written");
+        assert_eq!(attempts.len(), expected, "{script}");
+    }
+}
+
+fn connected_waits_for_program() {
+    let scenario = |within: &str| {
+        format!(
+            "[cluster]\nnodes = 2\n[[step]]\nafter = \"0s\"\nconnected = 1\nwithin = \"{within}\"\n"
+        )
+    };
+    let script = format!("sleep 20; {MONITORS}");
+    printed(&run(&scenario("30s"), &script).0);
+    let (output, _) = run(&scenario("10s"), &script);
+    let shown = errors(&output);
+    assert_eq!(output.status.code(), Some(123), "{shown}");
+    let why = "a program connects to node 1: there was no connection after 10s";
+    assert!(shown.contains(why), "{shown}");
+}
+
+fn unused_corosync_is_a_failure() {
+    let restarts = "[cluster]\nnodes = 2\n[[step]]\nrestart = 1\n";
+    let connects_again = format!("while :; do {MONITORS}; sleep 1; done");
+    printed(&run(restarts, &connects_again).0);
+    for (script, why, allow) in [
+        (
+            format!("{MONITORS}; exec sleep 1000"),
+            "reconnects to corosync: it lost",
+            "lost-connection",
+        ),
+        (
+            "exec sleep 1000".to_owned(),
+            "connects to corosync: none",
+            "no-connection",
+        ),
+    ] {
+        let (output, _) = run(restarts, &script);
+        let shown = errors(&output);
+        assert_eq!(output.status.code(), Some(123), "{shown}");
+        assert!(shown.contains(why) && shown.contains(allow), "{shown}");
+        let allowed = format!("{restarts}[expect]\nallow = [\"{allow}\"]\n");
+        printed(&run(&allowed, &script).0);
+    }
+    // Without a scenario any program may run.
+    printed(&quorate(&["--quiet", "--", "true"]));
+}
+
+/// Linked with corosync's own libraries.
+fn mistakes_of_daemons_are_failures() {
+    let program = CProgram::new("mistakes")
+        .source("tests/simulator/scenarios/mistakes.c")
+        .link("votequorum")
+        .link("cpg")
+        .build();
+    let program = program.to_str().expect("text");
+    let restarts = "[cluster]\nnodes = 2\n[[step]]\nrestart = 1\n[[step]]\nkill = 2\n";
+    let subscribes = "the program lost corosync and did not subscribe to";
+    for (mistake, why, allow) in [
+        ("none", String::new(), ""),
+        (
+            "trackstart",
+            format!("{subscribes} votequorum again"),
+            "lost-connection",
+        ),
+        ("cpg", format!("{subscribes} cpg again"), "lost-connection"),
+        (
+            "helper",
+            format!("{subscribes} votequorum again"),
+            "lost-connection",
+        ),
+        (
+            "dispatch",
+            "the program read none of the events from cpg".to_owned(),
+            "unread-events",
+        ),
+    ] {
+        let (output, _) = run(restarts, &format!("exec {program} {mistake}"));
+        let shown = errors(&output);
+        assert!(shown.contains(&why) && shown.contains(allow), "{shown}");
+        let expected = if allow.is_empty() { 0 } else { 123 };
+        assert_eq!(output.status.code(), Some(expected), "{shown}");
+    }
+    let (output, _) = run(restarts, &format!("exec {program} daemon"));
+    let shown = errors(&output);
+    assert_eq!(output.status.code(), Some(123), "{shown}");
+    assert!(shown.contains("2 steps ran without it"), "{shown}");
+    // It hangs after it has read one event of several.
+    let partition = "[cluster]\nnodes = 2\n[[step]]\npartition = [[1], [2]]\n";
+    let (output, _) = run(partition, &format!("exec {program} callback"));
+    let shown = errors(&output);
+    assert_eq!(output.status.code(), Some(123), "{shown}");
+    assert!(shown.contains("unread-events"), "{shown}");
+}
+
+/// The main program ends before the other one has connected.
+fn program_that_outlives_main_program_is_not_judged() {
+    let scratch = Scratch::new("outlives");
+    let scenario = scratch.path().join("scenario.toml");
+    fs::write(&scenario, "[cluster]\nnodes = 2\n").expect("a file");
+    let scenario = scenario.to_str().expect("text");
+    let words = [
+        "--on",
+        "2",
+        "--",
+        "sleep",
+        "1000",
+        "--",
+        "corosync-quorumtool",
+        "-s",
+    ];
+    printed(&quorate(
+        &[&["--quiet", "--scenario", scenario], &words[..]].concat(),
+    ));
+}
+
+fn first_step_runs_on_formed_cluster() {
+    let scenario =
+        "[cluster]\nnodes = 3\n[[step]]\nat = \"0s\"\nexpect = { members = [1, 2, 3] }\n";
+    printed(&run(scenario, MONITORS).0);
+}
+
+/// The check is part of the scenario that is printed.
+fn search_finds_history_that_fails_check() {
+    let script = format!("while :; do {MONITORS}; sleep 1; done");
+    for (check, runs, expected) in [("true", "2", 0), ("corosync-quorumtool -s", "30", 123)] {
+        let scratch = Scratch::new("search");
+        let junit = scratch.path().join("junit");
+        let mut command = Command::new(executable());
+        command.args([
+            "search",
+            "--seed",
+            "1",
+            "--steps=3",
+            "--operations",
+            "kill,up",
+        ]);
+        command.args(["--timeout", "300", "--junit"]).arg(&junit);
+        command.args(["--runs", runs, "--check", check, "--", "sh", "-c", &script]);
+        let output = finish(spawn(&mut command));
+        assert_eq!(output.status.code(), Some(expected), "{}", errors(&output));
+        let found = String::from_utf8_lossy(&output.stdout);
+        let step = format!("[[step]]\ncheck = \"{check}\"\n");
+        assert_eq!(found.contains(&step), expected != 0, "{found}");
+        let junit = fs::read_to_string(junit).expect("it is written");
+        let failures = format!("tests=\"1\" failures=\"{}\"", u8::from(expected != 0));
+        assert!(junit.contains(&failures), "{junit}");
+        assert_eq!(junit.contains("[[step]]&#10;"), expected != 0, "{junit}");
+    }
+}

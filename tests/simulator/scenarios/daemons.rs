@@ -1,0 +1,179 @@
+//! Corosync's long-running clients go through scenarios in virtual time with both libraries, most of them also beside
+//! programs that keep all processors busy.
+
+use std::fs::{self, Permissions};
+use std::net::TcpListener;
+use std::os::unix::fs::PermissionsExt as _;
+use std::process::Stdio;
+
+use quorate_testkit::command::{as_nobody, config_with, errors, executable, printed};
+use quorate_testkit::{CProgram, Library, Requirements, Scratch, Suite, add_tests};
+
+use crate::virtual_time::waits::keep_processors_busy;
+
+pub(crate) fn run_all(suite: &mut Suite) {
+    let needs = |programs: &[&str]| {
+        let programs = programs.iter().chain(&["setpriv"]);
+        programs.fold(Requirements::none().ours(), |needs, name| {
+            needs.program(name)
+        })
+    };
+    let notifyd = needs(&["corosync-notifyd"]);
+    add_tests!(suite, &notifyd, [notifyd_reports_events]);
+    let sbd = needs(&["sbd", "unshare", "cc"]).header("corosync/votequorum.h");
+    add_tests!(suite, &sbd, [sbd_polls_every_second]);
+    let qdevice = needs(&["corosync-qdevice", "corosync-qnetd", "corosync-quorumtool"]);
+    add_tests!(suite, &qdevice, [qdevice_keeps_node_quorate]);
+}
+
+/// Runs programs with one of the libraries through a scenario, in a directory that they can write to. Returns `result`
+/// of the directory and the standard error.
+fn play(
+    library: Library,
+    cluster: &str,
+    steps: &str,
+    programs: &[&str],
+    result: impl Fn(&Scratch, String) -> String,
+) -> String {
+    let scratch = Scratch::new("client-scenario");
+    fs::set_permissions(scratch.path(), Permissions::from_mode(0o777)).expect("it is ours");
+    config_with(&scratch, 2, cluster);
+    let file = scratch.path().join("scenario.toml");
+    fs::write(&file, steps).expect("it can be written");
+    let mut command = as_nobody(executable());
+    command.current_dir(scratch.path()).stdin(Stdio::null());
+    command.env("LD_LIBRARY_PATH", library.find().expect("checked before"));
+    command.args(["run", "--quiet", "--stop-at-end", "--timeout", "300"]);
+    command.args(["--scenario", "scenario.toml"]).args(programs);
+    let output = command.output().expect("quorate starts");
+    printed(&output);
+    result(&scratch, errors(&output))
+}
+
+/// The result of [`play`] with the first library, which must be the same with the second one on a busy machine.
+fn play_twice(
+    [quiet, busy]: [Library; 2],
+    cluster: &str,
+    steps: &str,
+    programs: &[&str],
+    result: impl Fn(&Scratch, String) -> String,
+) -> String {
+    let first = play(quiet, cluster, steps, programs, &result);
+    let _busy = keep_processors_busy();
+    let second = play(busy, cluster, steps, programs, &result);
+    assert_eq!(second, first);
+    first
+}
+
+fn notifyd_reports_events() {
+    let steps = "[cluster]\nconfig = \"corosync.conf\"\n\
+        [[step]]\nconnected = 1\n[[step]]\nkill = 2\n[[step]]\nup = 2\n\
+        [[step]]\npartition = [[1], [2]]\n[[step]]\nheal = true\n";
+    let program = ["--", "corosync-notifyd", "-f", "-o", "-n"];
+    // Members and quorum come from two connections, so that their order is undefined.
+    let text = play_twice(Library::BOTH, "", steps, &program, |_, text| {
+        let about = |part: &'static str| {
+            let lines = text.lines().filter(move |line| line.contains(part));
+            lines.map(|line| format!("{line}\n"))
+        };
+        about(" ip:").chain(about(" quor")).collect()
+    });
+    for (part, times) in [(" left", 2), (" joined", 2), ("has lost quorum", 2)] {
+        assert_eq!(text.matches(part).count(), times, "{part}: {text}");
+    }
+}
+
+/// It asks for the quorum state every second, and connects again to a restarted corosync.
+fn sbd_polls_every_second() {
+    let logger = CProgram::new("log_calls.so")
+        .source("tests/simulator/programs/log_calls.c")
+        .flag("-shared")
+        .flag("-fPIC")
+        .build();
+    let script = format!(
+        "LD_PRELOAD=\"{} $LD_PRELOAD\" QUORATE_CALL_LOG=calls SBD_SYNC_RESOURCE_STARTUP=no \
+         SBD_PACEMAKER=no sbd -w /dev/null -Z -Z -P -P -c -n node1 watch\n\
+         trap 'kill $!; exit 0' TERM\nsleep infinity & wait",
+        logger.display()
+    );
+    let steps = "[cluster]\nconfig = \"corosync.conf\"\ncompat = [\"corosync-3.1\"]\n\
+        [[step]]\nconnected = 1\n\
+        [[step]]\nat = \"30s\"\npartition = [[1], [2]]\n\
+        [[step]]\nat = \"60s\"\nheal = true\n\
+        [[step]]\nat = \"90s\"\nrestart = 1\n\
+        [[step]]\nat = \"120s\"\nexpect = { node = 1, quorate = true }\n";
+    let program = ["--", "unshare", "-r", "sh", "-c", &script];
+    // After the restart, the original needs 40 ms to disconnect, and its later calls differ.
+    for library in Library::BOTH {
+        let votes = "wait_for_all: 0";
+        let calls = play_twice([library; 2], votes, steps, &program, |scratch, _| {
+            fs::read_to_string(scratch.path().join("calls")).expect("it is written")
+        });
+        assert_eq!(calls.matches("initialize").count(), 2, "{calls}");
+        let polls = calls.matches("getinfo(0) = CS_OK").count();
+        assert!((120..130).contains(&polls), "{calls}");
+        assert!(calls.contains("total=1 flags=0\n"), "{calls}");
+    }
+}
+
+/// Two nodes are partitioned, and `corosync-qnetd` decides for the first.
+fn qdevice_keeps_node_quorate() {
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a port is free");
+    let port = listener
+        .local_addr()
+        .expect("it has one")
+        .port()
+        .to_string();
+    drop(listener);
+    let device = format!(
+        "device {{\nmodel: net\nvotes: 1\ntimeout: 3000\nsync_timeout: 5000\n\
+         net {{\nhost: 127.0.0.1\nport: {port}\ntls: off\nalgorithm: ffsplit\n}}\n}}"
+    );
+    let votes = |votes: u32| {
+        let check = format!("corosync-quorumtool -s | grep -q 'Total votes: *{votes}'");
+        format!("[[step]]\ncheck = \"{check}\"\nwithin = \"60s\"\n")
+    };
+    let steps = format!(
+        "[cluster]\nconfig = \"corosync.conf\"\ncompat = [\"corosync-3.1\"]\n\
+         [expect]\nallow = [\"no-connection\"]\n\
+         {three}[[step]]\npartition = [[1], [2]]\n{two}\
+         [[step]]\nexpect = {{ node = 1, quorate = true }}\n[[step]]\nheal = true\n{three}",
+        two = votes(2),
+        three = votes(3)
+    );
+    let arguments =
+        |number: u32| format!("lock_file=lock{number},local_socket_file=socket{number}");
+    let [server, first, second] = [0, 1, 2].map(arguments);
+    let qnetd = [
+        "corosync-qnetd",
+        "-f",
+        "-s",
+        "off",
+        "-c",
+        "off",
+        "-l",
+        "127.0.0.1",
+        "-p",
+        &port,
+        "-S",
+    ];
+    let programs = [
+        &["--on", "1", "--"][..],
+        &qnetd,
+        &[
+            &server,
+            "--on",
+            "2",
+            "--",
+            "corosync-qdevice",
+            "-f",
+            "-S",
+            &second,
+        ],
+        &["--", "corosync-qdevice", "-f", "-S", &first],
+    ]
+    .concat();
+    play_twice(Library::BOTH, &device, &steps, &programs, |_, _| {
+        String::new()
+    });
+}

@@ -1,0 +1,104 @@
+//! Flow control and large ring numbers reach a program, with the original libraries and with ours.
+
+use std::fs;
+
+use quorate_testkit::command::{errors, printed, quorate};
+use quorate_testkit::compare::assert_same;
+use quorate_testkit::{CProgram, Library, Requirements, Scratch, Suite, add_tests};
+
+pub(crate) fn run_all(suite: &mut Suite) {
+    let needs = Requirements::none()
+        .program("cc")
+        .header("corosync/cpg.h")
+        .ours();
+    add_tests!(
+        suite,
+        &needs,
+        [
+            flow_control_refuses_multicasts_for_its_time,
+            flow_control_ends_while_program_spins,
+            flow_control_of_other_node_refuses_nothing,
+            ring_numbers_pass_32_bits
+        ]
+    );
+}
+
+/// The output of `multicaster.c` on node 1 of three.
+fn output(steps: &str, argument: &str) -> String {
+    let program = CProgram::new("multicaster")
+        .source("tests/simulator/scenarios/multicaster.c")
+        .link("cpg")
+        .link("quorum")
+        .link("votequorum")
+        .build();
+    let scratch = Scratch::new("totem");
+    let scenario = scratch.path().join("scenario.toml");
+    fs::write(&scenario, format!("cluster = {{ nodes = 3 }}\n{steps}"))
+        .expect("the scenario can be written");
+    let [original, ours] = Library::BOTH.map(|library| {
+        let path = library.find().expect("the library is installed");
+        let path = format!("LD_LIBRARY_PATH={}", path.display());
+        let [scenario, program] = [&scenario, &program].map(|path| path.to_string_lossy());
+        let output = quorate(&[
+            "-q",
+            "--scenario",
+            &scenario,
+            "--",
+            "env",
+            &path,
+            &program,
+            argument,
+        ]);
+        assert!(
+            output.status.success(),
+            "{}{}",
+            printed(&output),
+            errors(&output)
+        );
+        printed(&output)
+    });
+    assert_same(steps, &original, &ours);
+    ours
+}
+
+fn flow_control(node: u32) -> String {
+    format!("[[step]]\nat = \"2900ms\"\nflow_control = {{ node = {node}, for = \"10s\" }}\n")
+}
+
+fn flow_control_refuses_multicasts_for_its_time() {
+    for schedule in ["", "schedule = \"seeded\"\n"] {
+        let output = output(&(schedule.to_owned() + &flow_control(1)), "sleep");
+        let lines = output
+            .lines()
+            .filter_map(|line| line.rsplit("env: ").next());
+        assert_eq!(Vec::from_iter(lines), ["refused for 10 s", "delivered 20"]);
+    }
+}
+
+fn flow_control_ends_while_program_spins() {
+    assert_eq!(
+        output(&flow_control(1), "spin"),
+        "refused for 10 s\ndelivered 20\n"
+    );
+}
+
+fn flow_control_of_other_node_refuses_nothing() {
+    assert_eq!(output(&flow_control(2), "sleep"), "delivered 20\n");
+}
+
+fn ring_numbers_pass_32_bits() {
+    let steps = "[[step]]\nat = \"1s\"\nring_seq = { node = 2, seq = 4294967288 }\n\
+        [[step]]\nat = \"2500ms\"\nleave = 3\n[[step]]\nat = \"4500ms\"\nup = 3\n\
+        [[step]]\nat = \"9500ms\"\nleave = 2\n\
+        [[step]]\nat = \"11s\"\nexpect = { node = 1, members = [1, 3] }\n";
+    let output = output(steps, "sleep");
+    for service in ["cpg ", "quorum ", "votequorum "] {
+        let mut rings: Vec<_> = output
+            .lines()
+            .filter_map(|line| line.strip_prefix(service))
+            .collect();
+        rings.dedup();
+        assert_eq!(rings, ["fffffffc", "100000000", "100000004"], "{output}");
+    }
+    assert!(output.ends_with("delivered 20\n"), "{output}");
+}

@@ -1,0 +1,75 @@
+//! Time never jumps past a wait, whatever other threads, processes and the cluster do.
+
+use std::fs;
+use std::path::Path;
+use std::sync::LazyLock;
+
+use quorate_testkit::command::{errors, printed, quorate};
+use quorate_testkit::{CProgram, Requirements, Scratch, Suite, add_tests};
+
+/// The cluster changes while programs wait; the first step lasts until it is idle again.
+const STEPS: &str = r#"
+[cluster]
+nodes = 3
+[expect]
+allow = ["no-connection"]
+[[step]]
+kill = 3
+expect = { node = 1, members = [1, 2] }
+[[step]]
+at = "50000s"
+up = 3
+"#;
+
+pub(crate) fn run_all(suite: &mut Suite) {
+    let compiler = Requirements::none().program("cc");
+    add_tests!(
+        suite,
+        &compiler,
+        [
+            random_waits_end_at_their_deadlines,
+            random_waits_in_lockstep_end_at_their_deadlines
+        ]
+    );
+    add_tests!(
+        suite,
+        &compiler.program("unshare").root(),
+        [random_waits_in_pid_namespace_end_at_their_deadlines]
+    );
+}
+
+fn assert_exact(header: &str, wrapper: &[&str], seeds: u32, lateness_ns: &str) {
+    static PROGRAM: LazyLock<std::path::PathBuf> = LazyLock::new(|| {
+        let program = CProgram::new("random_waits").flag("-pthread");
+        program
+            .source("tests/simulator/virtual_time/random_waits.c")
+            .build()
+    });
+    let text = |path: &Path| path.to_str().expect("a path in UTF-8").to_owned();
+    let scratch = Scratch::new("deadlines");
+    let file = scratch.path().join("scenario.toml");
+    fs::write(&file, format!("{header}{STEPS}")).expect("the scenario can be written");
+    let (file, program) = (text(&file), text(&PROGRAM));
+    let factor = std::env::var_os("QUORATE_LONG").map_or(1, |_| 25);
+    for seed in (0..seeds * factor).map(|seed| seed.to_string()) {
+        let options = ["--quiet", "--timeout", "60", "--scenario", &file, "--"];
+        let output = quorate(&[&options, wrapper, &[&program, &seed, lateness_ns]].concat());
+        let (printed, errors) = (printed(&output), errors(&output));
+        let is_exact = !printed.is_empty() && printed.lines().all(|line| line.ends_with("ok"));
+        assert!(is_exact, "seed {seed}: {printed}");
+        assert!(!errors.contains("real time"), "seed {seed}: {errors}");
+    }
+}
+
+fn random_waits_end_at_their_deadlines() {
+    assert_exact("", &[], 12, "999");
+}
+
+fn random_waits_in_lockstep_end_at_their_deadlines() {
+    assert_exact("schedule = \"seeded\"", &[], 4, "200000");
+}
+
+/// A thread has another id there than in the simulation's `/proc`.
+fn random_waits_in_pid_namespace_end_at_their_deadlines() {
+    assert_exact("", &["unshare", "--pid", "--fork"], 4, "999");
+}

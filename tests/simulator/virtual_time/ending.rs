@@ -1,0 +1,206 @@
+//! Scenarios end although their programs never rest; a run that does not end says what it waits for.
+
+use std::io::{BufRead as _, BufReader};
+
+use quorate_testkit::command::{errors, printed, spawn};
+use quorate_testkit::{CProgram, Process, Suite, add_tests};
+
+use super::member::{self, Run, program};
+
+const TO_THE_END: [&str; 3] = ["--stop-at-end", "--timeout", "60"];
+
+const STEPS: &str = r#"[cluster]
+nodes = 3
+[[step]]
+at = "1s"
+kill = 3
+[[step]]
+expect = { node = 1, members = [1, 2] }
+"#;
+
+/// A call that `member` does not make.
+const NEVER_DUE: &str = r#"[cluster]
+nodes = 3
+[[step]]
+on_call = { function = "cpg_leave" }
+kill = 3
+"#;
+
+const SCHEDULES: [&str; 2] = ["", "schedule = \"seeded\"\n"];
+
+pub(crate) fn run_all(suite: &mut Suite) {
+    add_tests!(
+        suite,
+        &member::requirements(),
+        [
+            heartbeats_end_after_settle_time,
+            endless_echoes_let_scenario_end,
+            retries_without_pause_let_time_pass,
+            bursts_without_pause_are_delivered,
+            wrapper_that_restarts_its_daemon_is_terminated,
+            timeout_names_waiting_step,
+            time_waits_for_reader_of_output,
+            polling_of_corosync_is_no_wait_in_real_time,
+            endless_run_is_reported,
+            awaited_property_is_no_endless_run,
+            program_that_ignores_sigterm_is_no_endless_run
+        ]
+    );
+}
+
+/// The time in microseconds of the last line that contains a text.
+fn last(printed: &str, text: &str) -> u64 {
+    let line = printed.lines().rfind(|line| line.contains(text));
+    // A seeded run puts a label before it.
+    let time = line.and_then(|line| {
+        line.rsplit_once(" node ")?
+            .0
+            .rsplit(' ')
+            .next()?
+            .parse()
+            .ok()
+    });
+    time.unwrap_or_else(|| panic!("no '{text}' in {printed}"))
+}
+
+fn heartbeats_end_after_settle_time() {
+    for schedule in SCHEDULES {
+        let run = Run::new(&format!("{schedule}{STEPS}"));
+        let printed = printed(&run.output(&TO_THE_END, 2, &[program(), "heartbeat"]));
+        // Five seconds before the last step, and five after it.
+        let lasted = last(&printed, "beat") - last(&printed, "ring of 2");
+        assert!((8_000_000..=11_000_000).contains(&lasted), "{printed}");
+    }
+}
+
+/// A message is in flight whenever the programs are blocked.
+fn endless_echoes_let_scenario_end() {
+    for schedule in SCHEDULES {
+        let steps = STEPS.replace("at = \"1s\"\n", "");
+        let run = Run::new(&format!("settle = \"100ms\"\n{schedule}{steps}"));
+        let printed = printed(&run.output(&TO_THE_END, 2, &[program(), "echo"]));
+        assert_eq!(printed.matches("ring of 2").count(), 2, "{printed}");
+    }
+}
+
+fn retries_without_pause_let_time_pass() {
+    for schedule in SCHEDULES {
+        let run = Run::new(&format!("{schedule}{STEPS}"));
+        let output = run.output(&TO_THE_END, 3, &[program(), "spin"]);
+        let text = printed(&output);
+        assert!(
+            last(&text, "message from") > last(&text, "group of 2"),
+            "{text}"
+        );
+        assert!(
+            !errors(&output).contains("real time"),
+            "{}",
+            errors(&output)
+        );
+        let output = run.output(&TO_THE_END, 1, &[program(), "rejoin"]);
+        assert!(printed(&output).contains("joined again: 1"));
+        assert!(
+            !errors(&output).contains("real time"),
+            "{}",
+            errors(&output)
+        );
+    }
+}
+
+fn bursts_without_pause_are_delivered() {
+    for schedule in SCHEDULES {
+        let run = Run::new(&format!("{schedule}[cluster]\nnodes = 1\n"));
+        let output = run.output(&TO_THE_END, 1, &[program(), "burst"]);
+        assert_eq!(printed(&output).matches("message from").count(), 400);
+    }
+}
+
+fn wrapper_that_restarts_its_daemon_is_terminated() {
+    let script = format!("while :; do {} silent; sleep 1; done", program());
+    let run = Run::new(&format!("{}{STEPS}", SCHEDULES[1]));
+    printed(&run.output(&TO_THE_END, 1, &["sh", "-c", &script]));
+}
+
+fn timeout_names_waiting_step() {
+    let settles_for_a_day = format!("settle = \"86400s\"\n{STEPS}");
+    let cases = [
+        (
+            NEVER_DUE,
+            "the step at scenario.toml:3 is due at call 1 of cpg_leave, and there have been 0",
+        ),
+        (
+            &settles_for_a_day,
+            "the step at scenario.toml:7 is due when the cluster is idle and programs have settled",
+        ),
+        (STEPS, "the scenario is over"),
+    ];
+    let started = cases.map(|(scenario, expected)| {
+        let run = Run::new(scenario);
+        let child = spawn(&mut run.command(&["--timeout", "4"], 2, &[program(), "heartbeat"]));
+        (Process::new(child), run, expected)
+    });
+    for (process, _run, expected) in started {
+        let output = process.output();
+        assert!(!output.status.success());
+        assert!(errors(&output).contains(expected), "{}", errors(&output));
+    }
+}
+
+fn time_waits_for_reader_of_output() {
+    let run = Run::new(
+        "[cluster]\nnodes = 1\n[[step]]\nat = '1000s'\nkill = 1\n[expect]\nallow = ['no-connection']",
+    );
+    let script = "start=$(date +%s); head -c 1000000 /dev/zero; echo $(($(date +%s) - start)) >&2; sleep 2000";
+    let process = Process::new(spawn(&mut run.command(&[], 1, &["sh", "-c", script])));
+    std::thread::sleep(std::time::Duration::from_secs(1));
+    assert_eq!(errors(&process.output()), "0\n");
+}
+
+/// The program repeats `votequorum_getinfo` without a pause until a change has arrived.
+fn polling_of_corosync_is_no_wait_in_real_time() {
+    let program = CProgram::new("votequorum-calls").source("tests/dropin/votequorum/calls.c");
+    let program = program.link("votequorum").build();
+    let words = [program.to_str().expect("text"), "settle"];
+    let output = Run::new("[cluster]\nnodes = 3\n").output(&[], 1, &words);
+    assert!(printed(&output).contains("--- settle\ndispatch(ALL) = CS_OK"));
+    assert!(
+        !errors(&output).contains("waits in real time"),
+        "{output:?}"
+    );
+}
+
+fn endless_run_is_reported() {
+    let cases = [(NEVER_DUE, "call 1 of cpg_leave"), (STEPS, "--stop-at-end")];
+    let started = cases.map(|(scenario, expected)| {
+        let run = Run::new(scenario);
+        let mut child = spawn(&mut run.command(&["--timeout", "60"], 1, &[program(), "silent"]));
+        let errors = child.stderr.take().expect("standard error is a pipe");
+        (Process::new(child), run, BufReader::new(errors), expected)
+    });
+    for (_process, _run, errors, expected) in started {
+        let line = errors
+            .lines()
+            .next()
+            .and_then(Result::ok)
+            .unwrap_or_default();
+        assert!(
+            line.contains("may never end") && line.contains(expected),
+            "{line}"
+        );
+    }
+}
+
+/// The attempts take longer than the 5 s of real time after which a run is reported.
+fn awaited_property_is_no_endless_run() {
+    let options = ["--pace=real", "--eventually=false", "--within=7s"];
+    let output = Run::new(STEPS).output(&options, 1, &[program(), "silent"]);
+    assert!(errors(&output).contains("eventually false"), "{output:?}");
+    assert!(!errors(&output).contains("may never end"), "{output:?}");
+}
+
+fn program_that_ignores_sigterm_is_no_endless_run() {
+    let words = ["sh", "-c", "trap '' TERM; exec sleep infinity"];
+    let output = Run::new(STEPS).output(&TO_THE_END, 1, &words);
+    assert!(!output.status.success(), "{output:?}");
+    assert!(!errors(&output).contains("may never end"), "{output:?}");
+}

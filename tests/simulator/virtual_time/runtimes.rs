@@ -1,0 +1,108 @@
+//! In the runtimes of other languages, two timers run side by side while a third waits for long.
+//!
+//! Each program in `runtimes/` prints the name of a timer and the elapsed seconds whenever it expires.
+
+use std::ffi::OsStr;
+use std::path::PathBuf;
+use std::process::Command;
+
+use quorate_testkit::command::{errors, finish, printed, spawn};
+use quorate_testkit::compile::rust_program;
+use quorate_testkit::random::is_long;
+use quorate_testkit::{Outcome, Requirements, Scratch, Suite, add_tests, source_root};
+
+use super::ways::{assert_reported, run, run_timed};
+
+const DIRECTORY: &str = "tests/simulator/virtual_time/runtimes";
+
+const EXPECTED: &str = "fast 1.0\nfast 2.0\nslow 2.3\nfast 3.0\nfast 4.0\nslow 4.6\nfast 5.0\nfast 6.0\nslow 6.9\nfast 7.0\n";
+
+pub(crate) fn run_all(suite: &mut Suite) {
+    let needs = |program| Requirements::none().program(program);
+    add_tests!(
+        suite,
+        &needs("python3"),
+        [python_threads_keep_time, python_asyncio_keeps_time]
+    );
+    add_tests!(suite, &needs("javac"), [java_keeps_time]);
+    add_tests!(suite, &needs("node"), [node_keeps_time]);
+    add_tests!(suite, &Requirements::none(), [tokio_keeps_time]);
+    add_tests!(suite, &needs("go"), [go_is_reported]);
+}
+
+fn source(name: &str) -> PathBuf {
+    source_root().join(DIRECTORY).join(name)
+}
+
+fn assert_keeps_time(command: &[&OsStr]) {
+    for number in 0..if is_long() { 50 } else { 1 } {
+        let output = run(command);
+        assert_eq!(
+            (&*printed(&output), &*errors(&output)),
+            (EXPECTED, ""),
+            "run {number}"
+        );
+    }
+}
+
+fn python(function: &str) {
+    assert_keeps_time(&[
+        "python3".as_ref(),
+        source("timers.py").as_ref(),
+        function.as_ref(),
+    ]);
+}
+
+fn python_threads_keep_time() {
+    python("threads");
+}
+
+fn python_asyncio_keeps_time() {
+    python("asyncio");
+}
+
+fn java_keeps_time() {
+    let classes = Scratch::new("java-timers");
+    let mut javac = Command::new("javac");
+    printed(&finish(spawn(
+        javac
+            .arg("-d")
+            .arg(classes.path())
+            .arg(source("Timers.java")),
+    )));
+    assert_keeps_time(&[
+        "java".as_ref(),
+        "-cp".as_ref(),
+        classes.path().as_ref(),
+        "Timers".as_ref(),
+    ]);
+}
+
+fn node_keeps_time() {
+    assert_keeps_time(&["node".as_ref(), source("timers.js").as_ref()]);
+}
+
+fn tokio_keeps_time() -> Outcome {
+    match rust_program(&format!("{DIRECTORY}/tokio"), "tokio-timers") {
+        Ok(program) => assert_keeps_time(&[program.as_ref()]),
+        Err(reason) => return Outcome::Skipped(reason),
+    }
+    Outcome::Passed
+}
+
+fn go_is_reported() {
+    let scratch = Scratch::new("go-timers");
+    let program = scratch.path().join("timers");
+    let mut go = Command::new("go");
+    printed(&finish(spawn(
+        go.arg("build")
+            .arg("-o")
+            .arg(&program)
+            .arg(source("timers.go")),
+    )));
+    let output = run_timed(&[program.to_str().expect("the path is text")]);
+    assert_reported(
+        &output,
+        "is a Go program, whose runtime makes its own system calls: time.Now",
+    );
+}

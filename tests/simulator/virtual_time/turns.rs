@@ -1,0 +1,267 @@
+//! With a seeded schedule, threads and processes run one at a time, in an order that the seed alone decides.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::process::{Command, Output};
+use std::sync::LazyLock;
+
+use quorate_testkit::command::{errors, executable, finish, printed, spawn};
+use quorate_testkit::random::is_long;
+use quorate_testkit::{CProgram, Requirements, Scratch, Suite, add_tests};
+
+use super::waits::keep_processors_busy;
+use super::ways::build;
+
+const SEEDED: &str = "schedule = \"seeded\"\n";
+const STALLS: &str = "stalls = true\n";
+
+static PROGRAM: LazyLock<String> = LazyLock::new(|| build("turns", "turns", &["-g"]));
+
+pub(crate) fn run_all(suite: &mut Suite) {
+    let compiler = Requirements::none().program("cc").file("/usr/bin/python3");
+    add_tests!(
+        suite,
+        &compiler,
+        [
+            calls_behave_as_on_the_kernel,
+            seed_alone_decides_order,
+            timed_waits_are_right_in_turns,
+            stalls_take_a_tenth_at_most,
+            checks_take_no_time,
+            start_precedes_steps_and_invariants,
+            timeout_names_threads,
+            determinism_check_names_wake_up,
+            time_is_right_if_kernel_hides_files
+        ]
+    );
+    let fuse = compiler.clone().root().file("/dev/fuse");
+    add_tests!(suite, &fuse, [client_of_fuse_counts_as_blocked]);
+    add_tests!(suite, &compiler.program("gdb"), [breakpoint_holds_time]);
+}
+
+/// A run of a scenario that begins with `head`.
+struct Run(Command, Scratch);
+
+impl Run {
+    fn new(head: &str, options: &[&str], program: &[&str]) -> Self {
+        let scratch = Scratch::new("turns");
+        let text = format!("{head}\n[cluster]\nnodes = 1\n[expect]\nallow = [\"no-connection\"]\n");
+        fs::write(scratch.path().join("test.toml"), text).expect("the scenario can be written");
+        let mut command = Command::new(executable());
+        command.current_dir(scratch.path());
+        command.args(["run", "--quiet", "--pace=idle", "--scenario=test.toml"]);
+        if !options.contains(&"--timeout") {
+            command.args(["--timeout", "120"]);
+        }
+        command.args(options).arg("--").args(program);
+        Self(command, scratch)
+    }
+
+    fn output(&mut self) -> Output {
+        finish(spawn(&mut self.0))
+    }
+}
+
+/// The last line of a program, without its label.
+fn last_line(output: &Output) -> String {
+    let text = printed(output);
+    let line = text.lines().last().unwrap_or_default();
+    line.rsplit(": ").next().unwrap_or_default().to_owned()
+}
+
+fn ways_of(program: &str) -> Vec<String> {
+    let list = printed(&finish(spawn(Command::new(program).arg("--list"))));
+    assert!(!list.is_empty());
+    list.lines().map(str::to_owned).collect()
+}
+
+fn calls_behave_as_on_the_kernel() {
+    for way in ways_of(&PROGRAM) {
+        printed(&finish(spawn(Command::new(&*PROGRAM).arg(&way))));
+        for head in ["", SEEDED, STALLS] {
+            let output = Run::new(head, &[], &[&PROGRAM, &way]).output();
+            assert!(output.status.success(), "{head}{way}: {output:?}");
+            let may_compute = way == "loops_end";
+            assert!(
+                may_compute || output.stderr.is_empty(),
+                "{head}{way}: {output:?}"
+            );
+        }
+    }
+}
+
+fn seed_alone_decides_order() {
+    let _busy = keep_processors_busy();
+    for way in ways_of(&PROGRAM)
+        .iter()
+        .filter(|way| way.starts_with("order"))
+    {
+        let run = |head, seed| Run::new(head, &["--seed", seed], &[&PROGRAM, way]).output();
+        let mut orders = BTreeSet::new();
+        for (head, seed) in [(SEEDED, "1"), (SEEDED, "2"), (STALLS, "3")] {
+            let first = run(head, seed);
+            for _ in 1..if is_long() { 20 } else { 3 } {
+                assert_eq!(
+                    printed(&run(head, seed)),
+                    printed(&first),
+                    "{way}, seed {seed}"
+                );
+            }
+            orders.insert(last_line(&first));
+        }
+        assert!(orders.len() > 1, "{way}: {orders:?}");
+    }
+}
+
+fn timed_waits_are_right_in_turns() {
+    let mut wrong = Vec::new();
+    for source in ["waits", "timers", "sockets", "rare_waits", "pools"] {
+        let program = build(source, &format!("{source}_in_turns"), &[]);
+        for way in ways_of(&program) {
+            let output = Run::new(SEEDED, &[], &[&program, &way]).output();
+            let seconds = output
+                .status
+                .success()
+                .then(|| last_line(&output).parse::<f64>().ok());
+            if !seconds
+                .flatten()
+                .is_some_and(|seconds| (3.0..3.005).contains(&seconds))
+            {
+                wrong.push(format!("{source} {way}: {output:?}"));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+fn stalls_take_a_tenth_at_most() {
+    let most = |head| last_line(&Run::new(head, &[], &[&PROGRAM, "time_of_locks"]).output());
+    assert_eq!(most(SEEDED), "0");
+    let milliseconds: u32 = most(STALLS).parse().expect("a number");
+    assert!((50..=102).contains(&milliseconds), "{milliseconds}");
+}
+
+fn checks_take_no_time() {
+    let check =
+        "'a=$(date +%s%N); for i in $(seq 30); do echo | cat; done; test $a = $(date +%s%N)'";
+    let head = format!(
+        "{STALLS}invariant = {check}\neventually = {check}\n[[step]]\nafter = \"1s\"\ncheck = {check}"
+    );
+    printed(&Run::new(&head, &["--stop-at-end"], &["sleep", "1000"]).output());
+}
+
+fn start_precedes_steps_and_invariants() {
+    let yields = "import os\nfor _ in range(3000): os.sched_yield()";
+    let steps = "[[step]]\nat = '0s'\nheal = true\n[[step]]\nat = '1ms'\nheal = true";
+    printed(
+        &Run::new(
+            &format!("{SEEDED}{steps}"),
+            &[],
+            &["/usr/bin/python3", "-c", yields],
+        )
+        .output(),
+    );
+
+    let head = format!(
+        "{STALLS}invariant = 'test -e started'\n[[step]]\nat = '0s'\nsignal = {{ node = 1, signal = 'TERM' }}"
+    );
+    let script = "trap 'echo caught; exit' TERM; sleep 0; touch started; while :; do sleep 1; done";
+    let output = Run::new(&head, &[], &["sh", "-c", script]).output();
+    assert_eq!(last_line(&output), "caught");
+}
+
+fn timeout_names_threads() {
+    let report =
+        |program: &[&str]| errors(&Run::new(SEEDED, &["--timeout", "3"], program).output());
+    let text = report(&[&PROGRAM, "deadlock"]);
+    let lines = text
+        .lines()
+        .filter(|line| line.contains("node 1: turns (pid "));
+    let waiting = lines.filter(|line| line.ends_with("(turns), waits in pthread_mutex_lock"));
+    assert!(waiting.count() >= 5, "{text}");
+    let text = report(&["sh", "-c", "while :; do :; done"]);
+    assert!(text.contains("(sh), is running"), "{text}");
+}
+
+fn determinism_check_names_wake_up() {
+    let script = "if test -e seen; then sleep 1; else : > seen; sleep 2; fi; echo done";
+    let output = Run::new(SEEDED, &["--check-determinism"], &["sh", "-c", script]).output();
+    let text = errors(&output);
+    assert!(text.contains("is the first that differs: at 2."), "{text}");
+    assert!(
+        text.contains("node 1: sleep, thread 1 continues after sleep"),
+        "{text}"
+    );
+}
+
+/// As Linux before 5.16 does, Yama, and both.
+fn time_is_right_if_kernel_hides_files() {
+    let source = CProgram::new("hide.so").source("tests/simulator/virtual_time/hide.c");
+    let library = source.flag("-shared").flag("-fPIC").build();
+    let sleeper = build("waits", "hidden_waits", &["-static"]);
+    let script = format!(
+        "a=$(date +%s); sleep 100; {} child_of_vfork_sleeps; {sleeper} sleep; echo $(($(date +%s) - a))",
+        *PROGRAM
+    );
+    for (hidden, head) in [
+        ("/wchan", ""),
+        ("/syscall", ""),
+        ("/wchan /syscall", ""),
+        ("/wchan /syscall", SEEDED),
+    ] {
+        let head = format!("{head}[[step]]\nat = \"1000s\"\nheal = true");
+        let mut run = Run::new(&head, &[], &["sh", "-c", &script]);
+        run.0.env("LD_PRELOAD", &library).env("HIDDEN", hidden);
+        let output = run.output();
+        let seconds: u32 = last_line(&output).parse().expect("a number");
+        assert!((100..500).contains(&seconds), "{hidden}: {output:?}");
+        let is_said = errors(&output).contains("the kernel hides the system calls");
+        assert_eq!(is_said, hidden.contains("/syscall"), "{hidden}: {output:?}");
+    }
+}
+
+fn client_of_fuse_counts_as_blocked() {
+    for head in ["", SEEDED] {
+        let text = printed(&Run::new(head, &[], &[&PROGRAM, "daemon_of_fuse_sleeps"]).output());
+        assert_eq!(
+            text.contains("read in a new turn"),
+            head == SEEDED,
+            "{text}"
+        );
+    }
+}
+
+fn breakpoint_holds_time() {
+    for head in ["", SEEDED] {
+        let head = format!("{head}[[step]]\nat = \"1000s\"\nheal = true");
+        // gdb waits in real time, for a FIFO that a process outside of the run writes to.
+        let commands = [
+            "break nap",
+            "run",
+            "shell date +%s; cat fifo; date +%s",
+            "delete",
+            "continue",
+        ];
+        let mut words = vec!["gdb", "-batch", "-nx"];
+        words.extend(commands.iter().flat_map(|command| ["-ex", command]));
+        words.extend(["--args", &PROGRAM, "descriptors_are_closed"]);
+        let mut run = Run::new(&head, &[], &words);
+        let mut writer = Command::new("sh");
+        writer.current_dir(run.1.path());
+        printed(&finish(spawn(writer.args(["-c", "mkfifo fifo"]))));
+        let gdb = spawn(&mut run.0);
+        let fifo = fs::File::create(run.1.path().join("fifo")).expect("gdb's shell opens it");
+        std::thread::sleep(std::time::Duration::from_millis(300));
+        drop(fifo);
+        let text = printed(&finish(gdb));
+        let dates = text
+            .lines()
+            .filter_map(|line| line.rsplit(' ').next()?.parse::<u64>().ok());
+        let dates = Vec::from_iter(dates.filter(|date| *date > 1_000_000_000));
+        assert!(
+            matches!(dates[..], [before, after] if before == after),
+            "{text}"
+        );
+        assert!(text.contains("exited normally"), "{text}");
+    }
+}

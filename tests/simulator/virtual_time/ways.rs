@@ -1,0 +1,200 @@
+//! Every way to wait or to read a clock is virtual, or takes real time with one notice.
+
+use std::ffi::OsStr;
+use std::fs;
+use std::process::{Command, Output};
+
+use quorate_testkit::command::{errors, finish, printed, quorate, spawn};
+use quorate_testkit::{CProgram, Outcome, Requirements, Scratch, Suite, add_tests};
+
+/// A program that takes this long, although it waits for seconds, has been passed by virtual time.
+const SCENARIO_SECONDS: f64 = 600.0;
+
+pub(crate) fn run_all(suite: &mut Suite) {
+    let compiler = Requirements::none().program("cc");
+    add_tests!(
+        suite,
+        &compiler,
+        [
+            timers_report_as_the_kernels_do,
+            socket_timeouts_are_virtual,
+            rare_clocks_and_waits_are_virtual,
+            waits_of_thread_pools_are_virtual,
+            unseen_socket_timeouts_are_reported,
+            raw_timers_are_reported,
+            terminal_timeout_is_reported,
+            io_uring_is_reported,
+            alarm_of_static_program_is_reported,
+            static_program_without_timer_lets_time_skip
+        ]
+    );
+    add_tests!(
+        suite,
+        &compiler.clone().root(),
+        [
+            waits_after_setuid_and_chroot_are_virtual,
+            waits_without_access_to_cluster_are_reported
+        ]
+    );
+    add_tests!(
+        suite,
+        &Requirements::none().program("flock"),
+        [flock_gives_up_after_its_timeout]
+    );
+}
+
+/// Builds a source of this directory under a name of its own.
+pub(crate) fn build(source: &str, name: &str, flags: &[&str]) -> String {
+    let program = CProgram::new(name).source(&format!("tests/simulator/virtual_time/{source}.c"));
+    let program = flags
+        .iter()
+        .fold(program.flag("-pthread"), |program, flag| program.flag(flag));
+    program
+        .build()
+        .into_os_string()
+        .into_string()
+        .expect("the path is text")
+}
+
+/// Runs a command in a scenario whose only step is far away.
+pub(super) fn run<S: AsRef<OsStr>>(command: &[S]) -> Output {
+    let scratch = Scratch::new("ways");
+    let file = scratch.path().join("scenario.toml");
+    let text = format!(
+        "[cluster]\nnodes = 1\n[expect]\nallow = [\"no-connection\"]\n[[step]]\nat = \"{SCENARIO_SECONDS}s\"\nheal = true\n"
+    );
+    fs::write(&file, text).expect("the scenario can be written");
+    let options = ["--quiet", "--timeout", "120", "--scenario"].map(OsStr::new);
+    let rest = [file.as_os_str(), OsStr::new("--")]
+        .into_iter()
+        .chain(command.iter().map(AsRef::as_ref));
+    quorate(&Vec::from_iter(options.into_iter().chain(rest)))
+}
+
+/// As [`run`], for a program whose own clock is real: the output is the virtual seconds that it took.
+pub(super) fn run_timed(command: &[&str]) -> Output {
+    let script = "start=$(date +%s); \"$@\" > /dev/null && echo $(($(date +%s) - start))";
+    run(&[&["sh", "-c", script, "sh"], command].concat())
+}
+
+/// Each way of a program passes its checks on the kernel, and takes exactly three virtual seconds without a notice.
+fn assert_virtual(source: &str) {
+    let program = build(source, source, &["-O2", "-D_FORTIFY_SOURCE=2"]);
+    let start = |way: &str| spawn(Command::new(&program).arg(way));
+    let list = printed(&finish(start("--list")));
+    assert!(!list.is_empty());
+    let on_kernel = Vec::from_iter(list.lines().map(start));
+    let mut wrong = Vec::new();
+    for (way, on_kernel) in list.lines().zip(on_kernel) {
+        let (simulated, on_kernel) = (run(&[program.as_str(), way]), finish(on_kernel));
+        if !on_kernel.status.success() {
+            wrong.push(format!("{way} without Quorate: {on_kernel:?}"));
+        }
+        if simulated.stdout != b"3.000\n" || !simulated.stderr.is_empty() {
+            wrong.push(format!("{way}: {simulated:?}"));
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+/// The output is that of a wait which virtual time has not passed, with one notice.
+pub(super) fn assert_reported(output: &Output, notice: &str) {
+    let (seconds, errors) = (printed(output), errors(output));
+    let is_in_time = |seconds: f64| seconds < SCENARIO_SECONDS / 2.0;
+    assert!(seconds.trim().parse().is_ok_and(is_in_time), "{seconds}");
+    assert_eq!(errors.matches("as real time does").count(), 1, "{errors}");
+    assert!(errors.contains(notice), "{errors}");
+}
+
+fn timers_report_as_the_kernels_do() {
+    assert_virtual("timers");
+}
+
+fn socket_timeouts_are_virtual() {
+    assert_virtual("sockets");
+}
+
+fn rare_clocks_and_waits_are_virtual() {
+    assert_virtual("rare_waits");
+}
+
+fn waits_of_thread_pools_are_virtual() {
+    assert_virtual("pools");
+}
+
+fn waits_after_setuid_and_chroot_are_virtual() {
+    assert_virtual("daemon_waits");
+}
+
+fn waits_without_access_to_cluster_are_reported() {
+    let program = build("daemon_waits", "cut_off_waits", &[]);
+    for way in ["real_sleep", "real_alarm"] {
+        assert_reported(&run(&[program.as_str(), way]), "waits in real time");
+    }
+}
+
+fn unseen_socket_timeouts_are_reported() {
+    let program = build("sockets", "unseen_sockets", &[]);
+    assert_reported(
+        &run(&[program.as_str(), "real_stream"]),
+        "by read: this call is not known",
+    );
+    assert_reported(
+        &run(&[program.as_str(), "real_inherited"]),
+        "by readv: this call is not known",
+    );
+}
+
+fn raw_timers_are_reported() {
+    let program = build("rare_waits", "raw_timers", &[]);
+    assert_reported(&run(&[program.as_str(), "real_timerfd"]), "by a timerfd:");
+    assert_reported(&run(&[program.as_str(), "real_timer"]), "by a timer:");
+}
+
+fn terminal_timeout_is_reported() {
+    let program = build("rare_waits", "terminal_timeout", &[]);
+    assert_reported(&run(&[program.as_str(), "real_terminal"]), "by read:");
+}
+
+fn io_uring_is_reported() -> Outcome {
+    let program = build("rare_waits", "io_uring", &[]);
+    let output = run(&[program.as_str(), "real_io_uring"]);
+    if output.status.code() == Some(77) {
+        return Outcome::Skipped("the kernel refuses io_uring".into());
+    }
+    assert_reported(&output, "by io_uring_enter:");
+    assert_reported(
+        &run(&[program.as_str(), "real_io_uring_polled"]),
+        "by io_uring:",
+    );
+    Outcome::Passed
+}
+
+fn alarm_of_static_program_is_reported() {
+    let program = build("waits", "static_alarm", &["-static"]);
+    let notice = "by an alarm that it may have set: it is statically linked";
+    assert_reported(&run_timed(&[&program, "alarm"]), notice);
+    // Without a handler, only the program's code shows the alarm.
+    if cfg!(target_arch = "x86_64") {
+        assert_reported(&run_timed(&[&program, "alarm_blocked"]), notice);
+        let program = build("static_waits", "static_itimer", &["-static", "-DITIMER"]);
+        let script =
+            format!("mkfifo $QUORATE_RUN_DIR/input; ! {program} <> $QUORATE_RUN_DIR/input");
+        assert_reported(&run_timed(&["sh", "-c", &script]), notice);
+    }
+}
+
+fn static_program_without_timer_lets_time_skip() {
+    let program = build("static_waits", "static_reader", &["-static"]);
+    let output = run_timed(&["sh", "-c", &format!("sleep 300 | {program}")]);
+    assert_eq!(printed(&output), "300\n");
+    assert!(!errors(&output).contains("real time"), "{output:?}");
+}
+
+fn flock_gives_up_after_its_timeout() {
+    let scratch = Scratch::new("flock");
+    let script = "exec 3>\"$0\"; flock 3; start=$(date +%s); flock -w 30 \"$0\" true; echo $? $(($(date +%s) - start))";
+    let file = scratch.path().join("lock");
+    let output = run(&["sh", "-c", script, file.to_str().expect("the path is text")]);
+    assert_eq!(printed(&output), "1 30\n");
+}
