@@ -213,9 +213,9 @@ install-command: ## install only the command and libquorate; corosync's librarie
 	$(INSTALL) -d $(addprefix $(DESTDIR),$(BINDIR) $(PRIVATELIBDIR) $(LIBDIR) $(INCLUDEDIR) $(PKGCONFIGDIR))
 	$(INSTALL) -m 755 $(QUORATE) $(DESTDIR)$(BINDIR)
 	$(INSTALL) -m 755 $(PRELOAD) $(DESTDIR)$(PRIVATELIBDIR)
-	$(INSTALL) -D -m 644 completions/quorate.bash $(DESTDIR)$(BASH_COMPLETION)
-	$(INSTALL) -D -m 644 completions/quorate.zsh $(DESTDIR)$(ZSH_COMPLETION)
-	$(INSTALL) -D -m 644 completions/quorate.fish $(DESTDIR)$(FISH_COMPLETION)
+	$(INSTALL) -D -m 644 packaging/completions/quorate.bash $(DESTDIR)$(BASH_COMPLETION)
+	$(INSTALL) -D -m 644 packaging/completions/quorate.zsh $(DESTDIR)$(ZSH_COMPLETION)
+	$(INSTALL) -D -m 644 packaging/completions/quorate.fish $(DESTDIR)$(FISH_COMPLETION)
 	$(call install_libraries,$(CONTROL))
 	$(INSTALL) -m 644 include/quorate.h $(DESTDIR)$(INCLUDEDIR)
 	@$(call pages,$(DESTDIR)$(MANDIR),$(COMMAND_PAGES))
@@ -253,7 +253,7 @@ notices: ## generate THIRD-PARTY-NOTICES, the licenses of the crates in the comm
 		$(CARGO) install --quiet --locked --root build/cargo-about --features cli cargo-about@0.9.3
 	$(CARGO) fetch --quiet --locked
 	build/cargo-about/bin/cargo-about generate --frozen --fail --manifest-path crates/cli/Cargo.toml \
-		--config notices/about.toml --output-file THIRD-PARTY-NOTICES notices/about.hbs
+		--config packaging/notices/about.toml --output-file THIRD-PARTY-NOTICES packaging/notices/about.hbs
 
 # Without checking build dependencies: Rust need not be installed as a package.
 deb: ## build Debian packages in build/deb
@@ -263,7 +263,7 @@ deb: ## build Debian packages in build/deb
 rpm: ## build RPM packages in build/rpm from the results of make; requires rpmbuild
 	rpmbuild -bb --quiet --build-in-place --target $(CPU) --define "quorate_version $(QUORATE_VERSION)" \
 		--define "_topdir $(abspath $(RPM))/work" --define "_rpmdir $(abspath $(RPM))" \
-		--define "_prefix /usr" --define "_libdir /usr/lib64" --define "_sysconfdir /etc" rpm/quorate.spec
+		--define "_prefix /usr" --define "_libdir /usr/lib64" --define "_sysconfdir /etc" packaging/rpm/quorate.spec
 	rm -rf $(RPM)/work
 
 # Names in .pc files are relative to the file, so that the tree works wherever it is unpacked.

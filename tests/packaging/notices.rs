@@ -54,7 +54,7 @@ fn name_shipped_crates_and_no_others() {
     // cargo-about inserts a template if it does not find a crate's own text.
     assert!(
         !notices.contains("<copyright holders>"),
-        "a crate's license file was not found: link LICENSE-MIT into a crate of ours, clarify another in notices/about.toml"
+        "a crate's license file was not found: link LICENSE-MIT into a crate of ours, clarify another in packaging/notices/about.toml"
     );
 }
 

@@ -79,12 +79,12 @@ fn env_json_has_variables_of_shell_form() {
 }
 
 fn installed_completions_offer_commands() {
-    let bash = r#"set +e; . completions/quorate.bash; COMP_WORDS=(quorate ""); COMP_CWORD=1
+    let bash = r#"set +e; . packaging/completions/quorate.bash; COMP_WORDS=(quorate ""); COMP_CWORD=1
         _quorate quorate "" quorate; echo "${COMPREPLY[@]}""#;
-    let fish = r#"fish --no-config -c 'source completions/quorate.fish; complete -C "quorate "'"#;
+    let fish = r#"fish --no-config -c 'source packaging/completions/quorate.fish; complete -C "quorate "'"#;
     // Outside of the line editor, stand-ins print what the function offers.
     let zsh = r#"zsh -fc 'compdef() { }; _arguments() { _quorate_commands }; _describe() { print -l $commands }
-        . completions/quorate.zsh'"#;
+        . packaging/completions/quorate.zsh'"#;
     for script in [bash, fish, zsh] {
         let offered = shell(script);
         assert!(
