@@ -48,7 +48,7 @@ snapshots! {
     check_healthy_cluster: "check --other-machine three.conf",
     check_node_down: "check --other-machine --down pve3 three.conf",
     check_edit_in_stages: "check --other-machine moved.conf --from three.conf",
-    check_edit_after_repair: "check --other-machine --down pve1 moved.conf --from three.conf",
+    check_edit_with_node_down: "check --other-machine --down pve1 moved.conf --from three.conf",
     run_unknown_node: "run --node 4 -- true",
     run_wrong_expectation: "run -q --scenario minority.toml",
     run_failed_program: "run -q --pace idle -- false",
