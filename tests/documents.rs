@@ -78,7 +78,7 @@ fn documents() -> Vec<(PathBuf, String)> {
         "README.md",
         "CONTRIBUTING.md",
         "CHANGELOG.md",
-        "tests/README.md",
+"crates/README.md", "simulator/README.md", "tests/README.md",
     ] {
         paths.push(source_root().join(name));
     }
