@@ -239,8 +239,11 @@ impl Devices {
         }
     }
 
-    /// Handles the replies and notifications that votequorum has sent to devices.
+    /// Handles the replies and notifications that corosync has sent to devices.
     pub(crate) fn dispatch(&mut self, cx: &mut Context<'_>) {
+        for node in std::mem::take(&mut cx.services.outbox.reconfigured) {
+            self.on_reload(node, cx);
+        }
         while !cx.services.outbox.to_devices.is_empty() {
             for (node, output) in std::mem::take(&mut cx.services.outbox.to_devices) {
                 match output {

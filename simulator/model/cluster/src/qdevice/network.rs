@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use quorate_conf::{Keys, quorum_config};
+use quorate_engine::NodeId;
 
-use super::qnetd::{Algorithm, Qnetd, Votes};
+use super::qnetd::{Algorithm, Qnetd, Votes, suits_ffsplit};
 use super::session::{Loss, Obstacles, Session};
 use super::{Context, DECISION_TIME, Device, Devices};
 use crate::node::Node;
@@ -226,8 +227,7 @@ impl Devices {
             return;
         };
         (device.vote, device.vote_pending) = (None, false);
-        let listed = quorum_config(&cx.services.config(node).keys).nodelist;
-        let listed = listed.into_iter().map(|entry| entry.node).collect();
+        let listed = listed_nodes(&cx.services.config(node).keys);
         let (ring, members, passes) = (
             device.ring,
             device.members.clone(),
@@ -236,6 +236,23 @@ impl Devices {
         self.report(node, cx, |qnetd| {
             qnetd.membership(node.id(), listed, ring, members, passes)
         });
+    }
+
+    /// A device reports a new node list. With ffsplit, it exits unless it and every node still have one vote.
+    pub(super) fn on_reload(&mut self, node: Node, cx: &mut Context<'_>) {
+        if !self.devices.get(&node).is_some_and(Device::is_client) {
+            return;
+        }
+        let keys = &cx.services.config(node).keys;
+        let is_ffsplit = self
+            .qnetd
+            .iter()
+            .any(|it| it.algorithm == Algorithm::Ffsplit);
+        if is_ffsplit && !suits_ffsplit(keys) {
+            return self.unregister(node, cx);
+        }
+        let listed = listed_nodes(keys);
+        self.report(node, cx, |qnetd| qnetd.node_list(node.id(), listed));
     }
 
     /// Sends a message to the server, if the session works.
@@ -282,4 +299,9 @@ impl Devices {
             self.change_vote(node, vote, DECISION_TIME * if vote { 2 } else { 1 }, cx);
         }
     }
+}
+
+fn listed_nodes(keys: &Keys) -> Vec<NodeId> {
+    let listed = quorum_config(keys).nodelist;
+    listed.into_iter().map(|entry| entry.node).collect()
 }

@@ -67,12 +67,8 @@ impl Qnetd {
         if keys.str("quorum.device.model") != Some("net") || net("host").is_none() {
             return None;
         }
-        let mut nodes = quorum_config(keys).nodelist.into_iter();
-        let all_one = nodes.all(|node| node.quorum_votes.unwrap_or(1) == 1);
-        // With other votes, corosync-qdevice does not start.
-        let suits_ffsplit = keys.u32("quorum.device.votes") == Some(1) && all_one;
         let algorithm = match net("algorithm") {
-            None | Some("ffsplit") if !suits_ffsplit => return None,
+            None | Some("ffsplit") if !suits_ffsplit(keys) => return None,
             None | Some("ffsplit") => Algorithm::Ffsplit,
             Some("lms" | "2nodelms") => Algorithm::Lms,
             Some(_) => return None,
@@ -129,6 +125,20 @@ impl Qnetd {
             Algorithm::Ffsplit => votes = self.ffsplit(),
         }
         votes
+    }
+
+    /// A device reports its node list after a reload, which lms only notes.
+    pub(super) fn node_list(&mut self, node: NodeId, configured: Vec<NodeId>) -> Votes {
+        let is_outdated =
+            |report: &&mut Report| report.node == node && report.configured != configured;
+        let Some(report) = self.reports.iter_mut().find(is_outdated) else {
+            return Votes::new();
+        };
+        report.configured = configured;
+        match self.algorithm {
+            Algorithm::Ffsplit => self.ffsplit(),
+            Algorithm::Lms => Votes::new(),
+        }
     }
 
     /// A device reports that its node has recalculated quorum.
@@ -296,6 +306,13 @@ impl Qnetd {
         let vote = deciding.is_some_and(|report| report.node == own.node || report.ring == ring);
         Some(Decision::Votes(vote))
     }
+}
+
+/// With ffsplit, corosync-qdevice runs only if it and every node have one vote.
+pub(super) fn suits_ffsplit(keys: &Keys) -> bool {
+    let mut nodes = quorum_config(keys).nodelist.into_iter();
+    keys.u32("quorum.device.votes") == Some(1)
+        && nodes.all(|node| node.quorum_votes.unwrap_or(1) == 1)
 }
 
 /// The ring with the highest number, unless there is a tie.

@@ -76,6 +76,8 @@ pub(crate) struct Outbox {
     pub(crate) to_devices: Vec<(Node, OutputKind)>,
     /// Nodes that a delivered message tells to exit.
     pub(crate) exits: Vec<(Node, Exit)>,
+    /// The nodes whose quorum devices have yet to see a reloaded configuration.
+    pub(crate) reconfigured: Vec<Node>,
     /// The node that asked for the last reload.
     pub(crate) reloaded_by: Option<Node>,
     pub(crate) has_quorum_changed: bool,

@@ -186,6 +186,7 @@ impl Corosync<'_> {
         if refusal.is_none() {
             self.handle(Input::Reload(Box::new(self.state.config.quorum())));
             self.send_config_version();
+            self.outbox.reconfigured.push(self.node);
             self.outbox.reloaded_by = Some(from);
         }
     }
