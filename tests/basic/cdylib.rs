@@ -46,7 +46,7 @@ fn linked_library_delivers_all_callbacks() {
 }
 
 fn preloaded_library_serves_versioned_calls() {
-    let script = "cc -D_GNU_SOURCE source/tests/dropin/votequorum/wrap.c -Isource/{,tests/}include -Lexported/lib -lvotequorum
+    let script = "cc -D_GNU_SOURCE source/tests/dropin/votequorum/wrap.c -Isource/{,tests/support/}include -Lexported/lib -lvotequorum
         quorate run -q --log - -- env LD_PRELOAD=$PWD/libquorate_clients.so LD_DEBUG=bindings ./a.out 2>&1 |
             grep -E 'a.out.*getinfo|client_connected|^expected'";
     let binding =

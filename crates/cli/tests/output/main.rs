@@ -56,5 +56,5 @@ snapshots! {
     run_no_program_connects: "run -q --node all -- sleep 1000",
     run_failed_invariant: "run -q --scenario crash.toml --invariant 'echo two leaders; exit 1'",
     search_failure_without_steps: "search --seed 1 -- false",
-    search_passes: "search --seed 1 --runs 2 --operations partition -- sleep 1000",
+    search_program_never_connects: "search --seed 1 --runs 2 --operations partition -- sleep 1000",
 }
