@@ -78,7 +78,9 @@ fn documents() -> Vec<(PathBuf, String)> {
         "README.md",
         "CONTRIBUTING.md",
         "CHANGELOG.md",
-"crates/README.md", "simulator/README.md", "tests/README.md",
+        "crates/README.md",
+        "simulator/README.md",
+        "tests/README.md",
     ] {
         paths.push(source_root().join(name));
     }

@@ -34,16 +34,28 @@ fn no_crate_depends_on_higher_layer() {
         .current_dir(source_root())
         .output()
         .unwrap();
-    let metadata: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
+    let metadata: Value =
+        serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
     let mut of_drop_in = 0;
     for package in metadata["packages"].as_array().unwrap() {
-        let own = layer(Path::new(package["manifest_path"].as_str().unwrap()).parent().unwrap());
+        let own = layer(
+            Path::new(package["manifest_path"].as_str().unwrap())
+                .parent()
+                .unwrap(),
+        );
         let dependencies = package["dependencies"].as_array().unwrap().iter();
         let linked = dependencies.filter(|dependency| dependency["kind"] != "dev");
         for path in linked.filter_map(|dependency| dependency["path"].as_str()) {
-            assert!(layer(path.as_ref()) <= own, "{} ({own:?}) depends on {path}", package["name"]);
+            assert!(
+                layer(path.as_ref()) <= own,
+                "{} ({own:?}) depends on {path}",
+                package["name"]
+            );
             of_drop_in += usize::from(own == Layer::DropIn);
         }
     }
-    assert!(of_drop_in > 0, "cargo has listed no dependency within the drop-in");
+    assert!(
+        of_drop_in > 0,
+        "cargo has listed no dependency within the drop-in"
+    );
 }

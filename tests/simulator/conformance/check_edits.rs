@@ -429,6 +429,10 @@ pub(super) fn verifications(verdict: &Value) -> String {
     let mut script = "set -e".to_owned();
     for verification in list(&verdict["edit"]["verify"]) {
         let command = verification["command"].as_str().unwrap();
+        // `--real` replaces the commands of the heuristics by one that steps can control.
+        if command.contains("heuristics.exec_") {
+            continue;
+        }
         script += &format!("; out=$({command} 2>&1 | tr -s ' \t' ' '); echo \"$out\"");
         for part in list(&verification["prints"]) {
             script += &format!("; echo \"$out\" | grep -qwF -- {part}");
@@ -444,13 +448,16 @@ pub(super) fn run_on_real_daemons(scratch: &Scratch, name: &str, text: &str) {
     let file = scratch.path().join(name);
     fs::write(&file, text).expect("the scenario can be written");
     let keep = scratch.path().join("kept");
-    let output = quorate(&[
-        "--real".as_ref(),
-        "--keep".as_ref(),
-        keep.as_os_str(),
-        "--scenario".as_ref(),
-        file.as_os_str(),
-    ]);
+    let output = super::until_corosync_starts(|| {
+        let _ = fs::remove_dir_all(&keep);
+        quorate(&[
+            "--real".as_ref(),
+            "--keep".as_ref(),
+            keep.as_os_str(),
+            "--scenario".as_ref(),
+            file.as_os_str(),
+        ])
+    });
     let log = fs::read_to_string(keep.join("node1/corosync.log")).unwrap_or_default();
     assert!(output.status.success(), "{text}{}{log}", errors(&output));
 }

@@ -47,3 +47,12 @@ pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     votequorum::run_all(suite);
     vqsim::run_all(suite);
 }
+
+/// Repeats a run in which corosync 3.1.7 aborts at its start, by the defect that docs/reference/finds.md lists.
+fn until_corosync_starts(run: impl FnMut() -> std::process::Output) -> std::process::Output {
+    const DEFECT: &str = "Assertion `sender_node != NULL' failed";
+    let mut outputs = std::iter::repeat_with(run).take(5);
+    outputs
+        .find(|output| !quorate_testkit::command::errors(output).contains(DEFECT))
+        .expect("real corosync starts at last")
+}

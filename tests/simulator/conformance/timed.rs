@@ -155,10 +155,7 @@ impl Judge {
             "--log=log.jsonl",
             &daemons,
         ]);
-        let mut outputs = (0..5).map(|_| finish(spawn(command.current_dir(path))));
-        let output = outputs
-            .find(|output| !errors(output).contains("Assertion `sender_node != NULL' failed"));
-        let output = output.expect("real corosync starts at last");
+        let output = super::until_corosync_starts(|| finish(spawn(command.current_dir(path))));
         assert!(
             output.status.success(),
             "{daemons}\n{history}{}",
