@@ -22,6 +22,7 @@
 //! **Wrappers behave as the originals**: they are cancellation points if those are, and keep `errno`
 //! on success.
 
+mod descriptors;
 mod files;
 mod locking;
 mod processes;

@@ -2,6 +2,7 @@
 
 use libc::{c_int, c_long, timer_t};
 
+use crate::descriptors::close;
 use crate::files::disk::Disk;
 use crate::files::{syncs, writes};
 use crate::locking::{futex, locks};
@@ -79,6 +80,7 @@ pub(crate) unsafe extern "C-unwind" fn syscall(
             .or_else(|| of_process(number, arguments, kernel))
             .or_else(|| of_posix_timer(number, arguments, kernel))
             .or_else(|| of_time(number, arguments))
+            .or_else(|| of_descriptor(number, arguments, kernel))
             .or_else(|| of_disk(number, arguments))
     };
     result.unwrap_or_else(|| kernel(arguments))
@@ -169,6 +171,25 @@ unsafe fn of_posix_timer(
             _ => None,
         }
     }
+}
+
+/// The calls that close or replace descriptors.
+fn of_descriptor(
+    number: c_long,
+    [a, b, c, ..]: [usize; 6],
+    kernel: impl Fn([usize; 6]) -> c_long,
+) -> Option<c_long> {
+    let result = match number {
+        libc::SYS_close => close::closing(a as _),
+        libc::SYS_close_range => close::closing_range(a as _, b as _, c as _, |rest| {
+            kernel([rest as usize, b, c, 0, 0, 0]) as c_int
+        }),
+        libc::SYS_dup3 => close::replacing(a as _, b as _),
+        #[cfg(target_arch = "x86_64")]
+        libc::SYS_dup2 => close::replacing(a as _, b as _),
+        _ => None,
+    };
+    result.map(c_long::from)
 }
 
 /// The calls that write or sync files.

@@ -167,6 +167,8 @@ fn library_exports_only_functions_of_the_c_library() -> Outcome {
         "arc4random",
         "arc4random_buf",
         "arc4random_uniform",
+        "close_range",
+        "closefrom",
         "pidfd_spawn",
         "pidfd_spawnp",
         "__asan_default_options",

@@ -20,7 +20,7 @@ use crate::waits::unannounced;
 /// `/dev/fuse`. If the threads of a daemon waited for it in the kernel, they would take requests out of turn.
 const FUSE: libc::dev_t = libc::makedev(10, 229);
 
-/// In turns, waits until a descriptor is readable. Returns the result of the call if that is known instead.
+/// In turns, waits until a descriptor is readable, and then makes the call by `original`. `None` if there is no need to wait.
 ///
 /// `attempt` makes the call without blocking. A descriptor that does not poll as readable may have a result nevertheless, as a
 /// FIFO without a writer does.
@@ -28,6 +28,7 @@ pub(crate) fn await_input(
     call: &'static str,
     fd: c_int,
     attempt: impl FnOnce() -> Option<ssize_t>,
+    original: impl Fn(c_int) -> ssize_t,
 ) -> Option<ssize_t> {
     let (clock, reason) = (turns::regain()?, errno());
     let file = status(fd);
@@ -36,9 +37,8 @@ pub(crate) fn await_input(
         // The last reply has woken a client, whose next request may or may not have arrived until this turn is over.
         turns::ask(Kind::Turn, call);
     }
-    let is_readable =
-        || (kernel_poll(&mut [readable(fd)], Some(timespec_of(0)), None) != 0).then_some(());
-    if is_readable().is_some() {
+    let is_readable = |fd| kernel_poll(&mut [readable(fd)], Some(timespec_of(0)), None) != 0;
+    if is_readable(fd) {
         return None;
     }
     // SAFETY: no pointers.
@@ -54,23 +54,25 @@ pub(crate) fn await_input(
     attempt().or_else(|| {
         set_errno(reason);
         let wait = Wait::new(clock, Kind::Polling, call, NEVER).restarting();
-        let waited = wait.until_ready(readable(fd), is_readable);
-        waited.err().map(|error| fail(error) as ssize_t)
+        let finish = |fd| is_readable(fd).then(|| unannounced::call(|| original(fd)));
+        let result = wait.until_ready(readable(fd), finish);
+        Some(result.unwrap_or_else(|error| fail(error) as ssize_t))
     })
 }
 
 /// Reads by `original`, in turns only when there is something to read.
-fn read_by(fd: c_int, original: impl Fn() -> ssize_t) -> ssize_t {
+fn read_by(fd: c_int, original: impl Fn(c_int) -> ssize_t) -> ssize_t {
     // SAFETY: no pointers. No other thread runs, which could notice the flag.
     let attempt = || unsafe {
         let flags = libc::fcntl(fd, libc::F_GETFL);
         libc::fcntl(fd, libc::F_SETFL, flags | libc::O_NONBLOCK);
-        let (size, reason) = (without_cancellation(&original), errno());
+        let (size, reason) = (without_cancellation(|| original(fd)), errno());
         libc::fcntl(fd, libc::F_SETFL, flags);
         set_errno(reason);
         (size >= 0 || reason != libc::EAGAIN).then_some(size)
     };
-    await_input("read", fd, attempt).unwrap_or_else(|| unannounced::call(&original))
+    await_input("read", fd, attempt, &original)
+        .unwrap_or_else(|| unannounced::call(|| original(fd)))
 }
 
 /// Changes the bytes that a call has read into a buffer, and returns its result.
@@ -104,7 +106,7 @@ interpose! {
         // SAFETY: the caller's own arguments.
         unsafe {
             let timed = (size > 0).then(|| transfer_parts(Direction::Receive, fd, &part, 1)).flatten();
-            Some(timed.unwrap_or_else(|| completed(fd, part, read_by(fd, || original(fd, buffer, size)))))
+            Some(timed.unwrap_or_else(|| completed(fd, part, read_by(fd, |fd| original(fd, buffer, size)))))
         }
     }
 
@@ -119,7 +121,7 @@ interpose! {
         let original = readv::original()?;
         // SAFETY: the caller's own arguments; there is a first part if bytes were read.
         unsafe {
-            transfer_parts(Direction::Receive, fd, parts, count).or_else(|| match read_by(fd, || original(fd, parts, count)) {
+            transfer_parts(Direction::Receive, fd, parts, count).or_else(|| match read_by(fd, |fd| original(fd, parts, count)) {
                 result @ 1.. => Some(completed(fd, *parts, result)),
                 result => Some(result),
             })

@@ -5,11 +5,12 @@
 use libc::{FILE, c_char, c_int, c_uint, c_void, iovec, mode_t, off_t, size_t, ssize_t};
 use quorate_clock::disks::Action;
 
+use crate::descriptors::close::before_closing;
 use crate::files::disk::Disk;
 use crate::files::syncs::is_synchronous;
 use crate::sockets::node_socket::status;
 use crate::sockets::socket_timeouts::{Direction, part_of, transfer_parts};
-use crate::support::errno::{errno, fail, set_errno};
+use crate::support::errno::{errno, fail, keeping_errno, set_errno};
 use crate::support::original::interpose;
 use crate::syscall::kernel;
 use crate::waits::unannounced;
@@ -270,6 +271,8 @@ interpose! {
         let (write, close) = (fflush::original()?, fclose::original()?);
         // SAFETY: the caller's own argument.
         unsafe {
+            let fd = keeping_errno(|| libc::fileno(stream));
+            before_closing(fd, fd);
             let (flushed, reason) = (flush(stream, || write(stream))?, errno());
             let closed = close(stream);
             Some(if flushed == 0 { closed } else { fail(reason) })

@@ -6,8 +6,9 @@
 use libc::{c_char, c_int, uid_t};
 use quorate_clock::BROKER;
 
+use crate::descriptors::private::Private;
 use crate::scheduling::connection;
-use crate::sockets::node_socket::{Private, close, send_with_descriptor};
+use crate::sockets::node_socket::{close, send_with_descriptor};
 use crate::support::errno::{errno, fail, set_errno};
 use crate::support::original::interpose;
 use crate::syscall::kernel;
@@ -15,7 +16,7 @@ use crate::time::clock::Clock;
 
 const KIND: c_int = libc::SOCK_SEQPACKET | libc::SOCK_CLOEXEC;
 
-static CONNECTION: Private = Private::new();
+pub(crate) static CONNECTION: Private = Private::new();
 
 /// Opens the connection if there is none. Keeps `errno`, and returns `None` so that the original is called.
 pub(crate) fn prepare() -> Option<c_int> {

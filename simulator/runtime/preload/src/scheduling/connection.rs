@@ -1,33 +1,38 @@
 //! Each thread's connection to the simulation, from its first wait to its end.
-//!
-//! The program knows nothing of the descriptor, and may close it. So it is recognised by its inode before each use.
 
 use std::cell::Cell;
 use std::ffi::c_void;
 use std::sync::atomic::Ordering::{Relaxed, SeqCst};
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize};
+use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU32, AtomicU64, AtomicUsize};
 
 use libc::c_int;
 use quorate_clock::waits::{Call, Kind, Reply, Request};
 use quorate_clock::{NEVER, SOCKET};
 
+use crate::descriptors::awaited::Awaited;
+use crate::descriptors::private::Private;
 use crate::processes::{broker, environment};
 use crate::scheduling::descriptors::Poller;
 use crate::scheduling::turns;
-use crate::sockets::node_socket::{self, Private};
+use crate::sockets::node_socket;
 use crate::support::cleanup::without_cancellation;
 use crate::support::errno::errno;
-use crate::syscall::direct;
-use crate::time::clock::Clock;
+use crate::syscall::{direct, yield_processor};
+use crate::time::clock::{Clock, kernel_now};
 
 /// What other threads of the process know of a thread.
 pub(crate) struct Slot {
     is_taken: AtomicBool,
     socket: Private,
+    /// The number by which the thread is polling its socket, or 0.
+    polled: AtomicI32,
     pub(crate) poller: Poller,
+    pub(crate) awaited: Awaited,
     /// The object for which it is [parked](crate::locking::parking), or 0, and the order of arrival.
     pub(crate) address: AtomicUsize,
     pub(crate) ticket: AtomicU64,
+    /// The read-write lock that it waits to write, or 0.
+    pub(crate) wanted_lock: AtomicUsize,
 }
 
 /// Further threads wait in real time.
@@ -35,9 +40,12 @@ static SLOTS: [Slot; 8192] = [const {
     Slot {
         is_taken: AtomicBool::new(false),
         socket: Private::new(),
+        polled: AtomicI32::new(0),
         poller: Poller::new(),
+        awaited: Awaited::new(),
         address: AtomicUsize::new(0),
         ticket: AtomicU64::new(0),
+        wanted_lock: AtomicUsize::new(0),
     }
 }; 8192];
 
@@ -75,17 +83,64 @@ impl Slot {
     }
 
     /// Ends the wait of this slot's thread.
-    pub(crate) fn wake(&self) {
-        if let Some(socket) = self.socket.get() {
-            Connection(socket).tell(Kind::Wake, 0);
+    pub(crate) fn wake(&'static self) {
+        if self.socket.get().is_some() {
+            Connection(self).tell(Kind::Wake, 0);
         }
     }
 
-    fn free(&self) {
-        if let Some(socket) = self.socket.get() {
-            self.poller.close(Connection(socket));
+    /// Whether it belongs to another thread with the same descriptors.
+    pub(crate) fn is_of_sibling(&self) -> bool {
+        OWN.get().is_none_or(|own| !std::ptr::eq(own, self)) && self.socket.is_of_this_process()
+    }
+
+    /// The numbers that its private descriptors had when they were opened.
+    pub(crate) fn numbers(&self) -> impl Iterator<Item = c_int> {
+        self.awaited
+            .copies()
+            .chain([self.socket.number(), self.poller.number()])
+    }
+
+    /// Whether a descriptor is a private one of this slot.
+    pub(crate) fn has(&'static self, fd: c_int) -> bool {
+        self.socket.has(fd)
+            || (self.poller.number() == fd && self.poller.get(Connection(self)).is_some())
+            || self.awaited.copies().any(|copy| copy == fd)
+    }
+
+    /// Stops using a descriptor, if it is one of this slot's.
+    pub(crate) fn vacate(&'static self, fd: c_int) {
+        /// The real time for which the simulation may be stopped.
+        const PATIENCE_NS: u64 = 5_000_000_000;
+
+        if !self.has(fd) || !self.socket.is_of_this_process() {
+            return;
+        }
+        self.awaited.rescue(|copy| copy == fd);
+        // For the present wait, the simulation's copy is enough.
+        self.poller.close(Connection(self));
+        if self.socket.has(fd) {
+            self.socket.renumber();
+            // A thread that polls the old number would never wake up. The reply for a past wait makes it poll again.
+            Connection(self).tell(Kind::Woken, 0);
+            let limit = kernel_now(libc::CLOCK_MONOTONIC) + PATIENCE_NS;
+            while self.polled.load(SeqCst) == fd
+                && self.is_of_sibling()
+                && kernel_now(libc::CLOCK_MONOTONIC) < limit
+            {
+                yield_processor();
+            }
+        }
+    }
+
+    fn free(&'static self) {
+        if self.socket.get().is_some() {
+            self.poller.close(Connection(self));
         }
         self.socket.close();
+        self.awaited.truncate(0);
+        self.polled.store(0, Relaxed);
+        self.wanted_lock.store(0, Relaxed);
         self.address.store(0, Relaxed);
         self.is_taken.store(false, SeqCst);
     }
@@ -117,21 +172,34 @@ pub(crate) fn is_borrowed() -> bool {
     IDS.get().0 != unsafe { libc::getpid() }
 }
 
-/// A descriptor that is readable when there is a reply.
+/// A socket that is readable when there is a reply.
 #[derive(Clone, Copy)]
-pub(crate) struct Connection(pub(crate) c_int);
+pub(crate) struct Connection(&'static Slot);
 
 impl Connection {
     /// The calling thread's; `None` if it cannot reach the simulation.
     pub(crate) fn own(clock: Clock) -> Option<Self> {
         let slot = Slot::own().filter(|_| !clock.has_ended())?;
-        if let Some(socket) = slot.socket.get().filter(|_| !is_borrowed()) {
-            return Some(Self(socket));
+        if slot.socket.get().is_some() && !is_borrowed() {
+            return Some(Self(slot));
         }
         // SAFETY: no arguments.
         let (process, thread) = unsafe { (libc::getpid(), libc::gettid()) };
         IDS.set((process, if thread == process { 0 } else { thread as u32 }));
-        Some(Self(slot.socket.set(open(clock)?)))
+        slot.socket.set(open(clock)?);
+        Some(Self(slot))
+    }
+
+    pub(crate) fn fd(self) -> c_int {
+        self.0.socket.number()
+    }
+
+    /// Calls a function that blocks until the given descriptor is readable.
+    pub(crate) fn poll<R>(self, block: impl FnOnce(c_int) -> R) -> R {
+        self.0.polled.store(self.fd(), SeqCst);
+        let result = block(self.fd());
+        self.0.polled.store(0, SeqCst);
+        result
     }
 
     /// Sends a request. If the simulation has ended, [`Self::receive`] notices that.
@@ -143,7 +211,7 @@ impl Connection {
         // SAFETY: the buffer has this size.
         let send = || unsafe {
             direct!(SYS_sendto(
-                self.0,
+                self.fd(),
                 bytes.as_ptr(),
                 bytes.len(),
                 libc::MSG_NOSIGNAL
@@ -162,7 +230,7 @@ impl Connection {
         let mut bytes = [0; Reply::LEN];
         let (start, size) = (bytes.as_mut_ptr(), bytes.len());
         // SAFETY: the buffer is a local variable of this size.
-        match unsafe { direct!(SYS_recvfrom(self.0, start, size, libc::MSG_DONTWAIT)) } {
+        match unsafe { direct!(SYS_recvfrom(self.fd(), start, size, libc::MSG_DONTWAIT)) } {
             1.. => Ok(Reply::from_bytes(&bytes)),
             -1 if errno() == libc::EAGAIN => Ok(None),
             -1 if errno() != libc::ECONNRESET => Err(()),

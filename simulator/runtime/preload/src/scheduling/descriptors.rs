@@ -8,8 +8,9 @@ use std::sync::atomic::{AtomicBool, AtomicI32, Ordering::Relaxed};
 use libc::{EPOLL_CTL_ADD, EPOLL_CTL_MOD, c_int, c_short, epoll_event, sigset_t};
 use quorate_clock::waits::Kind;
 
+use crate::descriptors::private::move_high;
 use crate::scheduling::connection::{Connection, request};
-use crate::sockets::node_socket::{close, move_high, send_with_descriptor};
+use crate::sockets::node_socket::{close, send_with_descriptor};
 use crate::support::errno::{errno, fail};
 use crate::support::original::interpose;
 use crate::syscall::direct;
@@ -18,7 +19,7 @@ use crate::syscall::direct;
 pub(crate) type Descriptors<'a> = &'a dyn Fn(&mut dyn FnMut(c_int, c_short)) -> bool;
 
 /// A thread with more descriptors polls them itself.
-const MOST: usize = 128;
+pub(crate) const MOST: usize = 128;
 
 /// Whether the process has ever created one.
 static HAS_SIGNALFD: AtomicBool = AtomicBool::new(false);
@@ -31,9 +32,14 @@ impl Poller {
         Self(AtomicI32::new(0))
     }
 
-    fn get(&self, connection: Connection) -> Option<c_int> {
+    /// The descriptor, without a check that it is still open.
+    pub(crate) fn number(&self) -> c_int {
+        self.0.load(Relaxed)
+    }
+
+    pub(crate) fn get(&self, connection: Connection) -> Option<c_int> {
         let poller = self.0.load(Relaxed);
-        (poller != 0 && control(poller, EPOLL_CTL_MOD, connection.0, 0, 0)).then_some(poller)
+        (poller != 0 && control(poller, EPOLL_CTL_MOD, connection.fd(), 0, 0)).then_some(poller)
     }
 
     fn open(&self, connection: Connection) -> Option<c_int> {
@@ -41,8 +47,8 @@ impl Poller {
         let poller = unsafe { direct!(SYS_epoll_create1(libc::EPOLL_CLOEXEC)) };
         let poller = (poller >= 0).then(|| move_high(poller))?;
         let message = request(Kind::Watches, 0).to_bytes();
-        let send = || send_with_descriptor(connection.0, &message, poller);
-        if !(control(poller, EPOLL_CTL_ADD, connection.0, 0, 0) && send()) {
+        let send = || send_with_descriptor(connection.fd(), &message, poller);
+        if !(control(poller, EPOLL_CTL_ADD, connection.fd(), 0, 0) && send()) {
             close(poller);
             return None;
         }

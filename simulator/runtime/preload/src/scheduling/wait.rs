@@ -10,6 +10,7 @@ use libc::{c_int, c_short, pollfd, sigset_t, timespec};
 use quorate_clock::NEVER;
 use quorate_clock::waits::{Call, Kind, Request, slice_ns};
 
+use crate::descriptors::awaited;
 use crate::processes::{environment, handlers};
 use crate::scheduling::connection::{Connection, Slot, request};
 use crate::scheduling::descriptors::Descriptors;
@@ -134,7 +135,12 @@ impl Wait<'_> {
                 break Err(if error == 0 { libc::ETIMEDOUT } else { error });
             }
             let before = handlers::seen();
-            error = self.once(&mut block);
+            error = match self.descriptors {
+                Some(all) if turns::are_taken() => {
+                    awaited::holding_all(all, || self.once(&mut block))
+                }
+                _ => self.once(&mut block),
+            };
             let after = handlers::seen();
             if error == libc::EINTR || after != before {
                 let ends = match self.on_signal {
@@ -143,6 +149,9 @@ impl Wait<'_> {
                     OnSignal::Ends => true,
                 };
                 error = if ends { libc::EINTR } else { 0 };
+                if !ends && self.descriptors.is_some() {
+                    awaited::restart();
+                }
             }
             self.is_repeated = after == before;
         };
@@ -188,11 +197,13 @@ impl Wait<'_> {
                 return 0;
             }
             loop {
-                let ready = if is_watched {
-                    self.park(connection.0, None)
-                } else {
-                    block(connection.0, None)
-                };
+                let ready = connection.poll(|socket| {
+                    if is_watched {
+                        self.park(socket, None)
+                    } else {
+                        block(socket, None)
+                    }
+                });
                 match ready {
                     ..0 => return errno(),
                     _ if !is_pending(connection, self.clock) || ready > 0 => return 0,
@@ -221,22 +232,26 @@ impl Wait<'_> {
         }
     }
 
-    /// As [`Self::until`], for an attempt that may succeed when a descriptor is ready.
+    /// As [`Self::until`], for an attempt that may succeed when a descriptor is ready. If another thread closes that, the
+    /// attempt gets another descriptor of the same file.
     pub(crate) fn until_ready<R>(
         self,
         own: pollfd,
-        attempt: impl FnMut() -> Option<R>,
+        mut attempt: impl FnMut(c_int) -> Option<R>,
     ) -> Result<R, c_int> {
-        let list = |each: &mut dyn FnMut(c_int, c_short)| {
-            each(own.fd, own.events);
-            true
-        };
-        let descriptors = Some::<Descriptors<'_>>(&list);
-        Wait {
-            descriptors,
-            ..self
-        }
-        .until(attempt, |socket, timeout| self.poll(own, socket, timeout))
+        awaited::holding(own.fd, |fd| {
+            let list = |each: &mut dyn FnMut(c_int, c_short)| {
+                each(fd(), own.events);
+                true
+            };
+            let descriptors = Some::<Descriptors<'_>>(&list);
+            let block = |socket, timeout| self.poll(pollfd { fd: fd(), ..own }, socket, timeout);
+            Wait {
+                descriptors,
+                ..self
+            }
+            .until(|| attempt(fd()), block)
+        })
     }
 
     /// Blocks until the deadline or a signal: returns 0 or `EINTR`.
@@ -283,7 +298,7 @@ fn leave(connection: Connection, clock: Clock, mask: Option<&sigset_t>) {
     connection.tell(Kind::Woken, NUMBER.get());
     without_cancellation(|| {
         while IS_PENDING.get() {
-            kernel_poll(&mut [readable(connection.0)], None, mask);
+            connection.poll(|socket| kernel_poll(&mut [readable(socket)], None, mask));
             is_pending(connection, clock);
         }
     });
@@ -310,6 +325,11 @@ fn rouse(connection: Connection) {
     if ACTIVE.get() != 0 {
         connection.tell(Kind::Woken, ACTIVE.get());
     }
+}
+
+/// Whether the thread is inside a wait.
+pub(crate) fn is_active() -> bool {
+    ACTIVE.get() != 0
 }
 
 /// Ends the wait that a signal has interrupted, before its handler runs.

@@ -4,7 +4,6 @@
 
 use std::ffi::CStr;
 use std::mem::offset_of;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use libc::{c_int, sockaddr_un, socklen_t};
 
@@ -73,47 +72,6 @@ pub(crate) fn status(fd: c_int) -> libc::stat {
 /// The inode of a socket; 0 if the descriptor is closed.
 pub(crate) fn inode(socket: c_int) -> u32 {
     status(socket).st_ino as u32
-}
-
-/// A socket that stays open without the program's knowledge: its inode in the upper half and its descriptor in the lower one.
-pub(crate) struct Private(AtomicU64);
-
-impl Private {
-    pub(crate) const fn new() -> Self {
-        Self(AtomicU64::new(0))
-    }
-
-    /// The socket, unless the program has closed it.
-    pub(crate) fn get(&self) -> Option<c_int> {
-        let both = self.0.load(Ordering::SeqCst);
-        (both != 0 && inode(both as c_int) == (both >> 32) as u32).then_some(both as c_int)
-    }
-
-    /// Takes a socket, and returns its new descriptor.
-    pub(crate) fn set(&self, socket: c_int) -> c_int {
-        let socket = move_high(socket);
-        let both = u64::from(inode(socket)) << 32 | u64::from(socket as u32);
-        self.0.store(both, Ordering::SeqCst);
-        socket
-    }
-
-    pub(crate) fn close(&self) {
-        self.get().into_iter().for_each(close);
-        self.0.store(0, Ordering::SeqCst);
-    }
-}
-
-/// Gives a descriptor a number that programs do not expect to be in use, if there is one.
-pub(crate) fn move_high(fd: c_int) -> c_int {
-    const LOWEST: usize = 200;
-    // SAFETY: no pointers.
-    match unsafe { direct!(SYS_fcntl(fd, libc::F_DUPFD_CLOEXEC, LOWEST)) } {
-        ..0 => fd,
-        high => {
-            close(fd);
-            high
-        }
-    }
 }
 
 /// Sends a message with a descriptor.

@@ -11,6 +11,7 @@ use libc::{
 };
 use quorate_clock::waits::Kind;
 
+use crate::descriptors::awaited;
 use crate::files::read;
 use crate::scheduling::turns;
 use crate::scheduling::wait::{Wait, count_of, kernel_poll};
@@ -55,7 +56,6 @@ pub(crate) fn option<T>(fd: c_int, name: c_int, mut value: T) -> T {
 struct TimedCall {
     clock: Clock,
     direction: Direction,
-    fd: c_int,
     deadline: u64,
 }
 
@@ -95,20 +95,19 @@ impl TimedCall {
         blocks.then(|| Self {
             clock,
             direction,
-            fd,
             deadline: clock.now().saturating_add(timeout),
         })
     }
 
     /// Waits until the socket is ready. Otherwise sets `errno`.
-    fn wait(self) -> bool {
+    fn wait(self, fd: c_int) -> bool {
         let events = if self.direction == Send {
             libc::POLLOUT
         } else {
             libc::POLLIN
         };
         let own = libc::pollfd {
-            fd: self.fd,
+            fd,
             events,
             revents: 0,
         };
@@ -118,8 +117,13 @@ impl TimedCall {
             "a call on a socket",
             self.deadline,
         );
-        let attempt = || {
-            Some(kernel_poll(&mut [own], Some(timespec_of(0)), None)).filter(|ready| *ready != 0)
+        let attempt = |fd| {
+            Some(kernel_poll(
+                &mut [libc::pollfd { fd, ..own }],
+                Some(timespec_of(0)),
+                None,
+            ))
+            .filter(|ready| *ready != 0)
         };
         let ready = count_of(wait.until_ready(own, attempt));
         if ready == 0 {
@@ -129,10 +133,10 @@ impl TimedCall {
     }
 
     /// Repeats a call that does not block until it has a result, or the wait ends.
-    fn repeat(self, attempt: impl Fn() -> ssize_t) -> ssize_t {
+    fn repeat(self, fd: &dyn Fn() -> c_int, attempt: impl Fn(c_int) -> ssize_t) -> ssize_t {
         let (reason, mut was_ready) = (errno(), false);
         loop {
-            let result = attempt();
+            let result = attempt(fd());
             if result >= 0 {
                 set_errno(reason);
             }
@@ -143,7 +147,7 @@ impl TimedCall {
             if was_ready && sleep_until(self.clock, retry) != 0 {
                 return fail(libc::EINTR) as ssize_t;
             }
-            was_ready = self.wait();
+            was_ready = self.wait(fd());
             if !was_ready {
                 return -1;
             }
@@ -177,10 +181,26 @@ unsafe fn transfer(
     flags: c_int,
 ) -> Option<ssize_t> {
     let call = TimedCall::new(direction, fd, flags)?;
+    // SAFETY: by the contract.
+    awaited::holding(fd, |fd| unsafe {
+        transfer_in_time(call, fd, message, flags)
+    })
+}
+
+/// # Safety
+///
+/// As for [`transfer`].
+unsafe fn transfer_in_time(
+    call: TimedCall,
+    fd: &dyn Fn() -> c_int,
+    message: *mut msghdr,
+    flags: c_int,
+) -> Option<ssize_t> {
+    let direction = call.direction;
     let (receive, send) = (recvmsg::original()?, sendmsg::original()?);
     let transfer = |message: *mut msghdr, flags: c_int| {
         // SAFETY: the caller's message, or one with a part of its buffers.
-        call.repeat(|| unsafe {
+        call.repeat(fd, |fd| unsafe {
             match direction {
                 Receive => receive(fd, message, flags | libc::MSG_DONTWAIT),
                 Send => send(fd, message, flags | libc::MSG_DONTWAIT),
@@ -189,7 +209,7 @@ unsafe fn transfer(
     };
     let first = transfer(message, flags);
     let is_whole = direction == Send || flags & libc::MSG_WAITALL != 0;
-    if first <= 0 || !is_whole || option(fd, libc::SO_TYPE, 0) != libc::SOCK_STREAM {
+    if first <= 0 || !is_whole || option(fd(), libc::SO_TYPE, 0) != libc::SOCK_STREAM {
         return Some(first);
     }
     // A stream may have taken or delivered only the first bytes.
@@ -255,15 +275,16 @@ unsafe fn transfer_many(
     count as c_int
 }
 
-/// The result of `accept` if no connection arrives in time.
-fn await_connection(fd: c_int) -> Option<c_int> {
-    let listens = || option(fd, libc::SO_ACCEPTCONN, 0) != 0;
-    match TimedCall::new(Receive, fd, 0) {
-        Some(call) => (listens() && !call.wait()).then_some(-1),
-        None => (turns::are_taken() && listens())
-            .then(|| read::await_input("accept", fd, || None))?
-            .map(|_| -1),
+/// Accepts a connection by `original` when there is one; `None` if the original can wait.
+fn await_connection(fd: c_int, original: impl Fn(c_int) -> c_int) -> Option<c_int> {
+    let timed = TimedCall::new(Receive, fd, 0);
+    if !(timed.is_some() || turns::are_taken()) || option(fd, libc::SO_ACCEPTCONN, 0) == 0 {
+        return None;
     }
+    Some(match timed {
+        Some(call) => awaited::holding(fd, |fd| if call.wait(fd()) { original(fd()) } else { -1 }),
+        None => read::await_input("accept", fd, || None, |fd| original(fd) as ssize_t)? as c_int,
+    })
 }
 
 /// Receives in turns; `None` if the original can be called.
@@ -271,17 +292,18 @@ fn receive(
     call: &'static str,
     fd: c_int,
     flags: c_int,
-    original: impl Fn(c_int) -> ssize_t,
+    original: impl Fn(c_int, c_int) -> ssize_t,
 ) -> Option<ssize_t> {
     turns::may_stall(call)?;
     if flags & (libc::MSG_DONTWAIT | libc::MSG_OOB | libc::MSG_ERRQUEUE) != 0 {
         return None;
     }
     let attempt = || {
-        Some(original(flags | libc::MSG_DONTWAIT))
+        Some(original(fd, flags | libc::MSG_DONTWAIT))
             .filter(|size| *size >= 0 || errno() != libc::EAGAIN)
     };
-    read::await_input(call, fd, attempt).or_else(|| Some(unannounced::call(|| original(flags))))
+    read::await_input(call, fd, attempt, |fd| original(fd, flags))
+        .or_else(|| Some(unannounced::call(|| original(fd, flags))))
 }
 
 /// Sends in turns; `None` if the original can be called.
@@ -301,11 +323,15 @@ interpose! {
     }
 
     fn accept(fd: c_int, address: *mut sockaddr, len: *mut socklen_t) -> c_int {
-        await_connection(fd)
+        let original = accept::original()?;
+        // SAFETY: the caller's own arguments.
+        await_connection(fd, |fd| unsafe { original(fd, address, len) })
     }
 
     fn accept4(fd: c_int, address: *mut sockaddr, len: *mut socklen_t, flags: c_int) -> c_int {
-        await_connection(fd)
+        let original = accept4::original()?;
+        // SAFETY: the caller's own arguments.
+        await_connection(fd, |fd| unsafe { original(fd, address, len, flags) })
     }
 
     fn recv(fd: c_int, buffer: *mut c_void, size: size_t, flags: c_int) -> ssize_t {
@@ -313,7 +339,7 @@ interpose! {
         // SAFETY: the caller's own arguments.
         unsafe {
             transfer(Receive, fd, &mut message_of(&part_of(buffer, size), 1), flags)
-                .or_else(|| receive("recv", fd, flags, |flags| original(fd, buffer, size, flags)))
+                .or_else(|| receive("recv", fd, flags, |fd, flags| original(fd, buffer, size, flags)))
         }
     }
 
@@ -321,7 +347,7 @@ interpose! {
         if TimedCall::new(Receive, fd, flags).is_none() {
             let original = recvfrom::original()?;
             // SAFETY: the caller's own arguments.
-            return receive("recvfrom", fd, flags, |flags| unsafe { original(fd, buffer, size, flags, address, len) });
+            return receive("recvfrom", fd, flags, |fd, flags| unsafe { original(fd, buffer, size, flags, address, len) });
         }
         let part = part_of(buffer, size);
         let mut message = message_of(&part, 1);
@@ -357,7 +383,7 @@ interpose! {
     fn recvmsg(fd: c_int, message: *mut msghdr, flags: c_int) -> ssize_t {
         let original = recvmsg::original()?;
         // SAFETY: the caller's own arguments.
-        unsafe { transfer(Receive, fd, message, flags).or_else(|| receive("recvmsg", fd, flags, |flags| original(fd, message, flags))) }
+        unsafe { transfer(Receive, fd, message, flags).or_else(|| receive("recvmsg", fd, flags, |fd, flags| original(fd, message, flags))) }
     }
 
     fn recvmmsg(fd: c_int, messages: *mut mmsghdr, count: c_uint, flags: c_int, timeout: *mut timespec) -> c_int {

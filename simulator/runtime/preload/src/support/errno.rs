@@ -38,3 +38,11 @@ pub(crate) fn result_of_c11(error: c_int) -> c_int {
         _ => THRD_ERROR,
     }
 }
+
+/// Calls `act`, and restores `errno`.
+pub(crate) fn keeping_errno<R>(act: impl FnOnce() -> R) -> R {
+    let reason = errno();
+    let result = act();
+    set_errno(reason);
+    result
+}

@@ -30,9 +30,10 @@ unsafe fn wait_for(
     };
     // SAFETY: by the contract.
     let wait = unsafe { wait_of(clock, "epoll_wait", timeout, mask) };
-    // SAFETY: the caller's own arguments.
-    let attempt =
-        || Some(unsafe { epoll_pwait(epoll, events, size, 0, mask) }).filter(|ready| *ready != 0);
+    let attempt = |epoll| {
+        // SAFETY: the caller's own arguments.
+        Some(unsafe { epoll_pwait(epoll, events, size, 0, mask) }).filter(|ready| *ready != 0)
+    };
     let ready = count_of(wait.until_ready(readable(epoll), attempt));
     if ready == 0 && timeout == 0 {
         busy_wait::count_empty_round(clock);

@@ -5,11 +5,14 @@
 
 use libc::{c_int, c_short, fd_set, sigset_t, timespec, timeval};
 
+use crate::descriptors::private::is_private;
 use crate::scheduling::wait::{Wait, count_of, pointer};
-use crate::support::errno::fail;
+use crate::sockets::node_socket::close;
+use crate::support::errno::{errno, fail, keeping_errno};
 use crate::support::original::interpose;
 use crate::support::scratch;
-use crate::time::clock::{Clock, forever, timespec_of, timeval_of};
+use crate::syscall::direct;
+use crate::time::clock::{Clock, timespec_of, timeval_of};
 use crate::waits::poll::wait_of;
 
 const BITS: usize = u64::BITS as usize;
@@ -87,6 +90,62 @@ impl Sets {
     }
 }
 
+fn is_open(fd: usize) -> bool {
+    // SAFETY: no pointers.
+    keeping_errno(|| unsafe { direct!(SYS_fcntl(fd, libc::F_GETFD)) } >= 0)
+        && !is_private(fd as c_int)
+}
+
+/// The number of descriptors to examine. Linux stops at the end of the process's table, so `select(getdtablesize(), ...)` works
+/// with an ordinary set. The private descriptors must not count for that.
+fn examined(count: c_int) -> Option<usize> {
+    let count = usize::try_from(count).ok()?;
+    if count <= libc::FD_SETSIZE || is_open(count - 1) {
+        return Some(count);
+    }
+    let mut beyond_set = libc::FD_SETSIZE..count.min(keeping_errno(table_size).unwrap_or(count));
+    Some(
+        beyond_set
+            .rfind(|fd| is_open(*fd))
+            .map_or(libc::FD_SETSIZE, |highest| highest + 1),
+    )
+}
+
+fn table_size() -> Option<usize> {
+    let mut text = [0_u8; 512];
+    // SAFETY: the path is terminated, and the buffer has this size.
+    unsafe {
+        let file = direct!(SYS_openat(
+            libc::AT_FDCWD,
+            c"/proc/self/status".as_ptr(),
+            libc::O_CLOEXEC
+        ));
+        direct!(SYS_read(file, text.as_mut_ptr(), text.len()));
+        close(file);
+    }
+    let size = text
+        .split(|byte| *byte == b'\n')
+        .find_map(|line| line.strip_prefix(b"FDSize:\t"))?;
+    std::str::from_utf8(size).ok()?.parse().ok()
+}
+
+/// Leaves only the closed descriptors in the sets, and returns their number. Linux reports one as ready that was closed during
+/// the wait.
+fn keep_closed(sets: &mut [u64], count: usize) -> c_int {
+    let mut closed = 0;
+    for set in sets.chunks_mut(count.div_ceil(BITS).max(1)) {
+        for (at, word) in set.iter_mut().enumerate() {
+            let bits = (0..BITS).filter(|bit| *word >> bit & 1 != 0 && at * BITS + bit < count);
+            *word = bits
+                .filter(|bit| !is_open(at * BITS + bit))
+                .map(|bit| 1 << bit)
+                .sum();
+            closed += word.count_ones() as c_int;
+        }
+    }
+    closed
+}
+
 /// The original `pselect`.
 fn kernel_select(
     count: usize,
@@ -120,11 +179,15 @@ unsafe fn select_for(
     };
     // SAFETY: by the contract.
     let wait = unsafe { wait_of(clock, "select", timeout, mask) };
+    let mut has_waited = false;
     let attempt = || {
         // SAFETY: the caller's own sets; the copy has this size.
         let ready = scratch::with_words(3 * sets.words, |copy| unsafe {
             let copies = sets.copy_to(copy, sets.words);
-            let ready = kernel_select(count, copies, Some(timespec_of(0)), mask);
+            let mut ready = kernel_select(count, copies, Some(timespec_of(0)), mask);
+            if std::mem::replace(&mut has_waited, true) && ready < 0 && errno() == libc::EBADF {
+                ready = keep_closed(std::slice::from_raw_parts_mut(copy, 3 * sets.words), count);
+            }
             let is_over = ready > 0 || (ready == 0 && clock.now() >= wait.deadline);
             if is_over {
                 sets.copy_from(copies);
@@ -166,11 +229,11 @@ interpose! {
         count: c_int, read: *mut fd_set, write: *mut fd_set, except: *mut fd_set, timeout: *mut timeval
     ) -> c_int {
         let (clock, sets) = (Clock::regained()?, [read, write, except]);
-        let count = usize::try_from(count).ok()?;
+        let count = examined(count)?;
         // SAFETY: the caller's own argument.
         let Some(limit) = (unsafe { timeout.as_ref() }) else {
             // SAFETY: the caller's own arguments.
-            return Some(unsafe { select_for(clock, count, sets, forever()?, std::ptr::null()) });
+            return Some(unsafe { pselect(count as c_int, read, write, except, std::ptr::null(), std::ptr::null()) });
         };
         // Linux accepts more than a second's microseconds.
         let seconds = u64::try_from(limit.tv_sec).ok()?.saturating_mul(1_000_000_000);
@@ -188,9 +251,15 @@ interpose! {
         count: c_int, read: *mut fd_set, write: *mut fd_set, except: *mut fd_set,
         timeout: *const timespec, mask: *const sigset_t
     ) -> c_int {
-        let (clock, count) = (Clock::regained()?, usize::try_from(count).ok()?);
+        let clock = Clock::regained()?;
+        let count = examined(count)?;
         let sets = [read, write, except];
         // SAFETY: the caller's own arguments.
-        Some(unsafe { select_for(clock, count, sets, clock.timeout_at(timeout)?, mask) })
+        Some(unsafe {
+            match clock.timeout_at(timeout) {
+                Some(timeout) => select_for(clock, count, sets, timeout, mask),
+                None => pselect::original()?(count as c_int, read, write, except, timeout, mask),
+            }
+        })
     }
 }
