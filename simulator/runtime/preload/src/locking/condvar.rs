@@ -1,8 +1,7 @@
 //! Condition variables.
 //!
-//! A wait with a timeout, and in turns every wait, is [parked](crate::locking::parking). With a mutex that processes share, the C
-//! library has to keep the waiter: a timed wait is then a series of slices, between which a signal of another process can
-//! be missed. Only the C library knows which clock a condition variable uses, so the deadline
+//! A wait with a timeout, and in turns every wait, is [parked](crate::locking::parking). One on a [shared](super::shared_condition)
+//! variable also watches for signals of other processes. Only the C library knows which clock a condition variable uses, so the deadline
 //! [tells](crate::time::clock::Clock::epoch_of).
 
 use std::cell::Cell;
@@ -11,14 +10,15 @@ use std::ffi::c_void;
 use libc::{c_int, clockid_t, pthread_cond_t, pthread_mutex_t, timespec};
 use quorate_clock::waits::Kind;
 
-use crate::locking::locks::{Lock as _, lock_mutex, unlock_mutex};
+use crate::locking::locks::{lock_mutex, unlock_mutex};
+use crate::locking::shared_condition::SharedCondition;
 use crate::locking::{objects, parking};
 use crate::scheduling::turns;
 use crate::scheduling::wait::{Wait, slices};
 use crate::support::cleanup::with_cleanup;
 use crate::support::errno::result_of_c11;
 use crate::support::original::interpose;
-use crate::time::clock::{Clock, Epoch, kernel_now, nanoseconds_at, timespec_of};
+use crate::time::clock::{Clock, Epoch, nanoseconds_at};
 
 /// A mutex that a wait has released, and the error of releasing it or of taking it again.
 struct Released {
@@ -36,7 +36,7 @@ extern "C-unwind" fn lock_again(released: *mut c_void) {
     }
 }
 
-/// Waits for a condition; `None` if the C library has to.
+/// Waits for a condition, and returns an error code.
 ///
 /// # Safety
 ///
@@ -45,59 +45,58 @@ unsafe fn park(
     wait: Wait<'_>,
     condition: *mut pthread_cond_t,
     mutex: *mut pthread_mutex_t,
-) -> Option<c_int> {
-    // SAFETY: by the contract.
-    if unsafe { pthread_mutex_t::is_private(mutex) } == Some(false) {
-        return None;
-    }
-    let (wait, error) = (wait.uninterruptible(), Cell::new(None));
-    let released = Released { mutex, error };
+) -> c_int {
+    // SAFETY: by the contract. After a signal of this process, which may unmap it, the variable is not read again.
+    let shared = unsafe { SharedCondition::of(condition) }.map(|it| (it, it.first_count()));
+    let kind = match shared {
+        None => Kind::Parked,
+        Some(_) if turns::are_taken() => Kind::Retrying,
+        Some(_) => Kind::Sliced,
+    };
+    let wait = Wait { kind, ..wait }.uninterruptible();
+    let released = Released {
+        mutex,
+        error: Cell::new(None),
+    };
+    let is_signalled = || shared.is_some_and(|(it, count)| it.count() != count);
     let attempt = |is_woken: bool| {
         if released.error.get().is_none() {
             // SAFETY: by the contract.
             released.error.set(unsafe { unlock_mutex(mutex) });
         }
-        (is_woken || released.error.get() != Some(0)).then_some(())
+        (is_woken || released.error.get() != Some(0) || is_signalled()).then_some(())
     };
+    let mut slice = slices(|length| shared.is_some_and(|(it, count)| it.wait(count, length)));
     let result = with_cleanup(lock_again, (&raw const released).cast_mut().cast(), || {
-        parking::until(wait, condition.addr(), attempt, |socket, timeout| {
-            wait.park(socket, timeout)
-        })
+        parking::until(
+            wait,
+            condition.addr(),
+            attempt,
+            |socket, timeout| match kind {
+                Kind::Sliced => slice(socket, timeout),
+                _ => wait.park(socket, timeout),
+            },
+        )
     });
     let error = released.error.get().filter(|error| *error != 0);
-    Some(error.or(result.err()).unwrap_or(0))
+    error.or(result.err()).unwrap_or(0)
 }
 
-/// Waits for a condition until a program's time. `original` does so until a time of the kernel's clock.
+/// Wakes at least `count` of the threads that wait in this library, if there are so many. Returns whether it is sure to have
+/// woken one.
 ///
 /// # Safety
 ///
-/// As for `pthread_cond_timedwait`.
-unsafe fn wait_until(
-    (condition, mutex): (*mut pthread_cond_t, *mut pthread_mutex_t),
-    epoch: Epoch,
-    until: *const timespec,
-    original: impl Fn(&timespec) -> c_int,
-) -> Option<c_int> {
+/// The variable is valid.
+unsafe fn wake(condition: *mut pthread_cond_t, count: usize) -> bool {
     // SAFETY: by the contract.
-    let wait = unsafe { objects::timed("pthread_cond_timedwait", epoch, until) }?;
-    // SAFETY: by the contract.
-    unsafe { park(wait, condition, mutex) }.or_else(|| {
-        let (kind, result) = (Kind::Sliced, Cell::new(None));
-        let slice = |length: u64| {
-            let error = original(&timespec_of(kernel_now(epoch.kernel_clock()) + length));
-            result.set((error != libc::ETIMEDOUT).then_some(error));
-            result.get().is_some()
-        };
-        let attempt = |is_woken: bool| result.get().or(is_woken.then_some(0));
-        let result = parking::until(
-            Wait { kind, ..wait }.uninterruptible(),
-            condition.addr(),
-            attempt,
-            slices(slice),
-        );
-        Some(result.unwrap_or_else(|error| error))
-    })
+    match Clock::current().and_then(|_| unsafe { SharedCondition::of(condition) }) {
+        Some(shared) => {
+            shared.notify();
+            parking::wake(condition.addr(), usize::MAX) > 0
+        }
+        None => parking::wake(condition.addr(), count) > 0,
+    }
 }
 
 interpose! {
@@ -105,35 +104,32 @@ interpose! {
 
     fn pthread_cond_wait(condition: *mut pthread_cond_t, mutex: *mut pthread_mutex_t) -> c_int {
         turns::may_stall("pthread_cond_wait")?;
-        let (wait, original) = (objects::untimed("pthread_cond_wait")?, pthread_cond_wait::original()?);
+        let wait = objects::untimed("pthread_cond_wait")?;
         // SAFETY: the caller's own arguments.
-        let error = unsafe { park(wait, condition, mutex).unwrap_or_else(|| original(condition, mutex)) };
-        turns::regain();
-        Some(error)
+        Some(unsafe { park(wait, condition, mutex) })
     }
 
     fn pthread_cond_timedwait(
         condition: *mut pthread_cond_t, mutex: *mut pthread_mutex_t, until: *const timespec
     ) -> c_int {
-        let original = pthread_cond_timedwait::original()?;
-        // SAFETY: the caller's own arguments, but for the time.
+        // SAFETY: the caller's own arguments.
         unsafe {
             let epoch = Clock::current()?.epoch_of(nanoseconds_at(until)?);
-            wait_until((condition, mutex), epoch, until, |until| original(condition, mutex, until))
+            Some(park(objects::timed("pthread_cond_timedwait", epoch, until)?, condition, mutex))
         }
     }
 
     fn pthread_cond_clockwait(
         condition: *mut pthread_cond_t, mutex: *mut pthread_mutex_t, clock: clockid_t, until: *const timespec
     ) -> c_int {
-        let (original, epoch) = (pthread_cond_clockwait::original()?, Epoch::of(clock)?);
-        // SAFETY: the caller's own arguments, but for the time.
-        unsafe { wait_until((condition, mutex), epoch, until, |until| original(condition, mutex, clock, until)) }
+        // SAFETY: the caller's own arguments.
+        unsafe { Some(park(objects::timed("pthread_cond_timedwait", Epoch::of(clock)?, until)?, condition, mutex)) }
     }
 
     fn pthread_cond_signal(condition: *mut pthread_cond_t) -> c_int {
         turns::may_stall("pthread_cond_signal");
-        (parking::wake(condition.addr(), 1) > 0).then(|| {
+        // SAFETY: the caller's own argument.
+        unsafe { wake(condition, 1) }.then(|| {
             turns::may_stall("pthread_cond_signal");
             0
         })
@@ -141,7 +137,8 @@ interpose! {
 
     fn pthread_cond_broadcast(condition: *mut pthread_cond_t) -> c_int {
         turns::may_stall("pthread_cond_broadcast");
-        parking::wake(condition.addr(), usize::MAX);
+        // SAFETY: the caller's own argument.
+        unsafe { wake(condition, usize::MAX) };
         None
     }
 

@@ -11,7 +11,7 @@ use crate::locking::objects::{self, Object, time_until};
 use crate::locking::parking;
 use crate::scheduling::turns;
 use crate::scheduling::wait::Wait;
-use crate::support::cleanup::without_cancellation;
+use crate::support::cleanup::without_deferred_cancellation;
 use crate::support::errno::{errno, fail};
 use crate::syscall::kernel;
 use crate::time::clock::{Clock, Epoch, nanoseconds_at};
@@ -118,7 +118,7 @@ unsafe fn wait(number: c_long, arguments: [usize; 6]) -> Option<c_long> {
         result.set(unsafe { kernel(number, arguments) });
         if result.get() < 0 { errno() } else { 0 }
     };
-    let error = without_cancellation(|| {
+    let error = without_deferred_cancellation(|| {
         // SAFETY: by the contract.
         let parked = (number == libc::SYS_futex)
             .then(|| unsafe { park(wait, arguments) })

@@ -7,9 +7,10 @@ use quorate_clock::waits::Kind;
 
 use crate::locking::objects::{self, Object};
 use crate::locking::parking;
+use crate::locking::preference::Access;
 use crate::scheduling::turns;
 use crate::scheduling::wait::Wait;
-use crate::support::cleanup::without_cancellation;
+use crate::support::cleanup::without_deferred_cancellation;
 use crate::support::errno::result_of_c11;
 use crate::support::original::interpose;
 use crate::time::busy_wait;
@@ -30,7 +31,7 @@ pub(crate) unsafe fn field<T>(object: *mut T, index: usize) -> c_int {
 }
 
 /// A lock of the C library.
-pub(crate) trait Lock {
+trait Lock {
     /// Whether only this process unlocks it; `None` if the kernel has to keep its waiters.
     ///
     /// # Safety
@@ -62,6 +63,7 @@ impl Lock for pthread_rwlock_t {
 unsafe fn take<L: Lock>(
     wait: Wait<'_>,
     lock: *mut L,
+    access: Access,
     epoch: Epoch,
     attempt: impl Fn(&timespec) -> c_int,
 ) -> c_int {
@@ -72,7 +74,16 @@ unsafe fn take<L: Lock>(
         Some(_) => Object::Shared(lock.addr()),
         None => Object::Other,
     };
-    without_cancellation(|| objects::wait(wait.uninterruptible(), object, epoch, attempt))
+    let attempt = |until: &timespec| {
+        // SAFETY: by the contract.
+        if turns::are_taken() && unsafe { access.is_overtaking(lock) } {
+            return libc::ETIMEDOUT;
+        }
+        attempt(until)
+    };
+    let wait = || objects::wait(wait.uninterruptible(), object, epoch, attempt);
+    // SAFETY: by the contract.
+    without_deferred_cancellation(|| unsafe { access.queued(lock, wait) })
 }
 
 /// Locks a mutex without a stall.
@@ -90,7 +101,9 @@ pub(crate) unsafe fn lock_mutex(mutex: *mut pthread_mutex_t) -> Option<c_int> {
         match objects::untimed("pthread_mutex_lock") {
             // A free one needs no timeout, and only then does ThreadSanitizer examine the order of locks.
             Some(wait) if field(mutex, 0) != 0 => {
-                take(wait, mutex, Epoch::Unix, |until| timed(mutex, until))
+                take(wait, mutex, Access::Mutex, Epoch::Unix, |until| {
+                    timed(mutex, until)
+                })
             }
             _ => untimed(mutex),
         }
@@ -119,7 +132,7 @@ pub(crate) fn tried(call: &'static str, attempt: impl FnOnce() -> c_int) -> Opti
 }
 
 macro_rules! interpose_locks {
-    ($($type:ty: $try:ident $timed:ident $clock:ident $($untimed:ident)?;)*) => {$(
+    ($($type:ty, $access:ident: $try:ident $timed:ident $clock:ident $($untimed:ident)?;)*) => {$(
         interpose! {
             // An allocator that locks is called while the original is looked up, before there is a second thread.
             missing 0;
@@ -127,14 +140,14 @@ macro_rules! interpose_locks {
             fn $try(lock: *mut $type) -> c_int {
                 let original = $try::original()?;
                 // SAFETY: the caller's own argument.
-                tried(stringify!($try), || unsafe { original(lock) })
+                tried(stringify!($try), || unsafe { if Access::$access.is_overtaking(lock) { libc::EBUSY } else { original(lock) } })
             }
 
             $(fn $untimed(lock: *mut $type) -> c_int {
                 turns::may_stall(stringify!($untimed))?;
                 let (wait, timed) = (objects::untimed(stringify!($untimed))?, $timed::original()?);
                 // SAFETY: the caller's own argument.
-                Some(unsafe { take(wait, lock, Epoch::Unix, |until| timed(lock, until)) })
+                Some(unsafe { take(wait, lock, Access::$access, Epoch::Unix, |until| timed(lock, until)) })
             })?
         }
         interpose! {
@@ -146,7 +159,7 @@ macro_rules! interpose_locks {
                 // SAFETY: the caller's own arguments, but for the time.
                 unsafe {
                     let wait = objects::timed(stringify!($timed), Epoch::Unix, until)?;
-                    Some(take(wait, lock, Epoch::Unix, |until| original(lock, until)))
+                    Some(take(wait, lock, Access::$access, Epoch::Unix, |until| original(lock, until)))
                 }
             }
 
@@ -156,7 +169,7 @@ macro_rules! interpose_locks {
                 // SAFETY: the caller's own arguments, but for the time.
                 unsafe {
                     let wait = objects::timed(stringify!($clock), epoch, until)?;
-                    Some(take(wait, lock, epoch, |until| original(lock, clock, until)))
+                    Some(take(wait, lock, Access::$access, epoch, |until| original(lock, clock, until)))
                 }
             }
         }
@@ -164,9 +177,9 @@ macro_rules! interpose_locks {
 }
 
 interpose_locks! {
-    pthread_mutex_t: pthread_mutex_trylock pthread_mutex_timedlock pthread_mutex_clocklock;
-    pthread_rwlock_t: pthread_rwlock_tryrdlock pthread_rwlock_timedrdlock pthread_rwlock_clockrdlock pthread_rwlock_rdlock;
-    pthread_rwlock_t: pthread_rwlock_trywrlock pthread_rwlock_timedwrlock pthread_rwlock_clockwrlock pthread_rwlock_wrlock;
+    pthread_mutex_t, Mutex: pthread_mutex_trylock pthread_mutex_timedlock pthread_mutex_clocklock;
+    pthread_rwlock_t, Read: pthread_rwlock_tryrdlock pthread_rwlock_timedrdlock pthread_rwlock_clockrdlock pthread_rwlock_rdlock;
+    pthread_rwlock_t, Write: pthread_rwlock_trywrlock pthread_rwlock_timedwrlock pthread_rwlock_clockwrlock pthread_rwlock_wrlock;
 }
 
 interpose! {

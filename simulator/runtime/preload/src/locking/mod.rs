@@ -5,4 +5,6 @@ pub(crate) mod futex;
 pub(crate) mod locks;
 pub(crate) mod objects;
 pub(crate) mod parking;
-pub(crate) mod semaphores;
+mod preference;
+mod semaphores;
+mod shared_condition;

@@ -15,7 +15,7 @@ use crate::support::errno::{errno, fail, set_errno};
 use crate::support::original::interpose;
 use crate::timers::overruns;
 
-/// Signals that a thread's own instructions raise.
+/// Signals that a thread's own instructions raise. If one arrives during a wait, another thread has sent it.
 const SYNCHRONOUS: [c_int; 7] = [
     libc::SIGSEGV,
     libc::SIGBUS,
@@ -59,7 +59,8 @@ unsafe extern "C-unwind" fn run(number: c_int, info: *mut siginfo_t, context: *m
         sigaction::original().map(|original| original(number, std::ptr::null(), &mut action));
         action.sa_flags
     };
-    if let Some(clock) = turns::clock() {
+    let is_sent = !SYNCHRONOUS.contains(&number) || wait::is_active();
+    if let Some(clock) = is_sent.then(turns::clock).flatten() {
         wait::interrupt(clock);
         turns::regain();
         let Seen { all, interrupting } = SEEN.get();
@@ -92,8 +93,7 @@ fn replace(
         HANDLERS.get(number as usize)?,
     );
     let is_function = new > SIG_HOLD && new != libc::SIG_ERR && new != own;
-    let is_replaced = is_function
-        && (overruns::is_watched(number) || (turns::are_taken() && !SYNCHRONOUS.contains(&number)));
+    let is_replaced = is_function && (overruns::is_watched(number) || turns::are_taken());
     let before = if is_replaced {
         saved.swap(new, Relaxed)
     } else {

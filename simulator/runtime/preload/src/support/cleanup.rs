@@ -27,10 +27,13 @@ struct CleanupBuffer {
 unsafe extern "C-unwind" {
     fn _pthread_cleanup_push(buffer: *mut CleanupBuffer, routine: Routine, argument: *mut c_void);
     fn _pthread_cleanup_pop(buffer: *mut CleanupBuffer, execute: c_int);
+    fn pthread_setcanceltype(kind: c_int, old: *mut c_int) -> c_int;
     fn pthread_setcancelstate(state: c_int, old: *mut c_int) -> c_int;
 }
 
 const PTHREAD_CANCEL_DISABLE: c_int = 1;
+const PTHREAD_CANCEL_DEFERRED: c_int = 0;
+const PTHREAD_CANCEL_ASYNCHRONOUS: c_int = 1;
 
 /// Calls `act`, then `routine`, which is also called if `act` does not return.
 pub(crate) fn with_cleanup<R>(
@@ -56,4 +59,28 @@ pub(crate) fn without_cancellation<R>(act: impl FnOnce() -> R) -> R {
     // SAFETY: as above; the value is one that the function returned.
     unsafe { pthread_setcancelstate(before, &mut before) };
     result
+}
+
+/// Calls `act` with this type of cancellation. It gets the thread's own type.
+fn with_cancel_type<R>(kind: c_int, act: impl FnOnce(c_int) -> R) -> R {
+    let mut before = 0;
+    // SAFETY: the old type is written to a local variable.
+    unsafe { pthread_setcanceltype(kind, &mut before) };
+    let result = act(before);
+    // SAFETY: as above; the value is one that the function returned.
+    unsafe { pthread_setcanceltype(before, &mut before) };
+    result
+}
+
+/// Calls a wait that is no cancellation point. It can still be cancelled if the thread has chosen asynchronous cancellation.
+pub(crate) fn without_deferred_cancellation<R>(wait: impl FnOnce() -> R) -> R {
+    with_cancel_type(PTHREAD_CANCEL_DEFERRED, |own| match own {
+        PTHREAD_CANCEL_DEFERRED => without_cancellation(wait),
+        _ => wait(),
+    })
+}
+
+/// Makes a direct system call a cancellation point.
+pub(crate) fn cancellable<R>(call: impl FnOnce() -> R) -> R {
+    with_cancel_type(PTHREAD_CANCEL_ASYNCHRONOUS, |_| call())
 }

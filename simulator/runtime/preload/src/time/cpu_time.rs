@@ -10,6 +10,7 @@ use libc::{c_double, c_int, clock_t, clockid_t, rusage};
 use crate::scheduling::turns;
 use crate::support::errno::fail;
 use crate::support::original::interpose;
+use crate::syscall::direct;
 use crate::time::busy_wait;
 use crate::time::clock::{timespec_of, timeval_of};
 
@@ -36,10 +37,12 @@ impl Owner {
     /// `None` for other clocks. Those of other threads and processes, whose ids are negative, show this process's time.
     pub(crate) fn of(clock: clockid_t) -> Option<Self> {
         const DEVICE: clockid_t = 3;
+        // SAFETY: the pointer is null.
+        let exists = || unsafe { direct!(SYS_clock_getres(clock)) } == 0;
         match clock {
             libc::CLOCK_THREAD_CPUTIME_ID => Some(Self::Thread),
             libc::CLOCK_PROCESS_CPUTIME_ID => Some(Self::Process),
-            _ => (clock < 0 && clock & 7 != DEVICE).then_some(Self::Process),
+            _ => (clock < 0 && clock & 7 != DEVICE && exists()).then_some(Self::Process),
         }
     }
 
