@@ -21,9 +21,9 @@ use crate::turns::Seeded;
 use crate::virtual_clock::VirtualClock;
 use crate::waits::{Announced, ThreadId, Waits};
 
-/// The CPU time after which a thread may be spinning for another one of its process, which is then released beside it. It
-/// halves with each time that this happens.
-const FIRST_PATIENCE: Duration = Duration::from_millis(400);
+/// The CPU time after which a thread may be spinning for another one of its process, which is then released beside it. The
+/// first time it may only be computing, so it gets nearly the second after which time stops waiting anyway.
+const FIRST_PATIENCE: Duration = Duration::from_millis(900);
 const LEAST_PATIENCE: Duration = Duration::from_millis(2);
 
 /// The programs of a simulated cluster.
@@ -42,6 +42,8 @@ pub struct LinuxThreads {
     active_at: Instant,
     /// The processes with a thread that has been spinning, and their patience.
     spinners: BTreeMap<u32, Duration>,
+    /// The last of them, until it is reported.
+    last_spinner: Option<u32>,
     /// Whether a thread runs that time does not wait for.
     is_one_running: bool,
     /// Whether the caller has started a process since the last turn.
@@ -75,6 +77,7 @@ impl LinuxThreads {
             foreign: BTreeSet::new(),
             active_at: Instant::now(),
             spinners: BTreeMap::new(),
+            last_spinner: None,
             is_one_running: false,
             has_started: false,
         })
@@ -161,7 +164,8 @@ impl LinuxThreads {
                 .unwrap_or(FIRST_PATIENCE);
             if used > patience && waits.release_early(page, |process| process == spinner) {
                 self.spinners
-                    .insert(spinner, (patience / 2).max(LEAST_PATIENCE));
+                    .insert(spinner, (patience / 8).max(LEAST_PATIENCE));
+                self.last_spinner = Some(spinner);
             }
         }
     }
@@ -329,6 +333,10 @@ impl Threads for LinuxThreads {
     fn watches_descriptors(&self) -> bool {
         self.waits()
             .is_some_and(|waits| !waits.descriptors.is_empty())
+    }
+
+    fn take_spinner(&mut self) -> Option<u32> {
+        self.last_spinner.take()
     }
 
     fn take_busy_process(&mut self) -> Option<u32> {

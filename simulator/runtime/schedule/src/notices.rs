@@ -1,4 +1,4 @@
-//! Explains to the user why a program runs in real time.
+//! Explains to the user why a program runs in real time, or out of turn.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -32,6 +32,21 @@ pub struct Notices {
 }
 
 impl Notices {
+    /// Reports a process whose threads run at the same time in spite of a seeded schedule.
+    pub(crate) fn add_spinner(&mut self, process: u32) {
+        let what = "has a thread that keeps running without a pause, so its other threads run out of turn, and this run may not be repeatable";
+        let notice = WallClockNotice {
+            program: process::name(process),
+            what: what.to_owned(),
+        };
+        if self.all.insert(notice) {
+            self.messages.push(format!(
+                "{} (pid {process}) {what}",
+                process::title(process)
+            ));
+        }
+    }
+
     pub(crate) fn add(&mut self, program: WallClockProgram) {
         let (WallClockProgram::Waits { process, .. } | WallClockProgram::Computes { process }) =
             program;

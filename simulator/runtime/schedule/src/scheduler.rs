@@ -295,6 +295,9 @@ impl Scheduler {
             self.notices.add(WallClockProgram::Computes { process });
         }
         self.examined = self.threads.examine(processes);
+        if let Some(process) = self.threads.take_spinner() {
+            self.notices.add_spinner(process);
+        }
         let is_blocked = matches!(self.examined, Examined::Blocked | Examined::Spinning);
         if is_blocked && !self.accept_waits()? {
             return Ok(State::Blocked);

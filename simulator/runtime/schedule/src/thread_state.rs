@@ -201,6 +201,8 @@ impl Thread {
                         timed_call(self.process, &call).map_or(Call::Untimed, Call::Timed)
                     }
                     None if wchan.is_none() && waited < GRACE => return false,
+                    // A thread that has begun to exit meanwhile shows no call either.
+                    None if self.present_state() != Some('S') => return false,
                     None => Call::Hidden {
                         may_be_timed: (wchan.is_none() || is_in(&TIMED)) && !self.is_reached(),
                     },

@@ -83,6 +83,11 @@ pub trait Threads: Findings + Debug {
         false
     }
 
+    /// A process whose threads the last examination has released out of turn, because one of them kept running.
+    fn take_spinner(&mut self) -> Option<u32> {
+        None
+    }
+
     /// A process that has polled the clock for a second without blocking, once.
     fn take_busy_process(&mut self) -> Option<u32> {
         None
@@ -130,7 +135,7 @@ pub enum Examined {
     Spinning,
     /// A thread is running.
     Running,
-    /// A thread of this process has used the CPU for a second since all were blocked.
+    /// This process has used the CPU for a second since all were blocked.
     Computing(u32),
 }
 

@@ -9,6 +9,7 @@
 
 mod deadlines;
 mod family;
+mod relay;
 mod report;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,6 +22,7 @@ use crate::process;
 use crate::thread_state::{Call, State, Thread};
 use crate::threads::Examined;
 use crate::waits::{Announced, ThreadId, Waits};
+use relay::Relays;
 
 /// CPU time after which virtual time no longer waits for a running thread.
 const COMPUTING_LIMIT: Duration = Duration::from_secs(1);
@@ -80,6 +82,7 @@ pub(crate) struct BlockDetector {
     examined_at: Instant,
     /// Threads that were running since all were blocked, with the CPU time that they had used, and since when.
     computing: BTreeMap<ThreadId, (Duration, Instant)>,
+    relays: Relays,
     /// Whether the last examination ignored a thread that retries without waiting.
     has_spinning: bool,
     /// Since when all threads have been blocked, one with an unknown deadline.
@@ -115,6 +118,7 @@ impl BlockDetector {
             running: None,
             examined_at: Instant::now(),
             computing: BTreeMap::new(),
+            relays: Relays::default(),
             has_spinning: false,
             unknown_since: None,
             has_fuse: false,
@@ -150,14 +154,12 @@ impl BlockDetector {
                 self.has_fuse =
                     self.has_fuse || self.processes.keys().any(|id| process::serves_fuse(*id));
             }
-            let computing = self
-                .running()
-                .filter(|(_, used)| *used > COMPUTING_LIMIT && self.tracer().is_none());
-            return computing.map_or(Examined::Running, |(process, _)| {
-                Examined::Computing(process)
-            });
+            return self
+                .computing_process(known)
+                .map_or(Examined::Running, Examined::Computing);
         }
         self.running = None;
+        self.relays = Relays::default();
         self.unsure = self.known();
         if let Some(waits) = turns {
             let is_unsure = |id: &ThreadId| {
@@ -171,6 +173,17 @@ impl BlockDetector {
         self.suspects = Suspects::default();
         self.computing.clear();
         Examined::Blocked
+    }
+
+    /// The process that virtual time no longer waits for.
+    fn computing_process(&mut self, known: Known<'_>) -> Option<u32> {
+        let process = match self.running() {
+            Some((process, used)) if used > COMPUTING_LIMIT => process,
+            // Each new thread waits for its turn, which takes virtual time.
+            _ if known.turns.is_some() => return None,
+            _ => self.relays.computing(self.processes.keys().copied())?,
+        };
+        self.tracer().is_none().then_some(process)
     }
 
     /// Whether a thread waits only for a signal or an exit, without a timeout.
@@ -264,6 +277,7 @@ impl BlockDetector {
 
     /// Gives spinning threads CPU time to notice a change, before they count as blocked again.
     pub(crate) fn restart_spinning(&mut self) {
+        self.relays = Relays::default();
         self.computing.clear();
     }
 
