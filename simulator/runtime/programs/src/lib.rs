@@ -15,6 +15,7 @@ pub mod exec;
 pub mod launch;
 mod node_environments;
 mod not_preloaded;
+mod open_files;
 mod output;
 mod private;
 pub mod real;

@@ -24,7 +24,7 @@ use quorate_schedule::{Influence, Origin};
 
 use crate::launch::{self, Options};
 use crate::private::{self, Syslog};
-use crate::{debugger, real};
+use crate::{debugger, open_files, real};
 use quorate_spawn::environment::{self, SHARED, Variable};
 
 /// The machines of a cluster's nodes.
@@ -83,6 +83,9 @@ impl NodeEnvironments {
         corosync: Option<&Corosync>,
         keep: Option<&Path>,
     ) -> io::Result<Self> {
+        if corosync.is_none() {
+            open_files::raise();
+        }
         let own = cluster.join(FILES);
         let failed =
             |error| io::Error::other(format!("{}: {error}", keep.unwrap_or(&own).display()));

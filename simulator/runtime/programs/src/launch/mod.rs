@@ -30,7 +30,7 @@ use rustix::io::Errno;
 use rustix::process::{WaitOptions, wait};
 
 use crate::output::Console;
-use crate::signals;
+use crate::{open_files, signals};
 
 /// The time between SIGTERM and SIGKILL.
 pub(crate) const TERMINATION_TIMEOUT: Duration = Duration::from_secs(10);
@@ -50,6 +50,9 @@ pub struct Launch {
     /// The parent process, with which the program ends
     #[arg(long)]
     parent: u32,
+    /// The program's soft limit of open files
+    #[arg(long)]
+    open_files: Option<u64>,
     /// How the program is launched
     #[command(flatten)]
     pub options: Options,
@@ -93,6 +96,7 @@ pub fn command_line(options: Options, variables: &[Variable], words: &[OsString]
         std::process::id()
     };
     line.push(format!("--parent={parent}").into());
+    line.extend(open_files::original().map(|limit| format!("--open-files={limit}").into()));
     line.extend(options.node.map(|node| format!("--node={node}").into()));
     line.extend(options.follow.then(|| "--follow".into()));
     line.extend(options.confine.then(|| "--confine".into()));
@@ -126,10 +130,14 @@ pub fn launch(arguments: &Launch, console: &dyn Console) -> io::Result<u8> {
     let _ = set_pdeathsig(Signal::SIGTERM);
     let Launch {
         parent,
+        open_files,
         options,
         env,
         words,
     } = arguments;
+    if let Some(limit) = open_files {
+        open_files::set(*limit);
+    }
     if options.same_addresses {
         // Containers often refuse it.
         let _ =

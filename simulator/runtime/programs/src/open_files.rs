@@ -1,0 +1,36 @@
+//! The limit of open files.
+//!
+//! The simulation keeps up to seven descriptors for each thread of a program, and one for each file that can lose writes. So this
+//! process takes all that the hard limit allows. Programs get the user's limit back, because they may depend on it.
+
+use std::sync::OnceLock;
+
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+
+/// Some code closes every descriptor up to the limit, and containers have hard limits of a billion.
+const MOST: u64 = 1 << 20;
+
+/// The soft limit from before [`raise`], if that has changed it.
+static ORIGINAL: OnceLock<u64> = OnceLock::new();
+
+pub(crate) fn raise() {
+    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
+    let wanted = maximum.unwrap_or(MOST).min(MOST);
+    if let Some(current) = current.filter(|current| *current < wanted) {
+        ORIGINAL.get_or_init(|| current);
+        set(wanted);
+    }
+}
+
+pub(crate) fn original() -> Option<u64> {
+    ORIGINAL.get().copied()
+}
+
+pub(crate) fn set(soft: u64) {
+    let limit = Rlimit {
+        current: Some(soft),
+        ..getrlimit(Resource::Nofile)
+    };
+    // If a sandbox refuses it, the run reports the shortage when there is one.
+    let _ = setrlimit(Resource::Nofile, limit);
+}
