@@ -2,112 +2,194 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-use quorate_clock::disks::FileId;
+use quorate_clock::disks::{Change, FileId, HiddenSyncs, SMALL_FILE};
 use quorate_random::Rng;
 
-use crate::loss::{self, Change, Loss};
-use crate::names::Names;
+use crate::history::{Flush, History};
+use crate::inode::{Inode, Kind};
+use crate::loss::{self, Loss};
+use crate::names::{Name, Names};
 use crate::restore::restore;
-use crate::tree::{Content, Inode, Kind, Tree};
+use crate::snapshot::Snapshot;
+use crate::tree::{News, Tree};
 
-/// A sync or a writeback that has begun.
-#[derive(Debug)]
-struct Flush {
-    serial: u64,
-    end: u64,
-    /// The inode that is synced; `None` for all.
-    scope: Option<FileId>,
-    /// All names at its beginning, with what later flushes have written.
-    names: Names,
-    contents: Vec<(Rc<Inode>, Content)>,
-}
+/// The bytes that snapshots may copy beyond [`SMALL_FILE`] each. A copy is exact, but must not cost more and more as a file grows.
+const COPYING_BUDGET: u64 = 32 << 20;
 
 #[derive(Debug)]
 pub(crate) struct Disk {
     tree: Tree,
-    durable: Names,
-    /// By their serial numbers.
+    /// The changes of names that the disk lacks: each with its serial number, and with the inode that the name had before. As in
+    /// ext4 and XFS, they are written in order, and any flush writes all that precede it.
+    journal: Vec<(u64, Name, Option<Rc<Inode>>)>,
+    /// The flushes that have not ended, and the serial numbers of the last one that has and of the next one.
     flushes: Vec<Flush>,
-    /// Orders the flushes and the changes.
+    committed: u64,
     serial: u64,
-    /// What programs have reported of each file, with serial numbers.
-    changes: BTreeMap<FileId, Vec<(u64, Change)>>,
-    /// The files that lose nothing, because their syncs cannot be seen.
-    pub(crate) unseen: BTreeSet<FileId>,
+    /// What programs have reported of files that were not in the directory when it was last read.
+    unnamed: BTreeMap<FileId, History>,
+    /// The part of [`COPYING_BUDGET`] that is used.
+    copied: u64,
+    now: u64,
 }
 
 impl Disk {
-    /// A disk that has none of the files.
+    /// A disk that has none of the names.
     pub(crate) fn new(tree: Tree) -> Self {
         Self {
-            durable: Names::new(tree.root.id),
             tree,
+            journal: Vec::new(),
             flushes: Vec::new(),
-            serial: 0,
-            changes: BTreeMap::new(),
-            unseen: BTreeSet::new(),
+            committed: 0,
+            serial: 1,
+            unnamed: BTreeMap::new(),
+            copied: 0,
+            now: 0,
         }
     }
 
     pub(crate) fn change(&mut self, id: FileId, change: Change) {
-        self.serial += 1;
-        let changes = self.changes.entry(id).or_default();
-        changes.push((self.serial, change));
+        if let Some(file) = self.tree.inode(id) {
+            file.history.borrow_mut().add_change(self.serial, change);
+        } else if let Change::Resized(_, 0) = change {
+            self.unnamed.entry(id).or_default().begin_empty();
+        } else if let Some(history) = self.unnamed.get_mut(&id) {
+            history.add_change(self.serial, change);
+        }
     }
 
-    /// Begins to write an inode or all of them, as they are now. The disk has nothing of that before the `end`.
-    pub(crate) fn flush(&mut self, scope: Option<FileId>, end: u64) -> io::Result<()> {
-        let names = self.tree.names()?;
-        let foreign = scope.filter(|id| !names.contains(*id));
-        self.tree.synced_elsewhere.extend(foreign);
-        let is_written =
-            |it: &&Rc<Inode>| it.kind == Kind::File && scope.is_none_or(|id| id == it.id);
-        let files = names.inodes().filter(is_written);
-        let contents = files.map(|file| Ok((Rc::clone(file), file.copy()?)));
-        self.serial += 1;
-        self.flushes.push(Flush {
-            serial: self.serial,
-            end,
-            scope,
-            contents: contents.collect::<io::Result<_>>()?,
-            names,
-        });
+    pub(crate) fn hide_syncs(&mut self, id: FileId, hidden: HiddenSyncs) {
+        let hide =
+            |history: &mut History| history.hidden_syncs = history.hidden_syncs.max(Some(hidden));
+        match self.tree.inode(id) {
+            Some(file) => hide(&mut file.history.borrow_mut()),
+            None => hide(self.unnamed.entry(id).or_default()),
+        }
+    }
+
+    /// See [`History::save`].
+    pub(crate) fn save(&self, id: FileId, range: Range<u64>) -> io::Result<()> {
+        let Some(file) = self.tree.inode(id) else {
+            return Ok(());
+        };
+        let mut history = file.history.borrow_mut();
+        history.settle(self.now);
+        history.save(&file.open_to_read()?, range)
+    }
+
+    /// Begins to write an inode as it is now. The disk has nothing of that before the `end`.
+    pub(crate) fn sync(&mut self, id: FileId, end: u64) -> io::Result<()> {
+        self.read(Tree::read_changes)?;
+        self.unnamed.entry(id).and_modify(History::forget_content);
+        self.tree
+            .inode(id)
+            .map_or(Ok(()), |inode| self.flush(vec![inode], end))
+    }
+
+    /// The same for the inodes with these numbers.
+    pub(crate) fn sync_numbers(&mut self, numbers: &[u64], end: u64) -> io::Result<()> {
+        self.read(Tree::read_changes)?;
+        let devices = &self.tree.devices | &BTreeSet::from([self.tree.root.id.0]);
+        for device in devices {
+            numbers
+                .iter()
+                .try_for_each(|number| self.sync((device, *number), end))?;
+        }
         Ok(())
     }
 
-    /// As [`Self::flush`], for the inodes with these numbers.
-    pub(crate) fn flush_numbers(&mut self, numbers: &[u64], end: u64) -> io::Result<()> {
-        let names = self.tree.names()?;
-        let mut synced = names.inodes().filter(|inode| numbers.contains(&inode.id.1));
-        synced.try_for_each(|inode| self.flush(Some(inode.id), end))
+    /// The same for all inodes.
+    pub(crate) fn sync_all(&mut self, end: u64) -> io::Result<()> {
+        self.read(Tree::read_all)?;
+        self.unnamed
+            .retain(|_, history| history.hidden_syncs.is_some());
+        self.unnamed.values_mut().for_each(History::forget_content);
+        self.flush(self.tree.inodes().collect(), end)
+    }
+
+    fn read(&mut self, read: fn(&mut Tree) -> io::Result<News>) -> io::Result<()> {
+        let News { names, mut files } = read(&mut self.tree)?;
+        self.journal.extend(
+            names
+                .into_iter()
+                .map(|(name, old)| (self.serial, name, old)),
+        );
+        for file in &files {
+            file.history
+                .replace(self.unnamed.remove(&file.id).unwrap_or_default());
+        }
+        // A file that was not seen empty may have come from elsewhere, with content of any age.
+        files.retain(|file| file.history.borrow().durable().is_none());
+        self.take_snapshots(files, Flush::default())
+    }
+
+    fn flush(&mut self, inodes: Vec<Rc<Inode>>, end: u64) -> io::Result<()> {
+        let flush = Flush {
+            serial: self.serial,
+            end,
+        };
+        self.serial += 1;
+        self.flushes.push(flush);
+        self.take_snapshots(inodes, flush)
+    }
+
+    fn take_snapshots(&mut self, mut inodes: Vec<Rc<Inode>>, flush: Flush) -> io::Result<()> {
+        inodes.retain(|inode| inode.kind == Kind::File);
+        // Which files the budget is spent on must not depend on the numbers of their inodes.
+        inodes.sort_by_cached_key(|inode| self.tree.names.path_of(inode.id));
+        for inode in inodes {
+            let file = inode.open_to_read()?;
+            let mut snapshot = Snapshot::of(&file)?;
+            self.copied = self.copied.saturating_sub(SMALL_FILE);
+            if self.copied + snapshot.len <= COPYING_BUDGET {
+                self.copied += snapshot.len;
+                snapshot.save(&file, 0..snapshot.len)?;
+            }
+            let mut history = inode.history.borrow_mut();
+            history.settle(self.now);
+            history.add_snapshot(flush, snapshot);
+        }
+        Ok(())
     }
 
     /// Completes the flushes that have ended.
     pub(crate) fn advance(&mut self, now: u64) {
-        while let Some(at) = self.flushes.iter().position(|flush| flush.end <= now) {
-            let flush = self.flushes.remove(at);
-            for (file, content) in flush.contents {
-                if file.durable.borrow().0 < flush.serial {
-                    file.durable.replace((flush.serial, content));
-                }
-            }
-            let Some(id) = flush.scope else {
-                self.flushes.drain(..at);
-                self.durable = flush.names;
-                self.changes.retain(|_, changes| {
-                    changes.retain(|(serial, _)| *serial > flush.serial);
-                    !changes.is_empty()
-                });
-                continue;
-            };
-            let earlier = self.flushes[..at].iter_mut().map(|other| &mut other.names);
-            for names in earlier.chain([&mut self.durable]) {
-                names.sync(&flush.names, id);
+        self.now = now;
+        if let Some(last) = self.flushes.iter().rposition(|flush| flush.end <= now) {
+            self.committed = self.flushes[last].serial;
+            self.flushes.drain(..=last);
+            self.journal.retain(|(serial, ..)| *serial > self.committed);
+        }
+    }
+
+    /// The names at the beginning of a flush.
+    fn names_at(&self, flush: u64) -> Names {
+        let mut names = self.tree.names.clone();
+        for (_, name, old) in self
+            .journal
+            .iter()
+            .rev()
+            .take_while(|(serial, ..)| *serial > flush)
+        {
+            names.set(name.clone(), old.clone());
+        }
+        names
+    }
+
+    /// The files with changes that may have been synced unseen.
+    fn possibly_synced(&self) -> io::Result<BTreeSet<FileId>> {
+        let mut ids = BTreeSet::new();
+        for file in self.tree.inodes() {
+            let history = file.history.borrow();
+            if history.hidden_syncs.is_some() && history.may_be_synced(&file.open_to_read()?)? {
+                ids.insert(file.id);
             }
         }
+        Ok(ids)
     }
 
     /// Rewrites the directory as a power cut may leave it. Only files with a path that `may_suffer` lose anything. Returns
@@ -115,53 +197,73 @@ impl Disk {
     pub(crate) fn cut_power(
         &mut self,
         seed: u64,
-        may_suffer: impl Fn(&Path) -> bool,
+        mut may_suffer: impl FnMut(&Path) -> bool,
     ) -> io::Result<Option<Vec<(PathBuf, Loss)>>> {
-        let present = self.tree.names()?;
-        // The journal of a file system keeps the changes of names in order, so the disk has those up to some moment.
-        let mut rng = Rng::new(seed);
-        let mut names = match rng.below(5_u32) {
-            0 | 1 => &present,
-            2 if !self.flushes.is_empty() => &self.flushes[rng.below(self.flushes.len())].names,
-            _ => &self.durable,
+        self.read(Tree::read_all)?;
+        self.tree
+            .inodes()
+            .for_each(|inode| inode.history.borrow_mut().settle(self.now));
+        let possibly_synced = self.possibly_synced()?;
+        if !possibly_synced.is_empty() {
+            self.committed = self.serial;
         }
-        .clone();
-        let (before, chosen) = (present.paths(), names.paths());
-        let all = || before.iter().chain(&chosen);
-        let exposed =
-            all().filter(|(path, inode)| may_suffer(path) && !self.unseen.contains(&inode.id));
-        let exposed = BTreeSet::from_iter(exposed.map(|(_, inode)| inode.id));
-        let spared = all().map(|(_, inode)| inode.id);
-        names.adopt(
-            &present,
-            spared.filter(|id| !exposed.contains(id)).collect(),
+        let mut rng = Rng::new(seed);
+        let moment = match rng.below(5_u32) {
+            0 | 1 => self.serial,
+            2 if !self.flushes.is_empty() => rng.pick(&self.flushes).serial.max(self.committed),
+            _ => self.committed,
+        };
+        let mut names = self.names_at(moment);
+        let before = self.tree.names.paths();
+        let earlier = [names.paths(), self.names_at(self.committed).paths()];
+        let all = || before.iter().chain(earlier.iter().flatten());
+        let mut exposed = BTreeSet::from_iter(
+            all()
+                .filter(|(path, _)| may_suffer(path))
+                .map(|(_, inode)| inode.id),
         );
+        let spared = all()
+            .map(|(_, inode)| inode.id)
+            .filter(|id| !exposed.contains(id));
+        names.adopt(&self.tree.names, spared.collect());
         let mut after = names.paths();
         after.retain(|path, _| !self.tree.mounts.iter().any(|mount| path.starts_with(mount)));
 
-        let (mut contents, mut losses) = (BTreeMap::new(), BTreeMap::new());
-        let files = after.iter().filter(|(_, inode)| inode.kind == Kind::File);
-        for (path, file) in files {
-            if contents.contains_key(&file.id) || !exposed.contains(&file.id) {
+        let mut contents = BTreeMap::new();
+        let mut losses = BTreeMap::new();
+        for (path, file) in &after {
+            // A file with several names is decided once.
+            if file.kind != Kind::File
+                || possibly_synced.contains(&file.id)
+                || !exposed.remove(&file.id)
+            {
                 continue;
             }
-            let (serial, old) = file.durable.borrow().clone();
-            let changes = self.changes.get(&file.id).into_iter().flatten();
-            let changes = changes.filter(|(other, _)| *other > serial);
-            let changes = Vec::from_iter(changes.map(|(_, change)| *change));
-            let mut rng = loss::stream(seed, path);
-            if let Some((content, loss)) = loss::of_content(&old, &file.copy()?, &changes, &mut rng)
-            {
-                contents.insert(file.id, content);
+            let rng = &mut loss::stream(seed, path);
+            if let Some((remains, loss)) = loss::of_content(
+                &file.history.borrow(),
+                &file.open_to_read()?,
+                self.committed,
+                rng,
+            )? {
+                contents.insert(file.id, remains);
                 losses.insert(path.clone(), loss);
             }
         }
         losses.extend(loss::of_names(&before, &after));
         restore(&self.tree.root, &before, &after, &contents)?;
         let has_files = all().any(|(_, inode)| inode.kind == Kind::File);
-        self.unseen.clear();
-        self.flush(None, 0)?;
-        self.advance(0);
         Ok(has_files.then(|| losses.into_iter().collect()))
+    }
+
+    /// Forgets all but the present files, which the disk then has.
+    pub(crate) fn restart(&mut self) -> io::Result<()> {
+        self.unnamed.clear();
+        self.read(Tree::read_all)?;
+        self.journal.clear();
+        self.copied = 0;
+        self.flush(self.tree.inodes().collect(), self.now)?;
+        self.advance(self.now);
+        Ok(())
     }
 }

@@ -6,18 +6,19 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use quorate_clock::disks::{Action, FileId, Request, UNAFFECTED};
+use quorate_clock::disks::{Action, Request, UNAFFECTED, Use};
 use quorate_clock::programs::{FILES, NODE_PREFIX, NOT_PRELOADED, Obstacle};
 use quorate_random::Rng;
 
 use crate::disk::Disk;
-use crate::loss::{Change, Loss, stream};
+use crate::errors::{FailingDisk, Hit};
+use crate::loss::{Loss, stream};
 use crate::tree::Tree;
 
 /// Linux has written back what is older than this: `vm.dirty_expire_centisecs`.
 const EXPIRY: u64 = 30_000_000_000;
 
-/// The interval at which all files are copied, if time does not skip it. So what is younger than 25 s can be lost.
+/// The interval at which all files get a snapshot, if time does not skip it. So what is younger than 25 s can be lost.
 const INTERVAL: u64 = 5_000_000_000;
 
 /// What has happened to a node's disk.
@@ -46,10 +47,12 @@ pub struct Disks {
     /// Present while power cuts lose writes.
     all: Option<BTreeMap<u32, Disk>>,
     now: u64,
-    /// For each node: the number of its power cuts, the files that its present error has hit, and when a call last failed.
+    /// For each node: the number of its power cuts, its last error once a call has met that, and when a call last failed.
     cuts: BTreeMap<u32, u64>,
-    hit: BTreeSet<(u32, FileId)>,
+    errors: BTreeMap<u32, FailingDisk>,
     failed_at: BTreeMap<u32, u64>,
+    /// The nodes whose last error is a lack of space.
+    full: BTreeSet<u32>,
     failure: Option<String>,
 }
 
@@ -85,10 +88,12 @@ impl Disks {
     /// Handles the message of a process, and returns the reply if it has one.
     pub fn handle(&mut self, process: u32, Request(node, action): Request) -> Option<u64> {
         match action {
-            Action::Asks(file, size) => return Some(self.fail(node, |id| id == file, size)),
+            Action::Asks((device, number), usage) => {
+                return Some(self.fail(node, Some(device), &[number], usage));
+            }
             Action::AsksMapping(range) => {
                 let inodes = mapped_inodes(process, range).unwrap_or_default();
-                return Some(self.fail(node, |id| inodes.contains(&id.1), 0));
+                return Some(self.fail(node, None, &inodes, Use::Sync));
             }
             Action::Syncs(..) | Action::SyncsMapping(..) | Action::SyncsAll(_) => {
                 self.syncs.push(node)
@@ -97,25 +102,27 @@ impl Disks {
         }
         self.on(node, |disk| {
             match action {
-                Action::Wrote(file, end) => disk.change(file, Change::Wrote(end as usize)),
-                Action::Truncated(file, to) => disk.change(file, Change::Truncated(to as usize)),
-                Action::Syncs(file, end) => disk.flush(Some(file), end)?,
-                Action::SyncsAll(end) => disk.flush(None, end)?,
+                Action::Changed(file, change) => disk.change(file, change),
+                Action::Replaces(file, start, end) => disk.save(file, start..end)?,
+                Action::Syncs(file, end) => disk.sync(file, end)?,
+                Action::SyncsAll(end) => disk.sync_all(end)?,
                 Action::SyncsMapping(range, end) => match mapped_inodes(process, range) {
-                    Some(inodes) => disk.flush_numbers(&inodes, end)?,
-                    None => disk.flush(None, end)?,
+                    Some(inodes) => disk.sync_numbers(&inodes, end)?,
+                    None => disk.sync_all(end)?,
                 },
-                Action::SyncsUnseen(file) => _ = disk.unseen.insert(file),
+                Action::Hides(file, syncs) => disk.hide_syncs(file, syncs),
                 Action::Asks(..) | Action::AsksMapping(_) => {}
             }
             Ok(())
         });
-        None
+        matches!(action, Action::Replaces(..)).then_some(0)
     }
 
-    /// Takes note that a node's disk begins to fail.
-    pub fn begin_error(&mut self, node: u32) {
-        self.hit.retain(|(other, _)| *other != node);
+    /// Takes note that a node's disk begins to fail with this `errno`.
+    pub fn begin_error(&mut self, node: u32, error: i32) {
+        self.errors.remove(&node);
+        self.full.remove(&node);
+        self.full.extend((error == libc::ENOSPC).then_some(node));
     }
 
     /// When a call has last failed because of a node's disk.
@@ -125,7 +132,7 @@ impl Disks {
     }
 
     /// Lets a node lose writes, after its programs have been halted. Only paths below its directory that `may_suffer` change.
-    pub fn cut_power(&mut self, node: u32, may_suffer: impl Fn(&Path) -> bool) {
+    pub fn cut_power(&mut self, node: u32, may_suffer: impl FnMut(&Path) -> bool) {
         if self.all.is_none() {
             return;
         }
@@ -136,6 +143,7 @@ impl Disks {
         let losses = self
             .on(node, |disk| disk.cut_power(seed, may_suffer))
             .flatten();
+        self.on(node, Disk::restart);
         self.had_files = self.had_files.max(Some(losses.is_some()));
         let losses = losses.into_iter().flatten();
         let events = losses.map(|(path, loss)| (self.now, node, Event::Lost(path, loss)));
@@ -173,25 +181,36 @@ impl Disks {
                 .to_str()
                 .and_then(|name| name.strip_prefix(NODE_PREFIX));
             if let Some(node) = id.and_then(|id| id.parse().ok()) {
-                self.on(node, |disk| disk.flush(None, end));
+                self.on(node, |disk| disk.sync_all(end));
             }
         }
     }
 
     /// The reply to a program that is about to use a file while its node's disk fails.
-    fn fail(&mut self, node: u32, is_used: impl Fn(FileId) -> bool, size: u64) -> u64 {
-        let path = self.tree(node).and_then(|mut tree| {
-            let mut paths = tree.walk()?.paths();
-            paths.insert(".".into(), tree.root);
-            Ok(paths.into_iter().find(|(_, inode)| is_used(inode.id)))
+    fn fail(&mut self, node: u32, device: Option<u64>, numbers: &[u64], usage: Use) -> u64 {
+        let disk = match self.errors.remove(&node) {
+            Some(disk) => Ok(disk),
+            None => self
+                .tree(node)
+                .map(|tree| FailingDisk::new(tree, self.full.contains(&node))),
+        };
+        let hit = disk.and_then(|disk| {
+            self.errors
+                .entry(node)
+                .or_insert(disk)
+                .decide(device, numbers, usage)
         });
-        let Some((path, file)) = self.checked("disk_error", node, path).flatten() else {
+        let Some(Hit { path, is_first }) = self.checked("disk_error", node, hit).flatten() else {
             return UNAFFECTED;
         };
         self.failed_at.insert(node, self.now);
-        if !self.hit.insert((node, file.id)) {
+        if !is_first {
             return 0;
         }
+        let size = match usage {
+            Use::Write(start, end) => end.saturating_sub(start),
+            Use::WholeWrite(..) | Use::Sync => 0,
+        };
         let mut rng = stream(self.seed ^ self.now, &path);
         let part = (size > 1 && rng.one_in(2)).then(|| (1 + rng.below(size - 1), size));
         self.events

@@ -5,20 +5,26 @@
 //! **Context.** Programs write by stdio, `mmap` and other ways that the preload library does not see, and a file system of our
 //! own would need FUSE, and so privileges.
 //!
-//! **Decision.** A node's directory is an ordinary one, and stands for the page cache. What is on the disk is a copy in this
-//! process: a file is copied when a program syncs it, and all files every few virtual seconds. A power cut compares the two,
-//! and rewrites the directory.
+//! **Decision.** A node's directory is an ordinary one, and stands for the page cache. What is on the disk is kept in this
+//! process: a snapshot of a file is taken when a program syncs it, and of all files every few virtual seconds. Changes of names
+//! are kept in one journal. A power cut compares these with the directory, and rewrites it.
 //!
-//! **Consequence.** Only the syncs have to be seen. A write that is missed can still be lost, but not be torn at its end.
-//! Each sync costs a copy of its file, and a walk through the directory.
+//! **Consequence.** Only the syncs have to be seen. Where the reports of programs leave open whether something was synced, it
+//! is kept.
 #![forbid(unsafe_code)]
 
 mod disk;
 mod disks;
+mod errors;
+mod extents;
+mod history;
+mod inode;
 mod loss;
 mod names;
 mod restore;
+mod snapshot;
 mod tree;
+mod watcher;
 
 pub use disks::{Disks, Event};
 pub use loss::Loss;

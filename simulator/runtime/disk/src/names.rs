@@ -7,66 +7,83 @@ use std::rc::Rc;
 
 use quorate_clock::disks::FileId;
 
-use crate::tree::Inode;
+use crate::inode::Inode;
 
 /// The inodes by their paths below the node's directory. A directory precedes what it contains.
 pub(crate) type Paths = BTreeMap<PathBuf, Rc<Inode>>;
 
+/// A directory, and a name in it.
+pub(crate) type Name = (FileId, OsString);
+
 #[derive(Clone, Debug)]
 pub(crate) struct Names {
     root: FileId,
-    /// By the directory, and the name in it.
-    entries: BTreeMap<(FileId, OsString), Rc<Inode>>,
+    entries: BTreeMap<Name, Rc<Inode>>,
+    /// The same, by inode.
+    links: BTreeSet<(FileId, Name)>,
 }
 
 impl Names {
     pub(crate) fn new(root: FileId) -> Self {
-        let entries = BTreeMap::new();
-        Self { root, entries }
+        Self {
+            root,
+            entries: BTreeMap::new(),
+            links: BTreeSet::new(),
+        }
     }
 
-    pub(crate) fn insert(&mut self, directory: FileId, name: OsString, inode: Rc<Inode>) {
-        self.entries.insert((directory, name), inode);
+    pub(crate) fn all(&self) -> impl ExactSizeIterator<Item = &Name> {
+        self.entries.keys()
     }
 
-    /// Those with several names repeatedly.
-    pub(crate) fn inodes(&self) -> impl Iterator<Item = &Rc<Inode>> {
-        self.entries.values()
+    /// Gives a name to an inode or to none, and returns the one that had it.
+    pub(crate) fn set(&mut self, name: Name, inode: Option<Rc<Inode>>) -> Option<Rc<Inode>> {
+        let old = self.entries.remove(&name);
+        if let Some(old) = &old {
+            self.links.remove(&(old.id, name.clone()));
+        }
+        if let Some(inode) = inode {
+            self.links.insert((inode.id, name.clone()));
+            self.entries.insert(name, inode);
+        }
+        old
     }
 
-    pub(crate) fn contains(&self, id: FileId) -> bool {
-        id == self.root || self.inodes().any(|inode| inode.id == id)
+    fn names_of(&self, id: FileId) -> impl Iterator<Item = &Name> {
+        let from = self.links.range((id, Name::default())..);
+        from.map_while(move |(other, name)| (*other == id).then_some(name))
     }
 
-    fn entries_of(
-        &self,
-        directory: FileId,
-    ) -> impl Iterator<Item = (&(FileId, OsString), &Rc<Inode>)> {
+    fn entries_of(&self, directory: FileId) -> impl Iterator<Item = (&Name, &Rc<Inode>)> {
         let from = self.entries.range((directory, OsString::new())..);
         from.take_while(move |(name, _)| name.0 == directory)
     }
 
+    /// A path of an inode below the node's directory, if it has one.
+    pub(crate) fn path_of(&self, mut id: FileId) -> Option<PathBuf> {
+        let mut components = Vec::new();
+        // Names that were read while a program renamed directories can form a circle.
+        while id != self.root && components.len() <= self.entries.len() {
+            let (directory, name) = self.names_of(id).min_by_key(|(_, name)| name)?;
+            components.push(name);
+            id = *directory;
+        }
+        (id == self.root).then(|| components.into_iter().rev().collect())
+    }
+
     pub(crate) fn paths(&self) -> Paths {
-        let (mut paths, mut directories) = (Paths::new(), vec![(PathBuf::new(), self.root)]);
+        let mut paths = Paths::new();
+        let mut directories = vec![(PathBuf::new(), self.root)];
+        let mut visited = BTreeSet::from([self.root]);
         while let Some((above, directory)) = directories.pop() {
             for ((_, name), inode) in self.entries_of(directory) {
-                directories.push((above.join(name), inode.id));
+                if visited.insert(inode.id) {
+                    directories.push((above.join(name), inode.id));
+                }
                 paths.insert(above.join(name), Rc::clone(inode));
             }
         }
         paths
-    }
-
-    /// Takes what a sync of this inode writes from later names: its own names, and its entries if it is a directory.
-    pub(crate) fn sync(&mut self, later: &Self, id: FileId) {
-        let mut changed = vec![id];
-        for (one, other) in [(&*self, later), (later, &*self)] {
-            let entries = one.entries_of(id);
-            let differing = entries
-                .filter(|(name, inode)| other.entries.get(name).is_none_or(|it| it.id != inode.id));
-            changed.extend(differing.map(|(_, inode)| inode.id));
-        }
-        self.adopt(later, changed);
     }
 
     /// Gives these inodes the names that they have later, or none. So that no rename is half done, the same goes for the
@@ -77,13 +94,15 @@ impl Names {
             if !done.insert(id) {
                 continue;
             }
-            self.entries.retain(|_, inode| inode.id != id);
-            for (name, inode) in later.entries.iter().filter(|(_, inode)| inode.id == id) {
-                let displaced = self.entries.insert(name.clone(), Rc::clone(inode));
+            for name in Vec::from_iter(self.names_of(id).cloned()) {
+                self.set(name, None);
+            }
+            for name in later.names_of(id) {
+                let displaced = self.set(name.clone(), later.entries.get(name).cloned());
                 ids.push(name.0);
                 ids.extend(displaced.map(|other| other.id));
             }
-            if !later.contains(id) {
+            if later.names_of(id).next().is_none() {
                 ids.extend(self.entries_of(id).map(|(_, inode)| inode.id));
             }
         }

@@ -5,22 +5,26 @@
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::io::{self, Write as _};
-use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _, chown, symlink};
+use std::io::{self, Read as _, Seek as _, SeekFrom};
+use std::os::unix::fs::{FileExt as _, FileTypeExt as _, MetadataExt as _, chown, symlink};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use quorate_clock::disks::FileId;
+use rustix::fs::{FallocateFlags, XattrFlags, fallocate, getxattr, listxattr, setxattr};
 
+use crate::extents;
+use crate::inode::{Inode, Kind};
+use crate::loss::Remains;
 use crate::names::Paths;
-use crate::tree::{Inode, Kind, at};
+use crate::tree::at;
 
 /// Changes the paths from those `before` to those `after`, and gives some files other `contents`.
 pub(crate) fn restore(
     root: &Rc<Inode>,
     before: &Paths,
     after: &Paths,
-    contents: &BTreeMap<FileId, Vec<u8>>,
+    contents: &BTreeMap<FileId, Remains>,
 ) -> io::Result<()> {
     let mut present = before.clone();
     present.insert(PathBuf::new(), Rc::clone(root));
@@ -34,16 +38,17 @@ pub(crate) fn restore(
             present.remove(path);
         }
     }
+    let staying = after.iter().filter(|(path, _)| present.contains_key(*path));
+    let mut first_names = BTreeMap::from_iter(staying.map(|(path, inode)| (inode.id, path)));
     for (path, inode) in after {
         if present.contains_key(path) {
             continue;
         }
-        let mut all = after.iter();
-        let twin = all.find(|(name, other)| other.id == inode.id && present.contains_key(*name));
+        let twin = first_names.insert(inode.id, path);
         let new = in_directory(&present, path, |name| {
             remove_special(name)?;
-            match &twin {
-                Some((twin, _)) => in_directory(&present, twin, |twin| fs::hard_link(twin, name))?,
+            match twin {
+                Some(twin) => in_directory(&present, twin, |twin| fs::hard_link(twin, name))?,
                 None => create(name, inode, contents.get(&inode.id))?,
             }
             Inode::open(name)
@@ -90,17 +95,14 @@ fn remove_special(name: &Path) -> io::Result<()> {
 }
 
 /// Creates a copy of an inode, which may have no name any more.
-fn create(name: &Path, inode: &Inode, content: Option<&Vec<u8>>) -> io::Result<()> {
+fn create(name: &Path, inode: &Inode, remains: Option<&Remains>) -> io::Result<()> {
     let metadata = inode.metadata()?;
     match &inode.kind {
         Kind::Link(target) => return symlink(target, name),
         Kind::Directory => fs::create_dir(name)?,
         Kind::File => {
-            let mut file = File::create_new(name)?;
-            match content {
-                Some(content) => file.write_all(content)?,
-                None => file.write_all(&inode.copy()?)?,
-            }
+            let file = File::create_new(name)?;
+            copy_content(&inode.open_to_read()?, &file, remains)?;
             file.set_modified(metadata.modified()?)?;
         }
     }
@@ -108,5 +110,45 @@ fn create(name: &Path, inode: &Inode, content: Option<&Vec<u8>>) -> io::Result<(
     let new = new.ok_or(io::ErrorKind::NotFound)?;
     // Only root can have files of other users.
     let _ = chown(new.path(), Some(metadata.uid()), Some(metadata.gid()));
+    inode.with_access(|old| copy_attributes(old, &new.path()))?;
     fs::set_permissions(new.path(), metadata.permissions())
+}
+
+/// Holes stay holes, and reserved space stays reserved.
+fn copy_content(mut old: &File, mut new: &File, remains: Option<&Remains>) -> io::Result<()> {
+    let metadata = old.metadata()?;
+    let len = remains.map_or(metadata.len(), |remains| remains.len);
+    new.set_len(len)?;
+    let reserved = extents::reserved_end(old)?.min(metadata.blocks() * 512);
+    // Without the space, the file is still whole.
+    let _ = fallocate(new, FallocateFlags::KEEP_SIZE, 0, reserved);
+    for extent in extents::data(old, 0..len)? {
+        old.seek(SeekFrom::Start(extent.start))?;
+        new.seek(SeekFrom::Start(extent.start))?;
+        io::copy(&mut old.take(extent.end - extent.start), &mut new)?;
+    }
+    let mut sectors = remains.iter().flat_map(|remains| &remains.old_sectors);
+    sectors.try_for_each(|sector| new.write_all_at(&sector.old, sector.offset))
+}
+
+/// Copies the extended attributes, among them the access control lists.
+fn copy_attributes(old: &Path, new: &Path) -> io::Result<()> {
+    /// The kernel's limit for a list of names, and for a value.
+    const LONGEST: usize = 65_536;
+
+    let mut names = vec![0_u8; LONGEST];
+    let len = listxattr(old, &mut names[..]).unwrap_or(0);
+    for name in names[..len]
+        .split(|byte| *byte == 0)
+        .filter(|name| !name.is_empty())
+    {
+        let mut value = vec![0_u8; LONGEST];
+        let len = getxattr(old, name, &mut value[..])?;
+        let result = setxattr(new, name, &value[..len], XattrFlags::empty());
+        // A security module labels a new file by itself.
+        if !name.starts_with(b"security.") {
+            result?;
+        }
+    }
+    Ok(())
 }

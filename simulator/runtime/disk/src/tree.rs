@@ -1,129 +1,46 @@
 //! Reads a node's directory, without leaving it by a link or a mount.
 
-use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File, Metadata, Permissions};
-use std::io::{self, Read as _};
-use std::os::fd::AsRawFd as _;
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
+use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::rc::{Rc, Weak};
 
 use quorate_clock::disks::FileId;
 
-use crate::names::Names;
+use crate::inode::{Inode, Kind, id_of};
+use crate::names::{Name, Names};
+use crate::watcher::Watcher;
 
-/// The most bytes in the files of one node. There can be seven copies of each.
-const CAPACITY: u64 = 256 << 20;
-
-/// The content of a file, which copies share while it does not change.
-pub(crate) type Content = Rc<Vec<u8>>;
-
-/// A file, directory or symbolic link. It is kept open, so that its number is not reused.
-#[derive(Debug)]
-pub(crate) struct Inode {
-    pub(crate) id: FileId,
-    pub(crate) kind: Kind,
-    handle: File,
-    /// What the disk has of a file, and the serial number of the flush that has written it.
-    pub(crate) durable: RefCell<(u64, Content)>,
-    last_copy: RefCell<Weak<Vec<u8>>>,
-}
-
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
-    File,
-    Directory,
-    Link(PathBuf),
-}
-
-impl Inode {
-    /// `None` for sockets, FIFOs and devices, which have no content to lose.
-    pub(crate) fn open(path: &Path) -> io::Result<Option<Self>> {
-        let flags = libc::O_PATH | libc::O_NOFOLLOW;
-        let handle = File::options().read(true).custom_flags(flags).open(path)?;
-        let metadata = handle.metadata()?;
-        let kind = match metadata.mode() & libc::S_IFMT {
-            libc::S_IFREG => Kind::File,
-            libc::S_IFDIR => Kind::Directory,
-            libc::S_IFLNK => Kind::Link(fs::read_link(path)?),
-            _ => return Ok(None),
-        };
-        Ok(Some(Self {
-            id: id_of(&metadata),
-            kind,
-            handle,
-            durable: RefCell::default(),
-            last_copy: RefCell::default(),
-        }))
-    }
-
-    /// A path that leads to it whatever its names are.
-    pub(crate) fn path(&self) -> PathBuf {
-        format!("/proc/self/fd/{}", self.handle.as_raw_fd()).into()
-    }
-
-    pub(crate) fn metadata(&self) -> io::Result<Metadata> {
-        self.handle.metadata()
-    }
-
-    /// Calls `act`, and once more with the owner's permissions if a program has taken them away.
-    pub(crate) fn with_access<R>(&self, act: impl Fn(&Path) -> io::Result<R>) -> io::Result<R> {
-        let path = self.path();
-        match act(&path) {
-            Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
-                let before = self.metadata()?.permissions();
-                fs::set_permissions(&path, Permissions::from_mode(before.mode() | 0o700))?;
-                let result = act(&path);
-                fs::set_permissions(&path, before)?;
-                result
-            }
-            result => result,
-        }
-    }
-
-    /// The present content of a file.
-    pub(crate) fn copy(&self) -> io::Result<Content> {
-        let size = self.metadata()?.len().min(CAPACITY);
-        let mut bytes = Vec::with_capacity(size as usize);
-        let file = self.with_access(|path| File::open(path))?;
-        file.take(size).read_to_end(&mut bytes)?;
-        let last = self.last_copy.borrow().upgrade();
-        let content = last.filter(|last| **last == bytes);
-        let content = content.unwrap_or_else(|| Rc::new(bytes));
-        self.last_copy.replace(Rc::downgrade(&content));
-        Ok(content)
-    }
-
-    /// Tells mounts apart, also two of one file system if the kernel shows that.
-    fn mount(&self) -> u64 {
-        let info = fs::read_to_string(format!("/proc/self/fdinfo/{}", self.handle.as_raw_fd()));
-        let info = info.unwrap_or_default();
-        let id = info.lines().find_map(|line| line.strip_prefix("mnt_id:"));
-        id.and_then(|id| id.trim().parse().ok())
-            .unwrap_or(self.id.0)
-    }
-}
-
-fn id_of(metadata: &Metadata) -> FileId {
-    (metadata.dev(), metadata.ino())
-}
+/// The number of names from which a tree is watched. A user has few instances of inotify, and closing one takes milliseconds.
+const MANY_NAMES: usize = 64;
 
 /// A node's directory.
 #[derive(Debug)]
 pub(crate) struct Tree {
     pub(crate) root: Rc<Inode>,
+    pub(crate) names: Names,
     mount: u64,
     /// The directories below it that are in memory on a real machine.
     volatile: Vec<PathBuf>,
-    /// The mount points that the last walk has found.
+    /// The mount points that were found.
     pub(crate) mounts: Vec<PathBuf>,
+    /// The inodes with a name, now or in the journal.
     known: BTreeMap<FileId, Weak<Inode>>,
-    /// Files that were synced while they had no name in the tree, as one of `O_TMPFILE` is.
-    pub(crate) synced_elsewhere: BTreeSet<FileId>,
-    /// The bytes in all files at the last walk, and the largest file.
-    size: u64,
-    largest: (u64, PathBuf),
+    /// The devices of these. An overlay file system has several.
+    pub(crate) devices: BTreeSet<u64>,
+    /// The directories whose entries have been read.
+    listed: BTreeMap<FileId, (PathBuf, Rc<Inode>)>,
+    watcher: Option<Watcher>,
+    has_tried_watching: bool,
+}
+
+/// What has changed since the directory was last read.
+#[derive(Debug, Default)]
+pub(crate) struct News {
+    /// Each with the inode that it named before.
+    pub(crate) names: Vec<(Name, Option<Rc<Inode>>)>,
+    pub(crate) files: Vec<Rc<Inode>>,
 }
 
 impl Tree {
@@ -131,98 +48,128 @@ impl Tree {
         let root = Inode::open(directory)?.filter(|root| root.kind == Kind::Directory);
         let root = Rc::new(root.ok_or(io::ErrorKind::NotADirectory)?);
         Ok(Self {
+            names: Names::new(root.id),
             mount: root.mount(),
-            root,
             volatile,
             mounts: Vec::new(),
-            known: BTreeMap::new(),
-            synced_elsewhere: BTreeSet::new(),
-            size: 0,
-            largest: Default::default(),
+            known: BTreeMap::from([(root.id, Rc::downgrade(&root))]),
+            devices: BTreeSet::new(),
+            listed: BTreeMap::new(),
+            watcher: None,
+            has_tried_watching: false,
+            root,
         })
     }
 
-    /// As [`Self::walk`], if the files can be copied.
-    pub(crate) fn names(&mut self) -> io::Result<Names> {
-        let names = self.walk()?;
-        if self.size <= CAPACITY {
-            return Ok(names);
-        }
-        let [all, own] = [self.size, self.largest.0].map(|size| size.div_ceil(1 << 20));
-        Err(io::Error::other(format!(
-            "{} is too large to copy: it has {own} MiB, and all files of the node have {all} MiB; the limit is {} MiB",
-            self.largest.1.display(),
-            CAPACITY >> 20
-        )))
+    pub(crate) fn inode(&self, id: FileId) -> Option<Rc<Inode>> {
+        self.known.get(&id)?.upgrade()
     }
 
-    /// The present names.
-    pub(crate) fn walk(&mut self) -> io::Result<Names> {
-        self.known.retain(|_, inode| inode.strong_count() > 0);
-        (self.size, self.largest, self.mounts) = Default::default();
-        let mut names = Names::new(self.root.id);
-        let mut visited = BTreeSet::from([self.root.id]);
-        let mut directories = vec![(PathBuf::new(), Rc::clone(&self.root))];
-        while let Some((above, directory)) = directories.pop() {
-            let list = |path: &Path| fs::read_dir(path)?.collect::<io::Result<Vec<_>>>();
-            for entry in directory.with_access(list).map_err(at(&above))? {
-                let (name, path) = (entry.file_name(), above.join(entry.file_name()));
-                if self.volatile.contains(&path) {
-                    continue;
-                }
-                let inode = match self.look_up(&directory, &entry, &path) {
-                    // A program that time does not wait for may remove it meanwhile.
-                    Err(error) if error.kind() == io::ErrorKind::NotFound => None,
-                    found => found.map_err(at(&path))?,
-                };
-                match inode {
-                    Some(inode) if inode.kind != Kind::Directory => {
-                        names.insert(directory.id, name, inode);
-                    }
-                    // Only a mount gives a directory a second name.
-                    Some(inode) if visited.insert(inode.id) => {
-                        directories.push((path, Rc::clone(&inode)));
-                        names.insert(directory.id, name, inode);
-                    }
-                    _ => {}
-                }
-            }
+    pub(crate) fn inodes(&self) -> impl Iterator<Item = Rc<Inode>> {
+        self.known.values().filter_map(Weak::upgrade)
+    }
+
+    /// Reads the names that have changed, or all if those are not known.
+    pub(crate) fn read_changes(&mut self) -> io::Result<News> {
+        match self.watcher.as_mut().and_then(Watcher::take_changes) {
+            Some(changed) => self.read(changed.into_iter().collect(), BTreeSet::new()),
+            None => self.read_all(),
         }
-        Ok(names)
+    }
+
+    pub(crate) fn read_all(&mut self) -> io::Result<News> {
+        if self.names.all().len() > MANY_NAMES
+            && !std::mem::replace(&mut self.has_tried_watching, true)
+        {
+            self.watcher = Watcher::new().ok();
+        }
+        self.listed.clear();
+        self.mounts.clear();
+        self.known.retain(|_, inode| inode.strong_count() > 0);
+        let first = self.list(PathBuf::new(), Rc::clone(&self.root))?;
+        self.read(first, self.names.all().cloned().collect())
+    }
+
+    /// Looks up these names and those in new directories. The `doubtful` names are removed unless they are among them.
+    fn read(&mut self, mut names: Vec<Name>, mut doubtful: BTreeSet<Name>) -> io::Result<News> {
+        let mut news = News::default();
+        while let Some(name) = names.pop() {
+            let Some((above, directory)) = self.listed.get(&name.0).cloned() else {
+                continue;
+            };
+            let path = above.join(&name.1);
+            let inode = match self.look_up(&directory, &name, &path, &mut news) {
+                Err(error) if error.kind() == io::ErrorKind::NotFound => None,
+                found => found.map_err(at(&path))?,
+            };
+            let is_unlisted =
+                |it: &Rc<Inode>| it.kind == Kind::Directory && !self.listed.contains_key(&it.id);
+            if let Some(directory) = inode.clone().filter(is_unlisted) {
+                names.extend(self.list(path, directory)?);
+            }
+            doubtful.remove(&name);
+            self.set(name, inode, &mut news);
+        }
+        doubtful
+            .into_iter()
+            .for_each(|name| self.set(name, None, &mut news));
+        Ok(news)
+    }
+
+    fn set(&mut self, name: Name, inode: Option<Rc<Inode>>, news: &mut News) {
+        let id = inode.as_ref().map(|inode| inode.id);
+        let old = self.names.set(name.clone(), inode);
+        if old.as_ref().map(|old| old.id) != id {
+            news.names.push((name, old));
+        }
+    }
+
+    fn list(&mut self, path: PathBuf, directory: Rc<Inode>) -> io::Result<Vec<Name>> {
+        self.watcher
+            .take_if(|watcher| watcher.watch(&directory).is_err());
+        let name = |entry: io::Result<fs::DirEntry>| Ok((directory.id, entry?.file_name()));
+        let names = directory
+            .with_access(|path| fs::read_dir(path)?.map(name).collect())
+            .map_err(at(&path));
+        self.listed.insert(directory.id, (path, directory));
+        names
     }
 
     fn look_up(
         &mut self,
         directory: &Inode,
-        entry: &fs::DirEntry,
+        (_, name): &Name,
         path: &Path,
+        news: &mut News,
     ) -> io::Result<Option<Rc<Inode>>> {
-        let metadata = directory.with_access(|_| entry.metadata())?;
-        let mut inode = self.known.get(&id_of(&metadata)).and_then(Weak::upgrade);
-        if inode.is_none() {
-            let new = directory.with_access(|path| Inode::open(&path.join(entry.file_name())))?;
-            let Some(new) = new else {
-                return Ok(None);
-            };
-            if new.mount() != self.mount {
-                self.mounts.push(path.to_owned());
-                return Ok(None);
-            }
-            // The content of a file that comes from outside may be of any age.
-            let is_old = self.synced_elsewhere.remove(&new.id) || metadata.nlink() > 1;
-            if new.kind == Kind::File && is_old {
-                new.durable.replace((0, new.copy()?));
-            }
-            let new = inode.insert(Rc::new(new));
-            self.known.insert(new.id, Rc::downgrade(new));
+        if self.volatile.iter().any(|volatile| volatile == path) {
+            return Ok(None);
         }
-        if metadata.is_file() {
-            self.size = self.size.saturating_add(metadata.len());
-            if metadata.len() > self.largest.0 {
-                self.largest = (metadata.len(), path.to_owned());
-            }
+        let metadata =
+            directory.with_access(|directory| directory.join(name).symlink_metadata())?;
+        // A known directory may be mounted here.
+        if let Some(known) = self
+            .inode(id_of(&metadata))
+            .filter(|known| known.kind != Kind::Directory)
+        {
+            return Ok(Some(known));
         }
-        Ok(inode)
+        let Some(new) = directory.with_access(|directory| Inode::open(&directory.join(name)))?
+        else {
+            return Ok(None);
+        };
+        if new.mount() != self.mount {
+            self.mounts.push(path.to_owned());
+            return Ok(None);
+        }
+        Ok(Some(self.inode(new.id).unwrap_or_else(|| {
+            let new = Rc::new(new);
+            self.known.insert(new.id, Rc::downgrade(&new));
+            self.devices.insert(new.id.0);
+            news.files
+                .extend((new.kind == Kind::File).then(|| Rc::clone(&new)));
+            new
+        })))
     }
 }
 

@@ -3,8 +3,8 @@
 use libc::{c_int, c_long, timer_t};
 
 use crate::descriptors::close;
-use crate::files::disk::Disk;
-use crate::files::{syncs, writes};
+use crate::files::disk::{Disk, StoredFile};
+use crate::files::{lengths, open, syncs, writes};
 use crate::locking::{futex, locks};
 use crate::processes::exec::completed;
 use crate::processes::not_preloaded::examine;
@@ -197,13 +197,36 @@ fn of_descriptor(
 /// # Safety
 ///
 /// As for the system call.
-unsafe fn of_disk(number: c_long, [a, b, c, d, ..]: [usize; 6]) -> Option<c_long> {
-    let is_stored = || Disk::with_file(a as c_int).is_some();
+unsafe fn of_disk(number: c_long, arguments: [usize; 6]) -> Option<c_long> {
+    let [a, b, c, d, _, f] = arguments;
+    let may_write = |flags: usize| {
+        flags as c_int & libc::O_ACCMODE != libc::O_RDONLY && Disk::current().is_some()
+    };
+    let is_stored = || StoredFile::of(a as c_int).is_some();
     // SAFETY: the arguments of a call that is known have its types.
     Some(unsafe {
         match number {
             libc::SYS_write if is_stored() => call!(writes::write(a, b, c)),
             libc::SYS_pwrite64 if is_stored() => call!(writes::pwrite(a, b, c, d)),
+            libc::SYS_writev if is_stored() => call!(writes::writev(a, b, c)),
+            libc::SYS_pwritev if is_stored() => call!(writes::pwritev(a, b, c, d)),
+            libc::SYS_pwritev2 if is_stored() => call!(writes::pwritev2(a, b, c, d, f)),
+            libc::SYS_ftruncate if is_stored() => call!(lengths::ftruncate(a, b)),
+            libc::SYS_fallocate if is_stored() => call!(lengths::fallocate(a, b, c, d)),
+            libc::SYS_truncate if Disk::current().is_some() => call!(lengths::truncate(a, b)),
+            #[cfg(target_arch = "x86_64")]
+            libc::SYS_open if may_write(b) => call!(open::open(a, b, c)),
+            libc::SYS_openat if may_write(c) => call!(open::openat(a, b, c, d)),
+            libc::SYS_openat2 if Disk::current().is_some() => {
+                let flags = *(c as *const u64).as_ref()? as c_int;
+                open::before_opening(a as _, b as _, flags);
+                open::after_opening(kernel(number, arguments) as c_int, flags).into()
+            }
+            libc::SYS_io_submit if Disk::current().is_some() => {
+                let taken = kernel(number, arguments);
+                syncs::after_submitting(c as _, taken.max(0) as usize);
+                taken
+            }
             libc::SYS_fsync if is_stored() => call!(syncs::fsync(a)),
             libc::SYS_fdatasync if is_stored() => call!(syncs::fdatasync(a)),
             libc::SYS_syncfs if is_stored() => call!(syncs::syncfs(a)),

@@ -41,7 +41,7 @@ impl<'a> NodeHardware<'a> {
         let (machine, now) = (self.0.page.machine(node)?, self.0.page.now());
         let end = now.saturating_add(nanoseconds(time));
         machine.error.store(error, Release);
-        self.0.disks.begin_error(node);
+        self.0.disks.begin_error(node, error);
         Ok(machine.error_end.swap(end, Release) > now)
     }
 
@@ -54,7 +54,11 @@ impl<'a> NodeHardware<'a> {
     }
 
     /// See [`Disks::cut_power`].
-    pub fn cut_power(&mut self, node: u32, may_suffer: impl Fn(&Path) -> bool) -> io::Result<()> {
+    pub fn cut_power(
+        &mut self,
+        node: u32,
+        may_suffer: impl FnMut(&Path) -> bool,
+    ) -> io::Result<()> {
         self.0.serve()?;
         self.0.disks.cut_power(node, may_suffer);
         Ok(())

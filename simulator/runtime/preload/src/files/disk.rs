@@ -2,8 +2,10 @@
 
 use std::sync::atomic::Ordering::Acquire;
 
-use libc::c_int;
-use quorate_clock::disks::{Action, FileId, Request, UNAFFECTED};
+use libc::{c_char, c_int};
+use quorate_clock::disks::{
+    Action, Change, FileId, HiddenSyncs, Request, SMALL_FILE, UNAFFECTED, Use,
+};
 use quorate_clock::waits::Kind;
 
 use crate::processes::environment;
@@ -11,7 +13,8 @@ use crate::scheduling::connection::{self, Connection};
 use crate::scheduling::turns;
 use crate::scheduling::wait::Wait;
 use crate::sockets::node_socket::{close, status};
-use crate::support::errno::{errno, set_errno};
+use crate::support::errno::{errno, keeping_errno, set_errno};
+use crate::syscall::direct;
 use crate::time::clock::Clock;
 use crate::timers::timer_requests::{atomically, exchange};
 
@@ -37,15 +40,6 @@ impl Disk {
         Some(disk)
     }
 
-    /// As [`Self::current`], if a descriptor is a file or a directory.
-    pub(crate) fn with_file(fd: c_int) -> Option<(Self, FileId)> {
-        let (disk, reason) = (Self::current()?, errno());
-        let status = status(fd);
-        set_errno(reason);
-        let is_stored = matches!(status.st_mode & libc::S_IFMT, libc::S_IFREG | libc::S_IFDIR);
-        is_stored.then_some((disk, (status.st_dev, status.st_ino)))
-    }
-
     pub(crate) fn loses_writes(self) -> bool {
         self.0.sync_time() != 0
     }
@@ -58,21 +52,17 @@ impl Disk {
     /// What happens to the call that an action asks about; `None` if it is made as it is.
     pub(crate) fn refusal(self, action: Action) -> Option<Refusal> {
         let error = self.error()?;
-        let reply = atomically(|| {
-            let socket = connection::open(self.0)?;
-            let reply = exchange(socket, &Request(environment::node(), action).to_bytes());
-            close(socket);
-            reply
-        });
-        let part = reply
-            .map(u64::from_le_bytes)
-            .filter(|part| *part != UNAFFECTED)? as usize;
+        let part = self.ask(action).filter(|part| *part != UNAFFECTED)? as usize;
         Some(Refusal { error, part })
     }
 
-    /// The `errno` of a call that changes a file as a whole, if it fails.
-    pub(crate) fn error_of(self, file: FileId) -> Option<c_int> {
-        Some(self.refusal(Action::Asks(file, 0))?.error)
+    fn ask(self, action: Action) -> Option<u64> {
+        atomically(|| {
+            let socket = connection::open(self.0)?;
+            let reply = exchange(socket, &Request(environment::node(), action).to_bytes());
+            close(socket);
+            reply.map(u64::from_le_bytes)
+        })
     }
 
     /// Reports an action, if power cuts lose writes.
@@ -95,5 +85,64 @@ impl Disk {
         let wait = Wait::new(self.0, Kind::Parked, call, end);
         wait.uninterruptible().sleep();
         set_errno(reason);
+    }
+}
+
+/// A file or a directory before a call, while the simulation has to know of calls. Its functions keep `errno`.
+#[derive(Clone, Copy)]
+pub(crate) struct StoredFile {
+    pub(crate) disk: Disk,
+    pub(crate) id: FileId,
+    pub(crate) len: u64,
+}
+
+impl StoredFile {
+    pub(crate) fn of(fd: c_int) -> Option<Self> {
+        let disk = Disk::current()?;
+        let status = keeping_errno(|| status(fd));
+        let is_stored = matches!(status.st_mode & libc::S_IFMT, libc::S_IFREG | libc::S_IFDIR);
+        is_stored.then_some(Self {
+            disk,
+            id: (status.st_dev, status.st_ino),
+            len: status.st_size as u64,
+        })
+    }
+
+    pub(crate) fn at(directory: c_int, path: *const c_char) -> Option<Self> {
+        Disk::current()?;
+        // SAFETY: the kernel checks the path.
+        let fd = keeping_errno(|| unsafe {
+            direct!(SYS_openat(directory, path, libc::O_PATH | libc::O_CLOEXEC))
+        });
+        let file = Self::of(fd);
+        close(fd);
+        file
+    }
+
+    /// The `errno` of a call, if the disk lets it fail.
+    pub(crate) fn error_of(self, usage: Use) -> Option<c_int> {
+        Some(self.disk.refusal(Action::Asks(self.id, usage))?.error)
+    }
+
+    /// Lets the simulation save what a call is about to [replace](Action::Replaces).
+    pub(crate) fn before_change(self, start: u64, end: u64) {
+        if self.len == 0 {
+            // The C library may have created or emptied it unseen, as in `mkstemp`.
+            self.report(Change::Resized(0, 0));
+        } else if self.len > SMALL_FILE && start < self.len && self.disk.loses_writes() {
+            self.disk.ask(Action::Replaces(self.id, start, end));
+        }
+    }
+
+    pub(crate) fn report(self, change: Change) {
+        self.disk.tell(Action::Changed(self.id, change));
+    }
+
+    pub(crate) fn hide(self, syncs: HiddenSyncs) {
+        self.disk.tell(Action::Hides(self.id, syncs));
+    }
+
+    pub(crate) fn sync(self, call: &'static str) {
+        self.disk.sync(call, |end| Action::Syncs(self.id, end));
     }
 }

@@ -1,11 +1,12 @@
-//! `open` and `fopen`, for the files whose data this library changes: `/proc/uptime`, `/proc/loadavg` and devices of random numbers.
+//! `open` and `fopen`, for the node's disk, and for the files whose data this library changes: `/proc/uptime`, `/proc/loadavg` and devices of random numbers.
 
 use std::ffi::CStr;
 use std::io::Write as _;
 
 use libc::{FILE, c_char, c_int, mode_t};
+use quorate_clock::disks::{Change, HiddenSyncs};
 
-use crate::files::writes::after_creating;
+use crate::files::disk::StoredFile;
 use crate::randomness::random;
 use crate::scheduling::turns;
 use crate::sockets::node_socket;
@@ -14,6 +15,27 @@ use crate::support::errno::{errno, fail, set_errno};
 use crate::support::original::interpose;
 use crate::time::clock::Epoch;
 use crate::time::clock_gettime;
+
+/// Lets the simulation save a file that a call is about to empty.
+pub(crate) fn before_opening(directory: c_int, path: *const c_char, flags: c_int) {
+    if flags & libc::O_TRUNC != 0 {
+        StoredFile::at(directory, path).inspect(|file| file.before_change(0, u64::MAX));
+    }
+}
+
+/// Reports a file that a call may have created or emptied, or whose writes sync. Returns the descriptor.
+pub(crate) fn after_opening(fd: c_int, flags: c_int) -> c_int {
+    let is_of_interest = flags & (libc::O_CREAT | libc::O_TRUNC | libc::O_DSYNC) != 0;
+    if let Some(file) = is_of_interest.then(|| StoredFile::of(fd)).flatten() {
+        if file.len == 0 {
+            file.report(Change::Resized(0, 0));
+        }
+        if flags & libc::O_DSYNC != 0 {
+            file.hide(HiddenSyncs::OfUnreportedWrites);
+        }
+    }
+    fd
+}
 
 /// Replaces a new descriptor of such a file in `/proc` by one with the text of this moment. Returns the descriptor.
 ///
@@ -87,9 +109,10 @@ macro_rules! interpose_opens {
         interpose! {
             missing fail(libc::ENOSYS);
             $(fn $name($($dir: c_int,)? path: *const c_char, flags: c_int $(; ... $mode: mode_t)?) -> c_int {
+                before_opening([$($dir,)? libc::AT_FDCWD][0], path, flags);
                 // SAFETY: the caller's own arguments.
                 let fd = unsafe { opened(path, $name::original()?($($dir,)? path, flags $(, $mode)?)) };
-                Some(if flags & (libc::O_CREAT | libc::O_TRUNC) == 0 { fd } else { after_creating(fd) })
+                Some(after_opening(fd, flags))
             })*
         }
     };
@@ -100,18 +123,51 @@ interpose_opens! {
     __open_2(;) __open64_2(;) __openat_2(dir;) __openat64_2(dir;)
 }
 
+/// Each has a second name for large files. Both are equal on 64-bit CPUs.
+macro_rules! interpose_creations {
+    ($($creat:ident $mkostemp:ident $mkostemps:ident;)*) => {$(
+        interpose! {
+            missing fail(libc::ENOSYS);
+
+            fn $creat(path: *const c_char, mode: mode_t) -> c_int {
+                // SAFETY: the caller's own arguments.
+                Some(unsafe { open(path, libc::O_CREAT | libc::O_WRONLY | libc::O_TRUNC, mode) })
+            }
+
+            fn $mkostemp(pattern: *mut c_char, flags: c_int) -> c_int {
+                // SAFETY: the caller's own arguments.
+                Some(after_opening(unsafe { $mkostemp::original()?(pattern, flags) }, flags))
+            }
+
+            fn $mkostemps(pattern: *mut c_char, suffix: c_int, flags: c_int) -> c_int {
+                // SAFETY: the caller's own arguments.
+                Some(after_opening(unsafe { $mkostemps::original()?(pattern, suffix, flags) }, flags))
+            }
+        }
+    )*};
+}
+
+interpose_creations! {
+    creat mkostemp mkostemps;
+    creat64 mkostemp64 mkostemps64;
+}
+
 interpose! {
     missing std::ptr::null_mut::<FILE>();
 
     fn fopen(path: *const c_char, mode: *const c_char) -> *mut FILE {
         // SAFETY: the caller's own arguments, and the stream that they have opened.
         unsafe {
+            let flags = match *mode as u8 {
+                b'w' => libc::O_TRUNC,
+                b'a' => libc::O_CREAT,
+                _ => 0,
+            };
+            before_opening(libc::AT_FDCWD, path, flags);
             let stream = fopen::original()?(path, mode);
             if !stream.is_null() {
                 random::after_fopen(opened(path, libc::fileno(stream)), stream);
-                if *mode as u8 != b'r' {
-                    after_creating(libc::fileno(stream));
-                }
+                after_opening(libc::fileno(stream), flags);
             }
             Some(stream)
         }

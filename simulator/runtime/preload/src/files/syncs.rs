@@ -1,46 +1,80 @@
 //! `fsync` and the other functions that make writes last through a power cut.
 
 use libc::{FILE, aiocb, c_char, c_int, c_void, size_t};
-use quorate_clock::disks::Action;
+use quorate_clock::disks::{Action, HiddenSyncs, Use};
 
-use crate::files::disk::Disk;
-use crate::support::errno::fail;
+use crate::files::disk::{Disk, StoredFile};
+use crate::files::open::after_opening;
+use crate::support::errno::{fail, keeping_errno};
 use crate::support::original::interpose;
 
 fn sync_file(call: &'static str, fd: c_int, original: impl FnOnce() -> c_int) -> Option<c_int> {
-    let (disk, file) = Disk::with_file(fd)?;
-    let result = disk.error_of(file).map_or_else(original, fail);
+    let file = StoredFile::of(fd)?;
+    let result = file.error_of(Use::Sync).map_or_else(original, fail);
     if result == 0 && call == "syncfs" {
-        disk.sync(call, Action::SyncsAll);
+        file.disk.sync(call, Action::SyncsAll);
     } else if result == 0 {
-        disk.sync(call, |end| Action::Syncs(file, end));
+        file.sync(call);
     }
     Some(result)
 }
 
-/// Spares a file that the C library is going to sync by itself. Returns `None`, so that the original is called.
+/// Spares a file that is going to be synced in the background. Returns `None`, so that the original is called.
 fn spare<R>(fd: c_int) -> Option<R> {
-    let (disk, file) = Disk::with_file(fd)?;
-    disk.tell(Action::SyncsUnseen(file));
+    StoredFile::of(fd)?.hide(HiddenSyncs::OfAll);
     None
+}
+
+/// The beginning of the kernel's `struct iocb`.
+#[repr(C)]
+pub(crate) struct IoRequest {
+    data: u64,
+    /// The flags of `pwritev2` are in the upper half.
+    key_and_flags: u64,
+    operation: u16,
+    priority: i16,
+    fd: c_int,
+}
+
+/// Follows an `io_submit` that has taken this many requests.
+///
+/// # Safety
+///
+/// As for the system call.
+pub(crate) unsafe fn after_submitting(requests: *const *const IoRequest, count: usize) {
+    /// `IOCB_CMD_FSYNC` and `IOCB_CMD_FDSYNC`.
+    const SYNCS: [u16; 2] = [2, 3];
+
+    for at in 0..count {
+        // SAFETY: the kernel has just read it.
+        let request = unsafe { &**requests.add(at) };
+        let flags = (request.key_and_flags >> 32) as c_int;
+        if SYNCS.contains(&request.operation) || flags & (libc::RWF_SYNC | libc::RWF_DSYNC) != 0 {
+            spare::<()>(request.fd);
+        }
+    }
+}
+
+/// The flags with which a descriptor was opened; 0 if it is closed.
+pub(crate) fn flags_of(fd: c_int) -> c_int {
+    // SAFETY: no pointers.
+    keeping_errno(|| unsafe { libc::fcntl(fd, libc::F_GETFL) }).max(0)
 }
 
 /// Whether each write to a descriptor syncs.
 pub(crate) fn is_synchronous(fd: c_int) -> bool {
-    // SAFETY: no pointers.
-    let flags = unsafe { libc::fcntl(fd, libc::F_GETFL) };
-    flags >= 0 && flags & libc::O_DSYNC != 0
+    flags_of(fd) & libc::O_DSYNC != 0
 }
 
-/// A shell may have made such a descriptor the stream of a program.
+/// A shell without this library may have opened the streams of a program with `O_SYNC`.
 #[used]
 #[unsafe(link_section = ".init_array")]
-static SPARE_STREAMS: extern "C" fn() = spare_streams;
+static EXAMINE_STREAMS: extern "C" fn() = examine_streams;
 
-extern "C" fn spare_streams() {
+extern "C" fn examine_streams() {
     for fd in [libc::STDOUT_FILENO, libc::STDERR_FILENO] {
         if Disk::current().is_some() && is_synchronous(fd) {
-            spare::<()>(fd);
+            after_opening(fd, libc::O_DSYNC);
         }
     }
 }
@@ -103,6 +137,7 @@ interpose! {
 
     fn fdopen(fd: c_int, mode: *const c_char) -> *mut FILE {
         Disk::current()?;
-        is_synchronous(fd).then(|| spare(fd))?
+        after_opening(fd, libc::O_CREAT | flags_of(fd));
+        None
     }
 }

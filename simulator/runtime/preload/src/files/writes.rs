@@ -1,16 +1,15 @@
-//! The functions that write to files or truncate them.
+//! The functions that write to files.
 //!
 //! stdio writes by the C library's own calls. Of those, only the ones that `fflush` and `fclose` make can be seen.
 
-use libc::{FILE, c_char, c_int, c_uint, c_void, iovec, mode_t, off_t, size_t, ssize_t};
-use quorate_clock::disks::Action;
+use libc::{FILE, c_int, c_uint, c_void, iovec, off_t, size_t, ssize_t};
+use quorate_clock::disks::{Action, Change, Use};
 
 use crate::descriptors::close::before_closing;
-use crate::files::disk::Disk;
-use crate::files::syncs::is_synchronous;
-use crate::sockets::node_socket::status;
+use crate::files::disk::{Disk, StoredFile};
+use crate::files::syncs::flags_of;
 use crate::sockets::socket_timeouts::{Direction, part_of, transfer_parts};
-use crate::support::errno::{errno, fail, keeping_errno, set_errno};
+use crate::support::errno::{errno, fail, keeping_errno};
 use crate::support::original::interpose;
 use crate::syscall::kernel;
 use crate::waits::unannounced;
@@ -29,10 +28,12 @@ pub(crate) struct Write {
     fd: c_int,
     /// The data of which a failing disk may take a part.
     first: (*const c_void, size_t),
+    /// The most bytes that it writes.
+    size: size_t,
     /// Negative for the position of the descriptor.
     offset: off_t,
-    /// Whether the call has a flag like `O_DSYNC`.
-    syncs: bool,
+    /// The flags of `pwritev2`.
+    flags: c_int,
 }
 
 impl Write {
@@ -41,7 +42,8 @@ impl Write {
             fd,
             first: (buffer, size),
             offset: -1,
-            syncs: false,
+            size,
+            flags: 0,
         }
     }
 
@@ -49,22 +51,33 @@ impl Write {
     ///
     /// As for `writev`.
     pub(crate) unsafe fn of_parts(fd: c_int, parts: *const iovec, count: c_int) -> Self {
+        if parts.is_null() || !(1..=libc::UIO_MAXIOV).contains(&count) {
+            return Self::new(fd, std::ptr::null(), 0);
+        }
         // SAFETY: by the contract.
-        match unsafe { parts.as_ref() } {
-            Some(first) if count > 0 => Self::new(fd, first.iov_base, first.iov_len),
-            _ => Self::new(fd, std::ptr::null(), 0),
+        let parts = unsafe { std::slice::from_raw_parts(parts, count as usize) };
+        let size = parts
+            .iter()
+            .map(|part| part.iov_len)
+            .fold(0, size_t::saturating_add);
+        Self {
+            size,
+            ..Self::new(fd, parts[0].iov_base, parts[0].iov_len)
         }
     }
 
-    /// A call whose data is in another descriptor.
+    /// A call whose data is in another descriptor, or in a stream.
     ///
     /// # Safety
     ///
     /// `offset` is null or valid.
-    unsafe fn copying(fd: c_int, offset: *const off_t) -> Self {
+    unsafe fn copying(fd: c_int, offset: *const off_t, size: size_t) -> Self {
         // SAFETY: by the contract.
         let offset = unsafe { offset.as_ref() }.copied().unwrap_or(-1);
-        Self::new(fd, std::ptr::null(), 0).at(offset)
+        Self {
+            size,
+            ..Self::new(fd, std::ptr::null(), 0).at(offset)
+        }
     }
 
     fn at(self, offset: off_t) -> Self {
@@ -73,8 +86,20 @@ impl Write {
 
     /// Makes the call by `original`; `None` if the simulation need not know of it.
     pub(crate) fn make(self, original: impl FnOnce() -> ssize_t) -> Option<ssize_t> {
-        let (disk, file) = Disk::with_file(self.fd)?;
-        let result = match disk.refusal(Action::Asks(file, self.first.1 as u64)) {
+        let file = StoredFile::of(self.fd)?;
+        let flags = flags_of(self.fd);
+        let start = match u64::try_from(self.offset) {
+            _ if flags & libc::O_APPEND != 0 || self.flags & libc::RWF_APPEND != 0 => file.len,
+            Ok(offset) => offset,
+            Err(_) => position(self.fd),
+        };
+        let end_of = |size: size_t| start.saturating_add(size as u64);
+        let refusal = |usage| file.disk.refusal(Action::Asks(file.id, usage));
+        let of_first = (self.first.1 > 0).then_some(Use::Write(start, end_of(self.first.1)));
+        let of_all =
+            (self.size > self.first.1).then_some(Use::WholeWrite(start, end_of(self.size)));
+        file.before_change(start, end_of(self.size));
+        let result = match of_first.into_iter().chain(of_all).find_map(refusal) {
             None => original(),
             Some(refusal) if refusal.part == 0 => fail(refusal.error) as ssize_t,
             Some(refusal) => {
@@ -96,40 +121,29 @@ impl Write {
                 unsafe { kernel(number, arguments) as ssize_t }
             }
         };
-        if result > 0 && disk.loses_writes() {
+        if result > 0 && file.disk.loses_writes() {
             let end = if self.offset < 0 {
                 position(self.fd)
             } else {
-                self.offset + result as off_t
+                end_of(result as size_t)
             };
-            disk.tell(Action::Wrote(file, end as u64));
-            if self.syncs || is_synchronous(self.fd) {
-                disk.sync("a write with O_SYNC", |end| Action::Syncs(file, end));
+            let change = if end > file.len {
+                Change::Extended
+            } else {
+                Change::Overwrote
+            };
+            file.report(change(end.saturating_sub(result as u64), end));
+            if flags & libc::O_DSYNC != 0 || self.flags & (libc::RWF_SYNC | libc::RWF_DSYNC) != 0 {
+                file.sync("a write with O_SYNC");
             }
         }
         Some(result)
     }
 }
 
-fn position(fd: c_int) -> off_t {
+fn position(fd: c_int) -> u64 {
     // SAFETY: no pointers.
-    unsafe { libc::lseek(fd, 0, libc::SEEK_CUR) }
-}
-
-/// Reports that a call may have created or emptied a file. Returns the descriptor.
-pub(crate) fn after_creating(fd: c_int) -> c_int {
-    if let Some((disk, file)) = Disk::with_file(fd) {
-        if status(fd).st_size == 0 {
-            disk.tell(Action::Truncated(file, 0));
-        }
-    }
-    fd
-}
-
-/// The `errno` of a call that allocates space for a file, if it fails.
-pub(crate) fn allocation_error(fd: c_int) -> Option<c_int> {
-    let (disk, file) = Disk::with_file(fd)?;
-    disk.error_of(file)
+    keeping_errno(|| unsafe { libc::lseek(fd, 0, libc::SEEK_CUR) }).max(0) as u64
 }
 
 /// Writes what a stream has in its buffer by `original`, or discards it as the C library does after an error.
@@ -144,24 +158,24 @@ unsafe fn flush(stream: *mut FILE, original: impl FnOnce() -> c_int) -> Option<c
         if stream.is_null() || __fpending(stream) == 0 {
             return None;
         }
-        let reason = errno();
-        let fd = libc::fileno(stream);
-        set_errno(reason);
-        let (disk, file) = Disk::with_file(fd)?;
-        if let Some(error) = disk.error_of(file) {
+        let size = __fpending(stream);
+        let write = Write::copying(
+            keeping_errno(|| libc::fileno(stream)),
+            std::ptr::null(),
+            size,
+        );
+        if write.make(|| if original() == 0 { size as ssize_t } else { -1 })? < 0 {
             __fpurge(stream);
             *stream.cast::<c_int>() |= ERROR_SEEN;
-            return Some(fail(error));
+            return Some(libc::EOF);
         }
-        let result = original();
-        disk.tell(Action::Wrote(file, position(fd) as u64));
-        Some(result)
+        Some(0)
     }
 }
 
 /// The functions that have a second name for large files. Both are equal on 64-bit CPUs.
 macro_rules! interpose_writes {
-    ($($pwrite:ident $pwritev:ident $pwritev2:ident $sendfile:ident $fallocate:ident $ftruncate:ident $creat:ident;)*) => {$(
+    ($($pwrite:ident $pwritev:ident $pwritev2:ident $sendfile:ident;)*) => {$(
         interpose! {
             missing fail(libc::ENOSYS);
 
@@ -179,10 +193,9 @@ macro_rules! interpose_writes {
 
             fn $pwritev2(fd: c_int, parts: *const iovec, count: c_int, offset: off_t, flags: c_int) -> ssize_t {
                 let original = Disk::current().and($pwritev2::original())?;
-                let syncs = flags & (libc::RWF_SYNC | libc::RWF_DSYNC) != 0;
                 // SAFETY: the caller's own arguments.
                 unsafe {
-                    let write = Write { syncs, ..Write::of_parts(fd, parts, count).at(offset) };
+                    let write = Write { flags, ..Write::of_parts(fd, parts, count).at(offset) };
                     write.make(|| original(fd, parts, count, offset, flags))
                 }
             }
@@ -190,34 +203,15 @@ macro_rules! interpose_writes {
             fn $sendfile(fd: c_int, from: c_int, offset: *mut off_t, size: size_t) -> ssize_t {
                 let original = $sendfile::original()?;
                 // SAFETY: the caller's own arguments.
-                unsafe { Write::copying(fd, std::ptr::null()).make(|| original(fd, from, offset, size)) }
-            }
-
-            fn $fallocate(fd: c_int, mode: c_int, offset: off_t, size: off_t) -> c_int {
-                allocation_error(fd).map(fail)
-            }
-
-            fn $ftruncate(fd: c_int, length: off_t) -> c_int {
-                let (disk, file) = Disk::with_file(fd)?;
-                // SAFETY: no pointers.
-                let result = unsafe { $ftruncate::original()?(fd, length) };
-                if result == 0 {
-                    disk.tell(Action::Truncated(file, length as u64));
-                }
-                Some(result)
-            }
-
-            fn $creat(path: *const c_char, mode: mode_t) -> c_int {
-                // SAFETY: the caller's own arguments.
-                Some(after_creating(unsafe { $creat::original()?(path, mode) }))
+                unsafe { Write::copying(fd, std::ptr::null(), size).make(|| original(fd, from, offset, size)) }
             }
         }
     )*};
 }
 
 interpose_writes! {
-    pwrite pwritev pwritev2 sendfile fallocate ftruncate creat;
-    pwrite64 pwritev64 pwritev64v2 sendfile64 fallocate64 ftruncate64 creat64;
+    pwrite pwritev pwritev2 sendfile;
+    pwrite64 pwritev64 pwritev64v2 sendfile64;
 }
 
 interpose! {
@@ -246,13 +240,13 @@ interpose! {
     fn copy_file_range(from: c_int, start: *mut off_t, fd: c_int, offset: *mut off_t, size: size_t, flags: c_uint) -> ssize_t {
         let original = Disk::current().and(copy_file_range::original())?;
         // SAFETY: the caller's own arguments.
-        unsafe { Write::copying(fd, offset).make(|| original(from, start, fd, offset, size, flags)) }
+        unsafe { Write::copying(fd, offset, size).make(|| original(from, start, fd, offset, size, flags)) }
     }
 
     fn splice(from: c_int, start: *mut off_t, fd: c_int, offset: *mut off_t, size: size_t, flags: c_uint) -> ssize_t {
         let original = Disk::current().and(splice::original())?;
         // SAFETY: the caller's own arguments.
-        unsafe { Write::copying(fd, offset).make(|| original(from, start, fd, offset, size, flags)) }
+        unsafe { Write::copying(fd, offset, size).make(|| original(from, start, fd, offset, size, flags)) }
     }
 
     fn fflush(stream: *mut FILE) -> c_int {

@@ -5,7 +5,7 @@
 
 use libc::{c_int, off_t};
 
-use crate::files::writes::allocation_error;
+use crate::files::lengths::allocate;
 use crate::processes::environment::run_dir;
 use crate::support::errno::{errno, set_errno};
 use crate::support::original::interpose;
@@ -14,11 +14,14 @@ interpose! {
     missing libc::ENOSYS;
 
     fn posix_fallocate(fd: c_int, offset: off_t, len: off_t) -> c_int {
-        is_ring(fd).then_some(0).or_else(|| allocation_error(fd))
+        let original = posix_fallocate::original()?;
+        // SAFETY: no pointers.
+        is_ring(fd).then_some(0).or_else(|| allocate(fd, 0, offset, len, || unsafe { original(fd, offset, len) }))
     }
 
     fn posix_fallocate64(fd: c_int, offset: off_t, len: off_t) -> c_int {
-        is_ring(fd).then_some(0).or_else(|| allocation_error(fd))
+        // SAFETY: no pointers; the functions are equal on 64-bit CPUs.
+        Some(unsafe { posix_fallocate(fd, offset, len) })
     }
 }
 

@@ -1,0 +1,61 @@
+//! Learns from inotify which names have changed, so that a sync in a large tree need not read all of them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsStr;
+use std::io;
+use std::mem::MaybeUninit;
+use std::os::fd::OwnedFd;
+use std::os::unix::ffi::OsStrExt as _;
+
+use quorate_clock::disks::FileId;
+use rustix::fs::inotify::{self, CreateFlags, ReadFlags, Reader, WatchFlags};
+use rustix::io::Errno;
+
+use crate::inode::Inode;
+use crate::names::Name;
+
+#[derive(Debug)]
+pub(crate) struct Watcher {
+    events: OwnedFd,
+    directories: BTreeMap<i32, FileId>,
+}
+
+impl Watcher {
+    pub(crate) fn new() -> io::Result<Self> {
+        Ok(Self {
+            events: inotify::init(CreateFlags::CLOEXEC | CreateFlags::NONBLOCK)?,
+            directories: BTreeMap::new(),
+        })
+    }
+
+    pub(crate) fn watch(&mut self, directory: &Inode) -> io::Result<()> {
+        let changes = WatchFlags::CREATE | WatchFlags::DELETE | WatchFlags::MOVE;
+        let number =
+            directory.with_access(|path| Ok(inotify::add_watch(&self.events, path, changes)?))?;
+        self.directories.insert(number, directory.id);
+        Ok(())
+    }
+
+    /// The names that have changed since the last call; `None` if the kernel has dropped some.
+    pub(crate) fn take_changes(&mut self) -> Option<BTreeSet<Name>> {
+        let mut buffer = [MaybeUninit::uninit(); 4096];
+        let mut reader = Reader::new(&self.events, &mut buffer);
+        let mut names = BTreeSet::new();
+        loop {
+            let event = match reader.next() {
+                Err(Errno::AGAIN) => return Some(names),
+                event => event.ok()?,
+            };
+            if event.events().contains(ReadFlags::QUEUE_OVERFLOW) {
+                return None;
+            } else if event.events().contains(ReadFlags::IGNORED) {
+                self.directories.remove(&event.wd());
+            } else if let Some(name) = event.file_name() {
+                names.insert((
+                    *self.directories.get(&event.wd())?,
+                    OsStr::from_bytes(name.to_bytes()).to_owned(),
+                ));
+            }
+        }
+    }
+}

@@ -1,0 +1,88 @@
+//! The functions that set the length of a file, or reserve space for it.
+
+use libc::{c_char, c_int, off_t};
+use quorate_clock::disks::{Change, Use};
+
+use crate::files::disk::StoredFile;
+use crate::files::syncs::is_synchronous;
+use crate::support::errno::{error_of, fail, result_of};
+use crate::support::original::interpose;
+
+/// Sets the length by `original`. `fd` is negative if the call has a path.
+fn resize(
+    file: StoredFile,
+    fd: c_int,
+    len: off_t,
+    original: impl FnOnce() -> c_int,
+) -> Option<c_int> {
+    let len = u64::try_from(len).ok().filter(|len| *len != file.len)?;
+    file.before_change(len, u64::MAX);
+    let result = original();
+    if result == 0 {
+        changed(file, fd, Change::Resized(file.len, len));
+    }
+    Some(result)
+}
+
+fn changed(file: StoredFile, fd: c_int, change: Change) {
+    file.report(change);
+    if file.disk.loses_writes() && is_synchronous(fd) {
+        file.sync("a change with O_SYNC");
+    }
+}
+
+/// `fallocate` by `original`. Both return an error code.
+pub(crate) fn allocate(
+    fd: c_int,
+    mode: c_int,
+    offset: off_t,
+    size: off_t,
+    original: impl FnOnce() -> c_int,
+) -> Option<c_int> {
+    let file = StoredFile::of(fd)?;
+    let start = u64::try_from(offset).ok()?;
+    let end = start + u64::try_from(size).ok()?;
+    file.before_change(file.len, end);
+    let error = file
+        .error_of(Use::WholeWrite(start, end))
+        .unwrap_or_else(original);
+    match mode {
+        _ if error != 0 => {}
+        0 if end > file.len => changed(file, fd, Change::Resized(file.len, end)),
+        0 | libc::FALLOC_FL_KEEP_SIZE => {}
+        _ => changed(file, fd, Change::Other),
+    }
+    Some(error)
+}
+
+/// Each has a second name for large files. Both are equal on 64-bit CPUs.
+macro_rules! interpose_lengths {
+    ($($truncate:ident $ftruncate:ident $fallocate:ident;)*) => {$(
+        interpose! {
+            missing fail(libc::ENOSYS);
+
+            fn $truncate(path: *const c_char, len: off_t) -> c_int {
+                let original = $truncate::original()?;
+                // SAFETY: the caller's own arguments.
+                resize(StoredFile::at(libc::AT_FDCWD, path)?, -1, len, || unsafe { original(path, len) })
+            }
+
+            fn $ftruncate(fd: c_int, len: off_t) -> c_int {
+                let original = $ftruncate::original()?;
+                // SAFETY: no pointers.
+                resize(StoredFile::of(fd)?, fd, len, || unsafe { original(fd, len) })
+            }
+
+            fn $fallocate(fd: c_int, mode: c_int, offset: off_t, size: off_t) -> c_int {
+                let original = $fallocate::original()?;
+                // SAFETY: no pointers.
+                allocate(fd, mode, offset, size, || error_of(unsafe { original(fd, mode, offset, size) })).map(result_of)
+            }
+        }
+    )*};
+}
+
+interpose_lengths! {
+    truncate ftruncate fallocate;
+    truncate64 ftruncate64 fallocate64;
+}
