@@ -1,8 +1,16 @@
 //! The loop of every test cluster.
 //!
-//! Each pass serves the programs' requests, and then lets one thing happen that can wake a program: a held reply or event
-//! is released, the caller acts, a step runs, or time advances. The loop tries them in this order. The scheduler decides whether the
-//! programs have to block first, whose reply, event or thread is next, and how far time advances.
+//! Each pass serves the programs' requests, and then lets one thing happen that can wake a program. With a seeded schedule, the
+//! loop runs *in lockstep*: it first waits until all threads are blocked. It then takes the first of these that there is:
+//!
+//! 1. a reply that a node holds for a program;
+//! 2. a thread of a check, which takes no virtual time;
+//! 3. a notification that a node holds, if it is due;
+//! 4. a reply to a control client, or an action of the caller, such as the start of a program;
+//! 5. whatever is due first in virtual time. At equal times, an event of the cluster precedes a step, and a step precedes a thread.
+//!
+//! The seed chooses among held replies and notifications. A thread is due when it was woken, plus a delay from the seed; see
+//! `waits/release.rs` in `quorate-schedule`.
 
 use std::time::Duration;
 

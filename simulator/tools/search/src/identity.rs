@@ -3,9 +3,12 @@
 //! A known find explains a new failure if all of this holds:
 //!
 //! 1. Their first [`Failure`] is equal. For example, the same invariant fails, or the same program ends with the same signal.
-//! 2. Their *gist* is equal: what the failed command or program has printed, without the words that contain digits.
+//! 2. Their *gist* is equal: the first twelve words of the failed command's or program's first line of text, without the words
+//!    that contain digits.
 //! 3. The new history has all [effects](crate::histories::History::effects) that the shrunk history of the find needs. An
 //!    effect is a kind of damage, such as a change of the membership or lost writes.
+//!
+//! Once eight finds have the same `Failure`, the first of them explains all further ones.
 //!
 //! A stored find takes part with the failure and the gist that it has in this search, and only if it still fails.
 

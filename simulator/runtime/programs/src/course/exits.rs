@@ -1,4 +1,7 @@
 //! Decides which programs fail a run, and with which exit status.
+//!
+//! The status of the programs is that of the main program, or without one, that of the first program that has failed. A program
+//! that the run itself has stopped counts as 0. Any other failure fails the run, unless it is the scenario's `exit_code`.
 
 use std::time::Duration;
 
