@@ -84,6 +84,9 @@ Cluster quorate
   + without the quorum device, survives any 1 node
   ? unless a row says otherwise, the server accepts the nodes, and they reach it
     outside of the cluster's links
+  ? both sides of a split can be quorate for some seconds if the winner's
+    corosync-qdevice dies, or if the server has just returned; only fencing
+    covers that
 
 Advice
   ! nodelist.node.ring1_addr: with a single link, one switch or cable can split

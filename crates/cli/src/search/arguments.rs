@@ -212,6 +212,11 @@ impl Arguments {
             .operations
             .iter()
             .filter_map(|name| StepKind::named(name));
+        let base = if named.clone().any(|kind| kind == StepKind::Qdevice) {
+            base.with_device_overlaps()
+        } else {
+            base
+        };
         let base = if named.any(StepKind::changes_votes) {
             base
         } else {

@@ -58,6 +58,11 @@ impl Nodes for Cluster {
         self.violations().iter().map(ToString::to_string).collect()
     }
 
+    fn overlaps(&self) -> Vec<String> {
+        let overlaps = self.violations().iter().filter(|it| it.is_device_overlap);
+        overlaps.map(ToString::to_string).collect()
+    }
+
     fn synchrony_errors(&self) -> Vec<(Duration, String)> {
         let violations = self.violations().iter();
         let errors = violations.filter_map(|violation| match &violation.kind {

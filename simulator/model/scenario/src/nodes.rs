@@ -38,6 +38,10 @@ pub trait Nodes {
     fn is_idle(&self) -> bool;
     /// The violations of quorum's invariants so far.
     fn violations(&self) -> Vec<String>;
+    /// The times at which two partitions were quorate for a while only. The simulation counts them among the violations.
+    fn overlaps(&self) -> Vec<String> {
+        Vec::new()
+    }
     /// When the nodes have broken extended virtual synchrony, and how. Only the simulation can tell.
     fn synchrony_errors(&self) -> Vec<(Duration, String)> {
         Vec::new()

@@ -94,15 +94,18 @@ pub enum Allowed {
     UnreadEvents,
     /// It exits with an error, and `restart_after` starts it again.
     Restart,
+    /// Of the cluster: two partitions are quorate until an old vote of a quorum device expires.
+    DeviceOverlap,
 }
 
 impl Allowed {
     /// All of them.
-    pub const ALL: [Self; 4] = [
+    pub const ALL: [Self; 5] = [
         Self::NoConnection,
         Self::LostConnection,
         Self::UnreadEvents,
         Self::Restart,
+        Self::DeviceOverlap,
     ];
 
     /// Its name in scenarios.
@@ -113,6 +116,7 @@ impl Allowed {
             Self::LostConnection => "lost-connection",
             Self::UnreadEvents => "unread-events",
             Self::Restart => "restart",
+            Self::DeviceOverlap => "device-overlap",
         }
     }
 }

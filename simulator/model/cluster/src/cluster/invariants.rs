@@ -11,6 +11,7 @@ use thiserror::Error;
 use crate::delivery::Delivery;
 use crate::membership::{Membership, NewRing, Ring, RingKey};
 use crate::node::Node;
+use crate::qdevice::Devices;
 use crate::services::Services;
 use crate::timeline::Timeline;
 
@@ -24,6 +25,8 @@ pub struct Violation {
     pub seed: u64,
     /// The invariant.
     pub kind: ViolationKind,
+    /// Whether a second partition was quorate only by an old vote of a quorum device, which expires by itself.
+    pub is_device_overlap: bool,
 }
 
 /// The invariants.
@@ -150,6 +153,7 @@ impl Invariants {
         membership: &Membership,
         delivery: &Delivery,
         services: &Services,
+        devices: &Devices,
         timeline: &mut Timeline,
     ) {
         if !std::mem::take(&mut self.due) {
@@ -162,7 +166,24 @@ impl Invariants {
         };
         let is_quorate = |&member: &Node| services.engine(member).is_some_and(Engine::is_quorate);
         let quorate = complete().filter(|ring| ring.members.iter().any(is_quorate));
-        self.check_exclusion(&quorate.collect::<Vec<_>>(), timeline);
+        let quorate = Vec::from_iter(quorate);
+        self.check_exclusion(&quorate, timeline);
+        // A vote that has just been taken back counts until its message is delivered.
+        let is_lasting = |ring: &&&Ring| {
+            let is_passing = !delivery.is_idle(ring)
+                || ring
+                    .members
+                    .iter()
+                    .any(|node| devices.counts_old_vote(*node, services));
+            !(devices.has_qnetd() && is_passing)
+        };
+        if quorate.len() > 1 {
+            let is_overlap = quorate.iter().filter(is_lasting).count() < 2;
+            if let Some(violation) = self.last_exclusion() {
+                violation.is_device_overlap &= is_overlap;
+            }
+            self.due = is_overlap;
+        }
         for ring in complete().filter(|ring| delivery.is_idle(ring)) {
             self.check_agreement(ring, services, timeline);
         }
@@ -172,7 +193,18 @@ impl Invariants {
         let text = kind.to_string();
         timeline.record(None, LogEvent::Violation { text });
         let (at, seed) = (timeline.now(), self.seed);
-        self.violations.push(Violation { at, seed, kind });
+        self.violations.push(Violation {
+            at,
+            seed,
+            is_device_overlap: matches!(kind, ViolationKind::TwoQuorate(_)),
+            kind,
+        });
+    }
+
+    fn last_exclusion(&mut self) -> Option<&mut Violation> {
+        self.violations
+            .iter_mut()
+            .rfind(|it| matches!(it.kind, ViolationKind::TwoQuorate(_)))
     }
 
     fn check_exclusion(&mut self, quorate: &[&Ring], timeline: &mut Timeline) {
@@ -187,8 +219,7 @@ impl Invariants {
         let rings = quorate.iter().map(|ring| (ring.id, ring.member_ids()));
         let kind = ViolationKind::TwoQuorate(rings.collect());
         let continues = !std::mem::replace(&mut self.two_quorate, keys).is_empty();
-        let is_exclusion = |v: &&mut Violation| matches!(v.kind, ViolationKind::TwoQuorate(_));
-        match self.violations.iter_mut().rfind(is_exclusion) {
+        match self.last_exclusion() {
             // Partitions complete their membership changes microseconds apart.
             Some(known) if continues => {
                 let text = kind.to_string();

@@ -308,6 +308,10 @@ impl Cluster {
             && !self.delivery.has_filled_queue(self.now())
             && !self.services.awaits_timeout()
             && self.devices.is_idle()
+            && self
+                .devices
+                .awaiting_poll(&self.services)
+                .all(|node| self.network.state(node) != DaemonState::Up)
     }
 
     fn is_delivered(&self) -> bool {
@@ -485,6 +489,7 @@ impl Cluster {
             &self.membership,
             &self.delivery,
             &self.services,
+            &self.devices,
             &mut self.timeline,
         );
     }

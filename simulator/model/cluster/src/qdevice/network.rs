@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use quorate_conf::{Keys, quorum_config};
 use quorate_engine::NodeId;
+use quorate_proto::votequorum::{VOTEQUORUM_INFO_QDEVICE_ALIVE, VOTEQUORUM_INFO_QDEVICE_CAST_VOTE};
 
 use super::qnetd::{Algorithm, Qnetd, Votes, suits_ffsplit};
 use super::session::{Loss, Obstacles, Session};
@@ -77,6 +78,20 @@ impl Devices {
             .values()
             .any(|session| session.deadline().is_some())
             || (hangs() && services.awaits_timeout())
+    }
+
+    /// Whether a node counts a vote that its device no longer casts, because the device has ended or has yet to poll again.
+    pub(crate) fn counts_old_vote(&self, node: Node, services: &Services) -> bool {
+        let vote = self.devices.get(&node).and_then(|device| device.vote);
+        self.has_qnetd() && counted_vote(node, services) == Some(true) && vote != Some(true)
+    }
+
+    /// The nodes whose vote the next poll will change. A node's own message from an old ring can undo a poll.
+    pub(crate) fn awaiting_poll(&self, services: &Services) -> impl Iterator<Item = Node> {
+        self.devices.iter().filter_map(move |(&node, device)| {
+            (device.is_client() && !device.is_hung && device.vote? != counted_vote(node, services)?)
+                .then_some(node)
+        })
     }
 
     fn update_all(&mut self, cx: &mut Context<'_>) {
@@ -299,6 +314,13 @@ impl Devices {
             self.change_vote(node, vote, DECISION_TIME * if vote { 2 } else { 1 }, cx);
         }
     }
+}
+
+/// The vote of a node's device as its votequorum has it; `None` if the device does not count as alive.
+fn counted_vote(node: Node, services: &Services) -> Option<bool> {
+    let flags = services.engine(node)?.node_info(node.id())?.flags;
+    (flags & VOTEQUORUM_INFO_QDEVICE_ALIVE != 0)
+        .then_some(flags & VOTEQUORUM_INFO_QDEVICE_CAST_VOTE != 0)
 }
 
 fn listed_nodes(keys: &Keys) -> Vec<NodeId> {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_scenario::client_event::ClientTrace;
-use quorate_scenario::{Check, EventExpectation, Failure, Nodes, Report};
+use quorate_scenario::{Allowed, Check, EventExpectation, Failure, Nodes, Report};
 
 use super::{Player, State};
 use crate::compare::{differences, nodes_in};
@@ -140,7 +140,17 @@ impl Player<'_> {
             self.checks.push(Check::new(name, at, Some(error)));
         }
         if let Some(expected) = self.scenario.violations {
-            let violations = cluster.violations();
+            let overlaps = cluster.overlaps();
+            let mut violations = cluster.violations();
+            if self.scenario.allow.contains(&Allowed::DeviceOverlap) {
+                violations.retain(|violation| !overlaps.contains(violation));
+            }
+            if overlaps.iter().any(|overlap| !violations.contains(overlap)) {
+                let reason = "two partitions were quorate at once for a while, as a quorum device can cause; \
+                    only a property can tell whether that did harm";
+                self.checks
+                    .push(Check::skipped("only one side acts", now, reason));
+            }
             let found = violations.len();
             let failure =
                 (expected != found).then(|| format!("found {found}: {}", violations.join("; ")));

@@ -48,6 +48,8 @@ pub struct RealCluster {
     booting: BTreeSet<NodeId>,
     violations: Vec<String>,
     is_violating: bool,
+    overlaps: Vec<String>,
+    overlap_since: Option<Duration>,
     has_warned: bool,
     log: Vec<Record>,
     actions: Vec<(Target, ProgramAction)>,
@@ -92,6 +94,8 @@ impl RealCluster {
             booting: BTreeSet::new(),
             violations: Vec::new(),
             is_violating: false,
+            overlaps: Vec::new(),
+            overlap_since: None,
             has_warned: false,
             log: Vec::new(),
             actions: Vec::new(),
@@ -141,29 +145,61 @@ impl RealCluster {
         Ok(())
     }
 
-    /// Reports two quorate rings that last, and a cluster that does not come to rest.
-    fn examine(&mut self) {
-        self.stability.observe(self.now, self.shape(), &self.config);
-        if !self.is_idle() {
-            return;
-        }
-        let quorate = self
+    /// The members of the quorate rings, if two of those have no node in common.
+    fn quorate_sides(&self) -> Vec<Vec<u32>> {
+        let observed = self
             .running()
-            .filter_map(|(_, node)| node.observed.as_ref())
-            .map(|observed| &observed.status);
-        let quorate = BTreeSet::from_iter(
-            quorate
-                .filter(|status| status.quorate)
-                .map(|status| status.members.clone()),
-        );
-        let are_apart = |one: &Vec<u32>| {
-            quorate
+            .filter_map(|(_, node)| node.observed.as_ref());
+        let quorate = observed.filter(|it| it.is_synchronized && it.status.quorate);
+        let sides = BTreeSet::from_iter(quorate.map(|it| it.status.members.clone()));
+        let is_apart = |one: &Vec<u32>| {
+            sides
                 .iter()
                 .any(|other| one.iter().all(|node| !other.contains(node)))
         };
-        let is_violating = quorate.iter().any(are_apart);
+        if sides.iter().any(is_apart) {
+            sides.into_iter().collect()
+        } else {
+            Vec::new()
+        }
+    }
+
+    /// Takes note of two quorate sides that end before the cluster is idle, and so are no violation.
+    fn follow_overlap(&mut self, sides: &[Vec<u32>]) {
+        /// The reports of two nodes may arrive this far apart.
+        const SHORTEST: Duration = Duration::from_millis(200);
+
+        if !sides.is_empty() {
+            self.overlap_since.get_or_insert(self.now);
+        } else if let Some(since) = self.overlap_since.take() {
+            if !self.is_violating && self.now > since + SHORTEST {
+                let text = format!(
+                    "two partitions were quorate at once for {:.1?}",
+                    self.now - since
+                );
+                self.overlaps.push(text.clone());
+                self.record(
+                    None,
+                    LogEvent::Log {
+                        level: "warning".into(),
+                        text,
+                    },
+                );
+            }
+        }
+    }
+
+    /// Reports two quorate rings that last, and a cluster that does not come to rest.
+    fn examine(&mut self) {
+        self.stability.observe(self.now, self.shape(), &self.config);
+        let sides = self.quorate_sides();
+        let is_violating = !sides.is_empty();
+        self.follow_overlap(&sides);
+        if !self.is_idle() {
+            return;
+        }
         if !std::mem::replace(&mut self.is_violating, is_violating) && is_violating {
-            let text = format!("two partitions are quorate: {:?}", Vec::from_iter(&quorate));
+            let text = format!("two partitions are quorate: {sides:?}");
             self.violations.push(text.clone());
             self.record(None, LogEvent::Violation { text });
         }
@@ -423,6 +459,12 @@ impl Nodes for RealCluster {
 
     fn is_idle(&self) -> bool {
         self.stability.is_idle(self.now, self.shape(), &self.config)
+    }
+
+    fn overlaps(&self) -> Vec<String> {
+        let is_unfinished = self.overlap_since.is_some() && !self.is_violating;
+        let unfinished = is_unfinished.then(|| "two partitions are quorate at once".to_owned());
+        self.overlaps.iter().cloned().chain(unfinished).collect()
     }
 
     fn violations(&self) -> Vec<String> {

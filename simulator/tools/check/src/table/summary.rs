@@ -342,5 +342,8 @@ impl<'a> Summary<'a> {
             let text = "unless a row says otherwise, the server accepts the nodes, and they reach it outside of the cluster's links";
             self.say(Sign::Depends, text);
         }
+        let text = "both sides of a split can be quorate for some seconds if the winner's corosync-qdevice dies, \
+            or if the server has just returned; only fencing covers that";
+        self.say(Sign::Depends, text);
     }
 }

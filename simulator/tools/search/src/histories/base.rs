@@ -1,7 +1,7 @@
 //! The scenario to which random steps are added.
 
 use quorate_engine::NodeId;
-use quorate_scenario::{Operation, Scenario, ScenarioError, Step};
+use quorate_scenario::{Allowed, Operation, Scenario, ScenarioError, Step};
 
 use super::history::History;
 use super::kind::StepKind;
@@ -69,7 +69,30 @@ impl BaseScenario {
             has_safe_votes: false,
         };
         base.value("expect", "exit_code", 0.into());
+        if StepKind::Qdevice.obstacle(&base.scenario).is_none()
+            && base.scenario.violations == Some(0)
+        {
+            base.allow(Allowed::DeviceOverlap);
+        }
         Ok(base)
+    }
+
+    fn allow(&mut self, allowed: Allowed) {
+        let list = self.value("expect", "allow", toml::Value::Array(Vec::new()));
+        let name = allowed.name().into();
+        if let Some(list) = list
+            .and_then(toml::Value::as_array_mut)
+            .filter(|list| !list.contains(&name))
+        {
+            list.push(name);
+        }
+    }
+
+    /// Lets quorum devices and their server also fail during a partition, and just before one.
+    #[must_use]
+    pub fn with_device_overlaps(mut self) -> Self {
+        self.state.permits_overlaps = true;
+        self
     }
 
     /// Adds a command to every history. It runs while corosync runs on its node, and at the end.

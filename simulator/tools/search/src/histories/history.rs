@@ -127,10 +127,11 @@ impl History {
                 _ => None,
             };
             // A node that is in another ring for the moment would miss a reload, or keep the vote of a failed device.
-            let is_device = matches!(
-                operation,
-                Operation::Qdevice(_) | Operation::QnetdDown | Operation::QnetdUp
-            );
+            let is_device = !state.permits_overlaps
+                && matches!(
+                    operation,
+                    Operation::Qdevice(_) | Operation::QnetdDown | Operation::QnetdUp
+                );
             let follows_device = std::mem::replace(&mut was_device, is_device);
             if stopping.is_some_and(|since| since < STOPPING)
                 || matches!(operation, Operation::Reload(_))

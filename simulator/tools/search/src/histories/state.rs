@@ -31,6 +31,8 @@ pub(super) struct State {
     added: Option<NodeId>,
     /// Whether the scenario has a quorum device that votes as corosync-qnetd decides.
     has_qnetd: bool,
+    /// Whether a device may fail at a moment at which its old vote makes a second partition quorate.
+    pub(super) permits_overlaps: bool,
     has_programs: bool,
     /// Present if only safe changes of votes are possible.
     pub(super) votes: Option<SafeVotes>,
@@ -165,7 +167,7 @@ impl State {
                 let is_thaw = device.action == DeviceAction::Hang(false);
                 // A failed device keeps its vote for a while, which corosync-qnetd may give to another partition.
                 self.has_qnetd
-                    && (is_thaw || !self.is_partitioned())
+                    && (is_thaw || self.permits_overlaps || !self.is_partitioned())
                     && !self.killed_devices.contains(&device.node)
                     && self.damage.hung_devices.contains(&device.node) == is_thaw
             }
