@@ -3,23 +3,23 @@
 [ -d "${QUORATE_NODE_DIR:?runs only in a test cluster}/etc/pve" ] || exit 2
 shared=$QUORATE_SHARED_DIR
 fail() { echo "$*"; exit 1; }
-phase() { read -r phase since < "$QUORATE_PHASE_FILE"; }
 
 case $1 in
 client) # Writes until the cluster heals, and then lists its replica.
-    while phase; do
+    while read -r phase _ < "$QUORATE_PHASE_FILE"; do
         if [ "$phase" = eventually ]; then
             printf '%s\n' /etc/pve/w-* > "$shared/replica$QUORATE_NODE"
         else
             name=w-$QUORATE_NODE-$(date +%s%N)
-            (cd /etc/pve && [ -e .version ] && exec mkdir "$name") 2> /dev/null && echo "/etc/pve/$name" >> "$shared/acknowledged"
+            if (cd /etc/pve && [ -e .version ] && exec mkdir "$name") 2> /dev/null; then
+                echo "/etc/pve/$name" >> "$shared/acknowledged"
+                : > "$shared/wrote-in-$phase-$QUORATE_NODE"
+            fi
         fi
         sleep 2
     done ;;
 can-write) # Every quorate node can write.
-    phase
-    awk -F- -v node="$QUORATE_NODE" -v since="$since" '$2 == node && $3 / 1e9 > since { ok = 1 } END { exit !ok }' \
-        "$shared/acknowledged" || fail "node $QUORATE_NODE is quorate and cannot write" ;;
+    [ -e "$shared/wrote-in-progress-$QUORATE_NODE" ] || fail "node $QUORATE_NODE is quorate and cannot write" ;;
 agree) # The replicas agree.
     cmp -s "$shared/replica1" "$shared/replica$QUORATE_NODE" || fail "the replicas differ" ;;
 nothing-lost) # No acknowledged write is lost.

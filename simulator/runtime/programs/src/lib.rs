@@ -17,6 +17,7 @@ mod node_environments;
 mod not_preloaded;
 mod open_files;
 mod output;
+mod phase_files;
 mod private;
 pub mod real;
 mod serve;

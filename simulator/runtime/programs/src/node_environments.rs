@@ -10,7 +10,6 @@ use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::rc::Rc;
-use std::time::UNIX_EPOCH;
 
 use quorate_clock::programs::FILES;
 use quorate_cluster::daemon::run_dir;
@@ -23,6 +22,7 @@ use quorate_scenario::{NodeId, Private, Scenario};
 use quorate_schedule::{Influence, Origin};
 
 use crate::launch::{self, Options};
+use crate::phase_files::PhaseFiles;
 use crate::private::{self, Syslog};
 use crate::{debugger, open_files, real};
 use quorate_spawn::environment::{self, SHARED, Variable};
@@ -32,8 +32,7 @@ use quorate_spawn::environment::{self, SHARED, Variable};
 pub(crate) struct NodeEnvironments {
     /// Has the shared directory and one for each node.
     files: PathBuf,
-    /// `QUORATE_PHASE_FILE`, once it exists.
-    phase_file: Option<PathBuf>,
+    pub(crate) phases: PhaseFiles,
     has_host_names: bool,
     /// The seed of the programs' random numbers.
     seed: Option<u64>,
@@ -97,7 +96,7 @@ impl NodeEnvironments {
         quorate_spawn::libraries::choose(cluster, scenario.libraries).map_err(failed)?;
         let mut environments = Self {
             files,
-            phase_file: None,
+            phases: PhaseFiles::default(),
             has_host_names: scenario.schedule.is_seeded(),
             seed: scenario.seeded_random.then_some(scenario.seed),
             confines: false,
@@ -169,16 +168,6 @@ impl NodeEnvironments {
         directories
             .iter()
             .find_map(|directory| Shortage::of_space(directory))
-    }
-
-    /// Tells programs and properties that a phase of the run begins now. A reader sees a whole line at any moment.
-    pub(crate) fn begin_phase(&mut self, driver: &Driver<'_>, name: &str) -> io::Result<()> {
-        let since = driver.date().duration_since(UNIX_EPOCH).unwrap_or_default();
-        let line = format!("{name} {}.{:06}\n", since.as_secs(), since.subsec_micros());
-        let file = self.phase_file.insert(driver.directory().join("phase"));
-        let new = file.with_extension("new");
-        std::fs::write(&new, line)?;
-        std::fs::rename(new, file)
     }
 
     /// Starts a process on a node, with a `quorate launch` as its parent.
@@ -268,7 +257,7 @@ impl NodeEnvironments {
         let mut variables =
             environment::of_program(&driver.run_dir(node), None).map_err(io::Error::other)?;
         real::adapt(&mut variables, &driver.run_dir(node));
-        let phase_file = self.phase_file.clone();
+        let phase_file = self.phases.add(driver, node)?;
         variables.extend(phase_file.map(|file| ("QUORATE_PHASE_FILE", file.into())));
         if self.has_host_names {
             // Output is labelled with the time at which it is written.

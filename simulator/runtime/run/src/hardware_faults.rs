@@ -1,7 +1,8 @@
 //! Carries out the operations on the disks and dates of nodes, and logs their effects.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::path::Path;
 use std::time::Duration;
 
 use quorate_disk::{Disks, Event};
@@ -17,6 +18,10 @@ const VOLATILE: [&str; 2] = ["run", "dev/shm"];
 #[derive(Debug)]
 pub(crate) struct HardwareFaults {
     losses: Losses,
+    /// The entries of that list that have matched no file in a power cut.
+    unmatched: BTreeSet<String>,
+    /// By how many microseconds the date of each node is ahead.
+    pub(crate) skews: BTreeMap<NodeId, i64>,
     /// The last error of each node's disk.
     errors: BTreeMap<NodeId, Errno>,
     /// The errors and the losses that programs have met.
@@ -53,6 +58,8 @@ impl HardwareFaults {
         }
         Self {
             losses: Losses::All(false),
+            unmatched: BTreeSet::new(),
+            skews: BTreeMap::new(),
             errors: BTreeMap::new(),
             coverage: Coverage::default(),
             error: None,
@@ -93,11 +100,19 @@ impl HardwareFaults {
         match operation {
             Operation::LoseWrites(losses) => {
                 self.losses = losses.clone();
+                if let Losses::Only(files) = losses {
+                    self.unmatched.extend(files.iter().cloned());
+                }
                 hardware.set_losing(*losses != Losses::All(false));
             }
             Operation::PowerOff(nodes) if self.losses != Losses::All(false) => {
                 for &node in nodes {
-                    hardware.cut_power(node.0, |path| self.losses.include(node, path))?;
+                    hardware.cut_power(node.0, |path| {
+                        let name = Losses::name(node, path);
+                        self.unmatched
+                            .retain(|entry| !Path::new(&name).starts_with(entry));
+                        self.losses.include(node, path)
+                    })?;
                 }
             }
             Operation::DiskError(disk) => {
@@ -107,7 +122,9 @@ impl HardwareFaults {
                 };
                 let was_failing =
                     hardware.fail_disk(disk.node.0, number.raw_os_error(), disk.time)?;
-                self.errors.insert(disk.node, disk.error);
+                if !disk.time.is_zero() {
+                    self.errors.insert(disk.node, disk.error);
+                }
                 let text = match disk.time {
                     Duration::ZERO => was_failing.then(|| "the disk works again".to_owned()),
                     time => Some(format!("the disk fails with {} for {time:?}", disk.error)),
@@ -116,6 +133,8 @@ impl HardwareFaults {
             }
             Operation::ClockStep(step) => {
                 hardware.step_clock(step.node.0, step.by.micros.saturating_mul(1000))?;
+                let skew = self.skews.entry(step.node).or_default();
+                *skew = skew.saturating_add(step.by.micros);
                 return Ok(Some((step.node, format!("the date steps by {}", step.by))));
             }
             _ => {}
@@ -165,11 +184,32 @@ impl HardwareFaults {
         self.error.take().or(failure).map_or(Ok(()), Err)
     }
 
-    /// Says so if power cuts had nothing to lose, as when a program keeps its files elsewhere.
-    pub(crate) fn unexamined(now: Duration, scheduler: &mut Scheduler) -> Option<Check> {
-        let reason =
-            "no node that lost its power had a file in $QUORATE_NODE_DIR or a private path";
-        (disks(scheduler)?.had_files == Some(false))
-            .then(|| Check::skipped("lose_writes", now, reason))
+    /// The faults that have hit nothing, as when a program keeps its files elsewhere.
+    pub(crate) fn unexamined(&self, now: Duration, scheduler: &mut Scheduler) -> Vec<Check> {
+        let Some(disks) = disks(scheduler) else {
+            return Vec::new();
+        };
+        let mut checks = Vec::new();
+        if disks.had_files == Some(false) {
+            let reason =
+                "no node that lost its power had a file in $QUORATE_NODE_DIR or a private path";
+            checks.push(Check::skipped("lose_writes", now, reason));
+        } else {
+            let reasons = self
+                .unmatched
+                .iter()
+                .map(|entry| format!("'{entry}' matched no file of a node that lost its power"));
+            checks.extend(reasons.map(|reason| Check::skipped("lose_writes", now, reason)));
+        }
+        if !self.errors.is_empty()
+            && self
+                .errors
+                .keys()
+                .all(|node| disks.failed_at(node.0).is_none())
+        {
+            let reason = "no call failed, because no program needed the disk of $QUORATE_NODE_DIR or a private path during the error";
+            checks.push(Check::skipped("disk_error", now, reason));
+        }
+        checks
     }
 }

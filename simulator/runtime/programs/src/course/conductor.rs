@@ -85,6 +85,7 @@ impl Programs for Conductor<'_, '_> {
 
     fn follow(&mut self, driver: &mut Driver<'_>) -> Result<Option<Duration>> {
         self.follow_steps(driver)?;
+        self.programs.environments.phases.update(driver)?;
         let report = |message: &str| self.console.report(message);
         driver
             .take_notices()
@@ -249,7 +250,10 @@ impl<'a, 'b> Conductor<'a, 'b> {
             Part::Steps => {}
             Part::Repaired(goal) => {
                 let now = driver.now();
-                self.programs.environments.begin_phase(driver, goal.key())?;
+                self.programs
+                    .environments
+                    .phases
+                    .begin(driver, goal.key())?;
                 let repairs = repairs(goal, self.scenario, driver.nodes(), self.programs);
                 self.repair(driver, repairs)?;
                 self.properties.begin_attempts(now);

@@ -56,7 +56,8 @@ impl Cluster<'_> {
         events.driver.watch_fd(signals.as_fd())?;
         self.programs
             .environments
-            .begin_phase(&events.driver, "steps")?;
+            .phases
+            .begin(&events.driver, "steps")?;
         let debugger = debugging
             .map(|it| Debugger::new(it, &events.driver, self.console))
             .transpose()?;
@@ -129,14 +130,11 @@ impl Cluster<'_> {
         report.checks.extend(run.misuse.take().unwrap_or_default());
         report.checks.extend(exits.early_exit.take());
         report.checks.extend(run.programs.untested(at));
-        let is_excused = ending.allows_no_connection || driver.client_processes().is_none();
-        if !is_excused && run.programs.have_ignored_corosync() {
-            let reason =
-                "no program connected to corosync, so this run did not test any cluster behaviour";
-            report
-                .checks
-                .push(Check::skipped("the programs use corosync", at, reason));
-        }
+        report.checks.extend(run.programs.unexamined_usage(
+            driver,
+            ending.allows_no_connection,
+            at,
+        ));
         if !(report.is_success() && exits.messages.is_empty()) {
             // This is repeated beside the failure, which it may explain.
             exits

@@ -549,11 +549,18 @@ impl<'a> Supervisor<'a> {
         })
     }
 
-    /// Whether programs on several nodes have run, and none of them has connected to corosync.
-    pub(crate) fn have_ignored_corosync(&self) -> bool {
-        let servers = self.all.iter().filter(|program| !program.spec.is_client);
-        let nodes = BTreeSet::from_iter(servers.map(|program| program.spec.node));
-        nodes.len() > 1 && !self.all.iter().any(|program| program.has_ever_connected)
+    /// The rules for the use of corosync that the run has not examined, as skipped checks.
+    pub(crate) fn unexamined_usage(
+        &self,
+        driver: &mut Driver<'_>,
+        allows_no_connection: bool,
+        at: Duration,
+    ) -> Vec<Check> {
+        match driver.client_processes() {
+            None => usage::unexamined_on_real_daemons(&self.all, self.scenario, at),
+            Some(_) if allows_no_connection => Vec::new(),
+            Some(_) => usage::ignored_corosync(&self.all, at).into_iter().collect(),
+        }
     }
 
     /// The number of steps that had run when the last program ended; `None` while one runs.

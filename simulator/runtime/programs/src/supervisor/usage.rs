@@ -1,6 +1,6 @@
 //! Detects programs that never connect to corosync, do not reconnect, or do not read their events.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use quorate_cluster::daemon::ClientProcess;
@@ -78,6 +78,46 @@ pub(super) fn failures(
         failures.push(check);
     }
     failures
+}
+
+/// Says so if none of the programs under test has connected, although they run on several nodes or a client has connected.
+pub(super) fn ignored_corosync(programs: &[Program], at: Duration) -> Option<Check> {
+    let (clients, servers): (Vec<_>, Vec<_>) =
+        programs.iter().partition(|program| program.spec.is_client);
+    let has_connected = |program: &&Program| program.has_ever_connected;
+    let reason = if servers.is_empty() || servers.iter().any(has_connected) {
+        return None;
+    } else if clients.iter().any(has_connected) {
+        "only a program with `client = true` connected to corosync, so this run did not test the others"
+    } else if BTreeSet::from_iter(servers.iter().map(|program| program.spec.node)).len() > 1 {
+        "no program connected to corosync, so this run did not test any cluster behaviour"
+    } else {
+        return None;
+    };
+    Some(Check::skipped("the programs use corosync", at, reason))
+}
+
+/// The rules that the simulation would apply to these programs.
+pub(super) fn unexamined_on_real_daemons(
+    programs: &[Program],
+    scenario: &Scenario,
+    at: Duration,
+) -> Vec<Check> {
+    if programs.iter().all(|program| program.spec.is_client) {
+        return Vec::new();
+    }
+    let misuses = [
+        Misuse::NeverConnected,
+        Misuse::NotReconnected,
+        Misuse::StoppedReading,
+    ];
+    let forbidden = misuses
+        .iter()
+        .filter(|misuse| !scenario.allow.contains(&misuse.allowed_by()));
+    let reason = "real daemons do not show that; run the scenario without --real too";
+    forbidden
+        .map(|misuse| Check::skipped(format!("each program {}", misuse.rule()), at, reason))
+        .collect()
 }
 
 /// The first mistake of a program with these processes, some of which still run, and its time if that is known.

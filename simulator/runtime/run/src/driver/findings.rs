@@ -8,7 +8,7 @@ use quorate_scenario::{Check, Coverage, Libraries, NodeId, Observations, Origina
 use quorate_schedule::{Activity, Deed, Findings as _, process};
 
 use super::Driver;
-use crate::hardware_faults::{self, HardwareFaults};
+use crate::hardware_faults;
 
 impl Driver<'_> {
     /// What the machine lacks, if programs have failed to connect or cannot be examined because of it.
@@ -79,6 +79,17 @@ impl Driver<'_> {
         since.is_none_or(|since| self.now() < since + self.state.scenario.settle)
     }
 
+    /// By how many microseconds `clock_step` has put a node's date ahead.
+    #[must_use]
+    pub fn skew(&self, node: NodeId) -> i64 {
+        self.state
+            .hardware_faults
+            .skews
+            .get(&node)
+            .copied()
+            .unwrap_or(0)
+    }
+
     /// Whether a node's disk has made a call fail since this time.
     pub fn has_disk_failed(&mut self, node: NodeId, since: Duration) -> bool {
         let at =
@@ -91,10 +102,12 @@ impl Driver<'_> {
         let trace = self.backend.daemons().map(SimDaemons::client_trace);
         let player = self.player().clone();
         let mut report = player.finish(self.nodes(), &trace.unwrap_or_default(), exit_code);
-        report.checks.extend(HardwareFaults::unexamined(
-            self.now(),
-            &mut self.state.scheduler,
-        ));
+        let now = self.now();
+        report.checks.extend(
+            self.state
+                .hardware_faults
+                .unexamined(now, &mut self.state.scheduler),
+        );
         if self.state.scenario.libraries == Libraries::Quorate {
             for warning in OriginalUses::of(self.directory()).warnings() {
                 report
