@@ -54,7 +54,23 @@ pub(crate) fn run_all(suite: &mut Suite) {
     let needs = needs.user_namespaces().programs(&daemons);
     let seeds = (0..).filter(|seed| !BEYOND_THE_MODEL.contains(seed));
     for seed in seeds.take(if is_long() { 100 } else { 0 }) {
-        suite.test_with(&format!("random_{seed:02}"), &needs, move || compare(seed));
+        suite.test_with(&format!("random_{seed:02}"), &needs, move || {
+            compare(&format!("{seed:02}"), &History::random(seed))
+        });
+    }
+    let algorithms: &[&str] = if is_long() { &["ffsplit", "lms"] } else { &[] };
+    for algorithm in algorithms {
+        for (steps, node) in [
+            (["kill", "up"], 1),
+            (["kill", "up"], 2),
+            (["power_off", "power_on"], 1),
+        ] {
+            let name = format!("{algorithm}_{}_{node}", steps[0]);
+            let history = History::of_restart(algorithm, steps, node);
+            suite.test_with(&format!("restart_{name}"), &needs, move || {
+                compare(&name, &history)
+            });
+        }
     }
 }
 
@@ -62,8 +78,8 @@ fn recorded() -> PathBuf {
     source_root().join("tests/simulator/conformance/timed/recorded")
 }
 
-fn compare(seed: u64) {
-    let (judge, history) = (Judge::new(), History::random(seed));
+fn compare(name: &str, history: &History) {
+    let judge = Judge::new();
     let real = history.variants().map(|variant| {
         let mut real = judge.run(&variant, None);
         for _ in 1..ATTEMPTS {
@@ -76,9 +92,9 @@ fn compare(seed: u64) {
     });
     if std::env::var_os("QUORATE_RECORD").is_some() {
         let text = format!("{history}\n{}\n{}\n{}", real[0], real[1], real[2]);
-        fs::write(recorded().join(format!("{seed:02}.txt")), text).expect("it can be written");
+        fs::write(recorded().join(format!("{name}.txt")), text).expect("it can be written");
     }
-    judge.assert_agrees(&history, &real);
+    judge.assert_agrees(history, &real);
 }
 
 fn replay(recording: &str) {

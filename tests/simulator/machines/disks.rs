@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::sync::LazyLock;
@@ -30,6 +30,7 @@ pub(super) fn run_all(suite: &mut Suite) {
         [
             power_cut_loses_only_what_was_not_synced,
             only_listed_files_of_power_cuts_suffer,
+            unseen_syncs_last,
             failing_disk_refuses_writes_and_syncs,
             static_program_is_refused
         ]
@@ -39,13 +40,22 @@ pub(super) fn run_all(suite: &mut Suite) {
         &none,
         [
             sync_lasts_only_after_its_end,
-            large_file_is_refused,
+            sparse_file_stays_sparse,
+            faults_that_hit_nothing_are_reported,
             files_elsewhere_are_reported,
             invalid_keys_are_refused,
             served_cluster_has_all_three
         ]
     );
     add_tests!(suite, &none.clone().program("go"), [go_program_is_refused]);
+    add_tests!(
+        suite,
+        &none.clone().file("/usr/bin/python3"),
+        [
+            random_operations_obey_manual,
+            ten_thousand_files_work_under_usual_limit
+        ]
+    );
     let namespaces = none.clone().user_namespaces().program("setpriv");
     add_tests!(suite, &namespaces, [private_paths_lose_writes_without_root]);
     add_tests!(
@@ -103,7 +113,7 @@ fn outcomes<'a>(
 }
 
 fn power_cut_loses_only_what_was_not_synced() {
-    let synced = "aged aged-mapping fsync fdatasync syscall o_sync o_dsync rwf_dsync msync stdio stdio-o_sync aio_fsync \
+    let synced = "aged aged-mapping fsync fdatasync syscall o_sync o_dsync rwf_dsync msync stdio \
                   new/deep/file dir/tmpfile";
     // The first is what the program has left.
     let mut expected = BTreeMap::from([
@@ -273,7 +283,7 @@ fn sqlite_keeps_its_promise(journal: &str, synchronous: &str) {
 }
 
 fn failing_disk_refuses_writes_and_syncs() {
-    let calls = "write writev pwrite pwritev sendfile copy_file_range fallocate fsync fdatasync syncfs msync fflush fclose";
+    let calls = "write writev pwrite pwritev sendfile copy_file_range fallocate fsync fdatasync syncfs fflush fclose";
     let mut firsts = BTreeSet::new();
     for (seed, error) in ["ENOSPC", "EIO"].into_iter().cycle().take(8).enumerate() {
         let fail = format!("disk_error = {{ node = 1, error = '{error}', for = '5s' }}");
@@ -290,8 +300,11 @@ fn failing_disk_refuses_writes_and_syncs() {
         assert!(first < 1200, "{text}");
         firsts.insert(first.signum());
         let expected = calls.split(' ').map(|call| format!("{call} {error}"));
-        let expected =
-            expected.chain(["ferror 1", "outside 1200", "later 1200"].map(str::to_owned));
+        let with_space = if error == "EIO" { error } else { "ok" };
+        let expected = expected
+            .chain(["ferror 1", "outside 1200"].map(str::to_owned))
+            .chain(["msync", "fdatasync", "write"].map(|call| format!("{call} {with_space}")))
+            .chain(["later 1200".to_owned()]);
         assert_eq!(Vec::from_iter(lines), Vec::from_iter(expected));
         assert!(
             errors(&output).contains(&format!("stream fails with {error}")),
@@ -338,16 +351,82 @@ fn go_program_is_refused() {
     );
 }
 
-fn large_file_is_refused() {
-    let test = Test::new(
-        LOSING,
-        &program("cd \"$QUORATE_NODE_DIR\"; truncate -s 1T big; sync big; sleep 100"),
+fn unseen_syncs_last() {
+    let test = Test::new(LOSING, &(files("unseen") + &step("5s", "power_off = 1")));
+    let names = [
+        "stdio-o_sync",
+        "aio_fsync",
+        "dprintf",
+        "mkostemp",
+        "io_submit",
+    ];
+    for (name, found) in outcomes(&test, names, 8, |_, _| ()) {
+        assert_eq!(Vec::from_iter(found), ["1200n"], "{name}");
+    }
+}
+
+fn random_operations_obey_manual() {
+    let script = source_root().join("tests/simulator/machines/random_files.py");
+    let runs = if is_long() { 500 } else { 20 };
+    let losses = (0..runs).map(|seed| {
+        let programs =
+            format!("[[program]]\ncommand = ['/usr/bin/python3', {script:?}, 'write', '{seed}']\n");
+        let test = Test::new(LOSING, &(programs + &step("8s", "power_off = [1, 2]")));
+        printed(&test.run(&["--seed", &seed.to_string()]));
+        let mut judge = Command::new("/usr/bin/python3");
+        let verdict = finish(spawn(
+            judge.arg(&script).arg("judge").arg(test.path("kept")),
+        ));
+        assert!(
+            verdict.status.success(),
+            "seed {seed}: {}",
+            errors(&verdict)
+        );
+        printed(&verdict).trim().parse::<u32>().unwrap()
+    });
+    assert!(losses.sum::<u32>() > runs / 2);
+}
+
+fn ten_thousand_files_work_under_usual_limit() {
+    let script = "cd \"$QUORATE_NODE_DIR\"; seq 10000 | split -l 1 -a 3; sync x*; sleep 1000";
+    let test = Test::new(LOSING, &(program(script) + &step("200s", "power_off = 1")));
+    let mut limited = Command::new("sh");
+    limited.args(["-ec", "ulimit -Sn 1024; exec \"$@\"", "sh", executable()]);
+    printed(&test.run_by(limited, &[]));
+    assert_eq!(
+        fs::read_dir(test.path("kept/node1")).unwrap().count(),
+        10_000
     );
-    assert_refused(
-        &test.run(&[]),
-        125,
-        "lose_writes: node 1: big is too large to copy: it has 1048576 MiB",
-    );
+}
+
+fn sparse_file_stays_sparse() {
+    let script =
+        "cd \"$QUORATE_NODE_DIR\"; truncate -s 1T big; sync big; env printf n >>big; sleep 100";
+    let test = Test::new(LOSING, &(program(script) + &step("2s", "power_off = 1")));
+    let lengths = (0..8).map(|seed| {
+        printed(&test.run(&["--seed", &seed.to_string()]));
+        let metadata = fs::metadata(test.path("kept/node1/big")).unwrap();
+        assert!(metadata.blocks() < 1000);
+        metadata.len()
+    });
+    assert_eq!(lengths.min(), Some(1 << 40));
+}
+
+fn faults_that_hit_nothing_are_reported() {
+    let steps = step("1s", "disk_error = { node = 1, error = 'EIO', for = '1s' }")
+        + &step("5s", "power_off = 1");
+    let warnings = |name: &str, pause: &str| {
+        let script =
+            format!("while sleep {pause}; do echo >>$QUORATE_NODE_DIR/log; done 2>/dev/null");
+        let test = Test::new(
+            &format!("lose_writes = ['node1/{name}']"),
+            &(program(&script) + &steps),
+        );
+        errors(&test.run(&["-q"]))
+    };
+    assert_eq!(warnings("log", "0.3"), "");
+    assert!(warnings("log", "3").contains("disk_error: no call failed"));
+    assert!(warnings("other", "0.3").contains("'node1/other' matched no file"));
 }
 
 fn files_elsewhere_are_reported() {

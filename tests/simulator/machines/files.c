@@ -1,11 +1,14 @@
 /* files write: changes files of the working directory in many ways, which ends after 32 s, and then sleeps.
+ * files unseen: syncs files in ways that the simulation cannot follow, and then sleeps.
  * files fail: after a second, prints the result of each way to write or sync.
  */
 #include <aio.h>
 #include <err.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/aio_abi.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/sendfile.h>
@@ -48,7 +51,6 @@ static char *mapped(const char *name)
 static void write_files(void)
 {
 	static const char *const old[] = { "overwritten", "rewritten", "replaced", "removed", "dir/removed", "dir/from" };
-	static struct aiocb request;
 	char link[32];
 	FILE *stream;
 	int fd;
@@ -71,11 +73,6 @@ static void write_files(void)
 	fwrite(data, 1, SIZE, stream);
 	MUST(fflush(stream));
 	MUST(fsync(fileno(stream)));
-	stream = fdopen(create("stdio-o_sync", O_SYNC), "w");
-	setbuf(stream, NULL);
-	fwrite(data, 1, SIZE, stream);
-	request.aio_fildes = put(create("aio_fsync", 0), 'n');
-	MUST(aio_fsync(O_SYNC, &request));
 	MUST(mkdir("new", 0700));
 	MUST(mkdir("new/deep", 0700));
 	MUST(fsync(put(create("new/deep/file", 0), 'n')));
@@ -86,14 +83,37 @@ static void write_files(void)
 	MUST(rename("dir/from", "moved"));
 	MUST(fsync(open("dir", O_RDONLY)));
 
+	MUST(fsync(fd = put(create("appended", 0), 'o')));
+	put(fd, 'n');
 	put(create("unsynced", 0), 'n');
 	put(open("overwritten", O_WRONLY), 'n');
 	put(create("rewritten", 0), 'n');
 	put(create("temporary", 0), 'n');
 	MUST(rename("temporary", "replaced"));
 	MUST(unlink("removed"));
-	MUST(fsync(fd = put(create("appended", 0), 'o')));
-	put(fd, 'n');
+	pause();
+}
+
+static void sync_unseen(void)
+{
+	static struct aiocb request;
+	struct iocb submitted = { .aio_lio_opcode = IOCB_CMD_FSYNC }, *list = &submitted;
+	aio_context_t context = 0;
+	char pattern[] = "XXXXXX";
+	FILE *stream;
+
+	memset(data, 'n', SIZE);
+	stream = fdopen(create("stdio-o_sync", O_SYNC), "w");
+	setbuf(stream, NULL);
+	fwrite(data, 1, SIZE, stream);
+	request.aio_fildes = put(create("aio_fsync", 0), 'n');
+	MUST(aio_fsync(O_SYNC, &request));
+	dprintf(create("dprintf", O_DSYNC), "%.*s", SIZE, data);
+	dprintf(mkostemp(pattern, O_SYNC), "%.*s", SIZE, data);
+	MUST(rename(pattern, "mkostemp"));
+	submitted.aio_fildes = put(create("io_submit", 0), 'n');
+	if (syscall(SYS_io_setup, 1, &context) < 0 || syscall(SYS_io_submit, context, 1, &list) != 1)
+		MUST(fsync(submitted.aio_fildes));
 	pause();
 }
 
@@ -104,8 +124,10 @@ static void fail(void)
 	int fd = create("file", 0), from = put(create("source", 0), 'n'), outside = create("../shared/file", 0);
 	FILE *streams[] = { fopen("stream", "w"), fopen("stream", "w") };
 	char *mapping = mapped("mapping");
+	int reserved = create("reserved", 0);
 	off_t start = 0;
 
+	MUST(fallocate(reserved, 0, 0, 65536));
 	sleep(1);
 	/* The first write may be short. */
 	printf("first %zd\n", write(fd, data, SIZE));
@@ -119,12 +141,14 @@ static void fail(void)
 	SHOW(fsync(fd));
 	SHOW(fdatasync(open(".", O_RDONLY)));
 	SHOW(syncfs(fd));
-	SHOW(msync(mapping, SIZE, MS_SYNC));
 	fputs("text", streams[0]);
 	fputs("text", streams[1]);
 	SHOW(fflush(streams[0]));
 	SHOW(fclose(streams[1]));
 	printf("ferror %d\noutside %zd\n", ferror(streams[0]), write(outside, data, SIZE) + fsync(outside));
+	SHOW(msync(mapping, SIZE, MS_SYNC));
+	SHOW(fdatasync(reserved));
+	SHOW(write(reserved, data, SIZE));
 	sleep(5);
 	printf("later %zd\n", write(fd, data, SIZE) + fsync(fd));
 }
@@ -133,6 +157,8 @@ int main(int argc, char **argv)
 {
 	if (argc == 2 && strcmp(argv[1], "write") == 0)
 		write_files();
+	else if (argc == 2 && strcmp(argv[1], "unseen") == 0)
+		sync_unseen();
 	else
 		fail();
 	return 0;

@@ -11,6 +11,7 @@ mod properties;
 mod received;
 mod service;
 mod totem;
+mod unexamined;
 
 pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     checks::run_all(suite);
@@ -23,4 +24,5 @@ pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     properties::run_all(suite);
     received::run_all(suite);
     totem::run_all(suite);
+    unexamined::run_all(suite);
 }

@@ -53,6 +53,13 @@ impl History {
         history
     }
 
+    /// A node with a quorum device ends, and starts again after the other has dropped it.
+    pub(super) fn of_restart(algorithm: &str, [end, start]: [&str; 2], node: u64) -> Self {
+        Self::parse(&format!(
+            "knet links=1 device={algorithm} token=1000\n0 {end} = {node}\n14000 {start} = {node}"
+        ))
+    }
+
     /// The operations that begin and end an outage.
     fn outage(&self, rng: &mut Rng) -> [String; 2] {
         let node = 1 + rng.below(self.nodes());

@@ -1,0 +1,97 @@
+//! Programs print the same without Quorate, in plain virtual time, in turns, and with stalls.
+
+use std::fs;
+use std::process::{Command, Output};
+use std::sync::LazyLock;
+
+use quorate_testkit::command::{errors, executable, finish, printed, spawn};
+use quorate_testkit::{Requirements, Scratch, Suite, add_tests};
+
+use super::ways::build;
+
+const SEEDED: &str = "schedule = 'seeded'";
+
+static PROGRAM: LazyLock<String> = LazyLock::new(|| build("as_on_linux", "as_on_linux", &[]));
+
+pub(crate) fn run_all(suite: &mut Suite) {
+    let needs = Requirements::none()
+        .programs(&["cc", "flock"])
+        .file("/usr/bin/python3");
+    let lines = include_str!("as_on_linux.c").lines();
+    for case in lines.filter_map(|line| line.strip_prefix("\tCASE(")?.strip_suffix(");")) {
+        suite.test_with(case, &needs, move || compare(&[&PROGRAM, case]));
+    }
+    add_tests!(
+        suite,
+        &needs,
+        [
+            bash_locks_any_descriptor,
+            slow_start_keeps_turns_and_spinning_is_reported
+        ]
+    );
+}
+
+/// Runs a program under the usual limit of open files; in a cluster if there are keys for a scenario.
+fn run(keys: Option<&str>, program: &[&str]) -> Output {
+    let scratch = Scratch::new("linux");
+    let mut command = Command::new("sh");
+    command.args(["-ec", "ulimit -Sn 1024; exec \"$@\"", "sh"]);
+    if let Some(keys) = keys {
+        let scenario = format!("{keys}\ncluster.nodes = 1\nexpect.allow = ['no-connection']\n");
+        fs::write(scratch.path().join("s.toml"), scenario).unwrap();
+        command.args([
+            executable(),
+            "run",
+            "-q",
+            "--timeout=200",
+            "--scenario=s.toml",
+            "--",
+        ]);
+    }
+    finish(spawn(command.args(program).current_dir(scratch.path())))
+}
+
+/// A seeded run puts the time, the node and the program before each line.
+fn without_labels(output: &Output) -> String {
+    let bare = |line: &str| match line.split_once(": ") {
+        Some((label, text)) if label.contains("  node 1  ") => text.to_owned(),
+        _ => line.to_owned(),
+    };
+    printed(output).split_inclusive('\n').map(bare).collect()
+}
+
+fn compare(program: &[&str]) {
+    let expected = printed(&run(None, program));
+    assert_ne!(expected, "");
+    for keys in ["", SEEDED, "schedule = 'seeded'\nstalls = true"] {
+        let output = without_labels(&run(Some(keys), program));
+        assert_eq!(output, expected, "{keys}");
+    }
+}
+
+fn bash_locks_any_descriptor() {
+    let script = r#"read -t 0.01 <> <(:)
+        for fd in 200 960 961; do
+            eval "exec $fd>lock$fd"; flock $fd; flock -n lock$fd true; echo $fd $?
+        done"#;
+    compare(&["bash", "-c", script]);
+}
+
+fn slow_start_keeps_turns_and_spinning_is_reported() {
+    // CPU time in /proc is the real one.
+    let script = "import _thread, sys\n\
+        has_run = []\n\
+        _thread.start_new_thread(has_run.append, (True,))\n\
+        while not has_run and int(open('/proc/self/schedstat').read().split()[0]) < float(sys.argv[1]) * 1e9:\n\
+        \tsum(range(500_000))\n\
+        print(has_run)";
+    let after = |seconds| run(Some(SEEDED), &["/usr/bin/python3", "-c", script, seconds]);
+    let slow = after("0.6");
+    assert_eq!(without_labels(&slow), "[]\n");
+    assert!(!errors(&slow).contains("out of turn"), "{slow:?}");
+    let spinning = after("30");
+    assert!(
+        errors(&spinning).contains("its other threads run out of turn"),
+        "{spinning:?}"
+    );
+}
