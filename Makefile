@@ -70,7 +70,7 @@ PKGCONFIG := libvotequorum.pc libquorum.pc libcmap.pc libcfg.pc libcpg.pc libcor
 HEADERS := $(addprefix include/corosync/,votequorum.h quorum.h cmap.h cfg.h cpg.h corotypes.h corodefs.h hdb.h)
 
 .PHONY: all dropin install-dropin suites libraries clients command manual headers notices install install-command uninstall deb rpm dist wheel check-deb deps cargo-deny lint msrv advisories test-programs debug-programs test check \
-	check-glibc check-old-kernel check-arch packages check-instrumented check-ncs-search check-ncs-real check-ncs-upgrade check-long fuzz bench bench-client bench-ncssdk bench-sim bench-search demo demo-real clean help FORCE
+	check-glibc check-old-kernel check-arch packages check-instrumented check-outside check-ncs-search check-ncs-real check-ncs-upgrade check-long fuzz bench bench-client bench-ncssdk bench-sim bench-search demo demo-real clean help FORCE
 
 all: libraries command manual ## build everything
 
@@ -381,6 +381,10 @@ bench-search: command $(EARLIER)/target/release/quorate ## count the runs to eac
 check-instrumented: ## run the tests that compile the crates again: fuzz targets, loom models, sanitizers, miri
 	$(CARGO) test --test instrumented
 
+check-outside: command ## run tests of CPython and GLib on a simulated node; requires root
+	tests/deps.sh libglib2.0-tests lib$(notdir $(realpath /usr/bin/python3))-testsuite
+	tests/simulator/outside/run.py $(QUORATE)
+
 NCS_LIBRARY ?= $(BUILD)/lib
 NCS_CAMPAIGN = examples/ncs_locks/campaign.py --quorate $(QUORATE) --library $(NCS_LIBRARY)
 
@@ -403,6 +407,7 @@ check-ncs-upgrade: dropin $(RELEASED_NCSSDK) ## upgrade and downgrade a running 
 check-long: ## run the long forms of all tests, check-instrumented, msrv, check-old-kernel, and other releases of corosync
 	QUORATE_LONG=1 $(MAKE) check
 	$(MAKE) check-instrumented msrv check-old-kernel
+	$(MAKE) check-outside
 	$(MAKE) check-ncs-search
 	$(MAKE) check-ncs-real
 	$(MAKE) check-ncs-upgrade

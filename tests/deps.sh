@@ -1,10 +1,10 @@
 #!/bin/sh
-# Installs the Debian packages that the tests require. Without root it prints the command that
+# Installs the Debian packages that the tests require, or those in the arguments. Without root it prints the command that
 # installs the packages; the suites skip tests that require them.
 set -eu
 cd "$(dirname "$0")/.."
 
-list=$(sed 's/#.*//' tests/packages)
+list=${*:-$(sed 's/#.*//' tests/packages)}
 missing=
 for package in $list; do
     if ! dpkg-query -W -f '${Status}' "$package" 2>/dev/null | grep -q 'ok installed'; then

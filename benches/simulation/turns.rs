@@ -20,7 +20,7 @@ const EARLIER: &str = "QUORATE_EARLIER";
 
 const ROUNDS: usize = 3;
 
-/// Three tables.
+/// Four tables.
 pub(crate) fn measure() -> String {
     let scratch = Scratch::new("turns");
     let (here, pacemaker) = (scratch.path(), source_root().join("examples/pacemaker"));
@@ -63,6 +63,7 @@ pub(crate) fn measure() -> String {
         );
     }
     text += &cost_of_lost_writes(here);
+    text += &cost_of_syncs(here);
     text += "\n| a minute of clients that call five times a second | factor at d12952db | now |\n|---|---|---|\n";
     for (name, few, many) in [
         (
@@ -112,6 +113,34 @@ fn cost_of_lost_writes(directory: &Path) -> String {
          | a history of examples/replicated | {without:.0} ms | {with:.0} ms | {:.2} |\n",
         with / without
     )
+}
+
+/// How the cost of `lose_writes` grows with the number of synced records and files.
+fn cost_of_syncs(directory: &Path) -> String {
+    let store = CProgram::new("store")
+        .source("benches/simulation/store.c")
+        .build();
+    let scenario = "lose_writes = true\ncluster.nodes = 1\nexpect.allow = ['no-connection']\n";
+    fs::write(directory.join("store.toml"), scenario).expect("it can be written");
+    let mut text = String::from(
+        "\n| synced with `lose_writes` | 1,000 | 10,000 | ratio |\n|---|---|---|---|\n",
+    );
+    for kind in ["records", "files"] {
+        let commands = ["1000", "10000"].map(|count| {
+            let mut command = quorate();
+            command
+                .args(["run", "--quiet", "--scenario=store.toml", "--"])
+                .arg(&store)
+                .args([kind, count]);
+            command
+        });
+        let [few, many] = alternate(directory, commands);
+        text += &format!(
+            "| {kind} of 4 KiB | {few:.0} ms | {many:.0} ms | {:.1} |\n",
+            many / few
+        );
+    }
+    text
 }
 
 /// The command of the earlier release.
