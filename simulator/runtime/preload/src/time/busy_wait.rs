@@ -19,6 +19,7 @@ use crate::support::cleanup::without_cancellation;
 use crate::support::errno::{errno, set_errno};
 use crate::syscall::yield_processor;
 use crate::time::clock::{Clock, timespec_of};
+use crate::time::cpu_time;
 
 /// Successive calls that do not count as busy waiting.
 const CALLS: u32 = 2000;
@@ -98,6 +99,7 @@ fn let_time_pass(clock: Clock, deadline: u64) {
     };
     if !clock.has_ended() {
         without_cancellation(|| Wait::new(clock, Kind::Busy, "a loop", deadline).once(block));
+        cpu_time::add(SLEEP_NS);
         // A program that waits by the clock continues to do so.
         TIME.store(clock.now(), Ordering::Relaxed);
     }

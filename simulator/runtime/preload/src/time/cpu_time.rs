@@ -14,9 +14,9 @@ use crate::syscall::direct;
 use crate::time::busy_wait;
 use crate::time::clock::{timespec_of, timeval_of};
 
-/// What a reading and a child process cost.
+/// What a reading and a child process cost. `times` shows nothing less than the latter.
 const READING_NS: u64 = 1_000;
-const CHILD_NS: u64 = 1_000_000;
+const CHILD_NS: u64 = 10_000_000;
 
 static PROCESS: AtomicU64 = AtomicU64::new(0);
 static CHILDREN: AtomicU64 = AtomicU64::new(0);
@@ -58,7 +58,7 @@ impl Owner {
     }
 }
 
-fn add(time: u64) {
+pub(super) fn add(time: u64) {
     THREAD.set(THREAD.get() + time);
     PROCESS.fetch_add(time, Relaxed);
 }
