@@ -24,7 +24,7 @@ pub enum Change {
     Overwrote(u64, u64),
     /// The same, and the second offset is the new length.
     Extended(u64, u64),
-    /// It has set the length from the first number to the second. Both are 0 for a file that is found empty.
+    /// It has set the length from the first number to the second. Both are 0 for `O_TRUNC`.
     Resized(u64, u64),
     /// Something else, such as punching a hole.
     Other,
@@ -55,6 +55,8 @@ pub enum HiddenSyncs {
 pub enum Action {
     /// It has changed a file.
     Changed(FileId, Change),
+    /// It has seen that a file is empty, so what the file gets from now on is new.
+    FindsEmpty(FileId),
     /// It is about to overwrite a file between these offsets, or to cut it at the first if the second is `u64::MAX`. It waits
     /// for a reply of one `u64`.
     Replaces(FileId, u64, u64),
@@ -96,6 +98,7 @@ impl Request {
             Action::Asks(file, Use::WholeWrite(start, end)) => (12, file, start, end),
             Action::Asks(file, Use::Sync) => (13, file, 0, 0),
             Action::AsksMapping(range) => (14, range, 0, 0),
+            Action::FindsEmpty(file) => (15, file, 0, 0),
         };
         let words: [u64; LEN / 8] = [u64::from(self.0) << 32 | action, a, b, c, d];
         transmute!(words)
@@ -121,6 +124,7 @@ impl Request {
             12 => Action::Asks(file, Use::WholeWrite(c, d)),
             13 => Action::Asks(file, Use::Sync),
             14 => Action::AsksMapping((a, b)),
+            15 => Action::FindsEmpty(file),
             _ => return None,
         };
         Some(Self((head >> 32) as u32, action))

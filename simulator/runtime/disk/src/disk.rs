@@ -56,18 +56,30 @@ impl Disk {
         if let Some(file) = self.tree.inode(id) {
             file.history.borrow_mut().add_change(self.serial, change);
         } else if let Change::Resized(_, 0) = change {
-            self.unnamed.entry(id).or_default().begin_empty();
+            self.find_empty(id);
         } else if let Some(history) = self.unnamed.get_mut(&id) {
             history.add_change(self.serial, change);
         }
     }
 
-    pub(crate) fn hide_syncs(&mut self, id: FileId, hidden: HiddenSyncs) {
+    /// A known file may have been written and synced by another thread meanwhile.
+    pub(crate) fn find_empty(&mut self, id: FileId) {
+        if self.tree.inode(id).is_none() {
+            self.unnamed.entry(id).or_default().begin_empty();
+        }
+    }
+
+    pub(crate) fn hide_syncs(&mut self, id: FileId, hidden: HiddenSyncs) -> io::Result<()> {
         let hide =
             |history: &mut History| history.hidden_syncs = history.hidden_syncs.max(Some(hidden));
         match self.tree.inode(id) {
             Some(file) => hide(&mut file.history.borrow_mut()),
             None => hide(self.unnamed.entry(id).or_default()),
+        }
+        match hidden {
+            // It may be a directory, or have nothing new but its name.
+            HiddenSyncs::OfAll => self.sync(id, self.now),
+            HiddenSyncs::OfUnreportedWrites => Ok(()),
         }
     }
 

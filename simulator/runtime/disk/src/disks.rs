@@ -46,6 +46,8 @@ pub struct Disks {
     pub had_files: Option<bool>,
     /// Present while power cuts lose writes.
     all: Option<BTreeMap<u32, Disk>>,
+    /// The syncs that wait for [`Self::begin_syncs`], with their processes.
+    deferred: Vec<(u32, Request)>,
     now: u64,
     /// For each node: the number of its power cuts, its last error once a call has met that, and when a call last failed.
     cuts: BTreeMap<u32, u64>,
@@ -96,10 +98,23 @@ impl Disks {
                 return Some(self.fail(node, None, &inodes, Use::Sync));
             }
             Action::Syncs(..) | Action::SyncsMapping(..) | Action::SyncsAll(_) => {
-                self.syncs.push(node)
+                self.syncs.push(node);
+                self.deferred.push((process, Request(node, action)));
             }
-            _ => {}
+            _ => self.apply(process, Request(node, action)),
         }
+        matches!(action, Action::Replaces(..)).then_some(0)
+    }
+
+    /// Begins the requested syncs. The caller has passed on all messages so far: a change that another thread has made before
+    /// a sync may arrive after it.
+    pub fn begin_syncs(&mut self) {
+        for (process, request) in std::mem::take(&mut self.deferred) {
+            self.apply(process, request);
+        }
+    }
+
+    fn apply(&mut self, process: u32, Request(node, action): Request) {
         self.on(node, |disk| {
             match action {
                 Action::Changed(file, change) => disk.change(file, change),
@@ -110,12 +125,12 @@ impl Disks {
                     Some(inodes) => disk.sync_numbers(&inodes, end)?,
                     None => disk.sync_all(end)?,
                 },
-                Action::Hides(file, syncs) => disk.hide_syncs(file, syncs),
+                Action::Hides(file, syncs) => disk.hide_syncs(file, syncs)?,
+                Action::FindsEmpty(file) => disk.find_empty(file),
                 Action::Asks(..) | Action::AsksMapping(_) => {}
             }
             Ok(())
         });
-        matches!(action, Action::Replaces(..)).then_some(0)
     }
 
     /// Takes note that a node's disk begins to fail with this `errno`.

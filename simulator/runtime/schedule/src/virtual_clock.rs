@@ -103,6 +103,7 @@ impl VirtualClock {
         loop {
             let ready = pending(&self.poller)?;
             if ready.is_empty() {
+                self.disks.begin_syncs();
                 return Ok(self.timers.refresh(self.page.shown()) || anything);
             }
             anything = true;

@@ -127,8 +127,8 @@ impl StoredFile {
     /// Lets the simulation save what a call is about to [replace](Action::Replaces).
     pub(crate) fn before_change(self, start: u64, end: u64) {
         if self.len == 0 {
-            // The C library may have created or emptied it unseen, as in `mkstemp`.
-            self.report(Change::Resized(0, 0));
+            // The C library may have created it unseen, as in `mkstemp`.
+            self.disk.tell(Action::FindsEmpty(self.id));
         } else if self.len > SMALL_FILE && start < self.len && self.disk.loses_writes() {
             self.disk.ask(Action::Replaces(self.id, start, end));
         }

@@ -4,7 +4,7 @@ use std::ffi::CStr;
 use std::io::Write as _;
 
 use libc::{FILE, c_char, c_int, mode_t};
-use quorate_clock::disks::{Change, HiddenSyncs};
+use quorate_clock::disks::{Action, Change, HiddenSyncs};
 
 use crate::files::disk::StoredFile;
 use crate::randomness::random;
@@ -27,8 +27,10 @@ pub(crate) fn before_opening(directory: c_int, path: *const c_char, flags: c_int
 pub(crate) fn after_opening(fd: c_int, flags: c_int) -> c_int {
     let is_of_interest = flags & (libc::O_CREAT | libc::O_TRUNC | libc::O_DSYNC) != 0;
     if let Some(file) = is_of_interest.then(|| StoredFile::of(fd)).flatten() {
-        if file.len == 0 {
+        if file.len == 0 && flags & libc::O_TRUNC != 0 {
             file.report(Change::Resized(0, 0));
+        } else if file.len == 0 {
+            file.disk.tell(Action::FindsEmpty(file.id));
         }
         if flags & libc::O_DSYNC != 0 {
             file.hide(HiddenSyncs::OfUnreportedWrites);
