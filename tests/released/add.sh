@@ -16,6 +16,13 @@ if [ ! -d "$release/commands" ]; then
     exit 1
 fi
 
+version() { git show "$1:Cargo.toml" | sed -n '/^\[workspace.package\]/,/^\[/s/^version = //p'; }
+last=$(tail -n 1 releases)
+if [ "$last" != "$release" ] && [ "$(version "$last")" = "$(version "$release")" ]; then
+    echo "$release has the version of $last, $(version "$last"); raise it in Cargo.toml, and release that commit" >&2
+    exit 1
+fi
+
 # TREE names a tree of this commit to use again, in which make has less to do.
 tree=${TREE:-$work/tree}
 mkdir -p "$tree" "$work/run"
