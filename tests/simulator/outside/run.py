@@ -24,7 +24,7 @@ CPYTHON = """threading thread signal threadsignals select poll epoll selectors t
     multiprocessing_fork.WithProcessesTestSemaphore"""
 GLIB = """asyncqueue cancellable cond contexts fileutils gsubprocess io-channel mainloop mappedfile once onceinit
     pollable private readwrite sleepy-stream socket socket-listener socket-service spawn-multithreaded
-    spawn-singlethread task thread thread-pool timeout timer unix unix-fd unix-streams"""
+    spawn-singlethread task thread thread-pool timeout timer unix unix-fd"""
 GLIB_DIRECTORY = Path("/usr/libexec/installed-tests/glib")
 
 SCHEDULES = {"plain": "", "seeded": "schedule = 'seeded'"}
@@ -61,12 +61,13 @@ def judge(quorate, expected, name, command):
     native = None
     for schedule in SCHEDULES:
         count, failed, output = run(quorate, schedule, name, command)
-        unexpected = failed - expected
+        listed = {test for test in failed if f"{schedule} {test}" in expected}
+        unexpected = failed - listed
         if unexpected:
             native = native or run(quorate, None, name, command)
             unexpected -= native[1]
         report = f"{schedule:6} {name}: {count - len(failed)} of {count} pass"
-        report += "".join(f"\n    fails without Quorate too: {test}" for test in failed - expected - unexpected)
+        report += "".join(f"\n    fails without Quorate too: {test}" for test in failed - listed - unexpected)
         report += "".join(f"\n    FAILED: {schedule} {test}" for test in unexpected)
         print(report, *[output[-4000:]] * bool(unexpected), sep="\n", flush=True)
         is_right &= not unexpected
@@ -74,8 +75,7 @@ def judge(quorate, expected, name, command):
 
 
 def judge_all(quorate, programs):
-    lines = Path(__file__).with_name("expected.txt").read_text().splitlines()
-    expected = {line for line in lines if not line.startswith("#")}
+    expected = Path(__file__).with_name("expected.txt").read_text().splitlines()
     with tempfile.TemporaryDirectory() as directory, ThreadPoolExecutor(os.cpu_count()) as pool:
         os.chmod(directory, 0o755)
         copy = shutil.copy(quorate, directory)

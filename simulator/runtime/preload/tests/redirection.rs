@@ -161,7 +161,7 @@ fn library_exports_only_functions_of_the_c_library() -> Outcome {
     };
     let libc = symbols(Path::new(libc)).unwrap();
     assert!(exported.iter().any(|name| name == "connect"));
-    // Of glibc 2.34 to 2.39, of the sanitizers' runtimes, of libqb, and the one that libquorate looks for.
+    // Of glibc 2.33 to 2.39, of the sanitizers' runtimes, of libqb, and the one that libquorate looks for.
     let known = [
         "_Fork",
         "arc4random",
@@ -169,6 +169,8 @@ fn library_exports_only_functions_of_the_c_library() -> Outcome {
         "arc4random_uniform",
         "close_range",
         "closefrom",
+        "fstat",
+        "fstat64",
         "pidfd_spawn",
         "pidfd_spawnp",
         "__asan_default_options",

@@ -108,6 +108,14 @@ interpose! {
         replacing(source, target)
     }
 
+    fn fstat(fd: c_int, status: *mut libc::stat) -> c_int {
+        refusal(fd)
+    }
+
+    fn fstat64(fd: c_int, status: *mut libc::stat) -> c_int {
+        refusal(fd)
+    }
+
     fn fcntl(fd: c_int, command: c_int; ... argument: usize) -> c_int {
         refusal(fd)
     }

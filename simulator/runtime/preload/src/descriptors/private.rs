@@ -1,6 +1,6 @@
 //! The descriptors that this library keeps open without the program's knowledge.
 //!
-//! To `close`, `fcntl` and `dup2`, their numbers look unused. A program can still close one without the C library, so a socket
+//! To `close`, `fcntl`, `fstat` and `dup2`, their numbers look unused. A program can still close one without the C library, so a socket
 //! is recognised by its inode before each use.
 
 use std::sync::atomic::{AtomicI32, AtomicU64, Ordering::SeqCst};
