@@ -283,6 +283,28 @@ static void sent_abort_interrupts(void)
 	join(thread);
 }
 
+THREAD(set_under_mutex)
+{
+	pthread_mutex_lock(&mutex);
+	byte = 1;
+	pthread_mutex_unlock(&mutex);
+	return NULL;
+}
+
+static void polling_under_mutex(void)
+{
+	pthread_t thread;
+	int seen = 0;
+
+	pthread_create(&thread, NULL, set_under_mutex, NULL);
+	while (!seen) {
+		pthread_mutex_lock(&mutex);
+		seen = byte;
+		pthread_mutex_unlock(&mutex);
+	}
+	SHOW(seen);
+}
+
 THREAD(short_job)
 {
 	for (volatile int i = 0; i < 1000000; i++) {
@@ -318,6 +340,7 @@ int main(int argc, char **argv)
 	CASE(writer_is_preferred);
 	CASE(asynchronous_cancellation);
 	CASE(sent_abort_interrupts);
+	CASE(polling_under_mutex);
 	CASE(short_threads);
 	return 0;
 }

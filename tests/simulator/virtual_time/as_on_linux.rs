@@ -64,8 +64,9 @@ fn compare(program: &[&str]) {
     let expected = printed(&run(None, program));
     assert_ne!(expected, "");
     for keys in ["", SEEDED, "schedule = 'seeded'\nstalls = true"] {
-        let output = without_labels(&run(Some(keys), program));
-        assert_eq!(output, expected, "{keys}");
+        let output = run(Some(keys), program);
+        assert_eq!(without_labels(&output), expected, "{keys}");
+        assert!(!errors(&output).contains("out of turn"), "{output:?}");
     }
 }
 

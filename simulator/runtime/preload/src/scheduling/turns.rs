@@ -18,6 +18,9 @@ use crate::time::clock::Clock;
 use crate::time::cpu_time;
 use crate::tools::debugger;
 
+/// The number of points after which a thread gives up its turn. It may be polling a variable under a mutex.
+const LONGEST_TURN: u32 = 100_000;
+
 /// Constructors of other libraries run before this is set, and so without turns.
 static ARE_TAKEN: AtomicBool = AtomicBool::new(false);
 
@@ -26,6 +29,8 @@ thread_local! {
     static TURN: Cell<u64> = const { Cell::new(NO_TURNS) };
     /// See [`Reply::points`].
     static POINTS: Cell<u32> = const { Cell::new(0) };
+    /// The points that it has passed in this turn.
+    static PASSED: Cell<u32> = const { Cell::new(0) };
     static IS_UNSCHEDULED: Cell<bool> = const { Cell::new(false) };
 }
 
@@ -65,6 +70,7 @@ pub(crate) fn unscheduled<R>(act: impl FnOnce() -> R) -> R {
 pub(crate) fn begin(reply: &Reply) {
     TURN.set(reply.turn);
     POINTS.set(reply.points);
+    PASSED.set(0);
     cpu_time::begin_turn(reply.cpu_time);
 }
 
@@ -97,6 +103,8 @@ pub(crate) fn may_stall(call: &'static str) -> Option<Clock> {
     let clock = regain()?;
     if POINTS.replace(POINTS.get().saturating_sub(1)) == 1 {
         ask(Kind::Stall, call);
+    } else if PASSED.replace(PASSED.get().wrapping_add(1)) == LONGEST_TURN {
+        ask(Kind::Yield, call);
     }
     Some(clock)
 }
