@@ -308,6 +308,19 @@ impl Trial {
                     }
                 }
             }
+            // "One after another" means that the window of last_man_standing passes in between.
+            if self.quorum.contains("last_man_standing") && !is_last {
+                let members = ids(&case["quorate"][0]);
+                let count = members.len() as u32;
+                for node in members {
+                    test.cluster
+                        .real()
+                        .node(node)
+                        .wait_state("a lower quorum", |state| {
+                            state.expected == count && state.quorum == count / 2 + 1
+                        });
+                }
+            }
         }
     }
 
