@@ -42,12 +42,15 @@ AFTER(setresuid_by_number, syscall(SYS_setresuid, NOBODY, NOBODY, NOBODY) == 0)
 AFTER(chroot, chroot("/usr/share") == 0)
 AFTER(all, clearenv() == 0 && chroot("/usr/share") == 0 && chdir("/") == 0 && setuid(NOBODY) == 0)
 
+extern int __close(int fd);
+
 /* Nothing leads to the simulation any more. */
 static void cut_off(void)
 {
 	CHECK(setuid(NOBODY) == 0);
+	/* close() spares the preload library's descriptors, but the C library's own calls do not. */
 	for (int fd = 3; fd < 1024; fd++)
-		close(fd);
+		__close(fd);
 }
 
 static void wait_real_sleep(void) { cut_off(), sleep(SECONDS); }
