@@ -8,7 +8,9 @@ use quorate_scenario::{NodeNames, Scenario};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct ProgramArguments {
-    /// The node of the program [default: the first, or the recorded one]. Several, or 'all', make it a [[program]]
+    /// The nodes of the program: one, a list, or all [default: the first]
+    ///
+    /// On several nodes, it runs as a [[program]] of a scenario does. With --replay, the default is the recorded node.
     #[arg(long, value_name = "NODES", help_heading = "Programs")]
     node: Option<String>,
     /// Run another program on these nodes; its command ends at the next --on or --

@@ -350,7 +350,7 @@ fn invalid_arguments_are_rejected() {
         (&["--finds", "a", "-o", "b", "--", "true"], "--finds"),
         (
             &["--node", "4", "--", "true"],
-            "--node 4: is not in the cluster",
+            "--node 4: node 4 is not in the cluster",
         ),
         (&["--config", "/nonexistent", "--", "true"], "/nonexistent"),
         (
@@ -369,7 +369,7 @@ fn invalid_arguments_are_rejected() {
         ),
         (
             &["--on", "9", "--", "true"],
-            "--on 9: is not in the cluster",
+            "--on 9: node 9 is not in the cluster",
         ),
         (&["--node", "all"], "several nodes require a program"),
     ] {

@@ -120,12 +120,12 @@ fn unused_corosync_is_a_failure() {
     for (script, why, allow) in [
         (
             format!("{MONITORS}; exec sleep 1000"),
-            "reconnects to corosync: it lost",
+            "reconnects to corosync: the program lost",
             "lost-connection",
         ),
         (
             "exec sleep 1000".to_owned(),
-            "connects to corosync: none",
+            "connects to corosync: the program never",
             "no-connection",
         ),
     ] {
