@@ -1,6 +1,6 @@
 //! Which calls fail while a node's disk is full or broken.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::PathBuf;
 
@@ -15,8 +15,10 @@ use crate::tree::Tree;
 pub(crate) struct FailingDisk {
     tree: Tree,
     is_full: bool,
-    /// The files that the error has hit, each with whether it has hit the last call.
-    hit: BTreeMap<FileId, bool>,
+    /// The files that the error has hit.
+    hit: BTreeSet<FileId>,
+    /// For each file, whether its last call has succeeded.
+    last_calls: BTreeMap<FileId, bool>,
 }
 
 /// A call that fails.
@@ -30,11 +32,12 @@ impl FailingDisk {
         Self {
             tree,
             is_full,
-            hit: BTreeMap::new(),
+            hit: BTreeSet::new(),
+            last_calls: BTreeMap::new(),
         }
     }
 
-    /// Decides on a call for the first of these inodes that is on the disk. Their device may be unknown.
+    /// Decides on a call for the first of these inodes that is on the disk. For a mapping, their device is unknown.
     pub(crate) fn decide(
         &mut self,
         device: Option<u64>,
@@ -56,13 +59,17 @@ impl FailingDisk {
             Use::Write(start, end) | Use::WholeWrite(start, end) => {
                 extents::has_space(&inode.open_to_read()?, start..end)?
             }
-            // What was written without an error has its space.
-            Use::Sync => inode.metadata()?.len() > 0 && self.hit.get(&inode.id) != Some(&true),
+            Use::Sync if device.is_none() => {
+                extents::has_space(&inode.open_to_read()?, 0..inode.metadata()?.len())?
+            }
+            // A file system may find out only now that earlier writes have no space, unless that was reserved.
+            Use::Sync => match self.last_calls.get(&inode.id) {
+                Some(has_succeeded) => *has_succeeded,
+                None => extents::reserved_end(&inode.open_to_read()?)? > 0,
+            },
         };
+        self.last_calls.insert(inode.id, succeeds);
         if succeeds {
-            self.hit
-                .entry(inode.id)
-                .and_modify(|is_hit| *is_hit = false);
             return Ok(None);
         }
         Ok(Some(Hit {
@@ -71,7 +78,7 @@ impl FailingDisk {
             } else {
                 path
             },
-            is_first: self.hit.insert(inode.id, true).is_none(),
+            is_first: self.hit.insert(inode.id),
         }))
     }
 }
