@@ -77,9 +77,8 @@ class Node:
         length = len(file.versions[-1])
         start = self.random.choice([length, length, self.random.randint(0, length), length + 5000])
         end = start + os.pwrite(file.fd, self.random.randbytes(self.size()), start)
-        file.lengths.update(range(max(start, length) // SECTOR * SECTOR + SECTOR, end, SECTOR))
-        # The sector with the old end may be written before the rest.
-        file.lengths.add(min(length + -length % SECTOR, max(end, length)))
+        # The length on the disk follows the writeback, also through a hole that a later write fills.
+        file.lengths.update(range(length // SECTOR * SECTOR + SECTOR, end, SECTOR))
         file.changed()
 
     def write_mapping(self, file):
@@ -136,7 +135,7 @@ class Node:
             for size in [30 << 20] + [1 << 20] * 3 + [200_000] * 8:
                 os.truncate("other0", size)
                 os.fsync(os.open("other0", os.O_RDONLY))
-        self.sync_directory(None)
+        os.fsync(os.open(".", os.O_RDONLY))
         operations = [self.create, self.write, self.write, self.write_mapping, self.resize, self.sync, self.rename] * 3
         operations += [self.write_synchronously, self.sync_directory]
         for _ in range(self.random.randrange(5, 40)):
