@@ -357,6 +357,7 @@ fn unseen_syncs_last() {
         "stdio-o_sync",
         "aio_fsync",
         "dprintf",
+        "hidden",
         "mkostemp",
         "io_submit",
     ];

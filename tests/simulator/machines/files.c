@@ -109,6 +109,8 @@ static void sync_unseen(void)
 	request.aio_fildes = put(create("aio_fsync", 0), 'n');
 	MUST(aio_fsync(O_SYNC, &request));
 	dprintf(create("dprintf", O_DSYNC), "%.*s", SIZE, data);
+	dprintf(create("hidden", O_DSYNC), "%.*s", SIZE, data);
+	put(open("hidden", O_WRONLY), 'n');
 	dprintf(mkostemp(pattern, O_SYNC), "%.*s", SIZE, data);
 	MUST(rename(pattern, "mkostemp"));
 	submitted.aio_fildes = put(create("io_submit", 0), 'n');

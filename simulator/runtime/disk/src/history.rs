@@ -92,40 +92,16 @@ impl History {
         let (Some(hidden), Some(old)) = (self.hidden_syncs, self.durable()) else {
             return Ok(false);
         };
-        let mut untouched_len = old.len;
-        let mut expected_len = old.len;
-        let mut writes = Vec::new();
-        if hidden == HiddenSyncs::OfUnreportedWrites {
-            for (_, change) in &self.changes {
-                match *change {
-                    Change::Overwrote(start, end) | Change::Extended(start, end) => {
-                        expected_len = expected_len.max(end);
-                        writes.push(start..end);
-                    }
-                    Change::Resized(_, len) => {
-                        untouched_len = untouched_len.min(len);
-                        expected_len = len;
-                        writes
-                            .iter_mut()
-                            .for_each(|write| write.end = write.end.min(len));
-                    }
-                    Change::Other => {}
+        // Any change but a reported append could hide such a write, by overwriting it or cutting it off.
+        let mut len = old.len;
+        for (_, change) in &self.changes {
+            match (hidden, *change) {
+                (HiddenSyncs::OfUnreportedWrites, Change::Extended(start, end)) if start == len => {
+                    len = end
                 }
+                _ => return Ok(true),
             }
         }
-        if file.metadata()?.len() != expected_len {
-            return Ok(true);
-        }
-        writes.sort_by_key(|write| write.start);
-        let reported_until = |start: u64| {
-            writes.iter().fold(
-                start,
-                |at, write| if write.contains(&at) { write.end } else { at },
-            )
-        };
-        let differences = old.differences(untouched_len, file, expected_len)?;
-        Ok(differences
-            .iter()
-            .any(|difference| reported_until(difference.offset) < difference.end()))
+        Ok(file.metadata()?.len() != len || !old.differences(old.len, file, old.len)?.is_empty())
     }
 }
