@@ -2,10 +2,12 @@
 #ifndef QUORATE_TESTS_SHARED_MEMORY_H
 #define QUORATE_TESTS_SHARED_MEMORY_H
 
+#include <glob.h>
 #include <sched.h>
 #include <stdio.h>
 #include <sys/mount.h>
 #include <sys/statvfs.h>
+#include <unistd.h>
 
 /* KiB that are used. */
 static unsigned long shared_memory_used(void)
@@ -14,6 +16,20 @@ static unsigned long shared_memory_used(void)
 
 	statvfs("/dev/shm", &now);
 	return (now.f_blocks - now.f_bfree) * now.f_frsize / 1024;
+}
+
+/* Corosync removes the rings of a connection some time after this process has closed it. */
+static inline void wait_until_own_rings_are_removed(void)
+{
+	char pattern[64];
+	glob_t rings;
+
+	/* libqb names a directory by the daemon's pid, the client's pid, and a descriptor. */
+	snprintf(pattern, sizeof(pattern), "/dev/shm/qb-*-%d-*-*/*", (int)getpid());
+	while (glob(pattern, 0, NULL, &rings) == 0) {
+		globfree(&rings);
+		usleep(1000);
+	}
 }
 
 /* KiB that there are. */
