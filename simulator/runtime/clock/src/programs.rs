@@ -24,6 +24,9 @@ pub const CONNECTOR: &str = "connector";
 /// The variable with a file to which the library appends a line for each report of a sanitizer.
 pub const SANITIZER_LOG: &core::ffi::CStr = c"QUORATE_SANITIZER_LOG";
 
+/// The datagram socket in a node's directory that stands for `/dev/log`. A private node has a real `/dev/log` instead.
+pub const SYSLOG: &str = "dev-log";
+
 /// The variable of a program that may be debugged. It names a socket in the node's directory. Each new process connects
 /// to that, and continues when the connection ends.
 pub const DEBUG_SOCKET: &core::ffi::CStr = c"QUORATE_DEBUG_SOCKET";

@@ -25,6 +25,7 @@ mod shared_log;
 pub mod signals;
 mod supervisor;
 pub mod sweep;
+mod syslog;
 mod tail;
 
 pub use cluster::{Cluster, Setup};

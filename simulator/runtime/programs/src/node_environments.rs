@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::ffi::OsString;
 use std::io;
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsFd as _, OwnedFd};
+use std::os::unix::fs::DirBuilderExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::rc::Rc;
 
-use quorate_clock::programs::FILES;
+use quorate_clock::programs::{FILES, SYSLOG};
 use quorate_cluster::daemon::run_dir;
 use quorate_conf::ClusterConfig;
 use quorate_ipc::server::Shortage;
@@ -23,7 +24,8 @@ use quorate_schedule::{Influence, Origin};
 
 use crate::launch::{self, Options};
 use crate::phase_files::PhaseFiles;
-use crate::private::{self, Syslog};
+use crate::private;
+use crate::syslog::Syslog;
 use crate::{debugger, open_files, real};
 use quorate_spawn::environment::{self, SHARED, Variable};
 
@@ -118,7 +120,9 @@ impl NodeEnvironments {
                 let run_dir = run_dir(cluster, node);
                 let name = host_name(&scenario.config, node);
                 let new = std::fs::create_dir_all(&run_dir).and_then(|()| {
-                    environments.syslogs.insert(node, Syslog::new(&run_dir)?);
+                    environments
+                        .syslogs
+                        .insert(node, Syslog::new(&run_dir, private::SYSLOG)?);
                     let mut new =
                         private::machine(&private, name, &environments.node_dir(node), &run_dir)?;
                     new.install(&scenario.config).map(|()| new)
@@ -254,6 +258,18 @@ impl NodeEnvironments {
             Entry::Vacant(new) => new,
         };
         std::fs::create_dir_all(&directory)?;
+        if let Entry::Vacant(entry) = self.syslogs.entry(node) {
+            let run_dir = driver.run_dir(node);
+            // A node that a reload adds may have no directory yet.
+            std::fs::DirBuilder::new()
+                .recursive(true)
+                .mode(0o700)
+                .create(&run_dir)?;
+            let syslog = entry.insert(Syslog::new(&run_dir, SYSLOG)?);
+            driver
+                .watch_fd(syslog.socket.as_fd())
+                .map_err(io::Error::other)?;
+        }
         let mut variables =
             environment::of_program(&driver.run_dir(node), None).map_err(io::Error::other)?;
         real::adapt(&mut variables, &driver.run_dir(node));

@@ -1,11 +1,11 @@
-//! `connect`: connections to the sockets of corosync's services go to the simulated node.
+//! `connect`: connections to the sockets of corosync's services, and to `/dev/log`, go to the simulated node.
 //!
 //! Programs that were confined separately cannot reach each other's abstract sockets. The cluster's server connects them.
 
 use std::ffi::CStr;
 
 use libc::{c_int, sockaddr, sockaddr_un, socklen_t};
-use quorate_clock::programs::{CONNECTOR, SERVICES, SOCKET_DIRECTORIES};
+use quorate_clock::programs::{CONNECTOR, SERVICES, SOCKET_DIRECTORIES, SYSLOG};
 
 use crate::processes::environment::run_dir;
 use crate::sockets::node_socket::{self, PATH, PATH_LEN, close, send_with_descriptor};
@@ -25,6 +25,11 @@ interpose! {
         let dir = run_dir()?;
         if let Some(service) = service_of(path) {
             return Some(node_socket::connect(fd, dir, false, service.as_bytes()));
+        }
+        if path.split(|byte| *byte == 0).next() == Some(b"/dev/log") {
+            let connected = node_socket::connect(fd, dir, false, SYSLOG.as_bytes());
+            let has_socket = connected == 0 || errno() != libc::ECONNREFUSED;
+            return has_socket.then_some(connected);
         }
         let name = path.strip_prefix(b"\0")?;
         // SAFETY: the caller's own arguments.

@@ -5,4 +5,5 @@ pub(crate) mod libqb;
 pub(crate) mod node_socket;
 pub(crate) mod rings;
 pub(crate) mod socket_timeouts;
+mod syslog;
 pub(crate) mod tcp;

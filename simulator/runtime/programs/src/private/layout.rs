@@ -7,7 +7,7 @@ use std::path::Path;
 use quorate_real::{Disk, Machine};
 use quorate_scenario::Private;
 
-use super::{ADDRESS, syslog};
+use super::{ADDRESS, SYSLOG};
 use quorate_clock::programs::LIBRARY;
 use quorate_spawn::{cache, preload};
 
@@ -27,7 +27,7 @@ pub(crate) fn machine(
     let mut disk = Disk::new(directory, &private.paths)?;
     disk.add_accounts(&private.users)?;
     disk.add_file(FENCE_AGENT.as_ref(), &agent, 0o755)?;
-    disk.share(run_dir.join(syslog::NAME), "/dev/log".as_ref());
+    disk.share(run_dir.join(SYSLOG), "/dev/log".as_ref());
     // The copy of the library in memory is out of reach in another PID namespace.
     let library = preload::lasting_library().map_err(io::Error::other)?;
     let mut kept = vec![command, library];

@@ -35,8 +35,8 @@ use quorate_schedule::process::ancestors;
 use crate::launch::{self, code};
 use crate::node_environments::{NodeEnvironments, Role, Start};
 use crate::output::ProgramOutput;
-use crate::private::Syslog;
 use crate::signals;
+use crate::syslog::Syslog;
 use core_file::CoreFile;
 use program::Life;
 use verdict::{Circumstances, NOT_EXECUTED, Verdict};
@@ -189,10 +189,7 @@ impl<'a> Supervisor<'a> {
     /// Collects output and exit statuses.
     pub(crate) fn collect(&mut self, driver: &mut Driver<'_>) -> io::Result<()> {
         self.forward(driver);
-        self.environments
-            .syslogs
-            .values_mut()
-            .for_each(Syslog::receive);
+        Syslog::receive_all(&mut self.environments.syslogs);
         for at in 0..self.all.len() {
             let child = self.all[at].child.as_mut();
             if let Some(status) = child.map_or(Ok(None), |child| child.try_wait())? {
@@ -400,10 +397,7 @@ impl<'a> Supervisor<'a> {
     fn ended(&mut self, driver: &mut Driver<'_>, at: usize, code: i32) {
         self.output.borrow_mut().close(at);
         self.forward(driver);
-        self.environments
-            .syslogs
-            .values_mut()
-            .for_each(Syslog::receive);
+        Syslog::receive_all(&mut self.environments.syslogs);
         self.show_syslog(driver);
         let program = &mut self.all[at];
         let ended = Ended {
@@ -426,12 +420,13 @@ impl<'a> Supervisor<'a> {
             let output = self.output.borrow().last_of(at);
             let log = sanitizer_log(driver, at);
             program.report = sanitizers::Report::find(&log, &output);
-            program.last_line = output
+            let syslog = self.environments.syslogs.get(&program.spec.node);
+            let last_line = output
                 .trim_end()
                 .lines()
                 .last()
-                .unwrap_or_default()
-                .to_owned();
+                .or(syslog.map(|it| &*it.last));
+            program.last_line = last_line.unwrap_or_default().to_owned();
             let code = if failed { code } else { REPORTED };
             failed |= program.report.is_some();
             let at = program.reported_at.unwrap_or(ended.at);

@@ -1,12 +1,13 @@
-//! The `/dev/log` of a private node.
+//! The `/dev/log` of a node.
 
+use std::collections::BTreeMap;
 use std::io;
-use std::os::fd::AsRawFd as _;
+use std::os::fd::{AsFd as _, AsRawFd as _};
 use std::os::unix::net::UnixDatagram;
 use std::path::Path;
 
-/// The socket's name among those of the node.
-pub(super) const NAME: &str = "syslog";
+use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use quorate_scenario::NodeId;
 
 /// The most messages that are kept while a program logs without ever blocking.
 const MAX_UNREAD: usize = 100_000;
@@ -17,26 +18,40 @@ pub(crate) struct Syslog {
     pub(crate) socket: UnixDatagram,
     /// The messages that have not been taken, without their priorities and dates.
     pub(crate) messages: Vec<String>,
+    /// The last message, taken or not.
+    pub(crate) last: String,
 }
 
 impl Syslog {
-    pub(crate) fn new(run_dir: &Path) -> io::Result<Self> {
+    pub(crate) fn new(run_dir: &Path, name: &str) -> io::Result<Self> {
         // The path of a socket must be short.
         let directory = std::fs::File::open(run_dir)?;
-        let socket = UnixDatagram::bind(format!("/proc/self/fd/{}/{NAME}", directory.as_raw_fd()))?;
+        let socket = UnixDatagram::bind(format!("/proc/self/fd/{}/{name}", directory.as_raw_fd()))?;
         socket.set_nonblocking(true)?;
-        let messages = Vec::new();
-        Ok(Self { socket, messages })
+        Ok(Self {
+            socket,
+            messages: Vec::new(),
+            last: String::new(),
+        })
     }
 
     /// Reads what has arrived, since senders block while a few messages wait.
-    pub(crate) fn receive(&mut self) {
+    pub(crate) fn receive_all(all: &mut BTreeMap<NodeId, Self>) {
+        let sockets = all
+            .values()
+            .map(|it| PollFd::new(it.socket.as_fd(), PollFlags::POLLIN));
+        if poll(&mut Vec::from_iter(sockets), PollTimeout::ZERO) != Ok(0) {
+            all.values_mut().for_each(Self::receive);
+        }
+    }
+
+    fn receive(&mut self) {
         let mut buffer = [0; 8192];
         while let Ok(size) = self.socket.recv(&mut buffer) {
             let message = String::from_utf8_lossy(&buffer[..size]);
+            without_header(&message).clone_into(&mut self.last);
             if self.messages.len() < MAX_UNREAD {
-                self.messages
-                    .extend(without_header(&message).lines().map(str::to_owned));
+                self.messages.extend(self.last.lines().map(str::to_owned));
             }
         }
     }

@@ -1,0 +1,169 @@
+//! `syslog`: messages go to the run's output, and not to the machine's journal.
+//!
+//! The C library connects to `/dev/log` by an internal call, so its functions are replaced as a whole. Like them, these
+//! allocate. On a node without the socket [`SYSLOG`] the originals run.
+//!
+//! Rust cannot define a variadic function. `syslog` is therefore declared with more arguments than a message has, and passes
+//! all of them to `asprintf`, which expects each one in the same register or stack slot.
+
+use std::ffi::{CStr, c_char, c_int, c_void};
+use std::ptr::null_mut;
+use std::sync::atomic::{AtomicI32, AtomicPtr, Ordering::Relaxed};
+
+use quorate_clock::programs::SYSLOG;
+
+use crate::processes::environment::run_dir;
+use crate::sockets::node_socket::{self, close};
+use crate::support::cleanup::without_cancellation;
+use crate::support::errno::{errno, set_errno};
+use crate::support::original::{declare_original, interpose};
+use crate::syscall::direct;
+
+/// A `va_list` is passed as a pointer on all supported CPUs.
+type List = *mut c_void;
+
+unsafe extern "C" {
+    static program_invocation_short_name: *const c_char;
+    fn asprintf(text: *mut *mut c_char, format: *const c_char, ...) -> c_int;
+    fn __asprintf_chk(text: *mut *mut c_char, flag: c_int, format: *const c_char, ...) -> c_int;
+    fn vasprintf(text: *mut *mut c_char, format: *const c_char, list: List) -> c_int;
+}
+
+/// The number of words that the variadic functions pass on.
+const WORDS: usize = 48;
+
+/// The arguments of `openlog`.
+static NAME: AtomicPtr<c_char> = AtomicPtr::new(null_mut());
+static OPTIONS: AtomicI32 = AtomicI32::new(0);
+
+declare_original!(syslog(c_int, *const c_char, ...) -> ());
+
+/// Logs the message that `format` allocates, unless the priority is masked.
+fn log(priority: c_int, format: impl FnOnce(*mut *mut c_char) -> c_int) {
+    let reason = errno();
+    let mut text = null_mut();
+    // SAFETY: the mask 0 changes nothing. After a success, `text` is a string from malloc.
+    without_cancellation(|| unsafe {
+        let is_wanted = libc::setlogmask(0) & (1 << (priority & libc::LOG_PRIMASK)) != 0;
+        if !is_wanted || format(&mut text) < 0 {
+            return;
+        }
+        if let Some(socket) = connect() {
+            send(socket, CStr::from_ptr(text).to_bytes());
+            close(socket);
+        } else if let Some(original) = syslog::original() {
+            original(priority, c"%s".as_ptr(), text);
+        }
+        libc::free(text.cast());
+    });
+    set_errno(reason);
+}
+
+fn connect() -> Option<c_int> {
+    let directory = run_dir()?;
+    // SAFETY: no pointers.
+    let socket = unsafe {
+        direct!(SYS_socket(
+            libc::AF_UNIX,
+            libc::SOCK_DGRAM | libc::SOCK_CLOEXEC,
+            0
+        ))
+    };
+    if node_socket::connect(socket, directory, false, SYSLOG.as_bytes()) == 0 {
+        return Some(socket);
+    }
+    close(socket);
+    None
+}
+
+/// Leaves out the process id, which would differ between two runs of one seed.
+fn send(socket: c_int, text: &[u8]) {
+    let name = NAME.load(Relaxed);
+    // SAFETY: the program keeps the string of `openlog` valid, and the C library its own. All parts are readable.
+    unsafe {
+        let name = CStr::from_ptr(if name.is_null() {
+            program_invocation_short_name
+        } else {
+            name
+        });
+        let text = text.strip_suffix(b"\n").unwrap_or(text);
+        let parts = [name.to_bytes(), b": ", text, b"\n"].map(|part| libc::iovec {
+            iov_base: part.as_ptr().cast_mut().cast(),
+            iov_len: part.len(),
+        });
+        if OPTIONS.load(Relaxed) & libc::LOG_PERROR != 0 {
+            direct!(SYS_writev(libc::STDERR_FILENO, parts.as_ptr(), parts.len()));
+        }
+        direct!(SYS_writev(socket, parts.as_ptr(), parts.len()));
+    }
+}
+
+/// Whether the arguments of a format surely fit into [`WORDS`]. A `long double` can take three words.
+fn fits(format: &CStr) -> bool {
+    let is_modifier = |byte: &&u8| b"0123456789.-+ #'$*L".contains(byte);
+    let conversions = format.to_bytes().split(|byte| *byte == b'%').skip(1);
+    let words = conversions.map(|rest| {
+        1 + 2 * rest
+            .iter()
+            .take_while(is_modifier)
+            .filter(|byte| b"*L".contains(byte))
+            .count()
+    });
+    words.sum::<usize>() <= WORDS
+}
+
+macro_rules! define_variadic {
+    ($name:ident($($flag:ident)?) by $print:ident) => {
+        define_variadic!($name($($flag)?) by $print,
+            a0 a1 a2 a3 a4 a5 a6 a7 b0 b1 b2 b3 b4 b5 b6 b7 c0 c1 c2 c3 c4 c5 c6 c7
+            d0 d1 d2 d3 d4 d5 d6 d7 e0 e1 e2 e3 e4 e5 e6 e7 f0 f1 f2 f3 f4 f5 f6 f7, x0 x1 x2 x3 x4 x5 x6 x7);
+    };
+    ($name:ident($($flag:ident)?) by $print:ident, $($word:ident)*, $($float:ident)*) => {
+        /// # Safety
+        ///
+        /// As for the C library's function.
+        #[unsafe(no_mangle)]
+        unsafe extern "C-unwind" fn $name(priority: c_int, $($flag: c_int,)? format: *const c_char, $($word: usize,)* $($float: f64),*) {
+            // SAFETY: the caller's format, with all the arguments that it reads.
+            log(priority, |text| unsafe {
+                if fits(CStr::from_ptr(format)) {
+                    $print(text, $($flag,)? format, $($word,)* $($float),*)
+                } else {
+                    asprintf(text, c"%s (too many arguments for Quorate's syslog)".as_ptr(), format)
+                }
+            });
+        }
+    };
+}
+
+define_variadic!(syslog() by asprintf);
+define_variadic!(__syslog_chk(flag) by __asprintf_chk);
+
+interpose! {
+    missing ();
+
+    fn openlog(name: *const c_char, options: c_int, facility: c_int) -> () {
+        if !name.is_null() {
+            NAME.store(name.cast_mut(), Relaxed);
+        }
+        OPTIONS.store(options, Relaxed);
+        None
+    }
+
+    fn closelog() -> () {
+        NAME.store(null_mut(), Relaxed);
+        None
+    }
+
+    fn vsyslog(priority: c_int, format: *const c_char, list: List) -> () {
+        // SAFETY: the caller's own arguments.
+        log(priority, |text| unsafe { vasprintf(text, format, list) });
+        Some(())
+    }
+
+    fn __vsyslog_chk(priority: c_int, flag: c_int, format: *const c_char, list: List) -> () {
+        // SAFETY: the caller's own arguments.
+        unsafe { vsyslog(priority, format, list) };
+        Some(())
+    }
+}
