@@ -24,6 +24,10 @@ pub const CONNECTOR: &str = "connector";
 /// The variable with a file to which the library appends a line for each report of a sanitizer.
 pub const SANITIZER_LOG: &core::ffi::CStr = c"QUORATE_SANITIZER_LOG";
 
+/// The variable with a file to which a process that crashes writes its backtrace. Each line has an address within a
+/// program or library in hexadecimal, a space, and the path of that file. The innermost frame comes first.
+pub const BACKTRACE: &core::ffi::CStr = c"QUORATE_BACKTRACE";
+
 /// The datagram socket in a node's directory that stands for `/dev/log`. A private node has a real `/dev/log` instead.
 pub const SYSLOG: &str = "dev-log";
 

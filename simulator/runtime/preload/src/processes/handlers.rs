@@ -14,9 +14,10 @@ use crate::scheduling::{turns, wait};
 use crate::support::errno::{errno, fail, set_errno};
 use crate::support::original::interpose;
 use crate::timers::overruns;
+use crate::tools::backtrace;
 
 /// Signals that a thread's own instructions raise. If one arrives during a wait, another thread has sent it.
-const SYNCHRONOUS: [c_int; 7] = [
+pub(crate) const SYNCHRONOUS: [c_int; 7] = [
     libc::SIGSEGV,
     libc::SIGBUS,
     libc::SIGFPE,
@@ -100,7 +101,13 @@ fn replace(
         saved.load(Relaxed)
     };
     let old = install(if is_replaced { own } else { new });
-    Some(if old == own { before } else { old })
+    Some(if old == own {
+        before
+    } else if old == backtrace::handler() {
+        libc::SIG_DFL
+    } else {
+        old
+    })
 }
 
 interpose! {
@@ -117,7 +124,13 @@ interpose! {
                 old.as_ref().filter(|_| result == 0).map_or(libc::SIG_DFL, |old| old.sa_sigaction)
             })?;
             if result == 0 && !old.is_null() {
+                if (*old).sa_sigaction == backtrace::handler() {
+                    old.write(std::mem::zeroed());
+                }
                 (*old).sa_sigaction = before;
+            }
+            if new.is_some_and(|new| new.sa_sigaction == libc::SIG_DFL) {
+                backtrace::after_reset(number);
             }
         }
         Some(result)
@@ -131,7 +144,11 @@ macro_rules! interpose_installers {
             $(fn $name(number: c_int, new: sighandler_t) -> sighandler_t {
                 let original = $name::original()?;
                 // SAFETY: the caller's own arguments, or another handler.
-                replace(number, new, |new| unsafe { original(number, new) })
+                let old = replace(number, new, |new| unsafe { original(number, new) });
+                if new == libc::SIG_DFL {
+                    backtrace::after_reset(number);
+                }
+                old
             })*
         }
     };

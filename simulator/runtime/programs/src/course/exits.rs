@@ -8,7 +8,7 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 use quorate_scenario::{Check, Scenario};
 
-use crate::supervisor::{Ended, Program, Supervisor};
+use crate::supervisor::{Backtrace, Ended, Program, Supervisor};
 
 /// How the programs of a run have ended.
 #[derive(Debug, Default)]
@@ -22,6 +22,10 @@ pub struct Exits {
     pub reason: Option<String>,
     /// The lines of its sanitizer's report.
     pub sanitizer_report: String,
+    /// Its backtrace, if it has crashed.
+    pub backtrace: Backtrace,
+    /// The number of steps that had run when it failed.
+    pub steps_before_failure: Option<usize>,
     /// Messages about such programs.
     pub messages: Vec<String>,
     /// A line of the report for each program.
@@ -148,14 +152,23 @@ impl Exits {
             }
             _ => {}
         }
-        self.failure.get_or_insert(ended.code);
+        let mut frames = String::new();
+        if self.failure.is_none() {
+            self.failure = Some(ended.code);
+            self.steps_before_failure = Some(ended.steps);
+            self.backtrace = program.backtrace.clone().with_names();
+            frames = format!("\n{}", self.backtrace);
+        }
         let (title, what) = (program.title(), program.describe(ended));
         let core = program
             .core_file
             .as_ref()
             .map(|core| format!("; {core}"))
             .unwrap_or_default();
-        self.messages
-            .push(format!("{title}: {what} at {:?}{more}{core}", ended.at));
+        self.messages.push(format!(
+            "{title}: {what} at {:?}{more}{core}{}",
+            ended.at,
+            frames.trim_end()
+        ));
     }
 }

@@ -3,6 +3,7 @@
 //! With a seeded schedule, whatever makes a program run waits in a queue until the loop lets the caller act, which is
 //! when all programs are blocked. Programs therefore start, and handle signals, one after another.
 
+mod backtrace;
 mod core_file;
 mod processes;
 mod program;
@@ -22,6 +23,7 @@ use nix::sys::signal::Signal;
 use processes::{kill_descendants, send};
 pub use program::Spec;
 pub(crate) use program::{Ended, Program};
+use quorate_clock::programs::BACKTRACE;
 use quorate_random::Rng;
 use quorate_run::{Driver, NodeProgram};
 use quorate_scenario::NodeId;
@@ -37,6 +39,7 @@ use crate::node_environments::{NodeEnvironments, Role, Start};
 use crate::output::ProgramOutput;
 use crate::signals;
 use crate::syslog::Syslog;
+pub(crate) use backtrace::Backtrace;
 use core_file::CoreFile;
 use program::Life;
 use verdict::{Circumstances, NOT_EXECUTED, Verdict};
@@ -337,9 +340,14 @@ impl<'a> Supervisor<'a> {
     fn spawn(&mut self, driver: &mut Driver<'_>, at: usize) -> io::Result<()> {
         let program = &mut self.all[at];
         let Spec { node, role, .. } = program.spec;
+        let mut variables = sanitizers::variables(&sanitizer_log(driver, at));
+        variables.push((
+            BACKTRACE.to_str().unwrap_or_default(),
+            backtrace_file(driver, at).into(),
+        ));
         let start = Start {
             repeat: None,
-            variables: sanitizers::variables(&sanitizer_log(driver, at)),
+            variables,
             node,
             words: &program.spec.words,
             output: self
@@ -419,6 +427,7 @@ impl<'a> Supervisor<'a> {
         if program.failure.is_none() {
             let output = self.output.borrow().last_of(at);
             let log = sanitizer_log(driver, at);
+            let backtrace = Backtrace::take(&backtrace_file(driver, at));
             program.report = sanitizers::Report::find(&log, &output);
             let syslog = self.environments.syslogs.get(&program.spec.node);
             let last_line = output
@@ -432,6 +441,7 @@ impl<'a> Supervisor<'a> {
             let at = program.reported_at.unwrap_or(ended.at);
             program.failure = failed.then_some(Ended { code, at, ..ended });
             if ended.signal().is_some_and(signals::is_crash) {
+                program.backtrace = backtrace;
                 program.core_file = program
                     .life
                     .launched
@@ -650,6 +660,12 @@ fn sanitizer_log(driver: &Driver<'_>, program: usize) -> PathBuf {
     driver
         .directory()
         .join(format!("sanitizers-of-program-{program}"))
+}
+
+fn backtrace_file(driver: &Driver<'_>, program: usize) -> PathBuf {
+    driver
+        .directory()
+        .join(format!("backtrace-of-program-{program}"))
 }
 
 impl Drop for Supervisor<'_> {

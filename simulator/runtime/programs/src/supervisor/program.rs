@@ -9,6 +9,7 @@ use quorate_real::Child;
 use quorate_scenario::NodeId;
 use quorate_scenario::{Check, Failure, ProgramEnd};
 
+use super::Backtrace;
 use super::core_file::CoreFile;
 use super::processes::continue_descendants;
 use super::sanitizers::Report;
@@ -57,6 +58,7 @@ pub(crate) struct Program {
     pub(crate) last_line: String,
     /// That of the failure, if that is a crash.
     pub(crate) core_file: Option<CoreFile>,
+    pub(crate) backtrace: Backtrace,
     /// The report of a sanitizer, if that is the failure.
     pub(crate) report: Option<Report>,
     /// When it has printed the report. That of a child does not end it.
@@ -120,6 +122,7 @@ impl Program {
             failure: None,
             last_line: String::new(),
             core_file: None,
+            backtrace: Backtrace::default(),
             report: None,
             reported_at: None,
             failures_in_a_row: 0,

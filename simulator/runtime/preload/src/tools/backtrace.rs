@@ -1,0 +1,237 @@
+//! A process that crashes writes its backtrace to the file of [`BACKTRACE`], and then dies as it would have.
+//!
+//! The handler stands in for the default action only: a program that asks sees `SIG_DFL`, and its own handlers replace this
+//! one. Sanitizers and debuggers make better backtraces, so there is no handler under them.
+
+use std::cell::Cell;
+use std::ffi::{CStr, c_int, c_void};
+use std::io::Write as _;
+use std::ptr::{null, null_mut};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+
+use libc::{sighandler_t, siginfo_t};
+use quorate_clock::programs::{BACKTRACE, DEBUG_SOCKET};
+
+use crate::processes::environment::variable;
+use crate::processes::handlers::{SYNCHRONOUS, sigaction};
+use crate::scheduling::turns;
+use crate::syscall::direct;
+
+const MAX_FRAMES: usize = 48;
+
+static IS_ENABLED: AtomicBool = AtomicBool::new(false);
+
+thread_local! {
+    /// The signal for which this thread is writing a backtrace, or 0.
+    static CRASH: Cell<c_int> = const { Cell::new(0) };
+    /// Whether this thread has restored a default action, as a program's handler does before it raises its signal again.
+    static HAS_RESET: Cell<bool> = const { Cell::new(false) };
+}
+
+unsafe extern "C" {
+    fn _Unwind_Backtrace(
+        visit: extern "C" fn(*mut c_void, *mut c_void) -> c_int,
+        argument: *mut c_void,
+    ) -> c_int;
+    fn _Unwind_GetIPInfo(context: *mut c_void, is_interrupted: *mut c_int) -> usize;
+}
+
+#[used]
+#[unsafe(link_section = ".init_array")]
+static START: extern "C" fn() = start;
+
+extern "C" fn start() {
+    if variable(BACKTRACE).is_none() || variable(DEBUG_SOCKET).is_some() {
+        return;
+    }
+    // SAFETY: the name is terminated.
+    if unsafe {
+        libc::dlsym(
+            libc::RTLD_DEFAULT,
+            c"__sanitizer_set_death_callback".as_ptr(),
+        )
+    }
+    .is_null()
+    {
+        IS_ENABLED.store(true, Relaxed);
+        SYNCHRONOUS.into_iter().for_each(watch);
+    }
+}
+
+/// The handler, as the kernel reports it.
+pub(crate) fn handler() -> sighandler_t {
+    on_crash as unsafe extern "C" fn(_, _, _) as sighandler_t
+}
+
+/// Follows a call by which the program has given a signal its default action.
+pub(crate) fn after_reset(number: c_int) {
+    if SYNCHRONOUS.contains(&number) && IS_ENABLED.load(Relaxed) {
+        HAS_RESET.set(true);
+        watch(number);
+    }
+}
+
+/// Installs the handler if the signal has its default action.
+fn watch(number: c_int) {
+    // SAFETY: sigaction is plain data, and the call only writes one.
+    let present = unsafe {
+        let mut action: libc::sigaction = std::mem::zeroed();
+        sigaction::original().map(|original| original(number, null(), &mut action));
+        action.sa_sigaction
+    };
+    if present == libc::SIG_DFL {
+        install(number, handler());
+    }
+}
+
+fn install(number: c_int, handler: sighandler_t) {
+    // SAFETY: sigaction is plain data, and the handler is SIG_DFL or has three parameters.
+    unsafe {
+        let mut action: libc::sigaction = std::mem::zeroed();
+        action.sa_sigaction = handler;
+        action.sa_flags = libc::SA_SIGINFO;
+        libc::sigfillset(&mut action.sa_mask);
+        libc::sigdelset(&mut action.sa_mask, libc::SIGSEGV);
+        sigaction::original().map(|original| original(number, &action, null_mut()));
+    }
+}
+
+unsafe extern "C" fn on_crash(number: c_int, info: *mut siginfo_t, context: *mut c_void) {
+    let first = CRASH.replace(number);
+    // SAFETY: the kernel's own arguments, and a local signal set.
+    unsafe {
+        if first != 0 {
+            // The unwinder has faulted on a damaged stack. The first signal still decides the exit status.
+            install(first, libc::SIG_DFL);
+            let only_first = 1_u64 << (first - 1);
+            direct!(SYS_rt_sigprocmask(
+                libc::SIG_UNBLOCK,
+                &raw const only_first,
+                0,
+                size_of::<u64>()
+            ));
+            libc::raise(first);
+        }
+        install(libc::SIGSEGV, handler());
+        turns::unscheduled(|| write_from_caller(&*info, context));
+        // The signal arrives when this handler returns, so the core dump shows the instruction that has crashed.
+        install(number, libc::SIG_DFL);
+        direct!(SYS_rt_tgsigqueueinfo(
+            libc::getpid(),
+            direct!(SYS_gettid(0)),
+            number,
+            info
+        ));
+    }
+}
+
+/// After a call through an invalid pointer, the unwinder can only begin at the caller.
+#[cfg(target_arch = "x86_64")]
+unsafe fn write_from_caller(info: &siginfo_t, context: *mut c_void) {
+    const IP: usize = libc::REG_RIP as usize;
+    const SP: usize = libc::REG_RSP as usize;
+    // SAFETY: the context of a handler. A call has left its return address at the top of the stack.
+    unsafe {
+        let registers = &raw mut (*context.cast::<libc::ucontext_t>()).uc_mcontext.gregs;
+        let saved = *registers;
+        if info.si_signo == libc::SIGSEGV && info.si_addr() as i64 == saved[IP] {
+            (*registers)[IP] = *(saved[SP] as *const i64) - 1;
+            (*registers)[SP] += 8;
+        }
+        write();
+        *registers = saved;
+    }
+}
+
+#[cfg(not(target_arch = "x86_64"))]
+unsafe fn write_from_caller(_: &siginfo_t, _: *mut c_void) {
+    write();
+}
+
+struct Walk {
+    file: c_int,
+    frames: usize,
+    address: u64,
+}
+
+fn write() {
+    let Some(path) = variable(BACKTRACE) else {
+        return;
+    };
+    let flags = libc::O_WRONLY | libc::O_CREAT | libc::O_APPEND | libc::O_CLOEXEC;
+    // SAFETY: the path is terminated, and `visit_frame` gets the type that it expects.
+    unsafe {
+        let file = direct!(SYS_openat(libc::AT_FDCWD, path.as_ptr(), flags, 0o600));
+        let mut walk = Walk {
+            file,
+            frames: 0,
+            address: 0,
+        };
+        _Unwind_Backtrace(visit_frame, (&raw mut walk).cast());
+    }
+}
+
+extern "C" fn visit_frame(context: *mut c_void, walk: *mut c_void) -> c_int {
+    const CONTINUE: c_int = 0;
+    const STOP: c_int = 4;
+    let mut is_interrupted = 0;
+    // SAFETY: the unwinder's context, and the variable of `write`.
+    unsafe {
+        let walk = &mut *walk.cast::<Walk>();
+        let address = _Unwind_GetIPInfo(context, &mut is_interrupted) as u64;
+        if is_interrupted != 0 && (walk.frames == 0 || HAS_RESET.get()) {
+            // If the program's own handler has raised the signal again, the crash is in the frame that it interrupted.
+            direct!(SYS_ftruncate(walk.file, 0));
+        } else if walk.frames == 0 {
+            // This is a frame of the handler.
+            return CONTINUE;
+        }
+        // A return address is one instruction past the call.
+        walk.address = address.wrapping_sub((is_interrupted == 0).into());
+        walk.frames += 1;
+        libc::dl_iterate_phdr(Some(write_if_inside), (&raw mut *walk).cast());
+        if walk.frames < MAX_FRAMES {
+            CONTINUE
+        } else {
+            STOP
+        }
+    }
+}
+
+/// Writes the line of a frame if this loaded file contains its address.
+unsafe extern "C" fn write_if_inside(
+    object: *mut libc::dl_phdr_info,
+    _: usize,
+    walk: *mut c_void,
+) -> c_int {
+    let mut number = [0; 17];
+    let mut program = [0_u8; 1024];
+    // SAFETY: the dynamic linker's description, the variable of `write`, and local buffers.
+    unsafe {
+        let object = &*object;
+        let walk = &*walk.cast::<Walk>();
+        let address = walk.address.wrapping_sub(object.dlpi_addr);
+        let segments = std::slice::from_raw_parts(object.dlpi_phdr, object.dlpi_phnum.into());
+        if !segments
+            .iter()
+            .any(|it| it.p_type == libc::PT_LOAD && address.wrapping_sub(it.p_vaddr) < it.p_memsz)
+        {
+            return 0;
+        }
+        let mut path = CStr::from_ptr(object.dlpi_name).to_bytes();
+        if path.is_empty() {
+            let length = libc::readlink(
+                c"/proc/self/exe".as_ptr(),
+                program.as_mut_ptr().cast(),
+                program.len(),
+            );
+            path = program.get(..length as usize).unwrap_or_default();
+        }
+        // The text has exactly the size of the buffer.
+        let _ = write!(&mut number[..], "{address:016x} ");
+        for part in [&number[..], path, b"\n"] {
+            direct!(SYS_write(walk.file, part.as_ptr(), part.len()));
+        }
+    }
+    1
+}

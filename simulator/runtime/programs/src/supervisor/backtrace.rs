@@ -1,0 +1,120 @@
+//! Reads the backtrace that the preload library has written for a crash, and lets binutils' `addr2line` name its frames.
+//!
+//! Without that program, or without symbols, a frame is shown as a file and an offset.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// The frames of a crash, the innermost first.
+#[derive(Clone, Debug, Default)]
+pub struct Backtrace(Vec<Frame>);
+
+#[derive(Clone, Debug)]
+struct Frame {
+    object: PathBuf,
+    address: u64,
+    function: Option<String>,
+    /// `daemon.c:12`
+    line: Option<String>,
+}
+
+impl Backtrace {
+    /// Reads and removes the file. The backtrace is empty if there is none.
+    pub(super) fn take(file: &Path) -> Self {
+        let bytes = fs::read(file).unwrap_or_default();
+        // Mostly there is no file.
+        let _ = fs::remove_file(file);
+        let frame = |line: &str| {
+            let (address, object) = line.split_once(' ')?;
+            Some(Frame {
+                object: object.into(),
+                address: u64::from_str_radix(address, 16).ok()?,
+                function: None,
+                line: None,
+            })
+        };
+        Self(
+            String::from_utf8_lossy(&bytes)
+                .lines()
+                .filter_map(frame)
+                .collect(),
+        )
+    }
+
+    /// Looks up functions and lines. The system's libraries are left out: their debug files take seconds to read.
+    pub(crate) fn with_names(mut self) -> Self {
+        let own = self.0.iter().filter(|frame| !frame.is_of_system());
+        for object in BTreeSet::from_iter(own.map(|frame| frame.object.clone())) {
+            let frames = Vec::from_iter(self.0.iter_mut().filter(|frame| frame.object == object));
+            let mut command = Command::new("addr2line");
+            command
+                .args(["--functions", "--demangle", "--basenames", "--exe"])
+                .arg(&object);
+            command.args(frames.iter().map(|frame| format!("{:x}", frame.address)));
+            let printed = command
+                .output()
+                .map(|output| output.stdout)
+                .unwrap_or_default();
+            let printed = String::from_utf8_lossy(&printed);
+            let mut names = printed.lines().map(|name| {
+                let name = name.split(" (discriminator").next()?;
+                (!name.contains('?')).then(|| name.to_owned())
+            });
+            for frame in frames {
+                frame.function = names.next().flatten();
+                frame.line = names.next().flatten();
+            }
+        }
+        self
+    }
+
+    /// Where the program has crashed: its innermost frame outside the system's libraries, as `renew at lease.c:12`.
+    #[must_use]
+    pub fn place(&self) -> Option<String> {
+        let own = self.0.iter().find(|frame| !frame.is_of_system());
+        own.or(self.0.first()).map(ToString::to_string)
+    }
+}
+
+impl Frame {
+    /// Quorate's copies of libraries count too.
+    fn is_of_system(&self) -> bool {
+        let directories = ["/lib", "/lib64", "/usr/lib", "/usr/lib64"];
+        let name = self.file_name();
+        name.starts_with("libquorate")
+            || (name.contains(".so") && directories.iter().any(|it| self.object.starts_with(it)))
+    }
+
+    fn file_name(&self) -> String {
+        self.object
+            .file_name()
+            .unwrap_or_default()
+            .to_string_lossy()
+            .into_owned()
+    }
+}
+
+impl fmt::Display for Frame {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(function) = &self.function {
+            write!(f, "{function} at ")?;
+        }
+        match &self.line {
+            Some(line) => f.write_str(line),
+            None => write!(f, "{}+{:#x}", self.file_name(), self.address),
+        }
+    }
+}
+
+/// An indented line for each frame.
+impl fmt::Display for Backtrace {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0
+            .iter()
+            .enumerate()
+            .try_for_each(|(number, frame)| writeln!(f, "    #{number} {frame}"))
+    }
+}
