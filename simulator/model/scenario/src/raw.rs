@@ -34,6 +34,7 @@ pub(super) struct RawScenario {
     pub(super) date: Option<Spanned<Value>>,
     pub(super) invariant: Option<Spanned<Value>>,
     pub(super) progress: Option<Spanned<Value>>,
+    pub(super) progress_while_stopped: Option<bool>,
     pub(super) eventually: Option<Spanned<Value>>,
     pub(super) within: Option<Spanned<Word>>,
     pub(super) timeout: Option<Spanned<Word>>,
@@ -208,7 +209,7 @@ pub(super) fn gather_operations(step: &mut DeTable<'_>) {
 }
 
 /// Keys of the file that no table has. `[cluster.quorum]` and `[files]` would accept them without an effect.
-const KEYS_OF_FILE: [&str; 11] = [
+const KEYS_OF_FILE: [&str; 12] = [
     "invariant",
     "progress",
     "eventually",
@@ -217,6 +218,7 @@ const KEYS_OF_FILE: [&str; 11] = [
     "random",
     "stalls",
     "share_log",
+    "progress_while_stopped",
     "lose_writes",
     "libraries",
     "date",

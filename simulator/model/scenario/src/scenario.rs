@@ -55,6 +55,8 @@ pub struct Scenario {
     pub libraries: Libraries,
     /// What the programs must achieve.
     pub properties: Properties,
+    /// Whether the programs that steps have stopped stay so while `progress` is examined on the other nodes.
+    pub progress_while_stopped: bool,
     /// `schedule = "seeded"`, `stalls = true` or a `[[program]]` makes it seeded.
     pub schedule: Schedule,
     /// Whether the programs' random numbers come from the seed.

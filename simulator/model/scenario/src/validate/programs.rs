@@ -39,6 +39,7 @@ pub(super) fn add(
         scenario.schedule = Schedule::SeededWithStalls;
     }
     scenario.seeded_random = is_seeded(&raw.random)?;
+    scenario.progress_while_stopped = raw.progress_while_stopped == Some(true);
     scenario.shares_log = raw.share_log == Some(true);
     if let Some(word) = &raw.libraries {
         let libraries = word.get_ref().parse();

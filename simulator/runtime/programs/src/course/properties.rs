@@ -65,6 +65,7 @@ impl Task<'_> {
                     .is_none_or(|it| it.quorate)
             };
             return nodes.daemon_state(node) == Some(DaemonState::Up)
+                && !programs.stays_stopped(node)
                 && nodes
                     .votequorum(node)
                     .is_some_and(|status| status.quorate && status.members.iter().all(agrees));
@@ -352,6 +353,13 @@ impl<'a> Properties<'a> {
                 let check = match (self.examined.get(&name), goal) {
                     _ if self.has_failed => continue,
                     (Some(true), None) => Check::new(name, now, None),
+                    (Some(false), Some(Goal::Progress)) if self.scenario.progress_while_stopped => {
+                        Check::skipped(
+                            name,
+                            now,
+                            "each of its nodes lacked quorum or had a stopped program",
+                        )
+                    }
                     (Some(false), Some(Goal::Progress)) => {
                         Check::skipped(name, now, "none of its nodes was quorate")
                     }

@@ -44,7 +44,8 @@ pub(super) fn repairs(
     repairs
 }
 
-/// The operations that start and continue programs. For `progress`, the nodes whose corosync is down are left out.
+/// The operations that start and continue programs. For `progress`, the nodes whose corosync is down are left out, and
+/// those whose programs stay stopped.
 pub(super) fn revivals(
     goal: Goal,
     cluster: &dyn Nodes,
@@ -54,6 +55,7 @@ pub(super) fn revivals(
         cluster
             .daemon_state(node)
             .is_some_and(|state| state != DaemonState::Down)
+            && !programs.stays_stopped(node)
     };
     let is_due =
         |it: &Operation| goal == Goal::Eventually || it.target().is_some_and(|it| runs(it.node));

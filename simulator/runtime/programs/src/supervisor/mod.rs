@@ -177,6 +177,15 @@ impl<'a> Supervisor<'a> {
         self.powered_off.contains(&node)
     }
 
+    /// Whether a program of this node stays stopped while `progress` is examined.
+    pub(crate) fn stays_stopped(&self, node: NodeId) -> bool {
+        let mut running = self
+            .all
+            .iter()
+            .filter(|it| it.spec.node == node && it.child.is_some());
+        self.scenario.progress_while_stopped && running.any(Program::is_stopped)
+    }
+
     /// Whether no program runs, or will without a step.
     pub(crate) fn have_ended(&self) -> bool {
         let is_due = self.all.iter().any(|program| program.restart_at.is_some());
