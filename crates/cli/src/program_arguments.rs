@@ -21,7 +21,7 @@ pub(crate) struct ProgramArguments {
         hide_short_help = true
     )]
     on: Option<String>,
-    /// The program and its arguments, in place of the scenario's [main]
+    /// The program and its arguments, which replace the stored program of a find
     #[arg(last = true, value_name = "PROGRAM")]
     words: Vec<OsString>,
 }
@@ -48,10 +48,11 @@ pub(crate) struct Placement {
 }
 
 impl ProgramArguments {
-    /// `recorded` is the node of a recording that is replayed.
+    /// `recorded` is the node of a recording that is replayed. If the scenario has replaceable programs, they take the
+    /// program after `--`, unless `--node` puts that on other nodes.
     pub(crate) fn place(
         &self,
-        scenario: &Scenario,
+        scenario: &mut Scenario,
         recorded: Option<NodeId>,
     ) -> Result<Placement, String> {
         let known = scenario.nodes();
@@ -70,14 +71,24 @@ impl ProgramArguments {
                 "{option} {node}: node {node} is not in the cluster"
             ));
         }
+        let is_typed = !typed.is_empty();
+        let mut replaces = false;
+        for program in &mut scenario.programs {
+            if is_typed && program.is_replaceable && (named.is_empty() || named == program.nodes) {
+                program.words = typed.to_vec();
+                replaces = true;
+            }
+        }
+        let typed = if replaces { &[] } else { typed };
         let words = match &scenario.main {
             Some(main) if typed.is_empty() => &main.words,
             _ => typed,
         };
-        let is_list = self
-            .node
-            .as_ref()
-            .is_some_and(|word| names.node(word).is_err());
+        let is_list = !replaces
+            && self
+                .node
+                .as_ref()
+                .is_some_and(|word| names.node(word).is_err());
         if is_list && words.is_empty() {
             return Err("--node: several nodes require a program, after --".to_owned());
         }
@@ -85,7 +96,7 @@ impl ProgramArguments {
         let node = named.first().copied().or(recorded).or(stored);
         Ok(Placement {
             words: words.to_vec(),
-            is_typed: !typed.is_empty(),
+            is_typed,
             // A configuration without nodes is refused when it is read.
             node: node.or(known.first().copied()).unwrap_or(NodeId(1)),
             list: is_list.then_some(named),

@@ -8,6 +8,7 @@ use quorate_engine::Compat;
 use quorate_programs::{Debugging, Ending, Spec, specs, validate_keep};
 use quorate_scenario::log::LogEvent;
 use quorate_scenario::{Allowed, NodeNames, Operation, Program, Scenario};
+use quorate_search::find_text;
 
 use super::debug::DebugArguments;
 use crate::cluster_arguments::ClusterArguments;
@@ -171,7 +172,8 @@ impl Arguments {
     pub(super) fn plan(&self) -> Result<Plan, String> {
         let (mut scenario, mut inputs, deviations, recorded) = match &self.replay {
             None => {
-                let loaded = self.cluster.scenario()?;
+                let mut loaded = self.cluster.scenario()?;
+                loaded.scenario.found_by = find_text::release_of(&loaded.scenario, &loaded.text);
                 (loaded.scenario, loaded.inputs, Vec::new(), None)
             }
             Some(file) => {
@@ -193,7 +195,7 @@ impl Arguments {
             node: main,
             list,
             others,
-        } = self.programs.place(&scenario, recorded)?;
+        } = self.programs.place(&mut scenario, recorded)?;
         let directory = if is_typed {
             None
         } else {

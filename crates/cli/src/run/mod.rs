@@ -21,7 +21,8 @@ use quorate_conf::input::is_standard;
 use quorate_programs::sweep::Sweeper;
 use quorate_programs::{Cluster, Exits, NotPreloaded, Setup, signals};
 use quorate_scenario::log::Record;
-use quorate_scenario::{Check, Coverage, Observations, Report};
+use quorate_scenario::{Check, Coverage, Observations, Report, Scenario};
+use quorate_search::find_text::RELEASE;
 use quorate_search::trial::{self, RunResult};
 use quorate_timeline::FailureExcerpt;
 
@@ -153,8 +154,20 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> Result<Exit, Failure> {
     let exit = Exit::of_run(success, outcome.log_is_complete, outcome.exits.failure);
     if !matches!(exit, Exit::Success | Exit::Program(0)) {
         crate::real::keep_logs(&outcome.daemon_logs);
+    } else if !arguments.in_search {
+        warn_of_old_find(&plan.scenario);
     }
     Ok(exit)
+}
+
+fn warn_of_old_find(scenario: &Scenario) {
+    if let Some(release) = scenario.found_by.as_ref().filter(|it| *it != RELEASE) {
+        let file = &scenario.file;
+        output::warn(format_args!(
+            "{file} was found by {release}, and a seed repeats a run only within one release, so this pass proves little; \
+             try other seeds with 'quorate search --retry --scenario {file}'"
+        ));
+    }
 }
 
 /// The destinations of `--tap` and `--junit`.

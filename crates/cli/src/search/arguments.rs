@@ -171,7 +171,8 @@ impl Arguments {
         } = self.cluster.read()?;
         let mut table = base_scenario::table(&scenario, &text, files, self.cluster.compat())?;
         self.properties.add_to(&mut scenario.properties)?;
-        let placement = self.programs.place(&scenario, None)?;
+        let placement = self.programs.place(&mut scenario, None)?;
+        base_scenario::update_replaceable(&mut table, &scenario);
         let node = placement.node;
         let has_typed_program = placement.is_typed || !placement.others.is_empty();
         let (main, programs) = as_keys(placement, &scenario);
@@ -369,7 +370,10 @@ fn as_keys(placement: Placement, scenario: &Scenario) -> (Option<Main>, Vec<Prog
             let node = (scenario.nodes().first() != Some(&node)).then_some(node);
             main = Some(Main { words, node });
         }
-        list => programs.push(Program::new(words, list.unwrap_or(vec![node]))),
+        list => programs.push(Program {
+            is_replaceable: true,
+            ..Program::new(words, list.unwrap_or(vec![node]))
+        }),
     }
     for other in others {
         match programs.last_mut() {

@@ -31,6 +31,8 @@ pub struct Program {
     pub private: Option<Private>,
     /// Whether it is the test's client: a search sends it no signals, and its use of corosync is not judged.
     pub is_client: bool,
+    /// Whether a program on the command line takes its place.
+    pub is_replaceable: bool,
 }
 
 /// The table `[main]`: the program that `quorate run` otherwise takes from its command line.
@@ -81,6 +83,7 @@ impl Program {
             restart_after: None,
             private: None,
             is_client: false,
+            is_replaceable: false,
         }
     }
 }

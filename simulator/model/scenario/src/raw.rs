@@ -38,6 +38,7 @@ pub(super) struct RawScenario {
     pub(super) eventually: Option<Spanned<Value>>,
     pub(super) within: Option<Spanned<Word>>,
     pub(super) timeout: Option<Spanned<Word>>,
+    pub(super) found_by: Option<String>,
     pub(super) directory: Option<String>,
     pub(super) cluster: Spanned<RawCluster>,
     pub(super) main: Option<RawMain>,
@@ -76,6 +77,8 @@ pub(super) struct RawProgram {
     pub(super) users: Option<Spanned<Value>>,
     #[serde(default)]
     pub(super) client: bool,
+    #[serde(default)]
+    pub(super) replaceable: bool,
 }
 
 #[derive(Debug, Deserialize)]

@@ -49,6 +49,8 @@ pub struct Scenario {
     pub main: Option<Main>,
     /// Where its programs are if the working directory does not have them, relative to the scenario.
     pub directory: Option<String>,
+    /// The release whose search has written the scenario: `quorate 0.1.1`.
+    pub found_by: Option<String>,
     /// The real time that a run may take.
     pub timeout: Option<Duration>,
     /// The programs' client libraries.

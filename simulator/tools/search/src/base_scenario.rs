@@ -25,7 +25,7 @@ pub fn table(
         append(section, "compat", compat);
     }
     // The search has its own values for these.
-    for key in ["directory", "timeout", "libraries"] {
+    for key in ["found_by", "directory", "timeout", "libraries"] {
         table.remove(key);
     }
     if scenario.libraries != Libraries::default() {
@@ -76,6 +76,25 @@ pub fn set_main(table: &mut Table, main: Option<&Main>) {
         keys.extend(node.map(|node| ("node".to_owned(), node.0.into())));
         table.insert("main".to_owned(), keys.into());
     }
+}
+
+/// Writes the commands of the replaceable programs, which the command line may have changed.
+pub fn update_replaceable(table: &mut Table, scenario: &Scenario) {
+    for (keys, program) in tables(table, "program").zip(&scenario.programs) {
+        if program.is_replaceable {
+            keys.insert("name".to_owned(), program.name.clone().into());
+            keys.insert("command".to_owned(), command(&program.words));
+        }
+    }
+}
+
+/// The tables of a list such as `[[step]]`.
+pub(crate) fn tables<'a>(
+    table: &'a mut Table,
+    key: &str,
+) -> impl DoubleEndedIterator<Item = &'a mut Table> + use<'a> {
+    let list = table.get_mut(key).and_then(Value::as_array_mut);
+    list.into_iter().flatten().filter_map(Value::as_table_mut)
 }
 
 /// Replaces the properties, which options may have changed.
@@ -139,6 +158,7 @@ pub fn add_programs(table: &mut Table, scenario: &Scenario, programs: &[Program]
             ("name", name.into()),
             ("command", command(&program.words)),
             ("nodes", nodes),
+            ("replaceable", program.is_replaceable.into()),
         ];
         append(
             table,

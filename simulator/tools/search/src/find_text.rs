@@ -15,6 +15,22 @@ use crate::histories::History;
 use crate::options::Options;
 use crate::trial::Failed;
 
+/// This release, as finds name it.
+pub const RELEASE: &str = concat!("quorate ", env!("CARGO_PKG_VERSION"));
+
+/// The comment that the finds of all releases have.
+const RUN: &str = "#   quorate run --scenario FILE";
+
+/// The release that has written a scenario with this text, if it is a find. Finds of 0.1.0 lack the key `found_by`.
+#[must_use]
+pub fn release_of(scenario: &Scenario, text: &str) -> Option<String> {
+    let is_find = text.lines().any(|line| line.starts_with(RUN));
+    scenario
+        .found_by
+        .clone()
+        .or(is_find.then(|| "quorate 0.1.0".to_owned()))
+}
+
 /// The [`text`] of a history that has failed.
 #[must_use]
 pub fn of_failure(options: &Options, found: &Found, file: Option<&Path>) -> String {
@@ -31,7 +47,8 @@ pub fn text(
     failed: Option<&Failed>,
     file: Option<&Path>,
 ) -> String {
-    let (mut text, hangs) = (String::new(), failed.is_some_and(|it| it.hung));
+    let hangs = failed.is_some_and(|it| it.hung);
+    let mut text = format!("found_by = \"{RELEASE}\"\n");
     if let Some(directory) = working_directory(file) {
         text += &format!("directory = {}\n", Value::from(directory));
     }
@@ -53,11 +70,10 @@ pub fn text(
         );
     }
     let text = printable(Scenario::without_defaults(&text));
-    let run = "#   quorate run --scenario FILE";
     let mut real = String::new();
     if !options.is_real && scenario.is_some_and(|it| it.simulated_only().is_none()) {
         let timeout = if hangs { " --timeout 600" } else { "" };
-        real = format!("#\n# To try it on real daemons:\n#\n{run} --real{timeout}\n");
+        real = format!("#\n# To try it on real daemons:\n#\n{RUN} --real{timeout}\n");
     }
     let report = failed
         .map_or("", |it| it.sanitizer_report.trim_end())
@@ -66,7 +82,7 @@ pub fn text(
         report.map(|line| format!("# {}", escape(line)).trim_end().to_owned() + "\n"),
     );
     format!(
-        "# {}.\n{report}#\n{run}{}\n{real}\n{text}",
+        "# {}.\n{report}#\n{RUN}{}\n{real}\n{text}",
         escape(why),
         replay_options(options)
     )

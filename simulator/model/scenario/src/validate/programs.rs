@@ -67,6 +67,7 @@ pub(super) fn add(
             .or_else(|reason| source.fail(raw, reason))?;
         scenario.setup.insert(0, Operation::LoseWrites(losses));
     }
+    scenario.found_by.clone_from(&raw.found_by);
     scenario.directory.clone_from(&raw.directory);
     scenario.timeout = positive_time(source, &raw.timeout)?;
     scenario.main = raw
@@ -139,6 +140,7 @@ fn program(
     program.name = raw.name.clone().unwrap_or(program.name);
     program.restart_after = positive_time(source, &raw.restart_after)?;
     program.private = private(source, raw)?;
+    program.is_replaceable = raw.replaceable;
     program.is_client = raw.client;
     Ok(program)
 }
