@@ -14,14 +14,25 @@ use crate::output;
 /// A find is shrunk while other histories run, so there can be two bars.
 static BARS: LazyLock<MultiProgress> = LazyLock::new(MultiProgress::new);
 
-/// Reports something above the bars.
-pub(super) fn report(message: impl Display) {
-    BARS.suspend(|| output::report(message));
+/// Held while a bar is drawn or text is printed.
+static SCREEN: Mutex<()> = Mutex::new(());
+
+/// Prints in the place of the bars, which their next change draws again. `MultiProgress::suspend` would panic after the
+/// terminal has closed.
+pub(super) fn above_bars(print: impl FnOnce()) {
+    let _screen = SCREEN.lock();
+    let _ = BARS.clear();
+    print();
 }
 
-/// The same for a failure.
+/// Reports something above the bars.
+pub(super) fn report(message: impl Display) {
+    above_bars(|| output::report(message));
+}
+
+/// Reports a failure above the bars.
 pub(super) fn failure(message: impl Display) {
-    BARS.suspend(|| output::failure(message));
+    above_bars(|| output::failure(message));
 }
 
 /// The first interval of the lines. It grows, so that a night's search does not fill a log.
@@ -70,11 +81,12 @@ impl Progress for Bar {
             ),
             (Activity::Replaying(all), _) => format!("replaying: {runs} of {all}"),
         };
+        let _screen = SCREEN.lock();
         if !self.bar.is_hidden() {
             self.bar.set_message(message);
         } else if reported.elapsed() >= INTERVAL.max(self.bar.elapsed() / 10) {
             *reported = Instant::now();
-            report(message);
+            output::report(message);
         }
         self.bar.inc(1);
     }

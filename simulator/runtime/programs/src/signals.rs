@@ -21,6 +21,13 @@ pub fn termination_and_children() -> SigSet {
     signals
 }
 
+/// Whether this process ignores a signal.
+#[must_use]
+pub fn is_ignored(signal: Signal) -> bool {
+    let own = std::process::id();
+    quorate_schedule::process::has_signal(own, own, "SigIgn", signal as u32)
+}
+
 /// `SI_KERNEL`: a signal from the terminal, which programs receive as well.
 pub(crate) const FROM_TERMINAL: i32 = 128;
 

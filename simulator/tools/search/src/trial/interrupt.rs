@@ -23,8 +23,13 @@ pub struct Interrupt {
 impl Interrupt {
     /// Must be called before other threads start.
     pub fn catch() -> Result<Arc<Self>, String> {
+        let mut caught = signals::termination();
+        if signals::is_ignored(Signal::SIGHUP) {
+            // The search runs under nohup. A descriptor would receive even an ignored signal.
+            caught.remove(Signal::SIGHUP);
+        }
         let interrupt = Arc::new(Self {
-            signals: signals::block(&signals::termination())?,
+            signals: signals::block(&caught)?,
             runs: Mutex::default(),
         });
         let shared = Arc::clone(&interrupt);
@@ -63,7 +68,7 @@ impl Interrupt {
     }
 }
 
-fn terminate(run: u32) {
+pub(super) fn terminate(run: u32) {
     // It may have ended already.
     let _ = kill(Pid::from_raw(run as i32), Signal::SIGTERM);
 }
