@@ -178,6 +178,20 @@ pub enum LogEvent {
         /// Summary.
         notification: String,
     },
+    /// The node's corosync has accepted a program's cpg message, or a fragment of one.
+    CpgSent {
+        /// Identifies the message among those of this node. The numbers rise, with gaps.
+        number: u64,
+    },
+    /// The node's corosync has queued a cpg message for a client. The notification follows.
+    CpgDelivered {
+        /// The connection.
+        client: u64,
+        /// The node that has sent the message.
+        from: u32,
+        /// The number of [`Self::CpgSent`].
+        number: u64,
+    },
     /// A client connected.
     ClientConnected {
         /// The connection.
@@ -300,6 +314,8 @@ impl LogEvent {
             | LogEvent::Request { .. }
             | LogEvent::Reply { .. }
             | LogEvent::Notification { .. }
+            | LogEvent::CpgSent { .. }
+            | LogEvent::CpgDelivered { .. }
             | LogEvent::ClientConnected { .. }
             | LogEvent::ClientDisconnected { .. }
             | LogEvent::NcsCall(_)
@@ -437,6 +453,15 @@ impl fmt::Display for LogEvent {
                 )
             }
             LogEvent::Multicast { message } => write!(f, "multicasts {message}"),
+            LogEvent::CpgSent { number } => write!(f, "sends cpg message {number}"),
+            LogEvent::CpgDelivered {
+                client,
+                from,
+                number,
+            } => write!(
+                f,
+                "queues cpg message {number} of node {from} for client {client}"
+            ),
             LogEvent::Request { client, request } => write!(f, "client {client} calls {request}"),
             LogEvent::Reply { client, reply } => {
                 write!(f, "client {client} receives reply {reply}")

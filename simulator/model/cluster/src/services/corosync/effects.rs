@@ -25,6 +25,13 @@ impl Corosync<'_> {
         let mut outbox = cpg::Outbox::default();
         let result = call(self.state.process.cpg.as_mut()?, &mut outbox);
         for (client, message) in outbox.events {
+            if let Some((from, number)) = outbox.delivers {
+                self.record(LogEvent::CpgDelivered {
+                    client: client.0,
+                    from,
+                    number,
+                });
+            }
             if let Some(event) = ClientEvent::decode(Service::Cpg, &message) {
                 self.record_notification(client, event.log_text());
             }
@@ -32,6 +39,11 @@ impl Corosync<'_> {
         }
         for message in outbox.messages {
             self.state.cpg_sent += 1;
+            if message.is_data() {
+                self.record(LogEvent::CpgSent {
+                    number: self.state.cpg_sent,
+                });
+            }
             self.multicast(Message::Cpg(message, self.state.cpg_sent));
         }
         Some(result)

@@ -109,7 +109,10 @@ impl Corosync<'_> {
                 Message::Cpg(message, number) => {
                     self.check(|checker, node| checker.message(node, from.id().0, *number));
                     self.state.progress.deliveries += 1;
-                    self.with_cpg(|cpg, outbox| cpg.deliver(from.id().0, message, outbox));
+                    self.with_cpg(|cpg, outbox| {
+                        outbox.delivers = message.is_data().then_some((from.id().0, *number));
+                        cpg.deliver(from.id().0, message, outbox);
+                    });
                 }
                 Message::CpgSync(message) => {
                     self.with_cpg(|cpg, outbox| cpg.deliver(from.id().0, message, outbox));

@@ -58,6 +58,11 @@ enum Content {
 }
 
 impl Message {
+    /// Whether a program has sent the message, and not the service itself.
+    pub(crate) fn is_data(&self) -> bool {
+        matches!(self.content, Content::Data(_) | Content::Fragment { .. })
+    }
+
     /// Size of the group's name and the data.
     pub(crate) fn size(&self) -> usize {
         let data = match &self.content {
@@ -74,6 +79,8 @@ pub(crate) struct Outbox {
     pub(crate) messages: Vec<Message>,
     /// The client and the encoded event.
     pub(crate) events: Vec<(ClientId, Vec<u8>)>,
+    /// The sender and the number of the program's message that the events deliver.
+    pub(crate) delivers: Option<(u32, u64)>,
 }
 
 impl Outbox {
