@@ -8,9 +8,10 @@ use std::time::Duration;
 use quorate_scenario::log::{LogEvent, Record, View};
 
 use crate::activity::Activity;
+use crate::clues::Clues;
 use crate::model::{Cell, Kind, Life, MAX_NODES, MOMENT, Row, State, Timeline, time};
 use crate::text::{groups, plural};
-use crate::{clues, words};
+use crate::words;
 
 /// The most bytes of all rows: about 150,000 rows of three nodes.
 const MAX_SIZE: usize = 48 << 20;
@@ -40,6 +41,7 @@ pub struct Builder {
     /// The programs that have not ended, by node and name.
     programs: BTreeMap<u32, BTreeMap<String, Life>>,
     activity: Activity,
+    clues: Clues,
     /// The node that lost power in the last record.
     powered_off: Option<u32>,
     /// Whether the shown times have begun.
@@ -59,6 +61,7 @@ impl Builder {
             size: 0,
             programs: BTreeMap::new(),
             activity: Activity::default(),
+            clues: Clues::default(),
             powered_off: None,
             is_shown: false,
         }
@@ -115,6 +118,11 @@ impl Builder {
                 expected,
                 ..
             } => return self.quorum(at, nodes, *quorate, (*votes, *expected), false),
+            LogEvent::Output { text, .. } if self.is_shown => {
+                return self
+                    .clues
+                    .add_line(at, node.unwrap_or(0), words::line(text));
+            }
             LogEvent::View(view) => return self.view(at, view),
             LogEvent::Partitioned { groups } => return self.partition(at, groups),
             LogEvent::Healed => {
@@ -180,6 +188,7 @@ impl Builder {
         if !self.is_shown {
             return;
         }
+        self.clues.add_failure(output);
         let lines = output.trim_end().lines();
         let omitted = lines.clone().count().saturating_sub(CHECK_LINES);
         if omitted > 0 {
@@ -353,7 +362,7 @@ impl Builder {
         if self.is_shown {
             self.add_activity(Kind::Cluster);
         }
-        clues::mark(&mut self.rows);
+        self.clues.mark(&mut self.rows);
         let cell = |row: &Row, index: usize| *row.cells.get(index).unwrap_or(&row.cells[0]);
         // A history is the rows at which a cell changes.
         let mut histories: HashMap<Vec<(usize, Cell)>, Vec<u32>> = HashMap::new();

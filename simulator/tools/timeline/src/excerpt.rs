@@ -19,7 +19,6 @@ const CHARACTERS: usize = 1000;
 /// The most lines of each sort. The latest are shown.
 const CHANGES: usize = 30;
 const NEWS: usize = 16;
-const CLUES: usize = 8;
 const LAST: usize = 4;
 
 /// The last records up to the first failure of a run.
@@ -77,12 +76,16 @@ impl FailureExcerpt {
     }
 
     fn selection(&self) -> BTreeSet<usize> {
-        let named = BTreeSet::from_iter(
-            self.failure
-                .iter()
-                .flat_map(|text| clues::identifiers(text)),
-        );
-        let [mut changes, mut clues, mut firsts, mut reactions] = [const { Vec::new() }; 4];
+        let lines = self
+            .records
+            .iter()
+            .enumerate()
+            .filter_map(|(index, record)| match &record.event {
+                LogEvent::Output { text, .. } => Some((index, text.as_str())),
+                _ => None,
+            });
+        let named = clues::named(self.failure.as_deref().unwrap_or_default(), lines);
+        let [mut changes, mut firsts, mut reactions] = [const { Vec::new() }; 3];
         let (mut ever, mut since_change) = (News::default(), News::default());
         let mut latest = BTreeMap::<_, Vec<usize>>::new();
         for (index, record) in self.records.iter().enumerate() {
@@ -94,9 +97,6 @@ impl FailureExcerpt {
             let node = record.node.map_or(0, |node| node.0);
             firsts.extend(ever.add(node, text).then_some(index));
             reactions.extend(since_change.add(node, text).then_some(index));
-            if clues::identifiers(text).any(|word| named.contains(word)) {
-                clues.push(index);
-            }
             latest.entry(record.node).or_default().push(index);
         }
         let last = |all: Vec<usize>, count| all.into_iter().rev().take(count);
@@ -104,7 +104,9 @@ impl FailureExcerpt {
         chosen.extend(last(firsts, NEWS).chain(last(reactions, NEWS)));
         let end = self.records.len();
         chosen.extend(
-            last(clues, CLUES).flat_map(|index| index.saturating_sub(1)..end.min(index + 2)),
+            named
+                .into_iter()
+                .flat_map(|index| index.saturating_sub(1)..end.min(index + 2)),
         );
         // A node that hangs has been silent for long.
         chosen.extend(
