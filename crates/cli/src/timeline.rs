@@ -1,11 +1,11 @@
-//! `quorate timeline`: draws an event log as text or SVG.
+//! `quorate timeline`: draws an event log as text, SVG or HTML.
 
 use std::ops::RangeInclusive;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use quorate_timeline::terminal::{self, Style};
-use quorate_timeline::{Builder, Timeline, svg};
+use quorate_timeline::{Builder, Timeline, html, svg};
 
 use crate::exit::{CommandError, Exit};
 use crate::output::{Color, print_text};
@@ -25,6 +25,9 @@ pub(crate) struct Arguments {
     /// Write an SVG file instead of text
     #[arg(long, value_name = "FILE")]
     svg: Option<PathBuf>,
+    /// Write a page for a browser instead of text; it opens at the failure, and you can unfold and filter its lines
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["svg", "width", "ascii", "color"])]
+    html: Option<PathBuf>,
     /// Show only what happened from this time on, as in 90s or 1m30s
     #[arg(long, value_name = "TIME", value_parser = values::moment)]
     since: Option<Duration>,
@@ -47,35 +50,53 @@ const HELP: &str = "\
 Examples:
   quorate run --scenario split-brain.toml --pace idle --log run.jsonl -- ./my_program
   quorate timeline run.jsonl
-  quorate timeline run.jsonl --svg run.svg";
+  quorate timeline run.jsonl --svg run.svg
+  quorate timeline run.jsonl --html run.html";
 
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
     files::validate_outputs(
-        &[("--svg", &arguments.svg)],
+        &[("--svg", &arguments.svg), ("--html", &arguments.html)],
         std::slice::from_ref(&arguments.log),
     )
     .map_err(CommandError::usage)?;
-    let timeline = arguments.read()?;
-    match &arguments.svg {
-        Some(file) => files::write(file, &svg::draw(&timeline))?,
-        None => print_text(&terminal::draw(&timeline, arguments.style()))?,
+    match (&arguments.html, &arguments.svg) {
+        (Some(file), _) => files::write(file, &arguments.page()?)?,
+        (None, Some(file)) => files::write(file, &svg::draw(&arguments.timeline()?))?,
+        (None, None) => print_text(&terminal::draw(&arguments.timeline()?, arguments.style()))?,
     }
     Ok(Exit::Success)
 }
 
-fn read(log: &Path, shown: RangeInclusive<Duration>) -> Result<Timeline, String> {
-    let mut builder = Builder::new(shown);
-    files::read_log(log, |line, _| builder.add(&line.record))?;
-    Ok(builder.finish(&log.file_name().unwrap_or_default().to_string_lossy()))
-}
-
 impl Arguments {
-    fn read(&self) -> Result<Timeline, String> {
+    fn timeline(&self) -> Result<Timeline, String> {
+        let mut builder = Builder::new(self.shown()?);
+        files::read_log(&self.log, |line, _| builder.add(&line.record))?;
+        Ok(builder.finish(&self.title()))
+    }
+
+    fn page(&self) -> Result<String, String> {
+        let mut page = html::Page::new(self.shown()?);
+        files::read_log(&self.log, |line, _| {
+            page.add(&line.record);
+            Ok(())
+        })?;
+        Ok(page.draw(&self.title(), ""))
+    }
+
+    fn title(&self) -> String {
+        self.log
+            .file_name()
+            .unwrap_or_default()
+            .to_string_lossy()
+            .into_owned()
+    }
+
+    fn shown(&self) -> Result<RangeInclusive<Duration>, String> {
         let shown = self.since.unwrap_or_default()..=self.until.unwrap_or(Duration::MAX);
         if shown.is_empty() {
             return Err("--until is earlier than --since".to_owned());
         }
-        read(&self.log, shown)
+        Ok(shown)
     }
 
     fn style(&self) -> Style {

@@ -1,4 +1,4 @@
-//! Shows an event log to people: as a timeline in a terminal or in SVG, and as the lines that lead to a failure.
+//! Shows an event log to people: as a timeline in a terminal, in SVG or in HTML, and as the lines that lead to a failure.
 //!
 //! Internal to Quorate: any release may change its interface.
 #![forbid(unsafe_code)]
@@ -7,6 +7,7 @@ mod activity;
 mod build;
 mod clues;
 mod excerpt;
+pub mod html;
 mod model;
 mod news;
 pub mod svg;

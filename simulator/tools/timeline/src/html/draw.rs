@@ -1,0 +1,140 @@
+//! Writes the lines of a page as HTML. Everything that comes from the log is escaped here.
+
+use std::collections::BTreeSet;
+
+use quorate_conf::escape_xml as escape;
+
+use super::lines::{End, Line, Page};
+use crate::model::{Kind, State};
+use crate::text::plural;
+
+impl Page {
+    /// The whole document. `details` are shown below the first failure, such as the backtrace of a crash.
+    #[must_use]
+    pub fn draw(mut self, title: &str, details: &str) -> String {
+        let mut lines = Vec::from(std::mem::take(&mut self.lines));
+        for line in &mut lines {
+            if let Some((end, id)) = line.message {
+                line.is_routine = !self.messages.is_notable(id);
+                if end == End::Sends {
+                    line.text += &self.messages.fate(id).unwrap_or_default();
+                }
+            }
+        }
+        // Without a seeded schedule the log does not say how programs have ended.
+        let mut end = String::new();
+        match lines.iter_mut().find(|line| line.kind.is_failure()) {
+            _ if details.is_empty() => {}
+            Some(failure) => failure.text += &format!("\n{details}"),
+            None => end = format!("<pre class=\"failure\">{}</pre>\n", escape(details)),
+        }
+        let parts = lines.chunk_by(|one, next| one.is_routine && next.is_routine);
+        let body = format!(
+            "{}<main>\n{}{end}<svg aria-hidden=\"true\"></svg>\n</main>\n<script>\n{}</script>\n",
+            self.header(title, &lines),
+            String::from_iter(parts.map(|part| self.part(part))),
+            include_str!("timeline.js")
+        );
+        super::document(title, &body)
+    }
+
+    fn header(&self, title: &str, lines: &[Line]) -> String {
+        let nodes = BTreeSet::from_iter(lines.iter().filter_map(|line| line.node));
+        let options =
+            String::from_iter(nodes.iter().map(|node| format!("<option>{node}</option>")));
+        let states = [
+            State::Quorate,
+            State::NotQuorate,
+            State::Paused,
+            State::Down,
+        ];
+        let legend =
+            states.map(|state| format!("<i class=\"{}\"></i>{}", class_of(state), state.text()));
+        let lanes = String::from_iter(self.lanes.keys().map(|node| format!("<i>{node}</i>")));
+        let left_out = match self.left_out {
+            0 => String::new(),
+            count => format!(
+                "This page leaves out {}. Choose another part with --since and --until.",
+                plural(count, "line")
+            ),
+        };
+        format!(
+            "<header>\n<h1>{}</h1>\n<nav>\n\
+             <label>Node <select id=\"node\"><option value=\"\">all</option>{options}</select></label>\n\
+             <label>Text <input id=\"text\" type=\"search\"></label>\n\
+             <label><input id=\"unfold\" type=\"checkbox\"> Unfold all</label>\n\
+             <button id=\"to-failure\">Go to the failure</button>\n<button id=\"to-named\">Previous named line</button>\n\
+             <span class=\"legend\">{}</span>\n</nav>\n\
+             <div class=\"line\"><time>seconds</time>{lanes}<b></b><span>{left_out}</span></div>\n</header>\n",
+            escape(title),
+            legend.concat()
+        )
+    }
+
+    /// One line, or routine lines in a fold.
+    fn part(&self, lines: &[Line]) -> String {
+        let html = String::from_iter(lines.iter().map(|line| self.line(line)));
+        let [_, .., last] = lines else {
+            return html;
+        };
+        let output = lines
+            .iter()
+            .filter(|line| line.kind == Kind::Output)
+            .count();
+        let counts = [(output, "output line"), (lines.len() - output, "event")];
+        let counts = counts
+            .iter()
+            .filter(|(count, _)| *count > 0)
+            .map(|(count, noun)| plural(count, noun));
+        format!(
+            "<details><summary><time></time>{}<b></b><span>{}</span></summary>\n{html}</details>\n",
+            self.lanes_of(last, None),
+            Vec::from_iter(counts).join(", ")
+        )
+    }
+
+    fn line(&self, line: &Line) -> String {
+        let class = match line.kind {
+            Kind::Error | Kind::Crash => "failure",
+            Kind::Clue => "named",
+            Kind::Output => "output",
+            Kind::Cluster | Kind::Process => "change",
+            _ if !line.is_routine => "notable",
+            _ => "routine",
+        };
+        let node = line.node.map(|node| node.to_string()).unwrap_or_default();
+        let label = line
+            .node
+            .map(|node| format!("node {node}"))
+            .unwrap_or_default();
+        let message = match line.message {
+            Some((End::Sends, id)) => format!(" data-sends=\"{id}\""),
+            Some((End::Receives, id)) => format!(" data-receives=\"{id}\""),
+            None => String::new(),
+        };
+        let colon = if line.program.is_empty() { "" } else { ": " };
+        format!(
+            "<div class=\"line {class}\" data-node=\"{node}\"{message}><time>{:.6}</time>{}<b>{label}</b><span>{}{colon}{}</span></div>\n",
+            line.at.as_secs_f64(),
+            self.lanes_of(line, line.node),
+            escape(&line.program),
+            escape(&line.text)
+        )
+    }
+
+    fn lanes_of(&self, line: &Line, marked: Option<u32>) -> String {
+        let lane = |node: &u32| {
+            let state = line.states.iter().find(|(other, _)| other == node);
+            let mark = if marked == Some(*node) { " own" } else { "" };
+            format!(
+                "<i class=\"{}{mark}\"></i>",
+                class_of(state.map_or(State::Down, |it| it.1))
+            )
+        };
+        self.lanes.keys().map(lane).collect()
+    }
+}
+
+fn class_of(state: State) -> String {
+    state.text().replace(' ', "-")
+}
