@@ -34,7 +34,10 @@ pub(crate) struct Arguments {
     properties: PropertyArguments,
     /// The maximum number of runs [default: 1000; with --duration, no limit]
     #[arg(long, value_name = "N", help_heading = "Histories")]
-    runs: Option<u64>,
+    pub(super) runs: Option<u64>,
+    /// Check a fix: add no steps, but run --scenario again with up to --runs other seeds and timings
+    #[arg(long, requires = "scenario", conflicts_with_all = ["finds", "duration", "shard", "steps", "operations", "faults", "check"], help_heading = "Histories")]
+    pub(super) retry: bool,
     /// Start no further history after this real time, as in 8h
     #[arg(long, value_name = "TIME", value_parser = values::timeout, help_heading = "Histories")]
     pub(super) duration: Option<Duration>,
@@ -47,6 +50,7 @@ pub(crate) struct Arguments {
         value_name = "I/N",
         default_value = "1/1",
         hide_default_value = true,
+        hide_short_help = true,
         help_heading = "Histories"
     )]
     pub(super) shard: Shard,
@@ -57,11 +61,12 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "N", default_value_t = 12,
           value_parser = clap::value_parser!(u16).range(1..=1000), help_heading = "Histories", hide_short_help = true)]
     steps: u16,
-    /// The operations in a history, as in 'default,lose_writes' or 'all'; --help lists them
+    /// The operations in a history, as in 'default,lose_writes' or 'all,-pause'; --help lists them
     #[arg(
         long,
         value_name = "KIND",
         value_delimiter = ',',
+        allow_hyphen_values = true,
         help_heading = "Histories"
     )]
     operations: Vec<String>,
@@ -152,6 +157,10 @@ Examples:
   quorate search --scenario start.toml --faults --output found.toml -- ./my_program
   quorate run --scenario found.toml
   quorate search --scenario service.toml --duration 8h --finds finds --confirm";
+
+/// After `--duration`, a search may spend a tenth more on its finds, within these bounds.
+const LEAST_OVERTIME: Duration = Duration::from_secs(10);
+const MOST_OVERTIME: Duration = Duration::from_secs(300);
 
 /// What to search, after all files have been read.
 pub(super) struct Plan {
@@ -273,6 +282,9 @@ impl Arguments {
             runs: self.runs.or(self.duration.is_none().then_some(1000)),
             shard: self.shard,
             deadline: self.duration.map(|time| Instant::now() + time),
+            last_moment: self.duration.map(|time| {
+                Instant::now() + time + (time / 10).clamp(LEAST_OVERTIME, MOST_OVERTIME)
+            }),
             jobs: self.jobs(scenario.schedule.is_seeded()),
             timeout: self.timeout,
             is_real: self.real.real,
@@ -302,21 +314,23 @@ impl Arguments {
         let mut default = all.clone();
         default
             .retain(|kind| kind.is_default(scenario) || (self.real.real && *kind == StepKind::Cut));
-        let mut kinds = if self.operations.is_empty() {
+        let (left_out, added): (Vec<_>, Vec<_>) = self
+            .operations
+            .iter()
+            .map(String::as_str)
+            .partition(|name| name.starts_with('-'));
+        let unknown = |name| format!("--operations {name}: unknown operation; see --help");
+        let mut kinds = if added.is_empty() {
             default.clone()
         } else {
             Vec::new()
         };
         let faults = self.faults.then_some("fault");
-        for name in self.operations.iter().map(String::as_str).chain(faults) {
+        for name in added.into_iter().chain(faults) {
             let mut named = match (name, StepKind::named(name)) {
                 ("default", _) => default.clone(),
                 ("all", _) => all.clone(),
-                (_, None) => {
-                    return Err(format!(
-                        "--operations {name}: unknown operation; see --help"
-                    ));
-                }
+                (_, None) => return Err(unknown(name)),
                 (_, Some(kind)) => match self.obstacle(kind, scenario) {
                     Some(reason) => return Err(format!("--operations {name}: {reason}")),
                     None => vec![kind],
@@ -324,6 +338,16 @@ impl Arguments {
             };
             named.retain(|kind| !kinds.contains(kind));
             kinds.append(&mut named);
+        }
+        for name in left_out {
+            let unwanted = StepKind::named(&name[1..]).ok_or_else(|| unknown(name))?;
+            // Only a power cut loses writes.
+            kinds.retain(|kind| {
+                *kind != unwanted && (unwanted, *kind) != (StepKind::PowerOff, StepKind::LoseWrites)
+            });
+        }
+        if kinds.is_empty() {
+            return Err("--operations: no operation is left".to_owned());
         }
         Ok(kinds)
     }

@@ -8,13 +8,29 @@ use quorate_conf::input::is_standard;
 use quorate_scenario::{Check, Report};
 use quorate_search::histories::History;
 use quorate_search::trial::Failed;
-use quorate_search::{Explored, Search, Standing, find_text};
+use quorate_search::{Explored, Find, Found, Search, Standing, find_text};
 use quorate_timeline::text::plural;
 
-use super::printer::Printer;
-use super::summary;
+use super::printer::{Printer, passed};
+use super::{page, summary};
 use crate::files::{create, write};
 use crate::output;
+
+/// Writes a failure to `--output` before it is shrunk, in case the search is killed.
+pub(super) fn save_early(printer: &Printer<'_>, found: &Found) {
+    if let Some(file) = printer.arguments.output.as_deref().filter(is_regular) {
+        // The end of the search writes the file again, and reports an error.
+        let _ = write(
+            file,
+            &find_text::of_failure(printer.options, found, Some(file)),
+        );
+    }
+}
+
+/// Whether an output is a file that can be written twice, unlike a pipe or `/dev/stdout`.
+fn is_regular(file: &&Path) -> bool {
+    !is_standard(file) && file.symlink_metadata().map_or(true, |meta| meta.is_file())
+}
 
 /// Writes the files, also of a search that is `broken` for this reason. A find is printed if it cannot be written.
 pub(super) fn write_results(
@@ -49,26 +65,37 @@ pub(super) fn write_results(
         .map(|failed| failed.first().to_string())
         .or(broken.map(str::to_owned));
     let explored = search.explored.as_ref();
-    let name = format!(
-        "none of {} runs fails",
-        explored.map_or(0, |explored| explored.runs)
-    );
+    let retries = search.passed.as_ref().map(|it| 1 + it.variants as u64);
+    let runs = retries
+        .or(explored.map(|explored| explored.runs))
+        .unwrap_or(0);
     let mut checks = Vec::new();
-    let has_run = explored.is_none_or(|explored| explored.runs > 0);
-    if failure.is_some() || (has_run && !search.has_failure()) {
-        checks.push(Check::new(name, Duration::ZERO, failure));
-    }
-    checks.extend(search.finds().iter().map(|find| {
-        let name = find.directory.display().to_string();
-        if matches!(find.standing, Standing::Untried) {
-            return Check::skipped(name, Duration::ZERO, "the search has ended before it");
-        }
-        Check::new(
-            name,
+    if failure.is_some() || (runs > 0 && !search.has_failure()) {
+        checks.push(Check::new(
+            format!("none of {runs} runs fails"),
             Duration::ZERO,
-            find.failed().map(|failed| failed.first().to_string()),
-        )
-    }));
+            failure,
+        ));
+    } else if runs == 0 && search.found.is_none() {
+        checks.push(Check::skipped(
+            "random histories",
+            Duration::ZERO,
+            "none has run",
+        ));
+    }
+    checks.extend(search.finds().iter().map(check_of));
+    if let Some(retried) = &search.passed {
+        output::report(format_args!(
+            "the scenario no longer fails; {}",
+            passed(retried.variants)
+        ));
+        checks.extend(
+            retried
+                .skipped
+                .iter()
+                .map(|what| Check::skipped(what, Duration::ZERO, "with the stored seed")),
+        );
+    }
     if search.found.is_none() {
         checks.extend(explored.into_iter().flat_map(unexamined));
     }
@@ -88,19 +115,40 @@ pub(super) fn write_results(
         ),
     };
     report.warnings().for_each(output::warn);
+    let notes = broken
+        .map(str::to_owned)
+        .into_iter()
+        .chain(report.warnings())
+        .collect();
+    let page = page::write(
+        printer,
+        search.finds(),
+        &page::Stage::Ended { explored, notes },
+    );
+    if let Ok(Some(file)) = &page {
+        output::report(format_args!("open {} for an overview", file.display()));
+    }
     let junit = arguments.junit.as_ref();
-    written.and(junit.map_or(Ok(()), |file| write(file, &crate::report::junit(&report))))
+    written
+        .and(page)
+        .and(junit.map_or(Ok(()), |file| write(file, &crate::report::junit(&report))))
+}
+
+fn check_of(find: &Find) -> Check {
+    let name = find.directory.display().to_string();
+    match &find.standing {
+        Standing::Untried => Check::skipped(name, Duration::ZERO, "the search has ended before it"),
+        Standing::NotExamined(reason) => Check::skipped(name, Duration::ZERO, reason),
+        _ => Check::new(
+            name,
+            Duration::ZERO,
+            find.failed().map(|failed| failed.first().to_string()),
+        ),
+    }
 }
 
 /// What the runs have not examined, as skipped checks.
 fn unexamined(explored: &Explored) -> Vec<Check> {
-    if explored.runs == 0 {
-        return vec![Check::skipped(
-            "random histories",
-            Duration::ZERO,
-            "none has run",
-        )];
-    }
     let runs = plural(explored.runs, "run");
     let skipped = explored.skipped.iter();
     skipped
@@ -114,11 +162,10 @@ pub(super) fn keep_slow(printer: &Printer<'_>, seed: Option<u64>, origin: &str, 
     let Printer { arguments, options } = printer;
     let seed = seed.map_or("no-steps".to_owned(), |seed| seed.to_string());
     let why = format!("{origin} exceeded --timeout, and passed when it ran again alone");
-    let is_file = |file: &&Path| !is_standard(file) && (file.is_file() || !file.exists());
     let beside = arguments
         .output
         .as_deref()
-        .filter(is_file)
+        .filter(is_regular)
         .map(Path::to_owned);
     let beside = beside.unwrap_or_else(|| std::env::temp_dir().join("quorate"));
     let stem = beside.file_stem().unwrap_or_default().to_string_lossy();

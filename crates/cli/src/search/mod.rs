@@ -2,6 +2,7 @@
 
 mod arguments;
 mod conclusion;
+mod page;
 mod printer;
 mod progress;
 mod summary;
@@ -55,23 +56,29 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
     );
     let printer = Printer { arguments, options };
     let mut search = Search::new(plan.generator, campaign, options, &trial, &printer);
-    let broken = match search.run() {
-        Err(Stop::Broken(message)) => Some(message),
-        Err(Stop::Interrupted) => {
-            report("interrupted");
-            None
-        }
-        Ok(()) => None,
+    let result = if arguments.retry {
+        search.retry(arguments.runs.map(|runs| runs as usize))
+    } else {
+        search.run()
     };
+    let mut error = None;
+    match result {
+        Err(Stop::Broken(message)) => error = Some(CommandError::internal(message)),
+        Err(Stop::Usage(message)) => error = Some(CommandError::usage(message)),
+        Err(Stop::Interrupted) => report("interrupted"),
+        Err(Stop::Cancelled) => {
+            report("--duration is over, so the search leaves its finds as they are")
+        }
+        Ok(()) => {}
+    }
     search
         .finds()
         .iter()
-        .map(printer::standing)
+        .map(printer::standing_line)
         .for_each(report);
-    let written = conclusion::write_results(&printer, &search, broken.as_deref());
-    broken
-        .map_or(written, Err)
-        .map_err(CommandError::internal)?;
+    let written =
+        conclusion::write_results(&printer, &search, error.as_ref().map(|it| &*it.message));
+    error.map_or(written.map_err(CommandError::internal), Err)?;
     Ok(match interrupt.take_status() {
         _ if search.has_failure() => Exit::Expectation,
         Some(status) => Exit::Program(status),

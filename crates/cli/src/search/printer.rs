@@ -6,8 +6,8 @@ use quorate_search::{Event, Find, Observer, Options, Progress, Standing, find_te
 use quorate_timeline::text::{plural, wrap};
 
 use super::arguments::Arguments;
-use super::progress::{Bar, failure, report};
-use super::{conclusion, summary};
+use super::progress::{Bar, above_bars, failure, report};
+use super::{conclusion, page, summary};
 use crate::output;
 
 const NOT_DETERMINISTIC: &str = "the failure is not deterministic: `quorate run --check-determinism` names the first wake-up that differs";
@@ -20,7 +20,7 @@ pub(super) struct Printer<'a> {
 impl Observer for Printer<'_> {
     fn notify(&self, event: Event<'_>) {
         match event {
-            Event::Tried(find) => report(standing(find)),
+            Event::Tried(find) => report(standing_line(find)),
             Event::FailsWithoutSteps(failed) => {
                 show_output(failed);
                 failure(format_args!(
@@ -51,11 +51,17 @@ impl Observer for Printer<'_> {
                 }
                 self.report_untried(generator);
             }
-            Event::Failed(found) => failure(format_args!(
-                "{} failed: {}",
-                found.origin,
-                found.failed.first()
-            )),
+            Event::Failed(found) => {
+                conclusion::save_early(self, found);
+                failure(format_args!(
+                    "{} failed: {}",
+                    found.origin,
+                    found.failed.first()
+                ));
+                above_bars(|| output::eprint(found.failed.cause()));
+            }
+            // The end of the search writes the page again, and reports an error.
+            Event::Changed(finds) => _ = page::write(self, finds, &page::Stage::Running),
             Event::Shrunk { from, to, runs } => {
                 report(format_args!(
                     "{}, shrunk to {to} in {}",
@@ -72,13 +78,7 @@ impl Observer for Printer<'_> {
             Event::Confirmed(confirmation) => report(confirmation),
             Event::Reduced(failed) => show_output(failed),
             Event::Incomplete(reason) => report(reason),
-            Event::Saved(find) => {
-                find.failed()
-                    .into_iter()
-                    .flat_map(|failed| &failed.programs)
-                    .for_each(report);
-                report(find_text::whereabouts(self.options, &find.scenario()));
-            }
+            Event::Saved(find) => report(find_text::whereabouts(self.options, &find.scenario())),
         }
     }
 
@@ -116,21 +116,50 @@ impl Printer<'_> {
     }
 }
 
-/// One line that says what has become of a find.
+/// What has become of a find.
 pub(super) fn standing(find: &Find) -> String {
-    let release = find.release();
-    let mut parts = vec![match find.standing {
-        Standing::Untried => format!("was not tried; found by {release}"),
-        Standing::NoLongerFails => format!("no longer fails; found by {release}"),
-        Standing::StillFails(_) => format!("still fails; found by {release}"),
-        Standing::New(..) => "new".to_owned(),
-    }];
+    let found_by = format!("found by {}", find.description.release);
+    match &find.standing {
+        Standing::Untried => format!("was not tried; {found_by}"),
+        Standing::NotExamined(reason) => format!("not examined: {reason}"),
+        Standing::NoLongerFails(variants) => {
+            format!("no longer fails; {found_by}; {}", passed(*variants))
+        }
+        Standing::StillFails(_) => format!("still fails; {found_by}"),
+        Standing::Refreshed(_) => {
+            "still fails, but with another seed or timing, which is now stored".to_owned()
+        }
+        Standing::New(_) => "new".to_owned(),
+    }
+}
+
+/// How often a stored history has passed.
+pub(super) fn passed(variants: usize) -> String {
+    format!(
+        "it passed with its own seed, and in {} with other seeds and timings",
+        plural(variants, "run")
+    )
+}
+
+pub(super) const NOT_SHRUNK: &str = "not shrunk yet, which the next search will do";
+
+/// One line for a find.
+pub(super) fn standing_line(find: &Find) -> String {
+    let mut parts = vec![standing(find)];
     if find.runs > 0 {
         parts.push(format!("in {}", plural(find.runs, "run")));
     }
-    if let Standing::New(_, replays, confirmation) = &find.standing {
-        parts.extend(replays.as_ref().map(ToString::to_string));
-        parts.extend(confirmation.as_ref().map(ToString::to_string));
+    if let Standing::New(_) = find.standing {
+        parts.push(
+            find.description
+                .replays
+                .as_deref()
+                .unwrap_or(NOT_SHRUNK)
+                .to_owned(),
+        );
+    }
+    if find.failed().is_some() {
+        parts.extend(find.description.real.clone());
     }
     format!("{}: {}", find.directory.display(), parts.join("; "))
 }

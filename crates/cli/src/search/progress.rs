@@ -79,6 +79,9 @@ impl Progress for Bar {
                 plural(steps, "step"),
                 plural(runs, "run")
             ),
+            (Activity::Retrying(all), _) => {
+                format!("trying other seeds and timings: {runs} of {all}")
+            }
             (Activity::Replaying(all), _) => format!("replaying: {runs} of {all}"),
         };
         let _screen = SCREEN.lock();

@@ -57,6 +57,25 @@ pub enum Misuse {
     StoppedReading,
 }
 
+impl Failure {
+    /// Whether two failures can come from one bug. The node of a misuse and the length of a timeout do not matter.
+    #[must_use]
+    pub fn is_like(&self, other: &Self) -> bool {
+        match (self, other) {
+            (
+                Self::Misuse { name, misuse, .. },
+                Self::Misuse {
+                    name: other_name,
+                    misuse: other_misuse,
+                    ..
+                },
+            ) => name == other_name && misuse == other_misuse,
+            (Self::Timeout(_), Self::Timeout(_)) => true,
+            _ => self == other,
+        }
+    }
+}
+
 impl Misuse {
     /// The word by which a scenario permits the mistake.
     #[must_use]

@@ -12,9 +12,6 @@ use crate::observer::{Activity, Event, Progress};
 use crate::search::Context;
 use crate::trial::{Failed, Outcome, Stop};
 
-/// The number of failures that wait while one is shrunk. Then the runs wait too.
-const QUEUE: usize = 64;
-
 /// The most histories that are kept because they were slow.
 const MAX_SLOW: usize = 10;
 
@@ -93,7 +90,8 @@ pub(crate) fn explore(
         }),
         has_changed: Condvar::new(),
     };
-    let (failures, received) = sync_channel(QUEUE);
+    // While a failure is shrunk, the next one stops the runs: it would be lost if it waited in a queue.
+    let (failures, received) = sync_channel(0);
     let order = Mutex::new(Order {
         next: 0,
         ended: BTreeMap::new(),
@@ -141,9 +139,10 @@ impl Workers<'_> {
             let outcome = self
                 .cx
                 .trial
-                .run(&planned.history, || run >= self.shared.lock().end);
+                .run(&planned.history, &|| run >= self.shared.lock().end);
             let found = match outcome {
                 Ok(outcome) => self.count(planned, outcome),
+                Err(Stop::Cancelled) => return,
                 Err(stop) => return self.stop(stop),
             };
             let order = &mut *order.lock();

@@ -75,9 +75,12 @@ pub fn text(
         let timeout = if hangs { " --timeout 600" } else { "" };
         real = format!("#\n# To try it on real daemons:\n#\n{RUN} --real{timeout}\n");
     }
-    let report = failed
-        .map_or("", |it| it.sanitizer_report.trim_end())
-        .lines();
+    let report = match failed {
+        Some(failed) if failed.crash_site.is_some() => &failed.backtrace,
+        Some(failed) => &failed.sanitizer_report,
+        None => "",
+    };
+    let report = report.trim_end().lines();
     let report = String::from_iter(
         report.map(|line| format!("# {}", escape(line)).trim_end().to_owned() + "\n"),
     );
@@ -91,8 +94,20 @@ pub fn text(
 /// Names the file of a find, and the command that replays it.
 pub fn whereabouts(options: &Options, file: &Path) -> String {
     let name = quoted(&file.into());
-    let options = replay_options(options);
-    format!("the find is in {name}; replay it with:\n  quorate run --scenario {name}{options}")
+    format!(
+        "the find is in {name}; replay it with:\n  {}",
+        replay_command(options, file)
+    )
+}
+
+/// The command that replays the find in this file.
+#[must_use]
+pub fn replay_command(options: &Options, file: &Path) -> String {
+    format!(
+        "quorate run --scenario {}{}",
+        quoted(&file.into()),
+        replay_options(options)
+    )
 }
 
 /// The options that a replay requires, each after a space.

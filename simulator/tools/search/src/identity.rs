@@ -2,13 +2,15 @@
 //!
 //! A known find explains a new failure if all of this holds:
 //!
-//! 1. Their first [`Failure`] is equal. For example, the same invariant fails, or the same program ends with the same signal.
-//! 2. Their *gist* is equal: the first twelve words of the failed command's or program's first line of text, without the words
-//!    that contain digits.
-//! 3. The new history has all [effects](crate::histories::History::effects) that the shrunk history of the find needs. An
-//!    effect is a kind of damage, such as a change of the membership or lost writes.
+//! 1. Their first failures are [alike](Failure::is_like). For example, the same invariant fails, or the same program ends with
+//!    the same signal.
+//! 2. If they are crashes, they happen at the same place in the program.
+//! 3. Their *gist* is equal: the first twelve words of the message, without the words that contain digits. The message is
+//!    the first line of a failed command, the end of a Python traceback, or the last line of a program.
+//! 4. Unless they are crashes, the new history has all [effects](crate::histories::History::effects) that the shrunk history
+//!    of the find needs. An effect is a kind of damage, such as a change of the membership or lost writes.
 //!
-//! Once eight finds have the same `Failure`, the first of them explains all further ones.
+//! Once eight finds agree in the first two points, the first of them explains all further ones.
 //!
 //! A stored find takes part with the failure and the gist that it has in this search, and only if it still fails.
 
@@ -29,6 +31,7 @@ const NAME_WORDS: usize = 5;
 pub(crate) struct Identity {
     pub(crate) failure: Failure,
     pub(crate) gist: String,
+    pub(crate) crash_site: Option<String>,
     pub(crate) effects: BTreeSet<String>,
 }
 
@@ -37,6 +40,7 @@ impl Identity {
         Self {
             failure: found.failed.first().clone(),
             gist: found.failed.gist.clone(),
+            crash_site: found.failed.crash_site.clone(),
             effects: found
                 .history
                 .effects()
@@ -48,9 +52,12 @@ impl Identity {
 
     /// The first of the known finds that explains this failure.
     pub(crate) fn explained_by<T>(&self, known: impl Iterator<Item = (Self, T)>) -> Option<T> {
-        let mut variants = Vec::from_iter(known.filter(|(other, _)| other.failure == self.failure));
+        let mut variants = Vec::from_iter(known.filter(|(other, _)| {
+            other.failure.is_like(&self.failure) && other.crash_site == self.crash_site
+        }));
         let explains = |(other, _): &(Self, T)| {
-            other.gist == self.gist && other.effects.is_subset(&self.effects)
+            other.gist == self.gist
+                && (self.crash_site.is_some() || other.effects.is_subset(&self.effects))
         };
         let fallback = (variants.len() >= MAX_VARIANTS).then_some(0);
         let index = variants.iter().position(explains).or(fallback)?;
@@ -61,12 +68,19 @@ impl Identity {
     /// the same name, so their directories merge by copying.
     pub(crate) fn name(&self) -> String {
         let failure = self.failure.to_string();
-        let parts = [&failure, &self.gist].into_iter().chain(&self.effects);
-        let bytes = parts.flat_map(|text| text.bytes().chain([0]));
+        let mut parts = vec![&failure, &self.gist];
+        match &self.crash_site {
+            Some(site) => parts.push(site),
+            None => parts.extend(&self.effects),
+        }
+        let bytes = parts.into_iter().flat_map(|text| text.bytes().chain([0]));
         let hash = bytes.fold(0x811c_9dc5_u32, |hash, byte| {
             (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193)
         });
-        let text = match (&self.failure, &self.gist[..]) {
+        let text = match (
+            &self.failure,
+            self.crash_site.as_deref().unwrap_or(&self.gist),
+        ) {
             (Failure::Program { name, end }, "") => format!("{name} {end}"),
             (Failure::ExitStatus { found, .. }, "") => format!("exit status {found}"),
             (_, "") => failure,
@@ -84,13 +98,25 @@ impl Identity {
     }
 }
 
-/// The first line of a text that has a word without digits. Each run of other words becomes `#`.
+/// The message of a Python traceback. A bare `AssertionError` says nothing, so the statement that has failed stands for it.
+fn python_message(text: &str) -> Option<&str> {
+    let (_, last_frame) = text.rsplit_once("\n  File \"")?;
+    match last_frame.trim_end().lines().last()? {
+        "AssertionError" => last_frame.lines().nth(1),
+        line => Some(line),
+    }
+}
+
+/// The message in a text: mostly its first line that has a word without digits. Each run of other words becomes `#`.
 pub(crate) fn gist(text: &str) -> String {
     let has_digit = |word: &str| word.contains(|letter: char| letter.is_ascii_digit());
-    let line = text
+    let first_line = text
         .lines()
         .find(|line| !line.split_whitespace().all(has_digit));
-    let words = line.unwrap_or_default().split_whitespace();
+    let words = python_message(text)
+        .or(first_line)
+        .unwrap_or_default()
+        .split_whitespace();
     let mut words = Vec::from_iter(words.map(|word| if has_digit(word) { "#" } else { word }));
     words.dedup();
     words[..words.len().min(GIST_WORDS)].join(" ")

@@ -10,6 +10,8 @@
 //! | [`trial`] | runs one history |
 //! | `explore` | runs many histories in parallel |
 //! | `reduce` | shrinks, replays and confirms a failure |
+//! | `retry` | decides whether a stored history still fails |
+//! | `parallel` | runs the histories of those two on all jobs |
 //! | `identity` | decides when two finds are the same |
 //! | `campaign`, [`find_text`] | store finds |
 #![forbid(unsafe_code)]
@@ -23,13 +25,16 @@ pub mod histories;
 mod identity;
 mod observer;
 mod options;
+mod parallel;
 mod reduce;
+mod retry;
 mod search;
 pub mod trial;
 
-pub use campaign::{Campaign, Find, Standing};
+pub use campaign::{Campaign, Description, Find, READABLE_FILES, Standing, replace_file};
 pub use explore::{Explored, Found};
 pub use observer::{Activity, Event, Observer, Progress};
 pub use options::{Options, Shard};
 pub use reduce::{Confirmation, Replays};
+pub use retry::Passed;
 pub use search::Search;

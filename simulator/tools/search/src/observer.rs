@@ -30,6 +30,8 @@ pub enum Activity {
     Shrinking(usize),
     /// It is one of this number of replays.
     Replaying(usize),
+    /// It is one of this number of variants of a stored history.
+    Retrying(usize),
 }
 
 /// What has happened, roughly in the order of a search.
@@ -66,4 +68,6 @@ pub enum Event<'a> {
     Incomplete(&'a str),
     /// A find has been stored.
     Saved(&'a Find),
+    /// The finds of the campaign are now these.
+    Changed(&'a [Find]),
 }

@@ -16,6 +16,8 @@ pub struct Options {
     pub shard: Shard,
     /// No history starts after this moment.
     pub deadline: Option<Instant>,
+    /// Shrinking, replays and the runs of stored finds end at this moment.
+    pub last_moment: Option<Instant>,
     /// The number of parallel runs.
     pub jobs: usize,
     /// The real time after which a run counts as hanging.
@@ -31,6 +33,10 @@ pub struct Options {
 }
 
 impl Options {
+    pub(crate) fn is_out_of_time(&self) -> bool {
+        self.last_moment.is_some_and(|end| Instant::now() >= end)
+    }
+
     /// The number of runs of this shard, if it has a limit.
     #[must_use]
     pub fn own_runs(&self) -> Option<u64> {

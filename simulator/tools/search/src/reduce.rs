@@ -1,15 +1,17 @@
 //! Shrinks a history that fails, replays the result, and tries it on real daemons.
 
 use std::fmt;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
-use quorate_scenario::Scenario;
+use quorate_scenario::{Failure, Scenario, Schedule};
 
 use crate::explore::Found;
-use crate::histories::{History, replace_triggers, shrink, shrink_losses};
-use crate::observer::{Activity, Event};
+use crate::histories::{History, shrink, shrink_losses, without_triggers};
+use crate::observer::{Activity, Event, Progress};
+use crate::parallel;
 use crate::search::Context;
-use crate::trial::Stop;
+use crate::trial::{Failed, IsObsolete, Stop};
 
 /// The number of replays of a failure, and of one that takes the whole timeout or runs on real daemons.
 const REPLAYS: usize = 10;
@@ -32,7 +34,7 @@ pub struct Replays {
 pub enum Confirmation {
     /// The find has run on them.
     Tried(Replays),
-    /// The find needs this key of a scenario, which only the simulation has.
+    /// The find needs this key of a scenario or this check, which only the simulation has.
     SimulatedOnly(String),
     /// The daemons could not run, for this reason.
     Broken(String),
@@ -63,7 +65,114 @@ impl fmt::Display for Confirmation {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Likeness {
     Failure,
-    FailureAndGist,
+    /// Also the gist of the message, and the place of a crash.
+    Symptom,
+}
+
+/// How often a shorter history must fail, and in how many runs. One that fails by chance would hide the failure from its
+/// replays.
+#[derive(Clone, Copy)]
+struct Evidence {
+    failures: usize,
+    runs: usize,
+}
+
+impl Evidence {
+    const EXACT: Self = Self {
+        failures: 1,
+        runs: 1,
+    };
+    const REPEATED: Self = Self {
+        failures: 2,
+        runs: 2,
+    };
+    const FLAKY: Self = Self {
+        failures: 2,
+        runs: 5,
+    };
+}
+
+/// Runs the candidates for a shorter history.
+struct Judge<'a> {
+    cx: Context<'a>,
+    /// The shortest history so far.
+    found: &'a mut Found,
+    likeness: Likeness,
+    evidence: Evidence,
+    progress: Box<dyn Progress>,
+    /// The candidates that have decided something. Their number does not depend on the number of jobs.
+    candidates: usize,
+    stop: Option<Stop>,
+}
+
+impl Judge<'_> {
+    /// Keeps the first history that fails in the same way, and returns its index.
+    fn first_failing(&mut self, histories: &[History]) -> Option<usize> {
+        if self.stop.is_some() {
+            return None;
+        }
+        let result = parallel::first(self.cx, histories.len(), |index, is_obsolete| {
+            self.failure_of(&histories[index], is_obsolete)
+        });
+        let first = result.map_err(|stop| self.stop = Some(stop)).ok()?;
+        self.candidates += first
+            .as_ref()
+            .map_or(histories.len(), |(index, _)| index + 1);
+        let (index, failed) = first?;
+        self.found.history = histories[index].clone();
+        self.found.failed = failed;
+        Some(index)
+    }
+
+    fn failure_of(
+        &self,
+        history: &History,
+        is_obsolete: IsObsolete<'_>,
+    ) -> Result<Option<Failed>, Stop> {
+        let known = &self.found.failed;
+        let has_symptom = |failed: &Failed| {
+            self.likeness == Likeness::Failure
+                || (failed.gist == known.gist && failed.crash_site == known.crash_site)
+        };
+        let Evidence {
+            mut failures,
+            mut runs,
+        } = self.evidence;
+        while runs >= failures {
+            runs -= 1;
+            let failed = fails_like(self.cx, history, known, is_obsolete)?.filter(has_symptom);
+            self.progress
+                .advance(Activity::Shrinking(self.found.history.len()));
+            failures -= usize::from(failed.is_some());
+            if failures == 0 {
+                return Ok(failed);
+            }
+        }
+        Ok(None)
+    }
+
+    /// Drops the steps after the failure. That run also shows whether the failure repeats exactly.
+    fn drop_later_steps(&mut self) {
+        let Found {
+            history, failed, ..
+        } = &self.found;
+        let first_time = failed.at;
+        let shorter = history.up_to(failed.steps_run);
+        let mut candidates = vec![shorter, history.clone()];
+        candidates.dedup_by_key(|history| history.len());
+        let is_repeatable = history.is_seeded() && !self.cx.options.is_real;
+        let has_repeated = self.first_failing(&candidates).is_some();
+        let failed = &self.found.failed;
+        self.evidence = if failed.hung
+            || (has_repeated && is_repeatable && (failed.at == first_time || candidates.len() > 1))
+        {
+            Evidence::EXACT
+        } else if has_repeated {
+            Evidence::REPEATED
+        } else {
+            Evidence::FLAKY
+        };
+    }
 }
 
 /// Shrinks the history while it fails in the same way. After an error, `found` is the shortest history so far.
@@ -72,60 +181,48 @@ pub(crate) fn shrink_failure(
     found: &mut Found,
     likeness: Likeness,
 ) -> Result<(), Stop> {
-    let trial = cx.trial;
-    let why = found.failed.first().clone();
-    let original = found.history.clone();
-    let gist = (likeness == Likeness::FailureAndGist).then(|| found.failed.gist.clone());
-    // A shorter history has to fail twice: one that fails by chance would hide the failure from its replays.
-    let (required, attempts) = if found.failed.hung {
-        (1, 1)
-    } else if trial.fails(&original, &why)?.is_some() {
-        (2, 2)
-    } else {
-        (2, 5)
+    let from = found.history.len();
+    let mut judge = Judge {
+        cx: cx.for_failure(&found.failed),
+        found,
+        likeness,
+        evidence: Evidence::EXACT,
+        progress: cx.observer.begin(None),
+        candidates: 0,
+        stop: None,
     };
-    let progress = cx.observer.begin(None);
-    let mut runs = 0;
-    let mut stop = None;
-    let mut fails = |history: &History, found: &mut Found| {
-        let mut failures = 0;
-        for left in (1..=attempts).rev() {
-            if failures + left < required {
-                break;
-            }
-            let failed = trial.fails(history, &why)?;
-            runs += 1;
-            progress.advance(Activity::Shrinking(found.history.len()));
-            let Some(failed) =
-                failed.filter(|it| gist.as_ref().is_none_or(|gist| it.gist == *gist))
-            else {
-                continue;
-            };
-            failures += 1;
-            if failures == required {
-                (found.history, found.failed) = (history.clone(), failed);
-                return Ok(true);
-            }
-        }
-        Ok(false)
-    };
-    let mut attempt = |history: &History, found: &mut Found| {
-        stop.is_none() && fails(history, found).map_err(|error| stop = Some(error)) == Ok(true)
-    };
-    let shortest = shrink(&original, &mut |history| attempt(history, found));
-    let lost = found.failed.lost.clone();
-    shrink_losses(&shortest, &lost, &mut |history| attempt(history, found));
-    let (shortest, waits) = (found.history.clone(), found.failed.waits.clone());
-    replace_triggers(&shortest, &waits, &mut |history| attempt(history, found));
-    drop(progress);
-    // Another expectation may fail first now.
-    found.failed.why.sort_by_key(|other| *other != why);
-    cx.observer.notify(Event::Shrunk {
-        from: original.len(),
-        to: found.history.len(),
-        runs,
+    judge.drop_later_steps();
+    let shortest = shrink(&judge.found.history.clone(), &mut |all| {
+        judge.first_failing(all)
     });
-    stop.map_or(Ok(()), Err)
+    shrink_losses(&shortest, &judge.found.failed.lost.clone(), &mut |all| {
+        judge.first_failing(all)
+    });
+    let timed = without_triggers(&judge.found.history, &judge.found.failed.waits);
+    judge.first_failing(timed.as_slice());
+    drop(judge.progress);
+    cx.observer.notify(Event::Shrunk {
+        from,
+        to: judge.found.history.len(),
+        runs: judge.candidates,
+    });
+    judge.stop.map_or(Ok(()), Err)
+}
+
+/// Runs a history, and returns its failures if the known one is among them. That one then comes first.
+fn fails_like(
+    cx: Context<'_>,
+    history: &History,
+    known: &Failed,
+    is_obsolete: IsObsolete<'_>,
+) -> Result<Option<Failed>, Stop> {
+    let Some(mut failed) = cx.trial.run_once(history, &[], is_obsolete)?.failed else {
+        return Ok(None);
+    };
+    failed
+        .why
+        .sort_by_key(|failure| !failure.is_like(known.first()));
+    Ok(failed.first().is_like(known.first()).then_some(failed))
 }
 
 /// Finds out how often the history fails in the same way again.
@@ -135,7 +232,7 @@ pub(crate) fn replay(cx: Context<'_>, found: &Found) -> Result<Replays, Stop> {
     } else {
         REPLAYS
     };
-    let replays = count_failures(cx, found, runs)?;
+    let replays = count_failures(cx.for_failure(&found.failed), found, runs)?;
     cx.observer.notify(Event::Replayed(replays));
     Ok(replays)
 }
@@ -146,13 +243,21 @@ pub(crate) fn confirm(cx: Context<'_>, found: &Found) -> Result<Confirmation, St
         Err(name.to_owned())
     });
     let scenario = scenario.map_err(|error| Stop::Broken(error.render()))?;
-    let confirmation = if let Some(part) = scenario.simulated_only() {
-        Confirmation::SimulatedOnly(part.key)
+    let confirmation = if let Some(part) = simulated_only(&scenario, found.failed.first()) {
+        Confirmation::SimulatedOnly(part)
     } else {
         let trial = &cx
             .trial
             .with(vec!["--real".into()], cx.options.timeout.max(REAL_TIMEOUT));
-        match count_failures(Context { trial, ..cx }, found, SLOW_REPLAYS) {
+        match count_failures(
+            Context {
+                trial,
+                jobs: 1,
+                ..cx
+            },
+            found,
+            SLOW_REPLAYS,
+        ) {
             Ok(replays) => Confirmation::Tried(replays),
             Err(Stop::Broken(reason)) => Confirmation::Broken(reason),
             Err(stop) => return Err(stop),
@@ -162,16 +267,29 @@ pub(crate) fn confirm(cx: Context<'_>, found: &Found) -> Result<Confirmation, St
     Ok(confirmation)
 }
 
+/// What keeps real daemons from showing a failure.
+fn simulated_only(scenario: &Scenario, failure: &Failure) -> Option<String> {
+    match failure {
+        Failure::Misuse { misuse, .. } => {
+            Some(format!("the check that a program {}", misuse.rule()))
+        }
+        Failure::ClusterInvariant => Some("the check of the cluster's invariants".to_owned()),
+        _ if scenario.schedule == Schedule::SeededWithStalls => Some("stalls".to_owned()),
+        _ => scenario.simulated_only().map(|part| part.key),
+    }
+}
+
 fn count_failures(cx: Context<'_>, found: &Found, runs: usize) -> Result<Replays, Stop> {
     let progress = cx.observer.begin(None);
-    let mut failed = 0;
-    for _ in 0..runs {
-        failed += usize::from(
-            cx.trial
-                .fails(&found.history, found.failed.first())?
-                .is_some(),
-        );
+    let failures = AtomicUsize::new(0);
+    parallel::first(cx, runs, |_, is_obsolete| {
+        let failed = fails_like(cx, &found.history, &found.failed, is_obsolete)?;
+        failures.fetch_add(failed.is_some().into(), Relaxed);
         progress.advance(Activity::Replaying(runs));
-    }
-    Ok(Replays { failed, runs })
+        Ok(None::<()>)
+    })?;
+    Ok(Replays {
+        failed: failures.into_inner(),
+        runs,
+    })
 }

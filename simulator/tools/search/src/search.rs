@@ -6,7 +6,8 @@ use crate::histories::Generator;
 use crate::observer::{Event, Observer};
 use crate::options::Options;
 use crate::reduce::{self, Likeness};
-use crate::trial::{Stop, Trial};
+use crate::retry::{Passed, Retried, retry};
+use crate::trial::{Failed, Stop, Trial};
 
 /// What every part of a search needs to run histories.
 #[derive(Clone, Copy)]
@@ -14,6 +15,18 @@ pub(crate) struct Context<'a> {
     pub(crate) options: &'a Options,
     pub(crate) trial: &'a Trial,
     pub(crate) observer: &'a dyn Observer,
+    /// The number of parallel runs of one list of histories.
+    pub(crate) jobs: usize,
+}
+
+impl Context<'_> {
+    /// A hang is judged by the wall clock, so its runs must not slow each other down.
+    pub(crate) fn for_failure(self, failed: &Failed) -> Self {
+        Self {
+            jobs: if failed.hung { 1 } else { self.jobs },
+            ..self
+        }
+    }
 }
 
 /// A search. Its results are valid however it has stopped.
@@ -26,6 +39,8 @@ pub struct Search<'a> {
     pub explored: Option<Explored>,
     /// Without a campaign: the first failure, as far as it has been shrunk.
     pub found: Option<Found>,
+    /// The result of [`Self::retry`], if nothing has failed.
+    pub passed: Option<Passed>,
 }
 
 impl<'a> Search<'a> {
@@ -41,6 +56,7 @@ impl<'a> Search<'a> {
             options,
             trial,
             observer,
+            jobs: options.jobs,
         };
         Self {
             cx,
@@ -48,6 +64,7 @@ impl<'a> Search<'a> {
             campaign,
             explored: None,
             found: None,
+            passed: None,
         }
     }
 
@@ -65,17 +82,19 @@ impl<'a> Search<'a> {
         self.found.is_some() || self.finds().iter().any(|find| find.failed().is_some())
     }
 
-    /// Runs the stored finds, then the history without steps, then random histories, and reduces what fails.
+    /// Runs the history without steps, then the stored finds, then random histories, and reduces what fails.
     ///
     /// # Errors
     ///
     /// If a signal or a fault of the machine ends the search early.
     pub fn run(&mut self) -> Result<(), Stop> {
         let cx = self.cx;
+        // This run comes first because it shows a mistyped command.
+        let without_steps = self.run_without_steps()?;
         if let Some(campaign) = &mut self.campaign {
-            campaign.try_stored(cx)?;
+            campaign.try_stored(cx, &self.generator)?;
         }
-        if let Some(found) = self.run_without_steps()? {
+        if let Some(found) = without_steps {
             if let Some(campaign) = &mut self.campaign {
                 return campaign.add(cx, found);
             }
@@ -98,12 +117,34 @@ impl<'a> Search<'a> {
         keep(cx, found)
     }
 
+    /// Adds no steps: runs the scenario itself, and then its variants until one fails.
+    ///
+    /// # Errors
+    ///
+    /// As [`Self::run`].
+    pub fn retry(&mut self, variants: Option<usize>) -> Result<(), Stop> {
+        let cx = self.cx;
+        let history = self.generator.own_scenario().map_err(Stop::Usage)?;
+        match retry(cx, &history, variants, |_| true)? {
+            Retried::Passes(passed) => self.passed = Some(passed),
+            Retried::Fails(found) | Retried::VariantFails(found) => {
+                let found = self.found.insert(found);
+                cx.observer.notify(Event::Failed(found));
+                if cx.options.confirms {
+                    reduce::confirm(cx, found)?;
+                }
+                keep(cx, found)?;
+            }
+        }
+        Ok(())
+    }
+
     /// If this run passes, the generator learns from it which calls the programs make.
     fn run_without_steps(&mut self) -> Result<Option<Found>, Stop> {
         const ORIGIN: &str = "the history without steps";
 
         let history = self.generator.nothing();
-        let outcome = self.cx.trial.run(&history, || false)?;
+        let outcome = self.cx.trial.run(&history, &|| false)?;
         if outcome.was_slow {
             self.cx.observer.notify(Event::Slow {
                 seed: None,
@@ -135,7 +176,7 @@ impl<'a> Search<'a> {
             Ok(())
         });
         let result = explored.stop.take().map_or(Ok(()), Err);
-        if matches!(result, Err(Stop::Broken(_))) && explored.failures == 0 {
+        if matches!(result, Err(Stop::Broken(_) | Stop::Usage(_))) && explored.failures == 0 {
             return result;
         }
         for kind in self.generator.operations() {
@@ -154,8 +195,11 @@ impl<'a> Search<'a> {
 /// Runs the history that was found once more, to save the nodes' files.
 fn keep(cx: Context<'_>, found: &Found) -> Result<(), Stop> {
     if let Some(directory) = &cx.options.keep {
-        cx.trial
-            .run_with(&found.history, &["--keep".into(), directory.into()])?;
+        cx.trial.run_once(
+            &found.history,
+            &["--keep".into(), directory.into()],
+            &|| false,
+        )?;
     }
     Ok(())
 }

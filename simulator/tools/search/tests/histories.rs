@@ -164,9 +164,11 @@ fn shrink_finds_shortest_failing_history() {
         }
         found += 1;
         let mut tried = Vec::new();
-        let shortest = shrink(&history, &mut |history| {
-            tried.push(history.to_toml());
-            lost_by_failures(history)
+        let shortest = shrink(&history, &mut |all| {
+            all.iter().position(|history| {
+                tried.push(history.to_toml());
+                lost_by_failures(history)
+            })
         });
         assert!(lost_by_failures(&shortest));
         let text = shortest.to_toml();

@@ -7,6 +7,7 @@ use super::history::History;
 use super::kind::StepKind;
 use super::state::State;
 use super::votes::SafeVotes;
+use crate::base_scenario::tables;
 
 /// The date of all runs, unless the scenario has one.
 const DATE: &str = "2026-01-01T00:00:00Z";
@@ -17,13 +18,17 @@ pub(super) const ADDED_NODE: &str = "added-node.conf";
 /// A scenario to which random steps are added.
 #[derive(Clone, Debug)]
 pub struct BaseScenario {
-    table: toml::Table,
+    pub(super) table: toml::Table,
     scenario: Scenario,
     state: State,
     /// The node that the kind `reload` adds, and the corosync.conf that has it.
     larger: Option<(NodeId, String)>,
     pub(super) check: Option<HistoryCheck>,
     pub(super) has_safe_votes: bool,
+    /// Whether shrinking may turn another failure of corosync into `kill`.
+    pub(super) may_kill: bool,
+    /// Whether the scenario is a stored history, which has its own last steps.
+    pub(super) is_complete: bool,
 }
 
 /// A shell command that must succeed in every history.
@@ -67,6 +72,8 @@ impl BaseScenario {
             scenario,
             check: None,
             has_safe_votes: false,
+            may_kill: false,
+            is_complete: false,
         };
         base.value("expect", "exit_code", 0.into());
         if StepKind::Qdevice.obstacle(&base.scenario).is_none()
@@ -106,6 +113,15 @@ impl BaseScenario {
     #[must_use]
     pub fn with_safe_votes(mut self) -> Self {
         self.has_safe_votes = true;
+        self
+    }
+
+    /// Takes over what the options of a search have decided for another scenario.
+    pub(super) fn with_rules_of(mut self, other: &Self) -> Self {
+        self.check.clone_from(&other.check);
+        self.has_safe_votes = other.has_safe_votes;
+        self.may_kill = other.may_kill;
+        self.state.permits_overlaps = other.state.permits_overlaps;
         self
     }
 
@@ -164,8 +180,14 @@ impl BaseScenario {
             base.value("files", ADDED_NODE, text.as_str().into());
         }
         let expect = base.table.remove("expect");
+        // TOML's writer would make a section of each table within a step.
+        let own_steps = Vec::from_iter(tables(&mut base.table, "step").map(|step| {
+            let keys = step.iter().map(|(key, value)| format!("{key} = {value}\n"));
+            format!("[[step]]\n{}", String::from_iter(keys))
+        }));
+        base.table.remove("step");
         let mut text = toml::to_string(&base.table).unwrap_or_default();
-        for part in [faults, steps] {
+        for part in [faults, &own_steps.join("\n"), steps] {
             if !part.is_empty() {
                 text += "\n";
                 text += part;

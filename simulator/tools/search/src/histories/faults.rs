@@ -29,6 +29,11 @@ pub(super) fn as_late_reader(name: &str) -> Option<(&str, &str)> {
     name.strip_prefix("late ")?.split_once(" on ")
 }
 
+/// Whether a name is that of one of these faults.
+pub(super) fn is_generated(name: &str) -> bool {
+    as_late_reader(name).is_some() || BUSY.iter().any(|(other, _)| *other == name)
+}
+
 /// The table of one of these faults.
 pub(super) fn table(name: &str) -> String {
     let function = Function::named(name).map(|_| format!("function = \"{name}\"\n"));

@@ -37,6 +37,7 @@ impl Generator {
         if !base.has_safe_votes && kinds.iter().any(|kind| kind.changes_votes()) {
             base.allow_violations();
         }
+        base.may_kill = kinds.contains(&StepKind::Kill);
         Generator {
             base: Arc::new(base),
             kinds: kinds.to_vec(),
@@ -97,13 +98,7 @@ impl Generator {
     /// The history without random steps.
     #[must_use]
     pub fn nothing(&self) -> History {
-        History {
-            base: Arc::clone(&self.base),
-            seed: self.base.scenario().seed,
-            stalls: false,
-            losses: None,
-            steps: Vec::new(),
-        }
+        History::of(Arc::clone(&self.base))
     }
 
     /// The history of a seed, which is also the cluster's seed.

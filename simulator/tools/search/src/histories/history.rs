@@ -12,7 +12,7 @@ use super::kind::StepKind;
 use super::state::{State, switch};
 
 /// The time after which a node that stops cleanly has stopped.
-const STOPPING: Duration = Duration::from_millis(100);
+pub(super) const STOPPING: Duration = Duration::from_millis(100);
 
 /// A history of a cluster. At its end, paused nodes resume and faults are switched off, so that
 /// programs can finish; and corosync starts on the node of a [`HistoryCheck`](super::HistoryCheck). If the scenario has
@@ -30,6 +30,17 @@ pub struct History {
 }
 
 impl History {
+    /// A scenario without random steps.
+    pub(super) fn of(base: Arc<BaseScenario>) -> Self {
+        Self {
+            seed: base.scenario().seed,
+            base,
+            stalls: false,
+            losses: None,
+            steps: Vec::new(),
+        }
+    }
+
     /// The number of random steps.
     #[must_use]
     pub fn len(&self) -> usize {
@@ -46,6 +57,21 @@ impl History {
     #[must_use]
     pub fn first_step(&self) -> usize {
         self.base.scenario().steps.len()
+    }
+
+    /// Whether its schedule is seeded.
+    pub(crate) fn is_seeded(&self) -> bool {
+        self.base.scenario().schedule.is_seeded()
+    }
+
+    /// The history without the random steps that follow this number of all steps.
+    #[must_use]
+    pub(crate) fn up_to(&self, steps: usize) -> Self {
+        let mut shorter = self.clone();
+        shorter
+            .steps
+            .truncate(steps.saturating_sub(self.first_step()));
+        shorter
     }
 
     /// The operations of the random steps, by their keys; signals and late readers by their own names.
@@ -68,7 +94,12 @@ impl History {
     /// The effects of its failures on programs, in a few coarse classes.
     #[must_use]
     pub fn effects(&self) -> BTreeSet<&'static str> {
-        let operations = self.steps.iter().filter_map(|step| step.operation.as_ref());
+        let steps = if self.base.is_complete {
+            &self.base.scenario().steps
+        } else {
+            &self.steps
+        };
+        let operations = steps.iter().filter_map(|step| step.operation.as_ref());
         let kinds = operations.filter_map(StepKind::of_failure);
         let losses = self.loses_writes().then_some(StepKind::LoseWrites);
         kinds.chain(losses).map(StepKind::effect).collect()
@@ -179,6 +210,9 @@ impl History {
     }
 
     fn ending(&self) -> Vec<Step> {
+        if self.base.is_complete {
+            return Vec::new();
+        }
         let (scenario, check) = (self.base.scenario(), self.base.check.as_ref());
         if scenario.properties.follow_repairs() && check.is_none() {
             // The run repairs the cluster itself before it examines these properties.

@@ -16,7 +16,7 @@
 //! // Stands for a program with a defect.
 //! let fails = |toml: &str| toml.contains("partition");
 //! let found = (0..).map(|seed| generator.history(seed)).find(|h| fails(&h.to_toml()));
-//! let shortest = shrink(&found.expect("there is one"), &mut |h| fails(&h.to_toml()));
+//! let shortest = shrink(&found.expect("there is one"), &mut |all| all.iter().position(|h| fails(&h.to_toml())));
 //! assert_eq!(shortest.len(), 1);
 //! # Ok(())
 //! # }
@@ -35,7 +35,9 @@ mod random_steps;
 mod shrink;
 mod simplify;
 mod state;
+mod stored;
 mod timing;
+mod variants;
 mod votes;
 
 pub use base::{BaseScenario, HistoryCheck};
@@ -43,4 +45,4 @@ pub use explorer::{Explorer, Novelty, Planned};
 pub use generate::Generator;
 pub use history::History;
 pub use kind::StepKind;
-pub use shrink::{replace_triggers, shrink, shrink_losses};
+pub use shrink::{FirstFailing, shrink, shrink_losses, without_triggers};

@@ -1,4 +1,6 @@
 //! Reduces a failing history to the simplest one that still fails.
+//!
+//! Each pass lists its candidates in order of preference, so that the caller can run several at once.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -8,168 +10,205 @@ use quorate_scenario::{Losses, Step, When};
 use super::history::History;
 use super::simplify::{merged, simpler};
 
-/// The seeds with which a step of a seeded scenario is tried to be removed.
-const SEEDS: u64 = 4;
+/// A history with more steps than these is also tried with other seeds, and with this many of them.
+const FEW_STEPS: usize = 3;
+const OTHER_SEEDS: u64 = 2;
 
-/// Removes and simplifies steps as long as `fails` returns `true`. Every history is tried once.
+/// The unit of the time that replaces a trigger, in microseconds. A more exact time would miss its moment on real daemons,
+/// and after any edit of the program.
+const COARSE_TIME: u64 = 100_000;
+
+/// Returns the index of the first history that fails.
+pub type FirstFailing<'a> = &'a mut dyn FnMut(&[History]) -> Option<usize>;
+
+/// Removes and simplifies steps as long as the history fails. A history that has passed is not tried again.
 ///
 /// If a failure is not deterministic, the result is the last history that failed.
 #[must_use]
-pub fn shrink(history: &History, fails: &mut dyn FnMut(&History) -> bool) -> History {
+pub fn shrink(history: &History, first_failing: FirstFailing<'_>) -> History {
     let mut search = Shrinking {
         best: history.clone(),
         tried: BTreeSet::from([history.to_toml()]),
-        fails,
+        first_failing,
     };
+    search.choose(last_steps(history).into_iter().enumerate());
     loop {
-        let before = search.best.to_toml();
-        search.remove_steps();
-        search.merge_steps();
-        search.simplify();
-        if search.best.to_toml() == before && !search.remove_with_other_seed() {
+        search.sweep(without_several);
+        search.sweep(without_one);
+        if search.sweep(merging) {
+            continue;
+        }
+        let has_simpler_keys = search.sweep(with_simpler_key);
+        let has_simpler_steps = search.sweep(with_simpler_step);
+        let may_need_less = has_simpler_keys || has_simpler_steps || search.best.len() > FEW_STEPS;
+        if may_need_less && search.sweep(without_one) {
+            continue;
+        }
+        if !search.sweep(with_other_seed) {
             return search.best;
         }
     }
 }
 
-/// Lets as few of the files that have `lost` writes suffer as possible, while `fails` returns `true`.
-pub fn shrink_losses(
-    history: &History,
-    lost: &BTreeSet<String>,
-    fails: &mut dyn FnMut(&History) -> bool,
-) {
-    let mut fails_with = |files: &[String]| {
-        let losses = Some(Losses::Only(files.to_vec()));
-        fails(&History {
-            losses,
-            ..history.clone()
-        })
-    };
+/// Lets as few of the files that have `lost` writes suffer as possible, while the history fails.
+pub fn shrink_losses(history: &History, lost: &BTreeSet<String>, first_failing: FirstFailing<'_>) {
+    let losing =
+        |files: &Vec<String>| changed(history, |it| it.losses = Some(Losses::Only(files.clone())));
     let mut files = Vec::from_iter(lost.iter().cloned());
-    if !history.loses_writes() || !fails_with(&files) {
+    if !history.loses_writes() || first_failing(&[losing(&files)]).is_none() {
         return;
     }
     let mut count = files.len();
     while count > 0 {
-        for start in (0..files.len()).step_by(count).rev() {
-            let end = files.len().min(start + count);
-            let fewer = [&files[..start], &files[end..]].concat();
-            if fails_with(&fewer) {
-                files = fewer;
-            }
+        let without =
+            |start: usize| [&files[..start], &files[files.len().min(start + count)..]].concat();
+        let mut fewer = Vec::from_iter((0..files.len()).step_by(count).rev().map(without));
+        match first_failing(&Vec::from_iter(fewer.iter().map(losing))) {
+            Some(index) => files = fewer.swap_remove(index),
+            None => count /= 2,
         }
-        count /= 2;
     }
 }
 
-/// Replaces all triggers by the `waits` that they had in a run, rounded up as far as `fails` still returns `true`. Real
-/// daemons can run only steps that are timed by the clock.
-pub fn replace_triggers(
-    history: &History,
-    waits: &[Duration],
-    fails: &mut dyn FnMut(&History) -> bool,
-) {
+/// The history with the rounded `waits` of a run in place of its triggers, if it has any. Real daemons can run only steps
+/// that are timed by the clock.
+#[must_use]
+pub fn without_triggers(history: &History, waits: &[Duration]) -> Option<History> {
     let is_trigger = |step: &Step| matches!(step.when, When::Call(_) | When::Event(_));
-    let Some(waits) = waits.get(history.first_step()..) else {
-        return;
-    };
+    let waits = waits.get(history.first_step()..)?;
     if !history.has_plain_steps() || !history.steps.iter().any(is_trigger) {
-        return;
+        return None;
     }
-    let mut tried = BTreeSet::new();
-    for unit in [100_000, 1000, 1] {
-        let mut timed = history.clone();
+    Some(changed(history, |timed| {
         for (step, wait) in timed
             .steps
             .iter_mut()
             .zip(waits)
             .filter(|(step, _)| is_trigger(step))
         {
-            step.when = When::After(Duration::from_micros(
-                (wait.as_micros() as u64).next_multiple_of(unit),
-            ));
+            let rounded = (wait.as_micros() as u64).next_multiple_of(COARSE_TIME);
+            step.when = When::After(Duration::from_micros(rounded));
         }
-        let timed = timed.possible();
-        if tried.insert(timed.to_toml()) && fails(&timed) {
-            return;
-        }
-    }
+    }))
 }
 
 struct Shrinking<'a> {
     best: History,
     tried: BTreeSet<String>,
-    fails: &'a mut dyn FnMut(&History) -> bool,
+    first_failing: FirstFailing<'a>,
 }
 
 impl Shrinking<'_> {
-    fn attempt(&mut self, change: impl FnOnce(&mut History)) -> bool {
-        let mut candidate = self.best.clone();
-        change(&mut candidate);
-        let candidate = candidate.possible();
-        let better = self.tried.insert(candidate.to_toml()) && (self.fails)(&candidate);
-        if better {
-            self.best = candidate;
+    /// Tries the candidates of a pass at each step of the history, and returns whether one has failed.
+    fn sweep(&mut self, pass: fn(&History, usize) -> Vec<History>) -> bool {
+        /// Bounds the memory and the time for the lists of a long history.
+        const WINDOW: usize = 16;
+        let mut has_improved = false;
+        let mut start = 0;
+        // The pass for keys also applies to a history without steps.
+        while start < self.best.len().max(1) {
+            let best = self.best.clone();
+            let places = (start..best.len().max(1)).take(WINDOW);
+            let chosen = self
+                .choose(places.flat_map(|at| pass(&best, at).into_iter().map(move |it| (at, it))));
+            has_improved |= chosen.is_some();
+            start = chosen.unwrap_or(start + WINDOW);
         }
-        better
+        has_improved
     }
 
-    /// Removes large parts first, then single steps, from the end.
-    fn remove_steps(&mut self) {
-        let mut count = self.best.steps.len();
-        while count > 0 {
-            let mut end = self.best.steps.len();
-            while end > 0 {
-                let start = end.saturating_sub(count);
-                self.attempt(|history| drop(history.steps.drain(start..end)));
-                // Removing steps may make others impossible.
-                end = start.min(self.best.steps.len());
+    /// Continues with the first new candidate that fails, and returns its place.
+    fn choose(&mut self, candidates: impl Iterator<Item = (usize, History)>) -> Option<usize> {
+        let mut places = Vec::new();
+        let mut new = Vec::new();
+        for (place, candidate) in candidates {
+            if self.tried.insert(candidate.to_toml()) {
+                places.push(place);
+                new.push(candidate);
             }
-            count /= 2;
         }
+        let index = (self.first_failing)(&new)?;
+        for untried in &new[index + 1..] {
+            self.tried.remove(&untried.to_toml());
+        }
+        self.best = new.swap_remove(index);
+        Some(places[index])
     }
+}
 
-    /// A step that has nothing to do with the failure still uses random numbers. Without it the seed may choose another
-    /// schedule, in which the failure hides.
-    fn remove_with_other_seed(&mut self) -> bool {
-        let count = self.best.steps.len();
-        if !self.best.base.scenario().schedule.is_seeded() || count < 2 {
-            return false;
-        }
-        let mut changes = (0..SEEDS).flat_map(|seed| (0..count).map(move |at| (seed, at)));
-        changes.any(|(seed, at)| {
-            self.attempt(|history| {
-                history.seed = seed;
-                history.steps.remove(at);
-            })
+fn changed(history: &History, change: impl FnOnce(&mut History)) -> History {
+    let mut history = history.clone();
+    change(&mut history);
+    history.possible()
+}
+
+/// The steps after the failure are gone, so the last few steps are the most likely cause. Their runs are short, too.
+fn last_steps(history: &History) -> Vec<History> {
+    let starts = [1, 2, 3, 5]
+        .into_iter()
+        .filter_map(|kept| history.len().checked_sub(kept));
+    starts
+        .map(|start| changed(history, |it| drop(it.steps.drain(..start))))
+        .collect()
+}
+
+/// Removes a third of a long history.
+fn without_several(history: &History, at: usize) -> Vec<History> {
+    let count = history.len() / 3;
+    if count < 2 || at % count != 0 {
+        return Vec::new();
+    }
+    vec![changed(history, |it| {
+        drop(it.steps.drain(at..history.len().min(at + count)))
+    })]
+}
+
+fn without_one(history: &History, at: usize) -> Vec<History> {
+    Vec::from_iter((at < history.len()).then(|| changed(history, |it| drop(it.steps.remove(at)))))
+}
+
+/// A step that has nothing to do with the failure still uses random numbers. Without it the seed may choose another
+/// schedule, in which the failure hides.
+fn with_other_seed(history: &History, at: usize) -> Vec<History> {
+    if !history.is_seeded() || history.len() <= FEW_STEPS {
+        return Vec::new();
+    }
+    (1..=OTHER_SEEDS)
+        .flat_map(|seed| {
+            without_one(
+                &History {
+                    seed,
+                    ..history.clone()
+                },
+                at,
+            )
         })
-    }
+        .collect()
+}
 
-    fn merge_steps(&mut self) {
-        for at in (1..self.best.steps.len()).rev() {
-            let Some([first, second]) = self.best.steps.get(at - 1..=at) else {
-                continue;
-            };
-            for step in merged(first, second) {
-                if self.attempt(|history| drop(history.steps.splice(at - 1..=at, [step]))) {
-                    break;
-                }
-            }
-        }
-    }
+fn merging(history: &History, at: usize) -> Vec<History> {
+    let Some([first, second]) = history.steps.get(at..=at + 1) else {
+        return Vec::new();
+    };
+    let replace = |step| changed(history, |it| drop(it.steps.splice(at..=at + 1, [step])));
+    merged(first, second).into_iter().map(replace).collect()
+}
 
-    fn simplify(&mut self) {
-        self.attempt(|history| history.stalls = false);
-        if self.best.loses_writes() {
-            self.attempt(|history| history.losses = Some(Losses::All(false)));
-        }
-        self.attempt(|history| history.seed = 0);
-        let mut at = 0;
-        while at < self.best.steps.len() {
-            let mut simpler = simpler(&self.best.steps[at]).into_iter();
-            let found = simpler.any(|step| self.attempt(|history| history.steps[at] = step));
-            // A simplified step may be simplified further.
-            at += usize::from(!found);
-        }
-    }
+fn with_simpler_key(history: &History, _: usize) -> Vec<History> {
+    vec![
+        changed(history, |it| it.stalls = false),
+        changed(history, |it| it.losses = Some(Losses::All(false))),
+        changed(history, |it| it.seed = 0),
+    ]
+}
+
+fn with_simpler_step(history: &History, at: usize) -> Vec<History> {
+    let steps = history
+        .steps
+        .get(at)
+        .into_iter()
+        .flat_map(|step| simpler(step, history.base.may_kill));
+    steps
+        .map(|step| changed(history, |it| it.steps[at] = step))
+        .collect()
 }

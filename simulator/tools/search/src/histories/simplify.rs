@@ -7,13 +7,16 @@ use quorate_scenario::{EventTrigger, Operation, Step, Trigger, Votes, When};
 use super::state::victims;
 
 /// Simpler variants of a step, the simplest first.
-pub(super) fn simpler(step: &Step) -> Vec<Step> {
+pub(super) fn simpler(step: &Step, may_kill: bool) -> Vec<Step> {
     let timed = simpler_times(&step.when).into_iter();
     let timed = timed.map(|when| Step {
         when,
         ..step.clone()
     });
-    let operations = step.operation.iter().flat_map(simpler_operations);
+    let operations = step
+        .operation
+        .iter()
+        .flat_map(|operation| simpler_operations(operation, may_kill));
     let operations = operations.map(|operation| Step {
         operation: Some(operation),
         ..step.clone()
@@ -55,7 +58,7 @@ pub(super) fn merged(first: &Step, second: &Step) -> Vec<Step> {
 }
 
 fn simpler_times(when: &When) -> Vec<When> {
-    let waits = [1, 10, 100, 1000].map(Duration::from_millis);
+    let waits = [1, 100, 1000].map(Duration::from_millis);
     let earlier = |nth: u64| {
         [1, nth / 2, nth - 1]
             .into_iter()
@@ -101,10 +104,12 @@ fn simpler_times(when: &When) -> Vec<When> {
     all
 }
 
-fn simpler_operations(operation: &Operation) -> Vec<Operation> {
+fn simpler_operations(operation: &Operation, may_kill: bool) -> Vec<Operation> {
     let mut all = Vec::new();
     match operation {
-        Operation::Leave(nodes) | Operation::Pause(nodes) | Operation::Restart(nodes) => {
+        Operation::Leave(nodes) | Operation::Pause(nodes) | Operation::Restart(nodes)
+            if may_kill =>
+        {
             all.push(Operation::Kill(nodes.clone()));
         }
         Operation::Partition(groups) => {

@@ -7,23 +7,25 @@ mod result;
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fs::File;
-use std::io::{self, BufReader, Seek as _, Write as _};
+use std::io::{self, BufReader, Read as _, Seek as _, Write as _};
+use std::os::fd::AsFd as _;
 use std::os::unix::process::CommandExt as _;
-use std::path::Path;
-use std::process::{ExitStatus, Stdio};
+use std::process::{Child, ExitStatus, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
+use nix::poll::{PollFd, PollFlags, poll};
 use nix::sys::memfd::{MFdFlags, memfd_create};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use parking_lot::RwLock;
 use quorate_programs::{Tail, launch};
-use quorate_scenario::{Coverage, Failure, Observations};
+use quorate_scenario::{Coverage, Failure, Observations, ProgramEnd};
 
 pub use interrupt::Interrupt;
 pub use result::{RunResult, take_standard_output};
 
 use crate::histories::History;
-use crate::identity::gist;
 
 /// The file from which a run reads its history.
 const SCENARIO: &str = "/dev/stdin";
@@ -33,6 +35,15 @@ const MAX_OUTPUT: usize = 256 << 10;
 
 /// The lines that are shown of a run without a result.
 const LAST_LINES: usize = 20;
+
+/// How often a run is asked whether its result is still wanted, in milliseconds.
+const POLL_INTERVAL: u8 = 10;
+
+/// The exit statuses of a shell for a command that it cannot execute or find.
+const NOT_EXECUTED: [i32; 2] = [126, 127];
+
+/// Tells whether the result of a run is no longer wanted. The run is then [cancelled](Stop::Cancelled).
+pub(crate) type IsObsolete<'a> = &'a dyn Fn() -> bool;
 
 /// The result of a run.
 #[derive(Debug)]
@@ -67,6 +78,15 @@ pub struct Failed {
     pub sanitizer_report: String,
     /// What the first failure has printed, without what differs from run to run.
     pub gist: String,
+    /// Where the program has crashed, as `renew at lease.c:12`.
+    pub crash_site: Option<String>,
+    /// A line for each frame of that crash.
+    pub backtrace: String,
+    /// The exit status of the command, if the first failure is that of a check or a property.
+    command_status: Option<i32>,
+    /// The virtual time of the first failure, and the number of steps that had run by then.
+    pub(crate) at: Duration,
+    pub(crate) steps_run: usize,
     /// See [`Observations::waits`].
     pub waits: Vec<Duration>,
     /// Whether it took until the timeout, as each repetition will.
@@ -89,6 +109,44 @@ impl Failed {
     pub fn first(&self) -> &Failure {
         &self.why[0]
     }
+
+    /// What explains the failure: the output of checks, a sanitizer's report, and the ends of programs with a backtrace.
+    pub fn cause(&self) -> String {
+        format!(
+            "{}{}{}",
+            self.check_output,
+            self.sanitizer_report,
+            self.programs.join("\n")
+        )
+    }
+
+    /// The error for a command that could not be executed. A program counts only if it fails before the first step.
+    fn usage_error(&self) -> Option<String> {
+        let (what, status, output) = match self.first() {
+            Failure::Program {
+                name,
+                end: ProgramEnd::Status(status, _),
+            } if self.steps_run == 0 => (format!("the program '{name}'"), *status, &self.output),
+            Failure::Property { key, command } => (
+                format!("the {key} command '{command}'"),
+                self.command_status?,
+                &self.check_output,
+            ),
+            Failure::Check { name, .. } => (
+                format!("the check '{name}'"),
+                self.command_status?,
+                &self.check_output,
+            ),
+            _ => return None,
+        };
+        let advice = "check its path and permissions";
+        NOT_EXECUTED.contains(&status).then(|| {
+            format!(
+                "{what} cannot be executed (exit status {status}); {advice}\n{}",
+                last_lines(output)
+            )
+        })
+    }
 }
 
 /// Why a run has no result.
@@ -96,6 +154,10 @@ impl Failed {
 pub enum Stop {
     /// A signal ends the search.
     Interrupted,
+    /// The result of this run is no longer wanted, or the search has used up its time.
+    Cancelled,
+    /// A command of the user cannot be executed, as this message says.
+    Usage(String),
     /// Quorate or the machine has failed, with this message.
     Broken(String),
 }
@@ -127,114 +189,79 @@ impl Trial {
         Self::new(options, timeout, Arc::clone(&self.interrupt))
     }
 
-    /// Runs a history. One that exceeds the timeout runs again alone, because the machine may have been too busy, unless
-    /// its result `is_obsolete` by then.
-    pub fn run(&self, history: &History, is_obsolete: impl Fn() -> bool) -> Result<Outcome, Stop> {
+    /// Runs a history. One that exceeds the timeout runs again alone, because the machine may have been too busy.
+    pub(crate) fn run(
+        &self,
+        history: &History,
+        is_obsolete: IsObsolete<'_>,
+    ) -> Result<Outcome, Stop> {
         let shared = self.machine.read();
-        let first = self.run_with(history, &[])?;
+        let first = self.run_once(history, &[], is_obsolete)?;
         drop(shared);
         if !first.failed.as_ref().is_some_and(|failed| failed.hung) {
             return Ok(first);
         }
         let _alone = self.machine.write();
-        if is_obsolete() {
-            return Ok(first);
-        }
-        let second = self.run_with(history, &[])?;
+        let second = self.run_once(history, &[], is_obsolete)?;
         let was_slow = second.failed.is_none();
         Ok(Outcome { was_slow, ..second })
     }
 
-    /// The failure of a run, if it has this expectation among those that did not hold.
-    pub fn fails(&self, history: &History, why: &Failure) -> Result<Option<Failed>, Stop> {
-        let failed = self.run_with(history, &[])?.failed;
-        Ok(failed.filter(|failed| failed.why.contains(why)))
-    }
-
-    /// With further options of `quorate run`.
-    pub fn run_with(&self, history: &History, options: &[OsString]) -> Result<Outcome, Stop> {
-        let mut outcome = self.outcome(SCENARIO.as_ref(), &history.to_toml(), options)?;
-        let seen = outcome.steps_seen;
-        if !history.is_empty() && seen.is_some_and(|seen| seen <= history.first_step()) {
+    /// Runs a history with further options of `quorate run`.
+    pub(crate) fn run_once(
+        &self,
+        history: &History,
+        options: &[OsString],
+        is_obsolete: IsObsolete<'_>,
+    ) -> Result<Outcome, Stop> {
+        self.proceed(is_obsolete)?;
+        let output = self.output(&history.to_toml(), options, is_obsolete);
+        self.proceed(is_obsolete)?;
+        let (status, printed, result) = output.map_err(|error| Stop::Broken(error.to_string()))?;
+        let Some(result) = result.filter(|result| status.success() || !result.failures.is_empty())
+        else {
+            return Err(Stop::Broken(format!(
+                "a run ended with {status}:\n{}",
+                last_lines(&printed)
+            )));
+        };
+        let mut outcome = result.into_outcome(printed);
+        if let Some(error) = outcome.failed.as_ref().and_then(Failed::usage_error) {
+            return Err(Stop::Usage(error));
+        }
+        if !history.is_empty()
+            && outcome
+                .steps_seen
+                .is_some_and(|seen| seen <= history.first_step())
+        {
             let reason = "the random steps: the program had ended before the first one";
             outcome.skipped.push(reason.to_owned());
         }
-        history
-            .operations()
-            .for_each(|name| outcome.coverage.operations.add(name, 1));
+        let steps_run = outcome
+            .steps_seen
+            .unwrap_or(outcome.observations.waits.len());
+        for name in history.up_to(steps_run).operations() {
+            outcome.coverage.operations.add(name, 1);
+        }
         Ok(outcome)
     }
 
-    /// Runs a stored scenario.
-    pub fn run_file(&self, file: &Path) -> Result<Outcome, Stop> {
-        self.outcome(file, "", &[])
-    }
-
-    fn outcome(&self, file: &Path, input: &str, options: &[OsString]) -> Result<Outcome, Stop> {
+    fn proceed(&self, is_obsolete: IsObsolete<'_>) -> Result<(), Stop> {
         if self.interrupt.has_come() {
-            return Err(Stop::Interrupted);
+            Err(Stop::Interrupted)
+        } else if is_obsolete() {
+            Err(Stop::Cancelled)
+        } else {
+            Ok(())
         }
-        let output = self.output(file, input, options);
-        if self.interrupt.has_come() {
-            return Err(Stop::Interrupted);
-        }
-        let (status, printed, result) = output.map_err(|error| Stop::Broken(error.to_string()))?;
-        let result = result.filter(|result| status.success() || !result.failures.is_empty());
-        let Some(RunResult {
-            failures,
-            skipped,
-            has_timed_out,
-            steps_seen,
-            reason,
-            messages,
-            sanitizer_report,
-            excerpt,
-            coverage,
-            observations,
-        }) = result
-        else {
-            let last: Vec<_> = printed.lines().rev().take(LAST_LINES).collect();
-            let last = Vec::from_iter(last.into_iter().rev()).join("\n");
-            return Err(Stop::Broken(format!("a run ended with {status}:\n{last}")));
-        };
-        let of_command = failures.first().filter(|first| first.is_command);
-        let gist = gist(
-            of_command
-                .map(|first| &first.output)
-                .or(reason.as_ref())
-                .map_or("", String::as_str),
-        );
-        let failed = (!failures.is_empty()).then(|| Failed {
-            check_output: failures
-                .iter()
-                .map(|failure| failure.output.as_str())
-                .collect(),
-            why: failures.into_iter().map(|check| check.failure).collect(),
-            output: printed,
-            excerpt,
-            programs: messages,
-            sanitizer_report,
-            gist,
-            waits: observations.waits.clone(),
-            hung: has_timed_out,
-            lost: coverage.losses.clone(),
-        });
-        Ok(Outcome {
-            failed,
-            skipped,
-            was_slow: false,
-            steps_seen,
-            coverage,
-            observations,
-        })
     }
 
     /// The exit status of a run, what it has printed, and its result.
     fn output(
         &self,
-        file: &Path,
         input: &str,
         options: &[OsString],
+        is_obsolete: IsObsolete<'_>,
     ) -> io::Result<(ExitStatus, String, Option<RunResult>)> {
         let timeout = format!("{}us", self.timeout.as_micros());
         let fixed = [
@@ -246,9 +273,9 @@ impl Trial {
         ];
         let fixed = fixed
             .into_iter()
-            .chain(["--timeout", &timeout, "--scenario"]);
+            .chain(["--timeout", &timeout, "--scenario", SCENARIO]);
         let words = [
-            &Vec::from_iter(fixed.map(OsString::from).chain([file.into()])),
+            &Vec::from_iter(fixed.map(OsString::from)),
             options,
             &self.options,
         ]
@@ -261,21 +288,47 @@ impl Trial {
             .stdout(result.try_clone()?)
             .stderr(Stdio::piped())
             .spawn()?;
-        self.interrupt.during(child.id(), || {
-            if let Some(mut stdin) = child.stdin.take() {
-                // A run that exits early reports why.
-                let _ = stdin.write_all(input.as_bytes());
-            }
-            let mut printed = Tail::new(MAX_OUTPUT, 0);
-            let read = child
-                .stderr
-                .take()
-                .map(|mut stderr| io::copy(&mut stderr, &mut printed));
-            let status = child.wait()?;
-            read.transpose()?;
-            result.rewind()?;
-            let result = serde_json::from_reader(BufReader::new(result)).ok();
-            Ok((status, printed.to_string(), result))
-        })
+        if let Some(mut stdin) = child.stdin.take() {
+            // A run that exits early reports why.
+            let _ = stdin.write_all(input.as_bytes());
+        }
+        let printed = self.read_to_end(&mut child, is_obsolete);
+        let status = child.wait()?;
+        result.rewind()?;
+        Ok((
+            status,
+            printed?,
+            serde_json::from_reader(BufReader::new(result)).ok(),
+        ))
     }
+
+    /// Reads the output of a run, and terminates the run as soon as its result is not wanted.
+    fn read_to_end(&self, run: &mut Child, is_obsolete: IsObsolete<'_>) -> io::Result<String> {
+        let mut stderr = run
+            .stderr
+            .take()
+            .expect("the standard error of a run is a pipe");
+        let mut printed = Tail::new(MAX_OUTPUT, 0);
+        let mut buffer = [0; 8192];
+        while self.proceed(is_obsolete).is_ok() {
+            if poll(
+                &mut [PollFd::new(stderr.as_fd(), PollFlags::POLLIN)],
+                POLL_INTERVAL,
+            ) == Ok(1)
+            {
+                match stderr.read(&mut buffer)? {
+                    0 => return Ok(printed.to_string()),
+                    length => printed.write_all(&buffer[..length])?,
+                }
+            }
+        }
+        kill(Pid::from_raw(run.id() as i32), Signal::SIGTERM)?;
+        io::copy(&mut stderr, &mut io::sink())?;
+        Ok(String::new())
+    }
+}
+
+fn last_lines(text: &str) -> String {
+    let lines = Vec::from_iter(text.lines());
+    lines[lines.len().saturating_sub(LAST_LINES)..].join("\n")
 }

@@ -3,12 +3,16 @@
 use std::fs::File;
 use std::io;
 use std::os::fd::AsFd as _;
+use std::time::Duration;
 
 use quorate_scenario::{Check, Coverage, Failure, Observations, Report};
 use quorate_timeline::FailureExcerpt;
 use serde::{Deserialize, Serialize};
 
 use quorate_programs::Exits;
+
+use super::{Failed, Outcome};
+use crate::identity::gist;
 
 /// The result of a run, as JSON on its standard output.
 #[derive(Debug, Serialize, Deserialize)]
@@ -20,6 +24,10 @@ pub struct RunResult {
     pub(super) has_timed_out: bool,
     /// The number of steps that had run when the last program ended, if that was before the end.
     pub(super) steps_seen: Option<usize>,
+    /// The number of steps that had run when the first program failed, and where that program has crashed.
+    pub(super) steps_before_failure: Option<usize>,
+    pub(super) crash_site: Option<String>,
+    pub(super) backtrace: String,
     /// See [`Exits::reason`].
     pub(super) reason: Option<String>,
     /// See [`Exits::messages`] and [`Exits::sanitizer_report`].
@@ -36,8 +44,10 @@ pub(super) struct FailedCheck {
     pub(super) failure: Failure,
     /// What the check's command printed, or the details that the failure leaves out.
     pub(super) output: String,
-    /// Whether a command has printed that.
-    pub(super) is_command: bool,
+    /// The exit status of the command, if the check is one.
+    pub(super) status: Option<i32>,
+    /// The virtual time.
+    pub(super) at: Duration,
 }
 
 impl RunResult {
@@ -72,7 +82,8 @@ impl RunResult {
             Some(FailedCheck {
                 failure,
                 output,
-                is_command: check.command.is_some(),
+                status: check.command.as_ref().map(|command| command.status),
+                at: check.at,
             })
         });
         let skipped = |check: &Check| Some(format!("{}: {}", check.name, check.skipped.as_ref()?));
@@ -81,12 +92,64 @@ impl RunResult {
             skipped: report.checks.iter().filter_map(skipped).collect(),
             has_timed_out: exits.has_timed_out,
             steps_seen: exits.steps_seen,
+            steps_before_failure: exits.steps_before_failure,
+            crash_site: exits.backtrace.place(),
+            backtrace: exits.backtrace.to_string(),
             reason: exits.reason.clone(),
             messages: exits.messages.clone(),
             sanitizer_report: exits.sanitizer_report.clone(),
             excerpt,
             coverage,
             observations,
+        }
+    }
+
+    /// The outcome of the run, which has printed this output.
+    pub(super) fn into_outcome(self, output: String) -> Outcome {
+        let steps_run = self.observations.waits.len();
+        let failed = self.failures.first().map(|first| {
+            let is_of_program = matches!(
+                first.failure,
+                Failure::Program { .. } | Failure::ExitStatus { .. }
+            );
+            let mut failed = Failed {
+                why: self
+                    .failures
+                    .iter()
+                    .map(|check| check.failure.clone())
+                    .collect(),
+                check_output: self.failures.iter().map(|check| &*check.output).collect(),
+                command_status: first.status,
+                at: first.at,
+                steps_run,
+                output,
+                excerpt: self.excerpt,
+                programs: self.messages,
+                sanitizer_report: self.sanitizer_report,
+                gist: first
+                    .status
+                    .map(|_| gist(&first.output))
+                    .unwrap_or_default(),
+                crash_site: None,
+                backtrace: self.backtrace,
+                waits: self.observations.waits.clone(),
+                hung: self.has_timed_out,
+                lost: self.coverage.losses.clone(),
+            };
+            if is_of_program {
+                failed.gist = gist(&self.reason.unwrap_or_default());
+                failed.crash_site = self.crash_site;
+                failed.steps_run = self.steps_before_failure.unwrap_or(steps_run);
+            }
+            failed
+        });
+        Outcome {
+            failed,
+            skipped: self.skipped,
+            was_slow: false,
+            steps_seen: self.steps_seen,
+            coverage: self.coverage,
+            observations: self.observations,
         }
     }
 }

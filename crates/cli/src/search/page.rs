@@ -1,0 +1,160 @@
+//! The overview of a campaign, as a page for a browser.
+
+use std::path::PathBuf;
+use std::time::SystemTime;
+
+use quorate_conf::escape_xml as escape;
+use quorate_search::{Explored, Find, READABLE_FILES, find_text, replace_file};
+use quorate_timeline::html;
+use quorate_timeline::text::plural;
+
+use super::printer::{NOT_SHRUNK, Printer, standing};
+use super::summary;
+
+/// The page's directory is hidden, because scripts take each entry of `finds/*` for a find.
+const DIRECTORY: &str = ".report";
+
+const WIDTH: usize = 120;
+
+/// How far the search has come.
+pub(super) enum Stage<'a> {
+    Running,
+    Ended {
+        explored: Option<&'a Explored>,
+        /// Errors and warnings.
+        notes: Vec<String>,
+    },
+}
+
+/// Writes the page if the search has `--finds`, and returns its path.
+pub(super) fn write(
+    printer: &Printer<'_>,
+    finds: &[Find],
+    stage: &Stage<'_>,
+) -> Result<Option<PathBuf>, String> {
+    let Some(directory) = printer
+        .arguments
+        .finds
+        .as_ref()
+        .map(|finds| finds.join(DIRECTORY))
+    else {
+        return Ok(None);
+    };
+    let mut finds = Vec::from_iter(finds);
+    finds.sort_by_key(|find| (find.failed().is_none(), std::cmp::Reverse(find.runs)));
+    let failing = finds.iter().filter_map(|find| find.failed()).count();
+    let title = format!(
+        "quorate search: {}, {failing} failing",
+        plural(finds.len(), "find")
+    );
+    let (state, coverage) = describe(stage);
+    let body = format!(
+        "<h1>{title}</h1>\n<p>Written at {} by {}, with seed {}.</p>\n{state}{}{coverage}",
+        humantime::format_rfc3339_seconds(SystemTime::now()),
+        find_text::RELEASE,
+        printer.options.seed,
+        String::from_iter(finds.iter().map(|find| section(printer, find)))
+    );
+    let file = directory.join("index.html");
+    let written = std::fs::create_dir_all(directory)
+        .and_then(|()| replace_file(&file, html::document(&title, &body)));
+    written.map_err(|error| format!("{}: {error}", file.display()))?;
+    Ok(Some(file))
+}
+
+/// What precedes the finds, and what follows them.
+fn describe(stage: &Stage<'_>) -> (String, String) {
+    let Stage::Ended { explored, notes } = stage else {
+        return (
+            "<p>The search is still running, or it was killed.</p>\n".to_owned(),
+            String::new(),
+        );
+    };
+    let coverage = explored.map(|explored| {
+        format!(
+            "<section>\n<h2>What the search has covered</h2>\n<p>{} of {} failed.</p>\n{}</section>\n",
+            explored.failures,
+            plural(explored.runs, "run"),
+            block(&summary::text(explored, WIDTH))
+        )
+    });
+    (block(&notes.join("\n")), coverage.unwrap_or_default())
+}
+
+fn section(printer: &Printer<'_>, find: &Find) -> String {
+    let stored = &find.description;
+    let (class, failure, cause) = match find.failed() {
+        Some(failed) => ("fails", failed.first().to_string(), failed.cause()),
+        None => (
+            "",
+            stored.failure.clone(),
+            stored.crash_site.as_ref().unwrap_or(&stored.gist).clone(),
+        ),
+    };
+    let rows = [
+        ("Status", escape(&standing(find))),
+        (
+            "Count",
+            format!("{} of this search", plural(find.runs, "run")),
+        ),
+        (
+            "Replays",
+            escape(stored.replays.as_deref().unwrap_or(NOT_SHRUNK)),
+        ),
+        (
+            "Real daemons",
+            escape(
+                stored
+                    .real
+                    .as_deref()
+                    .unwrap_or("not tried; --confirm does that"),
+            ),
+        ),
+        (
+            "Replay",
+            format!(
+                "<code>{}</code>",
+                escape(&find_text::replay_command(
+                    printer.options,
+                    &find.scenario()
+                ))
+            ),
+        ),
+        ("Files", links(find)),
+    ];
+    let rows = rows.map(|(name, html)| format!("<dt>{name}</dt><dd>{html}</dd>\n"));
+    format!(
+        "<section class=\"{class}\">\n<h2>{}</h2>\n{}<dl>\n{}</dl>\n</section>\n",
+        escape(&failure),
+        block(&cause),
+        rows.concat()
+    )
+}
+
+fn links(find: &Find) -> String {
+    // A user may have renamed the directory.
+    let name = find
+        .directory
+        .file_name()
+        .unwrap_or_default()
+        .as_encoded_bytes();
+    let name = String::from_iter(name.iter().map(|&byte| {
+        if byte.is_ascii_alphanumeric() || byte == b'-' {
+            char::from(byte).to_string()
+        } else {
+            format!("%{byte:02X}")
+        }
+    }));
+    let files = READABLE_FILES
+        .iter()
+        .filter(|file| find.directory.join(file).exists());
+    Vec::from_iter(files.map(|file| format!("<a href=\"../{name}/{file}\">{file}</a>"))).join(", ")
+}
+
+fn block(text: &str) -> String {
+    if text.is_empty() {
+        String::new()
+    } else {
+        format!("<pre>{}</pre>\n", escape(text.trim_end()))
+    }
+}

@@ -1,0 +1,84 @@
+//! The file `find.json`: what a find has failed with, and how far it has been examined.
+
+use std::collections::BTreeSet;
+
+use quorate_scenario::{Failure, Scenario};
+use serde::{Deserialize, Serialize};
+
+use crate::explore::Found;
+use crate::find_text::RELEASE;
+use crate::identity::{Identity, gist};
+use crate::trial::Failed;
+
+/// The content of `find.json`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Description {
+    version: u32,
+    /// The release of Quorate that has written the scenario.
+    pub release: String,
+    /// The first failure.
+    pub failure: String,
+    /// The message of the failure, without the words that contain digits.
+    pub gist: String,
+    /// Where the program has crashed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub crash_site: Option<String>,
+    pub(super) effects: BTreeSet<String>,
+    /// How often the shrunk scenario has failed again; `None` until the find is shrunk.
+    pub replays: Option<String>,
+    /// What real daemons say of the find, once `--confirm` has asked them.
+    pub real: Option<String>,
+}
+
+impl Description {
+    pub(super) fn of(found: &Found) -> Self {
+        let Identity {
+            failure,
+            gist,
+            crash_site,
+            effects,
+        } = Identity::of(found);
+        Self {
+            version: 1,
+            release: RELEASE.to_owned(),
+            failure: failure.to_string(),
+            gist,
+            crash_site,
+            effects,
+            replays: None,
+            real: None,
+        }
+    }
+
+    /// The property or check of the stored scenario that has failed, if the failure is one.
+    pub(super) fn failed_command<'a>(&self, stored: &'a Scenario) -> Option<&'a str> {
+        let keys = stored.properties.lists().map(|(key, _)| key);
+        stored.commands().find(|command| {
+            let property = |key: &str| Failure::Property {
+                key: key.to_owned(),
+                command: (*command).to_owned(),
+            };
+            self.failure.contains(&format!("{command}: it "))
+                || keys
+                    .iter()
+                    .any(|key| property(key).to_string() == self.failure)
+        })
+    }
+
+    /// Whether a run shows this failure. The program's path and its line numbers may have changed since.
+    pub(super) fn describes(&self, failed: &Failed) -> bool {
+        let has_failure = match failed.first() {
+            Failure::Program { end, .. } => {
+                gist(&end.to_string())
+                    == gist(self.failure.rsplit(", but it ").next().unwrap_or_default())
+            }
+            Failure::Misuse { misuse, .. } => self.failure.contains(misuse.rule()),
+            other => gist(&other.to_string()) == gist(&self.failure),
+        };
+        let function = |site: &Option<String>| site.as_deref().map(gist);
+        let has_site =
+            self.crash_site.is_none() || function(&self.crash_site) == function(&failed.crash_site);
+        // Release 0.1.0 took the first line of a Python traceback.
+        has_failure && has_site && (self.gist == failed.gist || self.gist.starts_with("Traceback"))
+    }
+}

@@ -1,0 +1,37 @@
+//! Runs a list of histories on all jobs, with the result that running them in order would give.
+
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+
+use crate::search::Context;
+use crate::trial::{IsObsolete, Stop};
+
+/// The lowest index below `count` for which `attempt` returns something, with that value. Later attempts are cancelled.
+pub(crate) fn first<T: Send>(
+    cx: Context<'_>,
+    count: usize,
+    attempt: impl Fn(usize, IsObsolete<'_>) -> Result<Option<T>, Stop> + Sync,
+) -> Result<Option<(usize, T)>, Stop> {
+    let next = AtomicUsize::new(0);
+    let end = AtomicUsize::new(count);
+    let work = || loop {
+        let index = next.fetch_add(1, SeqCst);
+        if index >= end.load(SeqCst) {
+            return None;
+        }
+        let is_obsolete = || index >= end.load(SeqCst) || cx.options.is_out_of_time();
+        if let Some(result) = attempt(index, &is_obsolete).transpose() {
+            end.fetch_min(index, SeqCst);
+            return Some((index, result));
+        }
+    };
+    let lowest = std::thread::scope(|scope| {
+        let workers = Vec::from_iter((0..cx.jobs.min(count)).map(|_| scope.spawn(work)));
+        let results = workers
+            .into_iter()
+            .filter_map(|worker| worker.join().expect("a worker does not panic"));
+        results.min_by_key(|(index, _)| *index)
+    });
+    lowest
+        .map(|(index, result)| Ok((index, result?)))
+        .transpose()
+}
