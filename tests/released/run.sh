@@ -18,7 +18,7 @@ if [ ! -d written ]; then
 else
     cp -r written expected
     if [ -f upgrade.sed ]; then
-        sed -E -i -f upgrade.sed programs/*.rs expected/*.jsonl
+        sed -E -i -f upgrade.sed programs/*.rs expected/*.jsonl commands/*
     fi
 fi
 

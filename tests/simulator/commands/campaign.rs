@@ -1,6 +1,10 @@
 //! `quorate search` for a whole night: `--finds`, `--duration`, `--shard`, `--confirm`, and derived histories.
+//!
+//! Each script in `campaign/` is a further test.
 
-use quorate_testkit::{Requirements, Shell, Suite, add_tests};
+use quorate_testkit::{Requirements, Shell, Suite, add_tests, source_root};
+
+const SCRIPTS: &str = "tests/simulator/commands/campaign";
 
 pub(crate) fn run_all(suite: &mut Suite) {
     let bash = Requirements::none().program("bash");
@@ -20,6 +24,33 @@ pub(crate) fn run_all(suite: &mut Suite) {
         &Requirements::cluster().program("bash"),
         [find_is_confirmed_on_real_daemons]
     );
+    let scripts =
+        std::fs::read_dir(source_root().join(SCRIPTS)).expect("the scripts have a directory");
+    for file in scripts
+        .flatten()
+        .map(|file| file.file_name().to_string_lossy().into_owned())
+    {
+        let Some(name) = file.strip_suffix(".sh").filter(|name| *name != "functions") else {
+            continue;
+        };
+        let needs = bash
+            .clone()
+            .programs(&["addr2line", "cc", "corosync", "python3"])
+            .header("corosync/quorum.h")
+            .user_namespaces();
+        let needs = if name.ends_with("browser") {
+            needs.program("chromium")
+        } else {
+            needs
+        };
+        let script = format!(
+            "SOURCE={:?}; cp \"$SOURCE\"/{SCRIPTS}/* .; . ./functions.sh; . ./{file}",
+            source_root()
+        );
+        suite.test_with(name, &needs, move || {
+            drop(Shell::new("campaign").expect(&script, 0, &[]))
+        });
+    }
 }
 
 /// The program of node 1 fails if it loses quorum, and any if it starts twice. None fails once `fixed` exists.
@@ -53,7 +84,8 @@ fn distinct_failures_get_directories_and_are_tried_again() {
             ls $find; grep -c step $find/scenario.toml; grep gist $find/find.json; test -d $find/files/node1
             (cd /; quorate run -q --scenario "$OLDPWD/$find/scenario.toml") || echo "status $?"
         done"#;
-    let files = "files\nfind.json\nlog.jsonl\noutput.txt\nscenario.toml\ntimeline.svg\n";
+    let files =
+        "files\nfind.json\nlog.jsonl\noutput.txt\nscenario.toml\ntimeline.html\ntimeline.svg\n";
     let shown = shell.expect(
         each,
         0,
@@ -64,7 +96,8 @@ fn distinct_failures_get_directories_and_are_tried_again() {
     let again = format!("cp -r finds before; {SEARCH} --runs 6 --finds finds");
     let shown = shell.expect(&again, 123, &["still fails; found by quorate 0."]);
     assert!(!shown.contains("shrunk"), "{shown}");
-    let fixed = format!("touch fixed; {SEARCH} --runs 2 --finds finds; diff -r before finds");
+    let fixed =
+        format!("touch fixed; {SEARCH} --runs 2 --finds finds; diff -r -x .report before finds");
     shell.expect(
         &fixed,
         0,

@@ -295,7 +295,7 @@ fn flaky_failure_is_called_so() {
     let scratch = Scratch::new("search");
     let script = "rm \"$0\" 2>/dev/null || ! touch \"$0\"";
     let file = scratch.path().join("toggle").display().to_string();
-    let shown = errors(&search(&["--", "sh", "-c", script, &file]));
+    let shown = errors(&search(&["--jobs=1", "--", "sh", "-c", script, &file]));
     assert!(shown.contains("5 of 10 replays failed\n"), "{shown}");
     assert!(shown.contains("not deterministic"), "{shown}");
 }

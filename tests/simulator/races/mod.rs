@@ -55,8 +55,13 @@ impl Service {
     }
 
     fn in_c(race: &str) -> Self {
-        let program =
-            CProgram::new(&format!("service_{race}")).source(&format!("{DIRECTORY}/service.c"));
+        Self::with_macro(race, "UNCHANGED")
+    }
+
+    fn with_macro(race: &str, name: &str) -> Self {
+        let program = CProgram::new(&format!("service_{race}_{name}"))
+            .flag(&format!("-D{name}"))
+            .source(&format!("{DIRECTORY}/service.c"));
         let program = program
             .flag("-Wno-unused-parameter")
             .flag(&format!("-DBUG_{race}"));
@@ -160,5 +165,15 @@ fn search_finds_race(race: &str) {
         )
         .expect("the scenario can be written");
         printed(&correct.quorate("run --scenario found.toml"));
+
+        let edited = Service::with_macro(race, "HARMLESS_EDIT");
+        fs::write(
+            edited.0.path().join("found.toml"),
+            service.read("found.toml"),
+        )
+        .expect("the scenario can be written");
+        let retry = edited.quorate("search --retry --seed 1 --scenario found.toml -o new.toml");
+        assert_eq!(retry.status.code(), FAILED, "{}", errors(&retry));
+        assert!(!edited.quorate("run --scenario new.toml").status.success());
     }
 }

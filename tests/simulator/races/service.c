@@ -555,6 +555,9 @@ int main(void)
     sigset_t signals;
     int number;
 
+#ifdef HARMLESS_EDIT
+    usleep(1000);
+#endif
     if (directory == NULL || node == NULL) {
         errx(2, "QUORATE_SHARED_DIR and QUORATE_NODE are required");
     }

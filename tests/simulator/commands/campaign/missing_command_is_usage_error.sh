@@ -1,0 +1,9 @@
+#!/bin/bash
+build daemon
+for words in '--invariant ./typo -- ./daemon' '--eventually ./daemon.c -- ./daemon' '--check typo -- ./daemon' \
+    '-- ./typo' '--node all -- ./typo'; do
+    # shellcheck disable=SC2086 # several words
+    exits 64 search --finds finds $words
+    has 'cannot be executed'
+    test "$(count_finds)" = 0
+done
