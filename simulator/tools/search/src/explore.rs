@@ -16,6 +16,7 @@ use crate::trial::{Failed, Outcome, Stop};
 const MAX_SLOW: usize = 10;
 
 /// A history that fails.
+#[derive(Clone)]
 pub struct Found {
     /// The history.
     pub history: History,

@@ -150,51 +150,71 @@ impl Judge<'_> {
         }
         Ok(None)
     }
-
-    /// Drops the steps after the failure. That run also shows whether the failure repeats exactly.
-    fn drop_later_steps(&mut self) {
-        let Found {
-            history, failed, ..
-        } = &self.found;
-        let first_time = failed.at;
-        let shorter = history.up_to(failed.steps_run);
-        let mut candidates = vec![shorter, history.clone()];
-        candidates.dedup_by_key(|history| history.len());
-        let is_repeatable = history.is_seeded() && !self.cx.options.is_real;
-        let has_repeated = self.first_failing(&candidates).is_some();
-        let failed = &self.found.failed;
-        self.evidence = if failed.hung
-            || (has_repeated && is_repeatable && (failed.at == first_time || candidates.len() > 1))
-        {
-            Evidence::EXACT
-        } else if has_repeated {
-            Evidence::REPEATED
-        } else {
-            Evidence::FLAKY
-        };
-    }
 }
 
-/// Shrinks the history while it fails in the same way. After an error, `found` is the shortest history so far.
-pub(crate) fn shrink_failure(
+/// Shrinks the history while it fails in the same way, and replays the result. After an error, `found` is the shortest
+/// history so far.
+pub(crate) fn shrink_and_replay(
     cx: Context<'_>,
     found: &mut Found,
     likeness: Likeness,
+) -> Result<Replays, Stop> {
+    if found.history.is_empty() {
+        return replay(cx, found);
+    }
+    // A seeded run nearly always repeats, and each run of a hang takes the whole timeout.
+    if found.failed.hung || (found.history.is_seeded() && !cx.options.is_real) {
+        let original = found.clone();
+        shrink_failure(cx, found, likeness, Evidence::EXACT)?;
+        let replays = replay(cx, found)?;
+        if found.failed.hung || 2 * replays.failed >= replays.runs {
+            return Ok(replays);
+        }
+        *found = original;
+    }
+    let again = fails_like(cx, &found.history, &found.failed, &|| {
+        cx.options.is_out_of_time()
+    })?;
+    shrink_failure(
+        cx,
+        found,
+        likeness,
+        again.map_or(Evidence::FLAKY, |_| Evidence::REPEATED),
+    )?;
+    replay(cx, found)
+}
+
+fn shrink_failure(
+    cx: Context<'_>,
+    found: &mut Found,
+    likeness: Likeness,
+    evidence: Evidence,
 ) -> Result<(), Stop> {
+    // Each further job runs a candidate that an earlier one may make obsolete, which pays only on an idle processor.
+    let processors = std::thread::available_parallelism().map_or(1, usize::from);
+    let cx = Context {
+        jobs: if cx.options.is_real {
+            cx.jobs
+        } else {
+            cx.jobs.min(processors)
+        },
+        ..cx
+    };
     let from = found.history.len();
     let mut judge = Judge {
         cx: cx.for_failure(&found.failed),
         found,
         likeness,
-        evidence: Evidence::EXACT,
+        evidence,
         progress: cx.observer.begin(None),
         candidates: 0,
         stop: None,
     };
-    judge.drop_later_steps();
-    let shortest = shrink(&judge.found.history.clone(), &mut |all| {
-        judge.first_failing(all)
-    });
+    let shortest = shrink(
+        &judge.found.history.clone(),
+        judge.found.failed.steps_run,
+        &mut |all| judge.first_failing(all),
+    );
     shrink_losses(&shortest, &judge.found.failed.lost.clone(), &mut |all| {
         judge.first_failing(all)
     });

@@ -108,8 +108,7 @@ impl<'a> Search<'a> {
         let Some(found) = &mut self.found else {
             return Ok(());
         };
-        reduce::shrink_failure(cx, found, Likeness::Failure)?;
-        reduce::replay(cx, found)?;
+        reduce::shrink_and_replay(cx, found, Likeness::Failure)?;
         if cx.options.confirms {
             reduce::confirm(cx, found)?;
         }

@@ -164,7 +164,7 @@ fn shrink_finds_shortest_failing_history() {
         }
         found += 1;
         let mut tried = Vec::new();
-        let shortest = shrink(&history, &mut |all| {
+        let shortest = shrink(&history, usize::MAX, &mut |all| {
             all.iter().position(|history| {
                 tried.push(history.to_toml());
                 lost_by_failures(history)

@@ -150,12 +150,7 @@ impl Campaign {
     /// Replaces a find by its shrunk form, or after an interruption by the shortest form so far.
     fn shrink(&mut self, cx: Context<'_>, index: usize, mut found: Found) -> Result<(), Stop> {
         let steps = found.history.len();
-        let shrunk = if steps == 0 {
-            Ok(())
-        } else {
-            reduce::shrink_failure(cx, &mut found, Likeness::Symptom)
-        };
-        let replays = shrunk.and_then(|()| reduce::replay(cx, &found));
+        let replays = reduce::shrink_and_replay(cx, &mut found, Likeness::Symptom);
         if replays.is_ok() || found.history.len() < steps {
             let shorter = self.store(cx, &found, replays.as_ref().ok())?;
             let longer = std::mem::replace(&mut self.finds[index], shorter).directory;

@@ -16,7 +16,7 @@
 //! // Stands for a program with a defect.
 //! let fails = |toml: &str| toml.contains("partition");
 //! let found = (0..).map(|seed| generator.history(seed)).find(|h| fails(&h.to_toml()));
-//! let shortest = shrink(&found.expect("there is one"), &mut |all| all.iter().position(|h| fails(&h.to_toml())));
+//! let shortest = shrink(&found.expect("there is one"), usize::MAX, &mut |all| all.iter().position(|h| fails(&h.to_toml())));
 //! assert_eq!(shortest.len(), 1);
 //! # Ok(())
 //! # }

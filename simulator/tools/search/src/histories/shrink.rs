@@ -22,16 +22,23 @@ const COARSE_TIME: u64 = 100_000;
 pub type FirstFailing<'a> = &'a mut dyn FnMut(&[History]) -> Option<usize>;
 
 /// Removes and simplifies steps as long as the history fails. A history that has passed is not tried again.
+/// `steps_run` is the number of all steps that had run at the failure.
 ///
 /// If a failure is not deterministic, the result is the last history that failed.
 #[must_use]
-pub fn shrink(history: &History, first_failing: FirstFailing<'_>) -> History {
+pub fn shrink(history: &History, steps_run: usize, first_failing: FirstFailing<'_>) -> History {
     let mut search = Shrinking {
         best: history.clone(),
         tried: BTreeSet::from([history.to_toml()]),
         first_failing,
     };
-    search.choose(last_steps(history).into_iter().enumerate());
+    let until_failure = history.up_to(steps_run);
+    search.choose(
+        last_steps(&until_failure)
+            .into_iter()
+            .chain([until_failure])
+            .enumerate(),
+    );
     loop {
         search.sweep(without_several);
         search.sweep(without_one);
@@ -142,7 +149,7 @@ fn changed(history: &History, change: impl FnOnce(&mut History)) -> History {
     history.possible()
 }
 
-/// The steps after the failure are gone, so the last few steps are the most likely cause. Their runs are short, too.
+/// The last few steps before a failure are its most likely cause. Their runs are short, too.
 fn last_steps(history: &History) -> Vec<History> {
     let starts = [1, 2, 3, 5]
         .into_iter()

@@ -84,8 +84,7 @@ pub struct Failed {
     pub backtrace: String,
     /// The exit status of the command, if the first failure is that of a check or a property.
     command_status: Option<i32>,
-    /// The virtual time of the first failure, and the number of steps that had run by then.
-    pub(crate) at: Duration,
+    /// The number of steps that had run at the first failure.
     pub(crate) steps_run: usize,
     /// See [`Observations::waits`].
     pub waits: Vec<Duration>,

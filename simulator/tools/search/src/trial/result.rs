@@ -3,7 +3,6 @@
 use std::fs::File;
 use std::io;
 use std::os::fd::AsFd as _;
-use std::time::Duration;
 
 use quorate_scenario::{Check, Coverage, Failure, Observations, Report};
 use quorate_timeline::FailureExcerpt;
@@ -46,8 +45,6 @@ pub(super) struct FailedCheck {
     pub(super) output: String,
     /// The exit status of the command, if the check is one.
     pub(super) status: Option<i32>,
-    /// The virtual time.
-    pub(super) at: Duration,
 }
 
 impl RunResult {
@@ -83,7 +80,6 @@ impl RunResult {
                 failure,
                 output,
                 status: check.command.as_ref().map(|command| command.status),
-                at: check.at,
             })
         });
         let skipped = |check: &Check| Some(format!("{}: {}", check.name, check.skipped.as_ref()?));
@@ -120,7 +116,7 @@ impl RunResult {
                     .collect(),
                 check_output: self.failures.iter().map(|check| &*check.output).collect(),
                 command_status: first.status,
-                at: first.at,
+
                 steps_run,
                 output,
                 excerpt: self.excerpt,
