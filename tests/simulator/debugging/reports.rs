@@ -154,8 +154,6 @@ fn examples_have_no_key_with_its_default() {
         .lines()
     {
         let text = fs::read_to_string(file).expect("an example is readable");
-        // For a search, this differs from the missing key.
-        let text = text.replace("stalls = false", "");
         let short = Scenario::without_defaults(&text);
         let needless = Vec::from_iter(text.lines().filter(|line| !short.contains(line)));
         assert!(short == text, "{file}: {needless:?}");

@@ -125,7 +125,7 @@ fn correct_service_passes_and_repeats(language: &str) {
     let steps = "[[step]]\nafter = '5s'\npartition = [[1], [2, 3]]\n[[step]]\nafter = '5s'\nheal = true\n\
                  [[step]]\nafter = '5s'\nkill = 2\n";
     let scenario = format!(
-        "stalls = true\ndate = '2030-01-01T00:00:00Z'\n{}{steps}",
+        "stalls = true\nslow_children = true\ndate = '2030-01-01T00:00:00Z'\n{}{steps}",
         service.read("service.toml")
     );
     fs::write(service.0.path().join("steps.toml"), scenario).expect("the scenario can be written");

@@ -14,8 +14,11 @@ impl Scenario {
         let mut lines = Vec::from_iter(text.split_inclusive('\n').map(Some));
         let whole = parse(&lines);
         let is_key = |word: &str| {
-            word.chars()
-                .all(|letter| letter.is_ascii_lowercase() || letter == '_')
+            // To a search, `false` for these keys means more than their absence.
+            !["stalls", "slow_children"].contains(&word)
+                && word
+                    .chars()
+                    .all(|letter| letter.is_ascii_lowercase() || letter == '_')
         };
         for (at, line) in text.split_inclusive('\n').enumerate() {
             if whole.is_some() && line.split_once(" = ").is_some_and(|(key, _)| is_key(key)) {

@@ -28,6 +28,7 @@ pub(super) struct RawScenario {
     pub(super) schedule: Option<Spanned<Word>>,
     pub(super) random: Option<Spanned<Word>>,
     pub(super) stalls: Option<bool>,
+    pub(super) slow_children: Option<bool>,
     pub(super) share_log: Option<bool>,
     pub(super) lose_writes: Option<Spanned<Losses>>,
     pub(super) libraries: Option<Spanned<Word>>,
@@ -212,7 +213,7 @@ pub(super) fn gather_operations(step: &mut DeTable<'_>) {
 }
 
 /// Keys of the file that no table has. `[cluster.quorum]` and `[files]` would accept them without an effect.
-const KEYS_OF_FILE: [&str; 12] = [
+const KEYS_OF_FILE: [&str; 13] = [
     "invariant",
     "progress",
     "eventually",
@@ -221,6 +222,7 @@ const KEYS_OF_FILE: [&str; 12] = [
     "random",
     "stalls",
     "share_log",
+    "slow_children",
     "progress_while_stopped",
     "lose_writes",
     "libraries",

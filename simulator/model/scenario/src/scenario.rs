@@ -61,6 +61,8 @@ pub struct Scenario {
     pub progress_while_stopped: bool,
     /// `schedule = "seeded"`, `stalls = true` or a `[[program]]` makes it seeded.
     pub schedule: Schedule,
+    /// Whether some of the processes that programs fork start late.
+    pub has_slow_children: bool,
     /// Whether the programs' random numbers come from the seed.
     pub seeded_random: bool,
     /// Whether checks and properties can read the event log in the shared directory.

@@ -3,6 +3,7 @@
 //! A change is a step, or anything that keeps the cluster from being [stable](quorate_cluster::Cluster::is_stable). Messages
 //! are not: most cluster daemons never stop sending them.
 
+use std::ops::Range;
 use std::time::Duration;
 
 /// Bounds of the time for which messages in flight are awaited, if one always follows another.
@@ -15,6 +16,9 @@ pub(crate) struct Settling {
     /// The scenario's `settle`.
     time: Duration,
     changed_at: Duration,
+    /// For how long slow children have been held since then, and until when the last of them is.
+    held_for: Duration,
+    held_until: Duration,
     /// Since when a message has been in flight whenever all programs were blocked.
     traffic_since: Option<Duration>,
     /// When the last request that a fault has delayed in time is handled.
@@ -26,6 +30,8 @@ impl Settling {
         Self {
             time,
             changed_at: Duration::ZERO,
+            held_for: Duration::ZERO,
+            held_until: Duration::ZERO,
             traffic_since: None,
             delayed_until: Duration::ZERO,
         }
@@ -33,6 +39,7 @@ impl Settling {
 
     pub(crate) fn changed(&mut self, now: Duration) {
         self.changed_at = now;
+        self.held_for = self.held_until.saturating_sub(now);
         self.traffic_since = None;
     }
 
@@ -42,7 +49,15 @@ impl Settling {
 
     /// When programs have had all their time.
     pub(crate) fn end(&self) -> Duration {
-        self.changed_at + self.time
+        self.changed_at + self.time + self.held_for
+    }
+
+    /// Takes note of the last slow child. The time for which it is held is not the programs' own.
+    pub(crate) fn excuse(&mut self, held: Range<Duration>) {
+        if held.end > self.held_until && held.start <= self.end() {
+            self.held_for += held.end - held.start;
+        }
+        self.held_until = held.end;
     }
 
     /// Records a moment at which all programs are blocked.

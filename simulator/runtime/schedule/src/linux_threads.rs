@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::ops::Range;
 use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime};
@@ -246,6 +247,10 @@ impl Threads for LinuxThreads {
 
     fn has_ready(&self) -> bool {
         self.waits().is_some_and(Waits::has_ready)
+    }
+
+    fn slow_start(&self) -> Range<Duration> {
+        self.waits().and_then(Waits::slow_start).unwrap_or_default()
     }
 
     fn wake_urgent(&mut self) -> bool {

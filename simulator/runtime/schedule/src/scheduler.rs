@@ -11,6 +11,7 @@
 //! one that is woken continues some microseconds later, as after a wait with that deadline.
 
 use std::io;
+use std::ops::Range;
 use std::os::fd::BorrowedFd;
 use std::time::{Duration, Instant};
 
@@ -183,6 +184,12 @@ impl Scheduler {
         } else {
             due
         }
+    }
+
+    /// The time for which the last slow child is held; empty if there has been none.
+    #[must_use]
+    pub fn slow_start(&self) -> Range<Duration> {
+        self.threads.slow_start()
     }
 
     /// Whether a program waits for a time.

@@ -2,6 +2,7 @@
 
 use std::fmt::Debug;
 use std::io;
+use std::ops::Range;
 use std::os::fd::BorrowedFd;
 use std::time::{Duration, Instant};
 
@@ -45,6 +46,11 @@ pub trait Threads: Findings + Debug {
     /// Whether a thread waits for its turn.
     fn has_ready(&self) -> bool {
         false
+    }
+
+    /// The time for which the last slow child is held.
+    fn slow_start(&self) -> Range<Duration> {
+        Range::default()
     }
 
     /// Releases a thread that continues without a delay, for a check. Returns whether there was one.

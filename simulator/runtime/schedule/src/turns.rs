@@ -4,6 +4,7 @@
 //! mostly stay when `quorate search` removes a step that concerns another.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
 
 use quorate_clock::waits::{Kind, Request};
 use quorate_random::Rng;
@@ -31,6 +32,11 @@ const STALLS_IN_SECOND: u64 = SECOND / 10;
 /// The mean numbers of points from one stall to the next, of which each process has one.
 const STALL_DISTANCES: [u32; 3] = [4, 16, 64];
 
+/// One of so many child processes starts late, by this time or one of its doublings: 0.2 to 3.2 s.
+const CHILDREN_PER_SLOW_ONE: u64 = 4;
+const SHORTEST_SLOW_START: u64 = SECOND / 5;
+const SLOW_START_DOUBLINGS: u32 = 4;
+
 /// Who has started a thread or a process.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Origin {
@@ -47,6 +53,8 @@ pub struct Seeded {
     pub seed: u64,
     /// Whether threads stall.
     pub has_stalls: bool,
+    /// Whether some child processes start late.
+    pub has_slow_children: bool,
 }
 
 /// A thread's stream, and what it has drawn for its present wait. Times are virtual nanoseconds.
@@ -66,6 +74,8 @@ pub(crate) struct Stream {
     /// The length of the stall that the thread was told to make.
     stall: u64,
     yields: u32,
+    /// What is added to the delay of its first turn.
+    slow_start: u64,
 }
 
 impl Stream {
@@ -97,6 +107,10 @@ pub(crate) struct Turns {
     seeded: Seeded,
     /// That of threads which appear now.
     origin: Origin,
+    /// Whether a thread of a program starts them, and not the run.
+    is_origin_a_program: bool,
+    /// The time for which the last slow child is held.
+    pub(crate) slow_start: Range<u64>,
     processes: BTreeMap<u32, Process>,
     /// When a check has last run. What it wakes at that time continues at once.
     checked_at: Option<u64>,
@@ -107,6 +121,8 @@ impl Turns {
         Self {
             seeded,
             origin: Origin::default(),
+            is_origin_a_program: false,
+            slow_start: 0..0,
             processes: BTreeMap::new(),
             checked_at: None,
         }
@@ -115,6 +131,7 @@ impl Turns {
     /// Names the origin of the threads that appear next.
     pub(crate) fn set_origin(&mut self, origin: Origin, now: u64) {
         self.origin = origin;
+        self.is_origin_a_program = false;
         if origin.is_check {
             self.checked_at = Some(now);
         }
@@ -135,11 +152,32 @@ impl Turns {
         stream.is_check || self.checked_at == Some(now)
     }
 
+    /// How late a new process starts. After a slow child, all children are quick for as long as that one was held. So a
+    /// script of many commands is delayed once, and programs always run at their own speed for half of the time.
+    fn draw_slow_start(&mut self, now: u64) -> u64 {
+        let Range { start, end } = self.slow_start;
+        let is_due =
+            self.seeded.has_slow_children && self.is_origin_a_program && now >= end + (end - start);
+        let mut rng = Rng::new(!self.origin.key ^ self.seeded.seed);
+        if !(is_due && rng.one_in(CHILDREN_PER_SLOW_ONE)) {
+            return 0;
+        }
+        let shortest = SHORTEST_SLOW_START << rng.below(SLOW_START_DOUBLINGS);
+        let length = shortest + rng.below(shortest / MICROSECOND) * MICROSECOND;
+        self.slow_start = now..now + length;
+        length
+    }
+
     /// The stream of a new thread.
-    pub(crate) fn stream(&mut self, process: u32) -> Stream {
+    pub(crate) fn stream(&mut self, process: u32, now: u64) -> Stream {
         self.origin.key = Rng::new(self.origin.key).next_u64();
         let mut rng = Rng::new(self.origin.key ^ Rng::new(self.seeded.seed).next_u64());
         let (start, stall_distance) = (rng.below(LONGEST_START), rng.pick(&STALL_DISTANCES));
+        let slow_start = if self.processes.contains_key(&process) {
+            0
+        } else {
+            self.draw_slow_start(now)
+        };
         let process = self.processes.entry(process).or_insert(Process {
             threads: 0,
             stall_distance,
@@ -156,6 +194,7 @@ impl Turns {
             cost: if process.threads == 1 { start } else { 0 },
             stall: 0,
             yields: 0,
+            slow_start,
         }
     }
 
@@ -176,6 +215,7 @@ impl Turns {
             _ => 0,
         };
         stream.delay = (stream.delay << (stream.yields / 4).min(10)).min(LONGEST_YIELD);
+        stream.delay += std::mem::take(&mut stream.slow_start);
         let process = self
             .processes
             .get_mut(&process)
@@ -193,6 +233,7 @@ impl Turns {
         let mut rng = Rng::new(stream.key);
         let (key, is_check) = (rng.next_u64(), stream.is_check);
         self.set_origin(Origin { key, is_check }, now);
+        self.is_origin_a_program = !self.is_exempt(stream, now);
         let shortest = SHORTEST_STALL << rng.below((LONGEST_STALL / SHORTEST_STALL).ilog2() + 1);
         stream.stall =
             (shortest + rng.below(shortest / MICROSECOND) * MICROSECOND).min(LONGEST_STALL);

@@ -295,6 +295,7 @@ fn simulated_only(scenario: &Scenario, failure: &Failure) -> Option<String> {
         }
         Failure::ClusterInvariant => Some("the check of the cluster's invariants".to_owned()),
         _ if scenario.schedule == Schedule::SeededWithStalls => Some("stalls".to_owned()),
+        _ if scenario.has_slow_children => Some("slow_children".to_owned()),
         _ => scenario.simulated_only().map(|part| part.key),
     }
 }

@@ -32,7 +32,8 @@ pub(super) fn add(
         Some(word) if &**word.get_ref() != "seeded" => source.fail(word, "expected \"seeded\""),
         word => Ok(word.is_some()),
     };
-    if is_seeded(&raw.schedule)? {
+    scenario.has_slow_children = raw.slow_children == Some(true);
+    if is_seeded(&raw.schedule)? || scenario.has_slow_children {
         scenario.schedule = Schedule::Seeded;
     }
     if raw.stalls == Some(true) {

@@ -107,7 +107,11 @@ impl Backend for Simulated {
             (scenario.schedule.is_seeded() && pace == Pace::Idle).then_some(scenario.seed);
         let directory = self.server().runtime_dir();
         let has_stalls = scenario.schedule == Schedule::SeededWithStalls;
-        let seeded = lockstep.map(|seed| Seeded { seed, has_stalls });
+        let seeded = lockstep.map(|seed| Seeded {
+            seed,
+            has_stalls,
+            has_slow_children: scenario.has_slow_children,
+        });
         let threads = LinuxThreads::new(directory, pace, scenario.date, seeded)?;
         Ok(Scheduler::new(pace, Box::new(threads), lockstep))
     }

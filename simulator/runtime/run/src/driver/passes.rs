@@ -194,6 +194,9 @@ impl Driver<'_> {
 
     /// Records a moment at which all programs are blocked, for the decision whether they have settled.
     pub(crate) fn observe_traffic(&mut self) {
+        self.state
+            .settling
+            .excuse(self.state.scheduler.slow_start());
         let outlook = self.backend.outlook();
         let has_traffic = outlook.has_traffic || self.scheduler().has_traffic();
         let now = self.now();

@@ -8,6 +8,7 @@ mod release;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
+use std::ops::Range;
 use std::os::fd::OwnedFd;
 use std::time::Duration;
 
@@ -385,6 +386,12 @@ impl Waits {
     /// Whether a thread waits for its turn.
     pub(crate) fn has_ready(&self) -> bool {
         !self.ready.is_empty()
+    }
+
+    /// The time for which the last slow child is held.
+    pub(crate) fn slow_start(&self) -> Option<Range<Duration>> {
+        let Range { start, end } = self.turns.as_ref()?.slow_start;
+        Some(Duration::from_nanos(start)..Duration::from_nanos(end))
     }
 
     /// The thread whose turn it is.

@@ -55,7 +55,7 @@ impl Waits {
         };
         let stream = waiter
             .stream
-            .get_or_insert_with(|| turns.stream(waiter.id.0));
+            .get_or_insert_with(|| turns.stream(waiter.id.0, now));
         turns.draw(waiter.id.0, stream, &waiter.wait, now);
         let (key, delay) = (stream.key, if stream.is_check { 0 } else { stream.delay });
         // A check that yields again and again waits for something.

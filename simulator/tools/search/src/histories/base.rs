@@ -159,7 +159,7 @@ impl BaseScenario {
         state
     }
 
-    /// The scenario with the keys of a history, these faults and these steps. Its own key `stalls` stays.
+    /// The scenario with the keys of a history, these faults and these steps. Its own keys `stalls` and `slow_children` stay.
     pub(super) fn with(&self, history: &History, faults: &str, steps: &str) -> String {
         let mut base = self.clone();
         // TOML's integers are signed.
@@ -174,6 +174,9 @@ impl BaseScenario {
         }
         if history.stalls {
             base.table.entry("stalls").or_insert(true.into());
+        }
+        if history.slow_children {
+            base.table.entry("slow_children").or_insert(true.into());
         }
         let reloads = |step: &Step| matches!(step.operation, Some(Operation::Reload(_)));
         if let (Some((_, text)), true) = (&self.larger, history.steps.iter().any(reloads)) {

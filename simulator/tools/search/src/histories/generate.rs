@@ -109,6 +109,10 @@ impl Generator {
         history.seed = seed & i64::MAX as u64;
         // In half of the histories: other bugs need programs to be quick.
         history.stalls = self.is_repeatable() && Rng::new(!seed).one_in(2);
+        // A program that need not survive a stopped process need not survive a slow one.
+        history.slow_children = history.stalls
+            && self.kinds.contains(&StepKind::Sigstop)
+            && self.base.table.get("stalls") != Some(&false.into());
         let mut random = RandomSteps::new(self, seed);
         if self.is_repeatable() && random.rng.chance(90) {
             add_episodes(self, &mut history, &mut random);

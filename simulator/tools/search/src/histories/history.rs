@@ -24,6 +24,8 @@ pub struct History {
     pub(super) seed: u64,
     /// Whether threads stall, unless the scenario decides that.
     pub(super) stalls: bool,
+    /// Whether some child processes start late, unless the scenario decides that.
+    pub(super) slow_children: bool,
     /// What replaces the scenario's key `lose_writes`.
     pub(super) losses: Option<Losses>,
     pub(super) steps: Vec<Step>,
@@ -36,6 +38,7 @@ impl History {
             seed: base.scenario().seed,
             base,
             stalls: false,
+            slow_children: false,
             losses: None,
             steps: Vec::new(),
         }

@@ -203,6 +203,11 @@ fn merging(history: &History, at: usize) -> Vec<History> {
 
 fn with_simpler_key(history: &History, _: usize) -> Vec<History> {
     vec![
+        changed(history, |it| {
+            it.stalls = false;
+            it.slow_children = false;
+        }),
+        changed(history, |it| it.slow_children = false),
         changed(history, |it| it.stalls = false),
         changed(history, |it| it.losses = Some(Losses::All(false))),
         changed(history, |it| it.seed = 0),

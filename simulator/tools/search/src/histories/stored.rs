@@ -132,11 +132,17 @@ impl Generator {
             table.extend((!all.is_empty()).then(|| ("fault".to_owned(), all.into())));
         }
         let stalls = table.get("stalls") == Some(&true.into());
-        copy_keys(Some(&self.base.table), &mut table, &["stalls"]);
+        let slow_children = table.get("slow_children") == Some(&true.into());
+        copy_keys(
+            Some(&self.base.table),
+            &mut table,
+            &["stalls", "slow_children"],
+        );
         let base = parse(&table).ok()?.with_rules_of(&self.base);
         let steps = stored.base.scenario().steps.iter().skip(own.steps.len());
         let history = History {
             stalls,
+            slow_children,
             steps: steps
                 .map(|step| Step::new(0, step.when.clone(), step.operation.clone()))
                 .collect(),
