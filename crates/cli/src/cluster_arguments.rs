@@ -28,7 +28,7 @@ pub(crate) struct ClusterArguments {
         help_heading = "Cluster"
     )]
     config: Option<PathBuf>,
-    /// Resolve the host names in corosync.conf with this file first; it has the form of /etc/hosts
+    /// Look up the host names of corosync.conf in this copy of a node's /etc/hosts
     #[arg(
         long,
         value_name = "FILE",
@@ -65,7 +65,7 @@ pub(crate) struct ClusterArguments {
     /// Admit the users of the uidgid section, like corosync; requires root
     #[arg(long, help_heading = "Cluster", hide_short_help = true)]
     allow_users: bool,
-    /// The client libraries of programs: installed, and Quorate's where those are missing; or quorate
+    /// 'installed' prefers the system's corosync libraries; 'quorate' always uses Quorate's
     #[arg(long, value_name = "WHICH", help_heading = "Cluster")]
     libraries: Option<Libraries>,
 }

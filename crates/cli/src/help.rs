@@ -5,7 +5,7 @@
 use clap::Command;
 
 /// Ends the `-h` of a subcommand that shows only the options which the guides use.
-pub(crate) const MORE: &str = "--help has all options, the exit statuses and examples.";
+pub(crate) const MORE: &str = "--help lists all options, the exit statuses and examples.";
 
 /// A paragraph, a row of a table, or an example.
 struct Item {

@@ -8,9 +8,9 @@ use quorate_scenario::{NodeNames, Scenario};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct ProgramArguments {
-    /// The nodes of the program: one, a list, or all [default: the first]
+    /// Run the program on this node, on a list such as 1,2, or on all [default: the first]
     ///
-    /// On several nodes, it runs as a [[program]] of a scenario does. With --replay, the default is the recorded node.
+    /// On several nodes, the program is treated like a [[program]] of a scenario. With --replay, the default is the recorded node.
     #[arg(long, value_name = "NODES", help_heading = "Programs")]
     node: Option<String>,
     /// Run another program on these nodes; its command ends at the next --on or --

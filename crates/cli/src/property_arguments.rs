@@ -8,16 +8,16 @@ use crate::values;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct PropertyArguments {
-    /// A shell command that must exit with 0 after every step, and at moments that the seed chooses
+    /// A shell command that must succeed after every step and at random moments
     #[arg(long, value_name = "COMMAND", value_parser = values::command, help_heading = "Properties")]
     invariant: Vec<String>,
-    /// A shell command that must come to exit with 0 on each quorate node after the last step, before anything heals
+    /// A shell command that must succeed on each quorate node after the last step, before any repair
     #[arg(long, value_name = "COMMAND", value_parser = values::command, help_heading = "Properties")]
     progress: Vec<String>,
-    /// A shell command that must come to exit with 0 after that, with all nodes up and the network healed
+    /// A shell command that must succeed once all nodes are up and the network has healed
     #[arg(long, value_name = "COMMAND", value_parser = values::command, help_heading = "Properties")]
     eventually: Vec<String>,
-    /// The virtual time that --progress and --eventually may each take [default: 60s]
+    /// For how much virtual time --progress and --eventually are each retried [default: 60s]
     #[arg(long, value_name = "TIME", value_parser = values::timeout, help_heading = "Properties", hide_short_help = true)]
     within: Option<Duration>,
     /// Run --invariant and --eventually on every node that has power

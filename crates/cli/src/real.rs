@@ -11,7 +11,7 @@ pub(crate) struct RealArguments {
     /// Run the installed corosync on each node, in namespaces and in real time; needs no root
     #[arg(long, conflicts_with_all = ["compat", "allow_users"], help_heading = "Cluster")]
     pub(crate) real: bool,
-    /// The corosync of --real [default: the one in PATH]
+    /// The corosync executable for --real [default: found in PATH]
     #[arg(
         long,
         value_name = "FILE",

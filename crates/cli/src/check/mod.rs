@@ -28,7 +28,7 @@ pub(crate) struct Arguments {
     /// Repeat the option, or separate several names by commas
     #[arg(long, value_name = "WHAT", value_delimiter = ',')]
     down: Vec<String>,
-    /// Resolve the host names in the file with this file first; it has the form of /etc/hosts
+    /// Look up the host names of corosync.conf in this copy of a node's /etc/hosts
     #[arg(long, value_name = "FILE")]
     hosts: Option<PathBuf>,
     /// The file is for other machines: accept unknown host names, and do not require
@@ -56,9 +56,9 @@ pub(crate) struct Arguments {
 const HELP: &str = "\
 Exit status:
    0  corosync starts with the file
-   1  it does, but there is advice or the edit is not known to be safe, with --strict
+   1  with --strict: there is advice, or the edit is not known to be safe
    2  corosync 3 refuses the file
-  64  invalid arguments, a file can't be read, or corosync refuses that of --from
+  64  invalid arguments, a file can't be read, or corosync refuses the old file of --from
 
 Examples:
   quorate check /etc/corosync/corosync.conf

@@ -21,9 +21,9 @@ use crate::values;
 
 /// Run programs in a simulated cluster.
 ///
-/// Needs no corosync daemon, no root and no network. Programs are connected to their node through
-/// QUORATE_RUN_DIR and LD_PRELOAD, so those linked with corosync's own libraries work unmodified. The
-/// programs start when all nodes have formed a cluster, unless a scenario says otherwise.
+/// You need no corosync daemon, no root and no network. Your program needs no changes either: a preloaded
+/// library connects it to its simulated node. The program starts once all nodes have formed a cluster, unless
+/// your scenario says otherwise.
 #[derive(Debug, clap::Args)]
 #[command(after_help = crate::help::MORE, after_long_help = HELP)]
 pub(crate) struct Arguments {
@@ -47,13 +47,13 @@ pub(crate) struct Arguments {
     pace: Option<Pace>,
     #[command(flatten)]
     properties: PropertyArguments,
-    /// Keep QUORATE_NODE_DIR and QUORATE_SHARED_DIR in this directory, as nodeN and shared
+    /// Save the nodes' files in this directory, as node1, node2, ... and shared
     #[arg(long, value_name = "DIRECTORY", help_heading = "Results")]
     pub(super) keep: Option<PathBuf>,
     /// Send SIGTERM to the programs when the scenario is over and they are idle
     #[arg(long, help_heading = "Programs")]
     stop_at_end: bool,
-    /// Terminate the programs after this much real time, as a failed expectation; a number is seconds
+    /// Fail the run if it takes more than this much real time; a plain number means seconds
     #[arg(long, value_name = "TIME", value_parser = values::timeout, help_heading = "Programs")]
     timeout: Option<Duration>,
     /// Write all events to a file, as JSON lines
@@ -96,24 +96,22 @@ Pace:
   idle  Programs run in virtual time: their clocks show it, and their timeouts expire by it. It stops
         while a program runs, and skips to the next event, step or timeout once every program is
         blocked: a minute of the cluster takes milliseconds.
-  With both, a step with pace = \"idle\" runs when the cluster is idle and all programs have settled: they
-  are blocked, and none has a timeout soon after the last change (see settle in quorate-scenario(5)).
+  With either pace, a step waits by default until the cluster is idle and the programs have reacted to the
+  previous step. See 'settle' in quorate-scenario(5).
 
 Exit status:
-  The program's exit status, or 128 + N if signal N ended it; 0 without a program, if the scenario
-  expects this status, or if the program ended by the SIGTERM of --stop-at-end. If the program
-  succeeds, but one given with --on fails: that one's status. A program with --on has not failed if
-  it ended by that SIGTERM, by a step, or because the main program exited. The same holds for
-  [[program]] and --node all; without a main program, --stop-at-end is implied.
+  If a program fails, you get that program's exit status, or 128 + N if signal N killed it. A program has not
+  failed if a step or the end of the run terminated it, or if the scenario expects its exit status.
+    0  all programs and expectations succeeded
    64  invalid arguments
   123  an expectation or a property did not hold, a quorum invariant was violated, two runs
        differed, or the simulation cannot reproduce the recording
   125  quorate itself failed, the machine lacks memory, descriptors or disk, or the event log is incomplete
   126  a program cannot be executed
   127  a program was not found
-  A signal that ends the run before its expectations were examined gives 128 + N. What a run has not
-  examined otherwise gets a warning, and is skipped in its reports.
-  No process of a program outlives quorate, daemons that fork away included; see quorate(1).
+  If signal N interrupts the run before it has checked all expectations, you get 128 + N. Any other check that
+  could not be made causes a warning, and appears as skipped in the reports.
+  When the run ends, Quorate terminates all its processes, including daemons in the background.
 
 Replay:
   A recording shows what the programs of one node saw. It does not tell whether a lost node was

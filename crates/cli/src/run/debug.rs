@@ -16,7 +16,7 @@ pub(super) struct DebugArguments {
     debug: Option<String>,
     /// The debugger and its options [default: gdb]
     ///
-    /// It gets '-p PID', or the process id in place of {}.
+    /// Quorate appends '-p PID', or replaces {} with the process id.
     #[arg(
         long,
         value_name = "COMMAND",

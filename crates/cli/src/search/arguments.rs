@@ -15,12 +15,12 @@ use crate::property_arguments::PropertyArguments;
 use crate::real::RealArguments;
 use crate::values;
 
-/// Search for a cluster history that makes a program fail.
+/// Search for a sequence of cluster failures that breaks your program.
 ///
-/// Runs the program in random histories of a simulated cluster until one fails: the exit status is not
-/// 0 (or not the expected one), the program hangs, a property or an expectation does not hold, or two
-/// partitions are quorate at once. Then shrinks the history while the program fails in the same way, and
-/// prints it as a scenario for 'quorate run'.
+/// Runs your program through random sequences of failures, called histories. A run fails if your program
+/// crashes, exits with an error or hangs, if a property or an expectation does not hold, or if two partitions
+/// are quorate at once. The search then removes every step that the failure does not need. The result, called
+/// a find, is a scenario that you can replay with 'quorate run'.
 #[derive(Debug, clap::Args)]
 #[command(after_help = crate::help::MORE, after_long_help = HELP)]
 pub(crate) struct Arguments {
@@ -38,13 +38,13 @@ pub(crate) struct Arguments {
     /// Check a fix: add no steps, but run --scenario again with up to --runs other seeds and timings
     #[arg(long, requires = "scenario", conflicts_with_all = ["finds", "duration", "shard", "steps", "operations", "faults", "check"], help_heading = "Histories")]
     pub(super) retry: bool,
-    /// Start no further history after this real time, as in 8h
+    /// Search for this much real time, as in 8h
     #[arg(long, value_name = "TIME", value_parser = values::timeout, help_heading = "Histories")]
     pub(super) duration: Option<Duration>,
-    /// Continue after a failure, and keep each distinct one in this directory; try those that it has first
+    /// Retry the finds in this directory, then store each new failure there and continue
     #[arg(long, value_name = "DIRECTORY", conflicts_with_all = ["output", "keep"], help_heading = "Results")]
     pub(super) finds: Option<PathBuf>,
-    /// Make only every Nth run, as job I of N that search with the same options
+    /// Divide a search among N jobs, of which this is job I; give all jobs the same options and seed
     #[arg(
         long,
         value_name = "I/N",
@@ -98,7 +98,7 @@ pub(crate) struct Arguments {
     /// Write the scenario to a file instead of standard output
     #[arg(long, short, value_name = "FILE", help_heading = "Results")]
     pub(super) output: Option<PathBuf>,
-    /// Save the directories of the nodes and of the run that fails
+    /// Save the nodes' files from the run that fails
     #[arg(long, value_name = "DIRECTORY", help_heading = "Results")]
     pub(super) keep: Option<PathBuf>,
     /// Write the result as JUnit XML
@@ -109,54 +109,42 @@ pub(crate) struct Arguments {
 }
 
 const HELP: &str = "\
-A history has 1 to --steps steps, which run when the cluster is idle or up to 9 s after the step
-before. With --scenario, they follow the scenario's own steps, whose expectations apply to every run.
-Time advances as with 'run --pace idle'. At the end of a history the idle program receives SIGTERM.
-The run succeeds if that ends the program, or if its exit status is 0. Standard input is empty.
+Examples:
+  quorate search --config corosync.conf --output found.toml -- ./my_program
+  quorate run --scenario found.toml
+  # After you have fixed the bug:
+  quorate search --retry --scenario found.toml
+  quorate search --node all --invariant ./one-leader.sh --eventually ./same-state.sh -- ./my_daemon
+  quorate search --scenario service.toml --duration 8h --finds finds --confirm
 
-With [[program]] in the scenario, --on, or several nodes in --node, the seed also decides the schedule
-of the programs, most histories are short episodes of failures and repairs, steps also wait for calls and events,
-and all nodes are up and connected at the end.
+With --scenario, the random steps follow the scenario's own steps, and the scenario's expectations apply
+to every run. Your program runs in virtual time, with empty standard input. After the last step it
+receives SIGTERM, and must either die of that signal or exit with 0.
 
-A find has its programs and contains its files: 'quorate run --scenario FILE' alone replays it. A history
-that exceeds --timeout runs again alone, and is a find only if it fails then.
+If you run programs on several nodes, the seed also decides the order of their threads. The search then
+aims failures at the programs' calls and events, and repairs the cluster at the end of each history.
 
 Operations:
-  up, kill, leave, restart, pause, partition  of corosync and the network; the default
-  power_off, sigkill, sigterm, sigstop        of programs on several nodes; added by default for them
-  flow_control, late_reader, ring_seq         CS_ERR_TRY_AGAIN, late events, rings near 2^32; likewise
-  cut                                         of one node, mostly in one direction; a default with --real
-  lose_writes, disk_error, clock_step         power cuts that lose what was not synced, ENOSPC and EIO, wrong dates
-  set_votes, set_expected                     of an administrator, in sequences that lose and regain quorum
+  up, kill, leave, restart, pause, partition  failures of corosync and the network; always a default
+  power_off, sigkill, sigterm, sigstop        failures of your programs; a default with [[program]] or --node all
+  flow_control, late_reader, ring_seq         CS_ERR_TRY_AGAIN, late events, ring numbers near 2^32; a default with a seeded schedule
+  cut                                         a node loses packets in one direction; a default with --real
+  lose_writes, disk_error, clock_step         a power cut loses unsynced data; ENOSPC and EIO; the date jumps
+  set_votes, set_expected                     an administrator changes votes; if you name these, two quorate partitions are no failure
   reload, qdevice                             a node is added; corosync-qnetd or a node's quorum device fails
-  default, all                                as in 'default,lose_writes'; all changes votes only in safe ways
+  default, all                                the default operations, or all that are possible
+  -KIND                                       leaves an operation out, as in 'all,-pause'
 
-About half of the histories of such programs are derived from an earlier one: they
-repeat its first steps, and add a failure at a call or event that follows a change.
-
-A search repeats with the same seed and options, whatever --jobs is. A fresh run N of seed S is run 0 of seed S + N:
-'--seed S+N --runs 1' repeats it. A derived one is named by its scenario. Without --seed, a random one
-is chosen and printed. If set_votes or set_expected is named, two quorate partitions are not a failure, because
-administrators can cause them.
-
---check looks at what the program did, as in --check 'grep -q stopped state'. At the end, corosync runs on the
-program's node. Parallel runs share the working directory: to use --jobs with --check, let the program
-write to $QUORATE_RUN_DIR, which each run has for itself.
+The same seed and options repeat a search, with any number of --jobs. Without --seed, the search chooses a
+seed and prints it. Parallel runs share the working directory, so let your program keep its files in
+$QUORATE_NODE_DIR. A history that exceeds --timeout runs again alone, and counts only if it fails again.
 
 Exit status:
     0  no run failed
-   64  invalid arguments
-  123  a run failed, and its scenario was printed or kept; or a find of --finds still fails
-  125  quorate itself failed, an output cannot be written, or the machine lacks memory, descriptors or disk
-  130  Ctrl-C ended the search before a run failed; the summary and the reports were written
-
-Examples:
-  quorate search --config corosync.conf --runs 1000 -- ./my_program
-  quorate search --nodes 5 --operations kill,up,partition --seed 42 -- ./my_program
-  quorate search --node all --invariant ./one-leader.sh --eventually ./same-state.sh -- ./my_daemon
-  quorate search --scenario start.toml --faults --output found.toml -- ./my_program
-  quorate run --scenario found.toml
-  quorate search --scenario service.toml --duration 8h --finds finds --confirm";
+   64  an argument is invalid, or a program or property cannot be executed
+  123  a run failed, or a stored find still fails
+  125  Quorate itself failed, cannot write an output, or lacks memory, descriptors or disk space
+  130  Ctrl-C ended the search before a run failed; the summary and the reports were written";
 
 /// After `--duration`, a search may spend a tenth more on its finds, within these bounds.
 const LEAST_OVERTIME: Duration = Duration::from_secs(10);

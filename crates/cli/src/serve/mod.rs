@@ -58,7 +58,7 @@ pub(crate) struct Arguments {
     /// Run in the background; return when the cluster is ready
     #[arg(long)]
     detach: bool,
-    /// Stop when this process exits, which must be the parent
+    /// Stop when this process exits; it must be the parent of this command
     #[arg(long, value_name = "PID", value_parser = clap::value_parser!(i32).range(1..))]
     owner: Option<i32>,
     /// A directory of the owner, which is removed if the owner exits first

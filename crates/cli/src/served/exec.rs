@@ -26,7 +26,7 @@ pub(crate) struct Exec {
     node: Option<String>,
     #[command(flatten)]
     confinement: Confinement,
-    /// The client libraries of the program: installed or quorate [default: those of the cluster]
+    /// 'installed' prefers the system's corosync libraries; 'quorate' always uses Quorate's [default: as in the cluster]
     #[arg(long, value_name = "WHICH")]
     libraries: Option<Libraries>,
     /// Replace this process by the program, under this name; the caller ends what it leaves behind
@@ -37,7 +37,7 @@ pub(crate) struct Exec {
     words: Vec<OsString>,
 }
 
-/// Print shell commands that select a node of a served cluster for the shell's programs.
+/// Print the variables that connect your shell to a node of a served cluster.
 ///
 /// For POSIX shells: eval "$(quorate env 2)"
 #[derive(Debug, clap::Args)]
@@ -47,7 +47,7 @@ pub(crate) struct Env {
     /// The node [default: the first]
     #[arg(value_name = "NODE")]
     node: Option<String>,
-    /// The node, as an option
+    /// The same as the argument NODE
     #[arg(long = "node", value_name = "NODE", conflicts_with = "node")]
     option: Option<String>,
     /// Print the directory of the control socket instead

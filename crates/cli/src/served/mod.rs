@@ -23,7 +23,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// Selects a served cluster.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct ClusterSelection {
-    /// The name of the cluster [default: the one in which this command runs, or else 'default']
+    /// The name of the cluster [default: the cluster in which this command runs, or else 'default']
     #[arg(long, value_name = "NAME", global = true)]
     name: Option<ClusterName>,
 }
