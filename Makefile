@@ -356,7 +356,7 @@ suites: test-programs ## run only the suites that cargo test leaves out
 check: deps ## run the tests, the random ones in their short form; with QUORATE_REQUIRE_ALL=1 a skipped test is a failure
 	@$(MAKE) --no-print-directory test
 
-bench: bench-client bench-ncssdk bench-sim bench-search ## run all benchmarks and update the pages on performance
+bench: bench-client bench-ncssdk bench-sim bench-search ## run all benchmarks and update the page on performance
 
 bench-client: dropin ## compare the client libraries with the originals on a real daemon
 	@$(CARGO) bench --quiet --package quorate --bench client
@@ -364,19 +364,26 @@ bench-client: dropin ## compare the client libraries with the originals on a rea
 bench-ncssdk: dropin ## measure the locks and the epoch callback of libncssdk on three real daemons
 	@$(CARGO) bench --quiet --package quorate --bench client -- ncssdk
 
-EARLIER = $(abspath $(BUILD))/d12952db
+LAST_RELEASE := $(abspath $(BUILD))/539228f5
 
-$(EARLIER)/target/release/quorate:
-	mkdir -p $(EARLIER)
-	git archive d12952db | tar -x -C $(EARLIER)
-	env -u CARGO_TARGET_DIR -u MAKEFLAGS make -C $(EARLIER) command
+$(LAST_RELEASE)/Makefile:
+	mkdir -p $(@D)
+	git archive 539228f5 | tar -x -C $(@D)
+
+$(LAST_RELEASE)/target/release/quorate: | $(LAST_RELEASE)/Makefile
+	env -u CARGO_TARGET_DIR -u MAKEFLAGS make -C $(LAST_RELEASE) command
+
+# The command with which the benchmarks compare this one.
+EARLIER ?= $(if $(wildcard .git),$(LAST_RELEASE)/target/release/quorate)
+WITH_EARLIER = QUORATE_EARLIER=$(abspath $(or $(EARLIER),$(warning without git's history the column "last release" \
+	repeats this build; set EARLIER to another quorate)$(QUORATE)))
 
 # A thousand clients exceed the default limit of file descriptors.
-bench-sim: libraries command $(EARLIER)/target/release/quorate ## compare the simulated cluster with corosync-vqsim, real daemons and d12952db
-	@ulimit -n $$(ulimit -H -n) && QUORATE_EARLIER=$(EARLIER)/target/release/quorate $(CARGO) bench --quiet --package quorate --bench simulation
+bench-sim: libraries command $(EARLIER) ## compare the simulated cluster with corosync-vqsim, real daemons and the last release
+	@ulimit -n $$(ulimit -H -n) && $(WITH_EARLIER) $(CARGO) bench --quiet --package quorate --bench simulation
 
-bench-search: command $(EARLIER)/target/release/quorate ## count the runs to each planted bug, beside d12952db
-	@QUORATE_EARLIER=$(EARLIER)/target/release/quorate $(CARGO) bench --quiet --package quorate --bench simulation -- finds
+bench-search: command $(EARLIER) ## measure the time to the shrunk find of each planted bug, beside the last release
+	@$(WITH_EARLIER) $(CARGO) bench --quiet --package quorate --bench simulation -- finds
 
 check-instrumented: ## run the tests that compile the crates again: fuzz targets, loom models, sanitizers, miri
 	$(CARGO) test --test instrumented
@@ -394,12 +401,10 @@ check-ncs-search: $(NCSSDK) command ## check the guarantees of the libncssdk in 
 check-ncs-real: $(NCSSDK) command ## check those guarantees in 50 histories on real daemons
 	$(NCS_CAMPAIGN) --real --runs 50 --jobs 5
 
-RELEASED_NCSSDK := $(abspath $(BUILD))/539228f5/build/lib/libncssdk.so.1.0.0
+RELEASED_NCSSDK := $(LAST_RELEASE)/build/lib/libncssdk.so.1.0.0
 
-$(RELEASED_NCSSDK):
-	mkdir -p $(BUILD)/539228f5
-	git archive 539228f5 | tar -x -C $(BUILD)/539228f5
-	env -u CARGO_TARGET_DIR -u MAKEFLAGS make -C $(BUILD)/539228f5 BUILD=build build/lib/$(@F)
+$(RELEASED_NCSSDK): | $(LAST_RELEASE)/Makefile
+	env -u CARGO_TARGET_DIR -u MAKEFLAGS make -C $(LAST_RELEASE) BUILD=build build/lib/$(@F)
 
 check-ncs-upgrade: dropin $(RELEASED_NCSSDK) ## upgrade and downgrade a running group of libncssdk; requires root and git's history
 	QUORATE_RELEASED_NCSSDK=$(RELEASED_NCSSDK) $(CARGO) test --workspace --test ncssdk -- upgrade/

@@ -1,5 +1,5 @@
-//! `make bench-client`: compares the client libraries with the originals on one corosync. Writes its sections of
-//! the pages on performance, and docs/internals/benchmarks.svg.
+//! `make bench-client`: compares the client libraries with the originals on one corosync. Writes its section of
+//! the page on performance, and the full tables and a chart to `build/bench`.
 //! `cargo bench --bench client -- instructions` (or `latency`, `calls`, `loading`, `processors`, `scale`, `messages`) measures only that.
 //! `make bench-ncssdk` passes `ncssdk`, which measures libncssdk instead.
 //! Targets are printed, and are not part of the page.
@@ -12,7 +12,7 @@ mod ncssdk;
 mod scale;
 
 use quorate_testkit::bench::{document, figures, report};
-use quorate_testkit::{Cluster, Library, Node, Requirements, Transport, source_root};
+use quorate_testkit::{Cluster, Library, Node, Requirements, Transport};
 use std::path::Path;
 use std::process::{Child, Command};
 
@@ -97,7 +97,7 @@ fn main() {
 
     let mut text = table(&rows);
     text.push_str(&format!(
-        "\nSystem calls per getinfo, original and ours: {by_name}. {guard}\n\n![Every ratio of the table](benchmarks.svg)\n\n"
+        "\nSystem calls per getinfo, original and ours: {by_name}. {guard}\n\n![Every ratio of the table](client.svg)\n\n"
     ));
     text.push_str("### Many connections, many threads\n\n");
     text.push_str(&table(&threads));
@@ -110,15 +110,10 @@ fn main() {
         verdicts.push_str(&format!("\n{place}:\n\n{}", targets(rows)));
     }
     println!("{text}\n### Targets\n\n{verdicts}");
-    document::replace(document::BENCHMARKS, "client", &text);
-    let chart = source_root().join("docs/internals/benchmarks.svg");
-    std::fs::write(chart, chart::svg(&rows)).expect("docs can be written");
+    document::save("client.md", &text);
+    document::save("client.svg", &chart::svg(&rows));
     let [(_, udpu), (_, knet)] = &messages;
-    document::replace(
-        document::PERFORMANCE,
-        "client",
-        &for_users(&rows, udpu, knet),
-    );
+    document::replace("client", &for_users(&rows, udpu, knet));
 }
 
 fn for_users(rows: &[Row], udpu: &[Row], knet: &[Row]) -> String {

@@ -42,7 +42,7 @@ pub(crate) fn run() {
     let verdict = if worst <= TARGET { "met" } else { "missed" };
     println!("{text}\nTarget for lock + unlock, ≤ {TARGET}: {verdict}");
     if std::env::var_os("QUORATE_LIB_DIR").is_none() {
-        document::replace(document::BENCHMARKS, "ncssdk", &text);
+        document::replace("ncssdk", &text);
     }
 }
 

@@ -1,17 +1,14 @@
-//! `make bench-search`: the number of runs that a search takes to each planted bug of `examples/replicated`.
+//! `make bench-search`: the time from the start of a search to its shrunk find, for each planted bug of `examples/replicated`.
 
-use std::fmt::Write as _;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Command, Stdio};
+use std::time::Instant;
 use std::{env, fs};
 
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use quorate_testkit::bench::document;
 use quorate_testkit::{Scratch, source_root};
 
-use crate::figures::median;
-use crate::search::without_progress;
 use crate::startup::quorate;
 use crate::turns::earlier;
 
@@ -22,22 +19,41 @@ pub(crate) const MODE: &str = "finds";
 const ONLY: &str = "QUORATE_BUG";
 
 const BUGS: &str = "tests/simulator/programs/replicated";
-const SEEDS: u32 = 10;
+const SEEDS: usize = 2;
 
-/// A search that has found nothing after this many runs counts with this number.
-const LIMIT: u32 = 60;
+/// Sums over searches. The times are seconds from the start.
+#[derive(Clone, Copy, Default)]
+struct Effort {
+    runs: f64,
+    steps: f64,
+    until_failure: f64,
+    until_shrunk: f64,
+    until_end: f64,
+}
 
-/// A table, and whether it has all bugs.
-pub(crate) fn measure() -> (String, bool) {
+impl Effort {
+    fn rows(self) -> [(&'static str, f64); 5] {
+        [
+            ("runs until the first failure", self.runs),
+            ("seconds until the first failure", self.until_failure),
+            ("seconds until the shrunk find", self.until_shrunk),
+            ("seconds until the end of its ten replays", self.until_end),
+            ("steps in the shrunk find", self.steps),
+        ]
+    }
+}
+
+/// Prints a table for the bugs and one for their sums, and writes the means to the page.
+pub(crate) fn run() {
     let only = env::var(ONLY).ok();
-    let mut text = String::from("| planted bug | d12952db | now |\n|---|---|---|\n");
-    let mut row = |name: &str, [before, now]: [f64; 2]| {
-        // Writing to a string does not fail.
-        let _ = writeln!(text, "| {name} | {before} | {now} |");
-    };
-    let mut sums = [0.0; 2];
-    for (bug, patch) in bugs() {
-        // Disks, dates and a number of nodes need options that d12952db lacks, and deep bugs more runs.
+    let mut text = String::from(
+        "| planted bug | seed | seconds of the last release | now |\n|---|---|---|---|\n",
+    );
+    let mut before = Effort::default();
+    let mut now = Effort::default();
+    let mut searches = 0.0;
+    for (index, (bug, patch)) in bugs().into_iter().enumerate() {
+        // These bugs need options of their own, or hundreds of runs.
         let has_header = ["\nOperations: ", "\nDeep: "]
             .iter()
             .any(|header| patch.contains(header));
@@ -45,19 +61,24 @@ pub(crate) fn measure() -> (String, bool) {
             continue;
         }
         let service = build(&bug);
-        let runs = |command: fn() -> Command, words: &str| {
-            let of_seed = |seed| runs_to_find(command(), service.path(), words, seed * 100_000);
-            median(&Vec::from_iter((1..=SEEDS).map(of_seed)))
-        };
-        let medians = [
-            runs(earlier, "--scenario=earlier.toml"),
-            runs(quorate, "--scenario=replicated.toml"),
-        ];
-        sums = [0, 1].map(|at| sums[at] + medians[at]);
-        row(&bug, medians);
+        for seed in (1..=SEEDS).map(|round| (index * SEEDS + round) * 100_000) {
+            let old = search(earlier(), service.path(), seed, &mut before);
+            let new = search(quorate(), service.path(), seed, &mut now);
+            text += &format!("| {bug} | {seed} | {old:.1} | {new:.1} |\n");
+            searches += 1.0;
+        }
     }
-    row("**sum**", sums);
-    (text, only.is_none())
+    text += "\n| sum | last release | now | ratio |\n|---|---|---|---|\n";
+    let mut means = format!("| mean of {searches} searches | |\n|---|---|\n");
+    for ((name, old), (_, new)) in before.rows().into_iter().zip(now.rows()) {
+        text += &format!("| {name} | {old:.0} | {new:.0} | {:.2} |\n", new / old);
+        means += &format!("| {name} | {:.1} |\n", new / searches);
+    }
+    println!("{text}");
+    if only.is_none() {
+        document::save("search.md", &text);
+        document::replace("search", &means);
+    }
 }
 
 /// The names and texts of the patches.
@@ -92,42 +113,46 @@ fn build(bug: &str) -> Scratch {
         status.is_ok_and(|status| status.success()),
         "{bug} does not build"
     );
-    let scenario = fs::read_to_string(service.path().join("replicated.toml"))
-        .expect("the example has a scenario");
-    fs::write(
-        service.path().join("earlier.toml"),
-        without_progress(&scenario),
-    )
-    .expect("the scenario can be written");
     service
 }
 
-/// Ends the search before it shrinks its find.
-fn runs_to_find(mut search: Command, directory: &Path, words: &str, seed: u32) -> f64 {
-    search.arg("search").args(words.split(' '));
-    search.args([format!("--seed={seed}"), format!("--runs={LIMIT}")]);
-    search.current_dir(directory).env_remove("LD_LIBRARY_PATH");
-    let mut search = search
+/// Adds a search to the sums, and returns the seconds until its find was shrunk.
+fn search(mut command: Command, directory: &Path, seed: usize, sums: &mut Effort) -> f64 {
+    command.args([
+        "search",
+        "--scenario=replicated.toml",
+        &format!("--seed={seed}"),
+    ]);
+    command.current_dir(directory).env_remove("LD_LIBRARY_PATH");
+    let start = Instant::now();
+    let mut search = command
         .stdout(Stdio::null())
         .stderr(Stdio::piped())
         .spawn()
         .expect("quorate starts");
     let errors = BufReader::new(search.stderr.take().expect("standard error is a pipe"));
-    let mut found = None;
+    let mut until_shrunk = None;
     for line in errors.lines().map_while(Result::ok) {
-        let run = line
-            .strip_prefix("quorate: run ")
-            .filter(|rest| rest.contains(" failed: "));
-        if let (None, Some((run, _))) = (found, run.and_then(|rest| rest.split_once(' '))) {
-            found = run.parse::<u32>().ok();
-            kill(Pid::from_raw(search.id() as i32), Signal::SIGTERM)
-                .expect("a child can be signalled");
+        let number_after = |text| {
+            line.split_once(text)?
+                .1
+                .split(' ')
+                .next()?
+                .parse::<f64>()
+                .ok()
+        };
+        if let Some(run) = number_after("quorate: run ") {
+            sums.runs += run + 1.0;
+            sums.until_failure += start.elapsed().as_secs_f64();
+        } else if let Some(steps) = number_after(", shrunk to ") {
+            sums.steps += steps;
+            until_shrunk = Some(start.elapsed().as_secs_f64());
         }
     }
     let status = search.wait().expect("the search ends");
-    assert!(
-        found.is_some() || status.success(),
-        "the search has ended with {status}"
-    );
-    f64::from(found.map_or(LIMIT, |run| run + 1))
+    sums.until_end += start.elapsed().as_secs_f64();
+    let until_shrunk = until_shrunk
+        .unwrap_or_else(|| panic!("{command:?} has ended with {status} and without a find"));
+    sums.until_shrunk += until_shrunk;
+    until_shrunk
 }

@@ -1,5 +1,5 @@
 //! `make bench-sim`: compares the simulated cluster with `corosync-vqsim` and with real daemons. Writes its
-//! sections of the pages on performance.
+//! section of the page on performance, and the full tables to `build/bench`.
 
 mod check;
 mod clients;
@@ -56,11 +56,7 @@ fn main() {
         return println!("{}", search::measure());
     }
     if arguments.iter().any(|argument| argument == finds::MODE) {
-        let (table, is_complete) = finds::measure();
-        if is_complete {
-            document::replace(document::BENCHMARKS, finds::MODE, &table);
-        }
-        return println!("{table}");
+        return finds::run();
     }
     if arguments.iter().any(|argument| argument == turns::MODE) {
         return println!("{}", turns::measure());
@@ -93,12 +89,8 @@ fn main() {
     text.push_str("\n### Growth with the length of a file\n\n");
     text.push_str(&files::measure());
     println!("{text}");
-    document::replace(document::BENCHMARKS, "simulation", &text);
-    document::replace(
-        document::PERFORMANCE,
-        "simulation",
-        &for_users(&rows, &cpg_rows),
-    );
+    document::save("simulation.md", &text);
+    document::replace("simulation", &for_users(&rows, &cpg_rows));
 }
 
 fn for_users(rows: &[Row], cpg: &[Row]) -> String {

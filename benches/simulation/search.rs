@@ -114,14 +114,7 @@ pub(crate) fn prepare_replicated(directory: &Path) {
         fs::copy(file, directory.join(name)).expect("the example has this file");
     }
     let scenario = fs::read_to_string(directory.join("replicated.toml")).expect("it was copied");
-    let scenario = without_progress(&scenario);
-    fs::write(directory.join("replicated.toml"), &scenario).expect("the scenario can be written");
     let plain = scenario.replace("\ninvariant =", "\n# invariant =");
     assert_ne!(plain, scenario, "the example has an invariant");
     fs::write(directory.join("plain.toml"), plain).expect("the scenario can be written");
-}
-
-/// The example's scenario as d12952db can run it.
-pub(crate) fn without_progress(scenario: &str) -> String {
-    scenario.replace("\nprogress =", "\n# progress =")
 }

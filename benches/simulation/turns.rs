@@ -20,7 +20,7 @@ const EARLIER: &str = "QUORATE_EARLIER";
 
 const ROUNDS: usize = 3;
 
-/// Four tables.
+/// Several tables.
 pub(crate) fn measure() -> String {
     let scratch = Scratch::new("turns");
     let (here, pacemaker) = (scratch.path(), source_root().join("examples/pacemaker"));
@@ -43,7 +43,8 @@ pub(crate) fn measure() -> String {
         cpu_times(directory, &words).map(|time| time / f64::from(runs))
     };
 
-    let mut text = String::from("| three nodes | d12952db | now | ratio |\n|---|---|---|---|\n");
+    let mut text =
+        String::from("| three nodes | last release | now | ratio |\n|---|---|---|---|\n");
     // Writing to a string does not fail.
     for (name, [before, now]) in [
         (
@@ -64,7 +65,7 @@ pub(crate) fn measure() -> String {
     }
     text += &cost_of_lost_writes(here);
     text += &cost_of_syncs(here);
-    text += "\n| a minute of clients that call five times a second | factor at d12952db | now |\n|---|---|---|\n";
+    text += "\n| a minute of clients that call five times a second | factor of the last release | now |\n|---|---|---|\n";
     for (name, few, many) in [
         (
             "from 3 to 30 nodes",
@@ -94,12 +95,13 @@ pub(crate) fn measure() -> String {
 
 /// The same histories of `examples/replicated`, which this directory has, without and with `lose_writes`.
 fn cost_of_lost_writes(directory: &Path) -> String {
-    let scenario = fs::read_to_string(directory.join("replicated.toml")).expect("it was copied");
+    let scenario =
+        fs::read_to_string(directory.join("replicated.toml")).expect("the scenario was copied");
     fs::write(
         directory.join("losing.toml"),
         format!("lose_writes = true\n{scenario}"),
     )
-    .expect("it can be written");
+    .expect("the scenario can be written");
     let commands = ["replicated", "losing"].map(|name| {
         let mut command = quorate();
         command.args(
@@ -121,7 +123,7 @@ fn cost_of_syncs(directory: &Path) -> String {
         .source("benches/simulation/store.c")
         .build();
     let scenario = "lose_writes = true\ncluster.nodes = 1\nexpect.allow = ['no-connection']\n";
-    fs::write(directory.join("store.toml"), scenario).expect("it can be written");
+    fs::write(directory.join("store.toml"), scenario).expect("the scenario can be written");
     let mut text = String::from(
         "\n| synced with `lose_writes` | 1,000 | 10,000 | ratio |\n|---|---|---|---|\n",
     );

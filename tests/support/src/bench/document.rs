@@ -1,17 +1,23 @@
-//! Replaces the generated sections of the pages on performance.
+//! Writes the results of benchmarks: the full tables to `build/bench`, and their summaries to the page on performance.
 
 use std::fs;
 
 use crate::source_root;
 
-/// The full tables.
-pub const BENCHMARKS: &str = "docs/internals/benchmarks.md";
-/// The summary for users.
-pub const PERFORMANCE: &str = "docs/reference/performance.md";
+const PAGE: &str = "docs/reference/performance.md";
 
-/// Replaces the text between `<!-- begin NAME -->` and `<!-- end NAME -->`.
-pub fn replace(page: &str, name: &str, text: &str) {
-    let path = &source_root().join(page);
+/// Writes a file of results, and says where it is.
+pub fn save(name: &str, text: &str) {
+    let directory = source_root().join("build/bench");
+    let path = directory.join(name);
+    let written = fs::create_dir_all(directory).and_then(|()| fs::write(&path, text));
+    written.unwrap_or_else(|why| panic!("{}: {why}", path.display()));
+    println!("saved {}", path.display());
+}
+
+/// Replaces the page's text between `<!-- begin NAME -->` and `<!-- end NAME -->`.
+pub fn replace(name: &str, text: &str) {
+    let path = &source_root().join(PAGE);
     let whole = fs::read_to_string(path).unwrap_or_else(|why| panic!("{}: {why}", path.display()));
     let (begin, end) = (
         format!("<!-- begin {name} -->"),
