@@ -194,3 +194,22 @@ fn python_page_has_every_method() {
         }
     }
 }
+
+#[test]
+fn troubleshooting_quotes_messages_that_exist() {
+    let mut paths = Vec::new();
+    for directory in ["crates/cli/src", "simulator"] {
+        files_below(&source_root().join(directory), &["rs"], &mut paths);
+    }
+    let sources = String::from_iter(paths.iter().map(|path| fs::read_to_string(path).unwrap()));
+    let page = include_str!("../docs/reference/troubleshooting.md");
+    let messages = Vec::from_iter(
+        page.lines()
+            .filter_map(|line| line.strip_prefix("| `")?.split_once('`'))
+            .filter(|(_, rest)| rest.starts_with(" |")),
+    );
+    assert!(messages.len() > 10, "{messages:?}");
+    for (message, _) in messages {
+        assert!(sources.contains(message), "{message}");
+    }
+}

@@ -215,7 +215,11 @@ fn readme_commands_succeed() {
         let blocks = text.split("```").skip(1).step_by(2);
         Vec::from_iter(blocks.filter_map(|block| block.strip_prefix(language)))
     };
-    let ([uses, daemon], [scenario]) = (&blocks("sh\n")[..], &blocks("toml\n")[..]) else {
+    let ([uses @ .., daemon], [program], [printed]) = (
+        &blocks("sh\n")[..],
+        &blocks("c\n")[..],
+        &blocks("text\n")[..],
+    ) else {
         panic!("README.md has other blocks");
     };
     let shell = Shell::new("readme");
@@ -223,16 +227,16 @@ fn readme_commands_succeed() {
         .expect("the directory is writable");
     fs::create_dir_all(shell.path("target/debug")).expect("the directory is writable");
     symlink(executable(), shell.path("target/debug/quorate")).expect("the directory is writable");
-    shell.write("restart.toml", scenario);
+    shell.write("votes.c", program);
+    let uses = uses.concat();
     let bug = daemon
         .replace("cc ", "cc -DBUG ")
         .replace("state\n", "state || echo failed with $?\n");
     let output = without_corosync(&shell, &format!("cargo() {{ :; }}\n{uses}{daemon}{bug}"));
     let mut rest = output.as_str();
     for part in [
-        "QUORATE: 3 of 3 votes",
-        "NOT QUORATE: 1 of 3 votes",
-        "QUORATE: 3 of 3 votes",
+        printed,
+        printed,
         "has the job",
         "service started\nconnected\nservice stopped\nservice started\n",
         "failed with 123",

@@ -1,35 +1,53 @@
-//! The commands of the guide "Debug a find", and the output that it shows.
+//! The commands of the tutorial and of the guide "Debug a find", and the output that they show.
 
 use quorate_testkit::{Requirements, Shell, Suite, add_tests, source_root};
 
 const GUIDE: &str = include_str!("../../../docs/guide/debug-a-find.md");
+const TUTORIAL: &str = include_str!("../../../docs/guide/tutorial.md");
 
 pub(super) fn run_all(suite: &mut Suite, needs: &Requirements) {
     add_tests!(
         suite,
         &needs.clone().programs(&["gdb", "gcov", "make", "patch"]),
-        [commands_print_what_guide_shows]
+        [
+            commands_print_what_guide_shows,
+            commands_print_what_tutorial_shows
+        ]
     );
 }
 
 fn commands_print_what_guide_shows() {
+    follow(GUIDE, "examples/replicated");
+}
+
+fn commands_print_what_tutorial_shows() {
+    follow(TUTORIAL, "examples/quorumd");
+}
+
+/// Runs the commands of a page in a copy of an example.
+fn follow(page: &str, example: &str) {
     let (shell, root) = (Shell::new("guide"), source_root());
     shell.expect(
-        &format!(
-            "mkdir examples; cp -r {root:?}/examples/replicated examples; ln -s {root:?}/tests ."
-        ),
+        &format!("mkdir examples; cp -r {root:?}/{example} examples; ln -s {root:?}/tests ."),
         0,
         &[],
     );
-    let typed = GUIDE.lines().filter_map(|line| line.strip_prefix("(gdb) "));
+    let typed = page.lines().filter_map(|line| line.strip_prefix("(gdb) "));
     shell.write(
         "typed",
         String::from_iter(typed.flat_map(|line| [line, "\n"])),
     );
     let (mut printed, mut compared) = (String::new(), 0);
-    for block in GUIDE.split("```").skip(1).step_by(2) {
+    for block in page.split("```").skip(1).step_by(2) {
         let (language, lines) = block.split_once('\n').expect("a block has lines");
-        for line in lines.lines().filter(|line| !line.starts_with("(gdb) ")) {
+        if language == "toml" {
+            shell.write(&format!("{example}/lost.toml"), lines);
+            continue;
+        }
+        for line in lines
+            .lines()
+            .filter(|line| *line != "..." && !line.starts_with("(gdb) "))
+        {
             if language == "sh" {
                 let status = if line.ends_with("# exits with 123") {
                     123
@@ -37,7 +55,7 @@ fn commands_print_what_guide_shows() {
                     0
                 };
                 printed = shell.expect(
-                    &format!("exec < typed; unset MAKEFLAGS; cd examples/replicated; {line}"),
+                    &format!("exec < typed; unset MAKEFLAGS; cd {example}; {line}"),
                     status,
                     &[],
                 );

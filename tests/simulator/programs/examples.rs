@@ -401,12 +401,13 @@ fn novell_guide_fails_over_only_with_two_node() {
     let scratch = Scratch::new("novell");
     let path = |name: &str| scratch.path().join(name);
     symlink(source_root().join("examples"), path("examples")).expect("a link");
-    fs::create_dir_all(path("target/debug")).expect("a directory");
-    symlink(executable(), path("target/debug/quorate")).expect("a link");
+    fs::create_dir_all(path("bin")).expect("a directory");
+    symlink(executable(), path("bin/quorate")).expect("a link");
     let workers = |scenario: &str| {
         fs::write(path("failover.toml"), scenario).expect("it can be written");
         let mut shell = Command::new("sh");
-        shell.args(["-ec", between("\n    cargo build\n", "\n\n")]);
+        shell.args(["-ec", between("run it on both nodes:\n\n", "\n\n")]);
+        shell.env("PATH", format!("{}:/usr/bin:/bin", path("bin").display()));
         let output = shell
             .current_dir(scratch.path())
             .output()

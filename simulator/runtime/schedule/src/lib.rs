@@ -1,4 +1,5 @@
-//! Decides which program of a test cluster continues, and when virtual time advances. It knows no cluster.
+//! Decides which program of a test cluster continues, and when virtual time advances.
+//! It does not depend on the model of corosync, but it knows the nodes: each has a date, a disk and a delay for its events.
 //!
 //! Internal to Quorate, except [`Pace`]: any release may change the rest.
 //!
