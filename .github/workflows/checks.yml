@@ -27,6 +27,7 @@ jobs:
       - uses: actions/checkout@v5
       - run: git config --system --add safe.directory '*' # the checkout is another user's
       - run: rustup component add clippy rustfmt
+      - run: echo core > /proc/sys/kernel/core_pattern # a test opens a core dump
       - run: .ci/run
 
   glibc:

@@ -87,8 +87,8 @@ fn printed_find_keeps_arguments() {
         ("all", r#"$'\\\n"\xe2\x80\xa8\r\n\xc2\x85\e'"#),
     ] {
         let script = format!(
-            "! quorate search --node {node} -- sh -c 'printf %s \"$0\" > got; false' {word} > found.toml
-             rm got; ! quorate run --scenario found.toml
+            "quorate search --node {node} -- sh -c 'printf %s \"$0\" > got; false' {word} > found.toml && exit 1
+             rm got; quorate run --scenario found.toml && exit 1
              printf %s {word} | cmp - got"
         );
         shell.expect(&script, 0, &[]);

@@ -115,8 +115,9 @@ fn option_and_key_replace_installed_libraries() {
 }
 
 fn find_keeps_libraries() {
-    let script = "! quorate search --libraries quorate -o found.toml -- sh -c './wrap; false' >&2
-        ! quorate run --scenario found.toml --log log >&2
+    let script =
+        "quorate search --libraries quorate -o found.toml -- sh -c './wrap; false' >&2 && exit 1
+        quorate run --scenario found.toml --log log >&2 && exit 1
         ./vendor log";
     assert_eq!(printed(&shell().run(script)), "quorate\n");
 }
@@ -178,7 +179,7 @@ fn demo_prints_expected_output() {
 }
 
 fn missing_libraries_are_supplied() {
-    let script = "! ./wrap
+    let script = "./wrap && exit 1
         quorate run --log log -- ./wrap; ./vendor log
         quorate search --runs 0 -- ./wrap
         quorate serve --detach --owner $$ --name missing-$$ >&2

@@ -3,7 +3,7 @@
 use std::fs;
 
 use quorate_scenario::Scenario;
-use quorate_testkit::{Requirements, Shell, Suite, add_tests, source_root};
+use quorate_testkit::{Outcome, Requirements, Shell, Suite, add_tests, source_root};
 
 pub(super) fn run_all(suite: &mut Suite, needs: &Requirements) {
     add_tests!(
@@ -91,7 +91,7 @@ fn summary_fits_and_leaves_out_checks() {
     );
 }
 
-fn crash_names_core_file() {
+fn crash_names_core_file() -> Outcome {
     let shell = Shell::new("core");
     shell.write(
         "crash.c",
@@ -99,23 +99,26 @@ fn crash_names_core_file() {
     );
     let script = "cc -g crash.c; ulimit -c $(ulimit -H -c); echo limit $(ulimit -c); quorate run -q -- ./a.out";
     let text = shell.expect(script, 139, &["core file"]);
-    // Other machines pass it to a program.
     let is_here =
         fs::read_to_string("/proc/sys/kernel/core_pattern").is_ok_and(|it| it.starts_with("core"));
-    if is_here && text.contains("limit unlimited") {
-        let (_, file) = text.split_once("its core file is ").expect(&text);
-        shell.expect(
-            &format!("gdb -nx -batch -ex bt a.out {file}"),
-            0,
-            &["in faulty"],
-        );
-        // The first run's file now looks like that of a crash at the same time.
-        shell.expect(
-            "ulimit -c 0; quorate run -q -- sh -c 'touch core*; exec ./a.out'",
-            139,
-            &["ulimit -c unlimited"],
+    if !(is_here && text.contains("limit unlimited")) {
+        return Outcome::Skipped(
+            "requires kernel.core_pattern=core and an unlimited size of core dumps".to_owned(),
         );
     }
+    let (_, file) = text.split_once("its core file is ").expect(&text);
+    shell.expect(
+        &format!("gdb -nx -batch -ex bt a.out {file}"),
+        0,
+        &["in faulty"],
+    );
+    // The first run's file now looks like that of a crash at the same time.
+    shell.expect(
+        "ulimit -c 0; quorate run -q -- sh -c 'touch core*; exec ./a.out'",
+        139,
+        &["ulimit -c unlimited"],
+    );
+    Outcome::Passed
 }
 
 fn short_help_has_options_of_guides() {

@@ -38,6 +38,13 @@ impl Shell {
     /// Runs a script with `bash -e`.
     #[must_use]
     pub fn run(&self, script: &str) -> Output {
+        let is_unchecked = script
+            .split(['\n', ';'])
+            .any(|command| command.trim_start().starts_with("! "));
+        assert!(
+            !is_unchecked,
+            "bash -e ignores the status of '! COMMAND'; write 'COMMAND && exit 1':\n{script}"
+        );
         let here = Path::new(executable()).parent().unwrap_or(Path::new("."));
         let path = std::env::var("PATH").unwrap_or_default();
         let mut command = Command::new("bash");
