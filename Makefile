@@ -207,6 +207,7 @@ install-dropin: ## install only the results of make dropin, with their headers a
 	$(INSTALL) -m 644 include/ncssdk.h $(DESTDIR)$(INCLUDEDIR)
 	@$(call pages,$(DESTDIR)$(MANDIR),$(filter-out $(COMMAND_PAGES),$(wildcard man/*.?)))
 	$(call install_pkgconfig,$(filter-out quorate.pc,$(PKGCONFIG)))
+	@$(if $(DESTDIR),,packaging/check-precedence.sh $(LIBDIR) $(foreach library,$(DROPIN),$(call soname,$(library))))
 
 install-command: ## install only the command and libquorate; corosync's libraries stay in use
 	@$(call require,$(QUORATE) $(PRELOAD) $(CONTROL))

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use quorate_testkit::compile::make;
-use quorate_testkit::{Requirements, Scratch, Suite, add_tests, source_root};
+use quorate_testkit::{Requirements, Scratch, Shell, Suite, add_tests, source_root};
 
 use crate::{
     LIBCFG, LIBCMAP, LIBCOROSYNC_COMMON, LIBCPG, LIBNCSSDK, LIBQUORATE, LIBQUORUM, LIBVOTEQUORUM,
@@ -29,6 +29,31 @@ pub(crate) fn run(suite: &mut Suite) {
             tarball_works_where_it_is_unpacked
         ]
     );
+    add_tests!(
+        suite,
+        &needs.user_namespaces().header("corosync/votequorum.h"),
+        [shadowed_libraries_get_warning_with_working_advice]
+    );
+}
+
+/// The order of the directories is that of Debian for arm64.
+fn shadowed_libraries_get_warning_with_working_advice() {
+    let shell = Shell::new("precedence");
+    let install = format!(
+        "env -u MAKEFLAGS make -s -C {:?} install-dropin PREFIX=$PWD/local",
+        source_root()
+    );
+    let script = format!(
+        "cp -r /etc/ld.so.conf.d conf; echo $PWD/local/lib > conf/zz.conf; mount --bind conf /etc/ld.so.conf.d
+        {install} 2> first; eval \"$(sed -n 's/ && ldconfig$//p' first)\"; {install} 2> second"
+    );
+    shell.write("script", script);
+    shell.expect(
+        "unshare --map-root-user --mount sh -e script; cat first",
+        0,
+        &["programs will still load"],
+    );
+    assert_eq!(shell.read("second"), "");
 }
 
 const INSTALLED: [&str; 55] = [
