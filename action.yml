@@ -52,6 +52,8 @@ runs:
         sha256sum --check "$name.sha256"
         mkdir -p quorate
         tar --extract --strip-components=1 --directory=quorate --file="$name"
+        # The dynamic linker does not search this directory, so tests that link these libraries need a run path.
+        sed -i 's/^Libs: -L${libdir}/& -Wl,--enable-new-dtags,-rpath,${libdir}/' quorate/lib/pkgconfig/*.pc
         echo "$RUNNER_TEMP/quorate/bin" >> "$GITHUB_PATH"
         echo "PKG_CONFIG_PATH=$RUNNER_TEMP/quorate/lib/pkgconfig:$PKG_CONFIG_PATH" >> "$GITHUB_ENV"
     - name: Run the scenario

@@ -130,6 +130,7 @@ fn pipelines_fail_only_with_broken_daemon() {
     std::os::unix::fs::symlink(&latest, releases.join("download").join(TAG))
         .expect("the directory is writable");
     make("dist", &[format!("DIST={}", latest.display())]);
+    assert_c_test_runs_after_action(server.path());
     let download = file("replaces `cargo install`");
     let pipelines = [github("cluster.yml"), gitlab(), jenkins()].map(|script| {
         assert!(script.contains(INSTALL), "{script}");
@@ -146,6 +147,21 @@ fn pipelines_fail_only_with_broken_daemon() {
         assert!(report.contains("<failure"), "{output}\n{report}");
         assert!(report.contains("last words"), "{report}");
     }
+}
+
+fn assert_c_test_runs_after_action(server: &Path) {
+    let guide = include_str!("../../docs/guide/tests-in-code.md");
+    let test = guide
+        .split("```")
+        .find_map(|block| block.strip_prefix("c\n"))
+        .expect("the guide has a test in C");
+    let script = format!(
+        "export RUNNER_TEMP=$PWD GITHUB_PATH=$PWD/path GITHUB_ENV=$PWD/env\n{}export $(cat env) PATH=$(cat path):$PATH
+        cc my_daemon.c $(pkg-config --cflags --libs quorate libvotequorum) -o test; ./test",
+        action_step(0, &Yaml::Null)
+    );
+    let (status, output, _) = run_pipeline(&script, server, test);
+    assert_eq!(status, Some(0), "{output}");
 }
 
 /// Returns the exit status, the output and the JUnit report.
