@@ -298,11 +298,14 @@ $(VENV): python/requirements.txt
 $(OLDEST_PYTEST): | $(VENV)
 	$(VENV)/bin/pip install --quiet --disable-pip-version-check --no-warn-conflicts --target $@ $(subst -,==,$(@F))
 
+# A source archive has no .git.
+LIST_FILES := $(if $(wildcard .git),git ls-files,find * .ci -name target -prune -o -path build -prune -o -path vendor -prune -o -type f -print)
+
 # Every shell script, except those with findings from before this check.
 UNCHECKED_SCRIPTS := .ci/arch .ci/glibc .ci/msrv fuzz/run.sh tests/deps.sh
-SCRIPTS = $(filter-out $(UNCHECKED_SCRIPTS),$(shell git ls-files | xargs awk '/^.!.*[\/ ](ba)?sh( |$$)/ { print FILENAME } { nextfile }'))
+SCRIPTS = $(filter-out $(UNCHECKED_SCRIPTS),$(shell $(LIST_FILES) | xargs awk '/^.!.*[\/ ](ba)?sh( |$$)/ { print FILENAME } { nextfile }'))
 
-PYTHON_FILES = $(shell git ls-files '*.py' ':!tests/released')
+PYTHON_FILES = $(filter-out tests/released/%,$(filter %.py,$(shell $(LIST_FILES))))
 
 # With --examples, cargo doc gives the dependencies the features with which clippy has checked them.
 lint: cargo-deny $(VENV) ## check format, lints, documentation, and the dependencies' licenses and sources
