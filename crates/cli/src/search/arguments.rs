@@ -32,10 +32,10 @@ pub(crate) struct Arguments {
     programs: ProgramArguments,
     #[command(flatten)]
     properties: PropertyArguments,
-    /// The maximum number of runs [default: 1000; with --duration, no limit]
+    /// The maximum number of runs [default: 1000; with --retry, 100; with --duration, no limit]
     #[arg(long, value_name = "N", help_heading = "Histories")]
     pub(super) runs: Option<u64>,
-    /// Check a fix: add no steps, but run --scenario again with up to --runs other seeds and timings
+    /// Check a fix: run only the steps of --scenario, with other seeds and timings
     #[arg(long, requires = "scenario", conflicts_with_all = ["finds", "duration", "shard", "steps", "operations", "faults", "check"], help_heading = "Histories")]
     pub(super) retry: bool,
     /// Search for this much real time, as in 8h
@@ -61,7 +61,7 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "N", default_value_t = 12,
           value_parser = clap::value_parser!(u16).range(1..=1000), help_heading = "Histories", hide_short_help = true)]
     steps: u16,
-    /// The operations in a history, as in 'default,lose_writes' or 'all,-pause'; --help lists them
+    /// The operations in a history, as in 'all,-pause'; --help lists them
     #[arg(
         long,
         value_name = "KIND",
@@ -109,14 +109,6 @@ pub(crate) struct Arguments {
 }
 
 const HELP: &str = "\
-Examples:
-  quorate search --config corosync.conf --output found.toml -- ./my_program
-  quorate run --scenario found.toml
-  # After you have fixed the bug:
-  quorate search --retry --scenario found.toml
-  quorate search --node all --invariant ./one-leader.sh --eventually ./same-state.sh -- ./my_daemon
-  quorate search --scenario service.toml --duration 8h --finds finds --confirm
-
 With --scenario, the random steps follow the scenario's own steps, and the scenario's expectations apply
 to every run. Your program runs in virtual time, with empty standard input. After the last step it
 receives SIGTERM, and must either die of that signal or exit with 0.
@@ -132,6 +124,7 @@ Operations:
   lose_writes, disk_error, clock_step         a power cut loses unsynced data; ENOSPC and EIO; the date jumps
   set_votes, set_expected                     an administrator changes votes; if you name these, two quorate partitions are no failure
   reload, qdevice                             a node is added; corosync-qnetd or a node's quorum device fails
+  fault                                       a busy daemon refuses a call or answers late; a default with --faults
   default, all                                the default operations, or all that are possible
   -KIND                                       leaves an operation out, as in 'all,-pause'
 
@@ -144,7 +137,15 @@ Exit status:
    64  an argument is invalid, or a program or property cannot be executed
   123  a run failed, or a stored find still fails
   125  Quorate itself failed, cannot write an output, or lacks memory, descriptors or disk space
-  130  Ctrl-C ended the search before a run failed; the summary and the reports were written";
+  130  Ctrl-C ended the search before a run failed; the summary and the reports were written
+
+Examples:
+  quorate search --config corosync.conf --output found.toml -- ./my_program
+  quorate run --scenario found.toml
+  # After you have fixed the bug:
+  quorate search --retry --scenario found.toml
+  quorate search --node all --invariant ./one-leader.sh --eventually ./same-state.sh -- ./my_daemon
+  quorate search --scenario service.toml --duration 8h --finds finds --confirm";
 
 /// After `--duration`, a search may spend a tenth more on its finds, within these bounds.
 const LEAST_OVERTIME: Duration = Duration::from_secs(10);
