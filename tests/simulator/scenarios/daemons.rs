@@ -74,7 +74,8 @@ fn notifyd_reports_events() {
     let text = play_twice(Library::BOTH, "", steps, &program, |_, text| {
         let about = |part: &'static str| {
             let lines = text.lines().filter(move |line| line.contains(part));
-            lines.map(|line| format!("{line}\n"))
+            let printed = lines.filter(|line| !line.contains(" syslog: "));
+            printed.map(|line| format!("{line}\n"))
         };
         about(" ip:").chain(about(" quor")).collect()
     });

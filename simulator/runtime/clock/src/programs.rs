@@ -29,7 +29,7 @@ pub const SANITIZER_LOG: &core::ffi::CStr = c"QUORATE_SANITIZER_LOG";
 pub const BACKTRACE: &core::ffi::CStr = c"QUORATE_BACKTRACE";
 
 /// The datagram socket in a node's directory that stands for `/dev/log`. A private node has a real `/dev/log` instead.
-pub const SYSLOG: &str = "dev-log";
+pub const SYSLOG: &str = ".syslog";
 
 /// The variable of a program that may be debugged. It names a socket in the node's directory. Each new process connects
 /// to that, and continues when the connection ends.
