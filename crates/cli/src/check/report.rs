@@ -142,6 +142,8 @@ impl Report {
             Procedure::Stop => "stop the whole cluster",
         };
         self.title(&format!("What to do: {what}"));
+        let (precautions, rest) = edit.precautions_and_rest();
+        self.statements(&precautions);
         for (number, step) in (1..).zip(&edit.steps) {
             let mut mark = format!("{number}.");
             for line in step.lines() {
@@ -149,7 +151,7 @@ impl Report {
                 mark = " ".repeat(mark.len());
             }
         }
-        self.statements(&edit.summary);
+        self.statements(&rest);
     }
 
     /// The verdict, and the errors.

@@ -166,6 +166,13 @@ impl EditVerdict {
         )
     }
 
+    /// Divides [`Self::summary`] into the warnings to read before the first step, and the rest.
+    #[must_use]
+    pub fn precautions_and_rest(&self) -> (Vec<Statement>, Vec<Statement>) {
+        let statements = self.summary.iter().cloned();
+        statements.partition(|statement| [FENCING, NAMES].contains(&statement.text.as_str()))
+    }
+
     fn say(&mut self, sign: Sign, text: impl AsRef<str>) {
         let text = escape(text.as_ref()).to_string();
         self.summary.push(Statement { sign, text });
