@@ -30,9 +30,9 @@ pub(crate) fn run() {
 
     let text = [
         "| operation | libncssdk | libcpg | ratio |\n|---|---|---|---|\n",
-        &alone.row("lock + unlock, beside two messages"),
-        &crowded.row("lock + unlock with 10,000 locks held, beside two messages"),
-        &contended.row("handover to a waiting node, beside one message"),
+        &alone.row("lock + unlock, compared with two messages"),
+        &crowded.row("lock + unlock with 10,000 locks held, compared with two messages"),
+        &contended.row("handover to a waiting node, compared with one message"),
         "\n| from the quorum result to the epoch callback | median | middle half |\n|---|---|---|\n",
         &delay_row("a node leaves", &leaves),
         &delay_row("a node joins", &joins),
