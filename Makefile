@@ -258,7 +258,8 @@ notices: ## generate THIRD-PARTY-NOTICES, the licenses of the crates in the comm
 
 # Without checking build dependencies: Rust need not be installed as a package.
 deb: ## build Debian packages in build/deb
-	$(if $(filter 0,$(shell id -u)),,fakeroot) debian/rules binary
+	mkdir -p build/deb
+	PACKAGE_DIR=build/deb $(if $(filter 0,$(shell id -u)),,fakeroot) debian/rules binary
 
 # The directories of Fedora, RHEL and SLES, on any machine.
 rpm: ## build RPM packages in build/rpm from the results of make; requires rpmbuild
