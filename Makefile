@@ -414,21 +414,48 @@ $(RELEASED_NCSSDK): | $(LAST_RELEASE)/Makefile
 check-ncs-upgrade: dropin $(RELEASED_NCSSDK) ## upgrade and downgrade a running group of libncssdk; requires root and git's history
 	QUORATE_RELEASED_NCSSDK=$(RELEASED_NCSSDK) $(CARGO) test --workspace --test ncssdk -- upgrade/
 
-check-long: ## run the long forms of all tests, check-instrumented, msrv, check-old-kernel, and other releases of corosync
-	QUORATE_LONG=1 $(MAKE) check
-	$(MAKE) check-instrumented msrv check-old-kernel
-	$(MAKE) check-outside
-	$(MAKE) check-ncs-search
-	$(MAKE) check-ncs-real
-	$(MAKE) check-ncs-upgrade
-	QUORATE_NCS_MODEL=full $(CARGO) test --release -p quorate-ncs --test model -- --nocapture
-	QUORATE_NCS_HISTORIES=100000 $(CARGO) test --release -p quorate-ncs --test histories -- --nocapture
+# Each part is a target check-PART, and a job of .github/workflows/long.yml.
+LONG_PARTS := long-crates long-suites long-both long-timed long-edits long-replicated long-pacemaker long-races long-random \
+	instrumented toolchain outside old-kernel other-releases ncs-model ncs-search ncs-real ncs-upgrade
+.PHONY: $(LONG_PARTS:%=check-%) long-parts
+
+check-long: deps ## run all long checks, one part after another
+	for part in $(LONG_PARTS); do $(MAKE) check-$$part || exit; done
+
+long-parts: ## list the parts of check-long; make check-PART runs one
+	@printf '%s\n' $(LONG_PARTS)
+
+check-long-crates:
+	QUORATE_LONG=1 $(CARGO) test
+
+# The longest groups of tests are parts of their own, and check-long-suites runs all others.
+LONG_GROUPS := both timed edits replicated pacemaker races
+TESTS_both := conformance/both/
+TESTS_timed := conformance/timed/
+TESTS_edits := _edits/
+TESTS_replicated := programs/replicated/
+TESTS_pacemaker := programs/pacemaker/
+TESTS_races := races/
+TESTS_suites := $(foreach group,$(LONG_GROUPS),$(TESTS_$(group):%=--skip %))
+
+$(LONG_GROUPS:%=check-long-%) check-long-suites: check-long-%: test-programs
+	QUORATE_LONG=1 QUORATE_UNDER_TEST=$(abspath $(QUORATE)) tests/check.sh $(TESTS_$*)
+
+check-long-random: test-programs
 	QUORATE_VQSIM_SEED=$$(date +%s)000000 QUORATE_VQSIM_STEPS=10000 $(CARGO) test --release --test sim -- vqsim/engine --nocapture
 	QUORATE_CONFIGURATIONS=20 $(CARGO) test --release -p quorate-conf --test verdicts -- random --nocapture
 	QUORATE_SIMULATION_SEED=$$(date +%s) QUORATE_SIMULATION_HISTORIES=200 $(CARGO) test --release --test sim -- histories/random
 	QUORATE_SOAK_SECONDS=60 $(CARGO) test --test host_programs -- soak
 	QUORATE_SOAK_SECONDS=60 $(CARGO) test --package quorate-cli --test sim -- soak
 	QUORATE_CPG_MESSAGES=10000000 $(CARGO) test --test cpg -- threads
+
+check-ncs-model:
+	QUORATE_NCS_MODEL=full $(CARGO) test --release -p quorate-ncs --test model -- --nocapture
+	QUORATE_NCS_HISTORIES=100000 $(CARGO) test --release -p quorate-ncs --test histories -- --nocapture
+
+check-toolchain: msrv
+
+check-other-releases: test-programs
 	tests/dropin/other_releases.sh trixie sid
 
 FUZZ_SECONDS ?= 600

@@ -10,7 +10,21 @@ permissions:
   contents: read
 
 jobs:
+  parts:
+    runs-on: ubuntu-latest
+    outputs:
+      names: ${{ steps.list.outputs.names }}
+    steps:
+      - uses: actions/checkout@v5
+      - id: list
+        run: echo "names=$(make --silent long-parts | jq --compact-output --null-input --raw-input '[inputs]')" >> "$GITHUB_OUTPUT"
+
   long:
+    needs: parts
+    strategy:
+      fail-fast: false
+      matrix:
+        part: ${{ fromJSON(needs.parts.outputs.names) }}
     runs-on: ubuntu-latest
     container:
       image: rust:1-trixie
@@ -26,4 +40,5 @@ jobs:
       - run: git config --system --add safe.directory '*' # the checkout is another user's
       - run: rustup toolchain install nightly --profile minimal --component miri,rust-src
       - run: echo core > /proc/sys/kernel/core_pattern # a test opens a core dump
-      - run: make check-long
+      - run: make deps
+      - run: make check-${{ matrix.part }}
