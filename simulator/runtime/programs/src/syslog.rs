@@ -5,6 +5,7 @@ use std::io;
 use std::os::fd::{AsFd as _, AsRawFd as _};
 use std::os::unix::net::UnixDatagram;
 use std::path::Path;
+use std::time::Duration;
 
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use quorate_scenario::NodeId;
@@ -19,7 +20,9 @@ pub(crate) struct Syslog {
     /// The messages that have not been taken, without their priorities and dates.
     pub(crate) messages: Vec<String>,
     /// The last message, taken or not.
-    pub(crate) last: String,
+    last: String,
+    /// The virtual time at which messages were last taken.
+    pub(crate) taken_at: Duration,
 }
 
 impl Syslog {
@@ -32,6 +35,7 @@ impl Syslog {
             socket,
             messages: Vec::new(),
             last: String::new(),
+            taken_at: Duration::ZERO,
         })
     }
 
@@ -42,6 +46,16 @@ impl Syslog {
             .map(|it| PollFd::new(it.socket.as_fd(), PollFlags::POLLIN));
         if poll(&mut Vec::from_iter(sockets), PollTimeout::ZERO) != Ok(0) {
             all.values_mut().for_each(Self::receive);
+        }
+    }
+
+    /// The last words of a program that has ended at this time. Its last line of output may be a mere greeting, so a message
+    /// from that very moment counts too.
+    pub(crate) fn last_words(&self, last_line: &str, ended_at: Duration) -> String {
+        if last_line.is_empty() || (self.taken_at >= ended_at && !last_line.contains(&self.last)) {
+            format!("{} {last_line}", self.last)
+        } else {
+            last_line.to_owned()
         }
     }
 

@@ -3,7 +3,7 @@ build daemon 'drop_lease()' 'drop_session()'
 exits 123 search --finds finds --runs 16 --steps 2 --operations restart,partition -- ./daemon
 test "$(count_finds)" = 2
 for file in scenario.toml output.txt timeline.html; do
-    has '#0 drop_lease at daemon.c:10' finds/daemon-drop-lease-*/$file
+    has '#0 drop_lease at daemon.c:11' finds/daemon-drop-lease-*/$file
     has '#1 main at daemon.c' finds/daemon-drop-session-*/$file
 done
 

@@ -2,6 +2,7 @@
 #include <corosync/quorum.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <syslog.h>
 #include <unistd.h>
 
 static int *volatile nowhere;

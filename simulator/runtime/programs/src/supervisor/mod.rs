@@ -439,12 +439,11 @@ impl<'a> Supervisor<'a> {
             let backtrace = Backtrace::take(&backtrace_file(driver, at));
             program.report = sanitizers::Report::find(&log, &output);
             let syslog = self.environments.syslogs.get(&program.spec.node);
-            let last_line = output
-                .trim_end()
-                .lines()
-                .last()
-                .or(syslog.map(|it| &*it.last));
-            program.last_line = last_line.unwrap_or_default().to_owned();
+            let last_line = output.trim_end().lines().last().unwrap_or_default();
+            program.last_line = match syslog {
+                Some(syslog) => syslog.last_words(last_line, ended.at),
+                None => last_line.to_owned(),
+            };
             let code = if failed { code } else { REPORTED };
             failed |= program.report.is_some();
             let at = program.reported_at.unwrap_or(ended.at);
@@ -530,6 +529,7 @@ impl<'a> Supervisor<'a> {
             let messages = std::mem::take(&mut syslog.messages);
             // The machine of corosync-qnetd has the id 0, and is no node of the log.
             if !messages.is_empty() && node != NodeId(0) {
+                syslog.taken_at = driver.now();
                 let lines = self
                     .output
                     .borrow()
