@@ -35,7 +35,7 @@ pub(crate) struct Arguments {
     /// The maximum number of runs [default: 1000; with --retry, 100; with --duration, no limit]
     #[arg(long, value_name = "N", help_heading = "Histories")]
     pub(super) runs: Option<u64>,
-    /// Check a fix: run only the steps of --scenario, with other seeds and timings
+    /// Check a fix: run --scenario again with other seeds and timings
     #[arg(long, requires = "scenario", conflicts_with_all = ["finds", "duration", "shard", "steps", "operations", "faults", "check"], help_heading = "Histories")]
     pub(super) retry: bool,
     /// Search for this much real time, as in 8h

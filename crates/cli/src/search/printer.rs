@@ -126,6 +126,9 @@ pub(super) fn standing(find: &Find) -> String {
             format!("no longer fails; {found_by}; {}", passed(*variants))
         }
         Standing::StillFails(_) => format!("still fails; {found_by}"),
+        Standing::FailsOtherwise(_) => {
+            "still fails, but with another failure, which has a find of its own".to_owned()
+        }
         Standing::Refreshed(_) => {
             "still fails, but with another seed or timing, which is now stored".to_owned()
         }

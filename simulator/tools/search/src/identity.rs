@@ -101,9 +101,13 @@ impl Identity {
 /// The message of a Python traceback. A bare `AssertionError` says nothing, so the statement that has failed stands for it.
 fn python_message(text: &str) -> Option<&str> {
     let (_, last_frame) = text.rsplit_once("\n  File \"")?;
-    match last_frame.trim_end().lines().last()? {
+    // The message begins with the first line that is not indented, and may have several lines.
+    let mut rests = last_frame
+        .match_indices('\n')
+        .map(|(at, _)| &last_frame[at + 1..]);
+    match rests.find(|rest| !rest.starts_with(' '))?.trim_end() {
         "AssertionError" => last_frame.lines().nth(1),
-        line => Some(line),
+        message => Some(message),
     }
 }
 

@@ -39,7 +39,8 @@ pub(crate) fn retry(
     variants: Option<usize>,
     is_wanted: impl Fn(&Failed) -> bool + Sync,
 ) -> Result<Retried, Stop> {
-    let own = cx.trial.run(history, &|| cx.options.is_out_of_time())?;
+    // Even after `--duration`, or else a short search would pass with a stored find that fails.
+    let own = cx.trial.run(history, &|| false)?;
     if let Some(failed) = own.failed {
         return Ok(Retried::Fails(Found {
             history: history.clone(),

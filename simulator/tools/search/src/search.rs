@@ -127,6 +127,9 @@ impl<'a> Search<'a> {
         match retry(cx, &history, variants, |_| true)? {
             Retried::Passes(passed) => self.passed = Some(passed),
             Retried::Fails(found) | Retried::VariantFails(found) => {
+                if let Some(error) = found.failed.usage_error() {
+                    return Err(Stop::Usage(error));
+                }
                 let found = self.found.insert(found);
                 cx.observer.notify(Event::Failed(found));
                 if cx.options.confirms {
@@ -155,6 +158,9 @@ impl<'a> Search<'a> {
             self.generator.learn(&outcome.coverage);
             return Ok(None);
         };
+        if let Some(error) = failed.usage_error() {
+            return Err(Stop::Usage(error));
+        }
         self.cx.observer.notify(Event::FailsWithoutSteps(&failed));
         Ok(Some(Found {
             history,

@@ -8,3 +8,10 @@ for property in --invariant --check; do
     lacks 'no longer fails'
     has 'lacks the property' report.xml
 done
+
+# The same command as another kind of property is examined at other moments.
+rm -r finds
+exits 123 search --finds finds --invariant 'test -e fixed' -- ./daemon
+touch fixed
+exits 0 search --finds finds --runs 0 --eventually 'test -e fixed' -- ./daemon
+has 'lacks the property'

@@ -7,3 +7,8 @@ for words in '--invariant ./typo -- ./daemon' '--eventually ./daemon.c -- ./daem
     has 'cannot be executed'
     test "$(count_finds)" = 0
 done
+
+# A command that is missing only after a violation must not hide that violation.
+lease=\$QUORATE_NODE_DIR/lease
+build daemon "system(\"touch $lease\")"
+exits 123 search --operations partition --invariant "test ! -e $lease || ./typo" -- ./daemon

@@ -1,7 +1,7 @@
 #!/bin/bash
 cat > property.py << 'END'
 import os
-assert not os.path.exists(os.environ["QUORATE_NODE_DIR"] + "/session"), "the session is lost"
+assert not os.path.exists(os.environ["QUORATE_NODE_DIR"] + "/session"), "the session\nis lost"
 assert not os.path.exists(os.environ["QUORATE_NODE_DIR"] + "/lease")
 END
 # shellcheck disable=SC2016 # the daemon's shell expands the variable

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_scenario::{Failure, Scenario};
+use quorate_scenario::{Failure, Property, Scenario};
 use serde::{Deserialize, Serialize};
 
 use crate::explore::Found;
@@ -52,17 +52,34 @@ impl Description {
 
     /// The property or check of the stored scenario that has failed, if the failure is one.
     pub(super) fn failed_command<'a>(&self, stored: &'a Scenario) -> Option<&'a str> {
-        let keys = stored.properties.lists().map(|(key, _)| key);
-        stored.commands().find(|command| {
-            let property = |key: &str| Failure::Property {
+        match self.failed_property(stored) {
+            Some((_, property)) => Some(&property.command),
+            None => stored
+                .commands()
+                .find(|command| self.failure.contains(&format!("{command}: it "))),
+        }
+    }
+
+    /// The property of the stored scenario that has failed, with its key.
+    pub(super) fn failed_property<'a>(
+        &self,
+        stored: &'a Scenario,
+    ) -> Option<(&'a str, &'a Property)> {
+        let lists = stored.properties.lists().into_iter();
+        let mut properties =
+            lists.flat_map(|(key, list)| list.iter().map(move |property| (key, property)));
+        properties.find(|&(key, property)| {
+            let failure = Failure::Property {
                 key: key.to_owned(),
-                command: (*command).to_owned(),
+                command: property.command.clone(),
             };
-            self.failure.contains(&format!("{command}: it "))
-                || keys
-                    .iter()
-                    .any(|key| property(key).to_string() == self.failure)
+            failure.to_string() == self.failure
         })
+    }
+
+    /// Whether a run is known to show another failure. Release 0.1.0 described failures too coarsely to tell.
+    pub(super) fn excludes(&self, failed: &Failed) -> bool {
+        self.release != "quorate 0.1.0" && !self.describes(failed)
     }
 
     /// Whether a run shows this failure. The program's path and its line numbers may have changed since.

@@ -34,6 +34,8 @@ pub enum Standing {
     NoLongerFails(usize),
     /// The stored find has failed again.
     StillFails(Failed),
+    /// The stored find has run into another failure, which gets a find of its own.
+    FailsOtherwise(Failed),
     /// The stored find has passed, but a variant has failed and has taken its place.
     Refreshed(Failed),
     /// This search has made or shrunk the find.
@@ -60,9 +62,10 @@ impl Find {
     #[must_use]
     pub fn failed(&self) -> Option<&Failed> {
         match &self.standing {
-            Standing::StillFails(failed) | Standing::Refreshed(failed) | Standing::New(failed) => {
-                Some(failed)
-            }
+            Standing::StillFails(failed)
+            | Standing::FailsOtherwise(failed)
+            | Standing::Refreshed(failed)
+            | Standing::New(failed) => Some(failed),
             Standing::Untried | Standing::NotExamined(_) | Standing::NoLongerFails(_) => None,
         }
     }
@@ -83,15 +86,24 @@ impl Find {
     pub(super) fn history(&self, generator: &Generator) -> Result<History, String> {
         let (stored, text) =
             Scenario::load_with_text(&self.scenario()).map_err(|error| error.to_string())?;
-        match self.description.failed_command(&stored) {
-            Some(command) if !generator.has_command(command) => {
-                Err(format!("this search lacks the property '{command}'"))
+        if let Some(command) = self.description.failed_command(&stored) {
+            let is_present = match self.description.failed_property(&stored) {
+                Some((key, property)) => generator.has_property(&stored, key, property),
+                None => generator.has_command(command),
+            };
+            if !is_present {
+                return Err(format!(
+                    "this search lacks the property '{command}' in the form that failed"
+                ));
             }
-            _ => generator.adopt(&stored, &text),
         }
+        generator.adopt(&stored, &text)
     }
 
     pub(super) fn identity(&self) -> Option<Identity> {
+        if let Standing::FailsOtherwise(_) = self.standing {
+            return None;
+        }
         let failed = self.failed()?;
         Some(Identity {
             failure: failed.first().clone(),

@@ -194,7 +194,7 @@ fn explaining<'a>(
     Identity::of(found).explained_by(finds.filter_map(|find| Some((find.identity()?, find))))
 }
 
-/// Sets the standing of a stored find, and returns its failure. Variants that fail in another way are added to `others`.
+/// Sets the standing of a stored find, and returns its failure. Runs that fail in another way are added to `others`.
 fn try_find(
     cx: Context<'_>,
     generator: &Generator,
@@ -208,12 +208,33 @@ fn try_find(
             return Ok(None);
         }
     };
-    match retry(cx, &history, None, |failed| {
+    let retried = retry(cx, &history, None, |failed| {
         find.description.describes(failed)
-    })? {
+    });
+    if let Err(Stop::Cancelled) = retried {
+        let reason = "it passed with its own seed, but --duration left no time for the other seeds";
+        find.standing = Standing::NotExamined(reason.to_owned());
+        return Ok(None);
+    }
+    match retried? {
         Retried::Passes(passed) => {
-            find.standing = Standing::NoLongerFails(passed.variants);
+            let command = find.description.failed_command(history.base_scenario());
+            let skipped = command.and_then(|command| {
+                passed
+                    .skipped
+                    .into_iter()
+                    .find(|what| what.contains(command))
+            });
+            find.standing = skipped.map_or(
+                Standing::NoLongerFails(passed.variants),
+                Standing::NotExamined,
+            );
             others.extend(passed.others);
+            Ok(None)
+        }
+        Retried::Fails(found) if find.description.excludes(&found.failed) => {
+            find.standing = Standing::FailsOtherwise(found.failed.clone());
+            others.push(found);
             Ok(None)
         }
         Retried::Fails(found) => {
@@ -223,6 +244,7 @@ fn try_find(
         Retried::VariantFails(found) => {
             find.standing = Standing::Refreshed(found.failed.clone());
             if find.is_shrunk() {
+                find.description.real = None;
                 find_text::RELEASE.clone_into(&mut find.description.release);
                 find.description
                     .crash_site

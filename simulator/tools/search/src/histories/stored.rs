@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use quorate_scenario::{NodeId, Scenario, Step};
+use quorate_scenario::{NodeId, Property, PropertyNodes, Scenario, Step};
 use toml::{Table, Value};
 
 use super::base::BaseScenario;
@@ -31,6 +31,11 @@ const PRESENT_KEYS: [&str; 12] = [
 ];
 
 impl History {
+    /// The scenario without the random steps.
+    pub(crate) fn base_scenario(&self) -> &Scenario {
+        self.base.scenario()
+    }
+
     /// A scenario that gets no further steps.
     pub(super) fn complete(table: &Table) -> Result<Self, String> {
         let mut base = parse(table)?;
@@ -52,6 +57,20 @@ impl Generator {
             .commands()
             .chain(check)
             .any(|own| own == command)
+    }
+
+    /// Whether this search examines a property of a stored scenario at the same moments and on the same nodes.
+    pub(crate) fn has_property(&self, stored: &Scenario, key: &str, property: &Property) -> bool {
+        let present = self.scenario();
+        if key == "progress" && stored.progress_while_stopped && !present.progress_while_stopped {
+            return false;
+        }
+        let covers = |own: &Property| {
+            own.command == property.command
+                && (own.nodes == property.nodes || own.nodes == PropertyNodes::All)
+        };
+        let mut lists = present.properties.lists().into_iter();
+        lists.any(|(own_key, list)| own_key == key && list.iter().any(covers))
     }
 
     /// The stored scenario with this text, on the present programs and properties. The error says why it cannot run on them.

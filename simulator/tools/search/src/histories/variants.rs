@@ -11,9 +11,6 @@ use toml::{Table, Value};
 use super::history::{History, STOPPING};
 use crate::base_scenario::tables;
 
-/// Keys whose outcome may depend on the exact times of the steps before them, which therefore stay.
-const TIMED_KEYS: [&str; 3] = ["at", "expect", "within"];
-
 /// The largest shifts of a step's time, of which each step draws one.
 const SHIFTS: [Duration; 3] = [
     Duration::from_millis(2),
@@ -38,15 +35,19 @@ impl History {
             let steps = tables(&mut table, "step")
                 .rev()
                 .zip(scenario.steps.iter().rev());
-            for (keys, step) in
-                steps.take_while(|(keys, _)| !TIMED_KEYS.iter().any(|key| keys.contains_key(*key)))
-            {
+            for (keys, step) in steps.take_while(|(keys, _)| !is_timed(keys)) {
                 let shifted = toml::from_str::<Table>(&nearby(&step.when, &mut rng).to_string());
                 keys.extend(shifted.unwrap_or_default());
             }
         }
         Self::complete(&table).expect("another seed and other waits keep a scenario valid")
     }
+}
+
+/// Whether a step's outcome may depend on its exact time and on those of the steps before it, which therefore stay.
+fn is_timed(step: &Table) -> bool {
+    let has = |key| step.contains_key(key);
+    has("at") || has("expect") || has("within") || (has("check") && has("after"))
 }
 
 fn nearby(when: &When, rng: &mut Rng) -> When {

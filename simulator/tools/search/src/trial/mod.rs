@@ -120,7 +120,9 @@ impl Failed {
     }
 
     /// The error for a command that could not be executed. A program counts only if it fails before the first step.
-    fn usage_error(&self) -> Option<String> {
+    ///
+    /// Ask only the first run: a property that has worked once and then exits with 127 has probably found something.
+    pub(crate) fn usage_error(&self) -> Option<String> {
         let (what, status, output) = match self.first() {
             Failure::Program {
                 name,
@@ -225,9 +227,6 @@ impl Trial {
             )));
         };
         let mut outcome = result.into_outcome(printed);
-        if let Some(error) = outcome.failed.as_ref().and_then(Failed::usage_error) {
-            return Err(Stop::Usage(error));
-        }
         if !history.is_empty()
             && outcome
                 .steps_seen
