@@ -265,6 +265,15 @@ impl Trial {
 
     /// Restores the complete cluster.
     fn recover(&self, test: &mut QnetdCluster, devices: &mut BTreeMap<u32, RunningProgram>) {
+        // A device can outlive its corosync for a while, and never registers with the next one.
+        devices.retain(|&node, device| {
+            let has_corosync = test.cluster.real().node(node).is_running();
+            if !has_corosync {
+                let status = device.process.wait_for(Duration::from_secs(60));
+                status.expect("corosync-qdevice exits after its corosync");
+            }
+            has_corosync
+        });
         test.cluster.real().recover();
         if self.algorithm.is_empty() {
             return;
@@ -272,12 +281,9 @@ impl Trial {
         test.start_qnetd();
         let nodes = 1..=self.votes.len() as u32;
         for node in nodes.clone() {
-            let device = devices.get_mut(&node);
-            let ended = device
-                .is_none_or(|device| device.process.try_wait().expect("it is a child").is_some());
-            if ended {
-                devices.insert(node, test.start_device(node));
-            }
+            devices
+                .entry(node)
+                .or_insert_with(|| test.start_device(node));
         }
         let device_votes = if self.algorithm == "lms" { 2 } else { 1 };
         let votes = self.votes.iter().sum::<u32>() + device_votes;
