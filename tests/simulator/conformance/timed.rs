@@ -30,6 +30,7 @@ const ATTEMPTS: usize = 2;
 
 /// The histories that show limits of docs/reference/limits.md. In 26 and 68 links come up one by one while the nodes gather. In 34
 /// a quorum device waits for TCP to retransmit, and in 60 the time that one takes to start decides who wins.
+/// Their recordings are expected to fail. Real daemons differ from the model only in some runs of 26, which has no recording.
 const BEYOND_THE_MODEL: [u64; 4] = [26, 34, 60, 68];
 
 pub(crate) fn run_all(suite: &mut Suite) {
@@ -46,13 +47,26 @@ pub(crate) fn run_all(suite: &mut Suite) {
             "recorded_{}",
             file.file_name().to_string_lossy().replace(".txt", "")
         );
+        let is_beyond = BEYOND_THE_MODEL
+            .iter()
+            .any(|seed| name == format!("recorded_{seed}"));
+        // A failure takes all seeds.
+        if is_beyond && !is_long() {
+            continue;
+        }
         suite.test_with(&name, &needs, move || {
-            replay(&fs::read_to_string(file.path()).expect("text"));
+            match replay(&fs::read_to_string(file.path()).expect("the recording is text")) {
+                Ok(()) => assert!(
+                    !is_beyond,
+                    "the model explains this history now: remove it from BEYOND_THE_MODEL"
+                ),
+                Err(difference) => assert!(is_beyond, "{difference}"),
+            }
         });
     }
     let daemons = ["corosync", "corosync-qdevice", "corosync-qnetd", "ip", "cc"];
     let needs = needs.user_namespaces().programs(&daemons);
-    let seeds = (0..).filter(|seed| !BEYOND_THE_MODEL.contains(seed));
+    let seeds = (0..).filter(|seed| is_recording() || !BEYOND_THE_MODEL.contains(seed));
     for seed in seeds.take(if is_long() { 100 } else { 0 }) {
         suite.test_with(&format!("random_{seed:02}"), &needs, move || {
             compare(&format!("{seed:02}"), &History::random(seed))
@@ -74,6 +88,10 @@ pub(crate) fn run_all(suite: &mut Suite) {
     }
 }
 
+fn is_recording() -> bool {
+    std::env::var_os("QUORATE_RECORD").is_some()
+}
+
 fn recorded() -> PathBuf {
     source_root().join("tests/simulator/conformance/timed/recorded")
 }
@@ -90,19 +108,21 @@ fn compare(name: &str, history: &History) {
         }
         real
     });
-    if std::env::var_os("QUORATE_RECORD").is_some() {
+    if is_recording() {
         let text = format!("{history}\n{}\n{}\n{}", real[0], real[1], real[2]);
         fs::write(recorded().join(format!("{name}.txt")), text).expect("it can be written");
     }
-    judge.assert_agrees(history, &real);
+    judge
+        .agrees(history, &real)
+        .unwrap_or_else(|difference| panic!("{difference}"));
 }
 
-fn replay(recording: &str) {
+fn replay(recording: &str) -> Result<(), String> {
     let parts = Vec::from_iter(recording.split("\n\n"));
     let history = History::parse(parts[0]);
     let variants = history.variants();
     let real = [0, 1, 2].map(|at| Seen::parse(parts[at + 1]).with_starts(&variants[at].starts()));
-    Judge::new().assert_agrees(&history, &real);
+    Judge::new().agrees(&history, &real)
 }
 
 /// A directory with the program.
@@ -118,24 +138,24 @@ impl Judge {
         Self(scratch)
     }
 
-    fn assert_agrees(&self, history: &History, real: &[Seen; 3]) {
+    fn agrees(&self, history: &History, real: &[Seen; 3]) -> Result<(), String> {
         for (variant, real) in history.variants().iter().zip(real) {
-            self.explain(variant, real)
-                .unwrap_or_else(|difference| panic!("{difference}"));
+            self.explain(variant, real)?;
         }
         let starts = history.starts();
         let outcome = real[1].outcome(&starts);
         if real.iter().all(|run| run.outcome(&starts) == outcome) {
             for seed in 0..ALL_SEEDS {
                 let simulated = self.run(history, Some(seed));
-                assert_eq!(
-                    simulated.outcome(&starts),
-                    outcome,
-                    "{history}real:\n{}seed {seed}:\n{simulated}",
-                    real[1]
-                );
+                if simulated.outcome(&starts) != outcome {
+                    return Err(format!(
+                        "a seed has another outcome\n{history}real:\n{}seed {seed}:\n{simulated}",
+                        real[1]
+                    ));
+                }
             }
         }
+        Ok(())
     }
 
     /// Looks for a seed with which the simulation does what real daemons did.
