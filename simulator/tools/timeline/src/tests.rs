@@ -447,7 +447,7 @@ fn output_with_rare_identifier_of_failed_check_is_marked() {
     };
     let check =
         r#""check","check":"c","failure":"f","output":"entry2 of round77 vanished quickly""#;
-    let mut rows = texts(&((1..=5).map(prints).collect::<String>() + &line(9, 1, check)));
+    let mut rows = texts(&((1..=25).map(prints).collect::<String>() + &line(29, 1, check)));
     rows.retain(|row| row.contains("<-"));
     assert_eq!(
         rows,
