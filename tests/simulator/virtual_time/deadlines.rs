@@ -33,9 +33,31 @@ pub(crate) fn run_all(suite: &mut Suite) {
     );
     add_tests!(
         suite,
+        &compiler.clone().header("corosync/cpg.h"),
+        [time_waits_for_events_behind_full_ring]
+    );
+    add_tests!(
+        suite,
         &compiler.program("unshare").root(),
         [random_waits_in_pid_namespace_end_at_their_deadlines]
     );
+}
+
+fn time_waits_for_events_behind_full_ring() {
+    let program = CProgram::new("full_ring").source("tests/simulator/virtual_time/full_ring.c");
+    let program = program.link("cpg").build();
+    let program = program.to_str().expect("the path is UTF-8");
+    for libraries in ["installed", "quorate"] {
+        printed(&quorate(&[
+            "--quiet",
+            "--pace",
+            "idle",
+            "--libraries",
+            libraries,
+            "--",
+            program,
+        ]));
+    }
 }
 
 fn assert_exact(header: &str, wrapper: &[&str], seeds: u32, lateness_ns: &str) {

@@ -269,7 +269,7 @@ impl Server {
     }
 
     /// Sends one client what did not fit into its ring or socket before, and returns its process.
-    fn refill_ring(&mut self) -> Option<u32> {
+    pub(super) fn refill_ring(&mut self) -> Option<u32> {
         self.blocked.clone().into_iter().find_map(|id| {
             let state = |server: &Self| server.connections.get(&id).map(Connection::unsent);
             let (process, before) = (self.connections.get(&id)?.process(), state(self));

@@ -300,8 +300,8 @@ impl Server {
         Ok(self.ready.iter().any(|ready| ready.token == WATCHED))
     }
 
-    /// Whether [`Self::poll`] has something to do at once, or a watched descriptor is readable. In lockstep, only
-    /// the latter.
+    /// Whether [`Self::poll`] or a client has something to do at once, or a watched descriptor is readable. In
+    /// lockstep, only the latter.
     ///
     /// # Errors
     ///
@@ -309,6 +309,10 @@ impl Server {
     pub fn receive_input(&mut self) -> Result<bool, Error> {
         if self.is_in_lockstep() {
             return self.collect_all();
+        }
+        // A client that has made room in its ring only seems idle: its next message waits here for a retry.
+        if self.refill_ring().is_some() {
+            return Ok(true);
         }
         self.wait(Some(Duration::ZERO))?;
         Ok(!self.ready.is_empty() || !self.readable.is_empty() || !self.ended.is_empty())
