@@ -41,7 +41,7 @@ pub(crate) struct Arguments {
     /// Search for this much real time, as in 8h
     #[arg(long, value_name = "TIME", value_parser = values::timeout, help_heading = "Histories")]
     pub(super) duration: Option<Duration>,
-    /// Retry the finds in this directory, then store each new failure there and continue
+    /// Retry the finds in this directory, and store each new failure there
     #[arg(long, value_name = "DIRECTORY", conflicts_with_all = ["output", "keep"], help_heading = "Results")]
     pub(super) finds: Option<PathBuf>,
     /// Divide a search among N jobs, of which this is job I; give all jobs the same options and seed
