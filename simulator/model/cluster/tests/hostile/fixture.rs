@@ -1,5 +1,6 @@
 //! A simulated daemon in a thread.
 
+use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -116,11 +117,14 @@ fn two_nodes() -> SimDaemons {
 
 impl Drop for TestDaemon {
     fn drop(&mut self) {
+        // A parallel test may reuse the name as soon as the directory is gone.
+        let home = std::fs::File::open(&self.home);
         self.stop.store(true, Ordering::Release);
         let ended = self.thread.take().unwrap().join();
         if !std::thread::panicking() {
             ended.unwrap();
-            assert!(!self.home.exists(), "files are left over");
+            let links = home.unwrap().metadata().unwrap().nlink();
+            assert_eq!(links, 0, "files are left over");
         }
     }
 }
