@@ -325,6 +325,34 @@ static void short_threads(void)
 	SHOW(was_signalled);
 }
 
+static FILE *slow_stream(void)
+{
+	return popen("for word in 1 2 3; do sleep 0.01; echo $word; done | cut -c1 | sort | sed p", "r");
+}
+
+static void stdio_waits(void)
+{
+	char text[4];
+
+	SHOW(getc(slow_stream()));
+	SHOW(fread(text, 1, sizeof text, slow_stream()));
+}
+
+static void record_lock(void)
+{
+	int fd = open("lock", O_RDWR | O_CREAT, 0600);
+	struct flock whole = { .l_type = F_WRLCK };
+
+	fcntl(fd, F_SETLK, &whole);
+	if (fork() == 0) {
+		SHOW(fcntl(fd, F_SETLKW, &whole));
+		return;
+	}
+	usleep(300000);
+	close(fd);
+	wait(NULL);
+}
+
 int main(int argc, char **argv)
 {
 	sem_init(&semaphore, 0, 0);
@@ -342,5 +370,9 @@ int main(int argc, char **argv)
 	CASE(sent_abort_interrupts);
 	CASE(polling_under_mutex);
 	CASE(short_threads);
+	CASE(stdio_waits);
+	CASE(record_lock);
+	if (argc == 2 && strcmp(argv[1], "fscanf") == 0)
+		SHOW(fscanf(slow_stream(), "%c", &byte));
 	return 0;
 }

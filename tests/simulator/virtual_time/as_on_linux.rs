@@ -26,6 +26,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
         &needs,
         [
             bash_locks_any_descriptor,
+            wait_inside_c_library_is_reported,
             slow_start_keeps_turns_and_spinning_is_reported
         ]
     );
@@ -76,6 +77,14 @@ fn bash_locks_any_descriptor() {
             eval "exec $fd>lock$fd"; flock $fd; flock -n lock$fd true; echo $fd $?
         done"#;
     compare(&["bash", "-c", script]);
+}
+
+fn wait_inside_c_library_is_reported() {
+    let output = run(Some(SEEDED), &[&PROGRAM, "fscanf"]);
+    assert!(
+        output.status.success() && errors(&output).contains("ran out of turn"),
+        "{output:?}"
+    );
 }
 
 fn slow_start_keeps_turns_and_spinning_is_reported() {

@@ -40,6 +40,8 @@ pub enum Kind {
     Watches,
     /// The thread is about to send a signal, which can wake any thread.
     Signals,
+    /// The kernel has woken the thread from a call that is not interposed, and the program has continued without a turn.
+    RanOutOfTurn,
 }
 
 /// The name of a function of the C library.

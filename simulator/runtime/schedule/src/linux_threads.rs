@@ -344,6 +344,12 @@ impl Threads for LinuxThreads {
         self.last_spinner.take()
     }
 
+    fn take_out_of_turn(&mut self) -> Option<String> {
+        let program = self.waits_mut()?.out_of_turn.take()?;
+        // A thread that time does not wait for loses its turn without any wait.
+        (!self.is_one_running).then_some(program)
+    }
+
     fn take_busy_process(&mut self) -> Option<u32> {
         self.waits_mut()?.take_busy_process()
     }

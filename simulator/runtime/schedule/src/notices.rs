@@ -25,6 +25,7 @@ pub struct WallClockNotice {
 #[derive(Debug, Default)]
 pub struct Notices {
     processes: BTreeSet<u32>,
+    has_out_of_turn: bool,
     /// All that there have been.
     pub all: BTreeSet<WallClockNotice>,
     /// A message for each new one, until the caller takes it.
@@ -43,6 +44,17 @@ impl Notices {
             self.messages.push(format!(
                 "{} (pid {process}) {what}",
                 process::title(process)
+            ));
+        }
+    }
+
+    /// Reports the first program that has continued without a turn. Every client of a FUSE daemon would follow.
+    pub(crate) fn add_out_of_turn(&mut self, program: &str) {
+        if !self.has_out_of_turn {
+            self.has_out_of_turn = true;
+            self.messages.push(format!(
+                "{program} ran out of turn after a wait that Quorate cannot intercept, as in fscanf or on a FUSE file system; \
+                 use --check-determinism to see whether this run is repeatable"
             ));
         }
     }

@@ -305,6 +305,9 @@ impl Scheduler {
         if let Some(process) = self.threads.take_spinner() {
             self.notices.add_spinner(process);
         }
+        if let Some(program) = self.threads.take_out_of_turn() {
+            self.notices.add_out_of_turn(&program);
+        }
         let is_blocked = matches!(self.examined, Examined::Blocked | Examined::Spinning);
         if is_blocked && !self.accept_waits()? {
             return Ok(State::Blocked);

@@ -94,6 +94,11 @@ pub trait Threads: Findings + Debug {
         None
     }
 
+    /// The node and name of a program that has continued without a turn after a wait.
+    fn take_out_of_turn(&mut self) -> Option<String> {
+        None
+    }
+
     /// A process that has polled the clock for a second without blocking, once.
     fn take_busy_process(&mut self) -> Option<u32> {
         None

@@ -8,6 +8,7 @@ use crate::scheduling::turns;
 use crate::support::errno::{fail, keeping_errno};
 use crate::support::original::interpose;
 use crate::syscall::direct;
+use crate::waits::unannounced;
 
 /// Precedes a call that closes the program's descriptors from `first` to `last`. Keeps `errno`.
 pub(crate) fn before_closing(first: c_int, last: c_int) {
@@ -27,6 +28,11 @@ pub(crate) fn before_closing(first: c_int, last: c_int) {
 /// The result of a call on a descriptor that the program has not opened; `None` for the program's own.
 pub(crate) fn refusal(fd: c_int) -> Option<c_int> {
     is_private(fd).then(|| fail(libc::EBADF))
+}
+
+/// Makes a call of `fcntl` that waits for a lock; `None` for any other command.
+fn await_lock(command: c_int, original: impl FnOnce() -> c_int) -> Option<c_int> {
+    matches!(command, libc::F_SETLKW | libc::F_OFD_SETLKW).then(|| unannounced::call(original))
 }
 
 /// Precedes `close`, and returns its result if the original must not be called.
@@ -117,10 +123,14 @@ interpose! {
     }
 
     fn fcntl(fd: c_int, command: c_int; ... argument: usize) -> c_int {
-        refusal(fd)
+        let original = fcntl::original()?;
+        // SAFETY: the caller's own arguments.
+        refusal(fd).or_else(|| await_lock(command, || unsafe { original(fd, command, argument) }))
     }
 
     fn fcntl64(fd: c_int, command: c_int; ... argument: usize) -> c_int {
-        refusal(fd)
+        let original = fcntl64::original()?;
+        // SAFETY: the caller's own arguments.
+        refusal(fd).or_else(|| await_lock(command, || unsafe { original(fd, command, argument) }))
     }
 }

@@ -46,7 +46,7 @@ pub(crate) fn after_opening(fd: c_int, flags: c_int) -> c_int {
 /// `path` is a string if the descriptor is valid.
 unsafe fn opened(path: *const c_char, fd: c_int) -> c_int {
     // Opening a FIFO blocks.
-    turns::regain();
+    turns::resume();
     // SAFETY: by the contract.
     let write = match (fd >= 0).then(|| unsafe { CStr::from_ptr(path) }.to_bytes()) {
         Some(b"/proc/uptime") => write_uptime,

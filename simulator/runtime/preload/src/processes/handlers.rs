@@ -63,7 +63,7 @@ unsafe extern "C-unwind" fn run(number: c_int, info: *mut siginfo_t, context: *m
     let is_sent = !SYNCHRONOUS.contains(&number) || wait::is_active();
     if let Some(clock) = is_sent.then(turns::clock).flatten() {
         wait::interrupt(clock);
-        turns::regain();
+        turns::resume();
         let Seen { all, interrupting } = SEEN.get();
         SEEN.set(Seen {
             all: all.wrapping_add(1),

@@ -2,7 +2,8 @@
 //!
 //! A turn begins with the reply to a [wait](crate::scheduling::wait), and ends when the thread blocks. If it blocks in a call that this
 //! library does not announce, the simulation finds that in `/proc`, and begins the next turn. The kernel may then wake the
-//! thread while another one runs. So each interposed function first [regains](regain) the turn.
+//! thread while another one runs. So an interposed function [resumes](resume) after such a call. If the call was not
+//! interposed, the program runs out of turn until its next interposed function, which [reports that](regain).
 
 use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -11,9 +12,9 @@ use quorate_clock::waits::{Kind, Reply};
 use quorate_clock::{ANY_TURN, NEVER, NO_TURNS};
 
 use crate::scheduling::connection::{self, Connection};
-use crate::scheduling::wait::Wait;
+use crate::scheduling::wait::{self, Wait};
 use crate::support::cleanup::without_cancellation;
-use crate::support::errno::{errno, set_errno};
+use crate::support::errno::{errno, keeping_errno, set_errno};
 use crate::time::clock::Clock;
 use crate::time::cpu_time;
 use crate::tools::debugger;
@@ -89,10 +90,38 @@ pub(crate) fn ask(kind: Kind, call: &'static str) {
     set_errno(reason);
 }
 
-/// Returns when it is the thread's turn; `None` if there are no turns. Keeps `errno`.
+fn has_lost_turn(clock: Clock) -> bool {
+    ![TURN.get(), ANY_TURN].contains(&clock.turn())
+}
+
+#[used]
+#[unsafe(link_section = ".fini_array")]
+static END: extern "C" fn() = end;
+
+extern "C" fn end() {
+    regain();
+}
+
+fn report_lost_turn() {
+    let Some(clock) = clock() else {
+        return;
+    };
+    // A thread without a turn was released on purpose, or is the parent of a `vfork`.
+    if TURN.get() != NO_TURNS && has_lost_turn(clock) && !wait::is_active() {
+        keeping_errno(|| Connection::own(clock).inspect(|own| own.tell(Kind::RanOutOfTurn, 0)));
+    }
+}
+
+/// As [`resume`], after the program's own code has run.
 pub(crate) fn regain() -> Option<Clock> {
+    report_lost_turn();
+    resume()
+}
+
+/// Returns when it is the thread's turn; `None` if there are no turns. Keeps `errno`.
+pub(crate) fn resume() -> Option<Clock> {
     let clock = clock()?;
-    if ![TURN.get(), ANY_TURN].contains(&clock.turn()) {
+    if has_lost_turn(clock) {
         ask(Kind::Turn, "a call that was not announced");
     }
     Some(clock)

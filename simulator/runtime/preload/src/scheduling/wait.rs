@@ -156,7 +156,7 @@ impl Wait<'_> {
             self.is_repeated = after == before;
         };
         // A retry is no turn.
-        turns::regain();
+        turns::resume();
         result
     }
 
@@ -213,7 +213,7 @@ impl Wait<'_> {
         });
         // The reply may have arrived while the process was stopped.
         if self.kind != Kind::Retrying {
-            turns::regain();
+            turns::resume();
         }
         error
     }

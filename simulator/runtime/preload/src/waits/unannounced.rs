@@ -18,7 +18,7 @@ use crate::time::{busy_wait, cpu_time};
 pub(crate) fn call<R>(function: impl FnOnce() -> R) -> R {
     turns::regain();
     let result = function();
-    turns::regain();
+    turns::resume();
     result
 }
 
@@ -47,6 +47,12 @@ interpose_unannounced! {
     semop(set: c_int, operations: *mut sembuf, count: size_t) -> c_int;
     mq_receive(queue: c_int, message: *mut c_char, size: size_t, priority: *mut c_uint) -> ssize_t;
     getline(line: *mut *mut c_char, size: *mut size_t, stream: *mut FILE) -> ssize_t;
+    getc(stream: *mut FILE) -> c_int;
+    fgetc(stream: *mut FILE) -> c_int;
+    __uflow(stream: *mut FILE) -> c_int;
+    fread(buffer: *mut c_void, size: size_t, count: size_t, stream: *mut FILE) -> size_t;
+    fread_unlocked(buffer: *mut c_void, size: size_t, count: size_t, stream: *mut FILE) -> size_t;
+    getdelim(line: *mut *mut c_char, size: *mut size_t, end: c_int, stream: *mut FILE) -> ssize_t;
     __getdelim(line: *mut *mut c_char, size: *mut size_t, end: c_int, stream: *mut FILE) -> ssize_t;
 }
 

@@ -101,6 +101,8 @@ pub(crate) struct Waits {
     busy_waits: BTreeMap<u32, u32>,
     /// The processes in which two threads have sent at once, each with whether that was reported.
     concurrent: BTreeMap<u32, Option<String>>,
+    /// The title of a process that has [run out of turn](Kind::RanOutOfTurn), until it is reported.
+    pub(crate) out_of_turn: Option<String>,
     /// What programs have done, if that is recorded.
     pub(crate) activities: Option<Vec<Activity>>,
 }
@@ -122,6 +124,7 @@ impl Waits {
             suspects: Suspects::default(),
             busy_waits: BTreeMap::new(),
             concurrent: BTreeMap::new(),
+            out_of_turn: None,
             activities: None,
         })
     }
@@ -239,6 +242,7 @@ impl Waits {
                     .entry(process)
                     .or_insert_with(|| Some(process::title(process)))
             }
+            Kind::RanOutOfTurn => self.out_of_turn = Some(process::title(process)),
             Kind::Signals => self.suspects.are_all = true,
             Kind::Wake | Kind::Left | Kind::Watches => {}
             _ if is_new => self.begin(id, request, page),
