@@ -312,7 +312,7 @@ THREAD(short_job)
 	return NULL;
 }
 
-static void short_threads(void)
+static void run_short_threads(useconds_t pause)
 {
 	pthread_t thread;
 
@@ -321,8 +321,20 @@ static void short_threads(void)
 	while (!was_signalled && clock() < 3 * CLOCKS_PER_SEC) {
 		pthread_create(&thread, NULL, short_job, NULL);
 		pthread_join(thread, NULL);
+		if (pause > 0)
+			usleep(pause);
 	}
 	SHOW(was_signalled);
+}
+
+static void short_threads(void)
+{
+	run_short_threads(0);
+}
+
+static void short_threads_and_sleeps(void)
+{
+	run_short_threads(1);
 }
 
 static FILE *slow_stream(void)
@@ -370,6 +382,7 @@ int main(int argc, char **argv)
 	CASE(sent_abort_interrupts);
 	CASE(polling_under_mutex);
 	CASE(short_threads);
+	CASE(short_threads_and_sleeps);
 	CASE(stdio_waits);
 	CASE(record_lock);
 	if (argc == 2 && strcmp(argv[1], "fscanf") == 0)

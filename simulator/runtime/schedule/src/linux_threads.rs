@@ -27,6 +27,9 @@ use crate::waits::{Announced, ThreadId, Waits};
 const FIRST_PATIENCE: Duration = Duration::from_millis(900);
 const LEAST_PATIENCE: Duration = Duration::from_millis(2);
 
+/// A shorter sleep is no pause in a computation. Otherwise a second of work with such sleeps would take hours.
+const SHORTEST_PAUSE: Duration = Duration::from_micros(10);
+
 /// The programs of a simulated cluster.
 #[derive(Debug)]
 pub struct LinuxThreads {
@@ -171,6 +174,13 @@ impl LinuxThreads {
         }
     }
 
+    fn has_brief_sleep(&self) -> bool {
+        self.clock.as_ref().is_some_and(|clock| {
+            let soon = clock.page.now().saturating_add(nanoseconds(SHORTEST_PAUSE));
+            clock.waits.next().is_some_and(|end| end < soon)
+        })
+    }
+
     fn released(&mut self, thread: ThreadId) {
         self.detector.woken(thread);
         self.active_at = Instant::now();
@@ -226,7 +236,8 @@ impl Threads for LinuxThreads {
             // It has to notice each change before the next one, or else the run would not repeat.
             Examined::Spinning if self.is_in_turns => self.detector.restart_spinning(),
             Examined::Running | Examined::Computing(_) => self.help_running(),
-            Examined::Spinning | Examined::Blocked => {}
+            Examined::Blocked if self.has_brief_sleep() => {}
+            Examined::Spinning | Examined::Blocked => self.detector.note_pause(),
         }
         examined
     }

@@ -159,7 +159,6 @@ impl BlockDetector {
                 .map_or(Examined::Running, Examined::Computing);
         }
         self.running = None;
-        self.relays = Relays::default();
         self.unsure = self.known();
         if let Some(waits) = turns {
             let is_unsure = |id: &ThreadId| {
@@ -273,6 +272,11 @@ impl BlockDetector {
             .running_thread()
             .filter(|(_, thread)| thread.state() == Some('t'))?;
         process::tracer(process, thread)
+    }
+
+    /// Takes note that all programs pause, so that the CPU time of their short threads is counted anew.
+    pub(crate) fn note_pause(&mut self) {
+        self.relays = Relays::default();
     }
 
     /// Gives spinning threads CPU time to notice a change, before they count as blocked again.
