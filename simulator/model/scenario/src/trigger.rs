@@ -73,15 +73,18 @@ pub enum ClusterEvent {
     SyncPhase,
     /// A program begins to sync files, while power cuts lose writes.
     Fsync,
+    /// A thread of a program begins a stall that is long enough for other threads to react to a step.
+    Stall,
 }
 
 impl ClusterEvent {
     /// All of them.
-    pub const ALL: [Self; 4] = [
+    pub const ALL: [Self; 5] = [
         Self::Delivery,
         Self::Membership,
         Self::SyncPhase,
         Self::Fsync,
+        Self::Stall,
     ];
 }
 

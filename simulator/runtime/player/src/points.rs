@@ -71,7 +71,11 @@ impl Points {
     pub(super) fn observe(&mut self, cluster: &Cluster, position: Option<Position>) {
         for node in cluster.nodes() {
             let progress = cluster.progress(node);
-            for event in ClusterEvent::ALL {
+            // Stalls are no part of a round of messages.
+            for event in ClusterEvent::ALL
+                .into_iter()
+                .filter(|event| *event != ClusterEvent::Stall)
+            {
                 let total = progress.count(event);
                 let before = self.totals.insert((node, event), total).unwrap_or(total);
                 if position.is_none() {

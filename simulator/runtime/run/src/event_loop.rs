@@ -157,6 +157,7 @@ impl<'a> EventLoop<'a> {
                 }
             }
             state = self.driver.scheduler_mut().examine_deadlines(&agenda);
+            self.driver.count_stalls()?;
         }
         match state {
             State::Running => return Ok(Some(self.driver.scheduler_mut().next_poll())),

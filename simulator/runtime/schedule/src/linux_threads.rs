@@ -361,6 +361,10 @@ impl Threads for LinuxThreads {
         (!self.is_one_running).then_some(program)
     }
 
+    fn take_stalls(&mut self) -> Vec<u32> {
+        self.waits_mut().map(Waits::take_stalls).unwrap_or_default()
+    }
+
     fn take_busy_process(&mut self) -> Option<u32> {
         self.waits_mut()?.take_busy_process()
     }

@@ -176,7 +176,7 @@ pub(crate) fn serves_fuse(process: u32) -> bool {
 }
 
 /// The node on which a process runs.
-fn node_of(process: u32) -> Option<u32> {
+pub(crate) fn node_of(process: u32) -> Option<u32> {
     let directory = run_dir_of(process)?;
     directory
         .file_name()?

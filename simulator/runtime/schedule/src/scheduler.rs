@@ -192,6 +192,11 @@ impl Scheduler {
         self.threads.slow_start()
     }
 
+    /// The node of each long stall that has begun since the last call.
+    pub fn take_stalls(&mut self) -> Vec<u32> {
+        self.threads.take_stalls()
+    }
+
     /// Whether a program waits for a time.
     #[must_use]
     pub fn has_deadline(&self) -> bool {

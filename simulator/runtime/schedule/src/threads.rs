@@ -99,6 +99,11 @@ pub trait Threads: Findings + Debug {
         None
     }
 
+    /// The node of each long stall that has begun since the last call.
+    fn take_stalls(&mut self) -> Vec<u32> {
+        Vec::new()
+    }
+
     /// A process that has polled the clock for a second without blocking, once.
     fn take_busy_process(&mut self) -> Option<u32> {
         None

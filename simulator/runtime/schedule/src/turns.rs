@@ -26,6 +26,9 @@ const LONGEST_START: u32 = 200_000;
 const SHORTEST_STALL: u64 = 10 * MICROSECOND;
 const LONGEST_STALL: u64 = 80_000 * MICROSECOND;
 
+/// A step can wait for a stall of at least this length.
+const LONG_STALL: u64 = 1000 * MICROSECOND;
+
 /// The most that the threads of a process stall within any second.
 const STALLS_IN_SECOND: u64 = SECOND / 10;
 
@@ -111,6 +114,8 @@ pub(crate) struct Turns {
     is_origin_a_program: bool,
     /// The time for which the last slow child is held.
     pub(crate) slow_start: Range<u64>,
+    /// The process of each new long stall.
+    pub(crate) long_stalls: Vec<u32>,
     processes: BTreeMap<u32, Process>,
     /// When a check has last run. What it wakes at that time continues at once.
     checked_at: Option<u64>,
@@ -123,6 +128,7 @@ impl Turns {
             origin: Origin::default(),
             is_origin_a_program: false,
             slow_start: 0..0,
+            long_stalls: Vec::new(),
             processes: BTreeMap::new(),
             checked_at: None,
         }
@@ -216,14 +222,20 @@ impl Turns {
         };
         stream.delay = (stream.delay << (stream.yields / 4).min(10)).min(LONGEST_YIELD);
         stream.delay += std::mem::take(&mut stream.slow_start);
-        let process = self
-            .processes
-            .get_mut(&process)
-            .filter(|_| wait.kind == Kind::Stall);
-        if let Some(process) = process.filter(|_| stream.stall > 0) {
-            if process.can_stall(now, stream.stall) {
-                process.stalls.push_back((now + stream.stall, stream.stall));
-                stream.delay = stream.stall;
+        if wait.kind == Kind::Stall && stream.stall > 0 {
+            self.begin_stall(process, stream, now);
+        }
+    }
+
+    fn begin_stall(&mut self, id: u32, stream: &mut Stream, now: u64) {
+        let Some(process) = self.processes.get_mut(&id) else {
+            return;
+        };
+        if process.can_stall(now, stream.stall) {
+            process.stalls.push_back((now + stream.stall, stream.stall));
+            stream.delay = stream.stall;
+            if stream.stall >= LONG_STALL {
+                self.long_stalls.push(id);
             }
         }
     }

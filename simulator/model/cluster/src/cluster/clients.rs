@@ -8,7 +8,7 @@ use quorate_ipc::Service;
 use quorate_proto::cpg;
 use quorate_scenario::fault::Fault;
 use quorate_scenario::log::LogEvent;
-use quorate_scenario::{Operation, ProgramAction, Target};
+use quorate_scenario::{ClusterEvent, Operation, ProgramAction, Target};
 
 use super::{Cluster, OperationError, Output};
 use crate::fault::Faults;
@@ -195,10 +195,10 @@ impl Cluster {
         progress.unwrap_or_default()
     }
 
-    /// Takes note that a program begins to sync files, which a step may wait for.
-    pub fn count_fsync(&mut self, node: NodeId) {
+    /// Takes note that a program begins a sync or a stall, which a step may wait for.
+    pub fn count_program_event(&mut self, node: NodeId, event: ClusterEvent) {
         if let Ok(node) = self.known(node) {
-            self.services.count_fsync(node);
+            self.services.count_program_event(node, event);
         }
     }
 

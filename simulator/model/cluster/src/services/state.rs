@@ -53,6 +53,8 @@ pub struct Progress {
     pub sync_phases: u64,
     /// Syncs of files that its programs have begun.
     pub fsyncs: u64,
+    /// Long stalls that the threads of its programs have begun.
+    pub stalls: u64,
 }
 
 impl Progress {
@@ -64,6 +66,7 @@ impl Progress {
             ClusterEvent::Membership => self.membership_changes,
             ClusterEvent::SyncPhase => self.sync_phases,
             ClusterEvent::Fsync => self.fsyncs,
+            ClusterEvent::Stall => self.stalls,
         }
     }
 }
@@ -154,8 +157,13 @@ impl Services {
         &self.nodes[node].process.scheduling_misses
     }
 
-    pub(crate) fn count_fsync(&mut self, node: Node) {
-        self.nodes[node].progress.fsyncs += 1;
+    pub(crate) fn count_program_event(&mut self, node: Node, event: ClusterEvent) {
+        let progress = &mut self.nodes[node].progress;
+        match event {
+            ClusterEvent::Fsync => progress.fsyncs += 1,
+            ClusterEvent::Stall => progress.stalls += 1,
+            _ => unreachable!("the cluster counts {event} itself"),
+        }
     }
 
     pub(crate) fn progress(&self, node: Node) -> Progress {

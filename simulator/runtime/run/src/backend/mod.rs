@@ -11,7 +11,7 @@ use quorate_ipc::server::Server;
 use quorate_proto::CsError;
 use quorate_real::Machine;
 use quorate_scenario::message::{Connection, Refusal};
-use quorate_scenario::{NodeId, Nodes, Operation, Scenario};
+use quorate_scenario::{ClusterEvent, NodeId, Nodes, Operation, Scenario};
 use quorate_schedule::{Pace, Processes, Release, Scheduler};
 
 pub use real::Real;
@@ -116,8 +116,13 @@ pub trait Backend {
         Ok(false)
     }
 
-    /// Takes note that a program begins to sync files.
-    fn count_fsync(&mut self, _run: &mut RunState<'_>, _node: NodeId) -> Result<()> {
+    /// Takes note that a program begins a sync or a stall.
+    fn count_program_event(
+        &mut self,
+        _run: &mut RunState<'_>,
+        _node: NodeId,
+        _event: ClusterEvent,
+    ) -> Result<()> {
         Ok(())
     }
 

@@ -12,7 +12,7 @@ use quorate_real::Machine;
 use quorate_remote::{ClusterName, base};
 use quorate_scenario::fault::Call;
 use quorate_scenario::message::{Connection, Refusal};
-use quorate_scenario::{NodeId, Nodes, Operation, Scenario, Schedule};
+use quorate_scenario::{ClusterEvent, NodeId, Nodes, Operation, Scenario, Schedule};
 use quorate_schedule::{
     Influence, LinuxThreads, Pace, Processes, Release, Scheduler, Seeded, process,
 };
@@ -219,8 +219,13 @@ impl Backend for Simulated {
         Ok(has_served)
     }
 
-    fn count_fsync(&mut self, run: &mut RunState<'_>, node: NodeId) -> Result<()> {
-        self.apply(run, |cluster, _| cluster.count_fsync(node))
+    fn count_program_event(
+        &mut self,
+        run: &mut RunState<'_>,
+        node: NodeId,
+        event: ClusterEvent,
+    ) -> Result<()> {
+        self.apply(run, |cluster, _| cluster.count_program_event(node, event))
     }
 
     fn take_woken(&mut self) -> Option<u32> {

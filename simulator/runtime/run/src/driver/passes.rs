@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_player::Due;
-use quorate_scenario::{Check, NodeId};
+use quorate_scenario::{Check, ClusterEvent, NodeId};
 use quorate_schedule::{
     Agenda, Findings as _, Goal, Influence, Next, Output, Pace, State, StepDue,
 };
@@ -134,7 +134,8 @@ impl Driver<'_> {
         let syncs = hardware_faults::disks(&mut self.state.scheduler)
             .map(|it| std::mem::take(&mut it.syncs));
         for node in syncs.into_iter().flatten() {
-            self.backend.count_fsync(&mut self.state, NodeId(node))?;
+            self.backend
+                .count_program_event(&mut self.state, NodeId(node), ClusterEvent::Fsync)?;
         }
         if state != State::Blocked {
             return Ok(state);
@@ -154,6 +155,15 @@ impl Driver<'_> {
         } else {
             State::Blocked
         })
+    }
+
+    /// Counts the stalls that have begun with the end of a turn, for a step that waits for one.
+    pub(crate) fn count_stalls(&mut self) -> Result<()> {
+        for node in self.state.scheduler.take_stalls() {
+            self.backend
+                .count_program_event(&mut self.state, NodeId(node), ClusterEvent::Stall)?;
+        }
+        Ok(())
     }
 
     /// Serves blocked programs, and releases one reply. Returns a timeout if they have to be examined again.

@@ -74,6 +74,15 @@ impl Waits {
         }
     }
 
+    /// The node of each long stall that has begun since the last call.
+    pub(crate) fn take_stalls(&mut self) -> Vec<u32> {
+        let processes = self
+            .turns
+            .iter_mut()
+            .flat_map(|turns| turns.long_stalls.drain(..));
+        processes.filter_map(process::node_of).collect()
+    }
+
     /// Ends the first wait, whose time has come.
     pub(crate) fn release_next(&mut self, page: &mut Page) -> Option<ThreadId> {
         let &(.., id) = self.order.first()?;

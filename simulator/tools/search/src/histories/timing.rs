@@ -193,7 +193,7 @@ impl<'a> Timing<'a> {
                 rng.below(10_u64) * rng.pick(&[0, 200, 1000, 10_000]),
             ),
             ClusterEvent::SyncPhase => (1 + rng.below(limit.clamp(3, 9)), 0),
-            ClusterEvent::Fsync => (nth, 0),
+            ClusterEvent::Fsync | ClusterEvent::Stall => (nth, 0),
             // Without a delay, the program has not read the message.
             ClusterEvent::Delivery => (nth, rng.pick(&[0, 0, 100, 1000])),
         };

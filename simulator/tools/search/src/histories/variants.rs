@@ -1,14 +1,17 @@
 //! Variants of a stored history: the same steps with another seed, and often at slightly different times.
 //!
 //! Any edit of a program changes what a seed does to it, so one passing run does not show that a race is gone.
+//! A race between a step and a thread needs a stall at the very moment of the step, which hardly any seed repeats. So some
+//! variants of a find with stalls let one step wait for a stall.
 
 use std::time::Duration;
 
 use quorate_random::Rng;
-use quorate_scenario::When;
+use quorate_scenario::{ClusterEvent, EventTrigger, Operation, Schedule, Step, When};
 use toml::{Table, Value};
 
 use super::history::{History, STOPPING};
+use super::state::victims;
 use crate::base_scenario::tables;
 
 /// The largest shifts of a step's time, of which each step draws one.
@@ -17,6 +20,10 @@ const SHIFTS: [Duration; 3] = [
     Duration::from_millis(50),
     Duration::from_secs(1),
 ];
+
+/// A step waits for one of this number of stalls, and for at most this time.
+const STALLS: u64 = 16;
+const LONGEST_STALL_WAIT: Duration = Duration::from_secs(10);
 
 impl History {
     /// The variant of this seed.
@@ -31,13 +38,30 @@ impl History {
         if self.is_seeded() && rng.one_in(2) {
             table.entry("stalls").or_insert(true.into());
         }
-        if rng.one_in(2) && scenario.received.is_empty() {
-            let steps = tables(&mut table, "step")
-                .rev()
-                .zip(scenario.steps.iter().rev());
-            for (keys, step) in steps.take_while(|(keys, _)| !is_timed(keys)) {
-                let shifted = toml::from_str::<Table>(&nearby(&step.when, &mut rng).to_string());
-                keys.extend(shifted.unwrap_or_default());
+        let mut keys = Vec::from_iter(tables(&mut table, "step"));
+        let first_movable = if scenario.received.is_empty() {
+            keys.iter()
+                .rposition(|step| is_timed(step))
+                .map_or(0, |last| last + 1)
+        } else {
+            keys.len()
+        };
+        let movable = first_movable..keys.len();
+        if rng.one_in(2) {
+            for index in movable.clone() {
+                set_time(keys[index], &nearby(&scenario.steps[index].when, &mut rng));
+            }
+        }
+        if scenario.schedule == Schedule::SeededWithStalls && !movable.is_empty() && rng.one_in(2) {
+            // Later steps are nearer to the failure.
+            let index = first_movable + rng.below(movable.len()).max(rng.below(movable.len()));
+            let has_check = ["check", "connected"]
+                .iter()
+                .any(|key| keys[index].contains_key(*key));
+            if let (Some(when), false) =
+                (during_stall(&scenario.steps[..=index], &mut rng), has_check)
+            {
+                set_time(keys[index], &when);
             }
         }
         Self::complete(&table).expect("another seed and other waits keep a scenario valid")
@@ -48,6 +72,27 @@ impl History {
 fn is_timed(step: &Table) -> bool {
     let has = |key| step.contains_key(key);
     has("at") || has("expect") || has("within") || (has("check") && has("after"))
+}
+
+fn set_time(step: &mut Table, when: &When) {
+    step.retain(|key, _| !["after", "on_call", "on_event"].contains(&key));
+    step.extend(toml::from_str::<Table>(&when.to_string()).unwrap_or_default());
+}
+
+/// A time for the last of these steps, unless a node may need its wait to leave.
+fn during_stall(steps: &[Step], rng: &mut Rng) -> Option<When> {
+    let (step, earlier) = steps.split_last()?;
+    let previous = earlier.last().and_then(|step| step.operation.as_ref());
+    if matches!(previous, Some(Operation::Leave(_) | Operation::Restart(_))) {
+        return None;
+    }
+    Some(When::Event(EventTrigger {
+        event: ClusterEvent::Stall,
+        nth: 1 + rng.below(STALLS),
+        nodes: victims(step.operation.as_ref()?),
+        delay: Duration::ZERO,
+        or_after: Some(LONGEST_STALL_WAIT),
+    }))
 }
 
 fn nearby(when: &When, rng: &mut Rng) -> When {
