@@ -88,6 +88,9 @@ pub(crate) struct Arguments {
     /// The caller has confined this process or warned, and reads the result from standard output
     #[arg(long, hide = true)]
     pub(super) in_search: bool,
+    /// While a search shrinks a failure: the number of steps before which no invariant runs
+    #[arg(long, hide = true, default_value_t = 0)]
+    invariants_from: usize,
 }
 
 const HELP: &str = "\
@@ -246,6 +249,7 @@ impl Arguments {
                 allows_no_connection: self.cluster.has_scenario()
                     && scenario.allow.contains(&Allowed::NoConnection),
                 has_second_run: self.check_determinism,
+                invariants_from: self.invariants_from,
             },
             debugging: self.debug.debugging(&names, &programs)?,
             directory,

@@ -1,5 +1,6 @@
 //! Shrinks a history that fails, replays the result, and tries it on real daemons.
 
+use std::ffi::OsString;
 use std::fmt;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
@@ -75,20 +76,29 @@ pub(crate) enum Likeness {
 struct Evidence {
     failures: usize,
     runs: usize,
+    /// Whether the runs [skip most invariants](fewer_invariants).
+    is_quick: bool,
 }
 
 impl Evidence {
+    const QUICK: Self = Self {
+        is_quick: true,
+        ..Self::EXACT
+    };
     const EXACT: Self = Self {
         failures: 1,
         runs: 1,
+        is_quick: false,
     };
     const REPEATED: Self = Self {
         failures: 2,
         runs: 2,
+        is_quick: false,
     };
     const FLAKY: Self = Self {
         failures: 2,
         runs: 5,
+        is_quick: false,
     };
 }
 
@@ -137,10 +147,13 @@ impl Judge<'_> {
         let Evidence {
             mut failures,
             mut runs,
+            is_quick,
         } = self.evidence;
+        let options = is_quick.then(|| fewer_invariants(history, known));
         while runs >= failures {
             runs -= 1;
-            let failed = fails_like(self.cx, history, known, is_obsolete)?.filter(has_symptom);
+            let failed = fails_like(self.cx, history, options.as_slice(), known, is_obsolete)?
+                .filter(has_symptom);
             self.progress
                 .advance(Activity::Shrinking(self.found.history.len()));
             failures -= usize::from(failed.is_some());
@@ -165,14 +178,17 @@ pub(crate) fn shrink_and_replay(
     // A seeded run nearly always repeats, and each run of a hang takes the whole timeout.
     if found.failed.hung || (found.history.is_seeded() && !cx.options.is_real) {
         let original = found.clone();
-        shrink_failure(cx, found, likeness, Evidence::EXACT)?;
-        let replays = replay(cx, found)?;
-        if found.failed.hung || 2 * replays.failed >= replays.runs {
-            return Ok(replays);
+        let quick = needs_few_invariants(cx, found)?.then_some(Evidence::QUICK);
+        for evidence in quick.into_iter().chain([Evidence::EXACT]) {
+            shrink_failure(cx, found, likeness, evidence)?;
+            let replays = replay(cx, found)?;
+            if found.failed.hung || 2 * replays.failed >= replays.runs {
+                return Ok(replays);
+            }
+            found.clone_from(&original);
         }
-        *found = original;
     }
-    let again = fails_like(cx, &found.history, &found.failed, &|| {
+    let again = fails_like(cx, &found.history, &[], &found.failed, &|| {
         cx.options.is_out_of_time()
     })?;
     shrink_failure(
@@ -182,6 +198,36 @@ pub(crate) fn shrink_and_replay(
         again.map_or(Evidence::FLAKY, |_| Evidence::REPEATED),
     )?;
     replay(cx, found)
+}
+
+/// The option that skips the invariants which cannot show the known failure. They are often half the cost of a run.
+fn fewer_invariants(history: &History, known: &Failed) -> OsString {
+    let steps = match known.first() {
+        Failure::Property { key, .. } if key == "invariant" => {
+            known.steps_run.min(history.first_step() + history.len())
+        }
+        _ => usize::MAX,
+    };
+    format!("--invariants-from={steps}").into()
+}
+
+/// Whether the failure and the programs' output are the same with [`fewer_invariants`]. An invariant may keep a state, or
+/// talk to a program.
+fn needs_few_invariants(cx: Context<'_>, found: &Found) -> Result<bool, Stop> {
+    let Found {
+        history, failed, ..
+    } = found;
+    if failed.hung || !history.has_invariants() {
+        return Ok(false);
+    }
+    let again = fails_like(
+        cx,
+        history,
+        &[fewer_invariants(history, failed)],
+        failed,
+        &|| cx.options.is_out_of_time(),
+    )?;
+    Ok(again.is_some_and(|again| again.output == failed.output))
 }
 
 fn shrink_failure(
@@ -233,10 +279,11 @@ fn shrink_failure(
 fn fails_like(
     cx: Context<'_>,
     history: &History,
+    options: &[OsString],
     known: &Failed,
     is_obsolete: IsObsolete<'_>,
 ) -> Result<Option<Failed>, Stop> {
-    let Some(mut failed) = cx.trial.run_once(history, &[], is_obsolete)?.failed else {
+    let Some(mut failed) = cx.trial.run_once(history, options, is_obsolete)?.failed else {
         return Ok(None);
     };
     failed
@@ -304,7 +351,7 @@ fn count_failures(cx: Context<'_>, found: &Found, runs: usize) -> Result<Replays
     let progress = cx.observer.begin(None);
     let failures = AtomicUsize::new(0);
     parallel::first(cx, runs, |_, is_obsolete| {
-        let failed = fails_like(cx, &found.history, &found.failed, is_obsolete)?;
+        let failed = fails_like(cx, &found.history, &[], &found.failed, is_obsolete)?;
         failures.fetch_add(failed.is_some().into(), Relaxed);
         progress.advance(Activity::Replaying(runs));
         Ok(None::<()>)

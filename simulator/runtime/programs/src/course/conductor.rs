@@ -182,7 +182,7 @@ impl<'a, 'b> Conductor<'a, 'b> {
             scenario,
             ending,
             programs,
-            properties: Properties::new(scenario, ending.node, driver),
+            properties: Properties::new(scenario, ending, driver),
             signals,
             console,
             phase: Phase::Running(Part::Steps),

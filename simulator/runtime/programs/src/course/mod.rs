@@ -37,6 +37,8 @@ pub struct Ending {
     pub allows_no_connection: bool,
     /// Whether the result depends on a second run.
     pub has_second_run: bool,
+    /// The number of steps before which invariants are skipped. Their moments stay, so that the timing is the same.
+    pub invariants_from: usize,
 }
 
 impl Cluster<'_> {

@@ -14,6 +14,7 @@ use quorate_scenario::{
     Check, CommandResult, DaemonState, Failure, NodeId, Property, PropertyNodes, Scenario,
 };
 
+use super::Ending;
 use super::command::RunningCommand;
 use super::lull::Lull;
 use super::moments::Moments;
@@ -81,6 +82,8 @@ pub(super) struct Properties<'a> {
     scenario: &'a Scenario,
     /// The node of the main program.
     node: NodeId,
+    /// See [`Ending::invariants_from`].
+    invariants_from: usize,
     moments: Moments,
     /// The invariants that are due now.
     due: VecDeque<Task<'a>>,
@@ -116,7 +119,7 @@ struct Running<'a> {
 }
 
 impl<'a> Properties<'a> {
-    pub(super) fn new(scenario: &'a Scenario, node: NodeId, driver: &Driver<'_>) -> Self {
+    pub(super) fn new(scenario: &'a Scenario, ending: &Ending, driver: &Driver<'_>) -> Self {
         let all = &scenario.properties;
         let goals = [
             (!all.progress.is_empty()).then_some(Goal::Progress),
@@ -124,7 +127,8 @@ impl<'a> Properties<'a> {
         ];
         Self {
             scenario,
-            node,
+            node: ending.node,
+            invariants_from: ending.invariants_from,
             moments: Moments::new(scenario, driver),
             due: VecDeque::new(),
             goals: goals.into_iter().flatten().collect(),
@@ -270,6 +274,9 @@ impl<'a> Properties<'a> {
             (None, Some(task)) if self.attempts.next <= now => *task,
             (None, _) => return Ok(()),
         };
+        if task.goal.is_none() && driver.player().position() < self.invariants_from {
+            return Ok(());
+        }
         let applies = task.applies(programs, driver);
         *self
             .examined

@@ -62,6 +62,10 @@ impl History {
         self.base.scenario().steps.len()
     }
 
+    pub(crate) fn has_invariants(&self) -> bool {
+        !self.base.scenario().properties.invariants.is_empty()
+    }
+
     /// Whether its schedule is seeded.
     pub(crate) fn is_seeded(&self) -> bool {
         self.base.scenario().schedule.is_seeded()
