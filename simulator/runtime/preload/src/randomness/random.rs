@@ -8,6 +8,7 @@ use crate::randomness::random_stream::{self, is_seeded};
 use crate::sockets::node_socket::status;
 use crate::support::errno::{errno, fail, set_errno};
 use crate::support::original::interpose;
+use crate::waits::unannounced;
 
 /// The stream that `fopen` has last opened for a device of random numbers.
 static DEVICE_STREAM: AtomicPtr<FILE> = AtomicPtr::new(std::ptr::null_mut());
@@ -146,11 +147,13 @@ macro_rules! interpose_streams {
                 buffer: *mut c_void, $($capacity: size_t,)? size: size_t, count: size_t, stream: *mut FILE
             ) -> size_t {
                 let is_device = stream == DEVICE_STREAM.load(Ordering::Relaxed);
-                let original = $read::original().filter(|_| is_device)?;
+                let original = $read::original()?;
                 // SAFETY: the caller's own arguments, of which this many items were written.
                 unsafe {
-                    let items = original(buffer, $($capacity,)? size, count, stream);
-                    after_read(libc::fileno(stream), buffer, items * size);
+                    let items = unannounced::call(|| original(buffer, $($capacity,)? size, count, stream));
+                    if is_device {
+                        after_read(libc::fileno(stream), buffer, items * size);
+                    }
                     Some(items)
                 }
             })*

@@ -50,8 +50,6 @@ interpose_unannounced! {
     getc(stream: *mut FILE) -> c_int;
     fgetc(stream: *mut FILE) -> c_int;
     __uflow(stream: *mut FILE) -> c_int;
-    fread(buffer: *mut c_void, size: size_t, count: size_t, stream: *mut FILE) -> size_t;
-    fread_unlocked(buffer: *mut c_void, size: size_t, count: size_t, stream: *mut FILE) -> size_t;
     getdelim(line: *mut *mut c_char, size: *mut size_t, end: c_int, stream: *mut FILE) -> ssize_t;
     __getdelim(line: *mut *mut c_char, size: *mut size_t, end: c_int, stream: *mut FILE) -> ssize_t;
 }
