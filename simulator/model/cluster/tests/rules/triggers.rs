@@ -97,7 +97,7 @@ fn on_event_errors_name_place_and_key() {
     for (when, expected) in [
         (
             "on_event = { event = 'ring' }",
-            "4:22: event: expected \"delivery\", \"membership\", \"sync_phase\" or \"fsync\"",
+            "4:22: event: expected \"delivery\", \"membership\", \"sync_phase\", \"fsync\" or \"stall\"",
         ),
         (
             "on_event = { event = 'delivery', nth = 0 }",

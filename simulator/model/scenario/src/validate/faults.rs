@@ -201,7 +201,8 @@ impl FaultChecker<'_> {
     ) -> Result<EventTrigger, ScenarioError> {
         let mut events = ClusterEvent::ALL.into_iter();
         let event = events.find(|event| event.to_string() == **raw.event.get_ref());
-        let reason = "expected \"delivery\", \"membership\", \"sync_phase\" or \"fsync\"";
+        let reason =
+            "expected \"delivery\", \"membership\", \"sync_phase\", \"fsync\" or \"stall\"";
         Ok(EventTrigger {
             event: self.source.require(event, &raw.event, reason)?,
             nth: self.nth(raw.nth.as_ref())?,

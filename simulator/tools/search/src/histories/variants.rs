@@ -79,11 +79,18 @@ fn set_time(step: &mut Table, when: &When) {
     step.extend(toml::from_str::<Table>(&when.to_string()).unwrap_or_default());
 }
 
-/// A time for the last of these steps, unless a node may need its wait to leave.
+/// A time for the last of these steps, unless it has to wait for the cluster.
 fn during_stall(steps: &[Step], rng: &mut Rng) -> Option<When> {
+    use Operation::{Leave, Qdevice, QnetdDown, QnetdUp, Reload, Restart};
     let (step, earlier) = steps.split_last()?;
     let previous = earlier.last().and_then(|step| step.operation.as_ref());
-    if matches!(previous, Some(Operation::Leave(_) | Operation::Restart(_))) {
+    if matches!(
+        previous,
+        Some(Leave(_) | Restart(_) | Qdevice(_) | QnetdDown | QnetdUp)
+    ) || matches!(
+        step.operation,
+        Some(Reload(_) | Qdevice(_) | QnetdDown | QnetdUp)
+    ) {
         return None;
     }
     Some(When::Event(EventTrigger {
