@@ -95,7 +95,7 @@ fn weight(point: &Point) -> f64 {
         _ if point.is_setup => 0.05,
         // Its caller is likely to be the coordinator.
         _ if point.opens_round => 5.0,
-        PointKind::Call(_) | PointKind::Event(ClusterEvent::Fsync) => 1.0,
+        PointKind::Call(_) | PointKind::Event(ClusterEvent::Fsync | ClusterEvent::Stall) => 1.0,
         PointKind::Event(ClusterEvent::Delivery) => 0.5,
         PointKind::Event(ClusterEvent::Membership | ClusterEvent::SyncPhase) => 0.3,
     };
