@@ -29,6 +29,11 @@ pub(crate) fn run_all(suite: &mut Suite) {
             correct_service_passes_and_repeats(language)
         });
     }
+    suite.test_with(
+        "retry_aims_step_at_stall",
+        &needs("cc"),
+        retry_aims_step_at_stall,
+    );
     let source = fs::read_to_string(source_root().join(DIRECTORY).join("service.c"))
         .expect("service.c is readable");
     let macros = source.lines().filter(|line| line.starts_with("#if"));
@@ -141,11 +146,27 @@ fn correct_service_passes_and_repeats(language: &str) {
     }
 }
 
+fn retry_aims_step_at_stall() {
+    let service = Service::in_c("STALE_HANDLE");
+    // The service is idle at this time.
+    let scenario = "stalls = true\nschedule = 'seeded'\nsettle = '1ms'\ncluster.nodes = 1\nprogram = [{ command = ['./service'] }]\n\
+                    step = [{ after = '500ms', kill = 1 }]";
+    fs::write(service.0.path().join("idle.toml"), scenario).expect("the scenario can be written");
+    let retry = service.quorate("search --retry --seed 1 --scenario idle.toml -o new.toml");
+    assert!(
+        errors(&retry).contains("a message was sent on a finalized handle"),
+        "{retry:?}"
+    );
+    assert!(service.read("new.toml").contains("event = \"stall\""));
+}
+
 fn search_finds_race(race: &str) {
     let (service, correct) = (Service::in_c(race), Service::correct("c"));
+    // This race needs a stall at the very moment at which corosync ends.
+    let runs = if race == "STALE_HANDLE" { 2000 } else { 200 };
     let seeds = if is_long() { 3 } else { 1 };
     for seed in [1000, 2000, 3000].into_iter().take(seeds) {
-        let output = service.search(seed, 200);
+        let output = service.search(seed, runs);
         let shown = errors(&output);
         assert_eq!(output.status.code(), FAILED, "seed {seed}: {shown}");
         assert!(shown.contains("10 of 10 replays failed"), "{shown}");

@@ -32,7 +32,7 @@ pub(crate) struct Arguments {
     programs: ProgramArguments,
     #[command(flatten)]
     properties: PropertyArguments,
-    /// The maximum number of runs [default: 1000; with --retry, 100; with --duration, no limit]
+    /// The maximum number of runs [default: 1000; with --retry, up to 500; with --duration, no limit]
     #[arg(long, value_name = "N", help_heading = "Histories")]
     pub(super) runs: Option<u64>,
     /// Check a fix: run --scenario again with other seeds and timings

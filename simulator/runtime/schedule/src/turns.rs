@@ -26,8 +26,8 @@ const LONGEST_START: u32 = 200_000;
 const SHORTEST_STALL: u64 = 10 * MICROSECOND;
 const LONGEST_STALL: u64 = 80_000 * MICROSECOND;
 
-/// A step can wait for a stall of at least this length.
-const LONG_STALL: u64 = 1000 * MICROSECOND;
+/// A step can wait for a stall of at least this length, which outlasts the shutdown of corosync.
+const LONG_STALL: u64 = 40_000 * MICROSECOND;
 
 /// The most that the threads of a process stall within any second.
 const STALLS_IN_SECOND: u64 = SECOND / 10;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
+use quorate_scenario::Schedule;
 
 use crate::explore::Found;
 use crate::histories::History;
@@ -12,6 +13,8 @@ use crate::search::Context;
 use crate::trial::{Failed, Stop};
 
 /// The default numbers of variants. The seed decides little without a seeded schedule, and nothing on real daemons.
+/// Races that need a stall are the rarest.
+const STALLED_VARIANTS: usize = 500;
 const SEEDED_VARIANTS: usize = 100;
 const PLAIN_VARIANTS: usize = 20;
 const REAL_VARIANTS: usize = 3;
@@ -50,6 +53,8 @@ pub(crate) fn retry(
     }
     let count = variants.unwrap_or(if cx.options.is_real {
         REAL_VARIANTS
+    } else if history.base_scenario().schedule == Schedule::SeededWithStalls {
+        STALLED_VARIANTS
     } else if history.is_seeded() {
         SEEDED_VARIANTS
     } else {

@@ -1,7 +1,7 @@
 //! Variants of a stored history: the same steps with another seed, and often at slightly different times.
 //!
 //! Any edit of a program changes what a seed does to it, so one passing run does not show that a race is gone.
-//! A race between a step and a thread needs a stall at the very moment of the step, which hardly any seed repeats. So some
+//! A race between a step and a thread needs a stall at the very moment of the step, which hardly any seed repeats. So most
 //! variants of a find with stalls let one step wait for a stall.
 
 use std::time::Duration;
@@ -22,7 +22,7 @@ const SHIFTS: [Duration; 3] = [
 ];
 
 /// A step waits for one of this number of stalls, and for at most this time.
-const STALLS: u64 = 16;
+const STALLS: u64 = 4;
 const LONGEST_STALL_WAIT: Duration = Duration::from_secs(10);
 
 impl History {
@@ -52,7 +52,8 @@ impl History {
                 set_time(keys[index], &nearby(&scenario.steps[index].when, &mut rng));
             }
         }
-        if scenario.schedule == Schedule::SeededWithStalls && !movable.is_empty() && rng.one_in(2) {
+        if scenario.schedule == Schedule::SeededWithStalls && !movable.is_empty() && !rng.one_in(4)
+        {
             // Later steps are nearer to the failure.
             let index = first_movable + rng.below(movable.len()).max(rng.below(movable.len()));
             let has_check = ["check", "connected"]
