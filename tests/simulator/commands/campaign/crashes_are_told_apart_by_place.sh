@@ -20,3 +20,8 @@ crashes 'if (signal(SIGSEGV, raise_again) == SIG_DFL) drop_lease()' SIGSEGV '#0 
 crashes 'no_function()' SIGSEGV '#0 on_quorum'
 # The unwinder cannot follow this return address.
 crashes '((long *)__builtin_frame_address(0))[1] = 8; abort()' SIGABRT ' on_quorum at daemon.c'
+
+rm -r finds
+build daemon 'die()' 'die()'
+exits 123 search --finds finds --runs 16 --steps 2 --operations restart,partition -- ./daemon
+test "$(count_finds)" = 2

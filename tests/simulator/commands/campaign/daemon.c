@@ -10,6 +10,7 @@ static void (*volatile no_function)(void);
 
 static void drop_lease(void) { *nowhere = 1; }
 static void drop_session(void) { *nowhere = 2; }
+static void die(void) { abort(); }
 
 static void raise_again(int number)
 {

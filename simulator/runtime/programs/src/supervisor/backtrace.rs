@@ -8,6 +8,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+/// The last words in the names of functions that only end a program, such as `die` and `log_fatal`.
+const GIVING_UP: [&str; 6] = ["abort", "assert", "bug", "die", "fatal", "panic"];
+
 /// The frames of a crash, the innermost first.
 #[derive(Clone, Debug, Default)]
 pub struct Backtrace(Vec<Frame>);
@@ -72,9 +75,13 @@ impl Backtrace {
     }
 
     /// Where the program has crashed: its innermost frame outside the system's libraries, as `renew at lease.c:12`.
+    /// If that function only ends the program, its caller is the place.
     #[must_use]
     pub fn place(&self) -> Option<String> {
-        let own = self.0.iter().find(|frame| !frame.is_of_system());
+        let own = self
+            .0
+            .iter()
+            .find(|frame| !frame.is_of_system() && !frame.gives_up());
         own.or(self.0.first()).map(ToString::to_string)
     }
 }
@@ -86,6 +93,16 @@ impl Frame {
         let name = self.file_name();
         name.starts_with("libquorate")
             || (name.contains(".so") && directories.iter().any(|it| self.object.starts_with(it)))
+    }
+
+    fn gives_up(&self) -> bool {
+        // C++ adds the parameters to a name, and gcc adds suffixes such as `.part.0`.
+        let name = self
+            .function
+            .as_deref()
+            .and_then(|name| name.split(['(', '.']).next());
+        let last_word = name.and_then(|name| name.rsplit(['_', ':']).next());
+        last_word.is_some_and(|word| GIVING_UP.contains(&word.to_lowercase().as_str()))
     }
 
     fn file_name(&self) -> String {
