@@ -141,7 +141,7 @@ impl Failed {
             _ => return None,
         };
         let advice = "check its path and permissions";
-        NOT_EXECUTED.contains(&status).then(|| {
+        (NOT_EXECUTED.contains(&status) || lacks_script(status, output)).then(|| {
             format!(
                 "{what} cannot be executed (exit status {status}); {advice}\n{}",
                 last_lines(output)
@@ -324,6 +324,16 @@ impl Trial {
         io::copy(&mut stderr, &mut io::sink())?;
         Ok(String::new())
     }
+}
+
+/// Whether an interpreter has not found its script. Python, dash, awk and Perl all exit with 2 then.
+fn lacks_script(status: i32, output: &str) -> bool {
+    let names_script = |line: &str| {
+        let mut words = line.split([' ', '\'', '"', ':']);
+        words.any(|word| matches!(word.rsplit_once('.'), Some((_, "py" | "sh" | "awk" | "pl"))))
+    };
+    let mut complaints = output.lines().filter_map(|line| line.split_once(" open "));
+    status == 2 && complaints.any(|(_, rest)| rest.contains("No such file") && names_script(rest))
 }
 
 fn last_lines(text: &str) -> String {
