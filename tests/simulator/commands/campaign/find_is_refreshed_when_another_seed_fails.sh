@@ -16,7 +16,10 @@ exits 123 search --retry --scenario first.toml -o refreshed.toml
 has 'variant '
 exits 123 quorate run --scenario refreshed.toml
 
+sed -i 's/"10 of 10 replays failed"/"outdated"/; s/"real": null/"real": "outdated"/' finds/*/find.json
+test "$(grep -c outdated finds/*/find.json)" = 2
 exits 123 search "${options[@]}" --runs 0
+lacks outdated finds/*/find.json
 has 'still fails, but with another seed'
 exits 123 quorate run --scenario finds/*/scenario.toml
 cmp first.toml finds/*/scenario.toml.orig

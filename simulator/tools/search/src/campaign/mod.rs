@@ -245,6 +245,7 @@ fn try_find(
             find.standing = Standing::Refreshed(found.failed.clone());
             if find.is_shrunk() {
                 find.description.real = None;
+                find.description.replays = Some(reduce::replay(cx, &found)?.to_string());
                 find_text::RELEASE.clone_into(&mut find.description.release);
                 find.description
                     .crash_site
