@@ -9,7 +9,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use quorate_client::{Options, VoteQuorum};
-use quorate_testkit::Cluster;
+use quorate_testkit::{CProgram, Cluster};
 
 use crate::figures::{Ratio, median, percentile};
 use crate::report::{Row, Unit};
@@ -197,8 +197,36 @@ pub(crate) fn measure() -> Vec<Row> {
         for (class, ours) in classes.iter().zip(&ours) {
             rows.extend(compare(count, *class, &theirs, ours));
         }
+        if count == 1 {
+            rows.push(bare_call(&cluster));
+        }
     }
     rows
+}
+
+/// The lower bound of a simulated call: its system calls alone, beside a whole call of corosync.
+fn bare_call(cluster: &Cluster) -> Row {
+    let program = CProgram::new("bare_call")
+        .source("benches/simulation/bare_call.c")
+        .build();
+    let round = |_| {
+        let output = Command::new(&program).output().expect("bare_call starts");
+        let time = String::from_utf8_lossy(&output.stdout)
+            .trim()
+            .parse::<f64>();
+        (
+            real(cluster, 1).median,
+            time.expect("bare_call prints a number"),
+        )
+    };
+    let (theirs, ours): (Vec<_>, Vec<_>) = (0..ROUNDS).map(round).unzip();
+    Row::new(
+        "1 client: system calls alone",
+        Unit::Microseconds,
+        median(&theirs),
+        median(&ours),
+        Ratio::of(&ours, &theirs),
+    )
 }
 
 fn compare(count: usize, class: Class, theirs: &[Figures], ours: &[Figures]) -> Vec<Row> {

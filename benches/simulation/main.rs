@@ -102,6 +102,11 @@ fn for_users(rows: &[Row], cpg: &[Row]) -> String {
         ),
         ("a call of one client", rows, "1 client: getinfo, median"),
         (
+            "the same, counting only Quorate's system calls",
+            rows,
+            "1 client: system calls alone",
+        ),
+        (
             "calls of 1,000 clients",
             rows,
             "1000 clients: getinfo, total",
