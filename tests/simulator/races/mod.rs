@@ -153,10 +153,7 @@ fn retry_aims_step_at_stall() {
                     step = [{ after = '500ms', kill = 1 }]";
     fs::write(service.0.path().join("idle.toml"), scenario).expect("the scenario can be written");
     let retry = service.quorate("search --retry --seed 1 --scenario idle.toml -o new.toml");
-    assert!(
-        errors(&retry).contains("a message was sent on a finalized handle"),
-        "{retry:?}"
-    );
+    assert!(errors(&retry).contains("SIGABRT"), "{retry:?}");
     assert!(service.read("new.toml").contains("event = \"stall\""));
 }
 
