@@ -63,7 +63,14 @@ pub(crate) fn run_all(suite: &mut Suite) {
         .header("corosync/quorum.h")
         .header("corosync/votequorum.h")
         .ours();
-    add_tests!(suite, &needs, [resumed_node_may_form_own_ring_first]);
+    add_tests!(
+        suite,
+        &needs,
+        [
+            resumed_node_may_form_own_ring_first,
+            late_witness_is_awaited
+        ]
+    );
     for file in files().filter(|file| file.extension().is_some_and(|end| end == "toml")) {
         let name = file.file_stem().unwrap_or_default().to_string_lossy();
         suite.test_with(&format!("file_{name}"), &needs, {
@@ -150,6 +157,20 @@ fn agrees(directory: &Scratch, scenario: &str, libraries: &[&str]) {
             assert_same(&scenario, &real, &simulated);
         }
     });
+}
+
+fn late_witness_is_awaited() {
+    let directory = directory();
+    let witness = directory.path().join("witness");
+    fs::rename(&witness, directory.path().join("late")).unwrap();
+    fs::write(&witness, "test $QUORATE_NODE != 2 || sleep 3; exec ./late").unwrap();
+    fs::set_permissions(&witness, Permissions::from_mode(0o755)).unwrap();
+    // Only the simulation runs in this directory, so the real witnesses are in time.
+    agrees(
+        &directory,
+        "[cluster]\nconfig = 'three.conf'\n[[step]]\nleave = 3\n",
+        &["theirs"],
+    );
 }
 
 /// If it does not, it is still quorate when it returns, and the others adopt its expected votes. Real daemons do either.

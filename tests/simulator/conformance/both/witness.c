@@ -2,7 +2,9 @@
  * Multicasts numbered messages, prints every callback of libcpg and libquorum, and connects again when corosync has ended.
  * witness.rs reads the lines.
  */
+#include <fcntl.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,6 +20,20 @@
 
 static unsigned int local;
 static uint64_t sent, returned;
+static size_t nodes_in_ring, nodes_in_group;
+
+/* A file tells the test that a witness in this ring has not joined yet. */
+static void publish_absence(void)
+{
+	char path[PATH_MAX];
+
+	snprintf(path, sizeof(path), "%s/incomplete.%u", getenv("QUORATE_SHARED_DIR"), local);
+	if (nodes_in_group < nodes_in_ring) {
+		close(creat(path, 0644));
+	} else {
+		unlink(path);
+	}
+}
 
 static int64_t now_ms(void)
 {
@@ -57,6 +73,8 @@ static void group_changed(cpg_handle_t handle, const struct cpg_name *group,
 	print_processes(joined, joined_count);
 	print_processes(left, left_count);
 	printf(" %s\n", is_of_node ? "node" : "process");
+	nodes_in_group = member_count;
+	publish_absence();
 }
 
 static void ring_changed(cpg_handle_t handle, struct cpg_ring_id ring, uint32_t count,
@@ -89,6 +107,8 @@ static void nodes_changed(quorum_handle_t handle, struct quorum_ring_id ring,
 	print_nodes(joined, joined_count);
 	print_nodes(left, left_count);
 	printf("\n");
+	nodes_in_ring = member_count;
+	publish_absence();
 }
 
 static void quorum_changed(quorum_handle_t handle, uint32_t quorate, struct quorum_ring_id ring,
@@ -148,6 +168,8 @@ int main(void)
 			printf("connected\n");
 			serve(cpg, quorum);
 			printf("disconnected\n");
+			nodes_in_ring = nodes_in_group = 0;
+			publish_absence();
 		}
 		cpg_finalize(cpg);
 		quorum_finalize(quorum);

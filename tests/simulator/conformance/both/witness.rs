@@ -7,8 +7,10 @@ use quorate_cluster::synchrony::{Checker, Error};
 use quorate_engine::{NodeId, RingId};
 use quorate_scenario::log::{LogEvent, Record};
 
-/// The check that ends a step.
-const MARK: &str = "true";
+/// The check that ends a step. On a busy machine, a witness may need longer than `settle` to join. The wait is bounded,
+/// because a witness on a paused node cannot remove its file.
+const MARK: &str =
+    "for i in $(seq 50); do ls $QUORATE_SHARED_DIR | grep -q incomplete || break; sleep 0.2; done";
 
 /// The scenario with a witness on every node, and a mark before the first step and after each.
 pub(super) fn added_to(scenario: &str) -> String {
@@ -196,8 +198,8 @@ pub(super) fn missed_message_is_detected() {
                 at: std::time::Duration::ZERO,
                 node: Some(NodeId(node)),
                 event: match text {
-                    MARK => LogEvent::Check {
-                        check: text.to_owned(),
+                    "mark" => LogEvent::Check {
+                        check: MARK.to_owned(),
                         failure: None,
                         output: None,
                     },
@@ -210,7 +212,7 @@ pub(super) fn missed_message_is_detected() {
             Vec::from_iter(lines.split(';').map(record))
         };
         let start = "connected;group 1, 1,  process;ring 1 8;group 1,2, 2,  process";
-        let end = "message 2 1;ring 1 12;true";
+        let end = "message 2 1;ring 1 12;mark";
         let log = [
             lines(1, format!("{start};message 1 1;{end}")),
             lines(
