@@ -2,6 +2,7 @@
  * Calls every function of the five client libraries, for a daemon that records the requests. Results do not matter.
  * Usage: requests PART; "same" has the calls whose requests are the original's.
  */
+#include <stdio.h>
 #include <string.h>
 #include <corosync/cfg.h>
 #include <corosync/cmap.h>
@@ -195,6 +196,20 @@ static void differ_in_cmap(const char *part)
 	}
 }
 
+/* A real corosync would remove the file of the original library's buffer. */
+static void remove_buffer_file(void)
+{
+	FILE *maps = fopen("/proc/self/maps", "r");
+	char word[256];
+
+	while (fscanf(maps, "%255s", word) == 1) {
+		if (strstr(word, "/corosync_zerocopy-") != NULL) {
+			remove(word);
+		}
+	}
+	fclose(maps);
+}
+
 static void differ_in_cpg(const char *part)
 {
 	struct iovec halves[] = { { data, 600000 }, { data, 600000 } };
@@ -209,6 +224,7 @@ static void differ_in_cpg(const char *part)
 		cpg_leave(handle, &b);
 	} else if (strcmp(part, "zero-copy") == 0) {
 		cpg_zcb_alloc(handle, 1, &buffer);
+		remove_buffer_file();
 		cpg_zcb_mcast_joined(handle, CPG_TYPE_AGREED, buffer, 0);
 		cpg_zcb_free(handle, buffer);
 	}
