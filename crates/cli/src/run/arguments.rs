@@ -91,6 +91,9 @@ pub(crate) struct Arguments {
     /// While a search shrinks a failure: the number of steps before which no invariant runs
     #[arg(long, hide = true, default_value_t = 0)]
     invariants_from: usize,
+    /// While a search shrinks a failure of progress: end the run once that has held
+    #[arg(long, hide = true)]
+    ends_after_progress: bool,
 }
 
 const HELP: &str = "\
@@ -250,6 +253,7 @@ impl Arguments {
                     && scenario.allow.contains(&Allowed::NoConnection),
                 has_second_run: self.check_determinism,
                 invariants_from: self.invariants_from,
+                ends_after_progress: self.ends_after_progress,
             },
             debugging: self.debug.debugging(&names, &programs)?,
             directory,

@@ -10,8 +10,9 @@
 //! | [`trial`] | runs one history |
 //! | `explore` | runs many histories in parallel |
 //! | `reduce` | shrinks, replays and confirms a failure |
+//! | `shortcuts` | makes the runs of shrinking cheaper |
 //! | `retry` | decides whether a stored history still fails |
-//! | `parallel` | runs the histories of those two on all jobs |
+//! | `parallel` | runs the histories of `reduce` and `retry` on all jobs |
 //! | `identity` | decides when two finds are the same |
 //! | `campaign`, [`find_text`] | store finds |
 #![forbid(unsafe_code)]
@@ -29,6 +30,7 @@ mod parallel;
 mod reduce;
 mod retry;
 mod search;
+mod shortcuts;
 pub mod trial;
 
 pub use campaign::{Campaign, Description, Find, READABLE_FILES, Standing, replace_file};

@@ -12,6 +12,7 @@ use crate::histories::{History, shrink, shrink_losses, without_triggers};
 use crate::observer::{Activity, Event, Progress};
 use crate::parallel;
 use crate::search::Context;
+use crate::shortcuts::{self, Shortcuts};
 use crate::trial::{Failed, IsObsolete, Stop};
 
 /// The number of replays of a failure, and of one that takes the whole timeout or runs on real daemons.
@@ -76,29 +77,20 @@ pub(crate) enum Likeness {
 struct Evidence {
     failures: usize,
     runs: usize,
-    /// Whether the runs [skip most invariants](fewer_invariants).
-    is_quick: bool,
 }
 
 impl Evidence {
-    const QUICK: Self = Self {
-        is_quick: true,
-        ..Self::EXACT
-    };
     const EXACT: Self = Self {
         failures: 1,
         runs: 1,
-        is_quick: false,
     };
     const REPEATED: Self = Self {
         failures: 2,
         runs: 2,
-        is_quick: false,
     };
     const FLAKY: Self = Self {
         failures: 2,
         runs: 5,
-        is_quick: false,
     };
 }
 
@@ -109,6 +101,7 @@ struct Judge<'a> {
     found: &'a mut Found,
     likeness: Likeness,
     evidence: Evidence,
+    shortcuts: Shortcuts,
     progress: Box<dyn Progress>,
     /// The candidates that have decided something. Their number does not depend on the number of jobs.
     candidates: usize,
@@ -121,9 +114,10 @@ impl Judge<'_> {
         if self.stop.is_some() {
             return None;
         }
-        let result = parallel::first(self.cx, histories.len(), |index, is_obsolete| {
-            self.failure_of(&histories[index], is_obsolete)
-        });
+        let result = match self.shortcuts {
+            Shortcuts::OnTrial => self.run_and_try_shortcuts(histories),
+            Shortcuts::Off | Shortcuts::On => self.run(histories),
+        };
         let first = result.map_err(|stop| self.stop = Some(stop)).ok()?;
         self.candidates += first
             .as_ref()
@@ -132,6 +126,37 @@ impl Judge<'_> {
         self.found.history = histories[index].clone();
         self.found.failed = failed;
         Some(index)
+    }
+
+    fn run(&self, histories: &[History]) -> Result<Option<(usize, Failed)>, Stop> {
+        parallel::first(self.cx, histories.len(), |index, is_obsolete| {
+            self.failure_of(&histories[index], is_obsolete)
+        })
+    }
+
+    fn run_and_try_shortcuts(
+        &mut self,
+        histories: &[History],
+    ) -> Result<Option<(usize, Failed)>, Stop> {
+        let try_shortcuts = || shortcuts::are_harmless(self.cx, self.found);
+        // The runs of a single job may share files.
+        let (first, are_harmless) = if self.cx.jobs == 1 {
+            (self.run(histories), try_shortcuts())
+        } else {
+            std::thread::scope(|scope| {
+                let trial = scope.spawn(try_shortcuts);
+                (
+                    self.run(histories),
+                    trial.join().expect("a run does not panic"),
+                )
+            })
+        };
+        if are_harmless? {
+            self.shortcuts = Shortcuts::On;
+            return first;
+        }
+        self.shortcuts = Shortcuts::Off;
+        self.run(histories)
     }
 
     fn failure_of(
@@ -147,13 +172,15 @@ impl Judge<'_> {
         let Evidence {
             mut failures,
             mut runs,
-            is_quick,
         } = self.evidence;
-        let options = is_quick.then(|| fewer_invariants(history, known));
+        let options = match self.shortcuts {
+            Shortcuts::Off => Vec::new(),
+            Shortcuts::OnTrial | Shortcuts::On => shortcuts::options(history, known),
+        };
         while runs >= failures {
             runs -= 1;
-            let failed = fails_like(self.cx, history, options.as_slice(), known, is_obsolete)?
-                .filter(has_symptom);
+            let failed =
+                fails_like(self.cx, history, &options, known, is_obsolete)?.filter(has_symptom);
             self.progress
                 .advance(Activity::Shrinking(self.found.history.len()));
             failures -= usize::from(failed.is_some());
@@ -178,14 +205,21 @@ pub(crate) fn shrink_and_replay(
     // A seeded run nearly always repeats, and each run of a hang takes the whole timeout.
     if found.failed.hung || (found.history.is_seeded() && !cx.options.is_real) {
         let original = found.clone();
-        let quick = needs_few_invariants(cx, found)?.then_some(Evidence::QUICK);
-        for evidence in quick.into_iter().chain([Evidence::EXACT]) {
-            shrink_failure(cx, found, likeness, evidence)?;
+        let may_save = found.history.has_invariants() && !found.failed.hung;
+        for shortcuts in may_save
+            .then_some(Shortcuts::OnTrial)
+            .into_iter()
+            .chain([Shortcuts::Off])
+        {
+            let taken = shrink_failure(cx, found, likeness, Evidence::EXACT, shortcuts)?;
             let replays = replay(cx, found)?;
             if found.failed.hung || 2 * replays.failed >= replays.runs {
                 return Ok(replays);
             }
             found.clone_from(&original);
+            if taken == Shortcuts::Off {
+                break;
+            }
         }
     }
     let again = fails_like(cx, &found.history, &[], &found.failed, &|| {
@@ -196,46 +230,19 @@ pub(crate) fn shrink_and_replay(
         found,
         likeness,
         again.map_or(Evidence::FLAKY, |_| Evidence::REPEATED),
+        Shortcuts::Off,
     )?;
     replay(cx, found)
 }
 
-/// The option that skips the invariants which cannot show the known failure. They are often half the cost of a run.
-fn fewer_invariants(history: &History, known: &Failed) -> OsString {
-    let steps = match known.first() {
-        Failure::Property { key, .. } if key == "invariant" => {
-            known.steps_run.min(history.first_step() + history.len())
-        }
-        _ => usize::MAX,
-    };
-    format!("--invariants-from={steps}").into()
-}
-
-/// Whether the failure and the programs' output are the same with [`fewer_invariants`]. An invariant may keep a state, or
-/// talk to a program.
-fn needs_few_invariants(cx: Context<'_>, found: &Found) -> Result<bool, Stop> {
-    let Found {
-        history, failed, ..
-    } = found;
-    if failed.hung || !history.has_invariants() {
-        return Ok(false);
-    }
-    let again = fails_like(
-        cx,
-        history,
-        &[fewer_invariants(history, failed)],
-        failed,
-        &|| cx.options.is_out_of_time(),
-    )?;
-    Ok(again.is_some_and(|again| again.output == failed.output))
-}
-
+/// Returns whether the candidates have taken shortcuts.
 fn shrink_failure(
     cx: Context<'_>,
     found: &mut Found,
     likeness: Likeness,
     evidence: Evidence,
-) -> Result<(), Stop> {
+    shortcuts: Shortcuts,
+) -> Result<Shortcuts, Stop> {
     // Each further job runs a candidate that an earlier one may make obsolete, which pays only on an idle processor.
     let processors = std::thread::available_parallelism().map_or(1, usize::from);
     let cx = Context {
@@ -252,6 +259,7 @@ fn shrink_failure(
         found,
         likeness,
         evidence,
+        shortcuts,
         progress: cx.observer.begin(None),
         candidates: 0,
         stop: None,
@@ -272,7 +280,7 @@ fn shrink_failure(
         to: judge.found.history.len(),
         runs: judge.candidates,
     });
-    judge.stop.map_or(Ok(()), Err)
+    judge.stop.map_or(Ok(judge.shortcuts), Err)
 }
 
 /// Runs a history, and returns its failures if the known one is among them. That one then comes first.

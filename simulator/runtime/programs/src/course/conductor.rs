@@ -236,7 +236,7 @@ impl<'a, 'b> Conductor<'a, 'b> {
             stops_at_end: self.ending.stops_at_end,
             is_examining: self.properties.is_busy(),
             awaits_restart: self.programs.iter().any(Program::awaits_restart_after_step),
-            has_property_failed: self.properties.has_failed(),
+            has_property_failed: self.properties.ends_run(),
             has_timed_out: self.timed_out.is_some(),
             is_interrupted: self.interrupted.is_some(),
         }
@@ -296,7 +296,7 @@ impl<'a, 'b> Conductor<'a, 'b> {
     /// Runs the remaining steps at once, until the phase is over or the loop has something to wait for. The timeout counts
     /// only while the run waits.
     fn force_steps(&mut self, driver: &mut Driver<'_>) -> Result<()> {
-        while self.interrupted.is_none() && !self.properties.has_failed() {
+        while self.interrupted.is_none() && !self.properties.ends_run() {
             self.collect_command(driver)?;
             if self.next_phase(Moment::Pass, driver).is_some() {
                 break;
@@ -433,7 +433,7 @@ impl<'a, 'b> Conductor<'a, 'b> {
 
     /// Examines at the end of the scenario how programs have used corosync.
     pub(super) fn judge_usage(&mut self, driver: &mut Driver<'_>, have_settled: bool) {
-        if self.misuse.is_some() || self.interrupted.is_some() || self.properties.has_failed() {
+        if self.misuse.is_some() || self.interrupted.is_some() || self.properties.ends_run() {
             return;
         }
         let failures = self.programs.misuse(driver, have_settled);

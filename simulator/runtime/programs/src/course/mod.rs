@@ -39,6 +39,8 @@ pub struct Ending {
     pub has_second_run: bool,
     /// The number of steps before which invariants are skipped. Their moments stay, so that the timing is the same.
     pub invariants_from: usize,
+    /// Whether the run is cut short once `progress` has held, as after a property that has failed.
+    pub ends_after_progress: bool,
 }
 
 impl Cluster<'_> {
@@ -75,7 +77,7 @@ impl Cluster<'_> {
         run.debugger = debugger;
 
         let remainder = run.finish_phase(events)?;
-        let has_exited = run.timed_out.is_none() && !run.properties.has_failed();
+        let has_exited = run.timed_out.is_none() && !run.properties.ends_run();
         if has_exited {
             events.driver.drain()?;
         }
@@ -91,7 +93,7 @@ impl Cluster<'_> {
         run.enter(remainder, &mut events.driver)?;
         let cleanup = run.finish_phase(events)?;
         let unexamined = unexamined(&run, ending, &events.driver);
-        if run.properties.has_failed() {
+        if run.properties.ends_run() {
             // Their files stay as the property saw them.
             run.programs.abort(&mut events.driver)?;
         }

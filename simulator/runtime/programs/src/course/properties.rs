@@ -80,10 +80,7 @@ impl Task<'_> {
 #[derive(Debug)]
 pub(super) struct Properties<'a> {
     scenario: &'a Scenario,
-    /// The node of the main program.
-    node: NodeId,
-    /// See [`Ending::invariants_from`].
-    invariants_from: usize,
+    ending: Ending,
     moments: Moments,
     /// The invariants that are due now.
     due: VecDeque<Task<'a>>,
@@ -100,7 +97,8 @@ pub(super) struct Properties<'a> {
     ended: BTreeMap<(NodeId, &'a str), RunningCommand>,
     /// The properties that have been due, by their names, and whether a node has run them.
     examined: BTreeMap<String, bool>,
-    has_failed: bool,
+    /// Whether a property has failed, or was the last that the run needs.
+    ends_run: bool,
 }
 
 #[derive(Debug, Default)]
@@ -127,8 +125,7 @@ impl<'a> Properties<'a> {
         ];
         Self {
             scenario,
-            node: ending.node,
-            invariants_from: ending.invariants_from,
+            ending: *ending,
             moments: Moments::new(scenario, driver),
             due: VecDeque::new(),
             goals: goals.into_iter().flatten().collect(),
@@ -139,12 +136,12 @@ impl<'a> Properties<'a> {
             lull: Lull::default(),
             ended: BTreeMap::new(),
             examined: BTreeMap::new(),
-            has_failed: false,
+            ends_run: false,
         }
     }
 
-    pub(super) fn has_failed(&self) -> bool {
-        self.has_failed
+    pub(super) fn ends_run(&self) -> bool {
+        self.ends_run
     }
 
     /// The command that runs.
@@ -195,7 +192,7 @@ impl<'a> Properties<'a> {
     fn tasks(&self, goal: Option<Goal>) -> VecDeque<Task<'a>> {
         let of_property = |property: &'a Property| {
             let nodes = match &property.nodes {
-                PropertyNodes::Default if goal != Some(Goal::Progress) => vec![self.node],
+                PropertyNodes::Default if goal != Some(Goal::Progress) => vec![self.ending.node],
                 PropertyNodes::Default | PropertyNodes::All => self.scenario.nodes(),
                 PropertyNodes::Listed(nodes) => nodes.clone(),
             };
@@ -230,7 +227,7 @@ impl<'a> Properties<'a> {
     pub(super) fn due(&self, now: Duration) -> Option<Duration> {
         let attempt = self.is_unmet().then_some(self.attempts.next);
         let next = match &self.running {
-            _ if self.has_failed => return None,
+            _ if self.ends_run => return None,
             Some(running) => return Some(running.poll),
             None if !self.due.is_empty() => now,
             None => self.moments.next.into_iter().chain(attempt).min()?,
@@ -274,7 +271,7 @@ impl<'a> Properties<'a> {
             (None, Some(task)) if self.attempts.next <= now => *task,
             (None, _) => return Ok(()),
         };
-        if task.goal.is_none() && driver.player().position() < self.invariants_from {
+        if task.goal.is_none() && driver.player().position() < self.ending.invariants_from {
             return Ok(());
         }
         let applies = task.applies(programs, driver);
@@ -285,6 +282,7 @@ impl<'a> Properties<'a> {
         if !applies {
             if task.goal.is_some() {
                 self.unmet.pop_front();
+                self.ends_run = self.was_last(task);
             }
             return Ok(());
         }
@@ -304,6 +302,13 @@ impl<'a> Properties<'a> {
             poll,
         });
         Ok(())
+    }
+
+    /// Whether the run needs nothing more after this task, which is done.
+    fn was_last(&self, task: Task<'_>) -> bool {
+        self.ending.ends_after_progress
+            && task.goal == Some(Goal::Progress)
+            && self.unmet.is_empty()
     }
 
     /// `result` is `None` if the command has not ended in time.
@@ -333,7 +338,7 @@ impl<'a> Properties<'a> {
                 *text += &format!(", {within:?} after the cluster was whole again");
             }
         }
-        self.has_failed = failure.is_some();
+        self.ends_run = failure.is_some() || self.was_last(task);
         let mut name = name(task.property, task.goal);
         let cause = Some(Failure::Property {
             key: task.goal.map_or("invariant", Goal::key).to_owned(),
@@ -358,7 +363,7 @@ impl<'a> Properties<'a> {
             for property in self.list(goal) {
                 let name = name(property, goal);
                 let check = match (self.examined.get(&name), goal) {
-                    _ if self.has_failed => continue,
+                    _ if self.ends_run => continue,
                     (Some(true), None) => Check::new(name, now, None),
                     (Some(false), Some(Goal::Progress)) if self.scenario.progress_while_stopped => {
                         Check::skipped(
