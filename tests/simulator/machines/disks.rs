@@ -40,6 +40,7 @@ pub(super) fn run_all(suite: &mut Suite) {
         &none,
         [
             sync_lasts_only_after_its_end,
+            old_writes_last_among_many_files,
             sparse_file_stays_sparse,
             faults_that_hit_nothing_are_reported,
             files_elsewhere_are_reported,
@@ -386,6 +387,18 @@ fn random_operations_obey_manual() {
         printed(&verdict).trim().parse::<u32>().unwrap()
     });
     assert!(losses.sum::<u32>() > runs / 2);
+}
+
+fn old_writes_last_among_many_files() {
+    // The worst case: the write just misses a writeback, and time does not skip to the next one.
+    let script = "cd \"$QUORATE_NODE_DIR\"; seq 300 | split -l 1; sync; sleep 20.1; printf n > file; \
+                  while sleep 0.5; do :; done";
+    for (cut, is_safe) in [("29s", false), ("50.2s", true)] {
+        let test = Test::new(LOSING, &(program(script) + &step(cut, "power_off = 1")));
+        let found = outcomes(&test, ["file"], 4, |_, _| ());
+        let is_intact = found["file"] == BTreeSet::from(["1n".to_owned()]);
+        assert_eq!(is_intact, is_safe, "{cut}: {found:?}");
+    }
 }
 
 fn ten_thousand_files_work_under_usual_limit() {

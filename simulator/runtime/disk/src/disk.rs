@@ -20,6 +20,16 @@ use crate::tree::{News, Tree};
 /// The bytes that snapshots may copy beyond [`SMALL_FILE`] each. A copy is exact, but must not cost more and more as a file grows.
 const COPYING_BUDGET: u64 = 32 << 20;
 
+/// Linux has written back what is older than this: `vm.dirty_expire_centisecs`.
+const EXPIRY: u64 = 30_000_000_000;
+
+/// The interval at which all files get a snapshot, if time does not skip it. So what is younger than 25 s can be lost.
+pub(crate) const INTERVAL: u64 = 5_000_000_000;
+
+/// The interval once a disk has had more than [`MANY_FILES`], because each snapshot reads its file.
+const LONG_INTERVAL: u64 = 4 * INTERVAL;
+const MANY_FILES: usize = 256;
+
 #[derive(Debug)]
 pub(crate) struct Disk {
     tree: Tree,
@@ -34,6 +44,8 @@ pub(crate) struct Disk {
     unnamed: BTreeMap<FileId, History>,
     /// The part of [`COPYING_BUDGET`] that is used.
     copied: u64,
+    /// Between two writebacks.
+    interval: u64,
     now: u64,
 }
 
@@ -48,6 +60,7 @@ impl Disk {
             serial: 1,
             unnamed: BTreeMap::new(),
             copied: 0,
+            interval: INTERVAL,
             now: 0,
         }
     }
@@ -121,6 +134,17 @@ impl Disk {
             .retain(|_, history| history.hidden_syncs.is_some());
         self.unnamed.values_mut().for_each(History::forget_content);
         self.flush(self.tree.inodes().collect(), end)
+    }
+
+    /// Begins the periodic writeback if it is due between these two times.
+    pub(crate) fn write_back(&mut self, before: u64, now: u64) -> io::Result<()> {
+        if self.tree.names.all().len() > MANY_FILES {
+            self.interval = LONG_INTERVAL;
+        }
+        if before / self.interval == now / self.interval {
+            return Ok(());
+        }
+        self.sync_all(before + EXPIRY - self.interval)
     }
 
     fn read(&mut self, read: fn(&mut Tree) -> io::Result<News>) -> io::Result<()> {

@@ -10,16 +10,10 @@ use quorate_clock::disks::{Action, Request, UNAFFECTED, Use};
 use quorate_clock::programs::{FILES, NODE_PREFIX, NOT_PRELOADED, Obstacle};
 use quorate_random::Rng;
 
-use crate::disk::Disk;
+use crate::disk::{Disk, INTERVAL};
 use crate::errors::{FailingDisk, Hit};
 use crate::loss::{Loss, stream};
 use crate::tree::Tree;
-
-/// Linux has written back what is older than this: `vm.dirty_expire_centisecs`.
-const EXPIRY: u64 = 30_000_000_000;
-
-/// The interval at which all files get a snapshot, if time does not skip it. So what is younger than 25 s can be lost.
-const INTERVAL: u64 = 5_000_000_000;
 
 /// What has happened to a node's disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -72,7 +66,7 @@ impl Disks {
     pub fn set_losing(&mut self, is_losing: bool) {
         if is_losing != self.all.is_some() {
             self.all = is_losing.then(BTreeMap::new);
-            self.write_back(0);
+            self.on_each(|disk| disk.sync_all(0));
             self.advance(self.now);
         }
     }
@@ -80,7 +74,8 @@ impl Disks {
     /// Lets time pass. Programs have not run at the new time yet.
     pub fn advance(&mut self, now: u64) {
         if self.all.is_some() && now / INTERVAL != self.now / INTERVAL {
-            self.write_back(self.now + EXPIRY - INTERVAL);
+            let before = self.now;
+            self.on_each(|disk| disk.write_back(before, now));
         }
         self.now = now;
         let disks = self.all.iter_mut().flat_map(BTreeMap::values_mut);
@@ -186,8 +181,8 @@ impl Disks {
         self.failure.as_deref()
     }
 
-    /// Begins to write all files of all nodes.
-    fn write_back(&mut self, end: u64) {
+    /// Calls `act` with the disk of each node that has a directory.
+    fn on_each(&mut self, act: impl Fn(&mut Disk) -> io::Result<()>) {
         self.examine_programs();
         let entries = fs::read_dir(self.cluster.join(FILES)).into_iter().flatten();
         for entry in entries.flatten() {
@@ -196,7 +191,7 @@ impl Disks {
                 .to_str()
                 .and_then(|name| name.strip_prefix(NODE_PREFIX));
             if let Some(node) = id.and_then(|id| id.parse().ok()) {
-                self.on(node, |disk| disk.sync_all(end));
+                self.on(node, &act);
             }
         }
     }
