@@ -168,7 +168,7 @@ fn late_witness_is_awaited() {
     // Only the simulation runs in this directory, so the real witnesses are in time.
     agrees(
         &directory,
-        "[cluster]\nconfig = 'three.conf'\n[[step]]\nleave = 3\n",
+        "[cluster]\nconfig = 'three.conf'\nother_machine = true\n[[step]]\nleave = 3\n",
         &["theirs"],
     );
 }
