@@ -233,6 +233,10 @@ fn random_scenario(directory: &Scratch, seed: u64) -> String {
     };
     let kinds = Vec::from_iter(StepKind::ALL.into_iter().filter(has_kind));
     let history = Generator::new(base, &kinds, 6).history(seed).to_toml();
+    // The corosync.conf of a reload.
+    let mut files: toml::Table = history.parse().expect("a history is TOML");
+    files.retain(|key, _| key == "files");
+    text += &files.to_string();
     let history = Scenario::parse("history", &history, &read).expect("it is valid");
     let mut cluster = quorate_player::start(&history).expect("it starts");
     text += "[expect]\nviolations = 'any'\n";
