@@ -8,7 +8,12 @@
         <nvpair id="first-election" name="dc-deadtime" value="4s"/>
       </cluster_property_set>
     </crm_config>
-    <nodes/>
+    <!-- Pacemaker 3.0.0 can fence only from nodes that were listed here when they started. -->
+    <nodes>
+      <node id="1" uname="node1"/>
+      <node id="2" uname="node2"/>
+      <node id="3" uname="node3"/>
+    </nodes>
     <resources>
       <primitive id="fencing" class="stonith" type="fence_quorate"/>
       <primitive id="service" class="ocf" provider="pacemaker" type="Dummy"/>
