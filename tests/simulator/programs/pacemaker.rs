@@ -108,16 +108,16 @@ impl Example {
 
 fn fenced_node_reboots_and_takes_resource_back() {
     let example = Example::new(FENCING);
-    let runs_on = |node| {
-        let check = format!("crm_resource --resource service --locate | grep node{node}");
-        format!("[[step]]\nafter = '0s'\ncheck = '{check}'\nwithin = '2m'\n")
-    };
+    // Pacemaker's defect "pending node" in docs/reference/finds.md: node 3 has joined, but is expected to be down.
+    let is_pending =
+        r#"cibadmin --query --xpath '//node_state[@id=3 and @join="member" and @expected="down"]'"#;
+    let runs_on = |node| format!("crm_resource --resource service --locate | grep node{node}");
+    let check = |script| format!("[[step]]\ncheck = {script:?}\nwithin = '2m'\n");
     let steps = [
         "[[step]]\npartition = [[1, 2], [3]]\n",
-        &runs_on(2),
-        // Before node 3 has elected itself: when two coordinators meet, Pacemaker's processes race.
-        "[[step]]\nafter = '0s'\nheal = true\n",
-        &runs_on(3),
+        &check(runs_on(2)),
+        "[[step]]\nheal = true\n",
+        &check(format!("{} || {is_pending}", runs_on(3))),
     ];
     let scenario = format!("{}{}", example.scenario, steps.concat());
     printed(&example.quorate("run --quiet --log log", &scenario, Library::Original));
