@@ -26,7 +26,7 @@ pub(crate) fn run(suite: &mut Suite) {
         [every_operation_is_a_method, rust_example_of_guide_is_a_test]
     );
     let needs = Requirements::none()
-        .programs(&["cc", "corosync-quorumtool"])
+        .programs(&["cc", "corosync-quorumtool", "pkg-config"])
         .header("corosync/votequorum.h")
         .file(source_root().join("build/venv/bin/pytest"));
     add_tests!(suite, &needs, [wheel_of_built_command_passes_pytest]);
@@ -129,6 +129,8 @@ fn passes_pytest(install: &str) {
         cp "$SOURCE"/python/tests/*.py .
         cc "$SOURCE/examples/quorumd/quorumd.c" -lvotequorum -lcorosync_common -o quorumd
         venv/bin/quorate run -q --libraries quorate -- corosync-quorumtool -s
+        venv/bin/quorate export sdk
+        PKG_CONFIG_PATH=$PWD/sdk/lib/pkgconfig "$SOURCE/packaging/smoke-test.sh" venv/bin/quorate
         QUORUMD=$PWD/quorumd timeout 600 venv/bin/python -m pytest -n2 --basetemp=tmp ./test_*.py"#
     );
     let output = shell(&script, scratch.path());

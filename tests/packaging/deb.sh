@@ -169,6 +169,9 @@ expect "a program compiles with libcpg's development files" "$(inside /cpg)" "7$
 cp tests/packaging/ncs_program.c "$root/ncs_program.c"
 inside sh -c 'gcc -o /ncs_program /ncs_program.c $(pkg-config --cflags --libs ncssdk)'
 expect "the SDK as well" "$(inside /ncs_program)" "2 9 9 9 9 9 9 9 9 9"
+cp --parents packaging/smoke-test.sh examples/{watcher.c,ncs_worker.c,partition.toml} "$root"
+expect "programs on libvotequorum and libncssdk go through a partition" \
+    "$(inside /packaging/smoke-test.sh quorate > /dev/null && echo passed)" passed
 
 apt_install lib{cfg,cmap,cpg,quorum,votequorum}-dev
 upgrade_corosync

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use quorate_testkit::compile::make;
-use quorate_testkit::{Library, Requirements, Scratch, Suite, add_tests};
+use quorate_testkit::{Library, Requirements, Scratch, Suite, add_tests, source_root};
 
 use crate::{files_below, notices, output_of};
 
@@ -185,7 +185,7 @@ fn packages_replace_corosynclib_without_its_files() {
         originals.join("libvotequorum.so.8"),
     )
     .expect("it can be copied");
-    let others = ["quorate", "ncssdk"].map(|name| package(&packages, name));
+    let others = ["quorate", "ncssdk", "ncssdk-devel"].map(|name| package(&packages, name));
     for package in [&replacement, &development].into_iter().chain(&others) {
         output_of(
             Command::new("sh")
@@ -230,9 +230,26 @@ fn packages_replace_corosynclib_without_its_files() {
             .env("PKG_CONFIG_SYSROOT_DIR", &root)
             .args(["--cflags", "--libs", "corosync", "libcpg"]),
     );
+    runs_programs(&root);
     let root = root.display();
     assert_eq!(
         flags.trim(),
         format!("-I{root}/usr/include/quorate -L{root}/usr/lib64/quorate -lcpg")
+    );
+}
+
+/// C programs compile and run with the packages that are unpacked in `root`.
+fn runs_programs(root: &Path) {
+    let lib = root.join("usr/lib64");
+    let lib = lib.display();
+    output_of(
+        Command::new(source_root().join("packaging/smoke-test.sh"))
+            .arg(root.join("usr/bin/quorate"))
+            .env("PKG_CONFIG_SYSROOT_DIR", root)
+            .env(
+                "PKG_CONFIG_LIBDIR",
+                format!("{lib}/quorate/pkgconfig:{lib}/pkgconfig"),
+            )
+            .env("LD_LIBRARY_PATH", format!("{lib}/quorate:{lib}")),
     );
 }
