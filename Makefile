@@ -416,7 +416,7 @@ check-ncs-upgrade: dropin $(RELEASED_NCSSDK) ## upgrade and downgrade a running 
 
 # Each part is a target check-PART, and a job of .github/workflows/long.yml.
 LONG_PARTS := long-crates long-suites long-both long-timed long-edits long-replicated long-pacemaker long-races long-random \
-	instrumented toolchain outside old-kernel other-releases ncs-model ncs-search ncs-real ncs-upgrade
+	long-install long-bindings instrumented toolchain outside old-kernel other-releases ncs-model ncs-search ncs-real ncs-upgrade
 .PHONY: $(LONG_PARTS:%=check-%) long-parts
 
 check-long: deps ## run all long checks, one part after another
@@ -429,13 +429,15 @@ check-long-crates:
 	QUORATE_LONG=1 $(CARGO) test
 
 # The longest groups of tests are parts of their own, and check-long-suites runs all others.
-LONG_GROUPS := both timed edits replicated pacemaker races
+LONG_GROUPS := both timed edits replicated pacemaker races install bindings
 TESTS_both := conformance/both/
 TESTS_timed := conformance/timed/
 TESTS_edits := _edits/
 TESTS_replicated := programs/replicated/
 TESTS_pacemaker := programs/pacemaker/
 TESTS_races := races/
+TESTS_install := command/works_from_
+TESTS_bindings := bindings/
 TESTS_suites := $(foreach group,$(LONG_GROUPS),$(TESTS_$(group):%=--skip %))
 
 $(LONG_GROUPS:%=check-long-%) check-long-suites: check-long-%: test-programs
