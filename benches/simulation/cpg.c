@@ -13,10 +13,13 @@
 #include <string.h>
 #include <sys/uio.h>
 #include <time.h>
+#include <unistd.h>
 #include <corosync/cpg.h>
 
 /* Messages between two dispatches. */
 #define BATCH 16
+/* If overloaded daemons split their ring, some messages never arrive. SIGALRM then ends the member. */
+#define SECONDS_PER_COMMAND 120
 
 static size_t members;
 static long received;
@@ -119,6 +122,7 @@ int main(void)
 		size_t wanted;
 		uint64_t time = 0;
 
+		alarm(SECONDS_PER_COMMAND);
 		if (sscanf(line, "members %zu", &wanted) == 1) {
 			while (members != wanted) {
 				wait_for_event(handle, 1000);
@@ -130,6 +134,7 @@ int main(void)
 			fprintf(stderr, "no such command: %s", line);
 			return 1;
 		}
+		alarm(0);
 		printf("%" PRIu64 "\n", time);
 		fflush(stdout);
 	}

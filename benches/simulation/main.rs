@@ -65,30 +65,25 @@ fn main() {
         eprintln!("nothing was measured: {why}");
         std::process::exit(1);
     }
+    let mut text = String::new();
+    let mut section = |title: &str, tables: &str| {
+        let section = format!("### {title}\n\n{tables}\n");
+        print!("{section}");
+        text += &section;
+    };
     // First, because it measures the process's peak memory.
-    let growth = growth::measure();
-    let mut text = String::from("### Steps per second\n\n");
-    text.push_str(&vqsim::measure());
-    text.push_str("\n### Growth with the number of nodes\n\n");
-    text.push_str(&growth);
-    text.push_str("\n### Programs\n\n");
+    section("Growth with the number of nodes", &growth::measure());
+    section("Steps per second", &vqsim::measure());
     let mut rows = startup::measure();
     rows.extend(clients::measure());
-    text.push_str(&table(&rows));
-    text.push_str("\n### A minute of virtual time\n\n");
-    text.push_str(&virtual_time::measure());
-    text.push_str("\n### Histories of a search\n\n");
-    text.push_str(&search::measure());
-    text.push_str("\n### CPU time of turns\n\n");
-    text.push_str(&turns::measure());
-    text.push_str("\n### CPG messages\n\n");
+    section("Programs", &table(&rows));
+    section("A minute of virtual time", &virtual_time::measure());
+    section("Histories of a search", &search::measure());
+    section("CPU time of turns", &turns::measure());
     let (cpg_table, cpg_rows) = cpg::measure();
-    text.push_str(&cpg_table);
-    text.push_str("\n### Check of a corosync.conf\n\n");
-    text.push_str(&check::measure());
-    text.push_str("\n### Growth with the length of a file\n\n");
-    text.push_str(&files::measure());
-    println!("{text}");
+    section("CPG messages", &cpg_table);
+    section("Check of a corosync.conf", &check::measure());
+    section("Growth with the length of a file", &files::measure());
     document::save("simulation.md", &text);
     document::replace("simulation", &for_users(&rows, &cpg_rows));
 }
