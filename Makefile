@@ -416,7 +416,7 @@ check-ncs-upgrade: dropin $(RELEASED_NCSSDK) ## upgrade and downgrade a running 
 
 # Each part is a target check-PART, and a job of .github/workflows/long.yml.
 LONG_PARTS := long-crates long-suites long-both long-timed long-edits long-replicated long-pacemaker long-races long-random \
-	long-install long-bindings instrumented toolchain outside old-kernel other-releases ncs-model ncs-search ncs-real ncs-upgrade
+	long-histories long-install long-bindings instrumented toolchain outside old-kernel other-releases ncs-model ncs-search ncs-real ncs-upgrade
 .PHONY: $(LONG_PARTS:%=check-%) long-parts
 
 check-long: deps ## run all long checks, one part after another
@@ -432,6 +432,8 @@ check-long-crates:
 LONG_GROUPS := both timed edits replicated pacemaker races install bindings
 TESTS_both := conformance/both/
 TESTS_timed := conformance/timed/
+# These tests mostly wait for real timeouts.
+OPTIONS_timed := --test-threads=14
 TESTS_edits := _edits/
 TESTS_replicated := programs/replicated/
 TESTS_pacemaker := programs/pacemaker/
@@ -441,15 +443,18 @@ TESTS_bindings := bindings/
 TESTS_suites := $(foreach group,$(LONG_GROUPS),$(TESTS_$(group):%=--skip %))
 
 $(LONG_GROUPS:%=check-long-%) check-long-suites: check-long-%: test-programs
-	QUORATE_LONG=1 QUORATE_UNDER_TEST=$(abspath $(QUORATE)) tests/check.sh $(TESTS_$*)
+	QUORATE_LONG=1 QUORATE_UNDER_TEST=$(abspath $(QUORATE)) tests/check.sh $(TESTS_$*) $(OPTIONS_$*)
+
+check-long-random check-long-histories: export QUORATE_UNDER_TEST = $(abspath $(QUORATE))
 
 check-long-random: test-programs
-	QUORATE_VQSIM_SEED=$$(date +%s)000000 QUORATE_VQSIM_STEPS=10000 $(CARGO) test --release --test sim -- vqsim/engine --nocapture
-	QUORATE_CONFIGURATIONS=20 $(CARGO) test --release -p quorate-conf --test verdicts -- random --nocapture
-	QUORATE_SIMULATION_SEED=$$(date +%s) QUORATE_SIMULATION_HISTORIES=200 $(CARGO) test --release --test sim -- histories/random
-	QUORATE_SOAK_SECONDS=60 $(CARGO) test --test host_programs -- soak
-	QUORATE_SOAK_SECONDS=60 $(CARGO) test --package quorate-cli --test sim -- soak
-	QUORATE_CPG_MESSAGES=10000000 $(CARGO) test --test cpg -- threads
+	QUORATE_VQSIM_SEED=$$(date +%s)000000 QUORATE_VQSIM_STEPS=10000 tests/check.sh vqsim/engine --nocapture
+	QUORATE_CONFIGURATIONS=20 $(CARGO) test --workspace --test verdicts -- random --nocapture
+	QUORATE_SOAK_SECONDS=60 tests/check.sh soak
+	QUORATE_CPG_MESSAGES=10000000 $(CARGO) test --workspace --test cpg -- threads
+
+check-long-histories: test-programs
+	QUORATE_SIMULATION_SEED=$$(date +%s) QUORATE_SIMULATION_HISTORIES=200 tests/check.sh histories/random --nocapture
 
 check-ncs-model:
 	QUORATE_NCS_MODEL=full $(CARGO) test --release -p quorate-ncs --test model -- --nocapture

@@ -29,7 +29,7 @@ jobs:
     container:
       image: rust:1-trixie
       options: --privileged # the tests create namespaces and mounts
-    timeout-minutes: 360
+    timeout-minutes: 90 # 45 for the part; the rest for packages, the build and a slow runner
     env:
       QUORATE_REQUIRE_ALL: 1
       QUORATE_REQUIRE_TOOLCHAINS: 1
