@@ -39,6 +39,9 @@ impl History {
             table.entry("stalls").or_insert(true.into());
         }
         let mut keys = Vec::from_iter(tables(&mut table, "step"));
+        // A table with an operation and a check is two steps, of which the first has its time.
+        let mut steps = scenario.steps.clone();
+        steps.dedup_by_key(|step| step.line);
         let first_movable = if scenario.received.is_empty() {
             keys.iter()
                 .rposition(|step| is_timed(step))
@@ -49,7 +52,7 @@ impl History {
         let movable = first_movable..keys.len();
         if rng.one_in(2) {
             for index in movable.clone() {
-                set_time(keys[index], &nearby(&scenario.steps[index].when, &mut rng));
+                set_time(keys[index], &nearby(&steps[index].when, &mut rng));
             }
         }
         if scenario.schedule == Schedule::SeededWithStalls && !movable.is_empty() && !rng.one_in(4)
@@ -59,9 +62,7 @@ impl History {
             let has_check = ["check", "connected"]
                 .iter()
                 .any(|key| keys[index].contains_key(*key));
-            if let (Some(when), false) =
-                (during_stall(&scenario.steps[..=index], &mut rng), has_check)
-            {
+            if let (Some(when), false) = (during_stall(&steps[..=index], &mut rng), has_check) {
                 set_time(keys[index], &when);
             }
         }
@@ -76,7 +77,7 @@ fn is_timed(step: &Table) -> bool {
 }
 
 fn set_time(step: &mut Table, when: &When) {
-    step.retain(|key, _| !["after", "on_call", "on_event"].contains(&key));
+    step.retain(|key, _| !["after", "pace", "on_call", "on_event"].contains(&key));
     step.extend(toml::from_str::<Table>(&when.to_string()).unwrap_or_default());
 }
 
@@ -127,4 +128,44 @@ fn nearby(when: &When, rng: &mut Rng) -> When {
         _ => {}
     }
     when
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::histories::{BaseScenario, Generator, StepKind};
+
+    const BASE: &str =
+        "schedule = 'seeded'\nstalls = true\ncluster.nodes = 3\nprogram = [{ command = 'a' }]\n";
+
+    fn stored(text: &str) -> History {
+        History::complete(&text.parse().unwrap()).unwrap()
+    }
+
+    #[test]
+    fn variants_of_generated_histories_are_possible() {
+        let base = BaseScenario::parse("base", BASE, &|name| Err(name.to_owned())).unwrap();
+        let mut kinds = StepKind::ALL.to_vec();
+        kinds.retain(|kind| kind.is_default(base.scenario()));
+        let generator = Generator::new(base, &kinds, 8);
+        for seed in 0..300 {
+            let variant = stored(&generator.history(seed).to_toml()).variant(seed);
+            let (report, _) = quorate_player::run(variant.base_scenario()).unwrap();
+            assert!(report.is_success(), "{report:?}\n{}", variant.to_toml());
+        }
+    }
+
+    #[test]
+    fn step_after_checked_operation_keeps_nearby_time() {
+        let steps = "step = [{ kill = 1, check = 'true' }, { after = '60s', up = 1 }]";
+        let find = stored(&format!("{BASE}{steps}"));
+        for seed in 0..50 {
+            let variant = find.variant(seed);
+            match &variant.base_scenario().steps.last().unwrap().when {
+                When::After(wait) => assert!((59..=61).contains(&wait.as_secs())),
+                When::Event(stall) => assert_eq!(stall.event, ClusterEvent::Stall),
+                other => panic!("seed {seed}: {other}"),
+            }
+        }
+    }
 }
