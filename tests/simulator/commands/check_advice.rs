@@ -163,6 +163,7 @@ fn followed_advice_removes_weakness_and_announces_new_ones() {
         File::of(2)
             .with(DEVICE)
             .with("quorum.device.sync_timeout=1000"),
+        File::of(5).with("quorum.two_node=1 quorum.auto_tie_breaker=1 quorum.last_man_standing=1"),
         File::of(4).with("quorum.expected_votes=2"),
         File::of(3).with("quorum.expected_votes=9 totem.consensus=500"),
         File::of(32).with("totem.token= totem.token_coefficient="),

@@ -66,10 +66,12 @@ impl ClusterConfig {
         if self.has_votequorum() {
             let quorum = quorum_config(&self.keys);
             let options = self.options(&quorum);
-            for text in &options.ignored {
-                let (key, reason) = text.split_once(": ").unwrap_or(("quorum", text));
-                advice.push(Advice::removal(key, reason, "correct or remove it"));
-            }
+            advice.extend(
+                options
+                    .ignored
+                    .iter()
+                    .map(|text| self.advise_on_ignored(text)),
+            );
             self.advise_on_votes(&quorum, &mut advice);
             advice.extend(self.advise_on_ties(&quorum, &options));
             advice.extend(self.advise_on_restarts(&quorum, &options));
@@ -98,6 +100,17 @@ impl ClusterConfig {
             ));
         }
         advice
+    }
+
+    fn advise_on_ignored(&self, logged: &str) -> Advice {
+        let (key, reason) = logged.split_once(": ").unwrap_or(("quorum", logged));
+        let removal = Advice::removal(key, reason, "correct or remove it");
+        // Even a disabled two_node implies wait_for_all, which other options may require.
+        if key == TWO_NODE && self.fixed(&removal).is_err() {
+            let change = "replace it with wait_for_all: 1, which it implies";
+            return Advice::removal(key, reason, change).sets(WAIT_FOR_ALL, 1);
+        }
+        removal
     }
 
     fn sum_of_votes(&self) -> u64 {
