@@ -7,10 +7,10 @@ use quorate_cluster::synchrony::{Checker, Error};
 use quorate_engine::{NodeId, RingId};
 use quorate_scenario::log::{LogEvent, Record};
 
-/// The check that ends a step. On a busy machine, a witness may need longer than `settle` to join. The wait is bounded,
-/// because a witness on a paused node cannot remove its file.
-const MARK: &str =
-    "for i in $(seq 50); do ls $QUORATE_SHARED_DIR | grep -q incomplete || break; sleep 0.2; done";
+/// The check that ends a step. On a busy machine, a witness may need longer than `settle` to join. The wait ends before
+/// the 10 s that a check may take, because a node that a reload has added has no witness, and a paused one keeps its file.
+const MARK: &str = "end=$(($(date +%s) + 7)); \
+    while ls $QUORATE_SHARED_DIR | grep -q incomplete && test $(date +%s) -lt $end; do sleep 0.2; done";
 
 /// The scenario with a witness on every node, and a mark before the first step and after each.
 pub(super) fn added_to(scenario: &str) -> String {
