@@ -73,8 +73,16 @@ fn records() -> bool {
 }
 
 fn play_live(configuration: &Configuration, history: &[Vec<Operation>]) -> Vec<Step> {
-    let mut cluster = Real::new(configuration);
-    history.iter().map(|step| cluster.step(step)).collect()
+    let play = || {
+        let mut cluster = Real::new(configuration);
+        Vec::from_iter(history.iter().map(|step| cluster.step(step)))
+    };
+    let steps = play();
+    let mut rings = steps.iter().flat_map(|step| &step.rings);
+    if rings.any(rings::Ring::has_unsent_votes) {
+        return play();
+    }
+    steps
 }
 
 /// The same history in the simulation, with the same rings.

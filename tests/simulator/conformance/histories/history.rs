@@ -150,6 +150,16 @@ impl World {
                 nodes.insert(node);
             }
         }
+        // Two running nodes that both miss their removal stay together.
+        if self
+            .listed_running()
+            .iter()
+            .filter(|node| !nodes.contains(node))
+            .count()
+            > 1
+        {
+            return None;
+        }
         let reload = Reload::of(format!("{:?} on {on}", Vec::from_iter(nodes)));
         self.together().then_some(Operation::Reload(reload))
     }

@@ -58,8 +58,9 @@ pub(crate) fn play(histories: u64) {
 fn one(number: u64, seed: u64, wrong: &Mutex<Vec<String>>) {
     let turn = usize::try_from(number).expect("few histories") % CONFIGURATIONS.len();
     let configuration = &CONFIGURATIONS[turn];
+    let history = generate(configuration, seed);
     let played = panic::catch_unwind(AssertUnwindSafe(|| {
-        let real = play_live(configuration, &generate(configuration, seed));
+        let real = play_live(configuration, &history);
         let report = differences(&real, &simulate(configuration, &real));
         (real, report)
     }));
@@ -76,7 +77,11 @@ fn one(number: u64, seed: u64, wrong: &Mutex<Vec<String>>) {
         }
         Err(_) => {
             println!("{name}, seed {seed}: could not be played");
-            wrong.push(format!("{name}, seed {seed}: could not be played"));
+            let steps = Vec::from_iter(history.iter().flatten().map(ToString::to_string));
+            wrong.push(format!(
+                "{name}, seed {seed}: could not be played:\n{}",
+                steps.join("\n")
+            ));
         }
     }
 }

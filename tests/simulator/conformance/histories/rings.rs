@@ -27,6 +27,12 @@ pub(crate) struct Ring {
 }
 
 impl Ring {
+    /// Whether it broke when only some members had sent their votes. The others send theirs in the next ring, before its
+    /// own sync phase, which the simulation does not model.
+    pub(crate) fn has_unsent_votes(&self) -> bool {
+        !self.synchronized && (1..self.members.len()).contains(&self.senders.len())
+    }
+
     pub(crate) fn to_replay(&self) -> RecordedRing {
         let ids = |nodes: &[u32]| nodes.iter().copied().map(NodeId).collect();
         let (node, seq) = self.id.split_once('.').expect("NODE.SEQUENCE");
