@@ -8,6 +8,8 @@ use std::process::{Child, Output};
 use quorate_testkit::command::{as_nobody, config, errors, executable, finish, printed, spawn};
 use quorate_testkit::{Process, Requirements, Scratch, Signal, Suite, add_tests, wait_until};
 
+use super::check_files::{DEVICE, File, LMS};
+
 pub(crate) fn run_all(suite: &mut Suite) {
     let needs = Requirements::none()
         .user_namespaces()
@@ -29,6 +31,8 @@ pub(crate) fn run_all(suite: &mut Suite) {
         // It replays its find ten times, in real time.
         add_tests!(suite, &needs, [search_finds_failure]);
     }
+    let needs = needs.programs(&["corosync-qdevice", "corosync-qnetd"]);
+    add_tests!(suite, &needs, [five_nodes_start_with_udpu_and_device]);
 }
 
 /// A directory with `test.toml`, which has two nodes.
@@ -120,6 +124,19 @@ fn detached_server_returns() {
         format!("serve --real --detach --name detached-{own} --owner {own} --scenario test.toml");
     printed(&test.run(&serve));
     printed(&test.run(&format!("ctl --name detached-{own} stop")));
+}
+
+/// If their devices start with them, a node usually aborts. With `debug`, the devices block unless their syslog is read.
+fn five_nodes_start_with_udpu_and_device() {
+    let test = Test::new(
+        "other_machine = true\n[[step]]\nexpect = { members = [1, 2, 3, 4, 5], votes = 9 }",
+    );
+    let file = File::of(5)
+        .with("logging.debug=on totem.transport=udpu nodelist.node.ring1_addr=")
+        .with(DEVICE)
+        .with(LMS);
+    fs::write(test.0.path().join("corosync.conf"), file.text()).unwrap();
+    printed(&test.run(RUN));
 }
 
 /// Node 2 has an address that ends in 255, and later another key.

@@ -17,6 +17,7 @@ use crate::node_environments::NodeEnvironments;
 use crate::output::{Console, Mode, ProgramOutput};
 use crate::shared_log;
 use crate::supervisor::{Spec, Supervisor};
+use crate::syslog::Syslog;
 
 /// What a test cluster is made of.
 #[derive(Clone, Copy, Debug)]
@@ -66,7 +67,7 @@ impl<'a> Cluster<'a> {
         let Setup {
             scenario, console, ..
         } = setup;
-        let (nodes, environments) = nodes(&setup)?;
+        let (nodes, mut environments) = nodes(&setup)?;
         if scenario.shares_log {
             log = shared_log::tee(log, &environments.shared_dir())?;
         }
@@ -87,7 +88,13 @@ impl<'a> Cluster<'a> {
             printed.borrow_mut().forward();
             log(records)
         });
-        let driver = Driver::start(nodes, scheduler, scenario, log)?;
+        let start = || Driver::start(nodes, scheduler, scenario, log);
+        let driver = if setup.corosync.is_some() {
+            // The daemons of the quorum device use syslog, whatever corosync.conf says.
+            Syslog::receive_during(&mut environments.syslogs, start)?
+        } else {
+            start()?
+        };
         Ok(Self {
             scenario,
             event_loop: EventLoop::new(driver, setup.name.cloned())?,

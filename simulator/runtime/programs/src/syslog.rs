@@ -5,6 +5,7 @@ use std::io;
 use std::os::fd::{AsFd as _, AsRawFd as _};
 use std::os::unix::net::UnixDatagram;
 use std::path::Path;
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
@@ -47,6 +48,23 @@ impl Syslog {
         if poll(&mut Vec::from_iter(sockets), PollTimeout::ZERO) != Ok(0) {
             all.values_mut().for_each(Self::receive);
         }
+    }
+
+    /// Keeps reading while `work` runs outside the event loop.
+    pub(crate) fn receive_during<T>(
+        all: &mut BTreeMap<NodeId, Self>,
+        work: impl FnOnce() -> T,
+    ) -> T {
+        const INTERVAL: Duration = Duration::from_millis(10);
+        std::thread::scope(|scope| {
+            let (_working, ended) = mpsc::channel::<()>();
+            scope.spawn(move || {
+                while ended.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                    Self::receive_all(all);
+                }
+            });
+            work()
+        })
     }
 
     /// The last words of a program that has ended at this time. Its last line of output may be a mere greeting, so a message

@@ -137,7 +137,7 @@ impl Node {
         let log = fs::read(self.log_file(name)).unwrap_or_default();
         let log = String::from_utf8_lossy(&log);
         let is_error = |line: &&str| {
-            [" error ", " crit ", "rror", "Exiting"]
+            [" error ", " crit ", "rror", "Exiting", "Assertion"]
                 .iter()
                 .any(|word| line.contains(word))
         };

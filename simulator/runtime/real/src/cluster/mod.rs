@@ -348,6 +348,24 @@ impl RealCluster {
         Ok(())
     }
 
+    /// Whether the nodes have quorum devices of model net.
+    #[must_use]
+    pub fn has_devices(&self) -> bool {
+        files::server(&self.config).is_some()
+    }
+
+    /// Starts the quorum devices of all nodes, or keeps them from running.
+    ///
+    /// # Errors
+    ///
+    /// If corosync-qdevice cannot be started.
+    pub fn set_devices_enabled(&mut self, is_enabled: bool) -> io::Result<()> {
+        self.stability.step(self.now, false, self.is_idle());
+        self.nodes
+            .values_mut()
+            .try_for_each(|node| node.set_qdevice_enabled(is_enabled))
+    }
+
     /// The last errors of a node's corosync.
     #[must_use]
     pub fn last_words(&self, node: NodeId) -> String {

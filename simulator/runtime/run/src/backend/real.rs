@@ -104,6 +104,28 @@ impl Real {
         self.operate(run, operation)?.map_err(io::Error::other)?;
         self.poll_until(run, RealCluster::is_idle)
     }
+
+    fn start_all(&mut self, run: &mut RunState<'_>) -> Result<()> {
+        let all = Vec::from_iter(run.scenario.config.nodes().iter().map(|node| node.id));
+        let up = Operation::Up(all.clone());
+        if self.cluster.has_devices() {
+            // If a device registers just before its node meets the others, they get its votes before they know the node,
+            // and corosync 3.1.7 aborts.
+            self.cluster.set_devices_enabled(false)?;
+            self.set_up(run, &up)?;
+            self.cluster.set_devices_enabled(true)?;
+            self.poll_until(run, RealCluster::is_idle)?;
+        } else {
+            self.set_up(run, &up)?;
+        }
+        let is_down = |node: &NodeId| self.cluster.daemon_state(*node) == Some(DaemonState::Down);
+        if let Some(node) = all.into_iter().find(is_down) {
+            let reason = self.cluster.last_words(node);
+            let text = format!("corosync does not start on node {node}: {reason}");
+            return Err(io::Error::other(text).into());
+        }
+        Ok(())
+    }
 }
 
 impl Backend for Real {
@@ -126,15 +148,7 @@ impl Backend for Real {
     fn start(&mut self, run: &mut RunState<'_>) -> Result<()> {
         let scenario = run.scenario;
         if scenario.start {
-            let all = Vec::from_iter(scenario.config.nodes().iter().map(|node| node.id));
-            self.set_up(run, &Operation::Up(all.clone()))?;
-            let is_down =
-                |node: &NodeId| self.cluster.daemon_state(*node) == Some(DaemonState::Down);
-            if let Some(node) = all.into_iter().find(is_down) {
-                let reason = self.cluster.last_words(node);
-                let text = format!("corosync does not start on node {node}: {reason}");
-                return Err(io::Error::other(text).into());
-            }
+            self.start_all(run)?;
         }
         for operation in &scenario.setup {
             self.set_up(run, operation)?;
