@@ -183,6 +183,29 @@ static void thousand_threads(void)
 	SHOW(getdtablesize());
 }
 
+/* The preload library does not see this child begin, and time must wait for it all the same. */
+static void raw_child_among_many_threads(void)
+{
+	pthread_t thread;
+
+	for (int i = 0; i < 150; i++)
+		pthread_create(&thread, NULL, idle, NULL);
+	usleep(1000);
+	SHOW(pipe(ends));
+	/* s390x takes the stack first. */
+#ifdef __s390x__
+	if (syscall(SYS_clone, 0, SIGCHLD, 0, 0, 0) == 0) {
+#else
+	if (syscall(SYS_clone, SIGCHLD, 0, 0, 0, 0) == 0) {
+#endif
+		for (volatile int i = 0; i < 20000000; i++)
+			continue;
+		syscall(SYS_write, ends[1], "x", 1);
+		syscall(SYS_exit, 0);
+	}
+	SHOW(poll(&(struct pollfd){ .fd = ends[0], .events = POLLIN }, 1, 60000));
+}
+
 static void select_with_table_size(void)
 {
 	int page = getpagesize();
@@ -375,6 +398,7 @@ int main(int argc, char **argv)
 	CASE(all_descriptors_closed);
 	CASE(any_number_is_free);
 	CASE(thousand_threads);
+	CASE(raw_child_among_many_threads);
 	CASE(select_with_table_size);
 	CASE(shared_condition);
 	CASE(writer_is_preferred);

@@ -15,6 +15,9 @@ use crate::process::threads;
 use crate::thread_state::{State, Thread, read_from};
 use crate::waits::ThreadId;
 
+/// With this many threads, it is too slow to examine all of them whenever any process of the machine begins.
+const MANY_THREADS: usize = 100;
+
 impl BlockDetector {
     /// Whether the threads of the last examination are all that these processes and their descendants have.
     pub(super) fn is_complete(&self, processes: &[u32]) -> bool {
@@ -30,6 +33,37 @@ impl BlockDetector {
     /// Whether no thread or process has begun since the lists were read.
     pub(super) fn is_as_complete(&self) -> bool {
         self.complete_at.is_some() && self.complete_at == self.last_pid.as_ref().and_then(read_from)
+    }
+
+    /// Keeps the lists of many threads if none of the newly assigned ids is of the programs. `None` if they must be read.
+    pub(super) fn skip_foreign_ids(&mut self) -> Option<()> {
+        let threads: usize = self.processes.values().map(|it| it.threads.len()).sum();
+        if threads < MANY_THREADS {
+            return None;
+        }
+        let text = read_from(self.last_pid.as_ref()?)?;
+        let seen: u32 = self.complete_at.as_ref()?.trim().parse().ok()?;
+        let last: u32 = text.trim().parse().ok()?;
+        // The ids wrap around.
+        let count = last.checked_sub(seen)? as usize;
+        if count > threads || (seen + 1..=last).any(|id| self.may_be_related(id)) {
+            return None;
+        }
+        self.complete_at = Some(text);
+        Some(())
+    }
+
+    /// Whether an id may be that of a thread or a child of a known process.
+    fn may_be_related(&self, id: u32) -> bool {
+        let status = match std::fs::read(format!("/proc/{id}/status")) {
+            Ok(status) => status,
+            Err(error) => return !has_exited(&error),
+        };
+        String::from_utf8_lossy(&status)
+            .lines()
+            .filter_map(|line| line.strip_prefix("Tgid:").or(line.strip_prefix("PPid:")))
+            .filter_map(|owner| owner.trim().parse().ok())
+            .any(|owner| owner == std::process::id() || self.contains(owner))
     }
 
     /// Finds all threads and examines them, until they are those of the previous round and have not run.

@@ -228,7 +228,9 @@ impl BlockDetector {
                 return None;
             }
         }
-        self.is_as_complete().then_some(())?;
+        if !self.is_as_complete() {
+            self.skip_foreign_ids()?;
+        }
         (self.running, self.suspects) = Default::default();
         self.computing.clear();
         Some(true)
