@@ -236,10 +236,16 @@ impl Threads for LinuxThreads {
             // It has to notice each change before the next one, or else the run would not repeat.
             Examined::Spinning if self.is_in_turns => self.detector.restart_spinning(),
             Examined::Running | Examined::Computing(_) => self.help_running(),
-            Examined::Blocked if self.has_brief_sleep() => {}
-            Examined::Spinning | Examined::Blocked => self.detector.note_pause(),
+            Examined::Spinning => self.detector.note_pause(),
+            Examined::Blocked => {}
         }
         examined
+    }
+
+    fn note_blocked(&mut self) {
+        if !self.is_in_turns && !self.has_brief_sleep() {
+            self.detector.note_pause();
+        }
     }
 
     fn end_turn(&mut self, is_one_running: bool) {

@@ -315,6 +315,7 @@ impl Scheduler {
         }
         let is_blocked = matches!(self.examined, Examined::Blocked | Examined::Spinning);
         if is_blocked && !self.accept_waits()? {
+            self.threads.note_blocked();
             return Ok(State::Blocked);
         }
         if let Examined::Computing(_) = self.examined {

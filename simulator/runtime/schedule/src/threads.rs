@@ -40,6 +40,9 @@ pub trait Threads: Findings + Debug {
         Examined::Blocked
     }
 
+    /// Takes note that all threads are blocked, and that their waits have been accepted.
+    fn note_blocked(&mut self) {}
+
     /// Ends the present turn: the threads that were woken in it get their times. One that cannot be waited for may still run.
     fn end_turn(&mut self, _is_one_running: bool) {}
 
