@@ -414,9 +414,13 @@ $(RELEASED_NCSSDK): | $(LAST_RELEASE)/Makefile
 check-ncs-upgrade: dropin $(RELEASED_NCSSDK) ## upgrade and downgrade a running group of libncssdk; requires root and git's history
 	QUORATE_RELEASED_NCSSDK=$(RELEASED_NCSSDK) $(CARGO) test --workspace --test ncssdk -- upgrade/
 
+# The longest groups of tests are parts of their own, and check-long-suites runs all others.
+LONG_GROUPS := both timed edits rows virtual-time replicated replicated-default replicated-all pacemaker \
+	races threads-c threads-py threads-rs install bindings
+
 # Each part is a target check-PART, and a job of .github/workflows/long.yml.
-LONG_PARTS := long-crates long-suites long-both long-timed long-edits long-replicated long-pacemaker long-races long-random \
-	long-histories long-install long-bindings instrumented toolchain outside old-kernel other-releases ncs-model ncs-search ncs-real ncs-upgrade
+LONG_PARTS := long-crates long-suites $(LONG_GROUPS:%=long-%) long-random long-histories \
+	instrumented toolchain outside old-kernel other-releases ncs-model ncs-search ncs-real ncs-upgrade
 .PHONY: $(LONG_PARTS:%=check-%) long-parts
 
 check-long: deps ## run all long checks, one part after another
@@ -428,16 +432,21 @@ long-parts: ## list the parts of check-long; make check-PART runs one
 check-long-crates:
 	QUORATE_LONG=1 $(CARGO) test
 
-# The longest groups of tests are parts of their own, and check-long-suites runs all others.
-LONG_GROUPS := both timed edits replicated pacemaker races install bindings
 TESTS_both := conformance/both/
 TESTS_timed := conformance/timed/
 # These tests mostly wait for real timeouts.
 OPTIONS_timed := --test-threads=14
 TESTS_edits := _edits/
-TESTS_replicated := programs/replicated/
+TESTS_rows := conformance/check_rows/
+TESTS_virtual-time := virtual_time/
+TESTS_replicated := replicated/search_finds_
+TESTS_replicated-default := replicated/correct_service_passes_random_histories/default
+TESTS_replicated-all := replicated/correct_service_passes_random_histories/all
 TESTS_pacemaker := programs/pacemaker/
-TESTS_races := races/
+TESTS_races := races/search_finds_
+TESTS_threads-c := races/correct_service_passes_and_repeats/c
+TESTS_threads-py := races/correct_service_passes_and_repeats/py
+TESTS_threads-rs := races/correct_service_passes_and_repeats/rs
 TESTS_install := command/works_from_
 TESTS_bindings := bindings/
 TESTS_suites := $(foreach group,$(LONG_GROUPS),$(TESTS_$(group):%=--skip %))

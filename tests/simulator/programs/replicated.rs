@@ -29,13 +29,24 @@ pub(crate) fn run_all(suite: &mut Suite) {
         suite,
         &needs,
         [
-            correct_service_passes_random_histories,
             correct_service_passes_all_finds,
             search_repeats_with_any_number_of_jobs,
             calls_count_since_change,
             service_terminated_while_stopped_is_started_again
         ]
     );
+    for (operations, covered) in [
+        (
+            "default",
+            "power_off,flow_control,on_event,cpg deliver,not tried: cut",
+        ),
+        ("all", "lose_writes,disk_error,clock_step,set_votes"),
+    ] {
+        let name = format!("correct_service_passes_random_histories/{operations}");
+        suite.test_with(&name, &needs, move || {
+            correct_service_passes_random_histories(operations, covered)
+        });
+    }
     for bug in bugs() {
         let name = bug.clone();
         let replay = move || stored_find_fails(&name);
@@ -137,34 +148,25 @@ impl Service {
     }
 }
 
-fn correct_service_passes_random_histories() {
+fn correct_service_passes_random_histories(operations: &str, covered: &str) {
     let service = Service::build(None);
-    for (operations, runs, covered) in [
-        (
-            "default",
-            5000,
-            "power_off,flow_control,on_event,cpg deliver,not tried: cut",
-        ),
-        ("all", 5000, "lose_writes,disk_error,clock_step,set_votes"),
-    ] {
-        let runs = if is_long() { runs } else { 25 };
-        let output = service.search(1, runs, operations);
-        let found = fs::read_to_string(service.0.path().join("found.toml"));
-        let shown = errors(&output) + &found.unwrap_or_default();
-        assert!(output.status.success(), "{shown}");
-        assert!(shown.contains(&format!("none of {runs} runs failed")));
-        assert_eq!(
-            shown.contains("not tried"),
-            operations == "default",
-            "{shown}"
+    let runs = if is_long() { 5000 } else { 25 };
+    let output = service.search(1, runs, operations);
+    let found = fs::read_to_string(service.0.path().join("found.toml"));
+    let shown = errors(&output) + &found.unwrap_or_default();
+    assert!(output.status.success(), "{shown}");
+    assert!(shown.contains(&format!("none of {runs} runs failed")));
+    assert_eq!(
+        shown.contains("not tried"),
+        operations == "default",
+        "{shown}"
+    );
+    for covered in covered.split(',') {
+        let never = format!("{covered} 0");
+        assert!(
+            shown.contains(covered) && !shown.contains(&never),
+            "{covered}: {shown}"
         );
-        for covered in covered.split(',') {
-            let never = format!("{covered} 0");
-            assert!(
-                shown.contains(covered) && !shown.contains(&never),
-                "{covered}: {shown}"
-            );
-        }
     }
 }
 
