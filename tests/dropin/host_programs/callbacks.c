@@ -13,14 +13,24 @@ static void finalizing(votequorum_handle_t handle, uint64_t context, votequorum_
 	printf("finalize %s ", cs_error_name(votequorum_finalize(handle)));
 }
 
-TEST(finalize_in_callback_ends_dispatch, .both = "finalize CS_OK dispatch CS_ERR_BAD_HANDLE\n")
+static void dispatch_finalizing(cs_dispatch_flags_t flags)
 {
 	votequorum_callbacks_t callbacks = {on_quorum, on_expected, finalizing};
 	votequorum_handle_t handle;
 
 	votequorum_initialize(&handle, &callbacks);
 	votequorum_trackstart(handle, 0, CS_TRACK_CURRENT);
-	printf("dispatch %s\n", cs_error_name(votequorum_dispatch(handle, CS_DISPATCH_ALL)));
+	printf("dispatch %s\n", cs_error_name(votequorum_dispatch(handle, flags)));
+}
+
+TEST(finalize_in_callback_ends_dispatch, .both = "finalize CS_OK dispatch CS_ERR_BAD_HANDLE\n")
+{
+	dispatch_finalizing(CS_DISPATCH_ALL);
+}
+
+TEST(finalize_in_callback_fails_dispatch_one, .both = "finalize CS_OK dispatch CS_ERR_BAD_HANDLE\n")
+{
+	dispatch_finalizing(CS_DISPATCH_ONE);
 }
 
 static void inner_quorum(votequorum_handle_t handle, uint64_t context, uint32_t quorate,

@@ -111,6 +111,38 @@ TEST(cpg_mcast_many_parts_arrives, .original = CRASHES, .ours = "CS_OK 100000 by
 	printf("%zu bytes\n", received);
 }
 
+static unsigned char pattern[2 * LARGE];
+
+static void compare_message(cpg_handle_t handle, const struct cpg_name *group, uint32_t node, uint32_t pid,
+			    void *message, size_t len)
+{
+	on_message(handle, group, node, pid, message, len);
+	printf("%s\n", len == sizeof(pattern) && memcmp(message, pattern, len) == 0 ? "same" : "different");
+}
+
+/* Fragments begin and end in the middle of parts. */
+TEST(cpg_large_message_of_uneven_parts_arrives_intact, .ours = "same\n")
+{
+	const size_t bounds[] = {0, 1, 700001, 700001, 1900003, 2200000, sizeof(pattern)};
+	struct iovec parts[6];
+	cs_error_t result;
+
+	for (size_t i = 0; i < sizeof(pattern); i++) {
+		pattern[i] = (unsigned char)(i % 251);
+	}
+	for (int i = 0; i < 6; i++) {
+		parts[i] = (struct iovec){pattern + bounds[i], bounds[i + 1] - bounds[i]};
+	}
+	connect_cpg(compare_message);
+	join_and_wait("uneven");
+	do {
+		result = cpg_mcast_joined(connection, CPG_TYPE_AGREED, parts, 6);
+	} while (result == CS_ERR_TRY_AGAIN);
+	while (result == CS_OK && received == 0) {
+		result = cpg_dispatch(connection, CS_DISPATCH_ONE);
+	}
+}
+
 TEST(cpg_large_message_without_callback_is_skipped,
      .original = CRASHES, .ours = "CS_OK CS_OK CS_OK\n")
 {

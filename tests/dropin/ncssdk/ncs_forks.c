@@ -161,6 +161,18 @@ TEST(dispatch_flags_select_callbacks,
 	printf(" %s\n", ncs_return_name(NCS_Deregister(second)));
 }
 
+TEST(deregister_drops_only_callbacks_of_its_handle, .ours = "NCS_SUCCESS NCS_SUCCESS callbacks 1 due 0\n")
+{
+	struct pollfd ready = { .events = POLLIN };
+
+	ncs_fd_get(0, &ready.fd);
+	first = registered(note_thread);
+	second = registered(ignore);
+	printf("%s", ncs_return_name(NCS_Deregister(second)));
+	PRINT_RESULT(ncs_dispatch(first, NCS_DISPATCH_ALL));
+	printf(" callbacks %d due %d\n", callbacks, poll(&ready, 1, 0));
+}
+
 /* Shared by two processes. */
 struct meeting {
 	atomic_int registered, has_lock, was_refused;

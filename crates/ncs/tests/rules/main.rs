@@ -5,8 +5,8 @@ mod continuity;
 mod nodes;
 
 use quorate_ncs::{
-    Address, Code, Config, Effect, Half, Input, Machine, Reason, Request, Survey, View,
-    process_number,
+    Address, Code, Config, Effect, Half, Input, Machine, Reason, Request, Survey, View, Votes,
+    marked_instance, process_number,
 };
 
 const ME: Address = Address {
@@ -30,9 +30,13 @@ struct Alone {
 
 impl Alone {
     fn in_ring(nodes: &[u32]) -> Self {
+        Self::with_instance(1, nodes)
+    }
+
+    fn with_instance(instance: u64, nodes: &[u32]) -> Self {
         let config = Config {
             process: ME,
-            instance: 1,
+            instance,
         };
         let mut alone = Self {
             machine: Machine::new(config),
@@ -210,13 +214,14 @@ fn pending_registration_can_be_deregistered() {
     assert_eq!(effects, [registered(7, Code::BadHandle)]);
 }
 
-#[test]
-fn retry_transfer_asks_the_next_member() {
+/// A machine that has asked these members for the state, and what it has sent.
+fn joining(members: &[Address]) -> (Machine, Vec<Effect>) {
     let mut machine = Machine::new(Config {
         process: ME,
         instance: 1,
     });
-    let (ring, nodes, members) = (4, &[1, 2], &[ME, OTHER]);
+    let ring = 4;
+    let nodes = &[1, 2];
     let joined = &[(ME, Reason::Join)];
     let mut sent = machine.handle(Input::Configuration {
         members,
@@ -230,6 +235,32 @@ fn retry_transfer_asks_the_next_member() {
         nodes,
     }));
     sent.extend(machine.handle(Input::Survey(&survey(ring, nodes))));
+    (machine, sent)
+}
+
+#[test]
+fn joining_process_asks_again_when_a_member_leaves() {
+    let third = Address {
+        node: 2,
+        pid: process_number(30),
+    };
+    let (mut machine, sent) = joining(&[ME, OTHER, third]);
+    let again = machine.handle(Input::Configuration {
+        members: &[ME, third],
+        left: &[(OTHER, Reason::Leave)],
+        joined: &[],
+    });
+    let Effect::Multicast(mut request) = sent[0].clone() else {
+        panic!("{sent:?}");
+    };
+    let serial = request.len() - 8;
+    request[serial] += 1;
+    assert!(again.contains(&Effect::Multicast(request)), "{again:?}");
+}
+
+#[test]
+fn retry_transfer_asks_the_next_member() {
+    let (mut machine, sent) = joining(&[ME, OTHER]);
     assert_eq!(sent.len(), 2, "a request and an announcement: {sent:?}");
     let again = machine.handle(Input::RetryTransfer);
     assert_eq!(again.len(), 1, "a request: {again:?}");
@@ -239,6 +270,20 @@ fn retry_transfer_asks_the_next_member() {
     // A request ends with its serial number and the number of the attempt.
     assert_eq!(first[first.len() - 8..], [1, 0, 0, 0, 0, 0, 0, 0]);
     assert_eq!(second[second.len() - 8..], [2, 0, 0, 0, 1, 0, 0, 0]);
+}
+
+/// A released library that joins later needs them in the group's state.
+#[test]
+fn votes_are_sent_until_the_group_has_them() {
+    let mut alone = Alone::with_instance(marked_instance(1), &[1]);
+    let votes = Votes {
+        nodes: [(1, 1)].into(),
+        expected: 1,
+    };
+    let sent = alone.machine.handle(Input::Votes(&votes));
+    assert!(matches!(sent[..], [Effect::Multicast(_)]), "{sent:?}");
+    alone.come_back(sent);
+    assert_eq!(alone.machine.handle(Input::Votes(&votes)), []);
 }
 
 #[test]
