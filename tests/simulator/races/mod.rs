@@ -1,4 +1,4 @@
-//! Services with threads. The search finds each race that a macro plants in `service.c`, and none in the correct services.
+//! Services with threads. A search or a retry finds each race that a macro plants in `service.c`, and none in the correct services.
 
 use std::fs;
 use std::path::Path;
@@ -14,6 +14,9 @@ const DIRECTORY: &str = "tests/simulator/races";
 
 /// The races that the short form searches for.
 const ALWAYS_SEARCHED: [&str; 2] = ["LOCK_ORDER", "UNLOCKED_SEND"];
+
+/// This race needs a stall at the very moment at which corosync ends. `--retry` aims at such moments, and a search does not.
+const RACE_WITH_STEP: &str = "STALE_HANDLE";
 
 const FAILED: Option<i32> = Some(123);
 
@@ -38,7 +41,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
         .expect("service.c is readable");
     let macros = source.lines().filter(|line| line.starts_with("#if"));
     let races = macros.filter_map(|line| Some(line.split_once(" BUG_")?.1.to_owned()));
-    for race in std::collections::BTreeSet::from_iter(races) {
+    for race in std::collections::BTreeSet::from_iter(races.filter(|race| race != RACE_WITH_STEP)) {
         if is_long() || ALWAYS_SEARCHED.contains(&race.as_str()) {
             let name = format!("search_finds_race/{race}");
             suite.test_with(&name, &needs("cc"), move || search_finds_race(&race));
@@ -109,6 +112,10 @@ impl Service {
         fs::read_to_string(self.0.path().join(name)).unwrap_or_default()
     }
 
+    fn write(&self, name: &str, text: &str) {
+        fs::write(self.0.path().join(name), text).expect("the scenario can be written");
+    }
+
     fn search(&self, seed: u64, runs: u64) -> Output {
         self.quorate(&format!(
             "search --scenario service.toml -o found.toml --seed {seed} --runs {runs}"
@@ -133,7 +140,7 @@ fn correct_service_passes_and_repeats(language: &str) {
         "stalls = true\nslow_children = true\ndate = '2030-01-01T00:00:00Z'\n{}{steps}",
         service.read("service.toml")
     );
-    fs::write(service.0.path().join("steps.toml"), scenario).expect("the scenario can be written");
+    service.write("steps.toml", &scenario);
     let _busy = keep_processors_busy();
     let run = || {
         let output = printed(&service.quorate("run --quiet --scenario steps.toml --log log"));
@@ -146,24 +153,35 @@ fn correct_service_passes_and_repeats(language: &str) {
     }
 }
 
+fn seeds() -> &'static [u64] {
+    if is_long() {
+        &[1000, 2000, 3000]
+    } else {
+        &[1000]
+    }
+}
+
 fn retry_aims_step_at_stall() {
-    let service = Service::in_c("STALE_HANDLE");
+    let service = Service::in_c(RACE_WITH_STEP);
     // The service is idle at this time.
     let scenario = "stalls = true\nschedule = 'seeded'\nsettle = '1ms'\ncluster.nodes = 1\nprogram = [{ command = ['./service'] }]\n\
                     step = [{ after = '500ms', kill = 1 }]";
-    fs::write(service.0.path().join("idle.toml"), scenario).expect("the scenario can be written");
-    let retry = service.quorate("search --retry --seed 1 --scenario idle.toml -o new.toml");
-    assert!(errors(&retry).contains("SIGABRT"), "{retry:?}");
-    assert!(service.read("new.toml").contains("event = \"stall\""));
+    service.write("idle.toml", scenario);
+    for seed in seeds() {
+        let retry = service.quorate(&format!(
+            "search --retry --seed {seed} --scenario idle.toml -o found.toml"
+        ));
+        assert!(errors(&retry).contains("SIGABRT"), "{retry:?}");
+        let find = service.read("found.toml");
+        assert!(find.contains("event = \"stall\""), "{find}");
+        assert_find_tells_fix_from_edit(RACE_WITH_STEP, &find);
+    }
 }
 
 fn search_finds_race(race: &str) {
-    let (service, correct) = (Service::in_c(race), Service::correct("c"));
-    // This race needs a stall at the very moment at which corosync ends.
-    let runs = if race == "STALE_HANDLE" { 2000 } else { 200 };
-    let seeds = if is_long() { 3 } else { 1 };
-    for seed in [1000, 2000, 3000].into_iter().take(seeds) {
-        let output = service.search(seed, runs);
+    let service = Service::in_c(race);
+    for &seed in seeds() {
+        let output = service.search(seed, 200);
         let shown = errors(&output);
         assert_eq!(output.status.code(), FAILED, "seed {seed}: {shown}");
         assert!(shown.contains("10 of 10 replays failed"), "{shown}");
@@ -177,21 +195,18 @@ fn search_finds_race(race: &str) {
             !replay.status.success() && text.contains(expected),
             "{text}"
         );
-        fs::write(
-            correct.0.path().join("found.toml"),
-            service.read("found.toml"),
-        )
-        .expect("the scenario can be written");
-        printed(&correct.quorate("run --scenario found.toml"));
-
-        let edited = Service::with_macro(race, "HARMLESS_EDIT");
-        fs::write(
-            edited.0.path().join("found.toml"),
-            service.read("found.toml"),
-        )
-        .expect("the scenario can be written");
-        let retry = edited.quorate("search --retry --seed 1 --scenario found.toml -o new.toml");
-        assert_eq!(retry.status.code(), FAILED, "{}", errors(&retry));
-        assert!(!edited.quorate("run --scenario new.toml").status.success());
+        assert_find_tells_fix_from_edit(race, &service.read("found.toml"));
     }
+}
+
+fn assert_find_tells_fix_from_edit(race: &str, find: &str) {
+    let correct = Service::correct("c");
+    correct.write("found.toml", find);
+    printed(&correct.quorate("run --scenario found.toml"));
+
+    let edited = Service::with_macro(race, "HARMLESS_EDIT");
+    edited.write("found.toml", find);
+    let retry = edited.quorate("search --retry --seed 1 --scenario found.toml -o new.toml");
+    assert_eq!(retry.status.code(), FAILED, "{}", errors(&retry));
+    assert!(!edited.quorate("run --scenario new.toml").status.success());
 }
