@@ -80,7 +80,7 @@ fn random_files_get_corosyncs_verdict() {
         counts.remove("").unwrap_or(0)
     );
     for rule in ConfigError::rules() {
-        let count = counts.remove(rule).unwrap_or(0);
+        let count = counts.get(rule).copied().unwrap_or(0);
         println!("{count:6} {rule}");
         if files_each >= 20 && count < 5 && count_required(rule) {
             differences.push(format!("only {count} files with the error: {rule}"));
