@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 
 use quorate_testkit::command::{errors, executable, finish, printed, spawn};
 use quorate_testkit::random::is_long;
-use quorate_testkit::{CProgram, Requirements, Scratch, Suite, add_tests};
+use quorate_testkit::{CProgram, Process, Requirements, Scratch, Suite, add_tests};
 
 use super::waits::keep_processors_busy;
 use super::ways::build;
@@ -24,6 +24,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
         &compiler,
         [
             calls_behave_as_on_the_kernel,
+            loop_of_yields_ends_on_busy_processor,
             seed_alone_decides_order,
             timed_waits_are_right_in_turns,
             stalls_take_a_tenth_at_most,
@@ -88,6 +89,16 @@ fn calls_behave_as_on_the_kernel() {
             );
         }
     }
+}
+
+fn loop_of_yields_ends_on_busy_processor() {
+    let stat = fs::read_to_string("/proc/self/stat").expect("/proc is mounted");
+    let processor = stat.split(' ').nth(38).expect("field 39 is the processor");
+    let mut rival = Command::new("taskset");
+    rival.args(["-c", processor, "sh", "-c", "while :; do :; done"]);
+    let _rival = Process::new(rival.spawn().expect("taskset starts"));
+    let program = ["taskset", "-c", processor, &PROGRAM, "loops_end"];
+    printed(&Run::new("", &[], &program).output());
 }
 
 fn seed_alone_decides_order() {

@@ -14,7 +14,7 @@ use crate::support::cleanup::without_deferred_cancellation;
 use crate::support::errno::result_of_c11;
 use crate::support::original::interpose;
 use crate::time::busy_wait;
-use crate::time::clock::Epoch;
+use crate::time::clock::{Clock, Epoch};
 
 /// Flags in the field `__kind` of a mutex: robust or shared between processes, and with a protocol for priorities.
 const SHARED: c_int = 16 | 128;
@@ -220,6 +220,9 @@ interpose! {
     }
 
     fn sched_yield() -> c_int {
+        if !turns::are_taken() {
+            return busy_wait::skips_yield(Clock::current()?).then_some(0);
+        }
         turns::clock()?;
         turns::ask(Kind::Yield, "sched_yield");
         Some(0)

@@ -10,6 +10,7 @@
 //! **Consequence.** A loop that calls neither is detected by the simulation, which then advances with real time.
 
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
+use std::time::Duration;
 
 use quorate_clock::waits::Kind;
 
@@ -18,7 +19,7 @@ use crate::scheduling::wait::{Wait, kernel_poll, readable};
 use crate::support::cleanup::without_cancellation;
 use crate::support::errno::{errno, set_errno};
 use crate::syscall::yield_processor;
-use crate::time::clock::{Clock, timespec_of};
+use crate::time::clock::{Clock, kernel_now, timespec_of};
 use crate::time::cpu_time;
 
 /// Successive calls that do not count as busy waiting.
@@ -85,6 +86,22 @@ pub(crate) fn count_empty_round(clock: Clock) {
         let_time_pass(clock, now + SLEEP_NS);
         set_errno(reason);
     }
+}
+
+/// Whether `sched_yield` should keep the processor, outside of turns.
+///
+/// The simulation recognizes a loop by its CPU time, and on a busy machine a loop of yields gets hardly any. So while virtual
+/// time stands still, yields do nothing in every other real second. In between, even a real-time thread lets others run.
+pub(crate) fn skips_yield(clock: Clock) -> bool {
+    static LAST: AtomicU64 = AtomicU64::new(u64::MAX);
+    static FIRST_YIELD: AtomicU64 = AtomicU64::new(0);
+    let now = clock.now();
+    let real_now = kernel_now(libc::CLOCK_MONOTONIC);
+    if LAST.swap(now, Ordering::Relaxed) != now {
+        FIRST_YIELD.store(real_now, Ordering::Relaxed);
+    }
+    let standstill = real_now.saturating_sub(FIRST_YIELD.load(Ordering::Relaxed));
+    Duration::from_nanos(standstill).as_secs() % 2 == 1
 }
 
 fn let_time_pass(clock: Clock, deadline: u64) {
