@@ -59,8 +59,8 @@ for log in "$work"/*.failed; do
     sed -n '/^failures:$/,/^test result: /p' "$log" | grep -a . || tail -n 30 "$log"
     grep -q '^test result: FAILED' "$log" || failed=$((failed + 1))
 done
-if [ "$passed" = 0 ] || { [ "$skipped" != 0 ] && [ "${QUORATE_REQUIRE_ALL:-}" = 1 ]; }; then
-    echo "no test passed, or tests were skipped although QUORATE_REQUIRE_ALL is set"
+if [ $((passed + failed)) = 0 ] || { [ "$skipped" != 0 ] && [ "${QUORATE_REQUIRE_ALL:-}" = 1 ]; }; then
+    echo "no test ran, or tests were skipped although QUORATE_REQUIRE_ALL is set"
     failed=$((failed + 1))
 fi
 echo "the tests took $SECONDS s"
