@@ -5,6 +5,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use quorate_testkit::command::executable;
 use quorate_testkit::compile::make;
 use quorate_testkit::{CProgram, Requirements, Scratch, Suite, add_tests, source_root};
 
@@ -17,6 +18,7 @@ pub(crate) fn run(suite: &mut Suite) {
         &needs,
         [
             works_when_copied_alone,
+            cached_library_is_rewritten_only_if_damaged,
             works_from_archive_with_its_libraries,
             install_command_leaves_corosyncs_libraries,
             runs_program_with_address_sanitizer
@@ -86,6 +88,13 @@ fn works_when_copied_alone() {
     fs::rename(prefix.join("bin/quorate"), &alone).expect("it was installed");
     fs::remove_dir_all(prefix).expect("it is ours");
     does_its_job(&alone);
+}
+
+fn cached_library_is_rewritten_only_if_damaged() {
+    let scratch = Scratch::new("command");
+    let alone = scratch.path().join("quorate");
+    fs::copy(executable(), &alone).expect("the command can be copied");
+    as_user(&alone, include_str!("damaged_cache.sh"));
 }
 
 fn works_from_archive_with_its_libraries() {

@@ -4,7 +4,7 @@
 //! machine's corosync. Each user and each build has its own directory.
 
 use std::fs::{self, DirBuilder, File, Permissions};
-use std::io::{self, Write as _};
+use std::io::{self, Read as _, Write as _};
 use std::os::fd::AsRawFd as _;
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _};
@@ -80,7 +80,7 @@ fn cached(base: &Path, soname: &str) -> io::Result<PathBuf> {
         ));
     }
     let path = directory.join(soname);
-    if !fs::read(&path).is_ok_and(|found| found == bytes) {
+    if !has_content(&path, bytes).unwrap_or(false) {
         fs::set_permissions(&directory, public())?;
         let unfinished = directory.join(format!(
             "{:x}",
@@ -92,6 +92,20 @@ fn cached(base: &Path, soname: &str) -> io::Result<PathBuf> {
             .inspect_err(|_| drop(fs::remove_file(&unfinished)))?;
     }
     Ok(path)
+}
+
+/// Compares a file in pieces. Every run checks several megabytes, and fresh memory for them costs more than reading them.
+fn has_content(path: &Path, bytes: &[u8]) -> io::Result<bool> {
+    let mut file = File::open(path)?;
+    let mut buffer = vec![0; 64 << 10];
+    for expected in bytes.chunks(buffer.len()) {
+        let found = &mut buffer[..expected.len()];
+        file.read_exact(found)?;
+        if found != expected {
+            return Ok(false);
+        }
+    }
+    Ok(file.read(&mut buffer)? == 0)
 }
 
 /// A copy that only programs of this user in this PID namespace can load.
