@@ -77,7 +77,8 @@ const SCRIPTS: [&str; 3] = [
 /// Alone and mixed in one group, since the messages between nodes must be the same.
 fn members_with_either_library_receive_same_events() {
     use Library::{Original, Ours};
-    let cluster = Cluster::builder().nodes(3).start();
+    // With a timeout of one second, a busy machine can lose the token during the large message, which adds a ring.
+    let cluster = Cluster::builder().nodes(3).token(10_000).start();
     let directory = cluster.scratch().path();
     let pipes = ["first", "second"].map(|name| directory.join(name));
     assert!(
