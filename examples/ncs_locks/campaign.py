@@ -78,7 +78,7 @@ def commands(arguments: argparse.Namespace, scenario: Path, runs: int) -> list[l
     search = ["search", *common, f"--seed={seed}", f"--runs={runs}", "--jobs=1", f"--output={scenario.stem}/found.toml"]
     if arguments.real:
         return [[*search, f"--operations={REAL_OPERATIONS}", f"--steps={REAL_STEPS}"]]
-    return [[*search, "--operations=all"]]
+    return [[*search, "--operations=all", "--timeout=300"]]
 
 
 def play(arguments: argparse.Namespace, work: Path, index: int) -> tuple[bool, list[dict[str, Any]]]:
