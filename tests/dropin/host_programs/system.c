@@ -184,7 +184,7 @@ TEST(handles_are_not_predictable, .original = "predictable\n", .ours = "random\n
 
 TEST(connection_uses_3120_kib_of_shared_memory, .both = "3120 KiB\n")
 {
-	unsigned long before = shared_memory_used();
+	unsigned long before = shared_memory_used_at_rest();
 	votequorum_handle_t handle = opened();
 
 	printf("%lu KiB\n", shared_memory_used() - before);
@@ -257,7 +257,7 @@ TEST(connection_maps_three_rings, .original = "data 6, usable 1\n", .ours = "dat
 TEST(initialize_with_full_dev_shm_returns_no_space,
      .both = "initialize CS_ERR_NO_SPACE, then usable 1, nothing left over\n")
 {
-	unsigned long before = shared_memory_used();
+	unsigned long before = shared_memory_used_at_rest();
 	votequorum_handle_t handle;
 	unsigned long usual = shared_memory_in_all();
 

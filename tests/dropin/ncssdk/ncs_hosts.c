@@ -268,10 +268,8 @@ TEST(register_fails_when_shared_memory_is_full,
 
 	everything();
 	before = at_rest(2);
-	/* Otherwise their space would count as used, and then be free for the first attempt. */
-	wait_until_own_rings_are_removed();
 	for (; result != NCS_SUCCESS && spare < usual; spare += 16) {
-		if (resize_shared_memory(shared_memory_used() + 24 + spare) != 0) {
+		if (resize_shared_memory(shared_memory_used_at_rest() + 24 + spare) != 0) {
 			break;
 		}
 		result = NCS_Register("hosts", ignore, &first);

@@ -6,6 +6,7 @@
 #include <sched.h>
 #include <stdio.h>
 #include <sys/mount.h>
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
@@ -18,18 +19,31 @@ static unsigned long shared_memory_used(void)
 	return (now.f_blocks - now.f_bfree) * now.f_frsize / 1024;
 }
 
-/* Corosync removes the rings of a connection some time after this process has closed it. */
-static inline void wait_until_own_rings_are_removed(void)
+/* KiB that are used by files that still have a name. */
+static unsigned long shared_memory_named(void)
 {
-	char pattern[64];
-	glob_t rings;
+	unsigned long used = 0;
+	glob_t found = {0};
+	struct stat file;
 
-	/* libqb names a directory by the daemon's pid, the client's pid, and a descriptor. */
-	snprintf(pattern, sizeof(pattern), "/dev/shm/qb-*-%d-*-*/*", (int)getpid());
-	while (glob(pattern, 0, NULL, &rings) == 0) {
-		globfree(&rings);
+	glob("/dev/shm/{*,*/*}", GLOB_BRACE, NULL, &found);
+	for (size_t i = 0; i < found.gl_pathc; i++) {
+		if (stat(found.gl_pathv[i], &file) == 0) {
+			used += (unsigned long)file.st_blocks / 2;
+		}
+	}
+	globfree(&found);
+	return used;
+}
+
+/* KiB that are used once corosync has freed the rings of closed connections, which takes it some
+ * time. Our libraries remove the rings' names when they connect, so only the space shows them. */
+static unsigned long shared_memory_used_at_rest(void)
+{
+	while (shared_memory_used() != shared_memory_named()) {
 		usleep(1000);
 	}
+	return shared_memory_used();
 }
 
 /* KiB that there are. */
