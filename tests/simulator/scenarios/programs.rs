@@ -1,6 +1,7 @@
 //! `[[program]]`: programs on all nodes that die and return.
 
 use std::collections::BTreeSet;
+use std::process::Output;
 
 use quorate_testkit::command::printed;
 use quorate_testkit::{Suite, add_tests};
@@ -23,6 +24,8 @@ pub(crate) fn run_all(suite: &mut Suite) {
             failure_is_not_hidden_by_step_or_starter,
             error_after_sigterm_is_not_restarted,
             daemon_may_fork_into_background,
+            helper_of_terminated_program_may_die_of_sigpipe,
+            sigterm_excuses_no_other_death,
             main_program_returns_with_its_node,
             call_that_cannot_come_fails_step,
             call_that_meets_pause_is_answered_after_it,
@@ -214,6 +217,49 @@ fn daemon_may_fork_into_background() {
         [2, 3].map(|node| directory.life(node)),
         ["start lost", "start"]
     );
+}
+
+const TERMINATED_BY_STEP: &[&str] = &[
+    "at = '5s'\nsignal = { node = 1, signal = 'TERM' }",
+    "at = '60s'\nheal = true",
+];
+const TERMINATED_AT_END: &[&str] = &["at = '5s'\nheal = true"];
+
+/// Runs a script that handles SIGTERM with `handler`, in the foreground and as a daemon. Its helper runs `last_words`
+/// when the script has ended.
+fn run_with_helper(handler: &str, last_words: &str, history: &[&str]) -> [Output; 2] {
+    let script = format!(
+        "coproc {{ trap '' TERM; read; sleep 0.1; {last_words}; }}; trap '{handler}' TERM; \
+         for _ in {{1..1000}}; do read -t 0.5 -u $COPROC; done; exit 0"
+    );
+    [format!("({script}) &"), script].map(|script| {
+        let expect = "[expect]\nallow = ['no-connection']\n";
+        let program = format!("[[program]]\nnodes = [1]\ncommand = ['bash', '-c', {script:?}]\n");
+        Directory::new(&[THREE, expect, &program, &steps(history)]).run(&[])
+    })
+}
+
+fn helper_of_terminated_program_may_die_of_sigpipe() {
+    for history in [TERMINATED_BY_STEP, TERMINATED_AT_END] {
+        for output in run_with_helper("exit 0", "echo late", history) {
+            printed(&output);
+        }
+    }
+    // Without SIGTERM, the process could be a daemon.
+    for output in run_with_helper("exit 0", "echo late", &["at = '600s'\nheal = true"]) {
+        assert_fails(&output, 141, "ended with 141 (SIGPIPE)");
+    }
+}
+
+fn sigterm_excuses_no_other_death() {
+    for history in [TERMINATED_BY_STEP, TERMINATED_AT_END] {
+        for output in run_with_helper("kill -PIPE $BASHPID", "exit 0", history) {
+            assert_fails(&output, 141, "ended with 141 (SIGPIPE)");
+        }
+        for output in run_with_helper("exit 0", "kill -ABRT $BASHPID", history) {
+            assert_fails(&output, 134, "ended with 134 (SIGABRT)");
+        }
+    }
 }
 
 fn main_program_returns_with_its_node() {

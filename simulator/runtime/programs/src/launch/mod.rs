@@ -8,6 +8,7 @@
 
 mod simple_command;
 mod spawn;
+mod status;
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -31,6 +32,8 @@ use rustix::process::{WaitOptions, wait};
 
 use crate::output::Console;
 use crate::{open_files, signals};
+pub(crate) use status::BEFORE_SIGTERM;
+use status::Status;
 
 /// The time between SIGTERM and SIGKILL.
 pub(crate) const TERMINATION_TIMEOUT: Duration = Duration::from_secs(10);
@@ -196,6 +199,9 @@ fn run(
     let signals = supervised();
     signals.thread_block()?;
     signals.iter().for_each(|signal| mask.remove(signal));
+    if follow {
+        SigSet::from(BEFORE_SIGTERM).thread_block()?;
+    }
     let program = match follow || repeat {
         true => spawn::command(words, variables, &mask)?,
         false => spawn::program(words, variables, &mask)?,
@@ -206,31 +212,20 @@ fn run(
         let _ = setsid();
     }
     let signals = SignalFd::new(&signals)?;
-    let (mut code, mut remaining) = (None, Remaining::default());
+    let mut status = Status::new(program.as_raw() as u32, follow);
+    let mut remaining = Remaining::default();
     loop {
         loop {
             // nix loses the status of a process that a real-time signal has killed.
-            let (pid, status) = match wait(WaitOptions::NOHANG) {
-                Ok(Some(ended)) => ended,
+            match wait(WaitOptions::NOHANG) {
+                Ok(Some((process, end))) => status.record(process.as_raw_pid() as u32, end),
                 Ok(None) => break,
-                Err(Errno::INTR) => continue,
+                Err(Errno::INTR) => {}
                 // There are no children left.
-                Err(_) => return Ok(code),
-            };
-            let signal = status.terminating_signal();
-            let is_crash = |signal| Signal::try_from(signal).is_ok_and(signals::is_crash);
-            let decides = match code {
-                // Also a daemon that has forked into the background, while the program that started it still runs.
-                None => {
-                    pid.as_raw_pid() == program.as_raw() || (follow && signal.is_some_and(is_crash))
-                }
-                Some(code) => follow && code == 0,
-            };
-            if decides {
-                let shown = status.exit_status().or(signal.map(|signal| 128 + signal));
-                code = shown.map(|shown| shown as u8);
+                Err(_) => return Ok(status.code()),
             }
         }
+        let code = status.code();
         let ending = code.is_some_and(|code| code != 0 || !follow) || orphaned();
         if ending {
             remaining.terminate();
