@@ -66,11 +66,11 @@ fn assert_campaign_passes(arguments: &[&str]) {
 }
 
 fn library_passes_regressions() {
-    assert_campaign_passes(&["--regressions", "--runs=40"]);
+    assert_campaign_passes(&["--regressions", "--runs=44"]);
 }
 
 fn library_passes_random_histories() {
-    assert_campaign_passes(&["--runs=40"]);
+    assert_campaign_passes(&["--runs=44"]);
 }
 
 fn checker_rejects_logs_of_known_defects() {

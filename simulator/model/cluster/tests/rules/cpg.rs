@@ -115,6 +115,22 @@ fn three_members() -> (TestCluster, [ClientId; 3]) {
 
 const ALL: [(u32, u32); 3] = [(1, 101), (2, 102), (3, 103)];
 
+#[test]
+fn stopping_node_answers_no_request() {
+    let (mut test, _) = three_members();
+    let client = test.connect(1);
+    test.cluster.leave(NodeId(1)).expect("the node is up");
+    let group = b"group";
+    let join = Request::Join {
+        group,
+        pid: 7,
+        flags: 0,
+    };
+    for request in [join, Request::LocalGet, Request::Membership { group }] {
+        assert!(test.cluster.request_cpg(client, &request).is_err());
+    }
+}
+
 /// All members receive all messages in one order, those of a sender in the order of sending.
 #[test]
 fn mcast_is_delivered_in_total_order() {

@@ -46,6 +46,10 @@ impl Node {
         request: &Request<'_>,
         outbox: &mut Outbox,
     ) -> Option<CpgReply> {
+        // A stopping corosync has closed the connection, and answers nothing on it.
+        if !self.clients.contains_key(&client) {
+            return None;
+        }
         Some(match *request {
             Request::Join { group, pid, flags } => {
                 let error = self.join(client, group, pid, flags, outbox);
