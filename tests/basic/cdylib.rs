@@ -47,8 +47,8 @@ fn linked_library_delivers_all_callbacks() {
 
 fn preloaded_library_serves_versioned_calls() {
     let script = "cc -D_GNU_SOURCE source/tests/dropin/votequorum/wrap.c -Isource/{,tests/support/}include -Lexported/lib -lvotequorum
-        quorate run -q --log - -- env LD_PRELOAD=$PWD/libquorate_clients.so LD_DEBUG=bindings ./a.out 2>&1 |
-            grep -E 'a.out.*getinfo|client_connected|^expected'";
+        quorate run -q --log log -- env LD_PRELOAD=$PWD/libquorate_clients.so LD_DEBUG=bindings LD_DEBUG_OUTPUT=bindings ./a.out
+        grep -hE 'a.out.*getinfo|client_connected' bindings.* log";
     let binding =
         "libquorate_clients.so [0]: normal symbol `votequorum_getinfo' [COROSYNC_VOTEQUORUM_1.0]";
     shell().expect(
