@@ -118,8 +118,9 @@ const ALL: [(u32, u32); 3] = [(1, 101), (2, 102), (3, 103)];
 #[test]
 fn stopping_node_answers_no_request() {
     let (mut test, _) = three_members();
-    let client = test.connect(1);
+    let earlier = test.connect(1);
     test.cluster.leave(NodeId(1)).expect("the node is up");
+    let later = test.connect(1);
     let group = b"group";
     let join = Request::Join {
         group,
@@ -127,7 +128,8 @@ fn stopping_node_answers_no_request() {
         flags: 0,
     };
     for request in [join, Request::LocalGet, Request::Membership { group }] {
-        assert!(test.cluster.request_cpg(client, &request).is_err());
+        assert!(test.cluster.request_cpg(earlier, &request).is_err());
+        assert!(test.cluster.request_cpg(later, &request).is_err());
     }
 }
 

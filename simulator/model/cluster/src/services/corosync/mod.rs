@@ -175,14 +175,14 @@ impl Corosync<'_> {
         }
     }
 
-    /// Connects a client to cpg or votequorum.
+    /// Connects a client to cpg or votequorum. A stopping node has unloaded cpg, so that service never answers the client.
     pub(crate) fn connect(&mut self, service: Service) -> ClientId {
         let client = ClientId(self.timeline.number());
         self.clients.insert(client, self.node);
-        if service == Service::Cpg {
-            self.with_cpg(|cpg, _| cpg.connect(client));
-        } else {
+        if service != Service::Cpg {
             self.state.process.clients.insert(client);
+        } else if self.state.process.stopping.is_none() {
+            self.with_cpg(|cpg, _| cpg.connect(client));
         }
         client
     }
