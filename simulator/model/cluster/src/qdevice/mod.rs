@@ -32,6 +32,7 @@ const RETRY: Duration = Duration::from_millis(1);
 #[derive(Clone, Debug)]
 struct Device {
     client: ClientId,
+    started_at: Duration,
     /// `None` while it waits for `corosync-qnetd`, and does not poll.
     vote: Option<bool>,
     /// Whether `corosync-qnetd` decides.
@@ -308,6 +309,7 @@ impl Devices {
         cx.record(node, action);
         let device = Device {
             client: cx.on(node).connect_device(),
+            started_at: cx.timeline.now(),
             vote,
             follows_qnetd: vote.is_none(),
             registered: false,

@@ -14,6 +14,9 @@ use crate::node::Node;
 use crate::services::Services;
 use crate::timeline::Event;
 
+/// The longest time that a real device takes from its node's start until it connects. Its heartbeats count from then.
+const CONNECT_TIME: Duration = Duration::from_secs(1);
+
 impl Devices {
     pub(crate) fn start_qnetd(&mut self, keys: &Keys) {
         self.qnetd = Qnetd::new(keys);
@@ -194,13 +197,12 @@ impl Devices {
         if device.is_connecting {
             cx.timeline.at(*attempt, Event::Heartbeat(node));
         } else if is_possible {
-            // The devices of a real cluster have started at different times.
-            let age = if is_first {
-                self.rng.below(heartbeat.interval)
+            let is_started_by_step = is_first && !device.started_at.is_zero();
+            let opened_at = if is_started_by_step {
+                now + self.rng.below(CONNECT_TIME)
             } else {
-                Duration::ZERO
+                now
             };
-            let opened_at = (now + age).saturating_sub(heartbeat.interval);
             self.sessions
                 .insert(node, Session::new(heartbeat, opened_at, now));
             if !is_first {

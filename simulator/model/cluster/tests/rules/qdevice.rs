@@ -160,19 +160,43 @@ fn qdevice_disabled_by_configuration_stops() {
     assert!(cluster.log().iter().any(|record| gave_up(&record.event)));
 }
 
-#[test]
-fn registering_program_replaces_devices_that_follow_qnetd() {
+fn with_qnetd(nodes: usize, seed: u64) -> Cluster {
     let keys = [
         ("device.model", "net"),
         ("device.votes", "1"),
         ("device.net.host", "qnetd"),
         ("device.net.algorithm", "ffsplit"),
     ];
+    let mut cluster = Cluster::new(config(&vec![1; nodes], &keys), Compat::default(), seed);
+    cluster.start_qnetd();
+    cluster.start_all().unwrap();
+    cluster.run_until_idle();
+    cluster
+}
+
+/// The heartbeats come 8 and 16 s after the device has connected, and qnetd gives the device up 12 s after the last one.
+#[test]
+fn heartbeats_of_restarted_device_count_from_its_start() {
     for seed in 0..50 {
-        let mut cluster = Cluster::new(config(&[1; 4], &keys), Compat::default(), seed);
-        cluster.start_qnetd();
-        cluster.start_all().unwrap();
-        cluster.run_until_idle();
+        let mut cluster = with_qnetd(2, seed);
+        down(&mut cluster, 2);
+        let start = cluster.now() + ms(seed * 300);
+        cluster.run_until(start);
+        cluster.up(NodeId(2)).unwrap();
+        cluster.run_until(start + ms(20_000));
+        cluster.device(NodeId(2), DeviceAction::Hang(true)).unwrap();
+        cluster.run_until(start + ms(40_000));
+        let given_up = cluster.log().iter().rfind(
+            |record| matches!(&record.event, LogEvent::Qdevice { action } if action.contains("given up")),
+        );
+        assert_eq!((given_up.unwrap().at - start).as_secs(), 28, "seed {seed}");
+    }
+}
+
+#[test]
+fn registering_program_replaces_devices_that_follow_qnetd() {
+    for seed in 0..50 {
+        let mut cluster = with_qnetd(4, seed);
         assert_eq!(votes(&cluster, 3), (5, 5, 3));
         let client = cluster.connect(NodeId(2)).unwrap();
         let name = b"other".to_vec();
