@@ -26,6 +26,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
             daemon_may_fork_into_background,
             helper_of_terminated_program_may_die_of_sigpipe,
             sigterm_excuses_no_other_death,
+            daemon_of_daemon_is_no_helper,
             main_program_returns_with_its_node,
             call_that_cannot_come_fails_step,
             call_that_meets_pause_is_answered_after_it,
@@ -232,11 +233,13 @@ fn run_with_helper(handler: &str, last_words: &str, history: &[&str]) -> [Output
         "coproc {{ trap '' TERM; read; sleep 0.1; {last_words}; }}; trap '{handler}' TERM; \
          for _ in {{1..1000}}; do read -t 0.5 -u $COPROC; done; exit 0"
     );
-    [format!("({script}) &"), script].map(|script| {
-        let expect = "[expect]\nallow = ['no-connection']\n";
-        let program = format!("[[program]]\nnodes = [1]\ncommand = ['bash', '-c', {script:?}]\n");
-        Directory::new(&[THREE, expect, &program, &steps(history)]).run(&[])
-    })
+    [format!("({script}) &"), script].map(|script| run_in_bash(&script, history))
+}
+
+fn run_in_bash(script: &str, history: &[&str]) -> Output {
+    let expect = "[expect]\nallow = ['no-connection']\n";
+    let program = format!("[[program]]\nnodes = [1]\ncommand = ['bash', '-c', {script:?}]\n");
+    Directory::new(&[THREE, expect, &program, &steps(history)]).run(&[])
 }
 
 fn helper_of_terminated_program_may_die_of_sigpipe() {
@@ -259,6 +262,20 @@ fn sigterm_excuses_no_other_death() {
         for output in run_with_helper("exit 0", "kill -ABRT $BASHPID", history) {
             assert_fails(&output, 134, "ended with 134 (SIGABRT)");
         }
+    }
+}
+
+/// The first daemon starts the second when no process of the launcher ends.
+fn daemon_of_daemon_is_no_helper() {
+    let serve = "for _ in {1..100}; do sleep 0.5; done";
+    let second = format!("trap 'kill -PIPE $BASHPID' TERM; {serve}");
+    let script = format!("(trap 'exit 0' TERM; sleep 1; ( ({second}) & ); {serve}) &");
+    for history in [TERMINATED_BY_STEP, TERMINATED_AT_END] {
+        assert_fails(
+            &run_in_bash(&script, history),
+            141,
+            "ended with 141 (SIGPIPE)",
+        );
     }
 }
 

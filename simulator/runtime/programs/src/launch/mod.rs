@@ -32,8 +32,8 @@ use rustix::process::{WaitOptions, wait};
 
 use crate::output::Console;
 use crate::{open_files, signals};
-pub(crate) use status::BEFORE_SIGTERM;
-use status::Status;
+pub(crate) use status::announce_sigterm;
+use status::{BEFORE_SIGTERM, Status};
 
 /// The time between SIGTERM and SIGKILL.
 pub(crate) const TERMINATION_TIMEOUT: Duration = Duration::from_secs(10);

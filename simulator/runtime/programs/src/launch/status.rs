@@ -3,7 +3,8 @@
 //! A process that outlives the program is either a daemon that has forked into the background, whose status counts, or a
 //! helper. Nothing in the processes distinguishes the two, but a program that was told to end starts no daemon.
 
-use nix::sys::signal::Signal;
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use quorate_schedule::process::{children, has_signal};
 use rustix::process::WaitStatus;
 
@@ -11,7 +12,17 @@ use crate::signals;
 
 /// Tells `quorate launch` that its program is about to receive SIGTERM. The signal is blocked and stays pending, so it
 /// is always seen before the effects of that SIGTERM. It does nothing to a process that has not blocked it.
-pub(crate) const BEFORE_SIGTERM: Signal = Signal::SIGURG;
+pub(super) const BEFORE_SIGTERM: Signal = Signal::SIGURG;
+
+/// Lets the process `launch` take the processes that it adopts from now on for helpers.
+///
+/// `launch` lists its children only when one ends, so it does not know a daemon that a running child has started by forking
+/// twice. It would take that daemon for a helper. So nothing is announced while `launch` has several children.
+pub(crate) fn announce_sigterm(launch: u32) {
+    if children(launch).len() == 1 {
+        let _ = kill(Pid::from_raw(launch as i32), BEFORE_SIGTERM);
+    }
+}
 
 /// The exit status of a program, as far as its processes have ended.
 pub(super) struct Status {

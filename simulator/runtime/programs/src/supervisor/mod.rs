@@ -335,7 +335,7 @@ impl<'a> Supervisor<'a> {
                 let processes = processes::to_terminate(launch, &program.life.connected);
                 if !processes.iter().all(|id| processes::ignores_sigterm(*id)) {
                     program.life.told = Some(Signal::SIGTERM);
-                    send(launch, launch::BEFORE_SIGTERM);
+                    launch::announce_sigterm(launch);
                 }
                 processes
                     .into_iter()
@@ -643,7 +643,7 @@ impl<'a> Supervisor<'a> {
             };
             let mut found = processes::to_terminate(launch, &program.life.connected).into_iter();
             if let Some(process) = found.find(|id| program.life.terminated.insert(*id)) {
-                send(launch, launch::BEFORE_SIGTERM);
+                launch::announce_sigterm(launch);
                 send(process, Signal::SIGTERM);
                 program.resume();
                 return true;
