@@ -117,13 +117,23 @@ impl Case {
         })
     }
 
+    /// The files of the original libraries with which the program must pass as well, or why one is missing.
+    pub(super) fn find_originals(&self) -> Result<Vec<PathBuf>, String> {
+        let find = |soname: &&str| {
+            let file = Library::Original.find()?.join(soname);
+            if file.exists() {
+                Ok(file)
+            } else {
+                Err(format!("{soname} of corosync is not installed"))
+            }
+        };
+        self.originals.iter().map(find).collect()
+    }
+
     /// Checks the program with the original libraries, if they are installed.
     pub(super) fn check_originals(&self) {
-        let Ok(directory) = Library::Original.find() else {
-            return;
-        };
-        let files = Vec::from_iter(self.originals.iter().map(|soname| directory.join(soname)));
-        if files.is_empty() || !files.iter().all(|file| file.exists()) {
+        let files = self.find_originals().unwrap_or_default();
+        if files.is_empty() {
             return;
         }
         let (output, called) = self.run(&files);

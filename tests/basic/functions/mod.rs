@@ -9,6 +9,7 @@ mod cases;
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
+use quorate_testkit::suite::Outcome;
 use quorate_testkit::{Suite, add_tests};
 
 use self::case::Case;
@@ -20,6 +21,11 @@ pub(crate) fn run_all(suite: &mut Suite) {
         suite.test(&case.name, || {
             case.check_originals();
             case.check_ours();
+        });
+    }
+    if let Some(reason) = CASES.iter().find_map(|case| case.find_originals().err()) {
+        suite.test("comparison_with_originals", || {
+            Outcome::NotInstalled(reason)
         });
     }
     add_tests!(

@@ -26,6 +26,8 @@ pub enum Outcome {
     Skipped(String),
     /// The same because of a missing toolchain, which no package installs.
     NoToolchain(String),
+    /// The same in a suite of `cargo test`, which must pass without any package. Such a skip never fails.
+    NotInstalled(String),
 }
 
 impl From<()> for Outcome {
@@ -213,6 +215,7 @@ fn completion(
 ) -> Result<Completion, Failed> {
     let (reason, required, variable) = match outcome {
         Outcome::Passed => return Ok(Completion::Completed),
+        Outcome::NotInstalled(reason) => return Ok(Completion::ignored_with(reason)),
         Outcome::Skipped(reason) => (reason, require_all, REQUIRE_ALL),
         Outcome::NoToolchain(reason) => (reason, require_toolchains, REQUIRE_TOOLCHAINS),
     };
