@@ -17,7 +17,7 @@ use std::path::PathBuf;
 
 use quorate_scenario::Operation;
 use quorate_testkit::random::rounds;
-use quorate_testkit::{Requirements, Suite, source_root};
+use quorate_testkit::{Requirements, Suite, add_tests, source_root};
 
 mod configurations;
 mod device;
@@ -31,13 +31,16 @@ mod simulated;
 use configurations::{CONFIGURATIONS, Configuration};
 use play::{Step, differences, recording};
 use real::Real;
+use rings::votes_of_broken_ring_are_recognized;
 use simulated::Simulated;
 
 const RECORD: &str = "QUORATE_RECORD";
 /// Number of recorded histories that a run also plays live, in the long form.
 const LIVE: usize = 10;
+const ATTEMPTS: usize = 5;
 
 pub(crate) fn run_all(suite: &mut Suite) {
+    add_tests!(suite, [votes_of_broken_ring_are_recognized]);
     for configuration in live_configurations() {
         let name = format!("live/{}", configuration.name);
         suite.test_with(&name, &Requirements::cluster(), move || {
@@ -72,17 +75,19 @@ fn records() -> bool {
     std::env::var(RECORD).is_ok_and(|value| value == "1")
 }
 
+/// Plays the history again if its rings cannot be replayed. The decision does not depend on the nodes' answers.
 fn play_live(configuration: &Configuration, history: &[Vec<Operation>]) -> Vec<Step> {
-    let play = || {
+    for _ in 0..ATTEMPTS {
         let mut cluster = Real::new(configuration);
-        Vec::from_iter(history.iter().map(|step| cluster.step(step)))
-    };
-    let steps = play();
-    let mut rings = steps.iter().flat_map(|step| &step.rings);
-    if rings.any(rings::Ring::has_unsent_votes) {
-        return play();
+        let steps = Vec::from_iter(history.iter().map(|step| cluster.step(step)));
+        let mut rings = steps.iter().flat_map(|step| &step.rings);
+        if !rings.any(|ring| ring.has_late_votes) {
+            return steps;
+        }
     }
-    steps
+    panic!(
+        "a ring broke while votes were unsent in all {ATTEMPTS} attempts; is the machine overloaded?"
+    );
 }
 
 /// The same history in the simulation, with the same rings.
@@ -122,7 +127,7 @@ fn read(configuration: &Configuration) -> Vec<Step> {
 
 fn compare(real: &[Step], simulated: &[Step]) {
     let differences = differences(real, simulated);
-    assert!(differences.is_empty(), "\n{differences}");
+    assert!(differences.is_empty(), "\n{differences}{}", recording(real));
 }
 
 fn file(configuration: &Configuration) -> PathBuf {

@@ -24,15 +24,13 @@ pub(crate) struct Ring {
     /// Members of the ring before that still sent there after a reload that removed a node.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     senders_before: Vec<u32>,
+    /// Whether votes arrived before the sync phase. They were still queued when the previous ring broke in its own sync
+    /// phase. A replay cannot break a ring at that point.
+    #[serde(skip)]
+    pub(crate) has_late_votes: bool,
 }
 
 impl Ring {
-    /// Whether it broke when only some members had sent their votes. The others send theirs in the next ring, before its
-    /// own sync phase, which the simulation does not model.
-    pub(crate) fn has_unsent_votes(&self) -> bool {
-        !self.synchronized && (1..self.members.len()).contains(&self.senders.len())
-    }
-
     pub(crate) fn to_replay(&self) -> RecordedRing {
         let ids = |nodes: &[u32]| nodes.iter().copied().map(NodeId).collect();
         let (node, seq) = self.id.split_once('.').expect("NODE.SEQUENCE");
@@ -86,6 +84,7 @@ pub(crate) fn rings_in<'a>(logs: impl Iterator<Item = &'a str>, since: u64) -> V
             Some(known) => {
                 known.after = known.after.min(ring.after);
                 known.synchronized |= ring.synchronized;
+                known.has_late_votes |= ring.has_late_votes;
                 known.received.extend(ring.received);
                 if ring.senders.len() > known.senders.len() {
                     known.senders = ring.senders;
@@ -124,6 +123,7 @@ fn rings_of_node(node: u32, log: &str, since: u64) -> Vec<Ring> {
                 received: BTreeMap::new(),
                 synchronized: false,
                 senders_before: std::mem::take(&mut senders_before),
+                has_late_votes: false,
             });
             reloaded = false;
         } else if line.contains("Config reload requested") {
@@ -148,11 +148,22 @@ fn rings_of_node(node: u32, log: &str, since: u64) -> Vec<Ring> {
             if reloaded && !senders_before.contains(&sender) {
                 senders_before.push(sender);
             }
-            let ring = rings.last_mut().filter(|_| in_turn);
-            if let Some(ring) = ring.filter(|ring| !ring.senders.contains(&sender)) {
+            let Some(ring) = rings.last_mut() else {
+                continue;
+            };
+            if in_turn && !ring.senders.contains(&sender) {
                 ring.senders.push(sender);
             }
+            // A node's first ring, in which it is alone, always delivers the votes that it has sent at its start.
+            ring.has_late_votes |= !in_turn && !ring.synchronized && ring.members.len() > 1;
         }
     }
     rings
+}
+
+/// The log is that of node 1 on a busy machine. Ring 1.9 broke before either member could send its votes.
+pub(super) fn votes_of_broken_ring_are_recognized() {
+    let rings = rings_in([include_str!("late_votes.log")].into_iter(), 0);
+    let late = Vec::from_iter(rings.iter().map(|ring| (&*ring.id, ring.has_late_votes)));
+    assert_eq!(late, [("1.5", false), ("1.9", false), ("1.d", true)]);
 }
