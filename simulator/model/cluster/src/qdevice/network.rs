@@ -14,7 +14,7 @@ use crate::node::Node;
 use crate::services::Services;
 use crate::timeline::Event;
 
-/// The longest time that a real device takes from its node's start until it connects. Its heartbeats count from then.
+/// A real device usually connects within this time after its node's start. Its heartbeats count from then.
 const CONNECT_TIME: Duration = Duration::from_secs(1);
 
 impl Devices {
