@@ -35,7 +35,7 @@ impl Shell {
         fs::read_to_string(self.path(name)).unwrap_or_else(|why| panic!("{name}: {why}"))
     }
 
-    /// Runs a script with `bash -e`.
+    /// Runs a script with bash. The script ends at the first command that fails, also within a pipeline.
     #[must_use]
     pub fn run(&self, script: &str) -> Output {
         let is_unchecked = script
@@ -48,7 +48,7 @@ impl Shell {
         let here = Path::new(executable()).parent().unwrap_or(Path::new("."));
         let path = std::env::var("PATH").unwrap_or_default();
         let mut command = Command::new("bash");
-        command.args(["-ec", script, executable()]);
+        command.args(["-o", "pipefail", "-ec", script, executable()]);
         command.env("PATH", format!("{}:{path}", here.display()));
         // cargo's value would hide which libraries a program finds by itself.
         command.env_remove("LD_LIBRARY_PATH");
