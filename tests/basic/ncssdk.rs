@@ -3,6 +3,7 @@
 use std::fs;
 use std::os::unix::fs::symlink;
 
+use quorate_testkit::random::is_long;
 use quorate_testkit::{CProgram, Shell, Suite, add_tests, source_root};
 
 pub(crate) fn run_all(suite: &mut Suite) {
@@ -26,7 +27,11 @@ pub(crate) fn run_all(suite: &mut Suite) {
                 "./own_process {arguments}; LD_PRELOAD='{}' ./own_process {arguments}",
                 preload.display()
             );
-            shell().expect(&script, 0, &[]);
+            // Many short runs, because one long run of an unoptimized command would look like a hang.
+            let shell = shell();
+            for _ in 0..if is_long() { 50 } else { 1 } {
+                shell.expect(&script, 0, &[]);
+            }
         });
     }
     for (name, test, message) in [

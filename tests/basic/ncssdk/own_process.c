@@ -1,7 +1,6 @@
 /* Tests that use libncssdk in the process that controls the cluster. argv[1] names the test, and options of the cluster follow. */
 #include <assert.h>
 #include <stdatomic.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -47,7 +46,7 @@ static void lose_and_regain(NCS_EPOCH_CHANGE_CALLBACK *callback)
 {
 	join(1, callback);
 	expect(0x7);
-	for (int round = getenv("QUORATE_LONG") ? 1000 : 20; round > 0; round--) {
+	for (int round = 0; round < 20; round++) {
 		assert(quorate_kill(cluster, 3) == QUORATE_OK);
 		expect(0x3);
 		assert(quorate_up(cluster, 3) == QUORATE_OK);
