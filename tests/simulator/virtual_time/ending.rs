@@ -1,6 +1,6 @@
 //! Scenarios end although their programs never rest; a run that does not end says what it waits for.
 
-use std::io::{BufRead as _, BufReader};
+use std::io::{BufRead as _, BufReader, Read as _};
 
 use quorate_testkit::command::{errors, printed, spawn};
 use quorate_testkit::{CProgram, Process, Suite, add_tests};
@@ -43,7 +43,8 @@ pub(crate) fn run_all(suite: &mut Suite) {
             polling_of_corosync_is_no_wait_in_real_time,
             endless_run_is_reported,
             awaited_property_is_no_endless_run,
-            program_that_ignores_sigterm_is_no_endless_run
+            program_that_ignores_sigterm_is_no_endless_run,
+            program_has_virtual_time_to_follow_sigterm
         ]
     );
 }
@@ -203,4 +204,23 @@ fn program_that_ignores_sigterm_is_no_endless_run() {
     let output = Run::new(STEPS).output(&TO_THE_END, 1, &words);
     assert!(!output.status.success(), "{output:?}");
     assert!(!errors(&output).contains("may never end"), "{output:?}");
+}
+
+/// The program needs 3 s of virtual time to end, and the reader of its output stretches them to 12 s of real time.
+fn program_has_virtual_time_to_follow_sigterm() {
+    const CHUNK: usize = 1_000_000;
+    let script = format!(
+        "trap 'for i in 1 2 3; do sleep 1; head -c {CHUNK} /dev/zero; done; exit 0' TERM; sleep infinity & wait"
+    );
+    let run = Run::new("[cluster]\nnodes = 1\n[expect]\nallow = ['no-connection']");
+    let mut child = spawn(&mut run.command(&TO_THE_END, 1, &["sh", "-c", &script]));
+    let mut output = child.stdout.take().expect("standard output is a pipe");
+    let process = Process::new(child);
+    let mut chunk = vec![0; CHUNK];
+    for _ in 0..3 {
+        output.read_exact(&mut chunk[..1]).expect("a chunk begins");
+        std::thread::sleep(std::time::Duration::from_secs(4));
+        output.read_exact(&mut chunk[1..]).expect("the chunk ends");
+    }
+    printed(&process.output());
 }

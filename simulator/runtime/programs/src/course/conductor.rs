@@ -115,10 +115,14 @@ impl Programs for Conductor<'_, '_> {
             timeouts.push(COMMAND_TIME);
         }
         if let Some(termination) = &mut self.termination {
-            let must_repeat = self.scenario.schedule.is_seeded()
-                && self.timed_out.is_none()
-                && self.interrupted.is_none();
-            termination.hasten(self.programs, must_repeat);
+            let is_cut_short = self.timed_out.is_some() || self.interrupted.is_some();
+            let is_overdue = self.deadline.is_some_and(|end| Instant::now() >= end);
+            if is_cut_short || !self.scenario.schedule.is_seeded() {
+                termination.hasten(self.programs);
+            }
+            if is_cut_short || is_overdue || !termination.has_virtual_time_left(driver.now()) {
+                termination.kill_if_late(self.programs);
+            }
             timeouts.push(POLL);
         }
         if let (Some(deadline), None) = (self.deadline, &self.timed_out) {
@@ -265,7 +269,7 @@ impl<'a, 'b> Conductor<'a, 'b> {
             Part::Concluding => self.properties.examine_invariants(),
             Part::Terminating => {
                 self.judge_usage(driver, true);
-                self.termination = Some(Termination::begin(self.programs));
+                self.termination = Some(Termination::begin(self.programs, driver.now()));
             }
         }
         Ok(())
