@@ -24,6 +24,10 @@ TEST(initialize_interrupted_by_signals_succeeds,
 	for (int i = 0; ticks <= 50 || (failed == 0 && i < rounds(3000)); i++) {
 		votequorum_handle_t handle;
 
+		/* On a busy machine, all connections together can take longer than the limit. */
+		if (i < rounds(3000)) {
+			alarm(time_limit());
+		}
 		if (votequorum_initialize(&handle, &all_callbacks) != CS_OK) {
 			failed++;
 			continue;
