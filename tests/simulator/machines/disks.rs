@@ -258,9 +258,16 @@ fn restoring_stays_inside_directory() {
     }
 }
 
+/// The long form makes several runs, because a single one would exceed the time limit of a process on a busy machine.
 fn sqlite_keeps_its_promise(journal: &str, synchronous: &str) {
+    let (runs, cuts) = if is_long() { (5, 100) } else { (1, 40) };
+    for seed in 1..=runs {
+        cut_power_under_sqlite(journal, synchronous, cuts, Rng::new(seed));
+    }
+}
+
+fn cut_power_under_sqlite(journal: &str, synchronous: &str, cuts: usize, mut rng: Rng) {
     let script = source_root().join("tests/simulator/machines/rows.sh");
-    let (cuts, mut rng) = (if is_long() { 500 } else { 40 }, Rng::new(1));
     let mut scenario = program(&format!(
         "exec {} {journal} {synchronous}",
         script.display()

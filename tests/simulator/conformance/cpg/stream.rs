@@ -122,6 +122,8 @@ pub(super) fn messages_have_total_order() {
 }
 
 const IN_FLIGHT: &str = "3 2 300 500 50";
+/// Virtual time waits for every message. With the larger window, 400,000 would be delivered before the nodes merge.
+const FEWER_IN_FLIGHT: &str = "3 2 300 500 2";
 const ON_CALL: &str = "on_call = { function = \"cpg_mcast_joined\", nth = 400, node = 2 }";
 
 /// The network is partitioned and healed while all programs send.
@@ -129,7 +131,7 @@ pub(super) fn messages_during_partition_agree() {
     let steps = format!(
         "[[step]]\n{ON_CALL}\npartition = [[1], [2, 3]]\n[[step]]\n{ON_CALL}\nheal = true\n"
     );
-    check_in_flight(&logs("--pace=idle", &steps, IN_FLIGHT), "2,3");
+    check_in_flight(&logs("--pace=idle", &steps, FEWER_IN_FLIGHT), "2,3");
     // Real daemons show no calls.
     let step = |operation: &str, printed: &str| {
         let check = format!("[ $(grep -l '{printed}' ?.log | wc -l) = 3 ]");
