@@ -83,6 +83,8 @@ fn sanitizer_report_fails_test() -> Result {
         cluster
             .node(1)
             .spawn(Command::new(&program).arg(argument).stderr(Stdio::null()))?;
+        // On a busy machine, the report can take longer than `spawn` waits.
+        cluster.wait_idle()?;
         let failure = failure(cluster).unwrap_or_default();
         assert!(failure.contains(expected), "{program:?}: {failure}");
     }
