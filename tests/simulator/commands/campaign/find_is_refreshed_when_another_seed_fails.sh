@@ -17,7 +17,7 @@ has 'variant '
 exits 123 quorate run --scenario refreshed.toml
 
 sed -i 's/"10 of 10 replays failed"/"outdated"/; s/"real": null/"real": "outdated"/' finds/*/find.json
-test "$(grep -c outdated finds/*/find.json)" = 2
+test "$(grep -c outdated finds/*/find.json)" = 2 || { cat finds/*/find.json; false; }
 exits 123 search "${options[@]}" --runs 0
 lacks outdated finds/*/find.json
 has 'still fails, but with another seed'
