@@ -60,7 +60,8 @@ class Spawned:
 
     def _report(self) -> str | None:
         if self.sanitizer_log.exists():
-            return self.sanitizer_log.read_text(errors="replace").partition("\n")[0]
+            recorded = self.sanitizer_log.read_text(errors="replace").split("\n")
+            return next((line for line in recorded if line.startswith("SUMMARY: ")), recorded[0])
         if self.output is None:
             return None
         with self.output.open("rb") as lines:

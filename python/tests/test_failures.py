@@ -47,6 +47,13 @@ def test_sanitizer_report_raises_at_stop(options):
         cluster.node(1).spawn(["./a.out"], **options)
 
 
+def test_address_sanitizer_report_is_named_by_its_summary():
+    Path("freed.c").write_text("#include <stdlib.h>\nint main(void) { char *p = malloc(1); free(p); return *p; }")
+    subprocess.run(["cc", "-w", "-fsanitize=address", "freed.c"], check=True)
+    with pytest.raises(quorate.Error, match="AddressSanitizer: heap-use-after-free"), quorate.Cluster() as cluster:
+        cluster.node(1).spawn(["./a.out"], stderr=subprocess.DEVNULL)
+
+
 def test_step_that_is_not_reached_warns():
     Path("late.toml").write_text("cluster.nodes = 3\nstep = [{ after = '1m', kill = 3 }]")
     with pytest.warns(quorate.NotExaminedWarning, match="1 step was not reached"):

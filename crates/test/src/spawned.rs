@@ -42,7 +42,8 @@ impl Spawned {
     pub(crate) fn failure(&self) -> Option<String> {
         let ended = waitpid(Some(self.process), WaitOptions::NOHANG).ok()?;
         if let Ok(reports) = std::fs::read_to_string(&self.sanitizer_log) {
-            let first = reports.lines().next().unwrap_or_default();
+            let summary = reports.lines().find(|line| line.starts_with("SUMMARY: "));
+            let first = summary.or(reports.lines().next()).unwrap_or_default();
             return Some(format!("{} has a sanitizer's report: {first}", self.title));
         }
         let (_, status) = ended?;

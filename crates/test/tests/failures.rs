@@ -60,6 +60,11 @@ fn sanitizer_report_fails_test() -> Result {
             "heap-use-after-free",
         ),
         (
+            sanitized("asan", &["-fsanitize=address"]),
+            "free-and-stall",
+            "AddressSanitizer: unfinished report",
+        ),
+        (
             sanitized("ubsan", &["-fsanitize=address,undefined"]),
             "overflow",
             "UndefinedBehaviorSanitizer",

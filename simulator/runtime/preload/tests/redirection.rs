@@ -174,6 +174,7 @@ fn library_exports_only_functions_of_the_c_library() -> Outcome {
         "pidfd_spawn",
         "pidfd_spawnp",
         "__asan_default_options",
+        "__asan_on_error",
         "__sanitizer_report_error_summary",
         "__ubsan_on_report",
         "qb_ipcc_sendv",

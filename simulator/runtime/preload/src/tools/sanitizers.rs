@@ -17,6 +17,19 @@ extern "C" fn __asan_default_options() -> *const c_char {
     c"verify_asan_link_order=0".as_ptr()
 }
 
+/// Called before a report of AddressSanitizer. Looking up its symbols may take seconds, in which the program can be killed.
+#[unsafe(no_mangle)]
+extern "C" fn __asan_on_error() {
+    record(c"AddressSanitizer: unfinished report");
+    // SAFETY: the name is terminated, and the function has this type in <sanitizer/asan_interface.h>.
+    unsafe {
+        let own = libc::dlsym(libc::RTLD_NEXT, c"__asan_on_error".as_ptr());
+        if !own.is_null() {
+            std::mem::transmute::<*mut c_void, extern "C" fn()>(own)();
+        }
+    }
+}
+
 /// Called at the end of a report, to print its summary.
 ///
 /// # Safety
