@@ -71,8 +71,7 @@ impl<'a> Node<'a> {
         })
     }
 
-    /// Starts a program on this node, as [`Command::spawn`], and returns when it has blocked for the first time,
-    /// or after 5 s of real time.
+    /// Starts a program on this node, as [`Command::spawn`], and returns when it has blocked for the first time.
     pub fn spawn(&self, command: &mut Command) -> Result<Program<'a>> {
         let run_dir = self.run_dir()?;
         let cluster = run_dir.parent().unwrap_or(&run_dir);

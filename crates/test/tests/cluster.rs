@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use quorate_test::client::{Cmap, Quorum, TrackFlags, quorum::Event};
 use quorate_test::{Builder, Cluster, Error, Result, Signal};
+use quorate_testkit::CProgram;
 use tokio::io::{Interest, unix::AsyncFd};
 
 fn shell(script: &str) -> Command {
@@ -223,5 +224,15 @@ fn disk_and_date_of_node_fail() -> Result {
     cluster.power_off(&[1])?;
     assert_eq!(std::fs::read(cluster.node(1).directory()?.join("1"))?, b"n");
     assert!(shell(1, "cat *")?.stdout.len() < 40);
+    Ok(())
+}
+
+/// Time waits for a thread at a breakpoint, but the test must get to command the debugger.
+#[test]
+fn spawn_returns_although_debugger_holds_program() -> Result {
+    let debugger = CProgram::new("debugger").source("crates/test/tests/debugger.c");
+    let cluster = Cluster::start(1)?;
+    let mut program = cluster.node(1).spawn(&mut Command::new(debugger.build()))?;
+    assert_eq!(program.try_wait()?, None);
     Ok(())
 }

@@ -51,6 +51,30 @@ fn crash_fails_test_unless_status_is_collected() -> Result {
     Ok(())
 }
 
+/// The program shares its processor with a loop that has 70 times its priority, and crashes when that ends.
+#[test]
+fn program_that_waits_for_processor_is_awaited() -> Result {
+    let status = std::fs::read_to_string("/proc/self/status")?;
+    let (_, allowed) = status.split_once("Cpus_allowed_list:").unwrap();
+    let processor = allowed.trim().split(['-', ',', '\n']).next().unwrap();
+    let scratch = Scratch::new("starved");
+    let pinned = |script| {
+        let mut command = Command::new("taskset");
+        command.args(["-c", processor, "sh", "-c", script]);
+        command.current_dir(scratch.path());
+        command
+    };
+    let cluster = Cluster::start(1)?;
+    let mut rival = pinned("timeout 7 sh -c 'while :; do :; done'; touch over").spawn()?;
+    cluster.node(1).spawn(&mut pinned(
+        "exec nice -n 19 sh -c 'until test -e over; do :; done; kill -SEGV $$'",
+    ))?;
+    let failure = failure(cluster).unwrap_or_default();
+    rival.wait()?;
+    assert!(failure.contains("killed by SIGSEGV"), "{failure}");
+    Ok(())
+}
+
 #[test]
 fn sanitizer_report_fails_test() -> Result {
     for (program, argument, expected) in [
@@ -88,8 +112,6 @@ fn sanitizer_report_fails_test() -> Result {
         cluster
             .node(1)
             .spawn(Command::new(&program).arg(argument).stderr(Stdio::null()))?;
-        // On a busy machine, the report can take longer than `spawn` waits.
-        cluster.wait_idle()?;
         let failure = failure(cluster).unwrap_or_default();
         assert!(failure.contains(expected), "{program:?}: {failure}");
     }

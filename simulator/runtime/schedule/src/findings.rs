@@ -26,6 +26,11 @@ pub trait Findings {
         None
     }
 
+    /// Whether the last examination has ended at a thread that computes, or waits for a processor or a disk.
+    fn has_working_thread(&self) -> bool {
+        false
+    }
+
     /// Describes each thread as [`Self::holder`] does.
     fn describe(&self) -> Vec<String> {
         Vec::new()

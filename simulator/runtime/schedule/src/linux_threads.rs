@@ -395,6 +395,10 @@ impl Findings for LinuxThreads {
         self.detector.holder()
     }
 
+    fn has_working_thread(&self) -> bool {
+        self.detector.has_working_thread()
+    }
+
     fn describe(&self) -> Vec<String> {
         self.detector.describe(self.waits())
     }

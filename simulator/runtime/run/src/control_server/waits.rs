@@ -7,13 +7,17 @@ use quorate_player::Due;
 use quorate_scenario::NodeId;
 use quorate_scenario::message::{ErrorKind, Reply};
 use quorate_schedule::process::ancestors;
-use quorate_schedule::{Agenda, Goal, POLL, Pace};
+use quorate_schedule::{Agenda, Findings as _, Goal, POLL, Pace};
 
 use super::done;
 use crate::driver::Driver;
 
-/// The real time that programs get to block before a reply is sent anyway.
+/// The [patience](Wait::spend_patience) for programs that neither block nor compute. They may keep calling corosync, or
+/// wait for a debugger or for the reader of their output.
 const BLOCKING_LIMIT: Duration = Duration::from_secs(5);
+
+/// If a pass of the loop takes longer, the machine has held it up.
+const LONGEST_PASS: Duration = POLL.saturating_mul(2);
 
 /// The interval at which virtual time catches up with the wall clock for [`Until::Never`].
 const TICK: Duration = Duration::from_millis(5);
@@ -24,8 +28,10 @@ pub(super) struct Wait {
     until: Until,
     /// The requesting process and its ancestors.
     clients: Vec<u32>,
-    /// When the request arrived, or its present part began.
+    /// When the request arrived, or its present part began. For [`Until::Blocked`], when it was last polled.
     since: Instant,
+    /// What is left of [`BLOCKING_LIMIT`].
+    patience: Duration,
 }
 
 /// The end of a wait. The limits are real time.
@@ -99,6 +105,7 @@ impl Wait {
             until,
             clients: ancestors(client),
             since: Instant::now(),
+            patience: BLOCKING_LIMIT,
         }
     }
 
@@ -165,9 +172,10 @@ impl Wait {
                     (self.until, self.since) = (Until::Blocked { process }, Instant::now());
                 }
             }
-            Until::Blocked { process } if passed >= BLOCKING_LIMIT => {
+            Until::Blocked { process } if self.patience.is_zero() => {
                 return Polled::Over(done(driver, has_exited(driver, process)));
             }
+            Until::Blocked { .. } => self.spend_patience(driver),
             Until::Never(_) if driver.scheduler().pace() != Pace::Manual => {
                 // Time passes by itself, and must still wait for the client if it is a program.
                 self.clients.clear();
@@ -180,9 +188,18 @@ impl Wait {
                 (self.until, self.since) = (Until::Never(now + passed), Instant::now());
                 return Polled::Pending(Some(Duration::ZERO));
             }
-            Until::Time(_) | Until::Settled { .. } | Until::Blocked { .. } | Until::Never(_) => {}
+            Until::Time(_) | Until::Settled { .. } | Until::Never(_) => {}
         }
         Polled::Pending(Some(POLL))
+    }
+
+    /// Counts the real time since the last pass, unless a thread is at work. The scheduler limits that by CPU time, so that a
+    /// test sees the same of its programs on a busy machine as on a quiet one.
+    fn spend_patience(&mut self, driver: &Driver<'_>) {
+        let passed = std::mem::replace(&mut self.since, Instant::now()).elapsed();
+        if !driver.scheduler().findings().has_working_thread() {
+            self.patience = self.patience.saturating_sub(passed.min(LONGEST_PASS));
+        }
     }
 
     /// The node and the process of each connection but the client's own.

@@ -15,6 +15,12 @@ impl BlockDetector {
             .then(|| describe(id, &thread.describe()))
     }
 
+    /// Whether that thread computes, or waits for a processor or a disk.
+    pub(crate) fn has_working_thread(&self) -> bool {
+        self.running_thread()
+            .is_some_and(|(_, thread)| matches!(thread.state(), Some('R' | 'D')))
+    }
+
     /// Describes the threads of the programs.
     pub(crate) fn describe(&self, waits: Option<&Waits>) -> Vec<String> {
         let programs = self
