@@ -8,6 +8,7 @@ END
 options=(--scenario s.toml --operations pause --steps 1 --finds finds)
 echo 0 > bad
 exits 123 search "${options[@]}" --runs 20
+has '10 of 10 replays failed'
 cp finds/*/scenario.toml first.toml
 echo 1 > bad
 exits 0 quorate run --scenario first.toml
@@ -17,7 +18,7 @@ has 'variant '
 exits 123 quorate run --scenario refreshed.toml
 
 sed -i 's/"10 of 10 replays failed"/"outdated"/; s/"real": null/"real": "outdated"/' finds/*/find.json
-test "$(grep -c outdated finds/*/find.json)" = 2 || { cat finds/*/find.json; false; }
+test "$(grep -c outdated finds/*/find.json)" = 2
 exits 123 search "${options[@]}" --runs 0
 lacks outdated finds/*/find.json
 has 'still fails, but with another seed'
