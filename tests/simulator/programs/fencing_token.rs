@@ -69,7 +69,9 @@ fn tokens_are_compared_across_the_wrap() {
         if is_accepted {
             assert!(counts(&output).starts_with(&[7, 8]), "{output}");
         } else {
-            assert!(output.contains("is rejected"), "{output}");
+            // The worker tries once a second, and the run lasts ten virtual seconds.
+            let attempts = output.matches("is rejected").count();
+            assert!((1..=11).contains(&attempts), "{attempts} attempts");
             assert_eq!(fs::read(shell.path("count")).expect("a file"), record);
         }
     }
