@@ -1,10 +1,12 @@
 //! `corosync-quorumtool` prints the same with both libraries, and with `-m` also in a simulated cluster.
 
+use std::cell::Cell;
 use std::os::unix::process::ExitStatusExt as _;
+use std::panic::AssertUnwindSafe;
 
 use quorate_testkit::any_cluster::{AnyCluster, RunningProgram, without_date_and_ring};
 use quorate_testkit::command::printed;
-use quorate_testkit::compare::{run_tool_with_both, run_tool_with_mixtures};
+use quorate_testkit::compare::{fails, run_tool_with_both, run_tool_with_mixtures};
 use quorate_testkit::setting::{Setting, compare};
 use quorate_testkit::wait::LIMIT;
 use quorate_testkit::{Cluster, Requirements, Signal, Suite, add_tests};
@@ -31,7 +33,8 @@ pub(crate) fn run_all(suite: &mut Suite) {
         &needs,
         [
             output_of_each_option_is_identical,
-            output_with_mixed_libraries_is_identical
+            output_with_mixed_libraries_is_identical,
+            only_new_ring_excuses_difference
         ]
     );
 }
@@ -89,6 +92,32 @@ fn output_with_mixed_libraries_is_identical() {
     let cluster = Cluster::builder().start();
     let arguments = ["-s", "-i"];
     run_tool_with_mixtures(cluster.node(1), TOOL, &arguments, &LIBRARIES, without_date);
+}
+
+fn only_new_ring_excuses_difference() {
+    let cluster = Cluster::on_any_transport().nodes(2).start();
+    let compare_with_change = |change: &dyn Fn()| {
+        let is_first = Cell::new(true);
+        run_tool_with_both(cluster.node(1), TOOL, &["-s"], |text| {
+            if is_first.replace(false) {
+                change();
+            }
+            without_date(text)
+        })
+    };
+    let text = compare_with_change(&|| {
+        cluster.node(2).kill();
+        cluster.wait_members(&[1], false);
+    });
+    assert!(text.contains("Nodes:            1"), "{text}");
+
+    let set_expected_votes = || {
+        let mut command = cluster.node(1).command(TOOL).with_args(["-e", "3"]);
+        assert!(command.output().expect("the tool runs").status.success());
+    };
+    assert!(fails(AssertUnwindSafe(|| compare_with_change(
+        &set_expected_votes
+    ))));
 }
 
 /// `corosync-quorumtool -m` on node 1.

@@ -2,7 +2,7 @@
 
 use std::cell::Cell;
 use std::os::unix::fs::symlink;
-use std::panic::{self, UnwindSafe};
+use std::panic::{self, AssertUnwindSafe, UnwindSafe};
 use std::path::Path;
 use std::sync::Once;
 use std::{env, fs};
@@ -10,6 +10,9 @@ use std::{env, fs};
 use crate::library::LoaderTrace;
 use crate::wait::LIMIT;
 use crate::{Library, Load, Node, Scratch};
+
+/// How often a comparison is made if a new ring disturbs it each time.
+const ATTEMPTS: usize = 3;
 
 /// Compares two texts line by line, the expected one first.
 ///
@@ -78,19 +81,53 @@ pub fn run(
     stdout
 }
 
+/// Repeats a comparison that has failed while the node got a new ring, because its runs have seen different clusters. On a
+/// busy machine, daemons lose the token although no test has touched them.
+fn in_one_ring<T>(node: &Node, compare: impl Fn() -> T) -> T {
+    for _ in 1..ATTEMPTS {
+        let start = node.log().len();
+        let failure = match panic::catch_unwind(AssertUnwindSafe(&compare)) {
+            Ok(result) => return result,
+            Err(failure) => failure,
+        };
+        match node.log().get(start..) {
+            Some(log) if log.contains("A new membership") => {
+                eprintln!(
+                    "{log}\nnode {} got a new ring, so that comparison is repeated",
+                    node.id()
+                );
+            }
+            _ => panic::resume_unwind(failure),
+        }
+    }
+    compare()
+}
+
+/// Compares the output with the original libraries and with ours, which are loaded in both ways, and returns it.
+fn compare_libraries(node: &Node, what: &str, run: impl Fn(Library, Load) -> String) -> String {
+    in_one_ring(node, || {
+        let original = run(Library::Original, Load::Path);
+        for load in [Load::Path, Load::Preload] {
+            assert_same(
+                &format!("{what}, {load:?}"),
+                &original,
+                &run(Library::Ours, load),
+            );
+        }
+        original
+    })
+}
+
 /// Runs a program with the original library and with ours, compares the outputs and returns them.
 ///
 /// # Panics
 ///
 /// If they differ; otherwise as [`run`].
 pub fn run_with_both(node: &Node, program: &Path, arguments: &[&str]) -> String {
-    let original = run(node, program, arguments, Library::Original, Load::Path);
-    for load in [Load::Path, Load::Preload] {
-        let ours = run(node, program, arguments, Library::Ours, load);
-        let what = format!("{arguments:?} on node {}, {load:?}", node.id());
-        assert_same(&what, &original, &ours);
-    }
-    original
+    let what = format!("{arguments:?} on node {}", node.id());
+    compare_libraries(node, &what, |library, load| {
+        run(node, program, arguments, library, load)
+    })
 }
 
 /// Runs an installed tool with the original libraries and with ours, compares what it prints and how it ends, and
@@ -122,12 +159,7 @@ pub fn run_tool_with_both(
             output.status
         ))
     };
-    let original = run(Library::Original, Load::Path);
-    for load in [Load::Path, Load::Preload] {
-        let what = format!("{tool} {arguments:?}, {load:?}");
-        assert_same(&what, &original, &run(Library::Ours, load));
-    }
-    original
+    compare_libraries(node, &format!("{tool} {arguments:?}"), run)
 }
 
 /// Runs an installed tool with each mixture of the originals and ours of these libraries, and compares the outputs.
