@@ -69,14 +69,14 @@ fn only_waits_for_dates_follow_step() {
                     .split_whitespace()
                     .last()
                     .and_then(|last| last.parse::<f64>().ok());
-                last.map(|seconds| seconds.round() as u32)
+                last.unwrap_or_else(|| panic!("{way}: {output:?}")).round() as u32
             });
             let expected = if BY_DATE.split_whitespace().any(|other| other == way) {
                 [4, 2]
             } else {
                 [3, 3]
             };
-            assert_eq!(seconds, expected.map(Some), "{way}");
+            assert_eq!(seconds, expected, "{way}");
         }
     }
 }

@@ -160,14 +160,17 @@ static void wait_continues_after_overrun(void)
 		CHECK(sigwaitinfo(block(SIGUSR1), NULL) == SIGUSR1);
 }
 
-/* Each timer queues its own signal. */
+/* Each timer queues its own signal, in the order of the expirations, which is not that of the timers' ids. */
 static void share(int signal, int count)
 {
 	sigset_t *set = block(signal);
+	timer_t timers[count];
 	siginfo_t info;
 
+	for (int i = count - 1; i >= 0; i--)
+		timers[i] = new_timer(signal, i);
 	for (int i = 0; i < count; i++)
-		CHECK(timer_settime(new_timer(signal, i), 0, setting((i + 1) * 10 * MS, 0), NULL) == 0);
+		CHECK(timer_settime(timers[i], 0, setting((i + 1) * 10 * MS, 0), NULL) == 0);
 	sleep(SECONDS);
 	for (int i = 0; i < count; i++)
 		CHECK(sigwaitinfo(set, &info) == signal && info.si_value.sival_int == i);
@@ -175,7 +178,7 @@ static void share(int signal, int count)
 }
 
 static void wait_many_timers(void) { share(SIGRTMIN, 100); }
-static void wait_shared_standard_signal(void) { share(SIGUSR1, 3); }
+static void wait_shared_standard_signal(void) { share(SIGUSR1, 100); }
 
 static void *own_timer(void *argument)
 {

@@ -115,8 +115,21 @@ impl Table {
 
     /// Continues the timers whose expirations were received. Returns whether there were any.
     pub(super) fn refresh(&mut self, now: u64) -> bool {
+        let mut awaiting = Vec::from_iter(
+            self.awaiting
+                .iter()
+                .map(|name| (self.timers[name].held(), *name)),
+        );
+        awaiting.sort();
+        // Only the earliest held expiration of each receiver is tried. The program may take its pending signal at any moment,
+        // and a later one would then overtake it.
+        awaiting.dedup_by(|(later, _), (earlier, _)| {
+            later
+                .zip(*earlier)
+                .is_some_and(|(a, b)| a.receiver == b.receiver)
+        });
         let mut changed = false;
-        for name in self.awaiting.clone() {
+        for (_, name) in awaiting {
             changed |= self.update(name, |timer| timer.refresh(now)) == Some(true);
         }
         changed

@@ -25,6 +25,14 @@ pub(super) struct Date {
     pub(super) cancels: bool,
 }
 
+/// An expiration that is not sent yet, because the same signal is pending.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Held {
+    /// The process, the thread and the signal.
+    pub(super) receiver: (u32, u32, u32),
+    deadline: u64,
+}
+
 #[derive(Debug)]
 pub(super) struct Timer {
     id: TimerId,
@@ -90,6 +98,14 @@ impl Timer {
     /// Whether [`Self::refresh`] may have something to do.
     pub(super) fn awaits_program(&self) -> bool {
         self.has_expired || self.is_queued
+    }
+
+    pub(super) fn held(&self) -> Option<Held> {
+        let Notification { signal, thread, .. } = self.notification;
+        (self.has_expired && !self.is_queued).then_some(Held {
+            receiver: (self.process, thread, signal),
+            deadline: self.deadline,
+        })
     }
 
     pub(super) fn reply(&self, now: u64) -> Reply {
