@@ -72,6 +72,8 @@ impl<'a> Node<'a> {
     }
 
     /// Starts a program on this node, as [`Command::spawn`], and returns when it has blocked for the first time.
+    ///
+    /// It returns earlier if the program computes for more than a second, or keeps calling corosync for 5 s.
     pub fn spawn(&self, command: &mut Command) -> Result<Program<'a>> {
         let run_dir = self.run_dir()?;
         let cluster = run_dir.parent().unwrap_or(&run_dir);
