@@ -23,7 +23,6 @@ TEST(stopped_daemon_returns_timeout,
 	votequorum_handle_t handle, fresh;
 	struct votequorum_info info;
 	unsigned node;
-	cs_error_t result;
 	int64_t since;
 
 	setenv("QUORATE_TIMEOUT_MS", "200", 1);
@@ -37,14 +36,11 @@ TEST(stopped_daemon_returns_timeout,
 	timed("initialize", votequorum_initialize(&fresh, NULL), since);
 	daemon_order("continue");
 	/* Answers to the calls that gave up are on their way; none may be taken for this one's. */
-	do {
-		result = votequorum_trackstop(handle);
-	} while (result == CS_ERR_TIMEOUT);
-	printf("trackstop %s\n", cs_error_name(result));
+	printf("trackstop %s\n", cs_error_name(REPEATED(votequorum_trackstop(handle))));
 	memset(&info, 0, sizeof(info));
-	printf("getinfo %s", cs_error_name(votequorum_getinfo(handle, 0, &info)));
+	printf("getinfo %s", cs_error_name(REPEATED(votequorum_getinfo(handle, 0, &info))));
 	printf(" node %u\n", info.node_id);
-	printf("getinfo of unknown node %s\n", cs_error_name(info_of(handle, 99, &node)));
+	printf("getinfo of unknown node %s\n", cs_error_name(REPEATED(info_of(handle, 99, &node))));
 	printf("finalize %s\n", cs_error_name(votequorum_finalize(handle)));
 }
 

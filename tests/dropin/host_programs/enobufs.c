@@ -27,14 +27,12 @@ TEST(getinfo_without_socket_buffers_returns_timeout,
 	cs_error_t result;
 
 	setenv("QUORATE_TIMEOUT_MS", "200", 1);
-	printf("initialize %s\n", cs_error_name(votequorum_initialize(&handle, NULL)));
+	printf("initialize %s\n", cs_error_name(REPEATED(votequorum_initialize(&handle, NULL))));
 	shortage = 1;
 	printf("getinfo %s\n", cs_error_name(votequorum_getinfo(handle, 0, &info)));
 	shortage = 0;
-	do {
-		result = votequorum_getinfo(handle, 99, &info);
-	} while (result == CS_ERR_TIMEOUT);
+	result = REPEATED(votequorum_getinfo(handle, 99, &info));
 	printf("getinfo of unknown node %s\n", cs_error_name(result));
-	printf("getinfo %s", cs_error_name(votequorum_getinfo(handle, 0, &info)));
+	printf("getinfo %s", cs_error_name(REPEATED(votequorum_getinfo(handle, 0, &info))));
 	printf(" node %u\n", info.node_id);
 }

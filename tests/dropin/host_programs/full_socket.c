@@ -46,7 +46,7 @@ TEST(getinfo_with_full_socket_returns_timeout,
 	cs_error_t result;
 
 	setenv("QUORATE_TIMEOUT_MS", "2000", 1);
-	printf("initialize %s\n", cs_error_name(votequorum_initialize(&handle, NULL)));
+	printf("initialize %s\n", cs_error_name(REPEATED(votequorum_initialize(&handle, NULL))));
 	full = 1;
 	pthread_create(&watcher, NULL, watch, &caller);
 	result = votequorum_getinfo(handle, 0, &info);

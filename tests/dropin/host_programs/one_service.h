@@ -9,10 +9,20 @@
 
 #include <pthread.h>
 
+/* Repeats a call that timed out, as any can on a busy machine if QUORATE_TIMEOUT_MS is set. */
+#define REPEATED(call)                               \
+	({                                           \
+		cs_error_t result_;                  \
+		do {                                 \
+			result_ = (call);            \
+		} while (result_ == CS_ERR_TIMEOUT); \
+		result_;                             \
+	})
+
 UNUSED static votequorum_handle_t opened(void)
 {
 	votequorum_handle_t handle;
-	cs_error_t result = votequorum_initialize(&handle, &all_callbacks);
+	cs_error_t result = REPEATED(votequorum_initialize(&handle, &all_callbacks));
 
 	if (result != CS_OK) {
 		printf("initialize %s\n", cs_error_name(result));

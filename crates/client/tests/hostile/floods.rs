@@ -91,18 +91,23 @@ fn flow_control() {
 fn full_socket() {
     let (be_over, over) = channel::<()>();
     let over = Mutex::new(over);
+    let (has_accepted, accepted) = channel();
     let daemon = FakeDaemon::start(
         &[Service::Cpg],
         IpcType::Sockets,
         move |_, mut connection| {
-            connection.accept();
+            has_accepted.send(connection.accept()).unwrap();
             // Until the test ends.
             let _ = over.lock().unwrap().recv();
         },
     );
-    let session = Cpg::connect(&options(&daemon, SHORT)).expect("nothing is wrong yet");
+    // Dropped before the daemon, which waits for its script, also if the test fails.
+    let _be_over = be_over;
+    let mut connecting = Cpg::start(&options(&daemon, SHORT)).expect("nothing is wrong yet");
+    // The timeout applies to the handshake as well, but not to an answer that is there already.
+    assert_eq!(accepted.recv(), Ok(true));
+    let session = Cpg::from(connecting.advance().expect("nothing is wrong yet"));
     let error = (0..100_000).find_map(|_| session.multicast(b"to all").err());
     let error = error.expect("the socket is full");
     assert!(matches!(error, Error::Ipc(IpcError::TimedOut)), "{error}");
-    drop(be_over);
 }
