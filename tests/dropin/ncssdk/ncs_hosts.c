@@ -256,7 +256,8 @@ TEST(reloading_leaks_nothing,
 	print_lost(&before);
 }
 
-/* With more space in /dev/shm each time, until all connections fit. */
+/* With more space in /dev/shm each time, until all connections fit. A step is a quarter of a ring,
+ * so each ring of each connection fails. */
 TEST(register_fails_when_shared_memory_is_full,
      .ours = "refused 1, otherwise 0, at last NCS_SUCCESS, lost: descriptors 0, rings 0, memory "
 	     "none\n")
@@ -268,7 +269,7 @@ TEST(register_fails_when_shared_memory_is_full,
 
 	everything();
 	before = at_rest(2);
-	for (; result != NCS_SUCCESS && spare < usual; spare += 16) {
+	for (; result != NCS_SUCCESS && others == 0 && spare < usual; spare += 256) {
 		if (resize_shared_memory(shared_memory_used_at_rest() + 24 + spare) != 0) {
 			break;
 		}
