@@ -11,7 +11,7 @@ static int in_child(int (*code)(void))
 	fflush(NULL);
 	child = fork();
 	if (child == 0) {
-		alarm(20);
+		alarm(time_limit());
 		_exit(code());
 	}
 	waitpid(child, &status, 0);

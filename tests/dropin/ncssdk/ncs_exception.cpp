@@ -4,6 +4,7 @@
 #include <stdexcept>
 #include <unistd.h>
 #include "ncs_return.h"
+#include "rounds.h"
 
 static int callbacks;
 
@@ -19,7 +20,7 @@ int main()
 	NCS_HANDLE one = 0, other = 0;
 	int fd = -1;
 
-	alarm(60);
+	alarm(time_limit());
 	std::printf("%s", ncs_return_name(ncs_fd_get(0, &fd)));
 	std::printf(" %s", ncs_return_name(NCS_Register("exception", throwing, &one)));
 	std::printf(" %s", ncs_return_name(NCS_Register("exception", throwing, &other)));

@@ -12,6 +12,8 @@
 #ifndef QUORATE_TESTS_TEST_H
 #define QUORATE_TESTS_TEST_H
 
+#include "rounds.h"
+
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -45,14 +47,6 @@ __attribute__((weak)) struct test *tests;
 static inline void check(bool holds, const char *what)
 {
 	printf("%s %s\n", holds ? "ok" : "not ok", what);
-}
-
-/* Seconds that a test may take, by default more than a loaded machine needs. */
-static inline unsigned time_limit(void)
-{
-	const char *seconds = getenv("TIME_LIMIT");
-
-	return seconds == NULL ? 300 : (unsigned)atoi(seconds);
 }
 
 /* Has the harness stop, continue or kill the daemon. */

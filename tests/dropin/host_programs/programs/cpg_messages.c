@@ -3,6 +3,7 @@
  * Usage: cpg_messages dispatch | list | multicast | zero-copy
  */
 #include "cs_error.h"
+#include "rounds.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -76,7 +77,7 @@ int main(int count, char **arguments)
 	struct cpg_name group = {5, "group"};
 	cpg_handle_t handle;
 
-	alarm(60);
+	alarm(time_limit());
 	setvbuf(stdout, NULL, _IOLBF, 0);
 	if (count != 2 || cpg_initialize(&handle, &callbacks) != CS_OK || cpg_join(handle, &group) != CS_OK) {
 		return 1;

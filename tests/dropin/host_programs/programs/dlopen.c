@@ -29,7 +29,7 @@ int main(int count, char **arguments)
 	struct resources before = {0};
 	int used = 0, mapped = 0;
 
-	alarm(240);
+	alarm(time_limit());
 	for (int i = 0; i <= rounds(1000); i++) {
 		void *library = dlopen(name, RTLD_NOW | RTLD_LOCAL);
 

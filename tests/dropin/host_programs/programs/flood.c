@@ -3,6 +3,7 @@
  * type.
  */
 #include "common.h"
+#include "rounds.h"
 
 /* Most that one call delivers. */
 #define MOST 16384
@@ -59,7 +60,7 @@ int main(int count, char **arguments)
 	cs_error_t result;
 
 	start();
-	alarm(240);
+	alarm(time_limit());
 	if (votequorum_initialize(&handle, &callbacks) != CS_OK) {
 		return 1;
 	}

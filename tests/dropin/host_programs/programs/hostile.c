@@ -4,6 +4,7 @@
  */
 #include "common.h"
 #include "resources.h"
+#include "rounds.h"
 
 /* The first rounds are not counted: some things are made once. */
 #define WARM_UP 100
@@ -120,19 +121,19 @@ static int one_round(int which)
 
 int main(int count, char **arguments)
 {
-	int rounds = count == 2 ? atoi(arguments[1]) : 0;
+	int counted = count == 2 ? atoi(arguments[1]) : 0;
 	struct resources before = {0};
 	int failed = 0;
 
 	start();
-	alarm(240);
-	for (int i = 0; i < WARM_UP + rounds; i++) {
+	alarm(time_limit());
+	for (int i = 0; i < WARM_UP + counted; i++) {
 		if (i == WARM_UP) {
 			before = resources_held();
 		}
 		failed += one_round(i % 14);
 	}
-	fprintf(stderr, "%d of %d rounds failed, %lu events\n", failed, WARM_UP + rounds, events);
+	fprintf(stderr, "%d of %d rounds failed, %lu events\n", failed, WARM_UP + counted, events);
 	printf("%s failed, ", failed == 0 ? "none" : "some");
 	print_lost(&before);
 	return 0;

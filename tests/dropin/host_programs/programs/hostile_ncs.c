@@ -1,5 +1,6 @@
 /* Registers repeatedly while corosync's services send random faults. */
 #include "resources.h"
+#include "rounds.h"
 
 #include <pthread.h>
 #include <stdlib.h>
@@ -18,12 +19,12 @@ static void ignore(NCS_HANDLE Handle, UINT32 GroupEpoch, UINT32 Members, UINT32 
 
 int main(int count, char **arguments)
 {
-	int rounds = count == 2 ? atoi(arguments[1]) : 0;
+	int counted = count == 2 ? atoi(arguments[1]) : 0;
 	struct resources before = {0};
 	int failed = 0;
 
-	alarm(60);
-	for (int i = 0; i < WARM_UP + rounds; i++) {
+	alarm(time_limit());
+	for (int i = 0; i < WARM_UP + counted; i++) {
 		NCS_HANDLE handle;
 		UINT32 epoch, members;
 
@@ -41,7 +42,7 @@ int main(int count, char **arguments)
 		/* Or the next round would use the same connections. */
 		at_rest(THREADS);
 	}
-	fprintf(stderr, "%d of %d rounds failed\n", failed, WARM_UP + rounds);
+	fprintf(stderr, "%d of %d rounds failed\n", failed, WARM_UP + counted);
 	printf("%s failed, ", failed == 0 ? "none" : "some");
 	at_rest(THREADS);
 	print_lost(&before);

@@ -18,7 +18,7 @@ int main(void)
 	NCS_HANDLE handle;
 	UINT32 epoch, members;
 
-	alarm(60);
+	alarm(time_limit());
 	sem_init(&called, 0, 0);
 	check(NCS_Register("sandbox", on_change, &handle) == NCS_SUCCESS, "register");
 	check(sem_wait(&called) == 0, "callback");

@@ -1,6 +1,7 @@
 /* Corosync's own libquorum, with a daemon that refuses the session. */
 #include "cs_error.h"
 #include "resources.h"
+#include "rounds.h"
 
 #include <unistd.h>
 #include <corosync/quorum.h>
@@ -12,7 +13,7 @@ int main(void)
 	uint32_t type;
 	struct resources before = resources_held();
 
-	alarm(60);
+	alarm(time_limit());
 	printf("initialize %s\n", cs_error_name(quorum_initialize(&handle, &callbacks, &type)));
 	print_lost(&before);
 	printf("finalize %s\n", cs_error_name(quorum_finalize(handle)));

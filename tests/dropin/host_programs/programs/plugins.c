@@ -96,7 +96,7 @@ int main(int count, char **arguments)
 	if (count != 3) {
 		return 64;
 	}
-	alarm(60);
+	alarm(time_limit());
 	first = load(arguments[1]);
 	first.start();
 	dlclose(first.library);
