@@ -294,6 +294,15 @@ pub trait Link {
     /// As [`Connection::call`].
     fn call(&self, request: &[u8], reply: &mut RecvBuf<'_>) -> Result<usize, IpcError>;
 
+    /// [`Self::call`] for a request that corosync must answer before the client disconnects.
+    ///
+    /// # Errors
+    ///
+    /// As [`Connection::call_patiently`].
+    fn call_patiently(&self, request: &[u8], reply: &mut RecvBuf<'_>) -> Result<usize, IpcError> {
+        self.call(request, reply)
+    }
+
     /// Sends a request that has no reply, in two parts.
     ///
     /// # Errors
@@ -326,6 +335,10 @@ impl Link for Connection {
         self.call_into(request, reply)
     }
 
+    fn call_patiently(&self, request: &[u8], reply: &mut RecvBuf<'_>) -> Result<usize, IpcError> {
+        Connection::call_patiently(self, request, reply)
+    }
+
     fn send(&self, request: [&[u8]; 2]) -> Result<(), IpcError> {
         self.send_only(request)
     }
@@ -343,6 +356,10 @@ impl Link for Connection {
 impl<L: Link> Link for &L {
     fn call(&self, request: &[u8], reply: &mut RecvBuf<'_>) -> Result<usize, IpcError> {
         (**self).call(request, reply)
+    }
+
+    fn call_patiently(&self, request: &[u8], reply: &mut RecvBuf<'_>) -> Result<usize, IpcError> {
+        (**self).call_patiently(request, reply)
     }
 
     fn send(&self, request: [&[u8]; 2]) -> Result<(), IpcError> {
@@ -383,6 +400,10 @@ impl Link for Resumable<'_> {
     #[inline(always)]
     fn call(&self, request: &[u8], reply: &mut RecvBuf<'_>) -> Result<usize, IpcError> {
         self.connection.advance(self.call, request, reply)
+    }
+
+    fn call_patiently(&self, request: &[u8], reply: &mut RecvBuf<'_>) -> Result<usize, IpcError> {
+        self.connection.advance_patiently(self.call, request, reply)
     }
 
     fn send(&self, request: [&[u8]; 2]) -> Result<(), IpcError> {
@@ -534,6 +555,14 @@ impl<L: Link> Session<L> {
     /// Sends a request whose reply is a header with this id.
     pub(crate) fn status(&self, request: &[u8], id: i32) -> Result<(), Error> {
         self.call::<ResponseHeader>(request, id).map(drop)
+    }
+
+    /// [`Self::status`] by [`Link::call_patiently`].
+    pub(crate) fn status_patiently(&self, request: &[u8], id: i32) -> Result<(), Error> {
+        let mut reply = [0; size_of::<ResponseHeader>()];
+        let room = &mut RecvBuf::from(&mut reply[..]);
+        let len = self.link.call_patiently(request, room)?;
+        self.check(&reply, len, id, reply.len())
     }
 
     /// Passes a rejection on; closes the connection after a malformed message.

@@ -270,6 +270,9 @@ impl<L: Link> VoteQuorum<L> {
 
     /// Registers the local quorum device.
     ///
+    /// Once a real corosync has accepted the request, this function waits for the reply beyond the timeout, because
+    /// corosync writes to freed memory if the client disconnects earlier.
+    ///
     /// # Errors
     ///
     /// [`Error::Argument`]: the name is empty or longer than 254 bytes. `CS_ERR_EXIST`: another name is
@@ -277,7 +280,9 @@ impl<L: Link> VoteQuorum<L> {
     /// `CS_ERR_TRY_AGAIN`: a registration is in progress; otherwise as any request: see [`Error`].
     #[doc(alias = "votequorum_qdevice_register")]
     pub fn qdevice_register(&self, name: impl AsRef<[u8]>) -> Result<(), Error> {
-        self.status(Register::new(checked(name.as_ref())?).as_bytes())
+        let request = Register::new(checked(name.as_ref())?);
+        self.session
+            .status_patiently(request.as_bytes(), reply_id::STATUS)
     }
 
     /// Unregisters the quorum device.

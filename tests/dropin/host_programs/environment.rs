@@ -7,8 +7,8 @@ use std::sync::LazyLock;
 
 use quorate_testkit::compare::assert_same;
 use quorate_testkit::{
-    CProgram, Cluster, Ended, HostTest, Library, Node, Requirements, SharedClusters, Suite,
-    add_tests, source_root,
+    CProgram, Cluster, Ended, HostTest, Library, Node, ProgramOutcome, Requirements,
+    SharedClusters, Suite, add_tests, source_root,
 };
 
 use super::{run_program, running};
@@ -31,6 +31,12 @@ pub(super) fn run_all(suite: &mut Suite, needs: &Requirements, cluster: &SharedC
         needs,
         [delayed_threads_get_their_replies_through_sockets]
     );
+    for (ipc_type, if_stopped) in [("shm", "CS_ERR_TIMEOUT"), ("socket", "waits, then CS_OK")] {
+        let name = format!("registration_outlasts_timeout/{ipc_type}");
+        suite.test_with(&name, needs, move || {
+            registration_outlasts_timeout(ipc_type, if_stopped);
+        });
+    }
     // As in a container: the daemon does not see the process id that the program believes to have.
     let name = "initialize_in_other_pid_namespace_succeeds";
     suite.test_on(cluster, name, needs, |cluster| {
@@ -110,6 +116,25 @@ fn delayed_threads_get_their_replies_through_sockets() {
         .system("qb_ipc_type: socket")
         .start();
     HostTest::named("delayed_threads_get_their_replies", Some("votequorum")).run(&cluster);
+}
+
+/// The program runs on node 2, because the node with the lowest id keeps an idle token, and would reply at once.
+fn registration_outlasts_timeout(ipc_type: &str, if_stopped: &str) {
+    let cluster = Cluster::on_any_transport().nodes(2).token(20_000);
+    let cluster = cluster.system(&format!("qb_ipc_type: {ipc_type}")).start();
+    let program = super::program("late_registration").link("votequorum");
+    let mut command = cluster.node(2).command(program.build());
+    command.env("QUORATE_TIMEOUT_MS", "2000");
+    cluster.node(1).pause();
+    let outcome = ProgramOutcome::with_commands(cluster.node(2), command, Library::Ours, |line| {
+        let is_command = line == "release the token";
+        if is_command {
+            cluster.node(1).resume();
+        }
+        is_command
+    });
+    let expected = format!("no token: waits, then CS_OK\nstopped daemon: {if_stopped}\n");
+    assert_eq!(outcome.printed, expected, "{outcome}");
 }
 
 /// The command line of a `TEST`.

@@ -77,6 +77,11 @@ impl Call {
         }
     }
 
+    /// Lets the call wait until its reply or the daemon's end.
+    pub(super) fn remove_timeout(&self) {
+        self.deadline.set(None);
+    }
+
     /// Prepares the value for another request, within the same timeout. Fails with [`Error::Pending`] if that
     /// is to be sent after a delay.
     ///

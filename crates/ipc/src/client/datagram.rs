@@ -108,6 +108,11 @@ impl Transport for Datagrams {
         Ok(true)
     }
 
+    fn is_beyond_withdrawal(&self) -> Result<bool, Error> {
+        // Corosync reads queued datagrams before it notices that their sender has left.
+        Ok(matches!(self.control, Control::Mapped(_)))
+    }
+
     fn has_reply(&self) -> Result<bool, Error> {
         let fds = [(self.calls.as_fd(), sys::READ)];
         Ok(sys::wait_ready(fds, Some(Duration::ZERO))?[0].readable)

@@ -145,6 +145,37 @@ impl Connection {
         Ok(len)
     }
 
+    /// [`Self::call_into`] for a request that corosync must answer before the client disconnects. The timeout no
+    /// longer applies once the system's corosync would execute the request in spite of a disconnection.
+    ///
+    /// # Errors
+    ///
+    /// As [`Self::call`].
+    pub fn call_patiently(&self, request: &[u8], reply: &mut RecvBuf<'_>) -> Result<usize, Error> {
+        let call = Call::new();
+        complete(|| self.advance_patiently(&call, request, reply))
+    }
+
+    /// The next step of [`Self::call_patiently`].
+    ///
+    /// # Errors
+    ///
+    /// As [`Self::advance`].
+    pub fn advance_patiently(
+        &self,
+        call: &Call,
+        request: &[u8],
+        reply: &mut RecvBuf<'_>,
+    ) -> Result<usize, Error> {
+        let result = self.advance(call, request, reply);
+        let is_overdue = matches!(result, Err(Error::TimedOut)) && call.ticket().is_some();
+        if is_overdue && through!(&self.channel, way => way.is_beyond_withdrawal())? {
+            call.remove_timeout();
+            return self.advance(call, request, reply);
+        }
+        result
+    }
+
     #[inline(always)]
     fn step(&self, call: &Call, request: &[u8], reply: &mut RecvBuf<'_>) -> Result<usize, Error> {
         through!(&self.channel, way => {

@@ -262,6 +262,10 @@ impl<R: Ring> Transport for Rings<R> {
         Ok(true)
     }
 
+    fn is_beyond_withdrawal(&self) -> Result<bool, Error> {
+        Ok(Self::IS_REAL && !self.request.counted()?)
+    }
+
     fn has_reply(&self) -> Result<bool, Error> {
         self.response.counted()
     }

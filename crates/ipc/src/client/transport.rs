@@ -73,6 +73,10 @@ pub(super) trait Transport {
     /// Sends the notification bytes of requests; false if the socket is full.
     fn notify(&self, state: &State, setup: BorrowedFd<'_>) -> Result<bool, Error>;
 
+    /// Whether the daemon is the system's corosync, and would execute the last request even if the client
+    /// disconnected now.
+    fn is_beyond_withdrawal(&self) -> Result<bool, Error>;
+
     /// Whether a reply has arrived.
     fn has_reply(&self) -> Result<bool, Error>;
 
