@@ -157,6 +157,12 @@ pub fn assert_checks_hold(cluster: &Cluster, command: impl Fn(&Node) -> NodeComm
     // Seconds: it blocks in some tests.
     command.env("TIME_LIMIT", "15");
     let original = cluster.outcome(Library::Original, command);
+    // The original can leave while its quorum device is being registered. Corosync then writes to freed memory, and
+    // would crash during the next test.
+    if cluster.node(1).is_running() {
+        cluster.node(1).kill();
+    }
+    cluster.recover();
     assert!(
         ours.is_good(),
         "with the original: {original}\nwith our library: {ours}"
