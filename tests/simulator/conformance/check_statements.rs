@@ -76,7 +76,7 @@ const PLAIN: [Trial; 5] = [
     },
     Trial {
         votes: &[1, 1, 1, 1],
-        quorum: "last_man_standing: 1\nlast_man_standing_window: 1000\nwait_for_all: 1",
+        quorum: "last_man_standing: 1\nwait_for_all: 1",
         algorithm: "",
         failures: &["1, 2"],
     },
@@ -130,7 +130,8 @@ fn two_node_without_wait_for_all_starts_alone() {
 
 /// The reason for the advice on `quorum.wait_for_all` with `last_man_standing`.
 fn last_man_standing_without_wait_for_all_has_two_parts() {
-    let quorum = "last_man_standing: 1\nlast_man_standing_window: 1000";
+    // With the default window. If a short one ends while the nodes exchange their votes, the old expected votes stay.
+    let quorum = "last_man_standing: 1";
     let cluster = Cluster::builder().nodes(5).quorum(quorum).start();
     for node in [1, 2, 3] {
         cluster.node(node).kill();
