@@ -4,6 +4,7 @@ use quorate_client::raw::{CmapBuffer, CpgBuffer, EventBuffer, QuorumBuffer, Ring
 use quorate_client::raw::{Connecting, Connection};
 use quorate_client::{Cmap, Cpg, Error, IpcError, Options, Quorum, Value, VoteQuorum, Wait};
 use quorate_testkit::daemon::FakeDaemon;
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
 /// The timeout where no reply is expected.
@@ -35,9 +36,7 @@ pub(crate) const FUNCTIONS: [Function; 23] = [
     function("set_votes", |to| vote(to, |it| it.set_votes(1, 1))),
     function("track_start", |to| vote(to, |it| it.track_start(7, 2))),
     function("track_stop", |to| vote(to, VoteQuorum::track_stop)),
-    function("qdevice_register", |to| {
-        vote(to, |it| it.qdevice_register(b"device"))
-    }),
+    function("qdevice_register", |to| vote(to, |it| register(it, to))),
     function("qdevice_unregister", |to| {
         vote(to, |it| it.qdevice_unregister(b"device"))
     }),
@@ -106,6 +105,22 @@ fn vote(to: &Options, call: impl Fn(&VoteQuorum) -> Result<(), Error>) -> Result
         || Ok(session.next_event(&mut buffer)?.is_some()),
     );
     called.and(drained)
+}
+
+/// A registration with the system's daemon outlasts the timeout, so another thread ends it by closing the session.
+fn register(session: &VoteQuorum, to: &Options) -> Result<(), Error> {
+    let limit = 2 * to.timeout.expect("all tests have a timeout");
+    let (calling, has_returned) = mpsc::channel::<()>();
+    std::thread::scope(|scope| {
+        scope.spawn(move || {
+            if has_returned.recv_timeout(limit) == Err(RecvTimeoutError::Timeout) {
+                session.close();
+            }
+        });
+        let result = session.qdevice_register(b"device");
+        drop(calling);
+        result
+    })
 }
 
 fn quorum(to: &Options, call: impl Fn(&Quorum) -> Result<(), Error>) -> Result<(), Error> {
