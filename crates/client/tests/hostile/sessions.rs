@@ -109,6 +109,9 @@ fn vote(to: &Options, call: impl Fn(&VoteQuorum) -> Result<(), Error>) -> Result
 
 /// A registration with the system's daemon outlasts the timeout, so another thread ends it by closing the session.
 fn register(session: &VoteQuorum, to: &Options) -> Result<(), Error> {
+    if to.endpoint != quorate_ipc::Endpoint::Corosync {
+        return session.qdevice_register(b"device");
+    }
     let limit = 2 * to.timeout.expect("all tests have a timeout");
     let (calling, has_returned) = mpsc::channel::<()>();
     std::thread::scope(|scope| {
