@@ -10,6 +10,8 @@ use quorate_testkit::{
     CProgram, Cluster, Node, Requirements, Scratch, Suite, add_tests, wait_until,
 };
 
+use super::start_steady;
+
 pub(crate) fn run_all(suite: &mut Suite) {
     let needs = ["cfg", "cmap"]
         .iter()
@@ -64,9 +66,8 @@ struct Clusters {
 }
 
 impl Clusters {
-    fn start() -> Self {
+    fn beside(real: Cluster) -> Self {
         let scratch = Scratch::new("cfg");
-        let real = Cluster::builder().nodes(3).start();
         real.node(1).wait_links_measured(2);
         Self {
             real,
@@ -87,7 +88,7 @@ impl Clusters {
 }
 
 fn calls_return_same() {
-    let clusters = Clusters::start();
+    let clusters = Clusters::beside(start_steady(Cluster::builder().nodes(3)));
     for (script, part) in [
         ("$cfg status 0 1 2 3 9", "\"0 10.77.0.1\" \"n33\""),
         ("$cfg addresses 0 1 2 3 9", "local_get = CS_OK 1"),
@@ -104,7 +105,7 @@ fn calls_return_same() {
 
 /// Replies that reject the shutdown.
 fn rejected_shutdown_returns_same() {
-    let clusters = Clusters::start();
+    let clusters = Clusters::beside(start_steady(Cluster::builder().nodes(3)));
     for votes in ["n", "yn", "ny", "sn", "fn", "en", "an"] {
         let script = format!("$cfg shutdown 0 {votes}");
         clusters.compare(&script, "try_shutdown = CS_ERR_BUSY");
@@ -119,7 +120,8 @@ fn rejected_shutdown_returns_same() {
 
 /// In a script, `gone N` waits until node 1 has lost node N, and no longer refuses calls because it synchronizes.
 fn killed_and_stopped_nodes_return_same() {
-    let clusters = Clusters::start();
+    // The loss of each node takes two token timeouts, so this cluster keeps the short one.
+    let clusters = Clusters::beside(Cluster::builder().nodes(3).start());
     for (script, part, ends) in [
         (
             "$cfg kill 3 because; gone 3; $cfg kill 3 again",

@@ -11,6 +11,7 @@ use quorate_testkit::command::{config, printed, simulated};
 use quorate_testkit::compare::assert_same;
 use quorate_testkit::{CProgram, Cluster, Requirements, Scratch, Suite, add_tests};
 
+use super::start_steady;
 use stream::{
     different_order_is_detected, messages_during_partition_agree, messages_have_total_order,
 };
@@ -52,7 +53,7 @@ fn calls_return_same() {
     let scratch = Scratch::new("groups");
     for nodes in [1, 3] {
         let config = config(&scratch, nodes);
-        let cluster = Cluster::builder().nodes(nodes).start();
+        let cluster = start_steady(Cluster::builder().nodes(nodes));
         // The last section leaves state in the real cluster.
         for section in [
             "handles",

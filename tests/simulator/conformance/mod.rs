@@ -23,6 +23,8 @@ mod users;
 pub(crate) mod votequorum;
 mod vqsim;
 
+use quorate_testkit::{Builder, Cluster};
+
 pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     both::run_all(suite);
     cfg::run_all(suite);
@@ -46,6 +48,12 @@ pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     users::run_all(suite);
     votequorum::run_all(suite);
     vqsim::run_all(suite);
+}
+
+/// Starts a real cluster with a token timeout that a busy machine does not reach. Otherwise the daemons could form a new ring
+/// in the middle of a test, and refuse calls while they do so.
+fn start_steady(cluster: Builder) -> Cluster {
+    cluster.token(10_000).start()
 }
 
 /// Repeats a run in which corosync 3.1.7 aborts at its start, by the defect that docs/reference/finds.md lists.

@@ -6,6 +6,8 @@ use quorate_testkit::command::{config, printed, simulated};
 use quorate_testkit::compare::assert_same;
 use quorate_testkit::{CProgram, Cluster, Library, Requirements, Scratch, Suite, add_tests};
 
+use super::start_steady;
+
 pub(crate) fn run_all(suite: &mut Suite) {
     let needs = Requirements::cluster()
         .program("setpriv")
@@ -39,7 +41,7 @@ fn compare_calls(service: &str, source: &str, part: &str) {
         .build();
     let scratch = Scratch::new(service);
     let config = config(&scratch, 3);
-    let cluster = Cluster::builder().nodes(3).start();
+    let cluster = start_steady(Cluster::builder().nodes(3));
     let real = printed(&cluster.node(1).command(&program).output().expect("it runs"));
     assert!(real.contains(part), "{real}");
     for library in Library::BOTH {

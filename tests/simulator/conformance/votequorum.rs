@@ -10,6 +10,8 @@ use quorate_testkit::command::{config, printed, simulated, unprivileged};
 use quorate_testkit::compare::assert_same;
 use quorate_testkit::{CProgram, Cluster, Library, Load, Requirements, Scratch, Suite, add_tests};
 
+use super::start_steady;
+
 pub(crate) fn run_all(suite: &mut Suite) {
     let needs = Requirements::cluster()
         .program("corosync-quorumtool")
@@ -103,7 +105,7 @@ fn calls(nodes: usize) {
     let quorum = program("quorum", "calls");
     let scratch = Scratch::new("matrix");
     let config = config(&scratch, nodes);
-    let cluster = Cluster::on_any_transport().nodes(nodes).start();
+    let cluster = start_steady(Cluster::on_any_transport().nodes(nodes));
     for (program, section) in [
         (&votequorum, "handles"),
         (&votequorum, "contexts"),
