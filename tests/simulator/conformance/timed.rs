@@ -19,7 +19,9 @@ use quorate_testkit::random::is_long;
 use quorate_testkit::{CProgram, Requirements, Scratch, Suite, add_tests, source_root};
 
 use history::History;
-use seen::{Seen, brief_states_are_optional_and_order_is_not};
+use seen::{
+    Seen, brief_states_are_optional_and_order_is_not, only_short_loss_of_quorum_is_brief_split,
+};
 
 /// The seeds among which a real run is looked for, and those that must all have its outcome.
 const SOME_SEEDS: u64 = 24;
@@ -28,13 +30,23 @@ const ALL_SEEDS: u64 = 4;
 /// How often real daemons run a history until the simulation can explain it. On a busy machine they are late.
 const ATTEMPTS: usize = 2;
 
+/// The same for runs with a brief split. If knet's links come up one by one while the nodes gather, the commit token can be lost
+/// on the last one. The model lacks that, and real daemons show it in about one of ten runs of some histories.
+const ATTEMPTS_AFTER_BRIEF_SPLIT: usize = 5;
+
 /// The histories that show limits of docs/reference/limits.md. In 26 and 68 links come up one by one while the nodes gather. In 34
 /// a quorum device waits for TCP to retransmit, and in 60 the time that one takes to start decides who wins.
 /// Their recordings are expected to fail. Real daemons differ from the model only in some runs of 26, which has no recording.
 const BEYOND_THE_MODEL: [u64; 4] = [26, 34, 60, 68];
 
 pub(crate) fn run_all(suite: &mut Suite) {
-    add_tests!(suite, [brief_states_are_optional_and_order_is_not]);
+    add_tests!(
+        suite,
+        [
+            brief_states_are_optional_and_order_is_not,
+            only_short_loss_of_quorum_is_brief_split
+        ]
+    );
     let headers = [
         "corosync/cpg.h",
         "corosync/quorum.h",
@@ -98,16 +110,7 @@ fn recorded() -> PathBuf {
 
 fn compare(name: &str, history: &History) {
     let judge = Judge::new();
-    let real = history.variants().map(|variant| {
-        let mut real = judge.run(&variant, None);
-        for _ in 1..ATTEMPTS {
-            if let Err(difference) = judge.explain(&variant, &real) {
-                println!("again: {difference}");
-                real = judge.run(&variant, None);
-            }
-        }
-        real
-    });
+    let real = history.variants().map(|variant| judge.real_run(&variant));
     if is_recording() {
         let text = format!("{history}\n{}\n{}\n{}", real[0], real[1], real[2]);
         fs::write(recorded().join(format!("{name}.txt")), text).expect("it can be written");
@@ -136,6 +139,26 @@ impl Judge {
         let probe = probe.link("cpg").link("quorum").link("votequorum").build();
         symlink(probe, scratch.path().join("probe")).expect("a link");
         Self(scratch)
+    }
+
+    /// The first run on real daemons that the simulation explains, or the last attempt.
+    fn real_run(&self, history: &History) -> Seen {
+        let mut attempts = 0;
+        loop {
+            let real = self.run(history, None);
+            attempts += 1;
+            let limit = match real.has_brief_split() {
+                true => ATTEMPTS_AFTER_BRIEF_SPLIT,
+                false => ATTEMPTS,
+            };
+            if attempts >= limit {
+                return real;
+            }
+            match self.explain(history, &real) {
+                Ok(()) => return real,
+                Err(difference) => println!("again: {difference}"),
+            }
+        }
     }
 
     fn agrees(&self, history: &History, real: &[Seen; 3]) -> Result<(), String> {
