@@ -147,9 +147,10 @@ impl Judge {
         loop {
             let real = self.run(history, None);
             attempts += 1;
-            let limit = match real.has_brief_split() {
-                true => ATTEMPTS_AFTER_BRIEF_SPLIT,
-                false => ATTEMPTS,
+            let limit = if real.has_brief_split() {
+                ATTEMPTS_AFTER_BRIEF_SPLIT
+            } else {
+                ATTEMPTS
             };
             if attempts >= limit {
                 return real;
