@@ -182,8 +182,17 @@ impl Judge {
         Ok(())
     }
 
-    /// Looks for a seed with which the simulation does what real daemons did.
+    /// Whether the simulation does what real daemons did. Its cuts may last until the token is retransmitted.
     fn explain(&self, history: &History, real: &Seen) -> Result<(), String> {
+        let longer = history.with_wait_for_retransmission();
+        if longer.is_some_and(|longer| self.find_seed(&longer, real).is_ok()) {
+            return Ok(());
+        }
+        self.find_seed(history, real)
+    }
+
+    /// Looks for a seed with which the simulation does what real daemons did.
+    fn find_seed(&self, history: &History, real: &Seen) -> Result<(), String> {
         let mut tried = String::new();
         for seed in 0..SOME_SEEDS {
             let simulated = self.run(history, Some(seed));

@@ -148,6 +148,21 @@ impl History {
         })
     }
 
+    /// With the cuts extended that end shortly before the token timeout, if there are any.
+    ///
+    /// An idle ring retransmits a lost token for the last time a tenth of that timeout before it expires, whereas the model
+    /// passes the token on as soon as a cut ends. With knet, the time that links take to come up matters more.
+    pub(super) fn with_wait_for_retransmission(&self) -> Option<Self> {
+        let timeout = self.token_timeout();
+        let mut longer = self.clone();
+        for (duration, operation) in &mut longer.steps {
+            if operation.starts_with("heal") && (timeout * 2 / 3..timeout).contains(duration) {
+                *duration += timeout / 10;
+            }
+        }
+        (self.transport == "udpu" && longer.steps != self.steps).then_some(longer)
+    }
+
     /// The nodes that it starts, and when.
     pub(super) fn starts(&self) -> Vec<(&str, u64)> {
         let (mut starts, mut at) = (Vec::new(), 0);
