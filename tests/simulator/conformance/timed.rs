@@ -31,7 +31,7 @@ const ALL_SEEDS: u64 = 4;
 const ATTEMPTS: usize = 2;
 
 /// The same for runs with a brief split. If knet's links come up one by one while the nodes gather, the commit token can be lost
-/// on the last one. The model lacks that, and real daemons show it in about one of ten runs of some histories.
+/// on the last one. The model lacks that. Real daemons show it in some runs, and in history 77 at times in all five.
 const ATTEMPTS_AFTER_BRIEF_SPLIT: usize = 5;
 
 /// The histories that show limits of docs/reference/limits.md. In 26 and 68 links come up one by one while the nodes gather. In 34
