@@ -31,8 +31,12 @@ const ALL_SEEDS: u64 = 4;
 const ATTEMPTS: usize = 2;
 
 /// The same for runs with a brief split. If knet's links come up one by one while the nodes gather, the commit token can be lost
-/// on the last one. The model lacks that. Real daemons show it in some runs, and in history 77 at times in all five.
-const ATTEMPTS_AFTER_BRIEF_SPLIT: usize = 5;
+/// on the last one. The model lacks that. History 77 shows it in a third of its runs, and in most of those that begin in
+/// certain phases of knet's pings. Each of these attempts therefore takes another phase than the one before.
+const ATTEMPTS_AFTER_BRIEF_SPLIT: usize = 10;
+
+/// The earliest time at which the first outage begins.
+const START: Duration = Duration::from_secs(10);
 
 /// The histories that show limits of docs/reference/limits.md. In 26 and 68 links come up one by one while the nodes gather. In 34
 /// a quorum device waits for TCP to retransmit, and in 60 the time that one takes to start decides who wins.
@@ -143,9 +147,9 @@ impl Judge {
 
     /// The first run on real daemons that the simulation explains, or the last attempt.
     fn real_run(&self, history: &History) -> Seen {
-        let mut attempts = 0;
+        let (mut attempts, mut start) = (0, START);
         loop {
-            let real = self.run(history, None);
+            let real = self.run(history, start, "--real");
             attempts += 1;
             let limit = if real.has_brief_split() {
                 ATTEMPTS_AFTER_BRIEF_SPLIT
@@ -159,6 +163,10 @@ impl Judge {
                 Ok(()) => return real,
                 Err(difference) => println!("again: {difference}"),
             }
+            if real.has_brief_split() {
+                // Five steps of this size cover the interval evenly, and the first leaves the phase well behind.
+                start += history.ping_interval() * 2 / 5;
+            }
         }
     }
 
@@ -170,7 +178,7 @@ impl Judge {
         let outcome = real[1].outcome(&starts);
         if real.iter().all(|run| run.outcome(&starts) == outcome) {
             for seed in 0..ALL_SEEDS {
-                let simulated = self.run(history, Some(seed));
+                let simulated = self.simulate(history, seed);
                 if simulated.outcome(&starts) != outcome {
                     return Err(format!(
                         "a seed has another outcome\n{history}real:\n{}seed {seed}:\n{simulated}",
@@ -195,7 +203,7 @@ impl Judge {
     fn find_seed(&self, history: &History, real: &Seen) -> Result<(), String> {
         let mut tried = String::new();
         for seed in 0..SOME_SEEDS {
-            let simulated = self.run(history, Some(seed));
+            let simulated = self.simulate(history, seed);
             if simulated.is_like(real, history.tolerance()) {
                 return Ok(());
             }
@@ -208,13 +216,16 @@ impl Judge {
         ))
     }
 
-    /// Runs a history in the simulation, or without a seed on real daemons.
-    fn run(&self, history: &History, seed: Option<u64>) -> Seen {
+    fn simulate(&self, history: &History, seed: u64) -> Seen {
         // When a real outage begins, the heartbeats and polls of quorum devices are in any phase.
-        let start = Duration::from_millis(10_000 + seed.map_or(0, |seed| seed * 1_670 % 20_000));
+        let start = START + Duration::from_millis(seed * 1_670 % 20_000);
+        self.run(history, start, &format!("--seed={seed}"))
+    }
+
+    /// Runs a history from `start`. `daemons` is the option that chooses real ones or a seed.
+    fn run(&self, history: &History, start: Duration, daemons: &str) -> Seen {
         let path = self.0.path();
         fs::write(path.join("s.toml"), history.scenario(start)).expect("it can be written");
-        let daemons = seed.map_or_else(|| "--real".to_owned(), |seed| format!("--seed={seed}"));
         let mut command = std::process::Command::new(executable());
         command.args([
             "run",
@@ -222,7 +233,7 @@ impl Judge {
             "--timeout=300",
             "--scenario=s.toml",
             "--log=log.jsonl",
-            &daemons,
+            daemons,
         ]);
         let output = super::until_corosync_starts(|| finish(spawn(command.current_dir(path))));
         assert!(

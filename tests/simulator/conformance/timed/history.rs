@@ -105,6 +105,11 @@ impl History {
         self.token + (self.nodes() - 2) * 650
     }
 
+    /// The default of `knet_ping_interval`.
+    pub(super) fn ping_interval(&self) -> Duration {
+        Duration::from_millis(self.token_timeout() / 4)
+    }
+
     /// Those of knet's pings, of the token, of a node with and without the time that links take to come up, and of the device.
     fn timeouts(&self) -> Vec<u64> {
         let mut timeouts =
