@@ -113,8 +113,11 @@ impl FlowControl {
             } else {
                 self.active.remove(&scope)
             };
-            self.periods += u64::from(changed && is_flow_controlled && !is_votequorum);
-            for conn in connections.iter().filter(|_| changed) {
+            if !changed {
+                continue;
+            }
+            self.periods += u64::from(is_flow_controlled && !is_votequorum);
+            for conn in connections {
                 if is_flow_controlled {
                     self.held.insert(*conn);
                     server.set_flow_control(*conn, ON);
