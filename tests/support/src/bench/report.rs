@@ -4,6 +4,10 @@ use std::fmt::Write as _;
 
 use super::figures::{Ratio, digits};
 
+/// The largest difference that noise can excuse. The original may differ from itself by a factor of two from round to round,
+/// and still be faster than ours in most rounds.
+const MAX_TOLERANCE: f64 = 0.1;
+
 /// Units, as the driver measures them.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Unit {
@@ -96,6 +100,11 @@ impl Row {
         self.unit != Unit::PerSecond
     }
 
+    /// The share by which the ratio may be off because of noise.
+    fn tolerance(&self) -> f64 {
+        self.noise.unwrap_or(0.0).min(MAX_TOLERANCE)
+    }
+
     /// The ratio of a time or rate in words; bold if ours is slower.
     fn speed_text(&self) -> String {
         let speed = if self.less_is_better() {
@@ -105,7 +114,7 @@ impl Row {
         };
         let factor = speed.max(1.0 / speed);
         let places = usize::from(factor < 10.0);
-        if factor < 1.0 + self.noise.unwrap_or(0.0).max(0.05) {
+        if factor < 1.0 + self.tolerance().max(0.05) {
             "as fast".to_owned()
         } else if speed > 1.0 {
             format!("{factor:.places$} times as fast")
@@ -126,7 +135,7 @@ impl Row {
 
     /// The target and whether this ratio meets it.
     fn verdict(&self, ratio: &Ratio) -> Option<(String, bool)> {
-        let margin = 1.0 + self.noise.unwrap_or(0.0);
+        let margin = 1.0 + self.tolerance();
         Some(match self.target? {
             Bound::AtMost(bound) => (
                 format!("≤ {}", digits(bound)),
@@ -181,7 +190,7 @@ pub fn summary(lines: &[(&str, &[Row], &str)]) -> String {
     text
 }
 
-/// A Markdown table of the rows that have a target, and whether they meet it within their noise.
+/// A Markdown table of the rows that have a target, and whether they meet it within their tolerance.
 pub fn targets(rows: &[Row]) -> String {
     let mut text =
         String::from("| | ours / original | noise | target | met |\n|---|---|---|---|---|\n");
@@ -202,4 +211,29 @@ pub fn targets(rows: &[Row]) -> String {
         }
     }
     text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The summary and the table of targets for a noisy rate, at which ours needs `slowdown` times as long.
+    fn noisy_tables(slowdown: f64) -> (String, String) {
+        let ratio = Ratio::of(&[slowdown], &[1.0]);
+        let mut row = Row::new("sending", Unit::PerSecond, 1.0, slowdown, ratio);
+        row.noise = Some(1.18);
+        let rows = [row.target(Bound::AtLeast(1.0))];
+        (summary(&[("sending", &rows, "sending")]), targets(&rows))
+    }
+
+    #[test]
+    fn noise_excuses_only_small_differences() {
+        let (summary, targets) = noisy_tables(1.7);
+        assert!(summary.contains("| **1.7 times as slow** |"), "{summary}");
+        assert!(targets.contains("| **no** |"), "{targets}");
+
+        let (summary, targets) = noisy_tables(1.08);
+        assert!(summary.contains("| as fast |"), "{summary}");
+        assert!(targets.contains("| yes |"), "{targets}");
+    }
 }
