@@ -126,7 +126,10 @@ impl Service {
 fn correct_service_passes_and_repeats(language: &str) {
     let service = Service::correct(language);
     let (histories, repetitions) = if is_long() { (2000, 20) } else { (4, 3) };
-    let output = service.search(1, histories);
+    // A history of the Python service needs 3 s of CPU time, and so exceeds the default timeout at a load of ten for each CPU.
+    let output = service.quorate(&format!(
+        "search --scenario service.toml -o found.toml --seed 1 --runs {histories} --timeout 120s"
+    ));
     assert!(
         output.status.success(),
         "{}{}",
