@@ -60,6 +60,13 @@ pub(crate) fn wait_ready<const N: usize>(
         .map_err(|errno| Error::system("poll", io::Error::from_raw_os_error(errno)))
 }
 
+/// Whether a send would neither block nor come close to it: three quarters of a Unix socket's
+/// buffer are free, or the peer has closed the socket.
+pub(crate) fn is_writable(fd: BorrowedFd<'_>) -> Result<bool, Error> {
+    let [socket] = wait_ready([(fd, WRITE)], Some(Duration::ZERO))?;
+    Ok(socket.writable || socket.hung_up)
+}
+
 /// Wait for a message.
 pub(crate) const READ: i16 = libc::POLLIN | libc::POLLRDHUP;
 /// Wait only for the peer's end.

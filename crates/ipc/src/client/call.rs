@@ -182,8 +182,10 @@ impl<T: Transport> Exchange<'_, T> {
 
     #[inline(always)]
     pub(super) fn send(&self, request: Parts<'_>, has_reply: bool) -> Result<(), Error> {
-        match self.way.send(&self.state, request, has_reply) {
-            Err(error @ (Error::FlowControl | Error::TooBig { .. })) => Err(error),
+        let setup = self.connection.setup.as_fd();
+        match self.way.send(&self.state, setup, request, has_reply) {
+            Err(Error::FlowControl) => Err(self.connection.flow_control_error()),
+            Err(error @ Error::TooBig { .. }) => Err(error),
             Err(error) => Err(self.connection.broken_by(error)),
             Ok(true) => Ok(()),
             Ok(false) => Err(self.connection.wait_for_room(self.way, self.call)),
@@ -277,7 +279,7 @@ impl<T: Transport> Exchange<'_, T> {
             self.stop_waiting(false);
         }
         // Checked before the ring, because the reply may have arrived just before the daemon ended.
-        let has_ended = !is_first && self.has_daemon_ended()?;
+        let has_ended = !is_first && self.connection.has_daemon_ended()?;
         let until = self.way.start_wait();
         match until.map_err(|error| self.connection.broken_by(error))? {
             None => Ok(None),
@@ -295,12 +297,6 @@ impl<T: Transport> Exchange<'_, T> {
                 }))
             }
         }
-    }
-
-    fn has_daemon_ended(&self) -> Result<bool, Error> {
-        let setup = self.connection.setup.as_fd();
-        let [setup] = sys::wait_ready([(setup, sys::END)], Some(Duration::ZERO))?;
-        Ok(setup.hung_up)
     }
 
     /// Waits until all earlier requests have their replies. If the thread of an earlier call has left
@@ -328,7 +324,7 @@ impl<T: Transport> Exchange<'_, T> {
                 }
                 continue;
             }
-            if self.has_daemon_ended()? {
+            if self.connection.has_daemon_ended()? {
                 return Err(self.connection.broken_by(Error::Disconnected));
             }
             self.call.contended.set(true);

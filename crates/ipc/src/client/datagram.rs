@@ -90,7 +90,13 @@ impl Transport for Datagrams {
         self.control.flow_control()
     }
 
-    fn send(&self, state: &State, request: Parts<'_>, has_reply: bool) -> Result<bool, Error> {
+    fn send(
+        &self,
+        state: &State,
+        _: BorrowedFd<'_>,
+        request: Parts<'_>,
+        has_reply: bool,
+    ) -> Result<bool, Error> {
         if self.flow_control()? == FLOW_STOP {
             return Err(Error::FlowControl);
         }

@@ -16,7 +16,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 /// Bytes that are read of a chunk before its length is known, and written with one system call. Most
 /// chunks are shorter, and every ring is longer.
 const AT_ONCE: usize = 512;
-/// Of the words between these two, both are looked at before each request.
+/// The part of the header that contains the words of a [`Status`].
 const STATUS_LEN: usize = FLOW_CONTROL + 4 - REFERENCES;
 
 #[derive(Debug)]
@@ -70,6 +70,7 @@ impl Ring for FileRing {
         Ok(Status {
             references: word(REFERENCES),
             flow_control: word(FLOW_CONTROL),
+            backlog: word(COUNT),
         })
     }
 

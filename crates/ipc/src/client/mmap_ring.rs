@@ -51,6 +51,7 @@ impl Ring for MmapRing {
         Ok(Status {
             references: self.references().load(Ordering::Relaxed),
             flow_control: self.header.u32_at(FLOW_CONTROL).load(Ordering::Relaxed),
+            backlog: self.count()?,
         })
     }
 

@@ -225,11 +225,22 @@ impl Connection {
         if level.map_err(|error| self.broken_by(error))? == 0 {
             return Ok(());
         }
-        let [setup] = sys::wait_ready([(self.setup.as_fd(), sys::END)], Some(Duration::ZERO))?;
-        if setup.hung_up {
-            return Err(self.broken_by(Error::Disconnected));
+        Err(self.flow_control_error())
+    }
+
+    /// The error for a request that the daemon does not accept now. A daemon that has ended neither
+    /// lifts its flow control nor empties the ring, so the program must not be told to try again.
+    #[cold]
+    fn flow_control_error(&self) -> Error {
+        match self.has_daemon_ended() {
+            Ok(true) => self.broken_by(Error::Disconnected),
+            Ok(false) | Err(_) => Error::FlowControl,
         }
-        Err(Error::FlowControl)
+    }
+
+    fn has_daemon_ended(&self) -> Result<bool, Error> {
+        let [setup] = sys::wait_ready([(self.setup.as_fd(), sys::END)], Some(Duration::ZERO))?;
+        Ok(setup.hung_up)
     }
 
     /// Whether [`Self::send_only`] would return without waiting for room in the daemon's socket.
@@ -239,8 +250,7 @@ impl Connection {
     /// [`Error::System`]: the system call failed.
     pub fn has_room(&self) -> Result<bool, Error> {
         let fd = through!(&self.channel, way => way.room_fd(self.setup.as_fd()));
-        let [socket] = sys::wait_ready([(fd, sys::WRITE)], Some(Duration::ZERO))?;
-        Ok(socket.writable || socket.hung_up)
+        sys::is_writable(fd)
     }
 
     /// The next step of [`Self::send_only`]. Must be called with the same request each time.
@@ -256,7 +266,7 @@ impl Connection {
                 let state = self.lock(call)?;
                 self.alive()?;
                 if way.flow_control().map_err(|error| self.broken_by(error))? != 0 {
-                    return Err(Error::FlowControl);
+                    return Err(self.flow_control_error());
                 }
                 Exchange { connection: self, way, state, call }.send(request, false)?;
                 call.sent_without_reply();
@@ -401,9 +411,21 @@ impl Connection {
     fn notify<T: Transport>(&self, way: &T, state: &State, call: &Call) -> Result<(), Error> {
         match way.notify(state, self.setup.as_fd()) {
             Ok(true) => Ok(()),
-            Ok(false) => Err(self.wait_for_room(way, call)),
+            Ok(false) => Err(self.wait_to_notify(way, state, call)),
             Err(error) => Err(self.broken_by(error)),
         }
+    }
+
+    /// The kernel does not accept a request's byte, for lack of memory or because the socket cannot
+    /// be enlarged. If the call gives up, only the end of the connection frees a waiting daemon.
+    #[cold]
+    fn wait_to_notify<T: Transport>(&self, way: &T, state: &State, call: &Call) -> Error {
+        let error = self.wait_for_room(way, call);
+        if matches!(error, Error::Pending(_)) || !way.can_block_daemon(state) {
+            return error;
+        }
+        sys::shutdown(self.setup.as_fd());
+        self.broken_by(error)
     }
 
     /// The daemon's socket is full.
@@ -444,8 +466,7 @@ impl Connection {
         let daemon_gone = if self.broken.load(Ordering::Acquire) {
             self.daemon_gone.load(Ordering::Acquire)
         } else {
-            sys::wait_ready([(self.setup.as_fd(), sys::END)], Some(Duration::ZERO))
-                .is_ok_and(|[setup]| setup.hung_up)
+            self.has_daemon_ended().unwrap_or(false)
         };
         if self.is_own() {
             sys::shutdown(self.setup.as_fd());

@@ -5,6 +5,11 @@
 //! nothing. So an event is taken only after its byte was seen. To save system calls, bytes are peeked at in batches, and a
 //! batch is removed when its last event is taken: the socket is readable exactly while an announced event is queued.
 //! A single byte is peeked at too: receiving it at once would leave stray bytes behind, or take those of later events.
+//!
+//! Each request needs a byte too. Corosync waits for the bytes of the requests that it has read,
+//! and serves nobody meanwhile. A call can time out or be left by a jump whenever it waits, so it
+//! must wait for room in the socket before it writes its request, never afterwards. The number of
+//! unread requests shows without a system call that there is room: see [`MAX_BACKLOG`].
 
 use super::check_size;
 use super::files;
@@ -28,6 +33,10 @@ const CONNECTED: u32 = 2;
 const FLOW_STOP: u32 = 1;
 /// Notification bytes taken from the socket with one system call.
 const BATCH: usize = 64;
+/// From this number of unread requests on, the next request waits until the socket is writable.
+/// A socket of the default size holds 278 single bytes on x86-64, and corosync reads up to 50
+/// requests before it takes their bytes. [`send_notifications`] enlarges a smaller socket.
+const MAX_BACKLOG: u32 = 224;
 
 /// The client's end of a ring in two files.
 pub(crate) trait Ring: SharedRing + Sized {
@@ -76,6 +85,8 @@ pub(crate) struct Status {
     pub(super) references: u32,
     /// The daemon's level of flow control; 0: none.
     pub(super) flow_control: u32,
+    /// The number of requests that the daemon has not read.
+    pub(super) backlog: u32,
 }
 
 /// Whether the ring has the size that both sides compute.
@@ -195,6 +206,18 @@ fn remove_notifications(state: &State, socket: BorrowedFd<'_>) -> Result<(), Err
     }
 }
 
+/// Sends the bytes of requests that are in the ring, and enlarges the socket's buffer if necessary.
+#[inline(always)]
+fn send_notifications(socket: BorrowedFd<'_>, count: usize) -> Result<Transfer, Error> {
+    let bytes = &[0; BATCH][..count];
+    if let done @ Transfer::Done(_) = sys::send(socket, bytes)? {
+        return Ok(done);
+    }
+    // The kernel grants twice `net.core.wmem_max`. A sandbox may refuse the call.
+    let _ = sys::set_option(socket, sys::SEND_BUFFER, i32::MAX);
+    sys::send(socket, bytes)
+}
+
 impl<R: Ring> Transport for Rings<R> {
     const SPINS: bool = true;
     const IS_REAL: bool = R::IS_MAPPED;
@@ -212,7 +235,13 @@ impl<R: Ring> Transport for Rings<R> {
     }
 
     #[inline(always)]
-    fn send(&self, state: &State, request: Parts<'_>, has_reply: bool) -> Result<bool, Error> {
+    fn send(
+        &self,
+        state: &State,
+        socket: BorrowedFd<'_>,
+        request: Parts<'_>,
+        has_reply: bool,
+    ) -> Result<bool, Error> {
         let status = self.request.status()?;
         if status.references != CONNECTED {
             return Err(Error::Disconnected);
@@ -225,6 +254,9 @@ impl<R: Ring> Transport for Rings<R> {
         if !self.request.has_room(at, len)? {
             return Err(Error::FlowControl);
         }
+        if status.backlog >= MAX_BACKLOG && !sys::is_writable(socket)? {
+            return Ok(false);
+        }
         self.response.forget_waiters();
         let next = ring::next(at, len, self.request.size());
         let step = if has_reply { Step::Call } else { Step::Send };
@@ -236,7 +268,6 @@ impl<R: Ring> Transport for Rings<R> {
 
     #[inline(always)]
     fn notify(&self, state: &State, socket: BorrowedFd<'_>) -> Result<bool, Error> {
-        const BYTES: &[u8; BATCH] = &[0; BATCH];
         // An extra byte is harmless, but the daemon blocks if one is missing. A thread counts before it sends, so that
         // others need not wait for it. Among several processes it counts afterwards, because it could be killed.
         let counts_first = self.forks.is_alone();
@@ -245,7 +276,7 @@ impl<R: Ring> Transport for Rings<R> {
             if counts_first && !state.announce(announced, due) {
                 continue;
             }
-            let result = sys::send(socket, &BYTES[..due as usize]);
+            let result = send_notifications(socket, due as usize);
             let sent = match result {
                 Ok(Transfer::Done(n)) => n as u32,
                 _ => 0,
@@ -260,6 +291,12 @@ impl<R: Ring> Transport for Rings<R> {
             }
         }
         Ok(true)
+    }
+
+    fn can_block_daemon(&self, state: &State) -> bool {
+        // If the ring contains exactly the unannounced requests, no byte makes the daemon read it.
+        let (_, owed) = state.unannounced();
+        owed > 0 && self.request.count().is_ok_and(|unread| unread != owed)
     }
 
     fn is_beyond_withdrawal(&self) -> Result<bool, Error> {

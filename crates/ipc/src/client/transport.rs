@@ -68,10 +68,21 @@ pub(super) trait Transport {
     fn flow_control(&self) -> Result<u32, Error>;
 
     /// Sends a request, which may have a reply; false if the queue is full.
-    fn send(&self, state: &State, request: Parts<'_>, has_reply: bool) -> Result<bool, Error>;
+    fn send(
+        &self,
+        state: &State,
+        setup: BorrowedFd<'_>,
+        request: Parts<'_>,
+        has_reply: bool,
+    ) -> Result<bool, Error>;
 
     /// Sends the notification bytes of requests; false if the socket is full.
     fn notify(&self, state: &State, setup: BorrowedFd<'_>) -> Result<bool, Error>;
+
+    /// Whether the daemon will wait for a byte that [`Self::notify`] could not send.
+    fn can_block_daemon(&self, _: &State) -> bool {
+        false
+    }
 
     /// Whether the daemon is the system's corosync, and would execute the last request even if the client
     /// disconnected now.
