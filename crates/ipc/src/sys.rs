@@ -397,22 +397,44 @@ pub(crate) fn status(file: &File) -> Result<libc::stat, Error> {
     Ok(unsafe { status.assume_init() })
 }
 
+/// Passes the path of a connection's file to `call` as a C string; `None` if the path is too long.
+fn with_c_path<T>(path: &Path, call: impl FnOnce(&CStr) -> T) -> Option<T> {
+    // On the stack, because memory may be out.
+    let mut name = [0; libc::PATH_MAX as usize];
+    let path = path.as_os_str().as_bytes();
+    name.get_mut(..path.len())?.copy_from_slice(path);
+    CStr::from_bytes_until_nul(&name).ok().map(call)
+}
+
 /// Whether the path refers to this file, and is not a symbolic link.
+#[inline(never)]
 pub(crate) fn is_at(file: &File, path: &Path) -> bool {
     let mut found = MaybeUninit::<libc::stat>::uninit();
-    // On the stack, because memory may be out.
-    let (mut name, path) = ([0u8; libc::PATH_MAX as usize], path.as_os_str().as_bytes());
-    if path.len() >= name.len() {
-        return false;
-    }
-    name[..path.len()].copy_from_slice(path);
     // SAFETY: the name is terminated and `found` is writable.
-    if unsafe { libc::lstat(name.as_ptr().cast(), found.as_mut_ptr()) } != 0 {
+    let result = with_c_path(path, |name| unsafe {
+        libc::lstat(name.as_ptr(), found.as_mut_ptr())
+    });
+    if result != Some(0) {
         return false;
     }
     // SAFETY: the call succeeded.
     let found = unsafe { found.assume_init() };
     status(file).is_ok_and(|file| (file.st_dev, file.st_ino) == (found.st_dev, found.st_ino))
+}
+
+/// [`Path::exists`] without `statx`, which corosync's libraries do not call.
+#[inline(never)]
+pub(crate) fn exists(path: &Path) -> bool {
+    with_c_path(path, status_at).flatten().is_some()
+}
+
+/// Removes a name with the system call `unlinkat`, and ignores a failure.
+#[inline(never)]
+pub(crate) fn unlink_at(path: &Path, flags: libc::c_int) {
+    // SAFETY: the name is terminated.
+    with_c_path(path, |name| unsafe {
+        libc::unlinkat(libc::AT_FDCWD, name.as_ptr(), flags)
+    });
 }
 
 /// The status of a file, if it exists.

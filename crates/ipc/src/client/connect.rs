@@ -1,6 +1,7 @@
 //! Connecting: the socket, the handshake and the shared files.
 
 use super::call::{Call, SLICE};
+use super::files::Removal;
 use super::kept_replies;
 use super::transport::Channel;
 use super::{Connection, Options, complete};
@@ -95,9 +96,14 @@ impl Connecting {
             return Err(Error::Protocol("less was granted than messages need"));
         }
         let max_msg_size = response.max_msg_size as usize;
+        let removal = if self.is_filtered {
+            Removal::AtClose
+        } else {
+            Removal::AtOnce
+        };
         Ok(Connection {
             state: ForkShared::new(kept_replies::buffer_len(max_msg_size))?,
-            channel: Channel::attach(response, daemon, !self.is_filtered)?,
+            channel: Channel::attach(response, daemon, removal)?,
             setup,
             max_msg_size,
             timeout: self.options.timeout,

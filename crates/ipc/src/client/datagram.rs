@@ -2,7 +2,7 @@
 
 use super::check_size;
 use super::control_file::{Control, Count};
-use super::files;
+use super::files::{self, Remains, Removal};
 use super::state::{State, add};
 use super::transport::Transport;
 use crate::endpoint::{Daemon, joined};
@@ -11,9 +11,7 @@ use crate::handshake::ConnectionResponse;
 use crate::ring::Parts;
 use crate::sys::{self, Address, Ready, RecvBuf, Transfer, Until};
 use std::ffi::CStr;
-use std::fs;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
-use std::path::PathBuf;
 use std::time::Duration;
 
 const FLOW_STOP: u32 = 1;
@@ -25,20 +23,20 @@ pub(super) struct Datagrams {
     control: Control,
     /// Bytes of the longest message.
     max: usize,
-    /// As in [`super::shm::Rings`].
-    directory: Option<PathBuf>,
+    remains: Remains,
 }
 
 impl Datagrams {
     pub(super) fn attach(
         response: &ConnectionResponse,
         daemon: Daemon,
-        unlink: bool,
+        removal: Removal,
     ) -> Result<Self, Error> {
         let (file, path) = files::open(&response.request, "", daemon)?;
         // Before its name is removed: the daemon can name any file of the user.
         Control::check(&file)?;
-        let directory = unlink.then(|| files::unlink(&file, path)).flatten();
+        let mut remains = Remains::new(removal);
+        remains.add(&file, path)?;
         let control = Control::attach(file, daemon)?;
         let base = CStr::from_bytes_until_nul(&response.response)
             .map_err(|_| Error::Protocol("the sockets' name is not terminated"))?
@@ -49,7 +47,7 @@ impl Datagrams {
             events: pair(base, "-event", "-event-tx", max)?,
             control,
             max: response.max_msg_size as usize,
-            directory,
+            remains,
         })
     }
 
@@ -171,9 +169,9 @@ impl Transport for Datagrams {
         self.clean_up();
     }
 
-    /// With this connection type, the client removes the directory.
+    /// With this connection type, the client cleans up even if the daemon lives.
     fn clean_up(&self) {
-        _ = self.directory.as_ref().map(fs::remove_dir);
+        self.remains.remove_control_file();
     }
 }
 

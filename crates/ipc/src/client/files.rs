@@ -34,16 +34,81 @@ pub(super) fn open(field: &[u8], suffix: &str, daemon: Daemon) -> Result<(File, 
     Ok((file, path))
 }
 
-/// Removes the file's name, if it still refers to the file. Returns the connection's directory, if it has one.
-///
-/// Without a name, no other process can truncate the file, and nothing is left behind after a crash. The daemon uses
-/// the name only to remove it. A refusal is ignored.
-pub(super) fn unlink(file: &File, mut path: PathBuf) -> Option<PathBuf> {
-    if sys::is_at(file, &path) {
-        let _ = fs::remove_file(&path);
+/// When the client removes the names of a connection's files. The daemon needs the names only to
+/// remove them, which it cannot do after a crash.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Removal {
+    /// No other process can then truncate a file, and no crash leaves a file behind.
+    AtOnce,
+    /// Under a seccomp filter, which may allow only what corosync's own libraries do.
+    AtClose,
+}
+
+/// What remains of a connection in /dev/shm. A refusal to remove it is ignored.
+#[derive(Debug)]
+pub(super) struct Remains {
+    removal: Removal,
+    paths: Vec<PathBuf>,
+}
+
+impl Remains {
+    pub(super) fn new(removal: Removal) -> Self {
+        Self {
+            removal,
+            paths: Vec::new(),
+        }
     }
-    path.pop();
-    (path != Path::new(SHM)).then_some(path)
+
+    /// Takes charge of the name of a file that [`open`] has returned.
+    pub(super) fn add(&mut self, file: &File, path: PathBuf) -> Result<(), Error> {
+        if self.removal == Removal::AtOnce && sys::is_at(file, &path) {
+            let _ = fs::remove_file(&path);
+        }
+        self.paths.try_reserve(1).map_err(|_| Error::NoMemory)?;
+        self.paths.push(path);
+        Ok(())
+    }
+
+    /// Removes the files of rings with `unlinkat`, as libqb does, and then their directory.
+    pub(super) fn remove_rings(&self) {
+        // After a clean stop nothing is left, and a filter may expect no removal.
+        if self
+            .named_files()
+            .last()
+            .is_some_and(|file| !sys::exists(file))
+        {
+            return;
+        }
+        for file in self.named_files() {
+            sys::unlink_at(file, 0);
+        }
+        if let Some(directory) = self.directory() {
+            sys::unlink_at(directory, libc::AT_REMOVEDIR);
+        }
+    }
+
+    /// Removes a control file and its directory with `unlink` and `rmdir`, as libqb does.
+    pub(super) fn remove_control_file(&self) {
+        for file in self.named_files() {
+            let _ = fs::remove_file(file);
+        }
+        if let Some(directory) = self.directory() {
+            let _ = fs::remove_dir(directory);
+        }
+    }
+
+    fn named_files(&self) -> &[PathBuf] {
+        match self.removal {
+            Removal::AtOnce => &[],
+            Removal::AtClose => &self.paths,
+        }
+    }
+
+    /// The daemon's directory for the connection, if there is one.
+    fn directory(&self) -> Option<&Path> {
+        let directory = self.paths.last()?.parent()?;
+        (directory != Path::new(SHM)).then_some(directory)
+    }
 }
 
 fn shared_path(field: &[u8], suffix: &str) -> Result<PathBuf, Error> {

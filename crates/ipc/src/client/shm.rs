@@ -12,7 +12,7 @@
 //! unread requests shows without a system call that there is room: see [`MAX_BACKLOG`].
 
 use super::check_size;
-use super::files;
+use super::files::{self, Remains, Removal};
 use super::state::{State, Step, add, get, set};
 use super::transport::Transport;
 use crate::endpoint::Daemon;
@@ -21,9 +21,8 @@ use crate::handshake::ConnectionResponse;
 use crate::process::Forks;
 use crate::ring::{self, Parts, SharedRing, parts_len};
 use crate::sys::{self, Ready, RecvBuf, Transfer, Until};
-use std::fs::{self, File};
+use std::fs::File;
 use std::os::fd::BorrowedFd;
-use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -105,25 +104,22 @@ pub(super) struct Rings<R> {
     event: R,
     max_msg_size: usize,
     forks: Forks,
-    /// The daemon's directory for the connection, if it has one and the files' names were removed.
-    directory: Option<PathBuf>,
+    remains: Remains,
 }
 
 impl<R: Ring> Rings<R> {
     pub(super) fn attach(
         response: &ConnectionResponse,
         daemon: Daemon,
-        unlink: bool,
+        removal: Removal,
     ) -> Result<Self, Error> {
         let max = response.max_msg_size as usize;
-        let mut directory = None;
+        let mut remains = Remains::new(removal);
         let mut attach = |field: &[u8]| -> Result<_, Error> {
             let (header, header_path) = files::open(field, "-header", daemon)?;
             let (data, data_path) = files::open(field, "-data", daemon)?;
-            if unlink {
-                files::unlink(&header, header_path);
-                directory = files::unlink(&data, data_path);
-            }
+            remains.add(&header, header_path)?;
+            remains.add(&data, data_path)?;
             R::attach(header, data, max)
         };
         Ok(Self {
@@ -132,7 +128,7 @@ impl<R: Ring> Rings<R> {
             event: attach(&response.event)?,
             max_msg_size: max,
             forks: Forks::now(),
-            directory,
+            remains,
         })
     }
 
@@ -415,6 +411,6 @@ impl<R: Ring> Transport for Rings<R> {
     }
 
     fn clean_up(&self) {
-        _ = self.directory.as_ref().map(fs::remove_dir);
+        self.remains.remove_rings();
     }
 }

@@ -2,6 +2,7 @@
 
 use super::datagram::Datagrams;
 use super::file_ring::FileRing;
+use super::files::Removal;
 use super::mmap_ring::MmapRing;
 use super::shm::Rings;
 use super::state::State;
@@ -22,16 +23,16 @@ pub(super) enum Channel {
 }
 
 impl Channel {
-    /// Opens the files or sockets that the daemon has created, and removes the files' names if `unlink`.
+    /// Opens the files or sockets that the daemon has created.
     pub(super) fn attach(
         response: &ConnectionResponse,
         daemon: Daemon,
-        unlink: bool,
+        removal: Removal,
     ) -> Result<Self, Error> {
         match (response.connection_type, daemon) {
-            (TYPE_SHM, Daemon::System) => Rings::attach(response, daemon, unlink).map(Self::Mmap),
-            (TYPE_SHM, Daemon::Other) => Rings::attach(response, daemon, unlink).map(Self::File),
-            (TYPE_SOCKET, _) => Datagrams::attach(response, daemon, unlink).map(Self::Datagrams),
+            (TYPE_SHM, Daemon::System) => Rings::attach(response, daemon, removal).map(Self::Mmap),
+            (TYPE_SHM, Daemon::Other) => Rings::attach(response, daemon, removal).map(Self::File),
+            (TYPE_SOCKET, _) => Datagrams::attach(response, daemon, removal).map(Self::Datagrams),
             (other, _) => Err(Error::UnknownTransport(other)),
         }
     }
