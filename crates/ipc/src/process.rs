@@ -15,6 +15,11 @@ static GENERATION: AtomicU32 = AtomicU32::new(1);
 /// The number of forks by this process and, before it was forked, by its ancestors.
 static FORKS: AtomicU32 = AtomicU32::new(0);
 
+/// The ids of the latest processes from which this one descends, by generation; 0 if unknown.
+static ANCESTORS: [AtomicU32; 16] = [const { AtomicU32::new(0) }; 16];
+/// Whether forks fill [`ANCESTORS`]. That takes a system call, which a filter may forbid.
+static RECORDS_ANCESTORS: AtomicBool = AtomicBool::new(false);
+
 /// Whether forks are counted.
 static COUNTED: OnceBool = OnceBool::new();
 
@@ -22,12 +27,25 @@ static COUNTED: OnceBool = OnceBool::new();
 fn count_forks() -> bool {
     extern "C" fn prepare() {
         FORKS.fetch_add(1, Ordering::Relaxed);
+        if RECORDS_ANCESTORS.load(Ordering::Relaxed) {
+            let generation = GENERATION.load(Ordering::Relaxed);
+            ancestor(generation).store(std::process::id(), Ordering::Relaxed);
+        }
     }
     extern "C" fn in_child() {
         GENERATION.fetch_add(1, Ordering::Relaxed);
     }
     // If two threads register at once, each fork counts twice, which is harmless.
     COUNTED.get_or_init(|| sys::at_fork(Some(prepare), Some(in_child)))
+}
+
+fn ancestor(generation: u32) -> &'static AtomicU32 {
+    &ANCESTORS[generation as usize % ANCESTORS.len()]
+}
+
+/// Lets later children find out whether [their ancestors have ended](Forks::have_ancestors_ended).
+pub(crate) fn record_ancestors() {
+    RECORDS_ANCESTORS.store(true, Ordering::Relaxed);
 }
 
 /// Registers a function that runs in every forked child, once per `done`. It must not allocate or lock.
@@ -69,6 +87,18 @@ impl Forks {
     /// The process's [`generation`] at that moment.
     pub(crate) fn generation(&self) -> u32 {
         self.generation
+    }
+
+    /// Whether the process of that moment is known to have ended, and so is each process between
+    /// that one and this one.
+    pub(crate) fn have_ancestors_ended(&self) -> bool {
+        let mut generations = self.generation..generation();
+        let are_recorded = (1..=ANCESTORS.len()).contains(&generations.len());
+        are_recorded
+            && generations.all(|generation| {
+                let process = ancestor(generation).load(Ordering::Relaxed);
+                process != 0 && sys::has_ended(process)
+            })
     }
 }
 

@@ -56,6 +56,7 @@ impl Connecting {
         let is_filtered = process::has_system_call_filter();
         let mut uid = None;
         if !is_filtered {
+            process::record_ancestors();
             // Known at once, since an impostor may never answer.
             uid = sys::peer(setup.as_fd()).ok().map(|daemon| daemon.uid);
             Endpoint::daemon(endpoint.is_system(), uid)?;
@@ -110,7 +111,7 @@ impl Connecting {
             busy_poll: self.options.busy_poll,
             start: Instant::now(),
             forks: Forks::now(),
-            creator: (!self.is_filtered).then(std::process::id),
+            is_filtered: self.is_filtered,
             closed: AtomicBool::new(false),
             broken: AtomicBool::new(false),
             daemon_gone: AtomicBool::new(false),

@@ -61,8 +61,8 @@ pub struct Connection {
     busy_poll: bool,
     start: Instant,
     forks: Forks,
-    /// The process that has connected; unknown under a system call filter.
-    creator: Option<u32>,
+    /// Whether a system call filter may forbid asking about other processes.
+    is_filtered: bool,
     closed: AtomicBool,
     broken: AtomicBool,
     daemon_gone: AtomicBool,
@@ -458,7 +458,7 @@ impl Connection {
     /// Closes the connection for this process: waits in other threads fail with [`Error::Closed`]. The
     /// descriptor is closed when the value is dropped.
     ///
-    /// A forked child closes only its copy, as long as the process that has connected exists.
+    /// A forked child closes only its copy, as long as it has an ancestor with the connection.
     pub fn close(&self) {
         if self.closed.swap(true, Ordering::AcqRel) {
             return;
@@ -519,16 +519,17 @@ impl Connection {
     }
 
     /// Whether this process may end the connection for all processes that share it, which wakes the
-    /// program's polls: it has connected, or the process that has done so is gone, as after `daemon(3)`.
+    /// program's polls: it has connected, or all its ancestors with the connection are gone, as
+    /// after `daemon(3)`.
     pub fn is_own(&self) -> bool {
-        process::generation() == self.forks.generation() || self.creator.is_some_and(sys::has_ended)
+        process::generation() == self.forks.generation()
+            || (!self.is_filtered && self.forks.have_ancestors_ended())
     }
 
     /// Whether this process may undo what process `pid` did with the connection: it is that process, or that process
     /// is known to have ended.
     pub fn acts_for(&self, pid: u32) -> bool {
-        let is_filtered = self.creator.is_none();
-        pid == std::process::id() || (!is_filtered && sys::has_ended(pid))
+        pid == std::process::id() || (!self.is_filtered && sys::has_ended(pid))
     }
 
     /// A word for the service's client, shared by all processes that have the connection. It starts as 0.
