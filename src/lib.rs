@@ -34,3 +34,13 @@ pub mod votequorum;
 extern "C" fn quorate_library_loaded() {
     quorate_ffi::silence_panics();
 }
+
+/// Registers the fork handlers before the program's first call, also in the static libraries. A fork
+/// that another thread has already begun would skip handlers that are registered during the call.
+#[used]
+#[unsafe(link_section = ".init_array")]
+static WATCH_FORKS: extern "C" fn() = watch_forks;
+
+extern "C" fn watch_forks() {
+    quorate_client::process::watch_forks();
+}

@@ -1,7 +1,8 @@
 //! The host process: forks, random numbers, threads.
 
-use crate::sys;
+use crate::error::Error;
 use crate::sys::thread::{self, SignalsBlocked};
+use crate::sys::{self, close_on_fork};
 use once_cell::race::OnceBool;
 use std::ffi::{CStr, OsString};
 use std::fs::File;
@@ -23,8 +24,10 @@ static RECORDS_ANCESTORS: AtomicBool = AtomicBool::new(false);
 /// Whether forks are counted.
 static COUNTED: OnceBool = OnceBool::new();
 
-/// Registers fork handlers that count forks; false if memory is out. The raw system call is not counted.
-fn count_forks() -> bool {
+/// Registers the fork handlers once; false if memory is out. `_Fork` and the raw system call run no
+/// handlers. Internal to Quorate.
+#[doc(hidden)]
+pub fn watch_forks() -> bool {
     extern "C" fn prepare() {
         FORKS.fetch_add(1, Ordering::Relaxed);
         if RECORDS_ANCESTORS.load(Ordering::Relaxed) {
@@ -34,9 +37,20 @@ fn count_forks() -> bool {
     }
     extern "C" fn in_child() {
         GENERATION.fetch_add(1, Ordering::Relaxed);
+        close_on_fork::close_in_child();
     }
     // If two threads register at once, each fork counts twice, which is harmless.
     COUNTED.get_or_init(|| sys::at_fork(Some(prepare), Some(in_child)))
+}
+
+/// Lets no forked child keep a connection that the calling thread opens from now on. Internal to
+/// Quorate.
+#[doc(hidden)]
+pub fn keep_connections_from_children() -> Result<(), Error> {
+    if !watch_forks() {
+        return Err(Error::NoMemory);
+    }
+    close_on_fork::enable_in_this_thread()
 }
 
 fn ancestor(generation: u32) -> &'static AtomicU32 {
@@ -57,7 +71,7 @@ pub fn run_in_children(function: unsafe extern "C" fn(), done: &AtomicBool) {
 
 /// A number that differs between a process and its forked children.
 pub fn generation() -> u32 {
-    if count_forks() {
+    if watch_forks() {
         GENERATION.load(Ordering::Relaxed)
     } else {
         std::process::id()

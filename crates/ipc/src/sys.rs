@@ -1,5 +1,6 @@
 //! System calls and shared memory: the only unsafe code of this crate.
 
+pub(crate) mod close_on_fork;
 pub(crate) mod copy;
 mod credentials;
 pub(crate) mod lock;
@@ -76,6 +77,10 @@ pub(crate) const WRITE: i16 = libc::POLLOUT;
 
 /// A new non-blocking close-on-exec Unix socket of a type such as `SOCK_STREAM`.
 pub(crate) fn unix_socket(kind: libc::c_int) -> Result<OwnedFd, Error> {
+    close_on_fork::socket(|| new_socket(kind))
+}
+
+fn new_socket(kind: libc::c_int) -> Result<OwnedFd, Error> {
     // SAFETY: socket takes no pointers.
     let fd = unsafe {
         libc::socket(

@@ -1,9 +1,10 @@
 //! Memory that a process shares with its forked children, and the lock in it.
 
+use super::mapping::map_shared_zeros;
 use crate::error::Error;
 use std::marker::PhantomData;
 use std::mem::MaybeUninit;
-use std::ptr::{self, NonNull};
+use std::ptr::NonNull;
 use zerocopy::FromZeros;
 
 /// The longest wait for the lock, because signals are blocked meanwhile. The lock is held for
@@ -50,16 +51,7 @@ pub(crate) enum Lock<'a, T> {
 impl<T: FromZeros + Sync> ForkShared<T> {
     /// Creates a value of zeros.
     pub(crate) fn new(len: usize) -> Result<Self, Error> {
-        let (prot, flags) = (
-            libc::PROT_READ | libc::PROT_WRITE,
-            libc::MAP_SHARED | libc::MAP_ANONYMOUS,
-        );
-        // SAFETY: a new mapping at an address of the kernel's choice touches no existing memory.
-        let start = unsafe { libc::mmap(ptr::null_mut(), Self::size(len), prot, flags, -1, 0) };
-        if start == libc::MAP_FAILED {
-            return Err(Error::last_os("mmap"));
-        }
-        let block = NonNull::new(start.cast::<Block<T>>()).ok_or(Error::NoMemory)?;
+        let block = map_shared_zeros(Self::size(len))?.cast();
         let shared = Self { block, len };
         let mut attributes = MaybeUninit::uninit();
         let attributes = attributes.as_mut_ptr();

@@ -43,6 +43,11 @@ impl Mapping {
         if start == libc::MAP_FAILED {
             return Err(Error::last_os("mmap"));
         }
+        if super::close_on_fork::is_enabled() {
+            // Otherwise the file would occupy /dev/shm for as long as a child lives.
+            // SAFETY: the range was just mapped, and no child uses this connection.
+            unsafe { libc::madvise(start, len, libc::MADV_DONTFORK) };
+        }
         let start = NonNull::new(start.cast()).ok_or(Error::NoMemory)?;
         Ok(Self { start, len })
     }
@@ -94,4 +99,16 @@ impl Drop for Mapping {
         // SAFETY: the range was mapped by `new`, and no reference outlives `self`.
         unsafe { libc::munmap(self.start.as_ptr().cast(), self.len) };
     }
+}
+
+/// Maps `len` bytes of zeros that the process shares with its forked children.
+pub(super) fn map_shared_zeros(len: usize) -> Result<NonNull<libc::c_void>, Error> {
+    let access = libc::PROT_READ | libc::PROT_WRITE;
+    let flags = libc::MAP_SHARED | libc::MAP_ANONYMOUS;
+    // SAFETY: a new mapping at an address of the kernel's choice touches no existing memory.
+    let start = unsafe { libc::mmap(std::ptr::null_mut(), len, access, flags, -1, 0) };
+    if start == libc::MAP_FAILED {
+        return Err(Error::last_os("mmap"));
+    }
+    NonNull::new(start).ok_or(Error::NoMemory)
 }

@@ -59,6 +59,7 @@ impl Connections {
 
     fn connect(options: &Options) -> Result<(Self, Start), Code> {
         let refused = |error: Error| refusal(&error);
+        process::keep_connections_from_children().map_err(|error| refusal(&error.into()))?;
         let quorum = Quorum::connect(options).map_err(refused)?;
         quorum.track(TrackFlags::CHANGES).map_err(refused)?;
         let (ring, quorate, nodes) = current_quorum(&quorum, options.timeout).map_err(refused)?;

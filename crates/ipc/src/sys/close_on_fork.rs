@@ -1,0 +1,173 @@
+//! Keeps the connections of a thread out of forked children. Linux has no flag for that.
+//!
+//! Corosync removes a process from its group when the last copy of its socket closes. A child with
+//! a copy would keep its dead parent in libncssdk's group, with the parent's locks. So the sockets
+//! are listed in a table, and a fork handler closes them in the child.
+//!
+//! An entry contains the socket's inode beside its descriptor. Entries therefore need no removal,
+//! and a child never closes a descriptor that has been reused.
+//!
+//! A fork can come between the creation of a socket and its entry. A lock against that could
+//! deadlock with the program's own fork handlers, so the table is in shared memory instead, and
+//! each child counts itself before it reads the table. Either the child sees the entry, or the
+//! parent sees the new count and replaces the socket before it connects.
+
+use std::cell::Cell;
+use std::mem::MaybeUninit;
+use std::os::fd::{AsRawFd, OwnedFd, RawFd};
+use std::ptr;
+use std::sync::atomic::{AtomicPtr, AtomicU64, Ordering::SeqCst};
+
+use super::mapping::map_shared_zeros;
+use crate::error::Error;
+
+/// libncssdk has at most five connections at a time, with up to three sockets each.
+const CAPACITY: usize = 64;
+
+/// Zeros are an empty table.
+struct Table {
+    /// The number of children that have begun to read `sockets`.
+    children: AtomicU64,
+    sockets: [AtomicU64; CAPACITY],
+}
+
+/// This process's table, which is never unmapped; NULL until a thread needs it.
+static TABLE: AtomicPtr<Table> = AtomicPtr::new(ptr::null_mut());
+
+thread_local! {
+    static IS_ENABLED: Cell<bool> = const { Cell::new(false) };
+}
+
+/// The lower half of a socket's inode, followed by its descriptor.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Entry(u64);
+
+impl Entry {
+    /// `None` unless the descriptor is an open socket.
+    fn of(fd: RawFd) -> Option<Self> {
+        let mut status = MaybeUninit::<libc::stat>::uninit();
+        // SAFETY: `status` is writable, and initialized if the call succeeds.
+        let status =
+            unsafe { (libc::fstat(fd, status.as_mut_ptr()) == 0).then(|| status.assume_init())? };
+        let is_socket = status.st_mode & libc::S_IFMT == libc::S_IFSOCK;
+        is_socket.then_some(Self(status.st_ino << 32 | fd as u64))
+    }
+
+    fn fd(self) -> RawFd {
+        self.0 as RawFd
+    }
+
+    fn is_open(self) -> bool {
+        self.0 != 0 && Self::of(self.fd()) == Some(self)
+    }
+}
+
+impl Table {
+    fn insert(&self, socket: &OwnedFd) -> Result<(), Error> {
+        let new = Entry::of(socket.as_raw_fd()).ok_or_else(|| Error::last_os("fstat"))?;
+        for slot in &self.sockets {
+            let replaced = slot.fetch_update(SeqCst, SeqCst, |old| {
+                (!Entry(old).is_open()).then_some(new.0)
+            });
+            if replaced.is_ok() {
+                return Ok(());
+            }
+        }
+        Err(Error::NoMemory)
+    }
+}
+
+/// Applies this module to the connections that the calling thread opens from now on.
+pub(crate) fn enable_in_this_thread() -> Result<(), Error> {
+    if TABLE.load(SeqCst).is_null() {
+        let table = map_shared_zeros(size_of::<Table>())?.cast().as_ptr();
+        // Loses a page if another thread was faster.
+        let _ = TABLE.compare_exchange(ptr::null_mut(), table, SeqCst, SeqCst);
+    }
+    IS_ENABLED.set(true);
+    Ok(())
+}
+
+fn table_of_this_thread() -> Option<&'static Table> {
+    // The other libraries stop here: the first use of a thread-local can abort if memory is out.
+    // SAFETY: the table stays mapped while `TABLE` points to it, and consists of atomics.
+    let table = unsafe { TABLE.load(SeqCst).as_ref() }?;
+    IS_ENABLED.get().then_some(table)
+}
+
+/// Returns a socket of `create` that no child keeps, if this module applies to the thread.
+pub(super) fn socket(create: impl Fn() -> Result<OwnedFd, Error>) -> Result<OwnedFd, Error> {
+    let Some(table) = table_of_this_thread() else {
+        return create();
+    };
+    loop {
+        let children = table.children.load(SeqCst);
+        let socket = create()?;
+        table.insert(&socket)?;
+        if table.children.load(SeqCst) == children {
+            return Ok(socket);
+        }
+    }
+}
+
+/// Whether this module applies to the calling thread.
+pub(super) fn is_enabled() -> bool {
+    table_of_this_thread().is_some()
+}
+
+/// The fork handler: closes the parent's sockets, and leaves the parent's table.
+pub(crate) fn close_in_child() {
+    let address = TABLE.swap(ptr::null_mut(), SeqCst);
+    // SAFETY: the child has inherited the mapping.
+    let Some(table) = (unsafe { address.as_ref() }) else {
+        return;
+    };
+    table.children.fetch_add(1, SeqCst);
+    for slot in &table.sockets {
+        let entry = Entry(slot.load(SeqCst));
+        if entry.is_open() {
+            // The C library's `close` is a cancellation point, and `fork` must not become one.
+            // SAFETY: the socket's owner is a thread of the parent, which the child does not have.
+            unsafe { libc::syscall(libc::SYS_close, entry.fd()) };
+        }
+    }
+    // SAFETY: this is the child's only thread, and `TABLE` no longer points to the mapping.
+    unsafe { libc::munmap(address.cast(), size_of::<Table>()) };
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::process::keep_connections_from_children;
+    use crate::sys::tests::in_child;
+    use std::os::unix::net::UnixDatagram;
+
+    fn unbound() -> Result<OwnedFd, Error> {
+        Ok(UnixDatagram::unbound().unwrap().into())
+    }
+
+    #[test]
+    fn socket_that_a_child_has_kept_is_replaced() {
+        keep_connections_from_children().unwrap();
+        let kept = Cell::new(None);
+        let result = socket(|| {
+            let socket = unbound()?;
+            if kept.get().is_none() {
+                let entry = Entry::of(socket.as_raw_fd()).unwrap();
+                assert_eq!(in_child(|| entry.is_open().into()), 1);
+                kept.set(Some(entry));
+            }
+            Ok(socket)
+        })
+        .unwrap();
+        let entry = Entry::of(result.as_raw_fd()).unwrap();
+        assert!(kept.get() != Some(entry));
+        assert_eq!(in_child(|| entry.is_open().into()), 0);
+    }
+
+    #[test]
+    fn closed_sockets_do_not_fill_the_table() {
+        keep_connections_from_children().unwrap();
+        assert!((0..3 * CAPACITY).all(|_| socket(unbound).is_ok()));
+    }
+}
