@@ -15,7 +15,7 @@ pub enum Code {
     BadParameter,
     /// \[DOC\] `NCS_NOT_SUPPORTED`, for example a node id above 32.
     NotSupported,
-    /// \[DOC\] `NCS_NO_RESOURCES`: the lock table is full.
+    /// \[DOC\] `NCS_NO_RESOURCES`: the lock table or the group is full.
     NoResources,
     /// \[DOC\] `NCS_TRYLOCK_HELD`: the lock is held.
     TryLockHeld,

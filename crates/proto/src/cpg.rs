@@ -12,6 +12,10 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 /// Maximum length of a group name in bytes. It may contain any bytes and is not terminated.
 pub const GROUP_NAME_MAX: usize = 128;
 
+/// The most members that a group can safely have. Corosync admits more, and then overflows its heap
+/// when more than this number appear or disappear in one membership change.
+pub const MEMBERS_MAX: usize = 128;
+
 /// Kinds of iterations.
 pub mod iter_kind {
     /// Groups, without members.

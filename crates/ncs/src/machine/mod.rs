@@ -13,6 +13,8 @@ mod view_change;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use quorate_proto::cpg::MEMBERS_MAX;
+
 use delivery_queue::{Delivery, DeliveryQueue};
 pub use io::{Effect, Input, Request};
 use readiness::{Decision, Readiness};
@@ -248,6 +250,10 @@ impl Machine {
         {
             return self.lose_membership(out);
         }
+        if self.overfills_group(members, joined) {
+            self.refuse_registrations(Code::NoResources, out);
+            return self.lose_membership(out);
+        }
         let with_ring = left
             .iter()
             .chain(joined)
@@ -262,6 +268,15 @@ impl Machine {
             joined: joined.to_vec(),
         });
         self.note_released_library();
+    }
+
+    /// Whether this process is not admitted yet, and has come into a group without room for it:
+    /// together with other processes that also saw room, or through a merge.
+    fn overfills_group(&self, members: &[Address], joined: &[(Address, Reason)]) -> bool {
+        let has_arrived = joined
+            .iter()
+            .any(|(process, reason)| *process == self.config.process || *reason == Reason::NodeUp);
+        members.len() > MEMBERS_MAX && has_arrived && self.member().is_none()
     }
 
     fn ring(&mut self, ring: u64, nodes: &[u32], out: &mut Vec<Effect>) {

@@ -10,6 +10,7 @@ use quorate_client::{
     Cmap, Cpg, Endpoint, Error, IpcError, Options, Quorum, ReplyError, TrackFlags, VoteQuorum,
     process, wait,
 };
+use quorate_proto::cpg::{MEMBERS_MAX, iter_kind};
 use std::os::fd::AsFd;
 use std::time::{Duration, Instant};
 
@@ -53,7 +54,8 @@ impl Connections {
     /// Connects and joins the group, if this node is in a quorate cluster.
     pub(super) fn join(options: &Options) -> Result<(Self, Start), Code> {
         let (mut connections, mut start) = Self::connect(options)?;
-        start.config.process.pid = connections.join_group(after(options.timeout))?;
+        start.config.process.pid =
+            connections.join_group(start.config.process.node, after(options.timeout))?;
         Ok((connections, start))
     }
 
@@ -110,14 +112,19 @@ impl Connections {
     /// Joins the group. corosync refuses that while nodes join or leave, and until it has cleaned up an
     /// earlier connection of this process. Returns the process's number in the group, which is random if another
     /// process of this node has the same id.
-    fn join_group(&mut self, end: Option<Instant>) -> Result<u32, Code> {
+    fn join_group(&mut self, node: u32, end: Option<Instant>) -> Result<u32, Code> {
         let longest = Instant::now() + JOIN_FOR;
         let end = end.map_or(longest, |end| end.min(longest));
         let mut number = process_number(std::process::id());
         let mut taken = 0;
         loop {
             self.cpg.rename(number);
-            match self.cpg.join(GROUP) {
+            let joined = match self.is_group_full(Address { node, pid: number }) {
+                Ok(true) => return Err(Code::NoResources),
+                Ok(false) => self.cpg.join(GROUP),
+                Err(error) => Err(error),
+            };
+            match joined {
                 Ok(()) => return Ok(number),
                 Err(Error::Reply(ReplyError::Rejected(CS_ERR_TRY_AGAIN)))
                     if Instant::now() < end => {}
@@ -132,6 +139,25 @@ impl Connections {
             // Not on the connection: an unread event of a new ring would end every pause at once.
             wait::readable([], Some(JOIN_EVERY)).map_err(|error| refusal(&error.into()))?;
         }
+    }
+
+    /// Whether the group is full without an earlier membership of the process `own`.
+    ///
+    /// This iterates, because a request for all members overflows corosync's stack if a crowd has
+    /// brought the group beyond 384 for a moment.
+    fn is_group_full(&self, own: Address) -> Result<bool, Error> {
+        let iteration = self.cpg.iteration_start(iter_kind::ONE_GROUP, GROUP)?;
+        let mut others = 0;
+        for _ in 0..=MEMBERS_MAX {
+            match self.cpg.iteration_next(iteration) {
+                Ok(member) if member.nodeid == own.node && member.pid == own.pid => {}
+                Ok(_) => others += 1,
+                Err(Error::Reply(ReplyError::Rejected(CS_ERR_NO_SECTIONS))) => break,
+                Err(error) => return Err(error),
+            }
+        }
+        self.cpg.iteration_end(iteration)?;
+        Ok(others >= MEMBERS_MAX)
     }
 
     /// Waits for events or the wakeup, which it clears.

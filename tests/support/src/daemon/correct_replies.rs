@@ -105,6 +105,13 @@ impl CorrectReplies {
                 ]
             }
             Request::Leave { .. } => reply(status(reply_id::LEAVE, CS_OK)),
+            Request::IterInit { .. } => {
+                reply(HandleReply::new(reply_id::ITER_INIT, CS_OK, 1).as_bytes())
+            }
+            Request::IterNext { .. } => {
+                reply(cpg::NextReply::new(Err(CS_ERR_NO_SECTIONS)).as_bytes())
+            }
+            Request::IterFinalize { .. } => reply(status(reply_id::ITER_FINALIZE, CS_OK)),
             Request::Mcast { data, .. } => {
                 let delivery = Event::Deliver {
                     group: b"group",

@@ -107,6 +107,15 @@ impl Cluster {
         }
     }
 
+    /// The names of the CPG groups that have had more members than a real corosync survives.
+    pub fn oversized_groups(&self) -> impl Iterator<Item = &[u8]> {
+        self.services
+            .outbox
+            .oversized_groups
+            .iter()
+            .map(Vec::as_slice)
+    }
+
     /// Virtual time since the cluster was created.
     #[must_use]
     pub fn now(&self) -> Duration {

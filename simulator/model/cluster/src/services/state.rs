@@ -1,6 +1,6 @@
 //! The state of the services that exchange messages, on all nodes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use quorate_conf::Timing;
@@ -85,6 +85,8 @@ pub(crate) struct Outbox {
     pub(crate) reloaded_by: Option<Node>,
     pub(crate) has_quorum_changed: bool,
     pub(crate) is_gather_forced: bool,
+    /// The names of all groups that have ever been too large for a real corosync.
+    pub(crate) oversized_groups: BTreeSet<Vec<u8>>,
     pub(crate) violation: Option<synchrony::Error>,
 }
 

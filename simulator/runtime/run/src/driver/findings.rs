@@ -108,6 +108,12 @@ impl Driver<'_> {
                 .hardware_faults
                 .unexamined(now, &mut self.state.scheduler),
         );
+        if let Some(daemons) = self.backend.daemons() {
+            let groups = daemons.cluster().oversized_groups();
+            report
+                .checks
+                .extend(groups.map(|group| oversized_group(group, now)));
+        }
         if self.state.scenario.libraries == Libraries::Quorate {
             for warning in OriginalUses::of(self.directory()).warnings() {
                 report
@@ -141,4 +147,16 @@ impl Driver<'_> {
         coverage.triggers = self.player().triggers().clone();
         coverage
     }
+}
+
+/// Warns that the simulation has spared a group the crash of a real corosync.
+fn oversized_group(group: &[u8], now: Duration) -> Check {
+    // Programs often count the terminating NUL as a part of the name.
+    let group = group.strip_suffix(b"\0").unwrap_or(group).escape_ascii();
+    Check::skipped(
+        format!("corosync survives more than 128 members in the CPG group \"{group}\""),
+        now,
+        "a real corosync corrupts its heap when its node joins a cluster with such a group; \
+         let at most 128 processes join one group",
+    )
 }

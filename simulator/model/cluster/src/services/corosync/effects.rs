@@ -24,6 +24,7 @@ impl Corosync<'_> {
     ) -> Option<R> {
         let mut outbox = cpg::Outbox::default();
         let result = call(self.state.process.cpg.as_mut()?, &mut outbox);
+        self.outbox.oversized_groups.extend(outbox.oversized_groups);
         for (client, message) in outbox.events {
             if let Some((from, number)) = outbox.delivers {
                 self.record(LogEvent::CpgDelivered {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_proto::cpg::{Address, Event};
+use quorate_proto::cpg::{Address, Event, MEMBERS_MAX};
 
 use super::node::{Client, Name, Node, Process, State};
 use super::{Content, Message, Outbox};
@@ -145,6 +145,9 @@ impl Node {
             if let Some(client) = clients.find(is_it) {
                 client.state = State::Joined;
             }
+        }
+        if !joined.is_empty() && self.members_of(group, left).len() > MEMBERS_MAX {
+            outbox.oversized_groups.push(group.to_vec());
         }
         let receivers = self.receivers(group);
         if !receivers.is_empty() {

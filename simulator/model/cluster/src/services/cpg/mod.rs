@@ -8,6 +8,8 @@
 //!
 //! - A node has at most [`PROCESSES_MAX`] processes in groups, a connection at most
 //!   [`ITERATORS_MAX`](iteration::ITERATORS_MAX) iterators. corosync has no limits.
+//! - A group with more than 128 members works, and the run warns of it. corosync corrupts its heap
+//!   when a node joins such a group's cluster.
 //! - Fragments that exceed the announced size of their message are rejected. With corosync they
 //!   overflow the buffer of the receiver's C library.
 //! - Zero-copy requests are rejected, as by newer versions. Older ones open and remove any file
@@ -81,6 +83,8 @@ pub(crate) struct Outbox {
     pub(crate) events: Vec<(ClientId, Vec<u8>)>,
     /// The sender and the number of the program's message that the events deliver.
     pub(crate) delivers: Option<(u32, u64)>,
+    /// The groups that have grown beyond [`MEMBERS_MAX`](quorate_proto::cpg::MEMBERS_MAX).
+    pub(crate) oversized_groups: Vec<Vec<u8>>,
 }
 
 impl Outbox {
