@@ -20,12 +20,14 @@ impl Machine {
                 state.lost |= nodes_down(&left);
                 let gone: Vec<_> = left.iter().map(|(process, _)| *process).collect();
                 let granted = state.remove(&gone);
+                synced.forget_used_answers();
                 self.granted(&granted, out);
             }
             Delivery::Ring { ring, nodes } => {
                 let arrived = self.reports.node_lists.get(&ring).map(|list| list.joined);
                 let view = released::enter_ring(state, ring, mask(&nodes), arrived);
                 synced.joins = None;
+                synced.answers.clear();
                 self.reports.forget_before(ring);
                 self.report_view(view, out);
             }
@@ -42,7 +44,7 @@ impl Machine {
                 message: Message::StateRequest(request),
             } => {
                 if !state.is_member(from) && state.request(from, request) == Some(me) {
-                    Self::send_state(from, request, state, out);
+                    synced.send_state(from, request, out);
                 }
             }
             Delivery::Message {
@@ -54,6 +56,7 @@ impl Machine {
                     },
             } => {
                 let admitted = state.admit(from, instance, incarnation);
+                synced.forget_used_answers();
                 if from == me && synced.progress != Progress::Member {
                     if admitted {
                         synced.progress = Progress::Member;

@@ -74,6 +74,12 @@ impl DeliveryQueue {
         self.entries.iter()
     }
 
+    /// The deliveries from `position` on.
+    pub(crate) fn since(&self, position: u64) -> impl Iterator<Item = &Delivery> {
+        self.iter()
+            .skip(position.saturating_sub(self.first) as usize)
+    }
+
     pub(crate) fn first(&self) -> u64 {
         self.first
     }

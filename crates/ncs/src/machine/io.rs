@@ -90,7 +90,8 @@ pub enum Input<'a> {
         /// The request's number.
         request: u64,
     },
-    /// Joining takes long: request the state from another member, because the first one may be stopped.
+    /// The [transfer's progress](super::Machine::transfer_progress) has not changed for a while:
+    /// request the state from another member, because the first one may be stopped.
     RetryTransfer,
     /// The connection to the daemon broke.
     DaemonLost,

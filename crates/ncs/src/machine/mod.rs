@@ -19,7 +19,7 @@ use delivery_queue::{Delivery, DeliveryQueue};
 pub use io::{Effect, Input, Request};
 use readiness::{Decision, Readiness};
 use ring_reports::{NodeList, RingReports};
-use state_transfer::Joining;
+use state_transfer::{Answer, Joining};
 use verdict::Hearing;
 use view_change::{Announcement, Outcome, ViewChange};
 
@@ -107,6 +107,19 @@ struct Synced {
     progress: Progress,
     /// This node's join counts in the state's ring. They are unknown after a ring by the released rules, until its survey.
     joins: Option<JoinCounts>,
+    /// What this member has sent in the state's ring to processes that are still joining.
+    answers: Vec<Answer>,
+}
+
+impl Synced {
+    fn new(state: State, progress: Progress) -> Box<Self> {
+        Box::new(Self {
+            state,
+            progress,
+            joins: None,
+            answers: Vec::new(),
+        })
+    }
 }
 
 /// Progress of a process that has the group's state.
@@ -260,8 +273,9 @@ impl Machine {
             .any(|(_, reason)| reason.is_of_ring());
         self.view_change.configuration(members, with_ring);
         if let Phase::Joining(joining) = &mut self.phase {
-            // The member that was asked may have left.
-            joining.request_due |= !left.is_empty();
+            if !left.is_empty() {
+                joining.process_left();
+            }
         }
         self.enqueue(Delivery::Configuration {
             left: left.to_vec(),
@@ -329,6 +343,7 @@ impl Machine {
                 serial,
                 fragment,
             } => {
+                self.fragment_delivered(*target, *serial);
                 if (*target, *instance) == (self.config.process, self.config.instance) {
                     self.snapshot(from, *serial, fragment);
                 }
@@ -353,7 +368,7 @@ impl Machine {
             }
             Message::Ready { .. } => {
                 self.view_change.ready(from);
-                self.member_added(from);
+                self.member_added();
                 None
             }
             _ => None,

@@ -1,9 +1,17 @@
 //! Joining the group: announcements, and the transfer of its state.
+//!
+//! The state can have megabytes, and CPG delivers every copy to all processes. Two rules keep a
+//! crowd of joining processes at one copy each:
+//!
+//! * A process repeats its request when the member that it has asked may be gone, but accepts the
+//!   answer to any of its requests in this ring. So a member answers each process once in a ring.
+//! * A process asks another member only after a time without [progress](Machine::transfer_progress).
+//!   A member that is still answering earlier requests is not stopped.
 
 use std::collections::BTreeMap;
 
 use super::readiness::Readiness;
-use super::{Effect, Machine, Phase, Progress, Synced, mask};
+use super::{Delivery, Effect, Machine, Phase, Progress, Synced, mask};
 use crate::snapshot::{self, Assembly};
 use crate::state::{Bootstrap, State};
 use crate::types::Address;
@@ -16,6 +24,12 @@ pub(super) struct Joining {
     /// Whether to send a request.
     pub(super) request_due: bool,
     attempt: u32,
+    /// The attempt of the last own request that was delivered in this ring.
+    delivered_attempt: Option<u32>,
+    /// Whether a member has been heard since a process last left, so that requests get an answer.
+    knows_member: bool,
+    /// See [`Machine::transfer_progress`].
+    progress: u32,
     /// The position at which each own request was delivered. The state in the reply is that of the position.
     pub(super) requested_at: BTreeMap<u32, u64>,
     assemblies: BTreeMap<(Address, u32), Assembly>,
@@ -27,6 +41,9 @@ impl Default for Joining {
             serial: 0,
             request_due: true,
             attempt: 0,
+            delivered_attempt: None,
+            knows_member: false,
+            progress: 0,
             requested_at: BTreeMap::new(),
             assemblies: BTreeMap::new(),
         }
@@ -37,6 +54,23 @@ impl Joining {
     pub(super) fn forget_requests(&mut self) {
         self.requested_at.clear();
         self.assemblies.clear();
+        self.delivered_attempt = None;
+        self.knows_member = false;
+    }
+
+    /// A process has left, which may be the member that was asked.
+    pub(super) fn process_left(&mut self) {
+        self.knows_member = false;
+        self.repeat_request();
+    }
+
+    /// Asks again, unless a request is on its way and will reach the present members.
+    fn repeat_request(&mut self) {
+        self.request_due |= self.position_of_last_request().is_some();
+    }
+
+    fn position_of_last_request(&self) -> Option<u64> {
+        self.requested_at.get(&self.serial).copied()
     }
 
     fn request(&mut self, instance: u64) -> Option<Effect> {
@@ -117,6 +151,43 @@ impl Machine {
             joining
                 .requested_at
                 .insert(request.serial, self.queue.end() + 1);
+            if joining.delivered_attempt != Some(request.attempt) {
+                joining.delivered_attempt = Some(request.attempt);
+                joining.progress = joining.progress.wrapping_add(1);
+            }
+        }
+    }
+
+    /// A number that changes whenever this process comes closer to the group's state; `None` unless
+    /// it waits for the state. See [`Input::RetryTransfer`](super::Input::RetryTransfer).
+    #[must_use]
+    pub fn transfer_progress(&self) -> Option<u32> {
+        match &self.phase {
+            Phase::Joining(joining) => Some(joining.progress),
+            Phase::Synced(_) | Phase::Lost => None,
+        }
+    }
+
+    /// Notes a fragment that answers the request `serial` of any process. A member answers in the
+    /// order of the requests, so the answer to a later request comes from another member than the
+    /// one for which this process waits.
+    pub(super) fn fragment_delivered(&mut self, target: Address, serial: u32) {
+        let Phase::Joining(joining) = &mut self.phase else {
+            return;
+        };
+        joining.knows_member = true;
+        let own = joining
+            .position_of_last_request()
+            .unwrap_or(self.queue.end());
+        let answers_later_request = self.queue.since(own).any(|delivery| match delivery {
+            Delivery::Message {
+                from,
+                message: Message::StateRequest(request),
+            } => *from == target && request.serial == serial,
+            _ => false,
+        });
+        if !answers_later_request {
+            joining.progress = joining.progress.wrapping_add(1);
         }
     }
 
@@ -133,33 +204,7 @@ impl Machine {
             return;
         };
         self.queue.skip_to(position);
-        let progress = Progress::CatchingUp;
-        self.phase = Phase::Synced(Box::new(Synced {
-            state,
-            progress,
-            joins: None,
-        }));
-    }
-
-    /// Sends the state to a joining process.
-    pub(super) fn send_state(
-        target: Address,
-        request: StateRequest,
-        state: &State,
-        out: &mut Vec<Effect>,
-    ) {
-        let bytes = snapshot::encode(state, target);
-        let StateRequest {
-            instance, serial, ..
-        } = request;
-        out.extend(snapshot::fragments(&bytes).map(|fragment| {
-            multicast(&Message::Snapshot {
-                target,
-                instance,
-                serial,
-                fragment,
-            })
-        }));
+        self.phase = Phase::Synced(Synced::new(state, Progress::CatchingUp));
     }
 
     /// Informs the group once this process's state is up to date.
@@ -178,17 +223,22 @@ impl Machine {
     }
 
     /// There is a new member: requests made while there was none have to be repeated.
-    pub(super) fn member_added(&mut self, from: Address) {
-        if let Phase::Joining(joining) = &mut self.phase {
-            joining.request_due |= from != self.config.process;
+    pub(super) fn member_added(&mut self) {
+        let Phase::Joining(joining) = &mut self.phase else {
+            return;
+        };
+        if !joining.knows_member {
+            joining.knows_member = true;
+            joining.repeat_request();
         }
     }
 
+    /// Asks the next member, unless the last one has not even received the request.
     pub(super) fn retry_transfer(&mut self) {
         let Phase::Joining(joining) = &mut self.phase else {
             return;
         };
-        if !joining.request_due {
+        if !joining.request_due && joining.delivered_attempt == Some(joining.attempt) {
             joining.request_due = true;
             joining.attempt = joining.attempt.wrapping_add(1);
         }
@@ -199,13 +249,50 @@ impl Machine {
         let ring = bootstrap.incarnation.ring;
         let state = State::bootstrap(bootstrap, mask(self.view_change.nodes()));
         self.queue.skip_to(self.queue.end());
-        self.phase = Phase::Synced(Box::new(Synced {
-            state,
-            progress: Progress::Member,
-            joins: None,
-        }));
+        self.phase = Phase::Synced(Synced::new(state, Progress::Member));
         self.reports.forget_before(ring);
         self.admitted(out);
+    }
+}
+
+/// A copy of the state that this member has sent.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) struct Answer {
+    target: Address,
+    instance: u64,
+}
+
+impl Synced {
+    /// Sends the state to a joining process, unless a copy for that process is on its way.
+    pub(super) fn send_state(
+        &mut self,
+        target: Address,
+        request: StateRequest,
+        out: &mut Vec<Effect>,
+    ) {
+        let StateRequest {
+            instance, serial, ..
+        } = request;
+        let answer = Answer { target, instance };
+        if self.answers.contains(&answer) {
+            return;
+        }
+        self.answers.push(answer);
+        let bytes = snapshot::encode(&self.state, target);
+        out.extend(snapshot::fragments(&bytes).map(|fragment| {
+            multicast(&Message::Snapshot {
+                target,
+                instance,
+                serial,
+                fragment,
+            })
+        }));
+    }
+
+    /// Forgets the answers to processes that have been admitted or have left.
+    pub(super) fn forget_used_answers(&mut self) {
+        self.answers
+            .retain(|answer| self.state.joining.contains_key(&answer.target));
     }
 }
 

@@ -225,6 +225,7 @@ impl Machine {
             let (Some(step), Phase::Synced(synced)) = (step, &mut self.phase) else {
                 return self.lose_membership(out);
             };
+            synced.answers.clear();
             // CPG does not remove the processes of a node whose return it has not noticed.
             let granted = synced.state.remove_nodes(step.returned);
             if let Some(mut view) = synced.state.enter_ring(ring, mask(&nodes), step.returned) {

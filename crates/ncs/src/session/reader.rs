@@ -13,7 +13,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// Duration of a registration after which the state is requested from another member.
+/// The time without progress after which the state is requested from another member.
 const RETRY_TRANSFER_AFTER: Duration = Duration::from_secs(1);
 
 /// How long a side without a majority waits for stopped processes of other sides.
@@ -36,7 +36,9 @@ struct Reader<C: 'static> {
     cpg: CpgBuffer,
     quorum: QuorumBuffer,
     votes: EventBuffer,
-    requested: Instant,
+    /// The machine's [`Machine::transfer_progress`], and when it last changed or was retried.
+    transfer_progress: Option<u32>,
+    progressed: Instant,
     checked: Instant,
     addresses: Addresses,
     /// The ring in which the machine waits for other sides, and since when.
@@ -136,7 +138,8 @@ impl<C: Copy + Send + 'static> Reader<C> {
             cpg: CpgBuffer::new(),
             quorum: QuorumBuffer::new(),
             votes: EventBuffer::new(),
-            requested: Instant::now(),
+            transfer_progress: None,
+            progressed: Instant::now(),
             checked: Instant::now(),
             addresses: Addresses::default(),
             listening: None,
@@ -289,20 +292,20 @@ impl<C: Copy + Send + 'static> Reader<C> {
         }
         let is_survey_due = membership.machine.due_survey().is_some();
         let awaited = membership.machine.awaits_peers();
+        let progress = membership.machine.transfer_progress();
         if self.listening.map(|(ring, _)| ring) != awaited {
             self.listening = awaited.map(|ring| (ring, Instant::now()));
         }
         let is_requested = |registration| registration == Registration::Requested;
         let is_collected = |registration| registration == Registration::Registered;
         let mut handles = core.handles.values();
-        let is_joining = handles.any(|handle| is_requested(handle.registration));
-        let mut handles = core.handles.values();
         let is_uncollected = core.calls.values().any(|call| call.result.is_some())
             || handles.any(|it| !is_requested(it.registration) && !is_collected(it.registration));
-        if !is_joining {
-            self.requested = Instant::now();
-        } else if self.requested.elapsed() >= RETRY_TRANSFER_AFTER {
-            self.requested = Instant::now();
+        if self.transfer_progress != progress {
+            self.transfer_progress = progress;
+            self.progressed = Instant::now();
+        } else if progress.is_some() && self.progressed.elapsed() >= RETRY_TRANSFER_AFTER {
+            self.progressed = Instant::now();
             self.sdk.feed(&mut core, Input::RetryTransfer);
         }
         let is_busy = has_output || is_survey_due || awaited.is_some();
@@ -315,8 +318,8 @@ impl<C: Copy + Send + 'static> Reader<C> {
             (has_output || is_survey_due, RESEND_AFTER),
             (is_uncollected || awaited.is_some(), CHECK_INTERVAL),
             (
-                is_joining,
-                RETRY_TRANSFER_AFTER.saturating_sub(self.requested.elapsed()),
+                progress.is_some(),
+                RETRY_TRANSFER_AFTER.saturating_sub(self.progressed.elapsed()),
             ),
         ];
         let next = timeouts.into_iter().filter(|(is_set, _)| *is_set);

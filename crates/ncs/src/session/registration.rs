@@ -129,7 +129,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         }
         self.feed(core, Input::Register { handle });
         if let Some(membership) = &core.membership {
-            // The reader requests the state from another member if this takes long.
+            // The reader removes the handle if the caller does not collect it.
             membership.connections.wakeup.wake();
         }
     }
