@@ -4,94 +4,74 @@
 //! interpreter shuts down. So the thread's functions have no destructors, and a new thread takes over for
 //! the callbacks that follow. Novell's callbacks came from the cluster's own threads, which a program could
 //! not end.
+//!
+//! The thread blocks all signals while it waits, so that it takes none that the program awaits with
+//! `sigwait` or a signalfd. A callback runs with the mask of the process's first `NCS_Register`,
+//! because the programs that a callback starts inherit its mask.
 
 use super::session::{EpochChange, guarded, run};
-use libc::{c_int, c_long, c_void, pthread_attr_t, pthread_key_t, pthread_t};
-use quorate_client::process;
+use crate::per_process::PerProcess;
+use libc::{c_long, c_void, pthread_key_t};
+use quorate_client::process::{self, Signals, Thread};
 use quorate_ffi::{Step, catch_panic};
 use quorate_ncs::{Code, Dispatch, Sdk};
-use std::mem::MaybeUninit;
 use std::ptr;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 /// What a program may expect in its callbacks: as much as in its first thread.
 const STACK: usize = 8 << 20;
 
-type Main = extern "C-unwind" fn(*mut c_void) -> *mut c_void;
-
-// Declared here because threads may end in them, which the libc crate's declarations rule out.
+// Declared here because a thread may end in it, which the libc crate's declaration rules out.
 unsafe extern "C-unwind" {
-    fn pthread_create(
-        thread: *mut pthread_t,
-        attributes: *const pthread_attr_t,
-        main: Main,
-        argument: *mut c_void,
-    ) -> c_int;
     fn syscall(number: c_long, ...) -> c_long;
 }
 
-/// What the thread's end needs to know.
-struct CallbackThread {
-    /// The program's signal mask where it registered: callbacks may start programs that inherit it.
-    mask: u64,
-    process: u32,
-}
+/// The signal mask with which a callback thread begins its first callback.
+static CALLBACK_MASK: PerProcess<OnceLock<u64>> = PerProcess::new(OnceLock::new(), OnceLock::new);
 
-/// The key of each thread's [`CallbackThread`], plus one; 0 until there is one.
+/// The key whose destructor is [`ended`], plus one; 0 until there is one. A callback thread's value is
+/// the [generation](process::generation) of the process that has started the thread.
 static KEY: AtomicU32 = AtomicU32::new(0);
 
 /// The calling thread's signal mask.
 #[inline(always)]
 pub(super) fn signal_mask() -> u64 {
-    let mut mask = 0;
-    change_mask(ptr::null(), &mut mask);
-    mask
+    replace_mask(None)
 }
 
+/// Returns the previous mask.
 #[inline(always)]
-fn change_mask(new: *const u64, old: *mut u64) {
+fn replace_mask(new: Option<&u64>) -> u64 {
+    let new = new.map_or(ptr::null(), ptr::from_ref);
+    let mut old = 0;
     // SAFETY: both are NULL or the address of a mask of the size that is passed.
     unsafe {
         syscall(
             libc::SYS_rt_sigprocmask,
             libc::SIG_SETMASK,
             new,
-            old,
+            &raw mut old,
             size_of::<u64>(),
         )
     };
+    old
 }
 
-/// Starts the thread unless it runs.
-pub(super) fn start(sdk: &Sdk<EpochChange>, mask: u64) -> Result<(), Code> {
-    sdk.start_callback_thread(|| create(mask).is_some())
+/// Sets the mask for callbacks, unless this process has done so before.
+pub(super) fn init_mask(mask: u64) -> Result<(), Code> {
+    CALLBACK_MASK
+        .get()
+        .map_err(|_| Code::AllocError)?
+        .get_or_init(|| mask);
+    Ok(())
 }
 
-fn create(mask: u64) -> Option<()> {
-    let process = process::generation();
+/// Starts a callback thread. The caller holds the SDK's lock.
+pub(super) fn start() -> Option<Thread> {
     key()?;
-    let thread = Box::into_raw(Box::new(CallbackThread { mask, process }));
-    let mut attributes = MaybeUninit::uninit();
-    let mut id = MaybeUninit::uninit();
-    // SAFETY: the attributes are initialized first and destroyed last; `thread` goes to the new thread.
-    let error = unsafe {
-        let attributes = attributes.as_mut_ptr();
-        match libc::pthread_attr_init(attributes) {
-            0 => {
-                libc::pthread_attr_setstacksize(attributes, STACK);
-                libc::pthread_attr_setdetachstate(attributes, libc::PTHREAD_CREATE_DETACHED);
-                let error = pthread_create(id.as_mut_ptr(), attributes, main, thread.cast());
-                libc::pthread_attr_destroy(attributes);
-                error
-            }
-            error => error,
-        }
-    };
-    if error != 0 {
-        // SAFETY: no thread was started that has it.
-        drop(unsafe { Box::from_raw(thread) });
-    }
-    (error == 0).then_some(())
+    // SAFETY: `main` ignores its argument.
+    unsafe { Thread::start_raw(STACK, Signals::Blocked, main, ptr::null_mut()) }.ok()
 }
 
 /// Creates the key once. Only called with the SDK's lock held; a forked child inherits it.
@@ -110,26 +90,26 @@ fn key() -> Option<pthread_key_t> {
     }
 }
 
-extern "C-unwind" fn main(thread: *mut c_void) -> *mut c_void {
+extern "C-unwind" fn main(_: *mut c_void) -> *mut c_void {
     let begun = catch_panic(|| {
-        let key = key()?;
-        // SAFETY: the key exists; the name is a string. `thread` is this thread's own and lives until
-        // `ended` has run.
+        let generation = ptr::without_provenance(process::generation() as usize);
+        // SAFETY: the key exists; the name is a string.
         unsafe {
-            libc::pthread_setspecific(key, thread);
+            libc::pthread_setspecific(key()?, generation);
             libc::prctl(libc::PR_SET_NAME, c"ncs-callbacks".as_ptr());
-            Some((*thread.cast::<CallbackThread>()).mask)
         }
+        CALLBACK_MASK.get().ok()?.get().copied()
     });
-    let Ok(Some(mask)) = begun else {
+    let Ok(Some(mut callback_mask)) = begun else {
         return ptr::null_mut();
     };
-    change_mask(&mask, ptr::null_mut());
     while let Ok(callback) = guarded(|sdk| sdk.next_callback(0, Dispatch::Library)) {
+        let idle_mask = replace_mask(Some(&callback_mask));
         // A child that was forked in the callback ends with it.
         if !run(callback) {
             break;
         }
+        callback_mask = replace_mask(Some(&idle_mask));
         let ended = |sdk: &'static Sdk<EpochChange>| {
             sdk.callback_ended();
             Ok::<_, Code>(Step::Done(()))
@@ -140,13 +120,11 @@ extern "C-unwind" fn main(thread: *mut c_void) -> *mut c_void {
 }
 
 /// Runs at the end of a callback thread, whatever ended it.
-extern "C" fn ended(thread: *mut c_void) {
+extern "C" fn ended(generation: *mut c_void) {
     let _ = catch_panic(|| {
-        // SAFETY: from `create`, and this thread's own.
-        let thread = unsafe { Box::from_raw(thread.cast::<CallbackThread>()) };
-        if thread.process == process::generation() {
+        if generation.addr() == process::generation() as usize {
             let _ = guarded(|sdk| {
-                sdk.callback_thread_ended(|| create(thread.mask).is_some());
+                sdk.callback_thread_ended(start);
                 Ok::<_, Code>(Step::Done(()))
             });
         }

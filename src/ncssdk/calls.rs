@@ -8,7 +8,7 @@ use super::types::NCS_MAX_KEY_LEN;
 use crate::environment;
 use libc::c_char;
 use quorate_ffi::Step;
-use quorate_ncs::{Code, LockCall, Refused};
+use quorate_ncs::{Code, Deregistration, LockCall, Refused};
 
 /// [DOC] Registers an epoch callback and returns the handle that identifies it. Fails while this node is
 /// not in the cluster; the program polls until it is accepted. [OURS] The prototype.
@@ -48,9 +48,9 @@ pub unsafe extern "C-unwind" fn NCS_Register(
     status(|sdk| {
         if handle.is_none() {
             environment::configure_guard();
+            callback_thread::init_mask(mask)?;
         }
-        callback_thread::start(sdk, mask)?;
-        sdk.register(callback, &mut handle, |handle| {
+        sdk.register(callback, &mut handle, callback_thread::start, |handle| {
             // SAFETY: not NULL, and otherwise writable by this function's contract.
             unsafe { Handle.write(handle) };
         })
@@ -66,8 +66,8 @@ pub unsafe extern "C-unwind" fn NCS_Register(
 /// @return NCS_SUCCESS, also after this node has left the cluster; NCS_BAD_HANDLE [OURS]
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn NCS_Deregister(Handle: NCS_HANDLE) -> NCS_RETURN {
-    let mut is_done = false;
-    status(|sdk| sdk.deregister(Handle, &mut is_done))
+    let mut progress = Deregistration::New;
+    status(|sdk| sdk.deregister(Handle, &mut progress))
 }
 
 /// [DOC] Returns the epoch and the nodes in the cluster.

@@ -37,9 +37,11 @@
 //! ```
 
 mod cleanup;
+mod mutex;
 mod signals;
 
 pub use cleanup::Kept;
+pub use mutex::{Mutex, MutexGuard};
 pub use signals::{cancellation_point, set_blocks_signals};
 use signals::{hold_back, let_through};
 use std::mem::needs_drop;

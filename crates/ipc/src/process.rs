@@ -1,7 +1,9 @@
 //! The host process: forks, random numbers, threads.
 
 use crate::error::Error;
-use crate::sys::thread::{self, SignalsBlocked};
+use crate::sys::thread;
+#[doc(hidden)]
+pub use crate::sys::thread::Thread;
 use crate::sys::{self, close_on_fork};
 use once_cell::race::OnceBool;
 use std::ffi::{CStr, OsString};
@@ -186,8 +188,7 @@ pub fn start_thread(
     signals: Signals,
     code: impl FnOnce() + Send + 'static,
 ) -> io::Result<()> {
-    let _inherited = (signals == Signals::Blocked).then(SignalsBlocked::new);
-    thread::start_thread(name, stack, Box::new(code))
+    Thread::start(name, stack, signals, code).map(drop)
 }
 
 #[cfg(test)]

@@ -91,7 +91,7 @@ mod wire;
 pub use continuity::{Half, JoinCounts, Survey};
 pub use machine::{Config, Effect, Input, Machine, Position, Request};
 pub use released::{Votes, marked_instance, process_number};
-pub use session::{Callback, Dispatch, Refused, Sdk, Wait};
+pub use session::{Callback, Deregistration, Dispatch, Refused, Sdk, Wait};
 pub use types::{
     Address, Code, LockCall, MAX_KEY, MAX_LOCK_REQUESTS, MAX_NODES, Reason, UnknownReason, View,
     node_bit,

@@ -1,12 +1,27 @@
 //! Threads of a library in a host program.
 
 use crate::error::Error;
-use std::ffi::CStr;
+use crate::process::Signals;
+use std::ffi::{CStr, c_void};
 use std::io;
 use std::mem::MaybeUninit;
 use std::os::fd::{FromRawFd, OwnedFd};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::ptr;
+use std::time::{Duration, SystemTime};
+
+/// A thread's function, which `pthread_exit` or a cancellation may leave.
+type Main = extern "C-unwind" fn(*mut c_void) -> *mut c_void;
+
+// Declared here because the libc crate's declaration takes no function that may unwind.
+unsafe extern "C" {
+    fn pthread_create(
+        thread: *mut libc::pthread_t,
+        attributes: *const libc::pthread_attr_t,
+        main: Main,
+        argument: *mut c_void,
+    ) -> libc::c_int;
+}
 
 /// A new non-blocking close-on-exec eventfd with the value 0.
 pub(crate) fn event_fd() -> Result<OwnedFd, Error> {
@@ -31,41 +46,91 @@ struct Start {
     code: Box<dyn FnOnce() + Send>,
 }
 
-/// Starts a detached thread. Does not use the standard library, whose threads register a destructor,
-/// for which glibc aborts if memory is out.
-pub(crate) fn start_thread(
-    name: &'static CStr,
-    stack: usize,
-    code: Box<dyn FnOnce() + Send>,
-) -> io::Result<()> {
-    let start = Box::into_raw(Box::new(Start { name, code }));
-    let mut attributes = MaybeUninit::uninit();
-    let mut thread = MaybeUninit::uninit();
-    // SAFETY: the attributes are initialized before they are used, and destroyed; `start` goes to
-    // the new thread.
-    let error = unsafe {
-        let attributes = attributes.as_mut_ptr();
-        match libc::pthread_attr_init(attributes) {
-            0 => {
-                libc::pthread_attr_setstacksize(attributes, stack);
-                libc::pthread_attr_setdetachstate(attributes, libc::PTHREAD_CREATE_DETACHED);
-                let start = start.cast();
-                let error = libc::pthread_create(thread.as_mut_ptr(), attributes, run, start);
-                libc::pthread_attr_destroy(attributes);
-                error
-            }
-            error => error,
+/// A thread, which is detached when this value is dropped. Internal to Quorate.
+///
+/// The standard library's threads register a destructor, for which glibc aborts if memory is out.
+#[derive(Debug)]
+pub struct Thread(libc::pthread_t);
+
+impl Thread {
+    /// Starts a thread with `stack` bytes of stack.
+    pub fn start(
+        name: &'static CStr,
+        stack: usize,
+        signals: Signals,
+        code: impl FnOnce() + Send + 'static,
+    ) -> io::Result<Self> {
+        let code = Box::new(code);
+        let start = Box::into_raw(Box::new(Start { name, code }));
+        // SAFETY: `run` takes over the box.
+        let thread = unsafe { Self::start_raw(stack, signals, run, start.cast()) };
+        if thread.is_err() {
+            // SAFETY: no thread was started that could own it.
+            drop(unsafe { Box::from_raw(start) });
         }
-    };
-    if error != 0 {
-        // SAFETY: no thread was started that could own it.
-        drop(unsafe { Box::from_raw(start) });
-        return Err(io::Error::from_raw_os_error(error));
+        thread
     }
-    Ok(())
+
+    /// Starts a thread that has no Rust frame below `main`, so that the host program may end it.
+    ///
+    /// # Safety
+    ///
+    /// `argument` must be what `main` expects.
+    pub unsafe fn start_raw(
+        stack: usize,
+        signals: Signals,
+        main: Main,
+        argument: *mut c_void,
+    ) -> io::Result<Self> {
+        let _inherited = (signals == Signals::Blocked).then(SignalsBlocked::new);
+        let mut attributes = MaybeUninit::uninit();
+        let mut thread = 0;
+        // SAFETY: the attributes are initialized before they are used, and destroyed.
+        let error = unsafe {
+            let attributes = attributes.as_mut_ptr();
+            match libc::pthread_attr_init(attributes) {
+                0 => {
+                    libc::pthread_attr_setstacksize(attributes, stack);
+                    let error = pthread_create(&mut thread, attributes, main, argument);
+                    libc::pthread_attr_destroy(attributes);
+                    error
+                }
+                error => error,
+            }
+        };
+        match error {
+            0 => Ok(Self(thread)),
+            error => Err(io::Error::from_raw_os_error(error)),
+        }
+    }
+
+    /// Whether this is the calling thread.
+    pub fn is_current(&self) -> bool {
+        self.0 as usize == this_thread()
+    }
+
+    /// Waits until the thread has ended, and detaches it if that takes longer than `limit`.
+    pub fn join(self, limit: Duration) {
+        let end = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default() + limit;
+        let end = libc::timespec {
+            tv_sec: end.as_secs() as libc::time_t,
+            tv_nsec: end.subsec_nanos().into(),
+        };
+        // SAFETY: the thread has been neither joined nor detached.
+        if unsafe { libc::pthread_timedjoin_np(self.0, ptr::null_mut(), &end) } == 0 {
+            std::mem::forget(self);
+        }
+    }
 }
 
-extern "C" fn run(start: *mut libc::c_void) -> *mut libc::c_void {
+impl Drop for Thread {
+    fn drop(&mut self) {
+        // SAFETY: the thread has been neither joined nor detached.
+        unsafe { libc::pthread_detach(self.0) };
+    }
+}
+
+extern "C-unwind" fn run(start: *mut c_void) -> *mut c_void {
     // SAFETY: this thread owns it.
     let Start { name, code } = *unsafe { Box::from_raw(start.cast::<Start>()) };
     // SAFETY: the name is a string. If it cannot be set, the thread has its parent's.
@@ -76,12 +141,12 @@ extern "C" fn run(start: *mut libc::c_void) -> *mut libc::c_void {
 }
 
 /// Blocks all signals for the calling thread while this lives. New threads inherit the mask.
-pub(crate) struct SignalsBlocked {
+struct SignalsBlocked {
     before: libc::sigset_t,
 }
 
 impl SignalsBlocked {
-    pub(crate) fn new() -> Self {
+    fn new() -> Self {
         let mut all = MaybeUninit::uninit();
         let mut before = MaybeUninit::uninit();
         // SAFETY: sigfillset initializes `all`, and pthread_sigmask, which can't fail with SIG_SETMASK,

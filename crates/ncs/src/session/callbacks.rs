@@ -3,7 +3,7 @@
 use super::core::Core;
 use super::{Sdk, Step, Wait, wait};
 use crate::{Code, View};
-use quorate_client::process;
+use quorate_client::process::{self, Thread};
 use quorate_client::wait::Wakeup;
 use quorate_proto::ncs_report::News;
 use std::os::fd::{AsFd, AsRawFd, RawFd};
@@ -61,7 +61,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
     /// # Errors
     ///
     /// [`Code::BadHandle`], also when the handle is deregistered meanwhile; [`Code::BadParameter`]: the
-    /// program asks for a handle whose callbacks the library runs.
+    /// program asks for a handle whose callbacks the library runs. The callback thread gets
+    /// [`Code::BadHandle`] once no handle is left, and must exit then.
     pub fn next_callback(
         &'static self,
         handle: u32,
@@ -76,6 +77,11 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             if !is_dispatched {
                 return Err(Code::BadParameter);
             }
+        } else if core.handles.is_empty() {
+            let thread = core.threads.callbacks.take();
+            core.retire(thread);
+            self.changed.notify();
+            return Err(Code::BadHandle);
         }
         let due = core.due.iter().position(|due| {
             let registered = core.handles.get(&due.handle);
@@ -102,25 +108,20 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         }))
     }
 
-    /// Starts the callback thread unless it runs. `start` says whether it could.
-    ///
-    /// # Errors
-    ///
-    /// [`Code::NoResources`]: no thread can be started.
-    pub fn start_callback_thread(&self, start: impl FnOnce() -> bool) -> Result<(), Code> {
+    /// The calling callback thread exits. If the program has ended it, `restart` starts another one.
+    pub fn callback_thread_ended(&self, restart: impl FnOnce() -> Option<Thread>) {
         let mut core = self.lock_core();
-        core.has_callback_thread = core.has_callback_thread || start();
-        core.has_callback_thread
-            .then_some(())
-            .ok_or(Code::NoResources)
-    }
-
-    /// The callback thread has ended, in a callback or while it waited: `restart` starts another one.
-    pub fn callback_thread_ended(&self, restart: impl FnOnce() -> bool) {
-        let mut core = self.lock_core();
+        if !core
+            .threads
+            .callbacks
+            .as_ref()
+            .is_some_and(Thread::is_current)
+        {
+            return;
+        }
         core.running = None;
         core.reporter.send(|| News::Idle);
-        core.has_callback_thread = restart();
+        core.threads.callbacks = restart();
         self.changed.notify();
     }
 

@@ -1,10 +1,23 @@
 //! Calls on a handle.
 
 use super::core::{Call, CallingThread, Core};
+use super::threads::{self, WAIT_FOR_THREADS};
 use super::{Sdk, Step, Wait, after, wait_until};
 use crate::types::Key;
 use crate::{Code, Input, LockCall, Request, View};
 use quorate_client::process;
+use std::time::Instant;
+
+/// The progress of [`Sdk::deregister`] between its steps.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Deregistration {
+    /// The handle still exists.
+    New,
+    /// The handle is removed, but its callback may be running.
+    AwaitsCallback,
+    /// The call waits for the end of the library's threads, until this deadline.
+    AwaitsThreads(Option<Instant>),
+}
 
 /// Why a lock or unlock call failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,9 +36,8 @@ impl From<Code> for Refused {
 
 impl<C: Copy + Send + 'static> Sdk<C> {
     /// Deregisters a handle and releases its locks. Waits until its callback has returned, unless called
-    /// in it; not for callbacks that the program runs itself. No other one will begin.
-    ///
-    /// `is_done` is false in the first step and kept for the next.
+    /// in it; not for callbacks that the program runs itself. No other one will begin. For the last
+    /// handle it also waits briefly for the end of the library's threads.
     ///
     /// # Errors
     ///
@@ -33,17 +45,33 @@ impl<C: Copy + Send + 'static> Sdk<C> {
     pub fn deregister(
         &'static self,
         handle: u32,
-        is_done: &mut bool,
+        progress: &mut Deregistration,
     ) -> Result<Step<(), Wait>, Code> {
         let mut core = self.lock_core();
-        if !*is_done {
+        if *progress == Deregistration::New {
             core.known(handle)?;
             core.reporter.called("NCS_Deregister", b"");
             core.reporter.returned(Code::Success);
             self.remove(&mut core, handle);
-            *is_done = true;
+            core.threads.deregistrations += 1;
+            *progress = Deregistration::AwaitsCallback;
         }
-        Ok(self.after_callback(&core, handle, ()))
+        if let waiting @ Step::Wait(_) = self.after_callback(&core, handle, ()) {
+            return Ok(waiting);
+        }
+        let deadline = match *progress {
+            Deregistration::AwaitsThreads(deadline) => deadline,
+            Deregistration::New | Deregistration::AwaitsCallback => after(Some(WAIT_FOR_THREADS)),
+        };
+        *progress = Deregistration::AwaitsThreads(deadline);
+        match wait_until(&self.changed, deadline) {
+            Some(wait) if core.has_ending_thread() => Ok(Step::Wait(wait)),
+            _ => {
+                core.threads.deregistrations -= 1;
+                threads::clean_up(core);
+                Ok(Step::Done(()))
+            }
+        }
     }
 
     /// Removes a handle, here and in the group.

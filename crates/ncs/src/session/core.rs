@@ -3,6 +3,7 @@
 use super::callbacks::Dispatch;
 use super::connections::Connections;
 use super::reporter::Reporter;
+use super::threads::Threads;
 use crate::types::Key;
 use crate::{Code, Machine, View};
 use quorate_client::Options;
@@ -13,8 +14,7 @@ use std::time::Instant;
 
 pub(super) struct Core<C> {
     pub(super) membership: Option<Membership>,
-    /// Whether the reader runs. It takes on registrations that no membership has.
-    pub(super) has_reader: bool,
+    pub(super) threads: Threads,
     pub(super) handles: BTreeMap<u32, Handle<C>>,
     last_handle: Option<u32>,
     last_membership: u64,
@@ -23,7 +23,6 @@ pub(super) struct Core<C> {
     last_request: u64,
     /// Callbacks that have not begun, in order.
     pub(super) due: VecDeque<Due>,
-    pub(super) has_callback_thread: bool,
     /// The callback thread and the handle whose callback it runs.
     pub(super) running: Option<(usize, u32)>,
     /// For handles that are registered from now on.
@@ -99,14 +98,13 @@ impl<C> Core<C> {
     pub(super) const fn new() -> Self {
         Self {
             membership: None,
-            has_reader: false,
+            threads: Threads::new(),
             handles: BTreeMap::new(),
             last_handle: None,
             last_membership: 0,
             calls: BTreeMap::new(),
             last_request: 0,
             due: VecDeque::new(),
-            has_callback_thread: false,
             running: None,
             default_dispatch: Dispatch::Library,
             ready: None,
@@ -155,6 +153,15 @@ impl<C> Core<C> {
             .as_ref()
             .filter(|membership| Some(membership.id) == id)
             .ok_or(Code::NotMember)
+    }
+
+    /// Frees the memory that collections keep when their last element is removed.
+    pub(super) fn free_empty_collections(&mut self) {
+        if self.handles.is_empty() && self.calls.is_empty() {
+            self.handles = BTreeMap::new();
+            self.calls = BTreeMap::new();
+            self.due = VecDeque::new();
+        }
     }
 
     /// Keeps the program's descriptor readable while it has callbacks to run.

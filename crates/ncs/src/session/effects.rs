@@ -124,14 +124,20 @@ impl Membership {
         while let Some(message) = self.outbox.front() {
             match self.send(message) {
                 Ok(()) => drop(self.outbox.pop_front()),
-                Err(Error::Ipc(IpcError::FlowControl | IpcError::TimedOut)) => {
+                Err(Error::Ipc(IpcError::FlowControl)) => {
                     if !std::mem::replace(&mut self.is_retried, true) {
                         self.connections.wakeup.wake();
                     }
                     return;
                 }
                 // The reader detects the end of the daemon.
-                Err(_) => self.outbox.clear(),
+                Err(Error::Ipc(IpcError::Disconnected)) => self.outbox.clear(),
+                // The group may or may not get the message, so neither repeating nor skipping it is
+                // safe. The reader ends the membership when it finds the connection closed.
+                Err(_) => {
+                    self.outbox.clear();
+                    self.connections.cpg.close();
+                }
             }
         }
         self.is_retried = false;
@@ -139,7 +145,8 @@ impl Membership {
 
     /// Does not block if a stopped daemon's socket is full, because the caller holds the lock of all threads.
     fn send(&self, message: &[u8]) -> Result<(), Error> {
-        if !self.connections.cpg.has_room()? {
+        // If `poll` fails, the socket most likely has room.
+        if !self.connections.cpg.has_room().unwrap_or(true) {
             return Err(IpcError::FlowControl.into());
         }
         self.connections.cpg.multicast(message)

@@ -6,7 +6,7 @@
 //!   starts with a registration and ends when the last handle is deregistered or the node has left the
 //!   cluster. It runs no code of the program.
 //! * the *callback thread* runs the program's epoch callbacks, one at a time and in order. Nothing
-//!   waits for a callback but [`Sdk::deregister`].
+//!   waits for a callback but [`Sdk::deregister`]. The thread ends with the last handle.
 //!
 //! # Calls are steps
 //!
@@ -35,20 +35,18 @@ mod reader;
 mod registration;
 mod reporter;
 mod survey;
+mod threads;
 
 pub use callbacks::{Callback, Dispatch};
-pub use calls::Refused;
-use quorate_ffi::Step;
+pub use calls::{Deregistration, Refused};
+use quorate_ffi::{Mutex, MutexGuard, Step};
 
 use self::core::Core;
 use quorate_client::wait::Notifier;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 /// The SDK of one process. `C` is a pointer to a program's callback.
 pub struct Sdk<C: 'static> {
-    /// The standard library's lock keeps its state in itself, so that a forked child can have one of
-    /// its own.
     core: Mutex<Core<C>>,
     /// Counts changes of registrations, callbacks and handles.
     changed: Notifier,
@@ -84,7 +82,7 @@ impl<C> Sdk<C> {
 
     fn lock_core(&self) -> MutexGuard<'_, Core<C>> {
         // A panic under the lock has ended in an error of that call.
-        self.core.lock().unwrap_or_else(PoisonError::into_inner)
+        self.core.lock()
     }
 
     fn completions(&self, request: u64) -> &Notifier {

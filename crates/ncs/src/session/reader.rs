@@ -60,7 +60,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             let is_requested = |registration| registration == Registration::Requested;
             let mut handles = core.handles.values();
             if !handles.any(|handle| is_requested(handle.registration)) {
-                core.has_reader = false;
+                let reader = core.threads.reader.take();
+                core.retire(reader);
                 return;
             }
         }

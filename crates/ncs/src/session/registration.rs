@@ -2,9 +2,9 @@
 
 use super::core::{CallingThread, Core, Handle, Registration};
 use super::reporter::Reporter;
-use super::{Sdk, Step, Wait, after, wait_until};
+use super::{Sdk, Step, Wait, after, threads, wait_until};
 use crate::{Code, Input};
-use quorate_client::process::{self, Signals};
+use quorate_client::process::{self, Signals, Thread};
 use quorate_client::{Options, OptionsError};
 
 /// The reader's stack.
@@ -12,26 +12,32 @@ const STACK: usize = 2 << 20;
 
 impl<C: Copy + Send + 'static> Sdk<C> {
     /// Registers a callback. `handle` is `None` in the first step and kept for the next. `publish` gives
-    /// the handle to the program, before its first callback.
+    /// the handle to the program, before its first callback. `start_callback_thread` is called
+    /// if that thread does not run.
     ///
     /// # Errors
     ///
     /// [`Code::NotMember`]: this node is not in the cluster; [`Code::NoResources`]: no descriptor or
-    /// thread is left; [`Code::BadParameter`]: the environment is invalid; [`Code::Failure`]: the group
+    /// thread is left, or the group is full; [`Code::BadParameter`]: the environment is invalid; [`Code::Failure`]: the group
     /// has not admitted this process in time, or the same thread has made another call since. Nothing
     /// of the registration is left then.
     pub fn register(
         &'static self,
         callback: C,
         handle: &mut Option<u32>,
+        start_callback_thread: impl FnOnce() -> Option<Thread>,
         publish: impl FnOnce(u32),
     ) -> Result<Step<(), Wait>, Code> {
         let mut core = self.lock_core();
-        let result = self.registration_step(&mut core, callback, handle, publish);
+        let result =
+            self.registration_step(&mut core, callback, handle, start_callback_thread, publish);
         match result {
             Ok(Step::Wait(_)) => {}
             Ok(Step::Done(())) => core.reporter.returned(Code::Success),
-            Err(code) => core.reporter.returned(code),
+            Err(code) => {
+                core.reporter.returned(code);
+                threads::clean_up(core);
+            }
         }
         result
     }
@@ -41,6 +47,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         core: &mut Core<C>,
         callback: C,
         handle: &mut Option<u32>,
+        start_callback_thread: impl FnOnce() -> Option<Thread>,
         publish: impl FnOnce(u32),
     ) -> Result<Step<(), Wait>, Code> {
         let handle = match *handle {
@@ -59,6 +66,12 @@ impl<C: Copy + Send + 'static> Sdk<C> {
                 }
             }
             Registration::Accepted => {
+                core.threads.callbacks =
+                    core.threads.callbacks.take().or_else(start_callback_thread);
+                if core.threads.callbacks.is_none() {
+                    self.remove(core, handle);
+                    return Err(Code::NoResources);
+                }
                 publish(handle);
                 registered.registration = Registration::Registered;
                 core.update_ready();
@@ -108,15 +121,15 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         );
         if shares_membership {
             self.request_membership(core, handle);
-        } else if core.has_reader {
+        } else if core.threads.reader.is_some() {
             core.next_options = Some(options);
         } else {
             let run = move || self.run_reader(options);
-            if process::start_thread(c"ncs-reader", STACK, Signals::Blocked, run).is_err() {
-                core.handles.remove(&handle);
+            let Ok(reader) = Thread::start(c"ncs-reader", STACK, Signals::Blocked, run) else {
+                self.remove(core, handle);
                 return Err(Code::NoResources);
-            }
-            core.has_reader = true;
+            };
+            core.threads.reader = Some(reader);
         }
         Ok(handle)
     }
