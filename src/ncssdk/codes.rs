@@ -11,7 +11,8 @@ pub const NCS_FAILURE: NCS_RETURN = 1;
 pub const NCS_BAD_PARAMETER: NCS_RETURN = 2;
 /// [DOC] Not supported. [OURS] The value.
 pub const NCS_NOT_SUPPORTED: NCS_RETURN = 3;
-/// [DOC] Out of resources. [OURS] The value; descriptors, threads, or the 65,536 entries of the lock table.
+/// [DOC] Out of resources. [OURS] The value; descriptors, threads, /dev/shm, or the cluster's 128 processes
+/// or 65,536 entries of the lock table.
 pub const NCS_NO_RESOURCES: NCS_RETURN = 4;
 /// [DOC] The lock is held. [OURS] The value.
 pub const NCS_TRYLOCK_HELD: NCS_RETURN = 5;

@@ -4,7 +4,7 @@ use super::core::{Call, CallingThread, Core};
 use super::threads::{self, WAIT_FOR_THREADS};
 use super::{Sdk, Step, Wait, after, wait_until};
 use crate::types::Key;
-use crate::{Code, Input, LockCall, Request, View};
+use crate::{Code, Input, LockCall, Request, View, node_bit};
 use quorate_client::process;
 use std::time::Instant;
 
@@ -96,6 +96,15 @@ impl<C: Copy + Send + 'static> Sdk<C> {
     /// [`Code::BadHandle`].
     pub fn check(&self, handle: u32) -> Result<(), Code> {
         self.lock_core().known(handle).map(drop)
+    }
+
+    /// The bit of the node on which the handle was registered, in the cluster or not.
+    ///
+    /// # Errors
+    ///
+    /// [`Code::BadHandle`].
+    pub fn local_node(&self, handle: u32) -> Result<u32, Code> {
+        Ok(node_bit(self.lock_core().known(handle)?.node))
     }
 
     /// The current view. It can be ahead of the callbacks.

@@ -38,6 +38,8 @@ pub(super) struct Core<C> {
 /// One membership in the group.
 pub(super) struct Membership {
     pub(super) id: u64,
+    /// The id of the local node.
+    pub(super) node: u32,
     pub(super) machine: Machine,
     pub(super) connections: Arc<Connections>,
     /// Messages for which corosync had no room.
@@ -51,6 +53,8 @@ pub(super) struct Membership {
 pub(super) struct Handle<C> {
     /// The membership that it was registered with; `None` until there is one.
     pub(super) membership: Option<u64>,
+    /// The id of that membership's node, or 0. The handle keeps it after the membership.
+    pub(super) node: u32,
     pub(super) callback: C,
     pub(super) registration: Registration,
     pub(super) dispatch: Dispatch,

@@ -175,6 +175,7 @@ mod tests {
             };
             let found = Handle {
                 membership,
+                node: 1,
                 callback: (),
                 registration,
                 dispatch: Dispatch::Library,

@@ -84,6 +84,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         let id = core.new_membership();
         core.membership = Some(Membership {
             id,
+            node: start.config.process.node,
             machine: Machine::new(start.config),
             connections: Arc::clone(connections),
             outbox: VecDeque::new(),

@@ -108,6 +108,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             handle,
             Handle {
                 membership: None,
+                node: 0,
                 callback,
                 registration: Registration::Requested,
                 dispatch: core.default_dispatch,
@@ -136,9 +137,11 @@ impl<C: Copy + Send + 'static> Sdk<C> {
 
     /// Registers a handle with the current membership.
     pub(super) fn request_membership(&self, core: &mut Core<C>, handle: u32) {
-        let id = core.membership.as_ref().map(|membership| membership.id);
-        if let Some(registered) = core.handles.get_mut(&handle) {
-            registered.membership = id;
+        if let (Some(registered), Some(membership)) =
+            (core.handles.get_mut(&handle), &core.membership)
+        {
+            registered.membership = Some(membership.id);
+            registered.node = membership.node;
         }
         self.feed(core, Input::Register { handle });
         if let Some(membership) = &core.membership {
