@@ -5,6 +5,7 @@ use crate::corotypes::{CsError, cs_dispatch_flags};
 use crate::guard::guarded;
 use crate::session::{Service, Session};
 use quorate_client::raw::{Call, EventPause, Resumable, Signal, Taken};
+use quorate_client::wait;
 use quorate_ffi::cancellation_point;
 use std::mem::ManuallyDrop;
 use std::ptr;
@@ -17,6 +18,10 @@ const ALL: usize = 1 << 14;
 
 /// The longest single wait for events. In a forked child, finalize in another thread cannot end the wait.
 const LOOK_AGAIN: Duration = Duration::from_secs(1);
+
+/// How long a blocking dispatch stays after another thread has finalized its handle. The original's
+/// never returns, so programs do not expect it to overtake that thread's own clean-up.
+const AFTER_FINALIZE: Duration = Duration::from_millis(100);
 
 /// Runs callbacks for queued events, or for all until the handle is finalized.
 #[inline(always)]
@@ -61,16 +66,26 @@ fn deliver<S: Service>(
             Ok(())
         };
     }
-    let (mut delivered, mut signal) = (0, None);
+    if !Session::<S>::exists(handle) {
+        return Err(CsError::CS_ERR_BAD_HANDLE);
+    }
+    let mut delivered = 0;
+    let mut signal = None;
     loop {
         let waited = signal.take();
-        let next = next::<S>(handle, buffer, waited, !limit.is_zero())?;
+        let Next { event, pause } = match next::<S>(handle, buffer, waited, !limit.is_zero()) {
+            Err(CsError::CS_ERR_BAD_HANDLE) if !limit.is_zero() => {
+                wait::sleep(AFTER_FINALIZE);
+                return Err(CsError::CS_ERR_BAD_HANDLE);
+            }
+            next => next?,
+        };
         // As for an event without a callback: a program that has polled the descriptor must not block.
-        if one && matches!(next.event, Taken::Skipped) {
+        if one && matches!(event, Taken::Skipped) {
             return Ok(());
         }
-        let is_skipped = waited.is_some() && !matches!(next.event, Taken::Event(_));
-        if let Taken::Event((event, callbacks)) = next.event {
+        let is_skipped = waited.is_some() && !matches!(event, Taken::Event(_));
+        if let Some((event, callbacks)) = event.into_event() {
             S::call_back(handle, &callbacks, event);
             // The callback may have finalized the handle.
             if !Session::<S>::exists(handle) {
@@ -81,10 +96,12 @@ fn deliver<S: Service>(
                 return Ok(());
             }
         }
-        signal = match next.pause {
-            Some(pause) => Some(pause.wait(limit)).filter(|signal| !signal.is_nothing()),
-            None => continue,
-        };
+        let Some(pause) = pause else { continue };
+        if !limit.is_zero() {
+            // The thread may be cancelled while it waits.
+            S::release(handle, buffer);
+        }
+        signal = Some(pause.wait(limit)).filter(|signal| !signal.is_nothing());
         // A daemon could send nothing but events that are skipped.
         match (signal.is_none() || is_skipped, mode) {
             (false, _) | (true, CS_DISPATCH_ONE | CS_DISPATCH_BLOCKING) => {}

@@ -22,7 +22,7 @@ pub(crate) trait Service: Sized + 'static {
     type Callbacks: Copy;
     /// An event for a callback.
     type Event<'a>;
-    /// A buffer for one event. It is on the stack, and its destructor does not run.
+    /// A buffer for one event. It stays in one place on the stack, and its destructor does not run.
     type Buffer: Default;
     /// What a session has besides its connection.
     type State: Default;

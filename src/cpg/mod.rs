@@ -2,6 +2,7 @@
 
 mod calls;
 mod iterations;
+mod loans;
 mod multicast;
 mod replacement;
 mod service;

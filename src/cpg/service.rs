@@ -1,7 +1,9 @@
 //! What libcpg adds to the layer of all client libraries: its callbacks, events and large messages.
 
+use super::loans::{Borrowed, place_of};
 use super::replacement::Replacement;
 use super::types::{CPG_MAX_NAME_LENGTH, cpg_address, cpg_model_v1_data, cpg_name, cpg_ring_id};
+use crate::handles::try_box;
 use crate::session::{self, Service, Sessions};
 use libc::c_char;
 use quorate_client::raw::{
@@ -9,8 +11,7 @@ use quorate_client::raw::{
     Resumable, Taken,
 };
 use quorate_client::{Cpg, Error, Options, process};
-use quorate_ffi::Kept;
-use std::mem;
+use quorate_ffi::catch_panic;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -34,7 +35,7 @@ pub(super) struct State {
     fragments: Mutex<CpgFragments>,
     /// The buffer for large events between two dispatches: the page faults of a new one take several times as long as
     /// the copy. Never waited for, because a forked child may inherit the locked mutex.
-    spare: Mutex<CpgBuffer>,
+    spare: Mutex<Option<Box<CpgBuffer>>>,
     /// The group that was joined last.
     group: Mutex<Option<cpg_name>>,
     pub(super) sender: Sender,
@@ -88,7 +89,7 @@ const GENERATION: u32 = 48;
 #[derive(Default)]
 pub(super) struct Buffer {
     small: CpgSmallBuffer,
-    large: Kept<CpgBuffer>,
+    large: Borrowed,
 }
 
 impl State {
@@ -111,18 +112,20 @@ impl State {
         }
     }
 
-    /// Returns a dispatch's buffer for large events; `None` if memory is out.
-    fn large_buffer<'a>(&self, large: &'a mut Kept<CpgBuffer>) -> Option<&'a mut CpgBuffer> {
-        if large.get().is_none() {
-            self.swap_spare(large.insert(CpgBuffer::new())?);
-        }
-        large.get()
+    /// Returns the spare buffer or a new one; `None` if memory is out.
+    fn take_spare(&self) -> Option<Box<CpgBuffer>> {
+        let spare = self
+            .spare
+            .try_lock()
+            .ok()
+            .and_then(|mut spare| spare.take());
+        spare.or_else(|| try_box(CpgBuffer::new()).ok())
     }
 
-    fn swap_spare(&self, buffer: &mut CpgBuffer) {
+    fn keep_as_spare(&self, mut buffer: Box<CpgBuffer>) {
         if let Ok(mut spare) = self.spare.try_lock() {
             buffer.shrink();
-            mem::swap(&mut *spare, buffer);
+            *spare = Some(buffer);
         }
     }
 }
@@ -151,19 +154,27 @@ impl Service for LibCpg {
     fn next_event<'a>(
         link: Resumable<'_>,
         state: &State,
-        Buffer { small, large }: &'a mut Buffer,
+        buffer: &'a mut Buffer,
     ) -> Result<Taken<CpgEvent<'a>>, Error> {
         // A forked child gets the events that its parent does not take, so it can't rely on complete messages anyway.
         let mut locked = state.lock(&state.fragments);
         let mut none = CpgFragments::new();
         let fragments = locked.as_deref_mut().unwrap_or(&mut none);
-        Cpg::from(link).try_next_small_event(small, || state.large_buffer(large), fragments)
+        let place = place_of(buffer);
+        let Buffer { small, large } = buffer;
+        // SAFETY: a dispatch does not move its buffer, and releases it before it returns.
+        let large = || unsafe { large.get_or_borrow(place, || state.take_spare()) };
+        Cpg::from(link).try_next_small_event(small, large, fragments)
     }
 
+    #[inline(always)]
     fn release(handle: u64, buffer: &mut Buffer) {
-        buffer.large.release_with(|large| {
-            if let Ok(session) = Session::of(handle) {
-                session.state.swap_spare(large);
+        if buffer.large.is_empty() {
+            return;
+        }
+        let _ = catch_panic(|| {
+            if let (Some(large), Ok(session)) = (buffer.large.give_back(), Session::of(handle)) {
+                session.state.keep_as_spare(large);
             }
         });
     }

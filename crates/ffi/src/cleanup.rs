@@ -21,6 +21,8 @@ unsafe extern "C-unwind" {
 /// A value that a function keeps from one step to the next. If the thread exits or is cancelled meanwhile, it is
 /// dropped; a jump leaks it, and so does an exception until the thread exits.
 ///
+/// It must not be kept during a callback: glibc would drop the value before the callback's destructors run.
+///
 /// It has no destructor itself. Apart from those that release it, its functions must be called within [`catch_panic`].
 #[derive(Debug)]
 pub struct Kept<T>(*mut Registered<T>);
@@ -72,7 +74,7 @@ impl<T> Kept<T> {
     pub fn clear(&mut self) {
         let registered = mem::replace(&mut self.0, ptr::null_mut());
         if !registered.is_null() {
-            // SAFETY: the handler that was registered last, since waits and callbacks have removed theirs.
+            // SAFETY: the handler that was registered last, since waits have removed theirs.
             unsafe {
                 _pthread_cleanup_pop(&raw mut (*registered).record, 0);
                 drop(Box::from_raw(registered));
@@ -83,17 +85,8 @@ impl<T> Kept<T> {
     /// [`Self::clear`] outside of [`catch_panic`], at the end of the function.
     #[inline(always)]
     pub fn release(&mut self) {
-        self.release_with(|_| {});
-    }
-
-    /// [`Self::release`] that first passes the value to `last_use`, within [`catch_panic`].
-    #[inline(always)]
-    pub fn release_with(&mut self, last_use: impl FnOnce(&mut T)) {
         if !self.0.is_null() {
-            let _ = catch_panic(|| {
-                self.get().map(last_use);
-                self.clear();
-            });
+            let _ = catch_panic(|| self.clear());
         }
     }
 }

@@ -27,7 +27,7 @@
 //! * the libraries are built with optimization: without it, generic functions of the standard library
 //!   expect destructors where there are none, and a thread that exits in them aborts the process;
 //! * nothing that must be given back is held during a wait or a callback: no lock, no reference.
-//!   [`Kept`] is the only exception.
+//!   The exceptions are [`Kept`] during a wait, and libcpg's buffer for a large message during a callback.
 //!
 //! ```
 //! use quorate_ffi::catch_panic;

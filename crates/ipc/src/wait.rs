@@ -4,6 +4,8 @@
 #[expect(deprecated, reason = "its public path")]
 pub use crate::deprecated::has_room;
 pub use crate::sys::Notifier;
+#[doc(hidden)]
+pub use crate::sys::sleep;
 
 use crate::error::Error;
 use crate::sys;

@@ -168,6 +168,19 @@ impl EventPause {
     }
 }
 
+/// Sleeps in `poll`, which every sandbox of a client allows, and continues after signals. A thread can
+/// leave this like [`Pause::wait`]. Internal to Quorate.
+pub fn sleep(time: Duration) {
+    let end = now().saturating_add(time);
+    let mut left = time;
+    while !left.is_zero() {
+        if wait_descriptors([], Some(left)).is_err() {
+            return;
+        }
+        left = end.saturating_sub(now());
+    }
+}
+
 /// The monotonic time. A thread that exits in a signal handler during `Instant::now` would abort the process.
 fn now() -> Duration {
     let mut time = libc::timespec {
