@@ -19,7 +19,8 @@ use std::time::Duration;
 use zerocopy::IntoBytes;
 
 const NEVER_JOINED: u32 = 0;
-const RETIRED: u32 = u32::MAX;
+/// Neither a process id, nor the negative number that `getpid` returns if a sandbox refuses it.
+const RETIRED: u32 = 1 << 31;
 
 /// The interval between attempts while the daemon is busy.
 const RETRY: Duration = Duration::from_millis(10);
