@@ -9,6 +9,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
         suite,
         [
             c_test_needs_only_the_directory,
+            exported_libcfg_uses_at_most_16_kib_of_stack,
             file_of_user_prevents_all_writing,
             moved_export_is_updated_unless_a_file_was_edited,
             failed_write_leaves_no_file,
@@ -31,6 +32,17 @@ fn c_test_needs_only_the_directory() {
         cc source/tests/packaging/control_program.c $Cflags $Libs
         env -i LD_PRELOAD=$preload ./a.out"#;
     assert_eq!(shell.expect(script, 0, &[]), "3 1 3 3 3 1\n");
+}
+
+/// The exported libraries are compiled with other settings than those of `make`.
+fn exported_libcfg_uses_at_most_16_kib_of_stack() {
+    let shell = Shell::new("export");
+    symlink(source_root(), shell.path("source")).expect("the directory is writable");
+    // The preload library would add its own frames.
+    let script = "quorate export out
+        cc source/tests/basic/export/cfg_stack.c -Isource/tests/support/include -Iout/include -Lout/lib -lcfg -pthread
+        quorate run -q -- env -u LD_PRELOAD LD_LIBRARY_PATH=out/lib ./a.out";
+    shell.expect(script, 0, &["16 KiB or less"]);
 }
 
 fn file_of_user_prevents_all_writing() {

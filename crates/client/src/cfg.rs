@@ -234,7 +234,9 @@ impl<L: Link> Cfg<L> {
         self.session.require(Feature::NodeStatusAndTracking)?;
         let request = NodeStatusGet::new(nodeid, 1);
         let id = reply_id::NODE_STATUS_GET;
-        let reply: NodeStatusReply = self.session.call(request.as_bytes(), id)?;
+        // In place, because copies of the reply would exceed the stack that libcfg promises.
+        let mut room = RecvArray::<{ size_of::<NodeStatusReply>() }>::new();
+        let reply: &NodeStatusReply = self.session.call_in(request.as_bytes(), id, &mut room)?;
         Ok(read(&reply.status))
     }
 
