@@ -323,7 +323,8 @@ typedef struct NCS_RESOURCE {
 #define NCS_NOT_SUPPORTED 3
 
 /**
- * [DOC] Out of resources. [OURS] The value; descriptors, threads, or the 65,536 entries of the lock table.
+ * [DOC] Out of resources. [OURS] The value; descriptors, threads, /dev/shm, or the cluster's 128 processes
+ * or 65,536 entries of the lock table.
  */
 #define NCS_NO_RESOURCES 4
 
@@ -362,7 +363,8 @@ extern "C" {
  *
  * [OURS] Waits until the group of programs that use the SDK has admitted this one, for
  * QUORATE_TIMEOUT_MS at most. `*Handle` is written before the first callback, which shows the current
- * state of the cluster. A program may register several times.
+ * state of the cluster. A program may register several times. A forked child inherits neither handles
+ * nor locks, so register after daemon().
  *
  * @param AppName the program's name, for information only; neither NULL nor empty
  * @param EpochChange the callback
@@ -371,7 +373,9 @@ extern "C" {
  * @return NCS_SUCCESS; NCS_NOT_MEMBER [OURS]: this node is not in the cluster now, because corosync
  * does not run or has no quorum; NCS_NOT_SUPPORTED: a node id is above MAX_NODES; NCS_BAD_PARAMETER: a
  * pointer is NULL, the name is empty, or QUORATE_TIMEOUT_MS is not a number; NCS_NO_RESOURCES: no
- * descriptor or thread is left; NCS_ALLOC_ERROR: corosync or this process is out of memory;
+ * descriptor, thread or space in /dev/shm is left, or 128 processes of the cluster are registered;
+ * NCS_ALLOC_ERROR: corosync or the kernel has no memory for a connection (if malloc() fails, the
+ * library usually aborts);
  * NCS_FAILURE: corosync does not admit this user or does not run votequorum, or QUORATE_TIMEOUT_MS has
  * passed. Nothing is registered then
  *
@@ -390,6 +394,8 @@ NCS_RETURN NCS_Register(const char *AppName,
  * [OURS] Releases all locks of the handle; calls that wait with it return NCS_BAD_HANDLE. Waits until
  * the library's thread has returned from a callback of the handle, unless called in a callback. It does
  * not wait for a callback that ncs_dispatch() runs in another thread, but no other one will begin.
+ * The library's threads end with the last handle. The function waits for that, but only half a second
+ * if corosync does not answer.
  *
  * @return NCS_SUCCESS, also after this node has left the cluster; NCS_BAD_HANDLE [OURS]
  */
@@ -411,6 +417,23 @@ NCS_RETURN NCS_Deregister(NCS_HANDLE Handle);
  * `GroupEpoch` and `Members` must be NULL or writable.
  */
 NCS_RETURN NCS_Query_Epoch(NCS_HANDLE Handle, UINT32 *GroupEpoch, UINT32 *Members);
+
+/**
+ * [OURS] Returns this node's bit. The node is the master if the bit equals a callback's MasterMask.
+ *
+ * The function works from the handle's first callback on, also after this node has left the cluster. It
+ * does not wait for corosync.
+ *
+ * @param Mask receives the bit, on success only: 1 << (N - 1) on node N
+ *
+ * @return NCS_SUCCESS; NCS_BAD_PARAMETER: `Mask` is NULL; NCS_BAD_HANDLE
+ *
+ * # Safety
+ *
+ * `Mask` must be NULL or writable.
+ */
+NCS_RETURN ncs_local_node(NCS_HANDLE Handle,
+                          UINT32 *Mask);
 
 /**
  * [DOC] Waits for a cluster-wide lock and takes it. Obsolete since October 2005, says the guide.
