@@ -105,6 +105,8 @@ class Process:
             call.result = words[0]
             if call.function == "NCS_Deregister" or registration.calls[0].result != "success":
                 self.end(time)
+        elif kind == "exiting":
+            self.end(time)
         elif kind == "spun":
             registration.calls[-1].has_spun = True
         elif kind == "queried":

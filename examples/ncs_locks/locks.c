@@ -4,6 +4,8 @@
  *   locks server   stays registered, waits for the lock "volume", and holds it for a long time
  *   locks monitor  stays registered, and tries the lock "volume" without waiting
  *   locks job      registers every few seconds, works briefly under a lock, and deregisters
+ *   locks crowd    is a job that registers at the same moment as all others of its kind
+ *   locks daemon   forks a worker under the lock "volume", goes into the background, and starts over
  *
  * Each role registers again after an eviction, which is the callback with Members == 0.
  */
@@ -18,8 +20,10 @@
 #include <sys/eventfd.h>
 #include <sys/random.h>
 #include <time.h>
+#include <unistd.h>
 
 enum { RETRY_MS = 1000, WORK_MS = 300, ROUND_MS = 2000, ROUNDS_PER_TERM = 10, JOB_PAUSE_MS = 6000 };
+enum { CROWD_PERIOD_MS = 8000, WORKER_MS = 3000 };
 
 /* A call that uses this much CPU time has not slept while it waited. */
 static const clock_t SPIN_TIME = CLOCKS_PER_SEC;
@@ -109,11 +113,8 @@ static void query(void)
 
 static void leave(void)
 {
-    eventfd_t count;
-
     begin("NCS_Deregister", "");
     end(NCS_Deregister(handle));
-    eventfd_read(eviction, &count);
 }
 
 static void server(void)
@@ -128,6 +129,7 @@ static void server(void)
     }
     /* A call can fail before the callback of the eviction has run. */
     stay(-1);
+    leave();
 }
 
 static void monitor(void)
@@ -137,6 +139,7 @@ static void monitor(void)
             unlock("volume");
     }
     query();
+    leave();
 }
 
 static void job(void)
@@ -148,23 +151,64 @@ static void job(void)
         query();
         unlock("report");
     }
+    leave();
 }
+
+/* The registered process exits with its lock, and two of its children outlive it. */
+static void daemonize(void)
+{
+    if (lock("volume"))
+        stay(about(ROUND_MS));
+    if (fork() == 0) {
+        poll(NULL, 0, WORKER_MS);
+        _exit(0);
+    }
+    /* Keeps callbacks from printing until this process has ended. The child's stdout is unlocked. */
+    flockfile(stdout);
+    puts("exiting");
+    if (daemon(1, 1) < 0) {
+        perror("daemon");
+        exit(1);
+    }
+    stay(about(ROUND_MS));
+}
+
+static void wait_for_crowd(void)
+{
+    struct timespec now;
+
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    stay(CROWD_PERIOD_MS - (now.tv_sec * 1000 + now.tv_nsec / 1000000) % CROWD_PERIOD_MS);
+}
+
+static void wait_for_job(void)
+{
+    stay(about(JOB_PAUSE_MS));
+}
+
+static const struct role {
+    const char *name;
+    /* Precedes each attempt to register. Without it, only a refused attempt causes a pause. */
+    void (*wait)(void);
+    /* Uses one registration, and ends it. */
+    void (*work)(void);
+} roles[] = {
+    { "server", NULL, server },       { "monitor", NULL, monitor },  { "job", wait_for_job, job },
+    { "crowd", wait_for_crowd, job }, { "daemon", NULL, daemonize }, { NULL, NULL, NULL },
+};
 
 int main(int argc, char **argv)
 {
     const char *name = argc == 2 ? argv[1] : "";
-    void (*role)(void);
+    const struct role *role = roles;
+    eventfd_t evictions;
     unsigned seed;
     Dl_info library;
 
-    if (strcmp(name, "server") == 0) {
-        role = server;
-    } else if (strcmp(name, "monitor") == 0) {
-        role = monitor;
-    } else if (strcmp(name, "job") == 0) {
-        role = job;
-    } else {
-        fputs("usage: locks server|monitor|job\n", stderr);
+    while (role->name && strcmp(role->name, name) != 0)
+        role++;
+    if (!role->name) {
+        fputs("usage: locks server|monitor|job|crowd|daemon\n", stderr);
         return 2;
     }
     eviction = eventfd(0, EFD_NONBLOCK);
@@ -178,11 +222,12 @@ int main(int argc, char **argv)
         printf("library %s\n", library.dli_fname);
 
     for (;;) {
-        if (role == job)
-            stay(about(JOB_PAUSE_MS));
-        while (!join())
-            stay(about(role == job ? JOB_PAUSE_MS : RETRY_MS));
-        role();
-        leave();
+        if (role->wait)
+            role->wait();
+        if (join())
+            role->work();
+        else if (!role->wait)
+            stay(about(RETRY_MS));
+        eventfd_read(eviction, &evictions);
     }
 }
