@@ -6,6 +6,8 @@
  * messages N   N times, sends two messages and waits for the delivery of each
  * hold N       takes N locks and keeps them
  * contend N    locks and unlocks N times, and prints the moments of each turn
+ * crowd N      forks N processes that register at once, and prints the time until all are admitted
+ * watch N      locks and unlocks every N ms until the next command, and prints the longest time
  * members N    waits until both callbacks have reported N nodes, and prints the delay between them
  */
 #include <inttypes.h>
@@ -14,6 +16,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 #include <corosync/cpg.h>
@@ -177,6 +180,45 @@ static void contend(long count)
 	}
 }
 
+static void register_crowd(long count)
+{
+	int64_t start = now();
+	int admitted[2], end[2];
+	char byte = 0;
+
+	EXPECT(pipe(admitted) | pipe(end), 0);
+	for (long i = 0; i < count; i++) {
+		if (fork() == 0) {
+			close(end[1]);
+			EXPECT(NCS_Register("crowd", on_epoch, &registration), NCS_SUCCESS);
+			_exit(write(admitted[1], &byte, 1) != 1 || read(end[0], &byte, 1) != 0);
+		}
+	}
+	for (long i = 0; i < count; i++) {
+		EXPECT(read(admitted[0], &byte, 1), 1);
+	}
+	sample("crowd", now() - start);
+	close(admitted[0]), close(admitted[1]), close(end[0]), close(end[1]);
+	while (wait(NULL) > 0) {
+	}
+}
+
+static void watch_lock(long pause_ms)
+{
+	int64_t longest = 0;
+
+	do {
+		int64_t start = now();
+
+		EXPECT(NCS_Lock(registration, key, sizeof(key)), NCS_SUCCESS);
+		EXPECT(NCS_UnLock(registration, key, sizeof(key)), NCS_SUCCESS);
+		int64_t took = now() - start;
+
+		longest = took > longest ? took : longest;
+	} while (poll(&(struct pollfd){STDIN_FILENO, POLLIN, 0}, 1, (int)pause_ms) == 0);
+	sample("longest", longest);
+}
+
 static void await_members(long nodes)
 {
 	pthread_mutex_lock(&reports);
@@ -204,7 +246,8 @@ int main(void)
 		const char *name;
 		void (*run)(long);
 	} commands[] = {{"lock", measure_lock}, {"messages", measure_messages}, {"hold", hold},
-			{"contend", contend},   {"members", await_members}};
+			{"contend", contend},   {"members", await_members},     {"crowd", register_crowd},
+			{"watch", watch_lock}};
 	char name[16];
 	long number;
 

@@ -10,6 +10,7 @@ use crate::figures::{Ratio, digits, median, percentile};
 const ROUNDS: usize = 60;
 const CALLS_PER_ROUND: usize = 100;
 const RESTARTS: usize = 10;
+const CROWDS: usize = 5;
 
 /// The most that lock and unlock may take, as a multiple of two messages.
 const TARGET: f64 = 1.15;
@@ -25,6 +26,7 @@ pub(crate) fn run() {
     let contended = Rounds::measure(&mut drivers, handover, |all| two_messages(all) / 2.0);
     drivers[0].ask("hold 10000");
     let crowded = Rounds::measure(&mut drivers, lock_and_unlock, two_messages);
+    let crowds = crowd_rows(&mut drivers);
     drop(drivers);
     let [leaves, joins] = callback_delays(&cluster);
 
@@ -34,8 +36,10 @@ pub(crate) fn run() {
         &crowded.row("lock + unlock with 10,000 locks held, compared with two messages"),
         &contended.row("handover to a waiting node, compared with one message"),
         "\n| from the quorum result to the epoch callback | median | middle half |\n|---|---|---|\n",
-        &delay_row("a node leaves", &leaves),
-        &delay_row("a node joins", &joins),
+        &delay_row("a node leaves", &leaves, microseconds),
+        &delay_row("a node joins", &joins, microseconds),
+        "\n| 30 processes register at once, with 10,000 locks held | median | middle half |\n|---|---|---|\n",
+&crowds,
     ]
     .concat();
     let worst = alone.ratio().middle.max(crowded.ratio().middle);
@@ -141,6 +145,26 @@ fn handover(drivers: &mut [Driver]) -> f64 {
     median(&times)
 }
 
+/// Crowds register on node 3, while the program on node 2 keeps using a lock.
+fn crowd_rows(drivers: &mut [Driver]) -> String {
+    let mut admissions = Vec::new();
+    let mut locks = Vec::new();
+    for _ in 0..CROWDS {
+        drivers[1].send("watch 10");
+        admissions.extend(of_kind(&drivers[2].ask("crowd 30"), "crowd"));
+        // Any command ends the watch.
+        drivers[1].send("lock 0");
+        locks.extend(of_kind(&drivers[1].samples(), "longest"));
+        drivers[1].samples();
+    }
+    delay_row("until all are registered", &admissions, milliseconds)
+        + &delay_row(
+            "the longest lock + unlock on another node",
+            &locks,
+            milliseconds,
+        )
+}
+
 /// Stops and starts node 3. Returns the delays on the other two nodes, for its leaves and for its joins.
 fn callback_delays(cluster: &Cluster) -> [Vec<f64>; 2] {
     let mut drivers = start_drivers(cluster);
@@ -163,12 +187,15 @@ fn callback_delays(cluster: &Cluster) -> [Vec<f64>; 2] {
     [leaves, joins]
 }
 
-fn delay_row(what: &str, delays: &[f64]) -> String {
-    let [low, middle, high] =
-        [0.25, 0.5, 0.75].map(|share| microseconds(percentile(delays, share)));
+fn delay_row(what: &str, delays: &[f64], unit: fn(f64) -> String) -> String {
+    let [low, middle, high] = [0.25, 0.5, 0.75].map(|share| unit(percentile(delays, share)));
     format!("| {what} | {middle} | {low} to {high} |\n")
 }
 
 fn microseconds(nanoseconds: f64) -> String {
     format!("{} µs", digits(nanoseconds / 1e3))
+}
+
+fn milliseconds(nanoseconds: f64) -> String {
+    format!("{} ms", digits(nanoseconds / 1e6))
 }
