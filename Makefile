@@ -371,9 +371,12 @@ bench-ncssdk: dropin ## measure the locks and the epoch callback of libncssdk on
 
 LAST_RELEASE := $(abspath $(BUILD))/539228f5
 
-$(LAST_RELEASE)/Makefile:
+# The trees of earlier releases. The libncssdk of 539228f5 follows other rules than that of a4977af0.
+RELEASE_TREES := $(LAST_RELEASE) $(abspath $(BUILD))/a4977af0
+
+$(RELEASE_TREES:%=%/Makefile):
 	mkdir -p $(@D)
-	git archive 539228f5 | tar -x -C $(@D)
+	git archive $(notdir $(@D)) | tar -x -C $(@D)
 
 $(LAST_RELEASE)/target/release/quorate: | $(LAST_RELEASE)/Makefile
 	env -u CARGO_TARGET_DIR -u MAKEFLAGS make -C $(LAST_RELEASE) command
@@ -406,13 +409,15 @@ check-ncs-search: $(NCSSDK) command ## check the guarantees of the libncssdk in 
 check-ncs-real: $(NCSSDK) command ## check those guarantees in 50 histories on real daemons
 	$(NCS_CAMPAIGN) --real --runs 50 --jobs 5
 
-RELEASED_NCSSDK := $(LAST_RELEASE)/build/lib/libncssdk.so.1.0.0
+RELEASED_NCSSDK := $(RELEASE_TREES:%=%/build/lib/libncssdk.so.1.0.0)
 
-$(RELEASED_NCSSDK): | $(LAST_RELEASE)/Makefile
-	env -u CARGO_TARGET_DIR -u MAKEFLAGS make -C $(LAST_RELEASE) BUILD=build build/lib/$(@F)
+$(RELEASED_NCSSDK): %/build/lib/libncssdk.so.1.0.0: | %/Makefile
+	env -u CARGO_TARGET_DIR -u MAKEFLAGS make -C $* BUILD=build build/lib/$(@F)
 
 check-ncs-upgrade: dropin $(RELEASED_NCSSDK) ## upgrade and downgrade a running group of libncssdk; requires root and git's history
-	QUORATE_RELEASED_NCSSDK=$(RELEASED_NCSSDK) $(CARGO) test --workspace --test ncssdk -- upgrade/
+	for library in $(RELEASED_NCSSDK); do \
+		QUORATE_RELEASED_NCSSDK=$$library $(CARGO) test --workspace --test ncssdk -- upgrade/ || exit; \
+	done
 
 # The longest groups of tests are parts of their own, and check-long-suites runs all others.
 LONG_GROUPS := both timed edits rows virtual-time replicated replicated-default replicated-all pacemaker \

@@ -28,6 +28,7 @@ SAME(__typeof__(NCS_TryLock), NCS_RETURN(NCS_HANDLE, NCS_KEY, UINT32, UINT32 *))
 SAME(__typeof__(NCS_UnLock), NCS_RETURN(NCS_HANDLE, NCS_KEY, UINT32));
 SAME(__typeof__(NCS_Rebuild_Database), NCS_RETURN(NCS_HANDLE));
 SAME(__typeof__(NCS_WherePools), NCS_RETURN(NCS_HANDLE, UINT32 *, NCS_POOL_INFO *));
+SAME(__typeof__(ncs_local_node), NCS_RETURN(NCS_HANDLE, UINT32 *));
 SAME(__typeof__(ncs_fd_get), NCS_RETURN(NCS_HANDLE, int *));
 SAME(__typeof__(ncs_dispatch), NCS_RETURN(NCS_HANDLE, unsigned int));
 

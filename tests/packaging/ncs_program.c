@@ -59,5 +59,5 @@ int main(void)
 	printf(" %u", ncs_fd_get(1, &fd));
 	printf(" %u", ncs_dispatch(1, NCS_DISPATCH_ALL));
 	printf(" %u\n", NCS_Deregister(handle));
-	return 0;
+	return ncs_local_node(handle, &one) != NCS_BAD_HANDLE;
 }

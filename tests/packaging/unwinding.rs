@@ -88,8 +88,9 @@ fn exported_libraries_have_none_either() {
 }
 
 fn assert_no_tables(directory: &Path) {
-    for library in REPLACEMENTS {
-        let file = directory.join(library.soname);
+    let replacements = REPLACEMENTS.iter().map(|library| library.soname);
+    for soname in replacements.chain(["libncssdk.so.1"]) {
+        let file = directory.join(soname);
         let (tables, mut unvisited) = (with_tables(&file), call_graph(&file));
         let symbols = objdump(&["--dynamic-syms"], &file);
         let exported = symbols.lines().filter(|line| line.contains(" .text"));
@@ -111,15 +112,7 @@ fn assert_no_tables(directory: &Path) {
                 pending.extend(targets);
             }
         }
-        assert!(
-            guards > 0,
-            "{}: the guard's table was not found",
-            library.soname
-        );
-        assert!(
-            found.is_empty(),
-            "{}: expected none, found {found:?}",
-            library.soname
-        );
+        assert!(guards > 0, "{soname}: the guard's table was not found");
+        assert!(found.is_empty(), "{soname}: expected none, found {found:?}");
     }
 }

@@ -88,8 +88,7 @@ fn unmapped_root_refuses_user_who_is_not_admitted() {
 
 /// There is no original to compare with.
 fn unmapped_root_ncssdk_registers_and_locks() {
-    let program =
-        CProgram::new("ordinary_ncs").source("tests/dropin/host_programs/programs/ordinary_ncs.c");
+    let program = CProgram::new("ordinary_ncs").source("tests/dropin/clients/ordinary_ncs.c");
     let program = program.ours().link("ncssdk").build();
     let script = format!("{ADMITTED} unshare --map-root-user {}", program.display());
     let cluster = cluster();

@@ -27,6 +27,7 @@ fn main() -> ExitCode {
             calls_return_same_results,
             members_with_either_library_receive_same_events,
             large_message_with_full_queue_returns_try_again,
+            send_after_shutdown_in_flow_control_returns_library,
             threads_on_one_handle_lose_no_message
         ]
     );
@@ -163,6 +164,30 @@ fn large_message_with_full_queue_returns_try_again() {
             let what = format!("{library:?}, {arguments:?}");
             assert_same(&what, "CS_ERR_TRY_AGAIN\nintact\nCS_OK\n", &printed);
         }
+    }
+}
+
+/// Corosync leaves its flag of flow control set when it ends.
+fn send_after_shutdown_in_flow_control_returns_library() {
+    for library in Library::BOTH {
+        let builder = Cluster::builder().transport(Transport::Udpu);
+        let cluster = builder.nodes(2).token(20_000).start();
+        let mut command = cluster.node(1).command(program("shutdown"));
+        library.apply(&mut command, Load::Path);
+        command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::null());
+        let mut sender = command.spawn().expect("the program starts");
+        let printed = sender.run_with_commands(|line| {
+            match line {
+                "pause" => cluster.node(2).pause(),
+                "shut down" => cluster.node(1).stop(),
+                _ => return false,
+            }
+            true
+        });
+        assert_eq!(printed, "CS_ERR_LIBRARY\n", "{library:?}");
     }
 }
 

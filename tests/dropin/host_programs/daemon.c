@@ -1,5 +1,6 @@
 /* corosync is stopped and killed, by commands to the harness. */
 #include "one_service.h"
+#include "filters.h"
 
 #include <glob.h>
 #include <signal.h>
@@ -135,4 +136,34 @@ TEST(daemon_killed_leaves_no_files,
 	glob(pattern, 0, NULL, &found);
 	printf(" directories %zu then %zu\n", before, found.gl_pathc);
 	globfree(&found);
+}
+
+static size_t own_files(void)
+{
+	char pattern[64];
+	glob_t found = {0};
+	size_t count;
+
+	snprintf(pattern, sizeof(pattern), "/dev/shm/qb-*-%d-*-*/*", (int)getpid());
+	glob(pattern, 0, NULL, &found);
+	count = found.gl_pathc;
+	globfree(&found);
+	return count;
+}
+
+TEST(daemon_killed_leaves_no_files_under_seccomp, .both = "6 files\nfinalize CS_OK files 0\n")
+{
+	votequorum_handle_t handle;
+
+	forbid(SYS_statx);
+#ifdef SYS_unlink
+	forbid(SYS_unlink);
+	forbid(SYS_rmdir);
+#endif
+	handle = opened();
+	printf("%zu files\n", own_files());
+	daemon_order("kill");
+	votequorum_dispatch(handle, CS_DISPATCH_BLOCKING);
+	printf("finalize %s", cs_error_name(votequorum_finalize(handle)));
+	printf(" files %zu\n", own_files());
 }

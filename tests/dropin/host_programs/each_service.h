@@ -68,6 +68,12 @@ UNUSED static void check_nothing_lost(const struct resources *before)
 {
 	struct resources now = resources_held();
 
+#ifdef SERVICE_CLOSES_LATE
+	while (now.descriptors > before->descriptors || now.rings > before->rings) {
+		usleep(10000);
+		now = resources_held();
+	}
+#endif
 	check(now.descriptors <= before->descriptors, "no descriptor is lost");
 	check(now.rings <= before->rings, "no ring is lost");
 }

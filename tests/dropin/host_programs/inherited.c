@@ -78,6 +78,39 @@ TEST(connection_survives_going_into_background)
 	check(read(result[0], &failed, 1) == 1 && failed == 0, "calls of the daemon");
 }
 
+static void close_and_exit(void)
+{
+	_exit(service_close(shared) != SERVICE_OK);
+}
+
+static void start_worker_in_background(int result)
+{
+	pid_t parent = getpid();
+	char works;
+
+	shared = opened();
+	if (fork() != 0) {
+		_exit(0);
+	}
+	while (getppid() == parent) {
+		usleep(1000);
+	}
+	works = succeeded(forked(close_and_exit)) && failures(10) == 0;
+	_exit(write(result, &works, 1) != 1);
+}
+
+TEST(disconnect_in_worker_leaves_daemon_connected)
+{
+	int result[2];
+	char works = 0;
+
+	if (pipe(result) == 0 && fork() == 0) {
+		start_worker_in_background(result[1]);
+	}
+	close(result[1]);
+	check(read(result[0], &works, 1) == 1 && works, "calls of the daemon");
+}
+
 TEST(parent_and_child_call_at_once)
 {
 	pid_t child;

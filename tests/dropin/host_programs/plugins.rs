@@ -1,13 +1,15 @@
 //! Programs that load and unload the library with dlopen().
 
-use quorate_testkit::host_test::{SERVICES, assert_checks_hold, for_service};
+use quorate_testkit::host_test::{
+    NCSSDK, SERVICES, assert_checks_hold, assert_own_checks_hold, for_service,
+};
 use quorate_testkit::random::rounds;
 use quorate_testkit::{Cluster, Library, Node, Requirements, SharedClusters, Suite};
 
 use super::{program, running};
 
 pub(super) fn run_all(suite: &mut Suite, needs: &Requirements, cluster: &SharedClusters) {
-    for service in SERVICES {
+    for service in SERVICES.into_iter().chain([NCSSDK]) {
         let name = format!("plugins_unloaded/{service}");
         suite.test_on(cluster, &name, needs, move |cluster| {
             unload(cluster, service)
@@ -26,7 +28,12 @@ fn unload(cluster: &Cluster, service: &str) {
             .build()
     });
     let program = program("plugins").build();
-    assert_checks_hold(cluster, |node| node.command(&program).with_args(&plugins));
+    let command = |node: &Node| node.command(&program).with_args(&plugins);
+    if service == NCSSDK {
+        assert_own_checks_hold(cluster, command);
+    } else {
+        assert_checks_hold(cluster, command);
+    }
 }
 
 /// In a program that is not linked with the library.

@@ -1,11 +1,6 @@
 /* Sandboxes and emulators refuse system calls. Only those without which there is no connection may matter. */
 #include "each_service.h"
-
-#include <errno.h>
-#include <linux/filter.h>
-#include <linux/seccomp.h>
-#include <sys/prctl.h>
-#include <sys/syscall.h>
+#include "filters.h"
 
 /* Above all numbers of today's kernels. */
 enum { NUMBERS = 500 };
@@ -29,22 +24,6 @@ static bool is_required(int number)
 		}
 	}
 	return false;
-}
-
-static void refuse(unsigned refused)
-{
-	struct sock_filter filter[] = {
-		BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
-		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, refused, 0, 1),
-		BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | EPERM),
-		BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
-	};
-	struct sock_fprog program = {4, filter};
-
-	if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0 ||
-	    prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program) != 0) {
-		_exit(1);
-	}
 }
 
 static void use_without_calls(void)

@@ -12,8 +12,9 @@ const PYTHON: &str = "/usr/bin/python3";
 type Build = fn(&Path) -> Vec<PathBuf>;
 
 /// The test's name, the programs it needs, and how its command is made in a directory.
-const RUNTIMES: [(&str, &[&str], Build); 5] = [
+const RUNTIMES: [(&str, &[&str], Build); 6] = [
     ("runtime_cxx", &["c++"], cxx),
+    ("runtime_cxx_messages", &["c++"], cxx_messages),
     ("runtime_go", &["go"], go),
     ("runtime_java", &["javac"], java),
     ("runtime_python", &[PYTHON], python),
@@ -52,6 +53,12 @@ fn cxx(_: &Path) -> Vec<PathBuf> {
     // Usual in C: `{0}`.
     let program = program.flag("-Wno-missing-field-initializers");
     vec![program.link("votequorum").build()]
+}
+
+fn cxx_messages(_: &Path) -> Vec<PathBuf> {
+    let program = CProgram::new("messages-cxx").compiler("c++");
+    let program = program.source("tests/dropin/host_programs/runtimes/messages.cpp");
+    vec![program.link("cpg").build()]
 }
 
 fn go(directory: &Path) -> Vec<PathBuf> {

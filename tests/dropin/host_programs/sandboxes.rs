@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 
-use quorate_testkit::host_test::SERVICES;
+use quorate_testkit::host_test::{NCSSDK, SERVICES};
 use quorate_testkit::{
     Cluster, HostTest, Library, Load, Node, Requirements, SharedClusters, Suite,
 };
@@ -28,18 +28,12 @@ pub(super) fn run_all(suite: &mut Suite, needs: &Requirements, cluster: &SharedC
         ("system_service", systemd, KILL),
         ("container", container, "SECCOMP_RET_ERRNO | EPERM"),
     ] {
-        for service in SERVICES {
+        for service in SERVICES.into_iter().chain([NCSSDK]) {
             let name = format!("sandbox_{sandbox}/{service}");
             suite.test_on(cluster, &name, &needs, move |cluster| {
                 check(cluster, service, sandbox, refusal, &allowed_by(sandbox));
             });
         }
-        let name = format!("sandbox_{sandbox}/ncssdk");
-        suite.test_on(cluster, &name, &needs, move |cluster| {
-            let name = format!("ncssdk-{sandbox}");
-            let sandbox = build(cluster, &name, refusal, &allowed_by(sandbox));
-            check_ncssdk(running(cluster), &sandbox);
-        });
     }
     for service in SERVICES {
         for (other, refusal) in [
@@ -67,18 +61,6 @@ fn check(
     let sandbox = build(cluster, &format!("{service}-{sandbox}"), refusal, calls);
     let test = HostTest::named(TEST, Some(service));
     test.run_under(cluster, &[sandbox.to_str().expect("text")]);
-}
-
-/// There is no original to compare with.
-fn check_ncssdk(node: &Node, sandbox: &Path) {
-    let program = super::program("ordinary_ncs").ours().link("ncssdk").build();
-    let mut command = node.command(sandbox);
-    command.arg(program);
-    Library::Ours.apply(&mut command, Load::Path);
-    let output = command.output().expect("the program starts");
-    let printed = String::from_utf8_lossy(&output.stdout);
-    let is_good = output.status.success() && printed.lines().all(|line| line.starts_with("ok "));
-    assert!(is_good, "{output:?}");
 }
 
 /// A program that runs another one under a filter that lets these system calls pass.

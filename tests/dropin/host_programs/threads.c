@@ -1,7 +1,8 @@
 /* Several threads on one handle, and threads with a small stack. */
 #include "one_service.h"
+#include "stack.h"
 
-#include <sys/mman.h>
+#include <signal.h>
 
 static volatile int wrong;
 
@@ -51,6 +52,34 @@ TEST(finalize_ends_blocking_dispatch,
 	printf(" dispatch %s\n", cs_error_name((int)(intptr_t)result));
 }
 
+static void ignore_signal(int signal)
+{
+	(void)signal;
+}
+
+/* A busy machine only makes the pause longer. Signals must not shorten it. */
+TEST(finalize_gives_its_caller_a_head_start, .ours = "dispatch CS_ERR_BAD_HANDLE, later\n")
+{
+	struct timespec start, end;
+	pthread_t thread;
+	void *result;
+	long waited_ms;
+
+	signal(SIGUSR1, ignore_signal);
+	shared = opened();
+	pthread_create(&thread, NULL, dispatch_blocking, NULL);
+	wait_asleep(&entered);
+	clock_gettime(CLOCK_MONOTONIC, &start);
+	votequorum_finalize(shared);
+	while (pthread_tryjoin_np(thread, &result) != 0) {
+		pthread_kill(thread, SIGUSR1);
+		usleep(1000);
+	}
+	clock_gettime(CLOCK_MONOTONIC, &end);
+	waited_ms = (end.tv_sec - start.tv_sec) * 1000 + (end.tv_nsec - start.tv_nsec) / 1000000;
+	printf("dispatch %s, %s\n", cs_error_name((int)(intptr_t)result), waited_ms >= 100 ? "later" : "early");
+}
+
 static void *with_small_stack(void *argument)
 {
 	votequorum_handle_t handle = opened();
@@ -89,9 +118,6 @@ TEST(calls_work_on_64_kib_stack,
 	pthread_join(thread, NULL);
 }
 
-#define STACK (256 * 1024)
-#define GUARD (4 * 1024 * 1024)
-
 /* Says nothing: printf() would need more stack than the library. */
 static void *call_everything(void *argument)
 {
@@ -115,38 +141,7 @@ static void *call_everything(void *argument)
 	return NULL;
 }
 
-static size_t stack_used(void *(*code)(void *))
-{
-	char *memory = mmap(NULL, GUARD + STACK, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-	char *stack = memory + GUARD;
-	pthread_attr_t attributes;
-	pthread_t thread;
-	size_t untouched = 0;
-
-	mprotect(stack, STACK, PROT_READ | PROT_WRITE);
-	memset(stack, 0x5a, STACK);
-	pthread_attr_init(&attributes);
-	pthread_attr_setstack(&attributes, stack, STACK);
-	pthread_create(&thread, &attributes, code, NULL);
-	pthread_join(thread, NULL);
-	while (untouched < STACK && stack[untouched] == 0x5a) {
-		untouched++;
-	}
-	munmap(memory, GUARD + STACK);
-	return STACK - untouched;
-}
-
-static void *do_nothing(void *argument)
-{
-	return argument;
-}
-
 TEST(calls_use_at_most_16_kib_of_stack, .original = CRASHES, .ours = "16 KiB or less\n")
 {
-	/* A thread needs some for itself. */
-	size_t own = stack_used(do_nothing);
-	size_t used = stack_used(call_everything) - own;
-
-	fprintf(stderr, "stack: %zu bytes\n", used);
-	printf("%s\n", used <= 16 * 1024 ? "16 KiB or less" : "more than 16 KiB");
+	print_stack_use(call_everything);
 }

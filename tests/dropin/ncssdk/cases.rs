@@ -124,6 +124,7 @@ fn every_function_works_over_ipc_sockets() {
         .system("qb_ipc_type: socket")
         .start();
     run_test(&cluster, "ncs_calls", "key_length_and_owner_are_checked");
+    run_test(&cluster, "ncs_workers", "worker_keeps_no_lock");
     run_test(&cluster, "ncs_threads", "killed_daemon_ends_membership");
 }
 

@@ -15,16 +15,20 @@ mod history;
 mod limits;
 mod locks;
 mod member;
+mod services;
 mod sessions;
+mod tools;
 mod upgrade;
 
 /// The files whose `TEST`s declare their output.
-const HOST_PROGRAMS: [(&str, &str); 5] = [
+const HOST_PROGRAMS: [(&str, &str); 7] = [
     ("ncs_calls", include_str!("ncs_calls.c")),
     ("ncs_threads", include_str!("ncs_threads.c")),
     ("ncs_forks", include_str!("ncs_forks.c")),
     ("ncs_hosts", include_str!("ncs_hosts.c")),
     ("ncs_exits", include_str!("ncs_exits.c")),
+    ("ncs_workers", include_str!("ncs_workers.c")),
+    ("ncs_guest", include_str!("ncs_guest.c")),
 ];
 
 fn main() -> ExitCode {
@@ -50,6 +54,8 @@ fn main() -> ExitCode {
         }
     }
     cases::run(&mut suite, &needs, &cluster);
+    tools::run(&mut suite, &needs, &cluster);
+    services::run(&mut suite, &needs);
     changes::run(&mut suite, &needs);
     epoch_change::run(&mut suite, &needs);
     limits::run(&mut suite, &needs);

@@ -82,6 +82,34 @@ TEST(invalid_arguments_are_rejected,
 	printf("deregister %s\n", ncs_return_name(NCS_Deregister(handle)));
 }
 
+static void print_local_node(NCS_HANDLE Handle, UINT32 GroupEpoch, UINT32 Members, UINT32 FailedMask,
+			     UINT32 MasterMask)
+{
+	UINT32 own = UNTOUCHED;
+
+	(void)GroupEpoch, (void)Members, (void)FailedMask;
+	printf("%s", ncs_return_name(ncs_local_node(Handle, &own)));
+	printf(" bit %u, master %d\n", own, own == MasterMask);
+	sem_post(&begun);
+}
+
+TEST(local_node_is_known_in_every_callback,
+     .ours = "NCS_SUCCESS bit 1, master 1\n"
+	     "NCS_SUCCESS bit 1, master 0\n"
+	     " NCS_BAD_PARAMETER NCS_SUCCESS NCS_BAD_HANDLE untouched\n")
+{
+	UINT32 own = UNTOUCHED;
+
+	first = registered(print_local_node);
+	sem_wait(&begun);
+	daemon_order("kill");
+	sem_wait(&begun);
+	PRINT_RESULT(ncs_local_node(first, NULL));
+	PRINT_RESULT(NCS_Deregister(first));
+	PRINT_RESULT(ncs_local_node(first, &own));
+	printf(" %s\n", touched(own));
+}
+
 static void all_refuse(NCS_HANDLE handle)
 {
 	UINT32 one = UNTOUCHED;

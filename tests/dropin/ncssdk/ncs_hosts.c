@@ -193,7 +193,7 @@ TEST(register_fails_without_descriptors,
 
 	getrlimit(RLIMIT_NOFILE, &usual);
 	everything();
-	before = at_rest(2);
+	before = at_rest(1);
 	while (fcntl(last, F_GETFD) == 0) {
 		last++;
 	}
@@ -213,7 +213,7 @@ TEST(register_fails_without_descriptors,
 	NCS_Deregister(first);
 	fprintf(stderr, "refused %d times\n", refused);
 	printf("refused %d, otherwise %d, at last %s, ", refused > 3, others, ncs_return_name(result));
-	at_rest(2);
+	at_rest(1);
 	print_lost(&before);
 }
 
@@ -244,7 +244,7 @@ TEST(reloading_leaks_nothing,
 	int used = 0, there = 0;
 
 	everything();
-	before = at_rest(2);
+	before = at_rest(1);
 	for (int i = 0; i < 1000; i++) {
 		void *library = dlopen("libncssdk.so.1", RTLD_NOW | RTLD_LOCAL);
 
@@ -252,7 +252,7 @@ TEST(reloading_leaks_nothing,
 		there += i % 5 == 0 && everything();
 	}
 	printf("used %d, right %d, ", used, there);
-	at_rest(2);
+	at_rest(1);
 	print_lost(&before);
 }
 
@@ -268,7 +268,7 @@ TEST(register_fails_when_shared_memory_is_full,
 	struct resources before;
 
 	everything();
-	before = at_rest(2);
+	before = at_rest(1);
 	for (; result != NCS_SUCCESS && others == 0 && spare < usual; spare += 256) {
 		if (resize_shared_memory(shared_memory_used_at_rest() + 24 + spare) != 0) {
 			break;
@@ -280,7 +280,7 @@ TEST(register_fails_when_shared_memory_is_full,
 	resize_shared_memory(usual);
 	NCS_Deregister(first);
 	printf("refused %d, otherwise %d, at last %s, ", refused > 3, others, ncs_return_name(result));
-	at_rest(2);
+	at_rest(1);
 	print_lost(&before);
 }
 
@@ -295,7 +295,7 @@ TEST(register_fails_without_shared_memory,
 		exit(1);
 	}
 	everything();
-	before = at_rest(2);
+	before = at_rest(1);
 	for (int read_only = 0; read_only <= 1; read_only++) {
 		if (!hide_shared_memory(read_only)) {
 			exit(1);
@@ -304,7 +304,7 @@ TEST(register_fails_without_shared_memory,
 		umount("/dev/shm");
 	}
 	printf("then right %d, ", everything());
-	at_rest(2);
+	at_rest(1);
 	print_lost(&before);
 }
 

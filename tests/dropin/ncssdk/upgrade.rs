@@ -1,4 +1,4 @@
-//! Groups in which some programs use the library of commit 539228f5.
+//! Groups in which some programs use the library of an earlier release.
 //!
 //! `make check-ncs-upgrade` builds that library from git's history, and names it in `QUORATE_RELEASED_NCSSDK`.
 

@@ -12,7 +12,8 @@ pub(crate) fn run_all(suite: &mut Suite) {
         &needs,
         [
             tokens_are_compared_across_the_wrap,
-            guide_scenario_prints_what_the_guide_shows
+            guide_scenario_prints_what_the_guide_shows,
+            steps_of_guide_recover_from_epoch_that_went_back
         ]
     );
     suite.test_with("late_write_is_rejected", &needs, || {
@@ -91,4 +92,14 @@ fn guide_scenario_prints_what_the_guide_shows() {
     shell.write("frozen.toml", block("```toml\n"));
     let script = "quorate run -q --scenario frozen.toml > out; sed 's/.*node . *//' out";
     assert_eq!(shell.expect(script, 0, &[]), block("```text\n"));
+}
+
+fn steps_of_guide_recover_from_epoch_that_went_back() {
+    let shell = with_worker();
+    shell.write("s.toml", include_str!("fencing_token/recovery.toml"));
+    shell.write(
+        "corosync.conf",
+        include_str!("../../../examples/ncs_locks/clusters/two-device.conf"),
+    );
+    shell.expect("quorate run -q --scenario s.toml", 0, &["is rejected"]);
 }

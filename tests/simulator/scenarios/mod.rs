@@ -4,6 +4,7 @@ mod checks;
 mod daemons;
 mod expectations;
 mod faults;
+mod large_group;
 mod private;
 mod process;
 mod programs;
@@ -18,6 +19,7 @@ pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     daemons::run_all(suite);
     expectations::run_all(suite);
     faults::run_all(suite);
+    large_group::run_all(suite);
     private::run_all(suite);
     process::run_all(suite);
     programs::run_all(suite);

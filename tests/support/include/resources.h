@@ -100,8 +100,8 @@ static inline int thread_count(void)
 }
 
 /*
- * Waits until at most this many threads are left, then counts. libncssdk's reader thread closes its
- * connection after the last deregistration has returned.
+ * Waits until at most this many threads are left, then counts. On a busy machine, libncssdk's
+ * threads can end after the last deregistration has returned.
  */
 static inline struct resources at_rest(int threads_left)
 {

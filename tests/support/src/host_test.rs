@@ -11,6 +11,43 @@ const DIRECTORY: &str = "tests/dropin/host_programs";
 /// The client libraries that every test of `each_service.h` runs with. Each has a header in `services/`.
 pub const SERVICES: [&str; 4] = ["votequorum", "quorum", "cmap", "cpg"];
 
+/// The header for libncssdk, which has no original.
+pub const NCSSDK: &str = "ncssdk";
+
+/// The headers for libcpg whose events are messages.
+const MESSAGE_SIZES: [&str; 3] = ["cpg_small", "cpg_large", "cpg_fragmented"];
+
+/// Whether a test of `each_service.h` applies to a header of `services/`.
+fn applies(service: &str, file: &str, test: &str) -> bool {
+    if service == NCSSDK {
+        applies_to_ncssdk(file, test)
+    } else if MESSAGE_SIZES.contains(&service) {
+        // The other tests cause no event.
+        !matches!(file, "inherited" | "interrupts") && !test.ends_with("_while_threads_call")
+            || test.ends_with("_at_random_moments")
+            || test == "connection_survives_going_into_background"
+    } else {
+        true
+    }
+}
+
+/// `docs/reference/differences-ncssdk.md` documents each exception.
+fn applies_to_ncssdk(file: &str, test: &str) -> bool {
+    match (file, test) {
+        // A child inherits no handle.
+        ("inherited", _) => test == "programs_started_during_use",
+        // The library needs memory and threads.
+        ("allocations" | "refusals", _) => false,
+        // No function is a cancellation point.
+        (_, "functions_are_cancellation_points" | "cancel_while_connecting_loses_nothing") => false,
+        // A thread's call withdraws that thread's earlier call.
+        (_, "call_in_signal_handler_during_call") => false,
+        // A callback reports corosync's end, and the dispatch succeeds.
+        (_, "dispatch_after_idle_ones_notices_event_and_end") => false,
+        _ => true,
+    }
+}
+
 /// A `TEST`.
 #[derive(Clone, Debug)]
 pub struct HostTest {
@@ -36,12 +73,20 @@ impl HostTest {
     }
 
     fn in_file(file: &str, text: &str) -> Vec<Self> {
-        let services = match text.contains("#include \"each_service.h\"") {
-            true => SERVICES.map(Some).to_vec(),
-            false => vec![None],
+        let services = if text.contains("#include \"each_service.h\"") {
+            SERVICES
+                .into_iter()
+                .chain(MESSAGE_SIZES)
+                .chain([NCSSDK])
+                .map(Some)
+                .collect()
+        } else {
+            vec![None]
         };
         let tests = services.into_iter().flat_map(|service| {
-            tests_in(text).map(move |name| Self {
+            let names = tests_in(text)
+                .filter(move |name| service.is_none_or(|service| applies(service, file, name)));
+            names.map(move |name| Self {
                 file: file.into(),
                 name: name.into(),
                 service,
@@ -104,6 +149,7 @@ impl HostTest {
             Some(declared) => {
                 assert_output(cluster, Library::Ours, command(cluster.node(1)), &declared)
             }
+            None if self.service == Some(NCSSDK) => assert_own_checks_hold(cluster, command),
             None => assert_checks_hold(cluster, command),
         }
     }
@@ -111,9 +157,13 @@ impl HostTest {
 
 /// A program without sources that uses the service's header of `services/` and its library.
 pub fn for_service(service: &str, name: &str) -> CProgram {
-    CProgram::new(&format!("{service}-{name}"))
-        .flag(&format!("-DSERVICE=\"services/{service}.h\""))
-        .link(service)
+    let program = CProgram::new(&format!("{service}-{name}"))
+        .flag(&format!("-DSERVICE=\"services/{service}.h\""));
+    match service {
+        NCSSDK => program.ours().link(service),
+        _ if MESSAGE_SIZES.contains(&service) => program.link("cpg"),
+        _ => program.link(service),
+    }
 }
 
 fn assert_output(cluster: &Cluster, library: Library, mut command: NodeCommand, declared: &str) {
@@ -170,4 +220,10 @@ pub fn assert_checks_hold(cluster: &Cluster, command: impl Fn(&Node) -> NodeComm
     if !original.is_good() {
         println!("    with the original: {original}");
     }
+}
+
+/// [`assert_checks_hold`] for a library without an original.
+pub fn assert_own_checks_hold(cluster: &Cluster, command: impl Fn(&Node) -> NodeCommand) {
+    let outcome = cluster.outcome(Library::Ours, command(cluster.node(1)));
+    assert!(outcome.is_good(), "{outcome}");
 }

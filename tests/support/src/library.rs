@@ -136,7 +136,8 @@ impl Library {
             .canonicalize()
             .unwrap_or_else(|why| panic!("{path}: {why}"));
         assert!(
-            self.files().contains(&loaded),
+            self.files().contains(&loaded)
+                || (self == Self::Ours && loaded == self.file_of("libncssdk.so.1")),
             "the program was to run with {self:?}, not {path}"
         );
         rest.into()

@@ -2,6 +2,7 @@
 
 mod calls;
 mod continuity;
+mod crowds;
 mod nodes;
 
 use quorate_ncs::{
@@ -235,6 +236,9 @@ fn joining(members: &[Address]) -> (Machine, Vec<Effect>) {
         nodes,
     }));
     sent.extend(machine.handle(Input::Survey(&survey(ring, nodes))));
+    if let Effect::Multicast(bytes) = &sent[0] {
+        assert_eq!(machine.handle(Input::Deliver { from: ME, bytes }), []);
+    }
     (machine, sent)
 }
 

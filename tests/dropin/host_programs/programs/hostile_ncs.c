@@ -8,8 +8,8 @@
 #include <ncssdk.h>
 
 #define WARM_UP 50
-/* This one, and the one for callbacks. */
-#define THREADS 2
+/* The library's threads end with the last handle. */
+#define THREADS 1
 
 static void ignore(NCS_HANDLE Handle, UINT32 GroupEpoch, UINT32 Members, UINT32 FailedMask,
 		   UINT32 MasterMask)

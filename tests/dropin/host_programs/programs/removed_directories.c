@@ -1,5 +1,7 @@
 /* Finalizes a connection whose daemon has ended. Prints the directories that the library would remove. */
+#include <fcntl.h>
 #include <stdio.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 #include <corosync/votequorum.h>
 #include "cs_error.h"
@@ -8,6 +10,11 @@ int rmdir(const char *path)
 {
 	printf("rmdir %s\n", path);
 	return 0;
+}
+
+int unlinkat(int directory, const char *path, int flags)
+{
+	return flags == AT_REMOVEDIR ? rmdir(path) : (int)syscall(SYS_unlinkat, directory, path, flags);
 }
 
 int main(void)

@@ -1,4 +1,4 @@
-/* Ordinary use of libncssdk, for sandboxes (sandboxes.rs). */
+/* Ordinary use of libncssdk, for user_namespace.rs. */
 #include "test.h"
 
 #include <semaphore.h>

@@ -1,0 +1,106 @@
+//! Whole services on real daemons: a server with forked workers, and a crowd of processes.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::Instant;
+
+use quorate_testkit::command::printed;
+use quorate_testkit::{
+    Cluster, Node, Process, Requirements, Shell, Signal, Suite, add_tests, source_root, wait_until,
+};
+
+use crate::program;
+
+pub(crate) fn run(suite: &mut Suite, needs: &Requirements) {
+    add_tests!(
+        suite,
+        &needs.clone().programs(&["pkg-config", "corosync-cpgtool"]),
+        [
+            killed_server_with_workers_fails_over,
+            full_group_refuses_processes_and_lets_node_join
+        ]
+    );
+}
+
+/// A running `examples/ncs_server.c`.
+struct Server {
+    process: Process,
+    output: PathBuf,
+}
+
+impl Server {
+    fn start(node: &Node, program: &Path) -> Self {
+        let output = node.directory().join("server.out");
+        let mut command = node.command(program);
+        command.write_to(&output, &output.with_extension("err"));
+        let process = command.spawn().expect("the server starts");
+        Self { process, output }
+    }
+
+    fn printed(&self) -> String {
+        fs::read_to_string(&self.output).expect("the output is text")
+    }
+
+    /// Waits for a line that contains the text, and returns the line.
+    fn wait_for(&self, text: &str) -> String {
+        wait_until(text, || {
+            let printed = self.printed();
+            let line = printed.lines().find(|line| line.contains(text));
+            line.map(str::to_owned).ok_or(printed)
+        })
+    }
+}
+
+fn killed_server_with_workers_fails_over() {
+    let shell = Shell::new("ncs-server");
+    let root = source_root().display().to_string();
+    let compile = format!(
+        "export PKG_CONFIG_PATH='{root}/build/pkgconfig'
+         cc -Wall -Wextra -Werror '{root}/examples/ncs_server.c' -o server \
+             $(pkg-config --cflags --libs ncssdk libvotequorum)"
+    );
+    shell.expect(&compile, 0, &[]);
+    let cluster = Cluster::on_any_transport().nodes(3).start();
+    let active = Server::start(cluster.node(1), &shell.path("server"));
+    active.wait_for("this node is not the master");
+    active.wait_for("has the lock");
+    active.wait_for("has quorum");
+    let line = active.wait_for("sees 3 votes");
+    let worker = line.split(' ').nth(1).expect("the line has a process id");
+    let standby = Server::start(cluster.node(3), &shell.path("server"));
+    standby.wait_for("this node is the master");
+    assert!(!standby.printed().contains("has the lock"));
+
+    let killed = Instant::now();
+    active.process.signal(Signal::SIGKILL);
+    standby.wait_for("has the lock");
+    println!("    the failover took at most {:?}", killed.elapsed());
+    let status = output_on(cluster.node(1), "cat", &format!("/proc/{worker}/status"));
+    assert!(status.contains("(sleeping)"), "{status}");
+}
+
+fn output_on(node: &Node, program: impl AsRef<Path>, argument: &str) -> String {
+    let mut command = node.command(program.as_ref()).with_args([argument]);
+    printed(&command.output().expect("the program starts"))
+}
+
+/// Without the limit, the corosync of node 2 dies when it learns of the processes.
+fn full_group_refuses_processes_and_lets_node_join() {
+    let cluster = Cluster::on_any_transport().nodes(2).votes(&[2, 1]).start();
+    cluster.node(2).stop();
+    cluster.wait_members(&[1], true);
+    let register = |node, count| output_on(cluster.node(node), program("ncs_crowd"), count);
+    for _ in 0..4 {
+        assert_eq!(register(1, "30"), "30 accepted, 0 refused\n");
+    }
+    assert_eq!(register(1, "20"), "8 accepted, 12 refused\n");
+    wait_until("the refused processes to leave", || {
+        let list = output_on(cluster.node(1), "corosync-cpgtool", "-d,");
+        (list.matches("quorate.ncs").count() == 128)
+            .then_some(())
+            .ok_or(list)
+    });
+    cluster.node(2).start();
+    cluster.wait_all_members();
+    assert_eq!(register(2, "1"), "0 accepted, 1 refused\n");
+}
