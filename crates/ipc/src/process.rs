@@ -18,10 +18,8 @@ static GENERATION: AtomicU32 = AtomicU32::new(1);
 /// The number of forks by this process and, before it was forked, by its ancestors.
 static FORKS: AtomicU32 = AtomicU32::new(0);
 
-/// The ids of the latest processes from which this one descends, by generation; 0 if unknown.
+/// The ids of this process and of its latest ancestors, by generation; 0 if unknown.
 static ANCESTORS: [AtomicU32; 16] = [const { AtomicU32::new(0) }; 16];
-/// Whether forks fill [`ANCESTORS`]. That takes a system call, which a filter may forbid.
-static RECORDS_ANCESTORS: AtomicBool = AtomicBool::new(false);
 
 /// Whether forks are counted.
 static COUNTED: OnceBool = OnceBool::new();
@@ -32,13 +30,11 @@ static COUNTED: OnceBool = OnceBool::new();
 pub fn watch_forks() -> bool {
     extern "C" fn prepare() {
         FORKS.fetch_add(1, Ordering::Relaxed);
-        if RECORDS_ANCESTORS.load(Ordering::Relaxed) {
-            let generation = GENERATION.load(Ordering::Relaxed);
-            ancestor(generation).store(std::process::id(), Ordering::Relaxed);
-        }
     }
     extern "C" fn in_child() {
-        GENERATION.fetch_add(1, Ordering::Relaxed);
+        let generation = GENERATION.fetch_add(1, Ordering::Relaxed).wrapping_add(1);
+        // The id of a process is that of its first thread. A filter may forbid `getpid`.
+        ancestor(generation).store(thread::kernel_id(), Ordering::Relaxed);
         close_on_fork::close_in_child();
     }
     // If two threads register at once, each fork counts twice, which is harmless.
@@ -59,9 +55,9 @@ fn ancestor(generation: u32) -> &'static AtomicU32 {
     &ANCESTORS[generation as usize % ANCESTORS.len()]
 }
 
-/// Lets later children find out whether [their ancestors have ended](Forks::have_ancestors_ended).
-pub(crate) fn record_ancestors() {
-    RECORDS_ANCESTORS.store(true, Ordering::Relaxed);
+/// Lets the descendants of this process find out whether it has ended.
+pub(crate) fn record_own_id() {
+    ancestor(generation()).store(std::process::id(), Ordering::Relaxed);
 }
 
 /// Registers a function that runs in every forked child, once per `done`. It must not allocate or lock.
@@ -108,14 +104,31 @@ impl Forks {
     /// Whether the process of that moment is known to have ended, and so is each process between
     /// that one and this one.
     pub(crate) fn have_ancestors_ended(&self) -> bool {
-        let mut generations = self.generation..generation();
-        let are_recorded = (1..=ANCESTORS.len()).contains(&generations.len());
-        are_recorded
-            && generations.all(|generation| {
-                let process = ancestor(generation).load(Ordering::Relaxed);
-                process != 0 && sys::has_ended(process)
-            })
+        self.ancestors()
+            .is_some_and(|mut ancestors| ancestors.all(has_ended))
     }
+
+    /// Whether `process` is known to have ended. If it is an ancestor, each process between that one
+    /// and this one must have ended too, because they have inherited its work first.
+    pub(crate) fn is_heir_of(&self, process: u32) -> bool {
+        let ancestors = self.ancestors().into_iter().flatten();
+        let mut heirs = ancestors
+            .skip_while(|ancestor| *ancestor != process)
+            .skip(1);
+        has_ended(process) && heirs.all(has_ended)
+    }
+
+    /// The ids of the processes from that of the moment to this one's parent, if they are recorded.
+    fn ancestors(&self) -> Option<impl Iterator<Item = u32>> {
+        let generations = self.generation..generation();
+        let are_recorded = (1..ANCESTORS.len()).contains(&generations.len());
+        are_recorded
+            .then(|| generations.map(|generation| ancestor(generation).load(Ordering::Relaxed)))
+    }
+}
+
+fn has_ended(process: u32) -> bool {
+    process != 0 && sys::has_ended(process)
 }
 
 /// Whether the program is set-user-ID or set-group-ID, or has file capabilities. Such a program must ignore its
@@ -202,6 +215,16 @@ mod tests {
         let child = sys::tests::in_child(|| i32::from(generation() == parent));
         assert_eq!(child, 0);
         assert_eq!(parent, generation());
+    }
+
+    #[test]
+    fn forked_child_records_its_id() {
+        assert!(watch_forks());
+        let recorded = || ancestor(generation()).load(Ordering::Relaxed);
+        assert_eq!(
+            sys::tests::in_child(|| i32::from(recorded() != std::process::id())),
+            0
+        );
     }
 
     #[test]

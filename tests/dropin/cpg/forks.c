@@ -17,12 +17,13 @@
 static cpg_handle_t handle;
 static struct cpg_name group;
 static size_t received;
+static uint32_t joiner;
 
 static void on_message(cpg_handle_t from, const struct cpg_name *name, uint32_t node, uint32_t pid, void *message,
 		       size_t len)
 {
 	(void)name, (void)node, (void)message;
-	if (from == handle && pid == (uint32_t)getpid()) {
+	if (from == handle && pid == joiner) {
 		received = len;
 	}
 }
@@ -99,6 +100,7 @@ static cs_error_t call(const char *name)
 	if (strcmp(name, "init") == 0) {
 		return cpg_initialize(&handle, &callbacks);
 	} else if (strcmp(name, "join") == 0) {
+		joiner = (uint32_t)getpid();
 		return join(handle, &group);
 	} else if (strcmp(name, "leave") == 0) {
 		return cpg_leave(handle, &group);

@@ -58,6 +58,8 @@ fn finalize_in_child_keeps_parents_handle() {
         "init ( join finalize ) fd join echo finalize members 0",
         "init ( join finalize ) ( join echo finalize ) join ( finalize ) echo",
         "init ( finalize ) join echo",
+        "( init join daemon ( finalize ) echo finalize members 0 )",
+        "init ( join daemon ( finalize ) echo finalize members 0 )",
         "init join ( ( finalize ) finalize ) echo",
         "init ( join ( finalize ) echo finalize ) members 0 query",
     ] {

@@ -1,5 +1,6 @@
 /* Forked children of a process with a connection. */
 #include "one_service.h"
+#include "filters.h"
 
 #include <sys/wait.h>
 
@@ -282,4 +283,18 @@ TEST(fork_in_every_connection_state,
 	in_state("daemon killed", shared);
 	votequorum_finalize(shared);
 	in_state("finalized", shared);
+}
+
+TEST(fork_works_under_filter_that_came_after_connection, .both = "child status 0\n")
+{
+	int status = -1;
+
+	opened();
+	forbid(SYS_getpid);
+	forbid(SYS_gettid);
+	if (fork() == 0) {
+		_exit(0);
+	}
+	wait(&status);
+	printf("child status %d\n", status);
 }

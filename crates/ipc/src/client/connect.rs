@@ -56,7 +56,7 @@ impl Connecting {
         let is_filtered = process::has_system_call_filter();
         let mut uid = None;
         if !is_filtered {
-            process::record_ancestors();
+            process::record_own_id();
             // Known at once, since an impostor may never answer.
             uid = sys::peer(setup.as_fd()).ok().map(|daemon| daemon.uid);
             Endpoint::daemon(endpoint.is_system(), uid)?;

@@ -527,9 +527,9 @@ impl Connection {
     }
 
     /// Whether this process may undo what process `pid` did with the connection: it is that process, or that process
-    /// is known to have ended.
+    /// is known to have ended, and no ancestor has taken its place.
     pub fn acts_for(&self, pid: u32) -> bool {
-        pid == std::process::id() || (!self.is_filtered && sys::has_ended(pid))
+        pid == std::process::id() || (!self.is_filtered && self.forks.is_heir_of(pid))
     }
 
     /// A word for the service's client, shared by all processes that have the connection. It starts as 0.

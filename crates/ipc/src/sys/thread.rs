@@ -40,6 +40,16 @@ pub(crate) fn this_thread() -> usize {
     (unsafe { libc::pthread_self() }) as usize
 }
 
+/// The kernel's id of the calling thread, without a system call; 0 if it is unknown.
+pub(crate) fn kernel_id() -> u32 {
+    // Linux numbers a thread's CPU clock with the inverted id of the thread, above three flags.
+    const FLAG_BITS: u32 = 3;
+    let mut clock = !0;
+    // SAFETY: the thread exists, and `clock` is writable.
+    unsafe { libc::pthread_getcpuclockid(libc::pthread_self(), &mut clock) };
+    !(clock >> FLAG_BITS) as u32
+}
+
 /// A new thread's function and name.
 struct Start {
     name: &'static CStr,
