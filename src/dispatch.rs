@@ -31,6 +31,7 @@ pub(crate) fn dispatch<S: Service>(handle: u64, dispatch_types: DispatchFlags) -
         Err(error) => return error,
     };
     let mut buffer = ManuallyDrop::new(S::Buffer::default());
+    S::prepare(handle, &mut buffer);
     let delivered = deliver::<S>(handle, mode, &mut buffer);
     S::release(handle, &mut buffer);
     match delivered {

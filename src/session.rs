@@ -46,6 +46,10 @@ pub(crate) trait Service: Sized + 'static {
         buffer: &'a mut Self::Buffer,
     ) -> Result<Taken<Self::Event<'a>>, Error>;
 
+    /// Tells a new buffer for which handle it is.
+    #[inline(always)]
+    fn prepare(_handle: u64, _buffer: &mut Self::Buffer) {}
+
     /// Frees what the buffer has on the heap, or returns it to the session.
     #[inline(always)]
     fn release(_handle: u64, _buffer: &mut Self::Buffer) {}

@@ -6,9 +6,12 @@
 //! may finalize.
 //!
 //! So the process owns the buffers, and records where on a stack each borrower is. A dispatch that
-//! returns gives its buffer back. One that was left in any other way is certainly over once another
+//! returns gives its buffer back. One that was left in any other way is over once another
 //! borrower occupies its place, and its buffer is freed then. A loop that catches exceptions, or a
 //! series of threads that reuse a stack, therefore keeps one buffer.
+//!
+//! Coroutines that copy their stacks, such as Python's greenlets, take turns at one place. To spare
+//! those that serve different handles, a borrower does not end the loan of another open handle.
 
 use std::ops::Range;
 use std::ptr::{self, NonNull};
@@ -16,12 +19,14 @@ use std::ptr::{self, NonNull};
 use quorate_client::raw::CpgBuffer;
 use quorate_ffi::Mutex;
 
+use super::service::Session;
 use crate::per_process::PerProcess;
 
 static LOANS: PerProcess<Mutex<Vec<Loan>>> =
     PerProcess::new(Mutex::new(Vec::new()), || Mutex::new(Vec::new()));
 
 struct Loan {
+    handle: u64,
     /// The addresses of a variable of the dispatch.
     place: Range<usize>,
     /// From a box.
@@ -32,6 +37,12 @@ struct Loan {
 unsafe impl Send for Loan {}
 
 impl Loan {
+    /// Whether a dispatch of `handle` at `place` shows that this loan's dispatch has been left.
+    fn is_ended_by(&self, handle: u64, place: &Range<usize>) -> bool {
+        let overlaps = self.place.start < place.end && place.start < self.place.end;
+        overlaps && (self.handle == handle || !Session::exists(self.handle))
+    }
+
     /// # Safety
     ///
     /// The borrower must no longer use the buffer.
@@ -65,20 +76,24 @@ impl Borrowed {
     /// [`Self::give_back`].
     pub(super) unsafe fn get_or_borrow(
         &mut self,
+        handle: u64,
         place: Range<usize>,
         new: impl FnOnce() -> Option<Box<CpgBuffer>>,
     ) -> Option<&mut CpgBuffer> {
         if self.0.is_none() {
             let mut loans = LOANS.get().ok()?.lock();
-            let is_over =
-                |loan: &Loan| loan.place.start < place.end && place.start < loan.place.end;
+            let is_over = |loan: &Loan| loan.is_ended_by(handle, &place);
             while let Some(index) = loans.iter().position(is_over) {
                 // SAFETY: two variables that exist do not overlap, so that borrower is gone.
                 drop(unsafe { loans.swap_remove(index).end() });
             }
             loans.try_reserve(1).ok()?;
             let buffer = NonNull::from(Box::leak(new()?));
-            loans.push(Loan { place, buffer });
+            loans.push(Loan {
+                handle,
+                place,
+                buffer,
+            });
             self.0 = Some(buffer);
         }
         // SAFETY: the loan lasts while `self` is in its place, and only `self` uses the buffer.

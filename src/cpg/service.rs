@@ -88,6 +88,7 @@ const GENERATION: u32 = 48;
 /// The buffers of a dispatch.
 #[derive(Default)]
 pub(super) struct Buffer {
+    handle: u64,
     small: CpgSmallBuffer,
     large: Borrowed,
 }
@@ -161,10 +162,19 @@ impl Service for LibCpg {
         let mut none = CpgFragments::new();
         let fragments = locked.as_deref_mut().unwrap_or(&mut none);
         let place = place_of(buffer);
-        let Buffer { small, large } = buffer;
+        let Buffer {
+            handle,
+            small,
+            large,
+        } = buffer;
         // SAFETY: a dispatch does not move its buffer, and releases it before it returns.
-        let large = || unsafe { large.get_or_borrow(place, || state.take_spare()) };
+        let large = || unsafe { large.get_or_borrow(*handle, place, || state.take_spare()) };
         Cpg::from(link).try_next_small_event(small, large, fragments)
+    }
+
+    #[inline(always)]
+    fn prepare(handle: u64, buffer: &mut Buffer) {
+        buffer.handle = handle;
     }
 
     #[inline(always)]

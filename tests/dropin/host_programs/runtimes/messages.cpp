@@ -3,6 +3,7 @@
 #include <malloc.h>
 #include <pthread.h>
 #include <setjmp.h>
+#include <ucontext.h>
 
 #include <algorithm>
 #include <functional>
@@ -112,6 +113,35 @@ static void by_finalize()
 	join();
 }
 
+static ucontext_t scheduler, suspended;
+static std::vector<char> shared_stack(4 << 20);
+
+static void start_coroutine(void (*body)())
+{
+	ucontext_t start;
+
+	getcontext(&start);
+	start.uc_stack = {shared_stack.data(), 0, shared_stack.size()};
+	start.uc_link = &scheduler;
+	makecontext(&start, body, 0);
+	swapcontext(&scheduler, &start);
+}
+
+// As Python's greenlets do: while one callback is suspended, another handle is served on the same stack.
+static void by_switch_of_coroutines()
+{
+	const cpg_handle_t first = connection;
+
+	start_coroutine([] { receive_with([] { swapcontext(&suspended, &scheduler); }); });
+	const std::vector<char> saved = shared_stack;
+
+	join();
+	start_coroutine([] { receive_with([] {}); });
+	std::copy(saved.begin(), saved.end(), shared_stack.begin());
+	swapcontext(&scheduler, &suspended);
+	cpg_finalize(first);
+}
+
 static size_t heap()
 {
 	return mallinfo2().uordblks + mallinfo2().hblkhd;
@@ -149,5 +179,6 @@ int main()
 		check_leaving(by_cancellation, "cancellation");
 		check_leaving(by_exception_in_nested_dispatch, "nested exception");
 		check_leaving(by_finalize, "finalize");
+		check_leaving(by_switch_of_coroutines, "coroutines");
 	}
 }
