@@ -3,9 +3,11 @@
  * Usage: ncs_guest CASE
  */
 #include "ncs_common.h"
+#include "filters.h"
 #include "resources.h"
 
 #include <errno.h>
+#include <glob.h>
 #include <signal.h>
 #include <sys/socket.h>
 
@@ -68,6 +70,49 @@ TEST(last_deregister_returns_while_daemon_is_stopped, .ours = "NCS_SUCCESS\nNCS_
 	puts(ncs_return_name(NCS_Deregister(first)));
 	daemon_order("continue");
 	puts(ncs_return_name(NCS_Lock(registered(ignore), key, 3)));
+}
+
+static void post_at_eviction(NCS_HANDLE handle, UINT32 epoch, UINT32 members, UINT32 failed, UINT32 master)
+{
+	(void)handle, (void)epoch, (void)failed, (void)master;
+	if (members == 0) {
+		sem_post(&begun);
+	}
+}
+
+TEST(killed_daemon_leaves_no_files_under_seccomp, .ours = "24 files\n0 files\n")
+{
+	char pattern[64];
+	glob_t before = {0}, after = {0};
+
+	snprintf(pattern, sizeof(pattern), "/dev/shm/qb-*-%d-*-*/*", (int)getpid());
+	forbid(SYS_acct);
+	first = registered(post_at_eviction);
+	glob(pattern, 0, NULL, &before);
+	daemon_order("kill");
+	sem_wait(&begun);
+	NCS_Deregister(first);
+	at_rest(1);
+	glob(pattern, 0, NULL, &after);
+	printf("%zu files\n%zu files\n", before.gl_pathc, after.gl_pathc);
+}
+
+/* The number of connections that find corosync's backlog full. */
+static atomic_int full_backlogs;
+
+int connect(int fd, __CONST_SOCKADDR_ARG address, socklen_t len)
+{
+	if (full_backlogs-- > 0) {
+		errno = EAGAIN;
+		return -1;
+	}
+	return (int)syscall(SYS_connect, fd, address.__sockaddr__, len);
+}
+
+TEST(register_waits_while_backlog_is_full, .ours = "NCS_SUCCESS\n")
+{
+	full_backlogs = 3;
+	puts(ncs_return_name(NCS_Register("guest", ignore, &first)));
 }
 
 /* The number of calls of each function until one fails. */

@@ -2,6 +2,7 @@
 
 use super::after;
 use super::configuration::{configured_nodes, expected_votes};
+use super::survey::LOCAL_NODE;
 use crate::{Address, Code, Config, Input, Votes, marked_instance, node_bit, process_number};
 use quorate_client::CsError::*;
 use quorate_client::raw::{CS_TRACK_CHANGES, Event, EventBuffer, QuorumBuffer, QuorumEvent};
@@ -17,7 +18,7 @@ use std::time::{Duration, Instant};
 /// The group of all processes that use the SDK.
 pub(super) const GROUP: &[u8] = b"quorate.ncs";
 
-/// Interval and limit for repeating a join that corosync refuses for the moment.
+/// Interval and limit for repeating a connection or a join that corosync refuses for the moment.
 const JOIN_EVERY: Duration = Duration::from_millis(10);
 const JOIN_FOR: Duration = Duration::from_secs(10);
 
@@ -62,21 +63,21 @@ impl Connections {
     fn connect(options: &Options) -> Result<(Self, Start), Code> {
         let refused = |error: Error| refusal(&error);
         process::keep_connections_from_children().map_err(|error| refusal(&error.into()))?;
-        let quorum = Quorum::connect(options).map_err(refused)?;
+        let quorum = connect_in_turn(options, Quorum::connect).map_err(refused)?;
         quorum.track(TrackFlags::CHANGES).map_err(refused)?;
         let (ring, quorate, nodes) = current_quorum(&quorum, options.timeout).map_err(refused)?;
         if !quorate {
             return Err(Code::NotMember);
         }
-        let cmap = Cmap::connect(options).map_err(refused)?;
+        let cmap = connect_in_turn(options, Cmap::connect).map_err(refused)?;
         let configured = configured_nodes(&cmap).map_err(refused)?;
         let has_no_bit = |node: &u32| node_bit(*node) == 0;
         if nodes.iter().any(has_no_bit) || configured.iter().any(|it| has_no_bit(&it.node)) {
             return Err(Code::NotSupported);
         }
-        let votes = VoteQuorum::connect(options).map_err(refused)?;
+        let votes = connect_in_turn(options, VoteQuorum::connect).map_err(refused)?;
         let leaving = track_leaving_nodes(&votes).map_err(refused)?;
-        let cpg = Cpg::connect(options).map_err(refused)?;
+        let cpg = connect_in_turn(options, Cpg::connect).map_err(refused)?;
         let node = cpg.local_nodeid().map_err(refused)?.0;
         let process = Address {
             node,
@@ -178,11 +179,41 @@ impl Connections {
     /// Leaves the group after all sent messages, and closes everything.
     pub(super) fn close(&self) {
         // Closing leaves the group as well, but may overtake sent messages.
-        let _ = self.cpg.leave(GROUP);
+        if let Err(Error::Ipc(IpcError::Disconnected)) = self.cpg.leave(GROUP) {
+            // A dying corosync's sockets close one by one, and only a connection that has seen its
+            // end removes its files from /dev/shm. A request waits for that end.
+            let _ = self.quorum.quorate();
+            let _ = self.votes.info(LOCAL_NODE);
+            let _ = self.cmap.get("totem.version");
+        }
         self.cpg.close();
         self.quorum.close();
         self.votes.close();
         self.cmap.close();
+    }
+}
+
+/// Connects, and tries again for a while if a crowd of processes has filled corosync's backlog of
+/// connections.
+fn connect_in_turn<S>(
+    options: &Options,
+    connect: fn(&Options) -> Result<S, Error>,
+) -> Result<S, Error> {
+    let end = Instant::now()
+        + options
+            .timeout
+            .map_or(JOIN_FOR, |limit| limit.min(JOIN_FOR));
+    loop {
+        match connect(options) {
+            Err(Error::Ipc(error))
+                if error.is_unreachable()
+                    && error.errno() == Some(libc::EAGAIN)
+                    && Instant::now() < end =>
+            {
+                wait::sleep(JOIN_EVERY)
+            }
+            result => return result,
+        }
     }
 }
 

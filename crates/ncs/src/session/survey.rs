@@ -13,7 +13,7 @@ use crate::{Half, JoinCounts, Survey, node_bit};
 const MEMBER_KEYS: [&str; 2] = ["runtime.members.", "runtime.totem.pg.mrp.srp.members."];
 
 /// The node id with which votequorum is asked about the local node.
-const LOCAL_NODE: u32 = 0;
+pub(super) const LOCAL_NODE: u32 = 0;
 
 /// Takes the survey of the ring `ring`.
 pub(super) fn survey(ring: u64, cmap: &Cmap, votequorum: &VoteQuorum) -> Result<Survey, Error> {
