@@ -57,6 +57,7 @@ int main(void)
 	CHECK(fd >= 0 && cluster != NULL && quorate_use_node(cluster, 1) == QUORATE_OK);
 	here = join();
 	CHECK(here != 0 && is_in(here, 1));
+	CHECK(is_master(here, 0x1) && !is_master(here, 0x4));
 	/* The first callback is pending until a thread calls ncs_dispatch(). */
 	CHECK(poll(&ready, 1, -1) == 1);
 	CHECK(pthread_create(&thread, NULL, run_callbacks, &fd) == 0);

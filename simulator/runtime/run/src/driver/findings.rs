@@ -154,7 +154,7 @@ fn oversized_group(group: &[u8], now: Duration) -> Check {
     // Programs often count the terminating NUL as a part of the name.
     let group = group.strip_suffix(b"\0").unwrap_or(group).escape_ascii();
     Check::skipped(
-        format!("corosync survives more than 128 members in the CPG group \"{group}\""),
+        format!("corosync's crash with more than 128 members in the CPG group \"{group}\""),
         now,
         "a real corosync corrupts its heap when its node joins a cluster with such a group; \
          let at most 128 processes join one group",
