@@ -60,7 +60,8 @@
 //! the delivery of that message it is a member. It repeats the request when a process leaves, which may have
 //! been the oldest member, and discards requests made before a new ring, as it may have been separated from
 //! the sender. [`Input::RetryTransfer`] asks another member, in case the oldest is stopped. If a new ring comes
-//! between the request and *ready*, the process starts over ([`Effect::Rejoin`]).
+//! between the request and *ready*, the process starts over ([`Effect::Rejoin`]). `machine/state_transfer.rs` explains
+//! why repeated requests cost no further copy of the state.
 //!
 //! Without members there is no reply. So after every *view change* (of the group or the ring) each joining
 //! process also announces itself. Once all processes of the group have done so, there is no member, and all
