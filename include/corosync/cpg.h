@@ -454,7 +454,7 @@ cs_error_t cpg_context_get(cpg_handle_t handle, void **context);
 /**
  * Sends a message to all members of the group, including this one.
  *
- * Returns when corosync has the message, not when the members have it. A message that is longer than
+ * Returns when the message is queued for corosync, not when the members have it. A message that is longer than
  * cpg_max_atomic_msgsize_get() says is sent in parts, and this returns when corosync has accepted the last one.
  *
  * @param guarantee not used: all members receive all messages in the same order

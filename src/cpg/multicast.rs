@@ -19,7 +19,7 @@ const TURN: Duration = Duration::from_millis(1);
 
 /// Sends a message to all members of the group, including this one.
 ///
-/// Returns when corosync has the message, not when the members have it. A message that is longer than
+/// Returns when the message is queued for corosync, not when the members have it. A message that is longer than
 /// cpg_max_atomic_msgsize_get() says is sent in parts, and this returns when corosync has accepted the last one.
 ///
 /// @param guarantee not used: all members receive all messages in the same order
