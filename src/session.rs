@@ -8,8 +8,10 @@ use crate::error::Failure;
 use crate::guard::{guarded, status};
 use crate::handles::{Handles, User, try_box};
 use libc::{c_int, c_void};
-use quorate_client::raw::{Call, Connecting, Connection, Link, Resumable, Taken};
-use quorate_client::{Error, Options, process};
+use quorate_client::raw::{
+    Call, CallbackSet, Connecting, Connection, DaemonService, Link, Resumable, Taken,
+};
+use quorate_client::{Error, process};
 use quorate_ffi::{Kept, cancellation_point};
 use std::os::fd::AsRawFd;
 use std::sync::atomic::{AtomicBool, AtomicPtr, Ordering};
@@ -27,11 +29,14 @@ pub(crate) trait Service: Sized + 'static {
     /// What a session has besides its connection.
     type State: Default;
 
+    /// The service of corosync that the library connects to.
+    const SERVICE: DaemonService;
+
     /// The library's sessions.
     fn sessions() -> &'static Sessions<Self>;
 
-    /// Starts to connect.
-    fn start(options: &Options) -> Result<Connecting, Error>;
+    /// Which of the callbacks are not NULL.
+    fn callback_set(callbacks: &Self::Callbacks) -> CallbackSet;
 
     /// A connection that receives events in place of the session's first connection.
     #[inline(always)]
@@ -90,12 +95,14 @@ impl Opening {
     /// Connects and sends the first request. Returns its reply.
     fn advance<S: Service, T>(
         opening: &mut Kept<Self>,
+        callbacks: &S::Callbacks,
         ask: impl Fn(S::Client<Resumable<'_>>) -> Result<T, Error>,
     ) -> Result<(Connection, T), Failure> {
         if opening.get().is_none() {
             process::run_in_children(forget_users::<S>, &S::sessions().handles_forks);
             opening.insert(Self {
-                connecting: S::start(&*environment::options()?)?,
+                connecting: environment::options()?
+                    .start(S::SERVICE, S::callback_set(callbacks))?,
                 connection: None,
                 request: Call::new(),
             });
@@ -139,7 +146,7 @@ impl<S: Service> Session<S> {
         if handle.is_null() {
             return Err(CsError::CS_ERR_INVALID_PARAM);
         }
-        Self::connect(ask, |connection| {
+        Self::connect(&callbacks, ask, |connection| {
             let session = try_box(Self {
                 connection,
                 callbacks,
@@ -157,13 +164,14 @@ impl<S: Service> Session<S> {
     /// Connects, sends a first request and passes the connection to `keep`. Returns the reply.
     #[inline(always)]
     pub(crate) fn connect<T>(
+        callbacks: &S::Callbacks,
         ask: impl Fn(S::Client<Resumable<'_>>) -> Result<T, Error>,
         keep: impl Fn(Connection) -> Result<(), Failure>,
     ) -> Result<T, CsError> {
         cancellation_point();
         let mut opening = Kept::none();
         guarded(|| {
-            let opened = Opening::advance::<S, T>(&mut opening, &ask);
+            let opened = Opening::advance::<S, T>(&mut opening, callbacks, &ask);
             if !matches!(&opened, Err(failure) if failure.is_pending()) {
                 opening.clear();
             }

@@ -2,8 +2,10 @@
 
 use super::types::corosync_cfg_shutdown_callback_t;
 use crate::session::{self, Service, Sessions};
-use quorate_client::raw::{CfgBuffer, CfgEvent, Connecting, Link, Resumable, Taken};
-use quorate_client::{Cfg, Error, Options};
+use quorate_client::raw::{
+    CallbackSet, CfgBuffer, CfgEvent, DaemonService, Link, Resumable, Taken,
+};
+use quorate_client::{Cfg, Error};
 
 /// libcfg.
 pub(super) struct LibCfg;
@@ -17,13 +19,15 @@ impl Service for LibCfg {
     type Buffer = CfgBuffer;
     type State = ();
 
+    const SERVICE: DaemonService = DaemonService::Cfg;
+
     fn sessions() -> &'static Sessions<Self> {
         static SESSIONS: Sessions<LibCfg> = Sessions::new();
         &SESSIONS
     }
 
-    fn start(options: &Options) -> Result<Connecting, Error> {
-        Cfg::start(options)
+    fn callback_set(callback: &Self::Callbacks) -> CallbackSet {
+        CallbackSet::new(&[callback.is_some()])
     }
 
     fn next_event(

@@ -3,8 +3,10 @@
 use super::trackers::{Callback, TRACKERS};
 use super::types::{CMAP_KEYNAME_MAXLEN, cmap_notify_value};
 use crate::session::{self, Service, Sessions};
-use quorate_client::raw::{CmapBuffer, CmapEvent, Connecting, Link, Resumable, Taken};
-use quorate_client::{Cmap, Error, Options};
+use quorate_client::raw::{
+    CallbackSet, CmapBuffer, CmapEvent, DaemonService, Link, Resumable, Taken,
+};
+use quorate_client::{Cmap, Error};
 
 /// libcmap.
 pub(super) struct LibCmap;
@@ -20,13 +22,16 @@ impl Service for LibCmap {
     type Buffer = CmapBuffer;
     type State = ();
 
+    const SERVICE: DaemonService = DaemonService::Cmap;
+
     fn sessions() -> &'static Sessions<Self> {
         static SESSIONS: Sessions<LibCmap> = Sessions::new();
         &SESSIONS
     }
 
-    fn start(options: &Options) -> Result<Connecting, Error> {
-        Cmap::start(options)
+    fn callback_set((): &Self::Callbacks) -> CallbackSet {
+        // cmap_track_add() refuses a callback that is NULL.
+        CallbackSet::new(&[true])
     }
 
     fn next_event<'a>(

@@ -47,7 +47,9 @@ pub(super) fn replace_if_retired(handle: u64) -> Result<(), CsError> {
     if !is_needed {
         return Ok(());
     }
+    let callbacks = guarded(|| Ok(Session::of(handle)?.callbacks))?;
     Session::connect(
+        &callbacks,
         |_| Ok(()),
         |connection| {
             let session = Session::of(handle)?;

@@ -7,10 +7,10 @@ use crate::handles::try_box;
 use crate::session::{self, Service, Sessions};
 use libc::c_char;
 use quorate_client::raw::{
-    Connecting, Connection, CpgAddress, CpgBuffer, CpgEvent, CpgFragments, CpgSmallBuffer, Link,
-    Resumable, Taken,
+    CallbackSet, Connection, CpgAddress, CpgBuffer, CpgEvent, CpgFragments, CpgSmallBuffer,
+    DaemonService, Link, Resumable, Taken,
 };
-use quorate_client::{Cpg, Error, Options, process};
+use quorate_client::{Cpg, Error, process};
 use quorate_ffi::catch_panic;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -138,13 +138,19 @@ impl Service for LibCpg {
     type Buffer = Buffer;
     type State = State;
 
+    const SERVICE: DaemonService = DaemonService::Cpg;
+
     fn sessions() -> &'static Sessions<Self> {
         static SESSIONS: Sessions<LibCpg> = Sessions::new();
         &SESSIONS
     }
 
-    fn start(options: &Options) -> Result<Connecting, Error> {
-        Cpg::start(options)
+    fn callback_set(callbacks: &Self::Callbacks) -> CallbackSet {
+        CallbackSet::new(&[
+            callbacks.cpg_confchg_fn.is_some(),
+            callbacks.cpg_deliver_fn.is_some(),
+            callbacks.cpg_totem_confchg_fn.is_some(),
+        ])
     }
 
     #[inline(always)]

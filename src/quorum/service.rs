@@ -5,8 +5,10 @@ use super::types::{
     quorum_v1_quorum_notification_fn_t,
 };
 use crate::session::{self, Service, Sessions};
-use quorate_client::raw::{Connecting, Link, QuorumBuffer, QuorumEvent, Resumable, RingId, Taken};
-use quorate_client::{Error, Options, Quorum};
+use quorate_client::raw::{
+    CallbackSet, DaemonService, Link, QuorumBuffer, QuorumEvent, Resumable, RingId, Taken,
+};
+use quorate_client::{Error, Quorum};
 
 /// libquorum.
 pub(super) struct LibQuorum;
@@ -28,13 +30,18 @@ impl Service for LibQuorum {
     type Buffer = QuorumBuffer;
     type State = ();
 
+    const SERVICE: DaemonService = DaemonService::Quorum;
+
     fn sessions() -> &'static Sessions<Self> {
         static SESSIONS: Sessions<LibQuorum> = Sessions::new();
         &SESSIONS
     }
 
-    fn start(options: &Options) -> Result<Connecting, Error> {
-        Quorum::start(options)
+    fn callback_set(callbacks: &Self::Callbacks) -> CallbackSet {
+        CallbackSet::new(&[
+            callbacks.notification.is_some() || callbacks.quorum.is_some(),
+            callbacks.nodelist.is_some(),
+        ])
     }
 
     fn next_event<'a>(

@@ -5,8 +5,10 @@ use super::types::{
     votequorum_ring_id,
 };
 use crate::session::{self, Service, Sessions};
-use quorate_client::raw::{Connecting, Event, EventBuffer, Link, Node, Resumable, Taken};
-use quorate_client::{Error, Options, VoteQuorum};
+use quorate_client::raw::{
+    CallbackSet, DaemonService, Event, EventBuffer, Link, Node, Resumable, Taken,
+};
+use quorate_client::{Error, VoteQuorum};
 
 /// libvotequorum.
 pub(super) struct LibVoteQuorum;
@@ -20,13 +22,20 @@ impl Service for LibVoteQuorum {
     type Buffer = EventBuffer;
     type State = ();
 
+    const SERVICE: DaemonService = DaemonService::VoteQuorum;
+
     fn sessions() -> &'static Sessions<Self> {
         static SESSIONS: Sessions<LibVoteQuorum> = Sessions::new();
         &SESSIONS
     }
 
-    fn start(options: &Options) -> Result<Connecting, Error> {
-        VoteQuorum::start(options)
+    fn callback_set(callbacks: &Self::Callbacks) -> CallbackSet {
+        CallbackSet::new(&[
+            callbacks.votequorum_quorum_notify_fn.is_some(),
+            callbacks.votequorum_nodelist_notify_fn.is_some(),
+            callbacks.votequorum_expectedvotes_notify_fn.is_some(),
+            callbacks.votequorum_qdevice_extra_info_fn.is_some(),
+        ])
     }
 
     fn next_event<'a>(

@@ -59,6 +59,8 @@ pub mod raw {
     pub use crate::votequorum::EventBuffer;
     pub use quorate_ipc::Connection;
     pub use quorate_ipc::client::{Call, Connecting, EventPause, Pause, Signal};
+    #[doc(hidden)]
+    pub use quorate_ipc::{Service as DaemonService, handshake::CallbackSet};
     pub use quorate_proto::cfg::{
         Address as NodeAddress, Event as CfgEvent, LinkStatus as CfgLink, NodeStatus,
     };

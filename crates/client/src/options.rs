@@ -1,7 +1,9 @@
 //! Connection options, and their environment variables.
 
-use quorate_ipc::Endpoint;
+use quorate_ipc::client::Connecting;
+use quorate_ipc::handshake::CallbackSet;
 use quorate_ipc::process::secure_variable;
+use quorate_ipc::{Endpoint, Service};
 use quorate_proto::ncs_report::MARKED_MESSAGE_SIZE;
 use std::cell::Cell;
 use std::ffi::{OsStr, OsString};
@@ -80,6 +82,22 @@ impl Options {
             timeout,
             busy_poll: busy_poll.is_none_or(|text| text != "0"),
         })
+    }
+
+    /// Starts a connection for a C program with these callbacks.
+    #[doc(hidden)]
+    pub fn start(
+        &self,
+        service: Service,
+        callbacks: CallbackSet,
+    ) -> Result<Connecting, crate::Error> {
+        let limits = self.for_connection();
+        Ok(Connecting::start_with_callbacks(
+            service,
+            &self.endpoint,
+            limits,
+            callbacks,
+        )?)
     }
 
     /// The options of a connection.

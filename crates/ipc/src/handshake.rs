@@ -11,6 +11,35 @@ pub const TYPE_SOCKET: u32 = 0;
 /// `connection_type`: shared-memory rings.
 pub const TYPE_SHM: u32 = 1;
 
+/// The callbacks that a C program has set for a connection. Only a simulated node is told them, so
+/// that a scenario can tell an event that has run a callback from one that was read and dropped.
+///
+/// A callback is known by its position among the service's events in `quorate-scenario(5)`.
+#[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
+#[repr(transparent)]
+pub struct CallbackSet(u32);
+
+impl CallbackSet {
+    /// What every client sends that is not one of Quorate's C libraries.
+    pub const UNKNOWN: Self = Self(0);
+
+    /// The upper bytes of a known set. The lowest byte has a bit for each callback.
+    const MARK: u32 = 0xca11_ba00;
+
+    /// The set with these callbacks, of which there are at most eight.
+    #[must_use]
+    pub fn new(are_set: &[bool]) -> Self {
+        let bits = are_set.iter().rev();
+        Self(Self::MARK | bits.fold(0, |bits, is_set| (bits << 1) | u32::from(*is_set)))
+    }
+
+    /// Whether the callback at this position is set, or `None` if the client has not told.
+    #[must_use]
+    pub fn contains(self, position: usize) -> Option<bool> {
+        (self.0 & !0xff == Self::MARK).then_some(self.0 & (1 << position) != 0)
+    }
+}
+
 /// Client to daemon, 24 bytes.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
@@ -19,7 +48,8 @@ pub struct ConnectionRequest {
     pub header: RequestHeader,
     /// Bytes of the largest message that the client will send or receive.
     pub max_msg_size: u32,
-    pad: u32,
+    /// Padding to libqb, and zero in a request to corosync.
+    pub callbacks: CallbackSet,
 }
 
 impl ConnectionRequest {
@@ -28,7 +58,7 @@ impl ConnectionRequest {
         Self {
             header: RequestHeader::new(AUTHENTICATE, size_of::<Self>()),
             max_msg_size,
-            pad: 0,
+            callbacks: CallbackSet::UNKNOWN,
         }
     }
 }

@@ -7,7 +7,7 @@ use super::transport::Channel;
 use super::{Connection, Options, complete};
 use crate::endpoint::{Endpoint, Service};
 use crate::error::Error;
-use crate::handshake::{ConnectionRequest, ConnectionResponse};
+use crate::handshake::{CallbackSet, ConnectionRequest, ConnectionResponse};
 use crate::header::{AUTHENTICATE, ResponseHeader};
 use crate::process::{self, Forks};
 use crate::sys::lock::ForkShared;
@@ -50,6 +50,17 @@ impl Connecting {
     ///
     /// As [`Connection::connect`].
     pub fn start(service: Service, endpoint: &Endpoint, options: Options) -> Result<Self, Error> {
+        Self::start_with_callbacks(service, endpoint, options, CallbackSet::UNKNOWN)
+    }
+
+    /// As [`Self::start`], and tells a simulated node which callbacks the program has set.
+    #[doc(hidden)]
+    pub fn start_with_callbacks(
+        service: Service,
+        endpoint: &Endpoint,
+        options: Options,
+        callbacks: CallbackSet,
+    ) -> Result<Self, Error> {
         let call = Call::new();
         call.start(options.timeout);
         let setup = endpoint.connect(service)?;
@@ -63,7 +74,10 @@ impl Connecting {
         }
         // A sandbox may refuse this.
         let _ = sys::set_option(setup.as_fd(), sys::PASS_CREDENTIALS, 1);
-        let request = ConnectionRequest::new(options.max_msg_size);
+        let mut request = ConnectionRequest::new(options.max_msg_size);
+        if !endpoint.is_system() {
+            request.callbacks = callbacks;
+        }
         send_whole(setup.as_fd(), request.as_bytes())?;
         Ok(Self {
             setup: Some(setup),

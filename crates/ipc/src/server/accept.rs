@@ -118,6 +118,7 @@ impl Server {
             service: listener.service,
             credentials: request.credentials,
             requested_size: request.max_msg_size,
+            callbacks: request.callbacks,
         };
         authorize(&client)?;
         let sizes = (self.limits.message_size)(client.service);

@@ -3,6 +3,7 @@
 use crate::Credentials;
 use crate::endpoint::Service;
 use crate::error::Error;
+use crate::handshake::CallbackSet;
 
 /// A listening socket, made by [`Server::bind_dir`](super::Server::bind_dir).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -23,6 +24,8 @@ pub struct ClientInfo {
     pub credentials: Credentials,
     /// The message size that the client has requested.
     pub requested_size: u32,
+    /// The callbacks that the client has set.
+    pub callbacks: CallbackSet,
 }
 
 /// An event that the server reports to its owner.

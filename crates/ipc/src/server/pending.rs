@@ -3,7 +3,7 @@
 use super::runtime_dir::Rings;
 use crate::Credentials;
 use crate::error::Error;
-use crate::handshake::{ConnectionRequest, ConnectionResponse, PATH_LEN, TYPE_SHM};
+use crate::handshake::{CallbackSet, ConnectionRequest, ConnectionResponse, PATH_LEN, TYPE_SHM};
 use crate::header::{AUTHENTICATE, ResponseHeader};
 use crate::sys as common;
 use crate::sys::Transfer;
@@ -35,6 +35,7 @@ pub(super) struct PendingConnection {
 pub(super) struct ConnectRequest {
     pub(super) credentials: Credentials,
     pub(super) max_msg_size: u32,
+    pub(super) callbacks: CallbackSet,
 }
 
 impl PendingConnection {
@@ -77,6 +78,7 @@ impl PendingConnection {
         Ok(Some(ConnectRequest {
             credentials,
             max_msg_size: request.max_msg_size,
+            callbacks: request.callbacks,
         }))
     }
 

@@ -1,6 +1,6 @@
 //! Events that clients receive: the callbacks of all services and their arguments.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::fmt;
 
 use quorate_engine::NodeId;
@@ -35,8 +35,38 @@ pub struct Delivered {
     pub node: NodeId,
     /// The event.
     pub event: ClientEvent,
-    /// Whether the client has read it.
-    pub read: bool,
+    /// The number of steps that had begun when the client read the event. `None` until it does.
+    pub read_in: Option<usize>,
+    /// What happens when the client reads the event.
+    pub handling: Handling,
+}
+
+/// What a client's library does with an event that it reads.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Handling {
+    /// The library runs the program's callback.
+    Callback,
+    /// The library drops the event, because the program's callback is NULL.
+    NullCallback,
+    /// The library drops the event, because the program has deleted its tracker.
+    DeletedTracker,
+    /// The event is a part of a long message, whose callback runs with the last part.
+    Fragment,
+    /// The library does not say which callbacks the program has.
+    Unknown,
+}
+
+/// How far the programs of a node have got with a service.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Usage {
+    /// All their connections have ended.
+    Closed,
+    /// They are connected, and have not asked for events.
+    Connected,
+    /// They have asked only for the current state, with `CS_TRACK_CURRENT`.
+    AskedOnce,
+    /// They receive events.
+    Subscribed,
 }
 
 /// Events and connections of all clients.
@@ -44,8 +74,8 @@ pub struct Delivered {
 pub struct ClientTrace {
     /// The events, in the order in which they were sent.
     pub events: Vec<Delivered>,
-    /// The nodes that clients have connected to.
-    pub connected: BTreeSet<NodeId>,
+    /// The services that clients have ever connected to, by node and name.
+    pub services: BTreeMap<(NodeId, &'static str), Usage>,
 }
 
 /// The name of each source of events, and its events.

@@ -60,7 +60,7 @@ pub use coverage::{Counts, Coverage};
 pub use damage::Damage;
 pub use disk_and_date::{ClockStep, DiskError, Errno, Losses, Offset};
 pub use error::{ScenarioError, ScenarioErrorKind};
-pub use event_expectation::{EventExpectation, ExpectedEvent};
+pub use event_expectation::{EventExpectation, EventKey, EventWindow, ExpectedEvent};
 pub use expectation::{Expectation, text as expected_text};
 pub use failure::{Failure, Misuse, ProgramEnd};
 pub use incident::{Cut, Heuristics, OwnConfig, PacketLoss};

@@ -124,7 +124,10 @@ impl Scenario {
         let of_step = self.steps.iter().find_map(|step| {
             let trigger = matches!(step.when, When::Call(_) | When::Event(_))
                 .then(|| key(step.when.to_string()));
-            let received = (!step.received.is_empty()).then(|| "received".to_owned());
+            let received = step
+                .received
+                .first()
+                .map(|events| events.key.name().to_owned());
             let found = trigger
                 .or(step.operation.as_ref().and_then(of_operation))
                 .or(received)?;
@@ -134,7 +137,10 @@ impl Scenario {
             })
         });
         let fault = (!self.faults.is_empty()).then(|| "[[fault]]".to_owned());
-        let received = (!self.received.is_empty()).then(|| "received".to_owned());
+        let received = self
+            .received
+            .first()
+            .map(|events| events.key.name().to_owned());
         let other = fault
             .or(received)
             .or(self.setup.iter().find_map(of_operation));

@@ -282,6 +282,7 @@ pub(super) struct RawExpectation {
     pub(super) members: Option<Ids>,
     #[serde(alias = "running")]
     pub(super) state: Option<Spanned<Word>>,
+    pub(super) callbacks: Option<Spanned<Vec<Spanned<RawEvent>>>>,
     pub(super) received: Option<Spanned<Vec<Spanned<RawEvent>>>>,
     pub(super) received_exactly: Option<Spanned<Vec<Spanned<RawEvent>>>>,
 }
@@ -293,6 +294,7 @@ pub(super) struct RawFinal {
     pub(super) violations: Option<Spanned<Value>>,
     #[serde(default)]
     pub(super) allow: Vec<Spanned<Word>>,
+    pub(super) callbacks: Option<Spanned<Vec<Spanned<RawEvent>>>>,
     pub(super) received: Option<Spanned<Vec<Spanned<RawEvent>>>>,
     pub(super) received_exactly: Option<Spanned<Vec<Spanned<RawEvent>>>>,
 }

@@ -52,6 +52,8 @@ pub struct Cluster {
     invariants: Invariants,
     pub(crate) faults: Faults,
     waiting: Waiting,
+    /// How many steps of a scenario have begun. The daemons note in which step an event is read.
+    pub steps_begun: usize,
 }
 
 impl Cluster {
@@ -72,6 +74,7 @@ impl Cluster {
             devices: Devices::new(seed),
             faults: Faults::new(Vec::new(), seed),
             waiting: Waiting::default(),
+            steps_begun: 0,
         };
         cluster.add_nodes(ids.iter().copied());
         cluster

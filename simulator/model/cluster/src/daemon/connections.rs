@@ -34,7 +34,6 @@ impl SimDaemons {
             client,
             process: self.process_of(conn),
             is_check: self
-                .trace
                 .counters
                 .is_check
                 .is_some_and(|is| is(self.process_of(conn))),
@@ -45,7 +44,9 @@ impl SimDaemons {
             events: 0,
         };
         self.connections.insert(conn, connection);
-        self.trace.connected(node);
+        if let Some(deliveries) = &mut self.deliveries {
+            deliveries.connected(conn, &connection, info.callbacks);
+        }
         self.processes.connected(&connection, self.cluster.now());
         self.hold_events_of(conn);
         let event = LogEvent::ClientConnected {
@@ -79,7 +80,9 @@ impl SimDaemons {
         let Some(connection) = self.connections.remove(&conn) else {
             return;
         };
-        self.trace.mark_unread(conn, unread);
+        if let Some(deliveries) = &mut self.deliveries {
+            deliveries.closed(conn, unread, self.cluster.steps_begun);
+        }
         self.processes.closed(&connection, unread);
         self.held.remove(conn);
         self.retries.disconnected(conn);

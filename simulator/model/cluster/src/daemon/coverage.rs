@@ -114,35 +114,30 @@ impl SimDaemons {
         count: impl FnOnce(&mut Counters, Connection),
     ) {
         if !connection.is_check {
-            count(&mut self.trace.counters, connection);
+            count(&mut self.counters, connection);
         }
     }
 
     /// Leaves the processes for which this holds out of [`Self::coverage`] and [`Self::behaviours`].
     pub fn ignore_checks(&mut self, is_check: fn(u32) -> bool) {
-        self.trace.counters.is_check = Some(is_check);
+        self.counters.is_check = Some(is_check);
     }
 
     /// Records [`Self::behaviours`] from now on.
     pub fn record_behaviours(&mut self) {
-        self.trace.counters.behaviours.get_or_insert_default();
+        self.counters.behaviours.get_or_insert_default();
     }
 
     /// What the clients have done and received.
     pub fn behaviours(&self) -> impl Iterator<Item = Behaviour> {
-        let seen = self
-            .trace
-            .counters
-            .behaviours
-            .iter()
-            .flat_map(|all| &all.seen);
+        let seen = self.counters.behaviours.iter().flat_map(|all| &all.seen);
         seen.copied()
     }
 
     /// The calls, errors and events of all clients so far.
     #[must_use]
     pub fn coverage(&self) -> Coverage {
-        let counters = &self.trace.counters;
+        let counters = &self.counters;
         let mut coverage = Coverage {
             calls: counters.ncs_calls.clone(),
             internal_calls: counters.internal_calls.clone(),

@@ -142,7 +142,9 @@ impl SimDaemons {
         let closed = closed.map(|(conn, connection)| (*conn, *connection));
         for (conn, connection) in closed.collect::<Vec<_>>() {
             let unread = self.server.unread_events(conn);
-            self.trace.mark_unread(conn, unread);
+            if let Some(deliveries) = &mut self.deliveries {
+                deliveries.closed(conn, unread, self.cluster.steps_begun);
+            }
             self.count(connection, |all, client| all.connection_lost(client));
             self.processes.lost(&connection, unread, self.cluster.now());
             self.connections.remove(&conn);

@@ -126,6 +126,7 @@ impl SimDaemons {
         if let (Some(connection), Some(function)) = (self.connections.get(&conn), function) {
             let node = connection.node;
             self.count(*connection, |all, client| all.call(client, function));
+            self.note_read_events();
             on_call(&mut self.cluster, &Call { node, function })?;
             self.dispatch_all()?;
         }

@@ -48,6 +48,7 @@ mod client_library;
 mod client_process;
 mod connections;
 mod coverage;
+mod deliveries;
 mod dispatch;
 mod event_loop;
 mod fault_injection;
@@ -77,6 +78,8 @@ use crate::Cluster;
 pub use client_library::ClientLibraries;
 pub use client_process::ClientProcess;
 use client_process::ClientProcesses;
+use coverage::Counters;
+use deliveries::Deliveries;
 use fault_injection::HeldMessages;
 use flow_control::FlowControl;
 pub use lockstep::HeldOutput;
@@ -86,7 +89,6 @@ use node_services::NodeServices;
 pub use overflow::Overflow;
 use overflow::limits;
 use retries::Retries;
-use trace::Trace;
 
 /// The operating system refused a directory, a socket or memory. Clients can't cause this.
 #[derive(Debug, Error)]
@@ -156,7 +158,9 @@ pub struct SimDaemons {
     outputs: Vec<HeldOutput>,
     activity: bool,
     held: HeldMessages,
-    trace: Trace,
+    counters: Counters,
+    /// Present if a scenario expects events.
+    deliveries: Option<Deliveries>,
     ncs_reports: NcsReports,
     processes: ClientProcesses,
     libraries: ClientLibraries,
@@ -212,7 +216,8 @@ impl SimDaemons {
             outputs: Vec::new(),
             activity: false,
             held: HeldMessages::default(),
-            trace: Trace::default(),
+            counters: Counters::default(),
+            deliveries: None,
             processes: ClientProcesses::default(),
             owner,
             admits_others: false,

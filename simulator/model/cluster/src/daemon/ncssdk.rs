@@ -103,12 +103,12 @@ impl SimDaemons {
                 process
                     .calls
                     .insert(report.thread, (call.clone(), self.cluster.now()));
-                self.trace.counters.ncs_call(&call.function);
+                self.counters.ncs_call(&call.function);
                 self.cluster.record_on(node, LogEvent::NcsCall(call));
             }
             News::Return(result) => {
                 if let Some((call, _)) = process.calls.remove(&report.thread) {
-                    self.trace.counters.ncs_return(node, &result);
+                    self.counters.ncs_return(node, &result);
                     self.cluster
                         .record_on(node, LogEvent::NcsReturn { call, result });
                 }
@@ -120,8 +120,14 @@ impl SimDaemons {
                     failed: nodes_of(failed),
                     master: nodes_of(master).pop().unwrap_or(0),
                 };
-                self.trace.counters.epoch(&epoch);
-                self.trace.add_callback(node, ClientEvent::from(&epoch));
+                self.counters.epoch(&epoch);
+                if let Some(deliveries) = &mut self.deliveries {
+                    deliveries.called_back(
+                        node,
+                        ClientEvent::from(&epoch),
+                        self.cluster.steps_begun,
+                    );
+                }
                 self.cluster.record_on(node, LogEvent::Epoch(epoch));
             }
             News::Busy => drop(process.busy.insert(report.thread, now)),

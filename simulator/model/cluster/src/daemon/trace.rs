@@ -1,87 +1,25 @@
-//! Records clients' requests, replies and events, for the log and for a scenario's expectations.
+//! Records clients' requests, replies and events, for the log and the search's summary.
 
-use std::collections::BTreeSet;
-
-use quorate_engine::NodeId;
 use quorate_ipc::Service;
 use quorate_ipc::server::{ConnId, Sent};
 use quorate_proto::{CsError, cmap, cpg, quorum, votequorum};
-use quorate_scenario::client_event::{ClientEvent, ClientTrace, Delivered};
+use quorate_scenario::client_event::ClientEvent;
 use quorate_scenario::fault::Function;
 use quorate_scenario::log::LogEvent;
 
-use super::coverage::Counters;
 use super::{Connection, SimDaemons};
 
-/// Events sent to clients, once tracing is on.
-#[derive(Debug, Default)]
-pub(super) struct Trace {
-    /// An epoch callback has no connection.
-    events: Option<Vec<(Option<ConnId>, Delivered)>>,
-    connected: BTreeSet<NodeId>,
-    pub(super) counters: Counters,
-}
-
-impl Trace {
-    /// Marks the last `count` events of a connection as unread.
-    pub(super) fn mark_unread(&mut self, conn: ConnId, mut count: usize) {
-        for (other, event) in self.events.iter_mut().flatten().rev() {
-            if *other == Some(conn) {
-                event.read = count == 0;
-                count = count.saturating_sub(1);
-            }
-        }
-    }
-
-    /// Records a callback that the program has got.
-    pub(super) fn add_callback(&mut self, node: NodeId, event: ClientEvent) {
-        if let Some(events) = &mut self.events {
-            events.push((
-                None,
-                Delivered {
-                    node,
-                    event,
-                    read: true,
-                },
-            ));
-        }
-    }
-
-    pub(super) fn connected(&mut self, node: NodeId) {
-        self.connected.insert(node);
-    }
-}
-
 impl SimDaemons {
-    /// Records the events sent to clients from now on, for [`client_trace`](Self::client_trace).
-    pub fn trace_clients(&mut self) {
-        self.trace.events.get_or_insert_default();
-    }
-
-    /// The events sent to clients since [`trace_clients`](Self::trace_clients), in order, and
-    /// whether the client has read them.
-    pub fn client_trace(&mut self) -> ClientTrace {
-        self.handle_ncs_reports();
-        for conn in self.connections.keys().copied().collect::<Vec<_>>() {
-            let unread = self.server.unread_events(conn);
-            self.trace.mark_unread(conn, unread);
-        }
-        let events = self.trace.events.iter().flatten();
-        ClientTrace {
-            events: events.map(|(_, event)| event.clone()).collect(),
-            connected: self.trace.connected.clone(),
-        }
-    }
-
     /// Records sent messages. Must be called before a connection is removed.
     pub(super) fn trace_sent(&mut self) {
         for sent in self.server.take_sent() {
             let Some(connection) = self.connections.get(&sent.conn).copied() else {
                 continue;
             };
-            match sent.event {
-                true => self.trace_event(connection, &sent),
-                false => self.trace_reply(connection, &sent.bytes),
+            if sent.event {
+                self.trace_event(connection, &sent);
+            } else {
+                self.trace_reply(connection, &sent);
             }
         }
     }
@@ -112,9 +50,8 @@ impl SimDaemons {
         if event.name.ends_with("deliver") {
             self.processes.message_sent(&connection, self.cluster.now());
         }
-        if let Some(events) = &mut self.trace.events {
-            let (node, read) = (connection.node, true);
-            events.push((Some(sent.conn), Delivered { node, event, read }));
+        if let Some(deliveries) = &mut self.deliveries {
+            deliveries.sent(&connection, sent, event);
         }
     }
 
@@ -138,9 +75,12 @@ impl SimDaemons {
         Some(())
     }
 
-    fn trace_reply(&mut self, connection: Connection, bytes: &[u8]) {
+    fn trace_reply(&mut self, connection: Connection, sent: &Sent) {
         const ERROR: usize = 16;
-        let error = bytes.get(ERROR..).and_then(|rest| rest.first_chunk());
+        if let (Some(deliveries), Service::Cmap) = (&mut self.deliveries, connection.service) {
+            deliveries.cmap_replied(sent.conn, &sent.bytes);
+        }
+        let error = sent.bytes.get(ERROR..).and_then(|rest| rest.first_chunk());
         let error = CsError::from_reply(error.map_or(0, |bytes| i32::from_ne_bytes(*bytes)));
         self.count(connection, |all, client| all.reply(client, error));
         let (client, reply) = (connection.number, error.to_string());
@@ -158,6 +98,9 @@ impl SimDaemons {
         let Some(connection) = self.connections.get_mut(&conn) else {
             return;
         };
+        if let Some(deliveries) = &mut self.deliveries {
+            deliveries.requested(conn, connection.service, bytes);
+        }
         let function = Function::of_request(connection.service, bytes);
         if let Some(subscribes) = function.and_then(Function::subscribes) {
             connection.is_subscribed = subscribes;

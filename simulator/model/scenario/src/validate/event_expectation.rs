@@ -1,4 +1,4 @@
-//! Validates `received` and `received_exactly`.
+//! Validates `callbacks`, `received` and `received_exactly`.
 
 use std::ops::Range;
 
@@ -10,11 +10,11 @@ use super::source::Source;
 use crate::api::Argument;
 use crate::client_event::{arguments_of, events_of, sources};
 use crate::error::{ScenarioError, ScenarioErrorKind};
-use crate::event_expectation::{EventExpectation, ExpectedEvent};
+use crate::event_expectation::{EventExpectation, EventKey, ExpectedEvent};
 use crate::raw::RawEvent;
 use crate::values::number;
 
-/// `received` or `received_exactly` in the file.
+/// A list of events in the file.
 pub(super) type RawEventList = Option<Spanned<Vec<Spanned<RawEvent>>>>;
 
 /// Validates the lists of events of a table.
@@ -22,23 +22,23 @@ pub(super) fn event_expectations(
     source: &Source<'_>,
     known: &States,
     nodes: &[NodeId],
-    lists: [(&RawEventList, bool); 2],
+    lists: [(&RawEventList, EventKey); 3],
 ) -> Result<Vec<EventExpectation>, ScenarioError> {
     let mut all = Vec::new();
-    for (list, exactly) in lists {
+    for (list, key) in lists {
         let Some(list) = list else { continue };
         let events = list.get_ref().iter();
         let events = events
             .map(|event| expected(known, event).map_err(|(span, kind)| source.error(span, kind)));
         let events = events.collect::<Result<Vec<_>, _>>()?;
         let span: Range<usize> = list.span();
-        if events.is_empty() && !exactly {
+        if events.is_empty() && key != EventKey::ReceivedExactly {
             return Err(source.error(span, ScenarioErrorKind::NoExpectation));
         }
         all.push(EventExpectation {
             line: source.line(&span),
             nodes: nodes.to_vec(),
-            exactly,
+            key,
             events,
         });
     }

@@ -9,7 +9,7 @@ use super::situation::Situation;
 use super::source::Source;
 use crate::condition::{CheckCommand, Condition, ConditionKind, WITHIN, is_empty_command};
 use crate::error::{ScenarioError, ScenarioErrorKind};
-use crate::event_expectation::EventExpectation;
+use crate::event_expectation::{EventExpectation, EventKey};
 use crate::expectation::Expectation;
 use crate::raw::{RawExpectation, RawStep};
 use crate::state::DaemonState;
@@ -95,7 +95,11 @@ pub(super) fn expectation(
         members,
         state,
     };
-    let lists = [(&expect.received, false), (&expect.received_exactly, true)];
+    let lists = [
+        (&expect.callbacks, EventKey::Callbacks),
+        (&expect.received, EventKey::Received),
+        (&expect.received_exactly, EventKey::ReceivedExactly),
+    ];
     let events = event_expectations(source, &situation.nodes, &expectation.nodes, lists)?;
     let says_nothing = expectation.to_string().is_empty();
     if says_nothing && events.is_empty() {

@@ -18,6 +18,7 @@ use quorate_conf::input;
 use toml::Spanned;
 
 use crate::error::{ScenarioError, ScenarioErrorKind};
+use crate::event_expectation::EventKey;
 use crate::operation::Operation;
 use crate::raw::{RawFile, RawScenario, STEP_KEYS, gather_operations_of_steps, misplaced_key};
 use crate::scenario::{Allowed, SETTLE, Scenario};
@@ -105,7 +106,11 @@ fn scenario(file: &str, text: &str, read: Read<'_>) -> Result<Scenario, Scenario
     let last = raw.expect.as_ref();
     let received = match &last {
         Some(last) => {
-            let lists = [(&last.received, false), (&last.received_exactly, true)];
+            let lists = [
+                (&last.callbacks, EventKey::Callbacks),
+                (&last.received, EventKey::Received),
+                (&last.received_exactly, EventKey::ReceivedExactly),
+            ];
             event_expectation::event_expectations(source, &states, &[], lists)?
         }
         None => Vec::new(),

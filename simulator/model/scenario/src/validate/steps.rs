@@ -9,6 +9,7 @@ use super::faults::FaultChecker;
 use super::situation::Situation;
 use super::source::Source;
 use crate::error::{ScenarioError, ScenarioErrorKind};
+use crate::event_expectation::EventKey;
 use crate::operation::Operation;
 use crate::raw::RawStep;
 use crate::scenario::{Step, When};
@@ -39,21 +40,34 @@ pub(super) fn steps(
     let mut all = Vec::new();
     for step in steps {
         let mut step = checker.step(step)?;
-        // Programs receive the events of an operation after it; a second step checks what they did.
-        let first = (step.when == When::Idle && step.operation.is_some()).then(|| Step {
-            received: Vec::new(),
-            conditions: Vec::new(),
-            ..step.clone()
-        });
-        let concerns_programs = !(step.received.is_empty() && step.conditions.is_empty());
-        if let Some(first) = first.filter(|_| concerns_programs) {
-            all.push(first);
-            step.operation = None;
-            step.expect.clear();
-        }
+        let reaction = split_off_reaction(&mut step);
         all.push(step);
+        all.extend(reaction);
     }
     Ok((setup, all))
+}
+
+/// Moves what a step expects of programs into a second step, which waits until they have reacted to
+/// the operation. A step with a time or a trigger waits only for `callbacks`.
+fn split_off_reaction(step: &mut Step) -> Option<Step> {
+    step.operation.as_ref()?;
+    let is_paced = step.when == When::Idle;
+    let events = std::mem::take(&mut step.received).into_iter();
+    let (later, at_once) = events.partition(|events| is_paced || events.key == EventKey::Callbacks);
+    step.received = at_once;
+    let mut reaction = Step {
+        line: step.line,
+        when: When::Idle,
+        operation: None,
+        expect: Vec::new(),
+        received: later,
+        conditions: Vec::new(),
+    };
+    if is_paced {
+        reaction.conditions = std::mem::take(&mut step.conditions);
+    }
+    let is_empty = reaction.received.is_empty() && reaction.conditions.is_empty();
+    (!is_empty).then_some(reaction)
 }
 
 impl Checker<'_> {

@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use quorate_scenario::client_event::ClientTrace;
-use quorate_scenario::{Allowed, Check, EventExpectation, Failure, Nodes, Report};
+use quorate_scenario::{
+    Allowed, Check, EventExpectation, EventKey, EventWindow, Failure, Nodes, Report,
+};
 
 use super::{Player, State};
 use crate::compare::{differences, nodes_in};
@@ -12,8 +14,8 @@ use crate::compare::{differences, nodes_in};
 pub(super) struct ExpectedEvents<'a> {
     /// The expected events of the last step, until they have been checked.
     pub(super) unchecked: &'a [EventExpectation],
-    /// The number of received events that earlier steps have checked.
-    checked: usize,
+    /// The events that can satisfy them.
+    pub(super) window: EventWindow,
 }
 
 impl Player<'_> {
@@ -26,30 +28,31 @@ impl Player<'_> {
     /// Checks the events that programs have received since the beginning against the last step.
     pub fn check_events(&mut self, at: Duration, received: &ClientTrace) {
         let unchecked = std::mem::take(&mut self.events.unchecked);
-        if unchecked.is_empty() {
-            return;
+        self.compare(unchecked, at, received, self.events.window);
+        // A later step cannot count the same events again.
+        for expected in unchecked {
+            match expected.key {
+                EventKey::Callbacks => self.events.window.step = self.next,
+                EventKey::Received | EventKey::ReceivedExactly => {
+                    self.events.window.checked = received.events.len();
+                }
+            }
         }
-        let checked = std::mem::replace(&mut self.events.checked, received.events.len());
-        self.compare(unchecked, at, received, checked);
     }
 
-    /// Ignores the first `checked` events.
     fn compare(
         &mut self,
-        expected: &[EventExpectation],
+        expectations: &[EventExpectation],
         at: Duration,
         received: &ClientTrace,
-        checked: usize,
+        window: EventWindow,
     ) {
-        let new = received.events.get(checked..).unwrap_or_default();
-        self.checks.extend(expected.iter().map(|expected| Check {
-            place: Some(self.scenario.place(expected.line)),
-            ..Check::new(
-                expected.to_string(),
-                at,
-                expected.difference(new, &received.connected),
-            )
-        }));
+        for expected in expectations {
+            for mut check in expected.check(received, window, at) {
+                check.place = Some(self.scenario.place(expected.line));
+                self.checks.push(check);
+            }
+        }
     }
 
     /// Examines the expectations that wait for an idle cluster, if it is idle.
@@ -105,7 +108,12 @@ impl Player<'_> {
         exit_code: Option<i32>,
     ) -> Report {
         self.check_events(cluster.now(), received);
-        self.compare(&self.scenario.received, cluster.now(), received, 0);
+        self.compare(
+            &self.scenario.received,
+            cluster.now(),
+            received,
+            EventWindow::default(),
+        );
         let now = cluster.now();
         if let Some(reason) = self.unfinished() {
             self.checks

@@ -385,6 +385,7 @@ impl<'a> Player<'a> {
             self.run_until_event(cluster);
         }
         if let Some(step) = self.reach_step(cluster) {
+            cluster.steps_begun = self.next;
             // The events that the operation causes count for the next step.
             self.observe(cluster);
             self.carry_out(cluster, step);
@@ -443,6 +444,7 @@ impl<'a> Player<'a> {
     fn carry_out(&mut self, cluster: &mut dyn Nodes, step: &'a Step) {
         self.state = State::Idle(step);
         if let Some(operation) = &step.operation {
+            self.events.window.step = self.next;
             let is_link =
                 |it: &Operation| matches!(it, Operation::LinkDown(_) | Operation::LinkUp(_));
             let next = self

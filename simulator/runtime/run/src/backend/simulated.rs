@@ -148,6 +148,9 @@ impl Backend for Simulated {
     }
 
     fn change(&mut self, run: &mut RunState<'_>, change: Change) -> Result<()> {
+        if matches!(change, Change::Step | Change::WholeStep) {
+            self.0.note_read_events();
+        }
         match change {
             Change::Event => self.apply(run, |cluster, _| _ = cluster.run_event()),
             Change::Until(time) => self.apply(run, |cluster, _| cluster.run_until(time)),

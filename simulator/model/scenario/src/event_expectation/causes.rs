@@ -1,0 +1,136 @@
+//! Explains why an expected callback has not run, and names the call that the program lacks.
+
+use super::{Comparison, ExpectedEvent, Shown, list};
+use crate::client_event::{Delivered, Handling, NCSSDK, Usage, sources};
+
+/// Why a run refuses the key `callbacks`.
+pub(super) const UNKNOWN_LIBRARY: &str = "the key callbacks cannot be checked, because the program \
+    does not use the C libraries of this Quorate, which alone report their callbacks; pass \
+    --libraries quorate, or use the key received";
+
+impl Comparison<'_> {
+    /// The likely reason why the callback for this event has not run.
+    pub(super) fn cause(&self, expected: &ExpectedEvent) -> String {
+        let is_recent = |event: &&Delivered| event.read_in.is_none() || self.window.is_new(event);
+        let recent = Vec::from_iter(self.events.iter().copied().filter(is_recent));
+        let is_expected =
+            |event: &&&Delivered| expected.fits(event) && event.handling != Handling::Fragment;
+        if let Some(event) = recent.iter().rfind(is_expected) {
+            return cause_in_program(event).unwrap_or_else(|| {
+                format!(
+                    "the events came in another order, or less often; {}",
+                    Shown(&recent)
+                )
+            });
+        }
+        let is_of_kind = |event: &&Delivered| event.event.name == expected.event;
+        let of_kind = Vec::from_iter(recent.into_iter().filter(is_of_kind));
+        if !of_kind.is_empty() {
+            return format!(
+                "no event of this step had these values; {}",
+                Shown(&of_kind)
+            );
+        }
+        self.without_program(expected)
+            .unwrap_or_else(|| self.cause_in_subscription(expected))
+    }
+
+    /// The services that programs have used on the nodes on which the event is expected.
+    fn used_services(&self, expected: &ExpectedEvent) -> Vec<(Usage, &'static str)> {
+        let here = self.trace.services.iter().filter(|((node, _), _)| {
+            expected
+                .node
+                .map_or(self.expectation.concerns(*node), |own| own == *node)
+        });
+        here.map(|((_, service), usage)| (*usage, *service))
+            .collect()
+    }
+
+    /// Explains a missing event by a missing program.
+    pub(super) fn without_program(&self, expected: &ExpectedEvent) -> Option<String> {
+        if !self.used_services(expected).is_empty() {
+            return None;
+        }
+        Some(match (expected.node, &self.expectation.nodes[..]) {
+            (None, []) => "no program connected".to_owned(),
+            (Some(node), _) | (None, &[node]) => format!("no program connected to node {node}"),
+            (None, nodes) => format!("no program connected to nodes {}", list(nodes)),
+        })
+    }
+
+    /// Why no event of the expected kind was sent.
+    fn cause_in_subscription(&self, expected: &ExpectedEvent) -> String {
+        let senders = sources().filter(|(service, events)| {
+            expected.service.is_none_or(|own| own == *service)
+                && events.iter().any(|(name, _)| *name == expected.event)
+        });
+        let senders = Vec::from_iter(senders.map(|(service, _)| service));
+        let used = self.used_services(expected).into_iter();
+        let Some((usage, service)) = used.filter(|(_, service)| senders.contains(service)).max()
+        else {
+            return match senders[..] {
+                [NCSSDK] => {
+                    "the program has never registered; check the result of NCS_Register".to_owned()
+                }
+                _ => format!("no program connected to {}", senders.join(" or ")),
+            };
+        };
+        let prefix = prefix(service);
+        match (service, usage) {
+            (NCSSDK, Usage::Closed) => "the program is not registered any more; call NCS_Register \
+                again after NCS_Deregister, after Members == 0 and after fork".to_owned(),
+            (NCSSDK, _) => "the program is registered, but no epoch callback began in this step; \
+                call ncs_dispatch whenever the descriptor of ncs_fd_get is readable, and check that \
+                no callback or other call blocks".to_owned(),
+            (_, Usage::Closed) => format!(
+                "the connection to {service} has ended, because the program has exited or called \
+                 {prefix}_finalize, or because corosync has stopped"
+            ),
+            (_, Usage::Connected) => format!(
+                "the program is not subscribed; check that {} succeeds, and is not undone",
+                subscribing_call(service)
+            ),
+            (_, Usage::AskedOnce) => format!(
+                "the program has not subscribed to changes; pass CS_TRACK_CHANGES as the flags of {prefix}_trackstart"
+            ),
+            (_, Usage::Subscribed) => "the program is subscribed, but corosync has sent it no such \
+                event since the step began".to_owned(),
+        }
+    }
+}
+
+/// Why an event that corosync has sent has run no callback. `None` if it may have.
+fn cause_in_program(event: &Delivered) -> Option<String> {
+    let prefix = prefix(event.event.service);
+    Some(match event.handling {
+        Handling::NullCallback => format!(
+            "this callback was NULL when the program called {prefix}_initialize; set it before that call"
+        ),
+        Handling::DeletedTracker => {
+            "the program called cmap_track_delete before cmap_dispatch".to_owned()
+        }
+        _ if event.read_in.is_none() => format!(
+            "corosync has sent the event, but the program has not read it; call {prefix}_dispatch \
+             with CS_DISPATCH_ALL on the subscribed handle whenever its descriptor is readable, and \
+             check that no callback or other call blocks"
+        ),
+        Handling::Callback | Handling::Fragment | Handling::Unknown => return None,
+    })
+}
+
+/// How the names of a service's functions begin.
+fn prefix(service: &str) -> &str {
+    if service == "cfg" {
+        "corosync_cfg"
+    } else {
+        service
+    }
+}
+
+fn subscribing_call(service: &str) -> String {
+    match service {
+        "cmap" => "cmap_track_add".to_owned(),
+        "cpg" => "cpg_join".to_owned(),
+        _ => format!("{}_trackstart", prefix(service)),
+    }
+}
