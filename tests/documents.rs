@@ -213,3 +213,49 @@ fn troubleshooting_quotes_messages_that_exist() {
         assert!(sources.contains(message), "{message}");
     }
 }
+
+/// The aliases in a Rust source, except those of an item that has `#[doc(hidden)]` itself.
+fn visible_aliases(source: &str) -> Vec<String> {
+    let lines = Vec::from_iter(source.lines().map(str::trim));
+    lines
+        .split(|line| !line.starts_with("#[") && !line.starts_with("//"))
+        .filter(|attributes| !attributes.contains(&"#[doc(hidden)]"))
+        .flatten()
+        .filter_map(|line| line.strip_prefix("#[doc(alias = \"")?.strip_suffix("\")]"))
+        .map(str::to_owned)
+        .collect()
+}
+
+#[test]
+fn client_documentation_has_alias_for_every_c_function() {
+    let root = source_root();
+    // quorate-client re-exports `CsError` from this file.
+    let mut paths = vec![root.join("crates/proto/src/corotypes.rs")];
+    files_below(&root.join("crates/client/src"), &["rs"], &mut paths);
+    let sources = paths.iter().map(|path| fs::read_to_string(path).unwrap());
+    let aliases = Vec::from_iter(sources.flat_map(|source| visible_aliases(&source)));
+
+    let mut functions = Vec::new();
+    for library in [
+        "votequorum",
+        "quorum",
+        "cmap",
+        "cfg",
+        "cpg",
+        "corosync_common",
+    ] {
+        let map = fs::read_to_string(root.join(format!("abi/lib{library}.map"))).unwrap();
+        let names = map
+            .lines()
+            .filter_map(|line| line.trim().strip_suffix(';'))
+            .filter(|name| name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_'));
+        functions.extend(names.map(str::to_owned));
+    }
+    assert!(functions.len() > 100, "{functions:?}");
+    functions.retain(|function| !aliases.contains(function));
+    assert!(
+        functions.is_empty(),
+        "the documentation of quorate-client lacks these C functions; \
+         add #[doc(alias = \"NAME\")] to a visible item: {functions:#?}"
+    );
+}

@@ -1,7 +1,7 @@
 //! The cfg service: links and addresses of nodes, reload and shutdown.
 
 use crate::flags::flags;
-use crate::session::{Feature, Link, Session, event_iterators, linked_session, text};
+use crate::session::{Feature, Link, Session, event_methods, linked_session, text};
 use crate::{Error, Options};
 use quorate_ipc::client::{RecvArray, RecvBuf};
 use quorate_ipc::header::ResponseHeader;
@@ -65,6 +65,7 @@ pub struct NodeLink {
     pub destination: String,
 }
 
+#[doc(hidden)]
 impl From<&RawNodeStatus> for NodeStatus {
     fn from(status: &RawNodeStatus) -> Self {
         let links = status.links.iter().enumerate();
@@ -112,6 +113,7 @@ pub enum Event {
     ShutdownTimedOut,
 }
 
+#[doc(hidden)]
 impl From<RawEvent> for Event {
     fn from(event: RawEvent) -> Self {
         match event.error {
@@ -149,6 +151,7 @@ impl Cfg {
     /// # Errors
     ///
     /// Those of [`quorate_ipc::Connection::connect`].
+    #[doc(alias = "corosync_cfg_initialize")]
     pub fn connect(options: &Options) -> Result<Self, Error> {
         let session = Session::connect(Service::Cfg, options)?;
         Ok(Self { session })
@@ -160,7 +163,15 @@ impl Cfg {
     }
 }
 
-event_iterators!(Cfg, Event);
+event_methods! {
+    Cfg, Event,
+    #[doc(alias = "corosync_cfg_dispatch")]
+    events,
+    #[doc(alias = "corosync_cfg_fd_get")]
+    fd,
+    #[doc(alias = "corosync_cfg_finalize")]
+    close,
+}
 
 linked_session!(Cfg, Service::Cfg, AnyEvent, CfgBuffer[EVENT_LEN]);
 
@@ -194,6 +205,7 @@ impl<L: Link> Cfg<L> {
     /// # Errors
     ///
     /// As [`Self::link_status`].
+    #[doc(hidden)]
     pub fn with_link_status<T>(
         &self,
         read: impl FnOnce(&[LinkStatus<'_>]) -> T,
@@ -226,6 +238,7 @@ impl<L: Link> Cfg<L> {
     /// # Errors
     ///
     /// As [`Self::node_status`].
+    #[doc(hidden)]
     pub fn with_node_status<T>(
         &self,
         nodeid: u32,
@@ -261,6 +274,7 @@ impl<L: Link> Cfg<L> {
     /// # Errors
     ///
     /// As [`Self::node_addresses`].
+    #[doc(hidden)]
     pub fn with_node_addresses<T>(
         &self,
         nodeid: u32,
@@ -343,6 +357,7 @@ impl<L: Link> Cfg<L> {
     /// # Errors
     ///
     /// As [`Self::track`].
+    #[doc(hidden)]
     pub fn track_start(&self, flags: u8) -> Result<(), Error> {
         self.session.require(Feature::NodeStatusAndTracking)?;
         self.status(TrackStart::new(flags).as_bytes(), reply_id::TRACK_START)

@@ -2,7 +2,7 @@
 
 use crate::flags::flags;
 use crate::options::MAX_MSG_SIZE;
-use crate::session::{Feature, Link, Session, event_iterators, linked_session, text};
+use crate::session::{Feature, Link, Session, event_methods, linked_session, text};
 use crate::{Error, Options};
 use quorate_ipc::client::{RecvArray, RecvBuf};
 use quorate_ipc::{Connection, Error as IpcError, Service};
@@ -115,6 +115,7 @@ pub struct Event {
     pub new: Option<Value>,
 }
 
+#[doc(hidden)]
 impl From<RawEvent<'_>> for Event {
     fn from(event: RawEvent<'_>) -> Self {
         let value = |value: RawValue<'_>| {
@@ -156,6 +157,8 @@ impl Map {
 
 /// A session with the cmap service.
 ///
+/// A session stores no context pointer: use your own variables in the loop over [`Self::events`].
+///
 /// ```no_run
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// use quorate_client::{Cmap, Options};
@@ -175,6 +178,8 @@ impl Map {
 /// # }
 /// ```
 #[derive(Debug)]
+#[doc(alias = "cmap_context_get")]
+#[doc(alias = "cmap_context_set")]
 pub struct Cmap<L = Connection> {
     session: Session<L>,
 }
@@ -185,6 +190,7 @@ impl Cmap {
     /// # Errors
     ///
     /// Those of [`quorate_ipc::Connection::connect`].
+    #[doc(alias = "cmap_initialize")]
     pub fn connect(options: &Options) -> Result<Self, Error> {
         let session = Session::connect(Service::Cmap, options)?;
         Ok(Self { session })
@@ -196,7 +202,15 @@ impl Cmap {
     }
 }
 
-event_iterators!(Cmap, Event);
+event_methods! {
+    Cmap, Event,
+    #[doc(alias = "cmap_dispatch")]
+    events,
+    #[doc(alias = "cmap_fd_get")]
+    fd,
+    #[doc(alias = "cmap_finalize")]
+    close,
+}
 
 linked_session!(Cmap, Service::Cmap, RawEvent, CmapBuffer[EVENT_MAX]);
 
@@ -220,10 +234,23 @@ impl<L: Link> Cmap<L> {
 
     /// Returns the value of a key, or `None` if it does not exist.
     ///
+    /// Match on the [`Value`] instead of calling a function for each type.
+    ///
     /// # Errors
     ///
     /// [`Error::Argument`]: the key has more than 255 bytes; otherwise as any request: see [`Error`].
     #[doc(alias = "cmap_get")]
+    #[doc(alias = "cmap_get_int8")]
+    #[doc(alias = "cmap_get_uint8")]
+    #[doc(alias = "cmap_get_int16")]
+    #[doc(alias = "cmap_get_uint16")]
+    #[doc(alias = "cmap_get_int32")]
+    #[doc(alias = "cmap_get_uint32")]
+    #[doc(alias = "cmap_get_int64")]
+    #[doc(alias = "cmap_get_uint64")]
+    #[doc(alias = "cmap_get_float")]
+    #[doc(alias = "cmap_get_double")]
+    #[doc(alias = "cmap_get_string")]
     pub fn get(&self, key: impl AsRef<[u8]>) -> Result<Option<Value>, Error> {
         let decode = |found: &GetReply<'_>| Value::decode(found.value_type, found.value);
         match self.with_value(key, STORED_MAX, decode) {
@@ -240,6 +267,7 @@ impl<L: Link> Cmap<L> {
     ///
     /// [`Error::Argument`]: the key has more than 255 bytes. `CS_ERR_NOT_EXIST`: there is no such key;
     /// `CS_ERR_INVALID_PARAM`: the value is longer than `room`; otherwise as any request: see [`Error`].
+    #[doc(hidden)]
     pub fn with_value<T>(
         &self,
         key: impl AsRef<[u8]>,
@@ -270,10 +298,23 @@ impl<L: Link> Cmap<L> {
 
     /// Sets a key, on this node only.
     ///
+    /// The Rust type of `value` selects the type of the key: `7_u32` is stored as [`Value::U32`].
+    ///
     /// # Errors
     ///
     /// As [`Self::set_bytes`].
     #[doc(alias = "cmap_set")]
+    #[doc(alias = "cmap_set_int8")]
+    #[doc(alias = "cmap_set_uint8")]
+    #[doc(alias = "cmap_set_int16")]
+    #[doc(alias = "cmap_set_uint16")]
+    #[doc(alias = "cmap_set_int32")]
+    #[doc(alias = "cmap_set_uint32")]
+    #[doc(alias = "cmap_set_int64")]
+    #[doc(alias = "cmap_set_uint64")]
+    #[doc(alias = "cmap_set_float")]
+    #[doc(alias = "cmap_set_double")]
+    #[doc(alias = "cmap_set_string")]
     pub fn set(&self, key: impl AsRef<[u8]>, value: impl Into<Value>) -> Result<(), Error> {
         let value = value.into();
         value.encode(|kind, bytes| self.set_bytes(key, kind, bytes))
@@ -298,6 +339,7 @@ impl<L: Link> Cmap<L> {
     /// # Errors
     ///
     /// As [`Self::set_bytes`]; [`IpcError::TooBig`]: the request has more than 1 MiB.
+    #[doc(hidden)]
     pub fn try_set_bytes(&self, key: &[u8], kind: u8, value: &[u8]) -> Result<(), Error> {
         let (size, limit) = (Set::FIXED_LEN.saturating_add(value.len()), MAX_MSG_SIZE);
         let (mut small, mut large) = ([0; Set::MAX_LEN], Vec::new());
@@ -343,11 +385,15 @@ impl<L: Link> Cmap<L> {
 
     /// Returns the keys that start with a prefix, in order.
     ///
+    /// This call runs the whole iteration, so you have no handle to advance or free.
+    ///
     /// # Errors
     ///
     /// [`Error::Argument`]: the prefix has more than 255 bytes. [`Error::Reply`]: the list has no end;
     /// otherwise as any request: see [`Error`].
     #[doc(alias = "cmap_iter_init")]
+    #[doc(alias = "cmap_iter_next")]
+    #[doc(alias = "cmap_iter_finalize")]
     pub fn keys(&self, prefix: impl AsRef<[u8]>) -> Result<Vec<String>, Error> {
         let list = self.list(prefix)?;
         let mut keys = Vec::new();
@@ -374,6 +420,7 @@ impl<L: Link> Cmap<L> {
     /// # Errors
     ///
     /// [`Error::Argument`]: the prefix has more than 255 bytes; otherwise as any request: see [`Error`].
+    #[doc(hidden)]
     pub fn list(&self, prefix: impl AsRef<[u8]>) -> Result<u64, Error> {
         let request = IterInit::new(checked(prefix.as_ref())?);
         let list: HandleReply = self.session.call(request.as_bytes(), reply_id::ITER_INIT)?;
@@ -386,6 +433,7 @@ impl<L: Link> Cmap<L> {
     ///
     /// `CS_ERR_NO_SECTIONS`: there is none; `CS_ERR_BAD_HANDLE`: there is no such list; otherwise as any
     /// request: see [`Error`].
+    #[doc(hidden)]
     pub fn next_key(&self, list: u64) -> Result<NextReply, Error> {
         self.session
             .call(IterNext::new(list).as_bytes(), reply_id::ITER_NEXT)
@@ -396,6 +444,7 @@ impl<L: Link> Cmap<L> {
     /// # Errors
     ///
     /// `CS_ERR_BAD_HANDLE`: there is no such list; otherwise as any request: see [`Error`].
+    #[doc(hidden)]
     pub fn end_list(&self, list: u64) -> Result<(), Error> {
         let request = IterFinalize::new(list);
         self.session
@@ -413,8 +462,8 @@ impl<L: Link> Cmap<L> {
             .map(drop)
     }
 
-    /// Requests events for changes of a key, or of all keys with a prefix, on this node. Every [`RawEvent`] contains
-    /// `cookie`. Returns the tracker's number.
+    /// Requests events for changes of a key, or of all keys with a prefix, on this node.
+    /// Returns the tracker's number. An [`Event`] does not contain `cookie`, so you can pass 0.
     ///
     /// # Errors
     ///

@@ -8,12 +8,17 @@ mod multicast;
 mod query;
 mod receive;
 
-pub use event::{CpgEvent, Event, Member, Reason};
-pub use finalize::CpgFinalizing;
-pub use fragments::CpgFragments;
-pub use join::CpgJoining;
-pub use multicast::{CPG_ATOMIC_MAX, CpgOutgoing, Guarantee};
-pub use receive::{CpgBuffer, CpgSmallBuffer};
+pub use event::{Event, Member, Reason};
+pub use multicast::{CPG_ATOMIC_MAX, Guarantee};
+#[doc(hidden)]
+pub use {
+    event::CpgEvent,
+    finalize::CpgFinalizing,
+    fragments::CpgFragments,
+    join::CpgJoining,
+    multicast::CpgOutgoing,
+    receive::{CpgBuffer, CpgSmallBuffer},
+};
 
 use crate::session::{Link, Session};
 use crate::{Error, Options};
@@ -25,6 +30,8 @@ use std::sync::Mutex;
 
 /// A session with the cpg service. It is in one group at a time. Corosync 3.0.3 and later have a defect that keeps a
 /// connection from joining any group after it has left one.
+///
+/// A session stores no context pointer: use your own variables in the loop over [`Self::events`].
 ///
 /// ```no_run
 /// use quorate_client::{Cpg, Options, cpg::Event};
@@ -42,6 +49,8 @@ use std::sync::Mutex;
 /// # }
 /// ```
 #[derive(Debug)]
+#[doc(alias = "cpg_context_get")]
+#[doc(alias = "cpg_context_set")]
 pub struct Cpg<L = Connection> {
     session: Session<L>,
     /// Instead of the process id.
@@ -53,6 +62,7 @@ pub struct Cpg<L = Connection> {
     sending: Mutex<()>,
 }
 
+#[doc(hidden)]
 impl<L: Link> From<L> for Cpg<L> {
     fn from(link: L) -> Self {
         Self::new(link.into())
@@ -77,6 +87,8 @@ impl Cpg {
     /// # Errors
     ///
     /// Those of [`quorate_ipc::Connection::connect`].
+    #[doc(alias = "cpg_initialize")]
+    #[doc(alias = "cpg_model_initialize")]
     pub fn connect(options: &Options) -> Result<Self, Error> {
         Session::connect(Service::Cpg, options).map(Self::new)
     }
@@ -86,6 +98,7 @@ impl Cpg {
     /// # Errors
     ///
     /// As [`Self::connect`].
+    #[doc(hidden)]
     pub fn start(options: &Options) -> Result<Connecting, Error> {
         Session::start(Service::Cpg, options)
     }

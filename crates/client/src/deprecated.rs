@@ -8,10 +8,12 @@
 use std::ffi::{OsStr, OsString};
 use std::time::Duration;
 
+#[doc(hidden)]
 pub use crate::raw::{
     CmapBuffer, CpgAddress, CpgBuffer, CpgEvent, Event, EventBuffer, Node, QuorumBuffer,
     QuorumEvent, Signal,
 };
+#[doc(hidden)]
 pub use crate::votequorum::Info;
 use crate::{Cmap, Cpg, Error, Options, OptionsError, Quorum, TrackFlags, Value, VoteQuorum, cmap};
 

@@ -1,7 +1,8 @@
 #![doc = include_str!("../README.md")]
 //!
-//! A session is a connection to one service of a corosync daemon. It has a method for each function of corosync's C
-//! library, which can be found by the C name, and iterates over events instead of calling back. Threads can share it.
+//! A session is a connection to one service of a corosync daemon. It iterates over events instead
+//! of calling back, and threads can share it. To find what replaces a function of corosync's C
+//! libraries, search this documentation for the C name, such as `cmap_get_uint32`.
 //!
 //! | session | C library | service |
 //! |---|---|---|
@@ -13,7 +14,9 @@
 //!
 //! [`Options`] select the daemon, which can be simulated. [`Error::code`] is the `cs_error_t` of the C functions.
 //!
-//! Methods named `with_*` or `try_*`, and the module [`raw`], are for C libraries.
+//! This documentation hides what only Quorate's C libraries need, such as the module `raw` and the
+//! methods that borrow a reply or make a request in steps. These items are still public and stable,
+//! and their comments are in the source.
 
 #![forbid(unsafe_code)]
 #![deny(missing_docs)]
@@ -38,7 +41,9 @@ pub use error::Error;
 pub use flags::TrackFlags;
 pub use options::{Options, OptionsError};
 pub use quorate_ipc::client::Wait;
-pub use quorate_ipc::{Endpoint, Error as IpcError, process, wait};
+pub use quorate_ipc::{Endpoint, Error as IpcError};
+#[doc(hidden)]
+pub use quorate_ipc::{process, wait};
 pub use quorate_proto::cmap::{KEY_MAX, VALUE_MAX};
 pub use quorate_proto::votequorum::{EXTRA_INFO_MAX, NAME_LEN};
 pub use quorate_proto::{CsError, NodeId, NodeState, ReplyError, RingId};
@@ -46,6 +51,7 @@ pub use quorum::Quorum;
 pub use votequorum::VoteQuorum;
 
 /// For C libraries, which must neither copy nor block: requests in steps, and messages as the daemon sends them.
+#[doc(hidden)]
 pub mod raw {
     pub use crate::cfg::CfgBuffer;
     pub use crate::cmap::CmapBuffer;

@@ -68,6 +68,7 @@ impl Options {
     /// # Errors
     ///
     /// As for [`Self::from_environment`].
+    #[doc(hidden)]
     pub fn with_values(
         run_dir: Option<OsString>,
         timeout: Option<&OsStr>,

@@ -1,6 +1,6 @@
 //! The quorum service: whether the local node's partition is quorate, and its members.
 
-use crate::session::{Feature, Link, Session, event_iterators, linked_session, nodes};
+use crate::session::{Feature, Link, Session, event_methods, linked_session, nodes};
 use crate::{Error, Options, TrackFlags};
 use quorate_ipc::{Connection, Service};
 use quorate_proto::quorum::{
@@ -44,6 +44,7 @@ pub enum Event {
     },
 }
 
+#[doc(hidden)]
 impl From<RawEvent<'_>> for Event {
     fn from(event: RawEvent<'_>) -> Self {
         match event {
@@ -86,6 +87,8 @@ impl From<RawEvent<'_>> for Event {
 
 /// A session with the quorum service.
 ///
+/// A session stores no context pointer: use your own variables in the loop over [`Self::events`].
+///
 /// ```no_run
 /// use quorate_client::{Options, Quorum, TrackFlags, quorum::Event};
 ///
@@ -101,6 +104,8 @@ impl From<RawEvent<'_>> for Event {
 /// # }
 /// ```
 #[derive(Debug)]
+#[doc(alias = "quorum_context_get")]
+#[doc(alias = "quorum_context_set")]
 pub struct Quorum<L = Connection> {
     session: Session<L>,
 }
@@ -111,6 +116,8 @@ impl Quorum {
     /// # Errors
     ///
     /// Those of [`quorate_ipc::Connection::connect`].
+    #[doc(alias = "quorum_initialize")]
+    #[doc(alias = "quorum_model_initialize")]
     pub fn connect(options: &Options) -> Result<Self, Error> {
         let session = Session::connect(Service::Quorum, options)?;
         let quorum = Self { session };
@@ -136,7 +143,15 @@ impl Quorum {
     }
 }
 
-event_iterators!(Quorum, Event);
+event_methods! {
+    Quorum, Event,
+    #[doc(alias = "quorum_dispatch")]
+    events,
+    #[doc(alias = "quorum_fd_get")]
+    fd,
+    #[doc(alias = "quorum_finalize")]
+    close,
+}
 
 linked_session!(Quorum, Service::Quorum, RawEvent, QuorumBuffer[EVENT_LEN]);
 
@@ -148,6 +163,7 @@ impl<L: Link> Quorum<L> {
     ///
     /// `CS_ERR_INVALID_PARAM`: the daemon does not know the model; `CS_ERR_NOT_SUPPORTED`: it is older than 3.1.0;
     /// otherwise as any request: see [`Error`].
+    #[doc(hidden)]
     pub fn select_model(&self, model: u32) -> Result<bool, Error> {
         if model == MODEL_V0 {
             return self.flag(GetType::new().as_bytes(), reply_id::GET_TYPE);

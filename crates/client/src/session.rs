@@ -35,6 +35,7 @@ macro_rules! waiting_methods {
 
         /// Returns a wait for events that a thread may leave by cancellation or a jump. Afterwards call
         /// [`Self::examine`].
+        #[doc(hidden)]
         pub fn event_pause(&self) -> quorate_ipc::client::EventPause {
             self.session.link.event_pause()
         }
@@ -45,6 +46,7 @@ macro_rules! waiting_methods {
         ///
         /// [`Error::Ipc`](crate::Error::Ipc): the daemon has ended, the session was closed, or a system
         /// call failed.
+        #[doc(hidden)]
         pub fn examine(
             &self,
             signal: quorate_ipc::client::Signal,
@@ -67,34 +69,42 @@ macro_rules! waiting_methods {
         pub fn check_flow_control(&self) -> Result<(), $crate::Error> {
             Ok(self.session.link.check_flow_control()?)
         }
-
-        /// The descriptor to poll for events. Do not read or close it.
-        pub fn fd(&self) -> std::os::fd::BorrowedFd<'_> {
-            self.session.link.fd()
-        }
-
-        /// Closes the connection. Waits in other threads return.
-        pub fn close(&self) {
-            self.session.link.close();
-        }
     };
 }
 pub(crate) use waiting_methods;
 
-/// Owned events of sessions, for a type with a method `take_event`.
-macro_rules! event_iterators {
-    ($Session:ident, $Event:ty) => {
+/// Defines the iterators over owned events, `fd` and `close`, for a type with a method
+/// `take_event`. The attributes give these methods the names of their C functions.
+macro_rules! event_methods {
+    (
+        $Session:ident, $Event:ty,
+        #[$events:meta] events, #[$fd:meta] fd, #[$close:meta] close,
+    ) => {
         impl $Session {
             /// Iterates over events, and waits for each. Ends after an error, and when another thread calls
             /// [`Self::close`].
+            #[$events]
             pub fn events(&self) -> impl Iterator<Item = Result<$Event, $crate::Error>> {
                 $crate::session::events(self.session.link.connection(), true, || self.take_event())
             }
 
             /// Iterates over the events that are queued now, and then yields an error if the daemon has ended. Never
             /// waits. Take all before waiting for the descriptor.
+            #[$events]
             pub fn queued_events(&self) -> impl Iterator<Item = Result<$Event, $crate::Error>> {
                 $crate::session::events(self.session.link.connection(), false, || self.take_event())
+            }
+
+            /// The descriptor to poll for events. Do not read or close it.
+            #[$fd]
+            pub fn fd(&self) -> std::os::fd::BorrowedFd<'_> {
+                self.session.link.fd()
+            }
+
+            /// Closes the connection. Waits in other threads return.
+            #[$close]
+            pub fn close(&self) {
+                self.session.link.close();
             }
         }
 
@@ -115,7 +125,7 @@ macro_rules! event_iterators {
         }
     };
 }
-pub(crate) use event_iterators;
+pub(crate) use event_methods;
 
 /// Repeats `take` until an error, and in between waits for events or ends.
 pub(crate) fn events<E>(
@@ -149,6 +159,7 @@ macro_rules! linked_session {
     ($Session:ident, $service:expr, $Event:ident, $Buffer:ident[$len:expr]) => {
         /// A buffer for one event.
         #[derive(Debug, Default)]
+        #[doc(hidden)]
         pub struct $Buffer(quorate_ipc::client::RecvArray<{ $len }>);
 
         impl $Buffer {
@@ -158,6 +169,7 @@ macro_rules! linked_session {
             }
         }
 
+        #[doc(hidden)]
         impl<L: $crate::session::Link> From<L> for $Session<L> {
             fn from(link: L) -> Self {
                 let session = $crate::session::Session::from(link);
@@ -171,6 +183,7 @@ macro_rules! linked_session {
             /// # Errors
             ///
             /// As [`Self::connect`].
+            #[doc(hidden)]
             pub fn start(
                 options: &$crate::Options,
             ) -> Result<quorate_ipc::client::Connecting, $crate::Error> {
@@ -183,6 +196,7 @@ macro_rules! linked_session {
             ///
             /// As [`Self::wait`]; [`Error::Reply`](crate::Error::Reply): the event is malformed, and the session
             /// has ended. Events that came before the daemon's end are handed out first.
+            #[doc(hidden)]
             pub fn next_event<'a>(
                 &self,
                 buffer: &'a mut $Buffer,
@@ -201,6 +215,7 @@ macro_rules! linked_session {
             ///
             /// [`IpcError::Pending`](quorate_ipc::Error::Pending): call again after the wait; otherwise as
             /// [`Self::next_event`].
+            #[doc(hidden)]
             pub fn try_next_event<'a>(
                 &self,
                 buffer: &'a mut $Buffer,

@@ -1,7 +1,7 @@
 //! The votequorum service: votes of nodes and of the quorum device.
 
 use crate::flags::flags;
-use crate::session::{Feature, Link, Session, event_iterators, linked_session, nodes, text};
+use crate::session::{Feature, Link, Session, event_methods, linked_session, nodes, text};
 use crate::{Error, Options, TrackFlags};
 use quorate_ipc::client::RecvArray;
 use quorate_ipc::{Connection, Service};
@@ -73,6 +73,7 @@ pub struct Info {
     pub qdevice_name: String,
 }
 
+#[doc(hidden)]
 impl From<&InfoReply> for Info {
     fn from(reply: &InfoReply) -> Self {
         let name = reply.qdevice_name.split(|byte| *byte == 0).next();
@@ -119,6 +120,7 @@ pub enum Event {
     },
 }
 
+#[doc(hidden)]
 impl From<RawEvent<'_>> for Event {
     fn from(event: RawEvent<'_>) -> Self {
         match event {
@@ -144,6 +146,8 @@ impl From<RawEvent<'_>> for Event {
 
 /// A session with the votequorum service.
 ///
+/// A session stores no context pointer: use your own variables in the loop over [`Self::events`].
+///
 /// ```no_run
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// use quorate_client::{Options, VoteQuorum};
@@ -155,6 +159,8 @@ impl From<RawEvent<'_>> for Event {
 /// # }
 /// ```
 #[derive(Debug)]
+#[doc(alias = "votequorum_context_get")]
+#[doc(alias = "votequorum_context_set")]
 pub struct VoteQuorum<L = Connection> {
     session: Session<L>,
 }
@@ -165,6 +171,8 @@ impl VoteQuorum {
     /// # Errors
     ///
     /// Those of [`quorate_ipc::Connection::connect`].
+    #[doc(alias = "votequorum_initialize")]
+    #[doc(alias = "votequorum_model_initialize")]
     pub fn connect(options: &Options) -> Result<Self, Error> {
         let session = Session::connect(Service::VoteQuorum, options)?;
         Ok(Self { session })
@@ -176,7 +184,15 @@ impl VoteQuorum {
     }
 }
 
-event_iterators!(VoteQuorum, Event);
+event_methods! {
+    VoteQuorum, Event,
+    #[doc(alias = "votequorum_dispatch")]
+    events,
+    #[doc(alias = "votequorum_fd_get")]
+    fd,
+    #[doc(alias = "votequorum_finalize")]
+    close,
+}
 
 linked_session!(
     VoteQuorum,
@@ -201,6 +217,7 @@ impl<L: Link> VoteQuorum<L> {
     /// # Errors
     ///
     /// As [`Self::info`].
+    #[doc(hidden)]
     pub fn with_info<T>(
         &self,
         nodeid: u32,
@@ -254,6 +271,7 @@ impl<L: Link> VoteQuorum<L> {
     /// # Errors
     ///
     /// As [`Self::track`]. After `CS_ERR_EXIST`, later changes have the context of the first call.
+    #[doc(hidden)]
     pub fn track_start(&self, context: u64, flags: u32) -> Result<(), Error> {
         self.status(TrackStart::new(context, flags).as_bytes())
     }
@@ -335,6 +353,7 @@ impl<L: Link> VoteQuorum<L> {
     /// # Errors
     ///
     /// As [`Self::qdevice_poll`].
+    #[doc(hidden)]
     pub fn try_qdevice_poll(&self, name: &[u8], cast_vote: u32, ring: RingId) -> Result<(), Error> {
         let ring = RawRingId {
             nodeid: ring.node.0,
@@ -360,6 +379,7 @@ impl<L: Link> VoteQuorum<L> {
     /// # Errors
     ///
     /// As [`Self::qdevice_master_wins`].
+    #[doc(hidden)]
     pub fn try_qdevice_master_wins(&self, name: &[u8], allow: u32) -> Result<(), Error> {
         self.status(MasterWins::new(checked(name)?, allow).as_bytes())
     }
@@ -397,6 +417,7 @@ impl<L: Link> VoteQuorum<L> {
     /// # Errors
     ///
     /// As [`Self::qdevice_extra_info`].
+    #[doc(hidden)]
     pub fn with_qdevice_extra_info<T>(
         &self,
         nodeid: u32,

@@ -85,6 +85,7 @@ macro_rules! names {
             pub const ALL: &[Self] = &[$(Self::$error),*];
 
             /// The name of the constant in C.
+            #[doc(alias = "cs_strerror")]
             pub const fn name(self) -> &'static CStr {
                 let name = match self {
                     $(Self::$error => concat!(stringify!($error), "\0"),)*
@@ -121,6 +122,11 @@ impl CsError {
     }
 
     /// The error for an errno, as corosync's libraries report those of libqb.
+    ///
+    /// Pass a positive errno. Rust programs use no handles of libqb, so this function also takes
+    /// the place of `hdb_error_to_cs`, which maps some numbers differently.
+    #[doc(alias = "qb_to_cs_error")]
+    #[doc(alias = "hdb_error_to_cs")]
     pub fn from_errno(errno: i32) -> Self {
         match errno {
             libc::EBADF => Self::CS_ERR_BAD_HANDLE,

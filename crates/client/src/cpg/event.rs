@@ -13,6 +13,7 @@ pub struct Member {
     pub pid: u32,
 }
 
+#[doc(hidden)]
 impl From<&Address> for Member {
     fn from(address: &Address) -> Self {
         Self {

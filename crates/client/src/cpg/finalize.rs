@@ -51,6 +51,7 @@ impl<L: Link> Cpg<L> {
     /// # Errors
     ///
     /// As any request: see [`Error`].
+    #[doc(alias = "cpg_finalize")]
     pub fn finalize(&self) -> Result<(), Error> {
         // A forked child may have inherited the locked mutex, but then it has not joined.
         let group = self.last_group.try_lock();
@@ -63,6 +64,7 @@ impl<L: Link> Cpg<L> {
     /// # Errors
     ///
     /// As [`Self::finalize`].
+    #[doc(hidden)]
     pub fn try_finalize(&self, progress: &CpgFinalizing, group: &[u8]) -> Result<(), Error> {
         let link = &self.session.link;
         loop {
@@ -93,6 +95,7 @@ impl<L: Link> Cpg<L> {
 
     /// Whether a forked child has joined a group by this connection and finalized it. The connection still answers
     /// queries, but cannot join a group.
+    #[doc(hidden)]
     pub fn is_retired(&self) -> bool {
         let connection = self.session.link.connection();
         connection.shared_word().load(Ordering::Relaxed) == RETIRED

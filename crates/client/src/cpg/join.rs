@@ -49,6 +49,7 @@ impl<L: Link> Cpg<L> {
     /// # Errors
     ///
     /// As [`Self::join`].
+    #[doc(hidden)]
     pub fn join_with(&self, group: &[u8], flags: u32) -> Result<(), Error> {
         let mut last = self
             .last_group
@@ -64,6 +65,7 @@ impl<L: Link> Cpg<L> {
     /// # Errors
     ///
     /// As [`Self::join`].
+    #[doc(hidden)]
     pub fn try_join(
         &self,
         progress: &CpgJoining,
@@ -134,6 +136,7 @@ impl<L: Link> Cpg<L> {
     /// # Errors
     ///
     /// As [`Self::leave`].
+    #[doc(hidden)]
     pub fn try_leave(&self, group: &[u8]) -> Result<(), Error> {
         let request = Leave::new(checked(group)?, self.pid());
         loop {

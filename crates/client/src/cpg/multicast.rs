@@ -54,20 +54,39 @@ pub struct CpgOutgoing {
 impl Cpg {
     /// Whether [`Self::multicast`] would send a small message without waiting. A stopped daemon's socket fills up.
     ///
+    /// To find out whether the daemon applies flow control, call [`Self::check_flow_control`].
+    ///
     /// # Errors
     ///
     /// [`Error::Ipc`]: a system call failed.
+    #[doc(alias = "cpg_flow_control_state_get")]
     pub fn has_room(&self) -> Result<bool, Error> {
         Ok(self.session.link.has_room()?)
     }
 
     /// Sends a message to all members of the group, including this one.
     ///
+    /// Pass any slice instead of allocating a zero-copy buffer. The constant [`CPG_ATOMIC_MAX`] is
+    /// the length of the longest message that is sent whole.
+    ///
     /// # Errors
     ///
-    /// [`quorate_ipc::Error::FlowControl`]: nothing was sent, try again. For messages of more than
-    /// [`CPG_ATOMIC_MAX`] bytes as [`Self::multicast_fragments`].
+    /// [`quorate_ipc::Error::FlowControl`]: nothing was sent, try again.
+    ///
+    /// A message of more than [`CPG_ATOMIC_MAX`] bytes is sent in fragments, and the daemon gets
+    /// about a second to accept each fragment. Such a message can fail as any request (see
+    /// [`Error`]), and in these ways:
+    ///
+    /// * `CS_ERR_TRY_AGAIN` or `FlowControl`: no member receives the message, so try again.
+    /// * `CS_ERR_INTERRUPT`: the group's members changed, and no member receives the message.
+    /// * `CS_ERR_NOT_EXIST`: the session has not joined a group.
+    /// * `CS_ERR_TOO_BIG`: the message is longer than 4 GiB.
     #[doc(alias = "cpg_mcast_joined")]
+    #[doc(alias = "cpg_zcb_alloc")]
+    #[doc(alias = "cpg_zcb_free")]
+    #[doc(alias = "cpg_zcb_mcast_joined")]
+    // Rustdoc's search does not find this alias if it stands on the re-exported constant.
+    #[doc(alias = "cpg_max_atomic_msgsize_get")]
     pub fn multicast(&self, message: &[u8]) -> Result<(), Error> {
         let parts = std::iter::once(message);
         if message.len() <= CPG_ATOMIC_MAX {
@@ -107,10 +126,8 @@ impl<L: Link> Cpg<L> {
     ///
     /// # Errors
     ///
-    /// `CS_ERR_TRY_AGAIN`, [`quorate_ipc::Error::FlowControl`]: no member receives the message, try again.
-    /// The daemon gets about a second to accept each fragment. `CS_ERR_INTERRUPT`: the
-    /// group's members changed, and none receives the message; `CS_ERR_NOT_EXIST`: not joined; `CS_ERR_TOO_BIG`: it
-    /// has more than 4 GiB; otherwise as any request: see [`Error`].
+    /// As [`Cpg::multicast`].
+    #[doc(hidden)]
     pub fn multicast_fragments<'p>(
         &self,
         message: &mut CpgOutgoing,

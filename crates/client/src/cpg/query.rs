@@ -41,10 +41,14 @@ impl<L: Link> Cpg<L> {
 
     /// Returns the members of all groups, with the groups' names.
     ///
+    /// This call runs the whole iteration, so you have no handle to advance or free.
+    ///
     /// # Errors
     ///
     /// As any request: see [`Error`].
     #[doc(alias = "cpg_iteration_initialize")]
+    #[doc(alias = "cpg_iteration_next")]
+    #[doc(alias = "cpg_iteration_finalize")]
     pub fn groups(&self) -> Result<Vec<(String, Member)>, Error> {
         let iteration = self.iteration_start(iter_kind::ALL, b"")?;
         let mut found = Vec::new();
@@ -74,6 +78,7 @@ impl<L: Link> Cpg<L> {
     /// # Errors
     ///
     /// As [`Self::members`].
+    #[doc(hidden)]
     pub fn with_members<T>(
         &self,
         group: &[u8],
@@ -96,6 +101,7 @@ impl<L: Link> Cpg<L> {
     /// # Errors
     ///
     /// As any request: see [`Error`].
+    #[doc(hidden)]
     pub fn iteration_start(&self, kind: u32, group: &[u8]) -> Result<u64, Error> {
         let request = IterInit::new(checked(group)?, kind);
         let reply: HandleReply = self.session.call(request.as_bytes(), reply_id::ITER_INIT)?;
@@ -107,6 +113,7 @@ impl<L: Link> Cpg<L> {
     /// # Errors
     ///
     /// `CS_ERR_NO_SECTIONS`: there are no more; otherwise as any request: see [`Error`].
+    #[doc(hidden)]
     pub fn iteration_next(&self, iteration: u64) -> Result<NextReply, Error> {
         let request = IterNext::new(iteration);
         self.session.call(request.as_bytes(), reply_id::ITER_NEXT)
@@ -117,6 +124,7 @@ impl<L: Link> Cpg<L> {
     /// # Errors
     ///
     /// As any request: see [`Error`].
+    #[doc(hidden)]
     pub fn iteration_end(&self, iteration: u64) -> Result<(), Error> {
         let request = IterFinalize::new(iteration);
         self.session

@@ -3,7 +3,7 @@
 use super::{Cpg, CpgEvent, CpgFragments, Event};
 use crate::Error;
 use crate::options::MAX_MSG_SIZE;
-use crate::session::{Link, MAX_SKIPPED, Taken, event_iterators, waiting_methods};
+use crate::session::{Link, MAX_SKIPPED, Taken, event_methods, waiting_methods};
 use quorate_ipc::client::{RecvArray, RecvBuf};
 use quorate_ipc::{Connection, Error as IpcError};
 use quorate_proto::ReplyError;
@@ -48,6 +48,7 @@ impl Cpg {
     /// # Errors
     ///
     /// As [`Self::wait`]; [`Error::Reply`]: the event is malformed, and the session has ended.
+    #[doc(hidden)]
     pub fn next_event<'a>(&self, buffer: &'a mut CpgBuffer) -> Result<Option<CpgEvent<'a>>, Error> {
         let mut fragments = self
             .fragments
@@ -71,7 +72,15 @@ impl Cpg {
     waiting_methods!();
 }
 
-event_iterators!(Cpg, Event);
+event_methods! {
+    Cpg, Event,
+    #[doc(alias = "cpg_dispatch")]
+    events,
+    #[doc(alias = "cpg_fd_get")]
+    fd,
+    #[doc(alias = "cpg_finalize")]
+    close,
+}
 
 impl<L: Link> Cpg<L> {
     /// [`Cpg::next_event`] without blocking, with the unfinished messages of the connection.
@@ -79,6 +88,7 @@ impl<L: Link> Cpg<L> {
     /// # Errors
     ///
     /// [`IpcError::Pending`]: call again after the wait; otherwise as [`Cpg::next_event`].
+    #[doc(hidden)]
     pub fn try_next_event<'a>(
         &self,
         buffer: &'a mut CpgBuffer,
@@ -115,6 +125,7 @@ impl<L: Link> Cpg<L> {
     /// # Errors
     ///
     /// As [`Self::try_next_event`].
+    #[doc(hidden)]
     pub fn try_next_small_event<'a>(
         &self,
         buffer: &'a mut CpgSmallBuffer,
