@@ -259,7 +259,9 @@ mod tests {
         let (sender, receiver) = std::sync::mpsc::channel::<()>();
         let code = move || {
             let _dropped_with_thread = sender;
-            panic!("on purpose");
+            // This unwinds as `panic!` does, but skips the hook that prints a backtrace. The test
+            // harness captures only the output of threads that `std::thread` has started.
+            std::panic::resume_unwind(Box::new("on purpose"));
         };
         start_thread(c"of-a-test", 256 << 10, Signals::Inherited, code).unwrap();
         assert!(receiver.recv().is_err());
