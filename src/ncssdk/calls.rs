@@ -8,7 +8,7 @@ use super::types::NCS_MAX_KEY_LEN;
 use crate::environment;
 use libc::c_char;
 use quorate_ffi::Step;
-use quorate_ncs::{Code, Deregistration, LockCall, Refused};
+use quorate_ncs::{Deregistration, LockCall, Refused};
 
 /// [DOC] Registers an epoch callback and returns the handle that identifies it. Fails while this node is
 /// not in the cluster; the program polls until it is accepted. [OURS] The prototype.
@@ -254,7 +254,7 @@ unsafe fn about_key(
 /// @return NCS_NOT_SUPPORTED [OURS]: there is no such database on corosync; NCS_BAD_HANDLE [OURS]
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn NCS_Rebuild_Database(Handle: NCS_HANDLE) -> NCS_RETURN {
-    status(|sdk| sdk.check(Handle).and(Err(Code::NotSupported)))
+    status(|sdk| Err(sdk.unsupported("NCS_Rebuild_Database", Handle)))
 }
 
 /// [DOC] Lists the storage pools and their nodes.
@@ -278,5 +278,5 @@ pub unsafe extern "C-unwind" fn NCS_WherePools(
     if NumPools.is_null() {
         return NCS_BAD_PARAMETER;
     }
-    NCS_Rebuild_Database(Handle)
+    status(|sdk| Err(sdk.unsupported("NCS_WherePools", Handle)))
 }

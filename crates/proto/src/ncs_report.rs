@@ -3,6 +3,11 @@
 //! Epochs and locks exist only inside the library, so a simulated daemon cannot see them in its traffic. On a simulated node
 //! the library therefore writes one line for each [`Report`] into the cluster's FIFO. Unlike a connection, the FIFO also works
 //! while the node's corosync is down. On a real corosync the library reports nothing.
+//!
+//! If a scenario has a fault or an `on_call` for one of the [`FUNCTIONS`], the node's directory has a
+//! stream socket with the function's name. The library connects to that socket before it does
+//! anything for the call, and reads until the end. The answer is the name of the error to return,
+//! or nothing.
 
 use std::fmt;
 
@@ -14,6 +19,31 @@ pub const MARKED_MESSAGE_SIZE: u32 = (1 << 20) - 8;
 
 /// The start of the names of libncssdk's threads.
 pub const THREAD_PREFIX: &str = "ncs-";
+
+/// The functions of Novell's SDK.
+pub const FUNCTIONS: [&str; 8] = [
+    "NCS_Register",
+    "NCS_Deregister",
+    "NCS_Query_Epoch",
+    "NCS_Lock",
+    "NCS_TryLock",
+    "NCS_UnLock",
+    "NCS_Rebuild_Database",
+    "NCS_WherePools",
+];
+
+/// The errors of Novell's SDK.
+pub const ERRORS: [&str; 9] = [
+    "NCS_FAILURE",
+    "NCS_BAD_PARAMETER",
+    "NCS_NOT_SUPPORTED",
+    "NCS_NO_RESOURCES",
+    "NCS_TRYLOCK_HELD",
+    "NCS_ALLOC_ERROR",
+    "NCS_UNKNOWN",
+    "NCS_NOT_MEMBER",
+    "NCS_BAD_HANDLE",
+];
 
 /// A line of the FIFO.
 #[derive(Clone, Debug, PartialEq, Eq)]

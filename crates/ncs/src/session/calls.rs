@@ -50,7 +50,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         let mut core = self.lock_core();
         if *progress == Deregistration::New {
             core.known(handle)?;
-            core.reporter.called("NCS_Deregister", b"");
+            let fault = core.reporter.called("NCS_Deregister", b"");
+            fault.inspect_err(|code| core.reporter.returned(*code))?;
             core.reporter.returned(Code::Success);
             self.remove(&mut core, handle);
             core.threads.deregistrations += 1;
@@ -89,13 +90,13 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         self.changed.notify();
     }
 
-    /// Checks that there is such a handle, in the cluster or not.
-    ///
-    /// # Errors
-    ///
-    /// [`Code::BadHandle`].
-    pub fn check(&self, handle: u32) -> Result<(), Code> {
-        self.lock_core().known(handle).map(drop)
+    /// The result of a function that has no counterpart on corosync.
+    pub fn unsupported(&self, function: &str, handle: u32) -> Code {
+        let core = self.lock_core();
+        let checked = core
+            .known(handle)
+            .and_then(|_| core.reporter.apply_fault(function));
+        checked.err().unwrap_or(Code::NotSupported)
     }
 
     /// The bit of the node on which the handle was registered, in the cluster or not.
@@ -113,7 +114,9 @@ impl<C: Copy + Send + 'static> Sdk<C> {
     ///
     /// [`Code::BadHandle`]; [`Code::NotMember`] once the node has left the cluster.
     pub fn view(&self, handle: u32) -> Result<View, Code> {
-        self.lock_core().member(handle)?.machine.view(handle)
+        let core = self.lock_core();
+        core.reporter.apply_fault("NCS_Query_Epoch")?;
+        core.member(handle)?.machine.view(handle)
     }
 
     /// Calls the group about a key. `request` is `None` in the first step and kept for the next.
@@ -178,13 +181,19 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         call: LockCall,
         handle: u32,
         name: &[u8],
-    ) -> Result<u64, Code> {
+    ) -> Result<u64, Refused> {
         let function = match call {
             LockCall::Lock => "NCS_Lock",
             LockCall::TryLock => "NCS_TryLock",
             LockCall::Unlock => "NCS_UnLock",
         };
-        core.reporter.called(function, name);
+        match core.reporter.called(function, name) {
+            Err(code @ Code::TryLockHeld) => {
+                let holder = holder_for_fault(core, handle)?;
+                return Err(Refused { code, holder });
+            }
+            other => other?,
+        }
         let deadline = after(core.member(handle)?.connections.limit);
         let key = Key::new(name).ok_or(Code::BadParameter)?;
         let thread = process::this_thread();
@@ -244,4 +253,14 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             Some(_) => {}
         }
     }
+}
+
+/// The holder that an injected `NCS_TRYLOCK_HELD` names: the lowest other member, or else this node.
+fn holder_for_fault<C>(core: &Core<C>, handle: u32) -> Result<u32, Code> {
+    let membership = core.member(handle)?;
+    let own = node_bit(membership.node);
+    Ok(match membership.machine.view(handle)?.members & !own {
+        0 => own,
+        others => 1 << others.trailing_zeros(),
+    })
 }

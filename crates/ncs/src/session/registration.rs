@@ -102,7 +102,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         if !shares_membership {
             core.reporter = Reporter::to(&options.endpoint);
         }
-        core.reporter.called("NCS_Register", b"");
+        core.reporter.called("NCS_Register", b"")?;
         let handle = core.new_handle();
         core.handles.insert(
             handle,

@@ -1,8 +1,11 @@
-//! Tells a simulated cluster about calls and callbacks: see [`quorate_proto::ncs_report`].
+//! Tells a simulated cluster about calls and callbacks, and asks it for faults: see
+//! [`quorate_proto::ncs_report`].
 
 use std::fs::{self, File};
-use std::io::Write as _;
+use std::io::{self, Read as _, Write as _};
+use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::{FileTypeExt as _, OpenOptionsExt as _};
+use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 
 use quorate_client::Endpoint;
@@ -23,7 +26,8 @@ impl Reporter {
         }
     }
 
-    pub(super) fn called(&self, function: &str, key: &[u8]) {
+    /// Reports the start of a call, and fails if the scenario injects an error into it.
+    pub(super) fn called(&self, function: &str, key: &[u8]) -> Result<(), Code> {
         self.send(|| {
             // Programs often pass a string with its terminating NUL.
             let key = key.strip_suffix(b"\0").unwrap_or(key);
@@ -32,6 +36,17 @@ impl Reporter {
                 key: key.escape_ascii().to_string(),
             }
         });
+        self.apply_fault(function)
+    }
+
+    /// Lets the scenario act on a call, and fails with the error that the scenario injects.
+    pub(super) fn apply_fault(&self, function: &str) -> Result<(), Code> {
+        let Some(run_dir) = &self.0 else {
+            return Ok(());
+        };
+        let answer = ask(run_dir, function).unwrap_or_default();
+        let injected = NAMES_IN_C.iter().find(|(_, name)| *name == answer);
+        injected.map_or(Ok(()), |(code, _)| Err(*code))
     }
 
     pub(super) fn returned(&self, code: Code) {
@@ -74,17 +89,37 @@ fn write(run_dir: &Path, news: News) -> Option<()> {
     fifo.write_all(format!("{report}\n").as_bytes()).ok()
 }
 
+/// The cluster's answer to a call. Fails if the scenario is not interested in the function.
+fn ask(run_dir: &Path, function: &str) -> io::Result<String> {
+    let path = run_dir.join(function);
+    path.metadata()?;
+    let mut socket = UnixStream::connect(path).or_else(|_: io::Error| {
+        // The path may be too long for the address of a socket.
+        let directory = File::open(run_dir)?;
+        UnixStream::connect(format!(
+            "/proc/self/fd/{}/{function}",
+            directory.as_raw_fd()
+        ))
+    })?;
+    let mut answer = String::new();
+    socket.read_to_string(&mut answer)?;
+    Ok(answer)
+}
+
+const NAMES_IN_C: [(Code, &str); 10] = [
+    (Code::Success, "NCS_SUCCESS"),
+    (Code::Failure, "NCS_FAILURE"),
+    (Code::BadParameter, "NCS_BAD_PARAMETER"),
+    (Code::NotSupported, "NCS_NOT_SUPPORTED"),
+    (Code::NoResources, "NCS_NO_RESOURCES"),
+    (Code::TryLockHeld, "NCS_TRYLOCK_HELD"),
+    (Code::AllocError, "NCS_ALLOC_ERROR"),
+    (Code::Unknown, "NCS_UNKNOWN"),
+    (Code::NotMember, "NCS_NOT_MEMBER"),
+    (Code::BadHandle, "NCS_BAD_HANDLE"),
+];
+
 fn name_in_c(code: Code) -> &'static str {
-    match code {
-        Code::Success => "NCS_SUCCESS",
-        Code::Failure => "NCS_FAILURE",
-        Code::BadParameter => "NCS_BAD_PARAMETER",
-        Code::NotSupported => "NCS_NOT_SUPPORTED",
-        Code::NoResources => "NCS_NO_RESOURCES",
-        Code::TryLockHeld => "NCS_TRYLOCK_HELD",
-        Code::AllocError => "NCS_ALLOC_ERROR",
-        Code::Unknown => "NCS_UNKNOWN",
-        Code::NotMember => "NCS_NOT_MEMBER",
-        Code::BadHandle => "NCS_BAD_HANDLE",
-    }
+    let entry = NAMES_IN_C.iter().find(|(other, _)| *other == code);
+    entry.map_or("NCS_UNKNOWN", |(_, name)| name)
 }

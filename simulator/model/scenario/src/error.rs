@@ -126,7 +126,7 @@ pub enum ScenarioErrorKind {
     #[error("expects nothing; add a condition")]
     NoExpectation,
     /// An unknown service.
-    #[error("expected \"votequorum\", \"quorum\", \"cmap\", \"cfg\" or \"cpg\"")]
+    #[error("expected \"votequorum\", \"quorum\", \"cmap\", \"cfg\", \"cpg\" or \"ncssdk\"")]
     Service,
     /// 0 for a number that starts at 1.
     #[error("expected a number above 0")]

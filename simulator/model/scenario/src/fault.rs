@@ -7,15 +7,15 @@ use std::time::Duration;
 
 use quorate_engine::NodeId;
 use quorate_ipc::Service;
-use quorate_proto::CsError;
+use quorate_proto::{CsError, ncs_report};
 
 use crate::api::{MCAST, SERVICES, api};
 
-/// A function of corosync's C API that sends the daemon a request.
+/// A function of corosync's C API that sends the daemon a request, or a function of Novell's SDK.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Function {
-    /// Its service.
-    pub service: Service,
+    /// The service of corosync, or `None` for a function of the SDK.
+    pub service: Option<Service>,
     /// Its name in C.
     pub name: &'static str,
 }
@@ -33,17 +33,45 @@ impl Function {
         let of_service = |service| {
             let requests = api(service).functions.iter().map(|(name, _)| *name);
             let names = [api(service).initialize].into_iter().chain(requests);
-            names.map(move |name| Function { service, name })
+            names.map(move |name| Function {
+                service: Some(service),
+                name,
+            })
         };
-        let mut all = SERVICES.into_iter().flat_map(of_service);
+        let mut all = SERVICES
+            .into_iter()
+            .flat_map(of_service)
+            .chain(Self::of_sdk());
         all.find(|function| function.name == name)
+    }
+
+    /// All functions of Novell's SDK.
+    pub fn of_sdk() -> impl Iterator<Item = Self> {
+        ncs_report::FUNCTIONS.into_iter().map(|name| Function {
+            service: None,
+            name,
+        })
+    }
+
+    /// Whether this is a function of Novell's SDK.
+    #[must_use]
+    pub fn is_of_sdk(self) -> bool {
+        self.service.is_none()
+    }
+
+    /// Whether this is a function of the SDK that can return this error of the SDK.
+    pub(crate) fn can_return(self, error: &str) -> bool {
+        self.is_of_sdk() && (error != "NCS_TRYLOCK_HELD" || self.name == "NCS_TryLock")
     }
 
     /// The function that connects to a service, such as `votequorum_initialize`.
     #[must_use]
     pub fn connecting(service: Service) -> Self {
         let name = api(service).initialize;
-        Function { service, name }
+        Function {
+            service: Some(service),
+            name,
+        }
     }
 
     /// The function that sends this request; `None` if the service does not know the request.
@@ -52,13 +80,16 @@ impl Function {
         let id = i32::from_ne_bytes(*bytes.first_chunk()?);
         let mut functions = api(service).functions.iter();
         let (name, _) = functions.find(|(_, request)| *request == id)?;
-        Some(Function { service, name })
+        Some(Function {
+            service: Some(service),
+            name,
+        })
     }
 
     /// Whether it connects.
     #[must_use]
     pub fn connects(self) -> bool {
-        self == Function::connecting(self.service)
+        self.service.map(Function::connecting) == Some(self)
     }
 
     /// Whether the client receives events after it; `None` if it changes nothing.
@@ -119,6 +150,8 @@ pub enum CallFilter {
 pub enum Action {
     /// It is not executed and returns this error.
     Error(CsError),
+    /// A call of the SDK is not executed, and returns the error with this name.
+    SdkError(&'static str),
     /// It reaches the daemon after this virtual time.
     Delay(Duration),
     /// It is not executed, and the connection is closed.
@@ -147,9 +180,12 @@ impl Fault {
     /// Whether it applies to this service on this node.
     #[must_use]
     pub fn concerns(&self, node: NodeId, service: Service) -> bool {
-        let of_function = self.function.map(|function| function.service);
-        (self.nodes.is_empty() || self.nodes.contains(&node))
-            && self.service.or(of_function).is_none_or(|s| s == service)
+        let of_function = self.function.and_then(|function| function.service);
+        self.is_on_node(node) && self.service.or(of_function).is_none_or(|s| s == service)
+    }
+
+    fn is_on_node(&self, node: NodeId) -> bool {
+        self.nodes.is_empty() || self.nodes.contains(&node)
     }
 
     /// Whether it counts this call.
@@ -157,6 +193,8 @@ impl Fault {
     pub fn matches(&self, call: &Call) -> bool {
         let Call { node, function } = *call;
         let possible = match self.action {
+            Action::SdkError(error) => function.can_return(error),
+            _ if function.is_of_sdk() => false,
             Action::HoldEvents => false,
             // A fault of all functions applies to those that the action is possible for.
             Action::Error(error) if function.connects() => connect_errno(error).is_some(),
@@ -165,7 +203,8 @@ impl Fault {
             Action::Delay(_) | Action::DropRequest | Action::Burst(_) => !function.connects(),
         };
         possible
-            && self.concerns(node, function.service)
+            && self.is_on_node(node)
+            && self.service.is_none_or(|own| Some(own) == function.service)
             && self.function.is_none_or(|own| own == function)
     }
 }
@@ -175,6 +214,7 @@ impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Action::Error(error) => write!(f, "returns {}", error),
+            Action::SdkError(error) => write!(f, "returns {error}"),
             Action::Delay(time) => write!(f, "is delayed by {time:?}"),
             Action::DropRequest => write!(f, "closes the connection without being executed"),
             Action::DropReply => write!(f, "closes the connection in place of its reply"),
@@ -206,7 +246,7 @@ mod tests {
         for service in SERVICES {
             for (name, id) in api(service).functions {
                 let function = Function::of_request(service, &id.to_ne_bytes()).unwrap();
-                assert_eq!((function.service, function.name), (service, *name));
+                assert_eq!((function.service, function.name), (Some(service), *name));
                 assert_eq!(Function::named(name), Some(function));
                 assert!(!function.connects());
             }

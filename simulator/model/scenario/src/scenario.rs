@@ -11,7 +11,7 @@ use serde::{Serialize, Serializer};
 use crate::condition::{Condition, ConditionKind};
 use crate::event_expectation::EventExpectation;
 use crate::expectation::Expectation;
-use crate::fault::Fault;
+use crate::fault::{Call, Fault, Function};
 use crate::libraries::Libraries;
 use crate::operation::{Operation, Reload};
 use crate::program::{Main, Program, Properties};
@@ -239,6 +239,22 @@ impl Scenario {
     pub fn expects_events(&self) -> bool {
         let mut steps = self.steps.iter();
         !self.received.is_empty() || steps.any(|step| !step.received.is_empty())
+    }
+
+    /// The calls of Novell's SDK that a fault or an `on_call` can apply to.
+    #[must_use]
+    pub fn watched_sdk_calls(&self) -> Vec<Call> {
+        let is_watched = |call: &Call| {
+            let awaits =
+                |step: &Step| matches!(&step.when, When::Call(trigger) if trigger.matches(call));
+            self.faults.iter().any(|fault| fault.matches(call)) || self.steps.iter().any(awaits)
+        };
+        let on_node = |node| Function::of_sdk().map(move |function| Call { node, function });
+        self.nodes()
+            .into_iter()
+            .flat_map(on_node)
+            .filter(is_watched)
+            .collect()
     }
 
     /// The nodes of the configurations that steps load.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use quorate_engine::NodeId;
 use serde::{Deserialize, Serialize, Serializer};
 
-use crate::fault::Function;
+use crate::fault::{Call, Function};
 use crate::time;
 use crate::values::nodes;
 
@@ -30,6 +30,14 @@ pub struct Trigger {
     /// The time since the previous step at which the step runs without the call.
     #[serde(serialize_with = "some_time", skip_serializing_if = "Option::is_none")]
     pub or_after: Option<Duration>,
+}
+
+impl Trigger {
+    /// Whether the call is of the awaited function, and on one of the awaited nodes.
+    #[must_use]
+    pub fn matches(&self, call: &Call) -> bool {
+        self.function == call.function && (self.nodes.is_empty() || self.nodes.contains(&call.node))
+    }
 }
 
 /// A change that begins a round of messages. Counting from it leaves out the ordinary traffic before the round.

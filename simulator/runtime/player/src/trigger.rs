@@ -35,8 +35,7 @@ impl Counter {
             Some(Since::Membership) => self.has_new_peers(call.node, cluster),
         };
         self.has_joined |= call.function.name == "cpg_join";
-        let on_node = trigger.nodes.is_empty() || trigger.nodes.contains(&call.node);
-        let matches = counts && on_node && trigger.function == call.function;
+        let matches = counts && trigger.matches(call);
         self.count += u64::from(matches);
         matches && self.count >= trigger.nth
     }

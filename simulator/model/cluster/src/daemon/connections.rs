@@ -109,7 +109,9 @@ impl SimDaemons {
     /// Whether a client may have been woken since the last call, or has to be served.
     pub fn take_activity(&mut self) -> bool {
         let has_sent = std::mem::take(&mut self.activity);
-        (has_sent && !self.server.is_in_lockstep()) || self.server.has_input()
+        (has_sent && !self.server.is_in_lockstep())
+            || self.server.has_input()
+            || self.sdk_calls.are_waiting()
     }
 
     /// The processes whose library may return `CS_ERR_TRY_AGAIN` from `cpg_mcast_joined` without asking the

@@ -43,9 +43,9 @@ impl Counters {
         }
         *self.calls.entry(function.name).or_default() += 1;
         if function.connects() {
-            for event in events_of(Some(function.service.name())) {
+            for event in events_of(Some(client.service.name())) {
                 self.events
-                    .entry((function.service.name(), event))
+                    .entry((client.service.name(), event))
                     .or_default();
             }
         }

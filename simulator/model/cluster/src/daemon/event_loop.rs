@@ -20,8 +20,14 @@ impl SimDaemons {
     ///
     /// If polling fails.
     pub fn wait(&mut self, limit: Option<Duration>) -> Result<bool, DaemonError> {
+        let limit = if self.can_serve_sdk_call() {
+            Some(Duration::ZERO)
+        } else {
+            limit
+        };
         let is_readable = self.server.wait(limit)?;
         self.ncs_reports.read();
+        self.sdk_calls.accept();
         Ok(is_readable)
     }
 
@@ -31,7 +37,12 @@ impl SimDaemons {
     ///
     /// If polling fails.
     pub fn receive_input(&mut self) -> Result<bool, DaemonError> {
-        Ok(!self.closed.is_empty() || self.server.receive_input()?)
+        Ok(!self.closed.is_empty() || self.can_serve_sdk_call() || self.server.receive_input()?)
+    }
+
+    /// In lockstep, a call waits until all programs are blocked.
+    fn can_serve_sdk_call(&self) -> bool {
+        self.sdk_calls.are_waiting() && !self.server.is_in_lockstep()
     }
 
     /// Waits for requests until `limit` or a signal, and handles them. Returns whether there were
@@ -54,13 +65,18 @@ impl SimDaemons {
         limit: Option<Duration>,
         mut on_call: impl FnMut(&mut Cluster, &Call) -> Result<(), E>,
     ) -> Result<bool, E> {
+        // In lockstep, requests that the program has sent before the call come first.
+        let has_served_sdk = !self.server.has_input() && self.serve_sdk_call(&mut on_call)?;
+        if has_served_sdk && self.server.is_in_lockstep() {
+            return Ok(true);
+        }
         // The kernel closes the connections of an exiting process in any order: wait for all of
         // them, then close them in the order in which they were opened.
         let some_closed = !self.closed.is_empty();
         let limit = if some_closed { Some(EXIT_GRACE) } else { limit };
         let events = self.poll(limit)?;
         let has_reports = self.handle_ncs_reports();
-        let anything = some_closed || has_reports || !events.is_empty();
+        let anything = some_closed || has_served_sdk || has_reports || !events.is_empty();
         if events.is_empty() {
             self.reap_closed()?;
         }

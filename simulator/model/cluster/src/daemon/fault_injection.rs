@@ -89,6 +89,14 @@ pub(super) fn connecting(cluster: &mut Cluster, node: NodeId, service: Service) 
     }
 }
 
+/// The name of the error, if a fault applies to a call of the SDK.
+pub(super) fn sdk_error(cluster: &mut Cluster, call: Call) -> Option<&'static str> {
+    match apply(cluster, call, None)?.1 {
+        Action::SdkError(error) => Some(error),
+        _ => None,
+    }
+}
+
 impl SimDaemons {
     /// Handles a request, or applies a fault to it.
     pub(super) fn receive_request(
@@ -147,7 +155,7 @@ impl SimDaemons {
                 self.burst(connection, times);
                 self.handle_or_queue(conn, bytes)?;
             }
-            Action::HoldEvents => self.handle_or_queue(conn, bytes)?,
+            Action::HoldEvents | Action::SdkError(_) => self.handle_or_queue(conn, bytes)?,
         }
         Ok(())
     }

@@ -50,6 +50,6 @@ impl SimDaemons {
 
     /// The process that was woken while clients were served in lockstep.
     pub fn take_woken(&mut self) -> Option<u32> {
-        self.server.take_woken()
+        self.server.take_woken().or(self.sdk_calls.woken.take())
     }
 }

@@ -58,6 +58,7 @@ mod ncssdk;
 mod node_services;
 mod overflow;
 mod retries;
+mod sdk_calls;
 mod statistics;
 mod trace;
 
@@ -89,6 +90,7 @@ use node_services::NodeServices;
 pub use overflow::Overflow;
 use overflow::limits;
 use retries::Retries;
+use sdk_calls::SdkCalls;
 
 /// The operating system refused a directory, a socket or memory. Clients can't cause this.
 #[derive(Debug, Error)]
@@ -162,6 +164,7 @@ pub struct SimDaemons {
     /// Present if a scenario expects events.
     deliveries: Option<Deliveries>,
     ncs_reports: NcsReports,
+    sdk_calls: SdkCalls,
     processes: ClientProcesses,
     libraries: ClientLibraries,
     /// User id of the simulation.
@@ -203,6 +206,7 @@ impl SimDaemons {
         server.watch_unreported(ncs_reports.fd())?;
         let mut daemons = Self {
             ncs_reports,
+            sdk_calls: SdkCalls::default(),
             cluster,
             libraries: ClientLibraries::new(server.runtime_dir()),
             server,
@@ -237,6 +241,7 @@ impl SimDaemons {
             if self.admits_others {
                 self.make_passable(node)?;
             }
+            self.listen_for_sdk_calls(node)?;
             // Fails for unknown nodes only.
             let _ = self.cluster.subscribe(node);
         }

@@ -109,6 +109,7 @@ impl SimDaemons {
             News::Return(result) => {
                 if let Some((call, _)) = process.calls.remove(&report.thread) {
                     self.counters.ncs_return(node, &result);
+                    self.sdk_calls.returned(node, &call.function);
                     self.cluster
                         .record_on(node, LogEvent::NcsReturn { call, result });
                 }

@@ -1,11 +1,12 @@
 //! Validates the tables `[[fault]]` and the keys `on_call` and `on_event`.
 
 use quorate_ipc::Service;
-use quorate_proto::CsError;
+use quorate_proto::{CsError, ncs_report};
 use toml::{Spanned, Value};
 
 use super::situation::States;
 use super::source::Source;
+use crate::client_event::NCSSDK;
 use crate::error::{ScenarioError, ScenarioErrorKind};
 use crate::fault::{Action, CallFilter, Fault, Function, connect_errno, service_named};
 use crate::raw::{RawCall, RawEventTrigger, RawFault};
@@ -29,13 +30,15 @@ impl FaultChecker<'_> {
         let service = fault.service.as_ref();
         let service = service
             .map(|name| self.service(name, function))
-            .transpose()?;
+            .transpose()?
+            .flatten();
         let on = fault.on.as_ref().is_none_or(|on| *on.get_ref());
         if let (false, None, Some(place)) = (on, &fault.name, &fault.on) {
             let reason = "a fault that is off requires a name, for a step to switch it on";
             return self.source.fail(place, reason);
         }
         let action = self.action(raw)?;
+        self.fits_library(raw, function, action)?;
         self.fits(raw, function, action)?;
         Ok(Fault {
             name: fault.name.clone().unwrap_or_default(),
@@ -50,24 +53,24 @@ impl FaultChecker<'_> {
 
     fn function(&self, name: &Spanned<Word>) -> Result<Function, ScenarioError> {
         let known = Function::named(name.get_ref());
-        let reason =
-            "not a function that sends a request; expected one such as \"votequorum_getinfo\"";
+        let reason = "not a function that sends a request; expected one such as \"votequorum_getinfo\" or \"NCS_Register\"";
         self.source.require(known, name, reason)
     }
 
+    /// The service of corosync with this name, or `None` for the SDK.
     fn service(
         &self,
         name: &Spanned<Word>,
         function: Option<Function>,
-    ) -> Result<Service, ScenarioError> {
-        let known = service_named(name.get_ref());
-        let service = self
-            .source
-            .require(known, name, ScenarioErrorKind::Service)?;
+    ) -> Result<Option<Service>, ScenarioError> {
+        let service = service_named(name.get_ref());
+        if service.is_none() && &**name.get_ref() != NCSSDK {
+            return self.source.fail(name, ScenarioErrorKind::Service);
+        }
         let Some(other) = function.filter(|function| function.service != service) else {
             return Ok(service);
         };
-        let expected = other.service.name();
+        let expected = other.service.map_or(NCSSDK, Service::name);
         let reason = format!("does not have this function; expected \"{expected}\"");
         self.source.fail(name, reason)
     }
@@ -104,8 +107,13 @@ impl FaultChecker<'_> {
         let mut actions = Vec::new();
         if let Some(name) = &fault.error {
             let error = CsError::from_name(name.get_ref()).filter(|error| *error != CsError::CS_OK);
-            let reason = "unknown error; expected a name such as \"CS_ERR_TRY_AGAIN\"";
-            actions.push(Action::Error(self.source.require(error, name, reason)?));
+            let of_sdk = ncs_report::ERRORS
+                .into_iter()
+                .find(|error| *error == &**name.get_ref());
+            let action = error.map(Action::Error).or(of_sdk.map(Action::SdkError));
+            let reason =
+                "unknown error; expected a name such as \"CS_ERR_TRY_AGAIN\" or \"NCS_NOT_MEMBER\"";
+            actions.push(self.source.require(action, name, reason)?);
         }
         if let Some(text) = &fault.delay {
             actions.push(Action::Delay(self.source.time(text)?));
@@ -142,6 +150,33 @@ impl FaultChecker<'_> {
                 "requires exactly one of error, delay, drop, stall, burst and hold_events",
             ),
         }
+    }
+
+    /// Checks that a fault does not mix Novell's SDK with corosync's libraries.
+    fn fits_library(
+        &self,
+        raw: &Spanned<RawFault>,
+        function: Option<Function>,
+        action: Action,
+    ) -> Result<(), ScenarioError> {
+        let fault = raw.get_ref();
+        let Some(name) = fault.function.as_ref().or(fault.service.as_ref()) else {
+            return Ok(());
+        };
+        let is_of_sdk = function.map_or(&**name.get_ref() == NCSSDK, Function::is_of_sdk);
+        let reason = match action {
+            Action::SdkError(error) if function.map_or(is_of_sdk, |it| it.can_return(error)) => {
+                return Ok(());
+            }
+            Action::SdkError(error) => format!("never returns {error}; choose another error"),
+            _ if is_of_sdk => {
+                "the SDK takes only its own errors, as in error = \"NCS_NOT_MEMBER\"; to \
+                delay or disconnect libncssdk, give the fault service = \"cpg\""
+                    .to_owned()
+            }
+            _ => return Ok(()),
+        };
+        self.source.fail(name, reason)
     }
 
     /// Checks that the fault can apply to its function.

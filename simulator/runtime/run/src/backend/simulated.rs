@@ -121,6 +121,7 @@ impl Backend for Simulated {
         if scenario.expects_events() {
             self.0.trace_clients();
         }
+        self.0.watch_sdk_calls(scenario.watched_sdk_calls())?;
         if run.scheduler.is_in_lockstep() {
             self.0.begin_lockstep();
         }

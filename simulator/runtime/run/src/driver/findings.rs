@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use quorate_cluster::daemon::{ClientProcess, Overflow, SimDaemons};
 use quorate_ipc::server::Shortage;
+use quorate_scenario::fault::Call;
 use quorate_scenario::{Check, Coverage, Libraries, NodeId, Observations, OriginalUses, Report};
 use quorate_schedule::{Activity, Deed, Findings as _, process};
 
@@ -113,6 +114,11 @@ impl Driver<'_> {
             report
                 .checks
                 .extend(groups.map(|group| oversized_group(group, now)));
+            report.checks.extend(
+                daemons
+                    .missed_sdk_calls()
+                    .map(|call| missed_sdk_call(call, now)),
+            );
         }
         if self.state.scenario.libraries == Libraries::Quorate {
             for warning in OriginalUses::of(self.directory()).warnings() {
@@ -158,5 +164,14 @@ fn oversized_group(group: &[u8], now: Duration) -> Check {
         now,
         "a real corosync corrupts its heap when its node joins a cluster with such a group; \
          let at most 128 processes join one group",
+    )
+}
+
+fn missed_sdk_call(Call { node, function }: Call, now: Duration) -> Check {
+    Check::skipped(
+        format!("faults and on_call for {} on node {node}", function.name),
+        now,
+        "the program has the libncssdk of an earlier release, which does not wait for them; run \
+         'quorate export' again, or link the program again",
     )
 }

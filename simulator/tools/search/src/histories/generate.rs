@@ -65,7 +65,8 @@ impl Generator {
         let mut calls = coverage.calls.clone();
         calls.merge(coverage.internal_calls.clone());
         for (name, times) in &calls.0 {
-            let Some(function) = Function::named(name) else {
+            // The requests that libncssdk sends stand for the calls of the SDK.
+            let Some(function) = Function::named(name).filter(|it| !it.is_of_sdk()) else {
                 continue;
             };
             // Only the order of magnitude counts, which stays if threads race.
@@ -76,8 +77,9 @@ impl Generator {
                 _ => 4,
             };
             self.functions.extend(std::iter::repeat_n(function, weight));
-            self.services
-                .extend(function.connects().then_some(function.service));
+            if function.connects() {
+                self.services.extend(function.service);
+            }
         }
     }
 
