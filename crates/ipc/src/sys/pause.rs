@@ -171,10 +171,15 @@ impl EventPause {
 /// Sleeps in `poll`, which every sandbox of a client allows, and continues after signals. A thread can
 /// leave this like [`Pause::wait`]. Internal to Quorate.
 pub fn sleep(time: Duration) {
+    /// The preload library recognizes the sleep by this address: see its `waits/poll.rs`.
+    const MARK: *mut libc::pollfd = std::ptr::without_provenance_mut(0x51ee0);
+
     let end = now().saturating_add(time);
     let mut left = time;
     while !left.is_zero() {
-        if wait_descriptors([], Some(left)).is_err() {
+        let ms = i32::try_from(left.as_nanos().div_ceil(1_000_000)).unwrap_or(i32::MAX);
+        // SAFETY: the kernel reads no entry, and the address of errno is valid in this thread.
+        if unsafe { poll(MARK, 0, ms) < 0 && *libc::__errno_location() != libc::EINTR } {
             return;
         }
         left = end.saturating_sub(now());

@@ -20,7 +20,9 @@ pub mod programs;
 pub mod timers;
 pub mod waits;
 
-use core::sync::atomic::{AtomicI32, AtomicI64, AtomicU32, AtomicU64, Ordering::Acquire};
+use core::sync::atomic::{
+    AtomicBool, AtomicI32, AtomicI64, AtomicU32, AtomicU64, Ordering::Acquire,
+};
 
 /// The name of the file with the [`ClockPage`].
 pub const PAGE: &str = "clock";
@@ -59,6 +61,8 @@ pub struct ClockPage {
     pub sync_time: AtomicU64,
     /// The nodes whose dates or disks a step has changed, followed by unused entries.
     pub machines: [MachinePage; 2048],
+    /// Whether time advances only when a control client asks for that.
+    pub is_manual: AtomicBool,
 }
 
 impl ClockPage {

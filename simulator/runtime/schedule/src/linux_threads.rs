@@ -69,7 +69,7 @@ impl LinuxThreads {
     ) -> io::Result<Self> {
         let clock = match pace {
             Pace::Real(_) => None,
-            Pace::Idle | Pace::Manual => Some(VirtualClock::create(directory, date, seeded)?),
+            Pace::Idle | Pace::Manual => Some(VirtualClock::create(directory, pace, date, seeded)?),
         };
         Ok(Self {
             pace,

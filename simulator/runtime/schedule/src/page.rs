@@ -11,6 +11,7 @@ use quorate_clock::{ANY_TURN, ClockPage, MachinePage, NO_TURNS, PAGE};
 use quorate_random::Rng;
 use rustix::time::{ClockId, clock_gettime};
 
+use crate::Pace;
 use crate::sys::MappedPage;
 
 /// `CLOCK_MONOTONIC` at the start of a run in turns.
@@ -36,6 +37,7 @@ impl Page {
     /// in turns.
     pub(crate) fn create(
         directory: &Path,
+        pace: Pace,
         date: Option<SystemTime>,
         seed: Option<u64>,
     ) -> io::Result<Self> {
@@ -71,6 +73,7 @@ impl Page {
             .realtime
             .store(nanoseconds(date.map_or(today, since_1970)), Release);
         mapped.turn.store(turn, Release);
+        mapped.is_manual.store(pace == Pace::Manual, Release);
         mapped.load.store(
             seed.map_or(0, |seed| Rng::new(seed).below(HIGHEST_LOAD)),
             Release,

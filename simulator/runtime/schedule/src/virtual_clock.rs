@@ -23,6 +23,7 @@ use rustix::net::{
     send, socket_with,
 };
 
+use crate::Pace;
 use crate::broker::{self, Message};
 use crate::descriptors::{pending, watch};
 use crate::page::Page;
@@ -60,11 +61,12 @@ impl VirtualClock {
     /// at virtual time 0.
     pub(crate) fn create(
         directory: &Path,
+        pace: Pace,
         date: Option<SystemTime>,
         seeded: Option<Seeded>,
     ) -> io::Result<Self> {
         let seed = seeded.map(|seeded| seeded.seed);
-        let page = Page::create(directory, date, seed)?;
+        let page = Page::create(directory, pace, date, seed)?;
         let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;
         let listener = socket_with(AddressFamily::UNIX, SocketType::SEQPACKET, flags, None)?;
         let handle = File::open(directory)?;

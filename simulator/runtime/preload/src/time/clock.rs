@@ -136,6 +136,11 @@ impl Clock {
         (own.node.load(Ordering::Acquire) == node).then_some(own)
     }
 
+    /// See [`ClockPage::is_manual`].
+    pub(crate) fn is_manual(self) -> bool {
+        self.0.is_manual.load(Ordering::Acquire)
+    }
+
     /// See [`ClockPage::sync_time`].
     pub(crate) fn sync_time(self) -> u64 {
         self.0.sync_time.load(Ordering::Acquire)

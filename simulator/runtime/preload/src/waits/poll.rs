@@ -15,6 +15,11 @@ use crate::time::clock::{Clock, timespec_of};
 
 const _: () = assert!(size_of::<pollfd>() == size_of::<u64>());
 
+/// The array of the `poll` in which a dispatch lingers after `finalize`: see `sleep` in
+/// `quorate-ipc`. A test cannot know that it would have to advance time for that sleep. So at manual
+/// pace the sleep takes real time, and an error ends it.
+const SLEEP_OF_CLIENT_LIBRARY: usize = 0x51ee0;
+
 /// The wait of a function like `ppoll`, for at most `timeout` nanoseconds.
 ///
 /// # Safety
@@ -97,6 +102,11 @@ interpose! {
     fn poll(fds: *mut pollfd, count: nfds_t, timeout: c_int) -> c_int {
         let clock = Clock::regained()?;
         let timeout = clock.timeout_ms(timeout)?;
+        if count == 0 && fds.addr() == SLEEP_OF_CLIENT_LIBRARY && clock.is_manual() {
+            // SAFETY: the kernel reads no entry.
+            unsafe { poll_real_raw(fds, 0, Some(timespec_of(timeout)), None) };
+            return Some(fail(libc::ETIME));
+        }
         // SAFETY: the caller's own arguments.
         Some(unsafe { poll_for(clock, fds, count as usize, timeout, std::ptr::null()) })
     }
