@@ -12,6 +12,9 @@ pub(crate) fn run_all(suite: &mut Suite) {
             exported_libcfg_uses_at_most_16_kib_of_stack,
             file_of_user_prevents_all_writing,
             moved_export_is_updated_unless_a_file_was_edited,
+            copied_export_is_updated,
+            path_with_parent_outlasts_working_directory,
+            manual_pages_are_included,
             failed_write_leaves_no_file,
             path_that_linker_cannot_read_is_refused
         ]
@@ -91,4 +94,38 @@ fn path_that_linker_cannot_read_is_refused() {
     let shell = Shell::new("export");
     shell.expect("quorate export a:b", 64, &["a:b: programs could not find"]);
     assert!(!shell.path("a:b").exists());
+}
+
+fn copied_export_is_updated() {
+    let shell = Shell::new("export");
+    shell.expect("quorate export old", 0, &[]);
+    for copy in [
+        "cp -r old new",
+        "cp -rL old new",
+        "mkdir new; tar -c -C old . | tar -x -C new",
+    ] {
+        shell.expect(&format!("rm -rf new; {copy}; quorate export new"), 0, &[]);
+        assert!(shell.read("new/lib/pkgconfig/ncssdk.pc").contains("/new\n"));
+    }
+    let edit = "cd new/include; sed s/a/b/ ncssdk.h > edited; touch -r ncssdk.h edited; mv edited ncssdk.h";
+    shell.expect(
+        &format!("{edit}; quorate export .."),
+        1,
+        &["new/include/ncssdk.h"],
+    );
+}
+
+fn path_with_parent_outlasts_working_directory() {
+    let script = "mkdir -p a/b work; ln -s a/b link
+        (cd work; quorate export ../link/../absent/../sdk); rm -r work link
+        test $(sed -n s/^prefix=//p a/sdk/lib/pkgconfig/libcpg.pc) = $(realpath a/sdk)";
+    Shell::new("export").expect(script, 0, &[]);
+}
+
+fn manual_pages_are_included() {
+    let manual = crate::exported().join("share/man");
+    let read = |page| std::fs::read_to_string(manual.join(page)).expect("the page exists");
+    assert!(read("man5/quorate-scenario.5").contains(".SH EXPECTATIONS"));
+    assert!(read("man3/NCS_Register.3").contains("NCS_NOT_MEMBER"));
+    assert_eq!(read("man3/cpg_leave.3"), ".so man3/cpg_join.3\n");
 }

@@ -1,17 +1,17 @@
 //! Writes files into a directory that may also contain the user's files.
 //!
-//! An export lists the size and the modification time of each file that it has written. A later export replaces only files
-//! that still match that list. It checks all files first, then writes them under temporary names, and renames them last.
+//! An export replaces only files that still match the [`List`] of an earlier export. It checks all
+//! files first, then writes them under temporary names, and renames them last.
 //! So a conflict or a full disk changes no file, and running programs keep the libraries that they have mapped.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, symlink};
+use std::os::unix::fs::{OpenOptionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 
 use quorate_spawn::carried::EXPORT_LIST;
 
-const LIST_HEADING: &str = "# 'quorate export' wrote these files, and replaces them while their size and time are unchanged.\n";
+use super::list::List;
 
 /// What a file is to contain.
 pub(super) enum Content {
@@ -35,24 +35,27 @@ impl Entry {
         }
     }
 
-    /// The line of the list that describes `file` as this entry. `None` if the file does not exist.
-    fn line_for(&self, file: &Path) -> Option<String> {
-        let found = file.symlink_metadata().ok()?;
-        Some(format!(
-            "{} {} {}.{:09}\n",
-            self.name,
-            found.len(),
-            found.mtime(),
-            found.mtime_nsec()
-        ))
+    /// Whether an earlier export has written this file. `cp -rL` and zip turn a link into a copy.
+    fn is_listed(&self, list: &List, file: &Path) -> bool {
+        list.describes(&self.name, file)
+            || matches!(self.content, Content::Link(target) if list.describes(&format!("lib/{target}"), file))
     }
 }
 
 impl Content {
+    fn bytes(&self) -> &[u8] {
+        match self {
+            Self::Text(text) => text.as_bytes(),
+            Self::Executable(bytes) => bytes,
+            Self::Link(target) => target.as_bytes(),
+        }
+    }
+
     fn is_in(&self, file: &Path) -> bool {
         match self {
-            Self::Text(text) => read(file).is_some_and(|found| found == text.as_bytes()),
-            Self::Executable(bytes) => read(file).is_some_and(|found| found == *bytes),
+            Self::Text(_) | Self::Executable(_) => {
+                file.is_file() && fs::read(file).is_ok_and(|found| found == self.bytes())
+            }
             Self::Link(target) => file
                 .read_link()
                 .is_ok_and(|found| found == Path::new(target)),
@@ -75,51 +78,32 @@ impl Content {
     }
 }
 
-/// The content of a regular file. Reading a FIFO could block.
-fn read(file: &Path) -> Option<Vec<u8>> {
-    if file.is_file() {
-        fs::read(file).ok()
-    } else {
-        None
-    }
-}
-
 /// Makes the directory `root` contain the entries.
 pub(super) fn update(root: &Path, entries: &[Entry]) -> Result<(), String> {
     let list_file = root.join("lib").join(EXPORT_LIST);
-    let old_list = String::from_utf8(read(&list_file).unwrap_or_default()).unwrap_or_default();
-    if list_file.symlink_metadata().is_ok() && !old_list.starts_with(LIST_HEADING) {
-        return Err(conflict(&list_file));
-    }
+    let old_list = List::read(&list_file).ok_or_else(|| conflict(&list_file))?;
 
-    let mut list = LIST_HEADING.to_owned();
+    let mut list = List::new();
     let mut outdated = Vec::new();
     for entry in entries {
         let file = root.join(&entry.name);
-        let Some(line) = entry.line_for(&file) else {
-            outdated.push(entry);
-            continue;
-        };
-        let is_ours = old_list.contains(&line);
-        if entry.content.is_in(&file) {
-            // An equal file that someone else has installed, such as the command itself, does not become ours.
-            if is_ours {
-                list += &line;
-            }
-        } else if is_ours {
-            outdated.push(entry);
-        } else {
-            return Err(conflict(&file));
+        let is_ours = file.symlink_metadata().is_err() || entry.is_listed(&old_list, &file);
+        // An equal file that someone else has installed, such as the command, does not become ours.
+        if is_ours {
+            list.add(&entry.name, entry.content.bytes());
+        }
+        match (entry.content.is_in(&file), is_ours) {
+            (true, _) => {}
+            (false, true) => outdated.push(entry),
+            (false, false) => return Err(conflict(&file)),
         }
     }
 
     let mut drafts = Vec::new();
     for entry in outdated {
-        let draft = Draft::write(root.join(&entry.name), &entry.content)?;
-        list.extend(entry.line_for(&draft.temporary));
-        drafts.push(draft);
+        drafts.push(Draft::write(root.join(&entry.name), &entry.content)?);
     }
-    drafts.push(Draft::write(list_file, &Content::Text(list))?);
+    drafts.push(Draft::write(list_file, &Content::Text(list.into_text()))?);
     drafts.into_iter().try_for_each(Draft::publish)
 }
 

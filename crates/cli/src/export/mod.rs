@@ -1,7 +1,10 @@
 //! `quorate export`: writes the libraries that the command carries into a directory, with all that a C program needs.
 
 mod directory;
+mod list;
+mod prefix;
 
+use std::io::IsTerminal as _;
 use std::path::{Path, PathBuf};
 
 use quorate_spawn::carried;
@@ -9,16 +12,14 @@ use quorate_spawn::carried;
 use crate::exit::{CommandError, Exit};
 use crate::output;
 use directory::{Content, Entry};
+use prefix::Prefix;
 
 /// The newest corosync release whose API the libraries provide, as in the Makefile.
 const COROSYNC_VERSION: &str = "3.1.10";
 
-/// pkg-config, the compiler or the dynamic linker would misread a path that contains one of these characters.
-const SPECIAL_CHARACTERS: &str = ":;,$#\"'\\";
-
 /// Write Quorate's C libraries, headers and pkg-config files into a directory.
 ///
-/// The directory gets the replacements for corosync's client libraries and libncssdk. For tests in C it also gets libquorate, the
+/// The directory gets the replacements for corosync's client libraries, libncssdk and the manual pages. For tests in C it also gets libquorate, the
 /// preload library and a copy of this command. Programs that you compile with PKG_CONFIG_PATH=DIRECTORY/lib/pkgconfig find the
 /// libraries by themselves. Only the unchanged files of an earlier export are overwritten.
 #[derive(Debug, clap::Args)]
@@ -29,10 +30,7 @@ pub(crate) struct Arguments {
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
-    let root = std::path::absolute(&arguments.directory).map_err(|error| {
-        CommandError::usage(format_args!("{}: {error}", arguments.directory.display()))
-    })?;
-    let prefix = prefix_for_pkgconfig(&root)?;
+    let prefix = Prefix::new(&arguments.directory).map_err(CommandError::usage)?;
     let mut entries = libraries()?;
     for (name, text) in carried::HEADERS {
         entries.push(Entry::new(
@@ -45,15 +43,25 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
         entries.push(Entry::new(
             "lib/pkgconfig",
             name,
-            Content::Text(fill_in(template, &prefix)),
+            Content::Text(fill_in(template, &prefix.for_pkgconfig())),
         ));
     }
     let command = std::fs::read("/proc/self/exe")
         .map_err(|error| format!("this command cannot be copied: {error}"))?;
     entries.push(Entry::new("bin", "quorate", Content::Executable(command)));
-    directory::update(&root, &entries)?;
+    entries.extend(manual());
+    directory::update(prefix.path(), &entries)?;
+    if let Some(warning) = prefix.warning() {
+        output::warn(warning);
+    }
     if let Some(warning) = carried::optimization_warning() {
         output::warn(warning);
+    }
+    if std::io::stdout().is_terminal() {
+        output::print(format_args!(
+            "To compile with these libraries and read their manual pages, type:\n\n    {}",
+            prefix.shell_line()
+        ))?;
     }
     Ok(Exit::Success)
 }
@@ -77,18 +85,31 @@ fn libraries() -> Result<Vec<Entry>, CommandError> {
     Ok(entries)
 }
 
-fn prefix_for_pkgconfig(root: &Path) -> Result<String, CommandError> {
-    let is_special =
-        |character: char| character.is_control() || SPECIAL_CHARACTERS.contains(character);
-    match root.to_str() {
-        Some(path) if !path.contains(is_special) => {
-            Ok(path.trim_end_matches('/').replace(' ', "\\ "))
+/// The manual pages. A page that describes several functions is included by a page for each of them.
+fn manual() -> Vec<Entry> {
+    let mut entries = Vec::new();
+    for (file, text) in carried::MANUAL {
+        let (own_name, section) = file.rsplit_once('.').expect("a page has a section");
+        let directory = format!("share/man/man{section}");
+        entries.push(Entry::new(
+            &directory,
+            file,
+            Content::Text((*text).to_owned()),
+        ));
+        let summary = text.lines().skip_while(|line| *line != ".SH NAME").nth(1);
+        let (names, _) = summary
+            .and_then(|line| line.split_once(" \\-"))
+            .expect("a page has a name");
+        for name in names.split(", ").filter(|name| *name != own_name) {
+            let inclusion = Content::Text(format!(".so man{section}/{file}\n"));
+            entries.push(Entry::new(
+                &directory,
+                &format!("{name}.{section}"),
+                inclusion,
+            ));
         }
-        _ => Err(CommandError::usage(format_args!(
-            "{}: programs could not find libraries in this directory; choose a path in UTF-8 without any of {SPECIAL_CHARACTERS}",
-            root.display()
-        ))),
     }
+    entries
 }
 
 fn fill_in(template: &str, prefix: &str) -> String {

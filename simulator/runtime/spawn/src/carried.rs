@@ -1,4 +1,5 @@
-//! The libraries, headers and pkg-config templates that are compiled into the command and into `quorate-test`.
+//! The libraries, headers, manual pages and pkg-config templates that are compiled into the command
+//! and into `quorate-test`.
 
 use std::io;
 
@@ -45,6 +46,9 @@ pub static PKGCONFIG: &[(&str, &str)] = source_files!(
     ],
     ".in"
 );
+
+/// The file name and the text of each manual page.
+pub static MANUAL: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/manual.rs"));
 
 /// The file in which `quorate export` lists what it has written. It is in the directory of the libraries.
 pub const EXPORT_LIST: &str = "quorate-export.txt";

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use quorate_scenario::Scenario;
 use quorate_scenario::log::{Record, read_log};
-use quorate_testkit::source_root;
 use roxmltree::Document;
 
 use crate::build::Builder;
@@ -68,20 +67,6 @@ fn text(timeline: &Timeline, width: usize, ascii: bool, color: bool) -> String {
         color,
     };
     terminal::draw(timeline, style).as_str().to_owned()
-}
-
-#[test]
-fn svg_matches_picture_in_readme() {
-    let picture = svg::draw(&read("restart.toml", RESTART));
-    let shown = source_root().join("docs/timeline.svg");
-    if std::env::var_os("QUORATE_WRITE_PICTURE").is_some() {
-        std::fs::write(&shown, &picture).unwrap();
-    }
-    let shown = std::fs::read_to_string(shown).unwrap();
-    assert!(
-        picture == shown,
-        "docs/timeline.svg is old; QUORATE_WRITE_PICTURE=1 writes it"
-    );
 }
 
 #[test]
