@@ -217,7 +217,6 @@ int main(int argc, char **argv)
         return 1;
     }
     srand(seed);
-    setlinebuf(stdout);
     if (dladdr(dlsym(RTLD_NEXT, "NCS_Register"), &library))
         printf("library %s\n", library.dli_fname);
 

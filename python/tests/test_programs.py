@@ -37,6 +37,12 @@ def test_run_matches_subprocess(cluster, args, options):
     assert outcome(cluster.node(1).run) == outcome(subprocess.run)
 
 
+def test_output_has_lines_that_program_has_not_flushed(cluster):
+    process = cluster.node(1).spawn(["grep", "-h", "^root", "/etc/passwd", "-"], stdin=PIPE)
+    cluster.wait_idle()
+    assert process.output.startswith("root:")
+
+
 def test_run_ends_at_virtual_time_of_exit(cluster):
     start = cluster.time()
     cluster.node(1).run(["sleep", "3600.25"], check=True)

@@ -102,7 +102,7 @@ impl ClusterArguments {
             config_file: self.config.as_deref(),
             allows_users: self.allow_users,
             keep: None,
-            reports_output: false,
+            plain_output: quorate_programs::OutputMode::Inherited,
             records_activities: false,
             console: &crate::output::Terminal,
         })

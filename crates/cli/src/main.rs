@@ -16,6 +16,7 @@ mod help;
 mod json;
 mod observer;
 mod output;
+mod preloaded;
 mod program_arguments;
 mod property_arguments;
 mod real;
@@ -121,6 +122,7 @@ fn run_command() -> Result<Exit, CommandError> {
     if words().next().is_some_and(|verb| verb == launch::LAUNCH) {
         return run_launch(&launch::Launch::parse_from(words()));
     }
+    preloaded::consume_variables()?;
     let arguments = match Arguments::try_parse() {
         Ok(arguments) => arguments,
         Err(error) => {

@@ -8,18 +8,11 @@ use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdout, Command, Stdio};
 
+use quorate_clock::programs::COMMAND_PLACES;
+
 use crate::error::Error;
 
 const VARIABLE: &str = "QUORATE_COMMAND";
-
-/// The command relative to the library: installed in PREFIX/lib or PREFIX/lib/ARCHITECTURE, or built by
-/// `make`.
-const PLACES: [&str; 4] = [
-    "../bin/quorate",
-    "../../bin/quorate",
-    "../../target/release/quorate",
-    "../../target/debug/quorate",
-];
 
 fn command() -> Result<PathBuf, Error> {
     if let Some(given) = std::env::var_os(VARIABLE).filter(|given| !given.is_empty()) {
@@ -29,7 +22,7 @@ fn command() -> Result<PathBuf, Error> {
     let directory = own.as_deref().and_then(Path::parent);
     let beside = directory
         .into_iter()
-        .flat_map(|directory| PLACES.iter().map(|place| directory.join(place)));
+        .flat_map(|directory| COMMAND_PLACES.iter().map(|place| directory.join(place)));
     let path = std::env::var_os("PATH").unwrap_or_default();
     let in_path = std::env::split_paths(&path).map(|directory| directory.join("quorate"));
     beside

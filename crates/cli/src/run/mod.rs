@@ -19,7 +19,7 @@ use nix::sys::prctl::set_child_subreaper;
 use nix::sys::signalfd::SignalFd;
 use quorate_conf::input::is_standard;
 use quorate_programs::sweep::Sweeper;
-use quorate_programs::{Cluster, Exits, NotPreloaded, Setup, signals};
+use quorate_programs::{Cluster, Exits, NotPreloaded, OutputMode, Setup, signals};
 use quorate_scenario::log::Record;
 use quorate_scenario::{Check, Coverage, Observations, Report, Scenario};
 use quorate_search::find_text::RELEASE;
@@ -229,11 +229,18 @@ fn run_once(
     // A search has one for all its runs.
     let _sweeper = (!arguments.in_search).then(Sweeper::start).transpose()?;
     let is_compared = plan.ending.has_second_run;
+    let plain_output = if arguments.in_search {
+        OutputMode::Logged
+    } else if arguments.tap.is_some() || arguments.junit.is_some() {
+        OutputMode::Forwarded
+    } else {
+        OutputMode::Inherited
+    };
     let setup = Setup {
         pace: plan.pace,
         corosync: plan.corosync.as_ref(),
         keep,
-        reports_output: arguments.in_search || arguments.tap.is_some() || arguments.junit.is_some(),
+        plain_output,
         records_activities: is_compared,
         ..arguments.cluster.setup(&plan.scenario, &plan.programs)?
     };

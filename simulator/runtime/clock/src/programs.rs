@@ -35,6 +35,29 @@ pub const SYSLOG: &str = ".syslog";
 /// to that, and continues when the connection ends.
 pub const DEBUG_SOCKET: &core::ffi::CStr = c"QUORATE_DEBUG_SOCKET";
 
+/// The variable with a scenario, in which the library starts a program that is outside any cluster.
+pub const SCENARIO: &core::ffi::CStr = c"QUORATE_SCENARIO";
+
+/// The first argument with which the library executes the command for that. The program's file
+/// follows, and then all arguments of the program, from its name on.
+pub const PRELOADED: &core::ffi::CStr = c"--preloaded";
+
+/// Where the command is, relative to the directory of libquorate or of the preload library: in an
+/// export or an installation, or in a built source tree.
+pub const COMMAND_PLACES: [&str; 5] = [
+    "../bin/quorate",
+    "../../bin/quorate",
+    "quorate",
+    "../../target/release/quorate",
+    "../../target/debug/quorate",
+];
+
+/// The variable that identifies the standard output with which Quorate has started a program.
+pub const STDOUT: &core::ffi::CStr = c"QUORATE_STDOUT";
+
+/// The first value of [`STDOUT`]. The library overwrites it in the program's first process.
+pub const UNKNOWN_STDOUT: &str = "----------------";
+
 /// The names of corosync's sockets.
 pub const SERVICES: [&str; 5] = ["cmap", "cfg", "cpg", "quorum", "votequorum"];
 

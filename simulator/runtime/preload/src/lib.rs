@@ -7,7 +7,8 @@
 //! and `support` serve all groups.
 //!
 //! All functions are the C library's without the variable and in set-user-ID programs. Those for time also are if
-//! the cluster runs in real time.
+//! the cluster runs in real time. With `QUORATE_SCENARIO` in place of that variable, the library starts a
+//! cluster: see `processes::own_cluster`.
 //!
 //! # Rules
 //!

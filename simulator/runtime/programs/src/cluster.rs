@@ -38,8 +38,8 @@ pub struct Setup<'a> {
     pub allows_users: bool,
     /// The directory for the nodes' files, if they are to outlast the cluster.
     pub keep: Option<&'a Path>,
-    /// Whether the report needs the output of the programs.
-    pub reports_output: bool,
+    /// Where the output of programs goes with the plain schedule. The seeded schedule labels it.
+    pub plain_output: Mode,
     /// Whether the scheduler records what programs do, to explain why two runs differ.
     pub records_activities: bool,
     /// Where messages and the output of programs go.
@@ -77,10 +77,8 @@ impl<'a> Cluster<'a> {
         }
         let mode = if scenario.schedule.is_seeded() {
             Mode::Labelled
-        } else if setup.reports_output {
-            Mode::Forwarded
         } else {
-            Mode::Inherited
+            setup.plain_output
         };
         let output = Rc::new(RefCell::new(ProgramOutput::new(mode, console)));
         let printed = Rc::clone(&output);

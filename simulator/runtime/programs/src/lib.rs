@@ -33,6 +33,6 @@ pub use course::{Ending, Exits};
 pub use debugger::Debugging;
 pub use node_environments::validate_keep;
 pub use not_preloaded::NotPreloaded;
-pub use output::{Console, Stream};
+pub use output::{Console, Mode as OutputMode, Stream};
 pub use supervisor::{Spec, specs};
 pub use tail::Tail;

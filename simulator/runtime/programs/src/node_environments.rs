@@ -276,14 +276,10 @@ impl NodeEnvironments {
         let phase_file = self.phases.add(driver, node)?;
         variables.extend(phase_file.map(|file| ("QUORATE_PHASE_FILE", file.into())));
         if self.has_host_names {
-            // Output is labelled with the time at which it is written.
-            variables.extend([
-                (
-                    "QUORATE_HOSTNAME",
-                    host_name(driver.nodes().config(), node).into(),
-                ),
-                ("PYTHONUNBUFFERED", "1".into()),
-            ]);
+            variables.push((
+                "QUORATE_HOSTNAME",
+                host_name(driver.nodes().config(), node).into(),
+            ));
         }
         Ok(new.insert(variables))
     }

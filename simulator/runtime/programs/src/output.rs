@@ -43,11 +43,13 @@ pub enum Stream {
 
 /// Where the output of programs goes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Mode {
+pub enum Mode {
     /// They write to this command's own streams.
     Inherited,
     /// The same through pipes, since a report needs it.
     Forwarded,
+    /// As [`Self::Forwarded`], and each line also goes to the log, for the timeline of a find.
+    Logged,
     /// Each line goes to standard output with its node and virtual time, and to the log. A program's two streams share
     /// one pipe, which keeps their order.
     Labelled,
@@ -109,7 +111,7 @@ impl ProgramOutput {
         };
         let streams = match self.mode {
             Mode::Inherited => return Ok(None),
-            Mode::Forwarded => [pipe(Stream::Output)?, pipe(Stream::Error)?],
+            Mode::Forwarded | Mode::Logged => [pipe(Stream::Output)?, pipe(Stream::Error)?],
             Mode::Labelled => {
                 pipe(Stream::Output).and_then(|both| Ok([both.try_clone()?, both]))?
             }
@@ -126,7 +128,7 @@ impl ProgramOutput {
     /// Forwards what programs have printed without labels. Called before anything else is printed, so that the order is
     /// the same as without pipes.
     pub(crate) fn forward(&mut self) {
-        if self.mode == Mode::Forwarded {
+        if matches!(self.mode, Mode::Forwarded | Mode::Logged) {
             self.read();
         }
     }
@@ -170,7 +172,9 @@ impl ProgramOutput {
             }
             printed.unlabelled.drain(..complete);
         }
-        self.console.print(&lines);
+        if self.mode == Mode::Labelled {
+            self.console.print(&lines);
+        }
         lines
     }
 
@@ -242,9 +246,10 @@ impl Pipe {
                 Err(error) => return Err(error),
             };
             printed.last.push(bytes);
-            if mode == Mode::Labelled {
+            if matches!(mode, Mode::Labelled | Mode::Logged) {
                 printed.unlabelled.extend(bytes);
-            } else {
+            }
+            if mode != Mode::Labelled {
                 console.forward(self.stream, bytes)?;
             }
         }

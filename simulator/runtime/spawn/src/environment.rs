@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
 use nix::unistd::{AccessFlags, access};
-use quorate_clock::programs::{FILES, LIBRARY, NODE_PREFIX};
+use quorate_clock::programs::{FILES, LIBRARY, NODE_PREFIX, UNKNOWN_STDOUT};
 use quorate_scenario::Libraries;
 use quorate_schedule::process::{ancestors, run_dir_of};
 
@@ -28,13 +28,20 @@ const SYSTEM_PROGRAMS: [&str; 2] = ["/usr/sbin", "/sbin"];
 
 /// The variables that lead to a node with this copy of the preload library.
 pub fn of_node(run_dir: &Path, library: &Path) -> [Variable; 2] {
-    // Other preloaded libraries follow, but not that of a cluster in which this command runs.
+    let mut libraries = other_preloads();
+    libraries.insert(0, library.into());
+    [
+        ("LD_PRELOAD", libraries.join(OsStr::new(" "))),
+        (RUN_DIR, run_dir.into()),
+    ]
+}
+
+/// The libraries in this command's `LD_PRELOAD`, without any copy of the preload library.
+pub fn other_preloads() -> Vec<OsString> {
     let inherited = std::env::var_os("LD_PRELOAD").unwrap_or_default();
     let others = inherited.as_bytes().split(|byte| b" :".contains(byte));
     let others = others.filter(|path| !path.is_empty() && !path.ends_with(LIBRARY.as_bytes()));
-    let libraries = std::iter::once(library.as_os_str()).chain(others.map(OsStr::from_bytes));
-    let libraries = Vec::from_iter(libraries).join(OsStr::new(" "));
-    [("LD_PRELOAD", libraries), (RUN_DIR, run_dir.into())]
+    others.map(|path| OsStr::from_bytes(path).into()).collect()
 }
 
 /// The variables of a program that this command starts on a node. Without `libraries` it gets the cluster's.
@@ -69,6 +76,9 @@ pub fn of_program(run_dir: &Path, libraries: Option<Libraries>) -> Result<Vec<Va
         ("QUORATE_NODE", node.into()),
         ("QUORATE_NODE_DIR", directory.into()),
         ("QUORATE_SHARED_DIR", shared.into()),
+        // Both variables keep the last lines of a program that is killed.
+        ("QUORATE_STDOUT", UNKNOWN_STDOUT.into()),
+        ("PYTHONUNBUFFERED", "1".into()),
     ]);
     Ok(variables)
 }

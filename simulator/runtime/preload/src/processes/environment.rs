@@ -6,7 +6,7 @@
 use std::ffi::{CStr, c_char};
 use std::sync::atomic::{AtomicPtr, Ordering};
 
-use quorate_clock::programs::{LIBRARY, NODE_PREFIX, ONLY_CONNECTING};
+use quorate_clock::programs::{self, LIBRARY, NODE_PREFIX, ONLY_CONNECTING};
 
 use crate::support::scratch::with_words;
 
@@ -21,7 +21,8 @@ pub(crate) struct Inherited {
 static RUN_DIR: Inherited = Inherited::new(c"QUORATE_RUN_DIR");
 pub(crate) static HOSTNAME: Inherited = Inherited::new(c"QUORATE_HOSTNAME");
 pub(crate) static RANDOM_SEED: Inherited = Inherited::new(c"QUORATE_RANDOM_SEED");
-static INHERITED: [&Inherited; 3] = [&RUN_DIR, &HOSTNAME, &RANDOM_SEED];
+pub(crate) static STDOUT: Inherited = Inherited::new(programs::STDOUT);
+static INHERITED: [&Inherited; 4] = [&RUN_DIR, &HOSTNAME, &RANDOM_SEED, &STDOUT];
 
 impl Inherited {
     const fn new(name: &'static CStr) -> Self {
@@ -45,6 +46,7 @@ static OWN_PATH: AtomicPtr<c_char> = AtomicPtr::new(std::ptr::null_mut());
 static SAVE: extern "C" fn() = save;
 
 extern "C" fn save() {
+    crate::files::stdout::identify_first();
     OWN_PATH.store(
         object_of(save as *const _).dli_fname.cast_mut(),
         Ordering::Relaxed,
@@ -78,17 +80,30 @@ fn saved(string: &AtomicPtr<c_char>) -> Option<&'static CStr> {
 
 /// A variable of this process, unless it is empty or the program is set-user-ID or set-group-ID.
 pub(crate) fn variable(name: &CStr) -> Option<&'static CStr> {
+    possibly_empty(name).filter(|value| !value.is_empty())
+}
+
+/// A variable of this process, unless the program is set-user-ID or set-group-ID.
+pub(crate) fn possibly_empty(name: &CStr) -> Option<&'static CStr> {
     // SAFETY: getauxval takes no pointers.
     if unsafe { libc::getauxval(libc::AT_SECURE) } != 0 {
         return None;
     }
     // SAFETY: the name is terminated. The value stays valid unless the program changes the variable meanwhile, which no
     // C program may do next to a getenv.
-    let value = unsafe {
+    unsafe {
         let value = libc::getenv(name.as_ptr());
-        (!value.is_null()).then(|| CStr::from_ptr(value))?
-    };
-    (!value.is_empty()).then_some(value)
+        (!value.is_null()).then(|| CStr::from_ptr(value))
+    }
+}
+
+/// The name by which this program was started, without its directory.
+pub(crate) fn program_name() -> &'static [u8] {
+    unsafe extern "C" {
+        static mut program_invocation_short_name: *const c_char;
+    }
+    // SAFETY: glibc points this variable at a string before any constructor runs.
+    unsafe { CStr::from_ptr(program_invocation_short_name) }.to_bytes()
 }
 
 /// The node's directory; `None` without one, and in a set-user-ID program.
@@ -132,7 +147,7 @@ pub(crate) fn current() -> Strings {
 /// # Safety
 ///
 /// The list and its strings are valid while the iterator is used.
-unsafe fn strings<'a>(list: Strings) -> impl Iterator<Item = &'a CStr> + Clone {
+pub(crate) unsafe fn strings<'a>(list: Strings) -> impl Iterator<Item = &'a CStr> + Clone {
     (0..).map_while(move |at| {
         // SAFETY: up to its null, by the contract.
         let string = unsafe { *list.as_ref().map(|_| list.add(at))? };
@@ -157,10 +172,10 @@ pub(crate) type Extra<'a> = Option<(&'static CStr, &'a [u8])>;
 /// # Safety
 ///
 /// As for [`strings`].
-unsafe fn missing<'a>(envp: Strings, extra: Extra<'a>) -> [Option<Variable<'a>>; 5] {
+unsafe fn missing<'a>(envp: Strings, extra: Extra<'a>) -> [Option<Variable<'a>>; 6] {
     let is_in_cluster = INHERITED.iter().any(|variable| variable.get().is_some());
     let Some(own) = saved(&OWN_PATH).filter(|_| is_in_cluster) else {
-        return [None; 5];
+        return [None; 6];
     };
     let own = own.to_bytes();
     // SAFETY: by the contract.
@@ -171,7 +186,7 @@ unsafe fn missing<'a>(envp: Strings, extra: Extra<'a>) -> [Option<Variable<'a>>;
             .filter_map(move |entry| value_of(entry, name))
     };
     // Of several entries, getenv finds the first and the dynamic linker the last.
-    let [dir, host, seed] = INHERITED.map(|variable| {
+    let [dir, host, seed, stdout] = INHERITED.map(|variable| {
         let is_missing = values(variable.name).next().is_none_or(<[u8]>::is_empty);
         let value = variable.get().filter(|_| is_missing)?;
         Some((variable.name, [value.to_bytes(), b"", b""]))
@@ -182,7 +197,7 @@ unsafe fn missing<'a>(envp: Strings, extra: Extra<'a>) -> [Option<Variable<'a>>;
     let separator: &[u8] = if others.is_empty() { b"" } else { b" " };
     let library = (!has_library).then_some((PRELOAD, [own, separator, others]));
     let extra = extra.map(|(name, value)| (name, [value, b"", b""]));
-    [dir, host, seed, library, extra]
+    [dir, host, seed, stdout, library, extra]
 }
 
 /// Calls `start` with an environment that has the variables of `envp` and those of the cluster. `None` if there is no

@@ -8,6 +8,7 @@ use libc::{c_int, sockaddr, sockaddr_un, socklen_t};
 use quorate_clock::programs::{CONNECTOR, SERVICES, SOCKET_DIRECTORIES, SYSLOG};
 
 use crate::processes::environment::run_dir;
+use crate::processes::own_cluster;
 use crate::sockets::node_socket::{self, PATH, PATH_LEN, close, send_with_descriptor};
 use crate::support::cleanup::without_cancellation;
 use crate::support::errno::{errno, fail, result_of};
@@ -22,7 +23,12 @@ interpose! {
     fn connect(fd: c_int, address: *const sockaddr, len: socklen_t) -> c_int {
         // SAFETY: by the contract of `connect`, the address has `len` readable bytes.
         let path = unsafe { unix_path(address, len) }?;
-        let dir = run_dir()?;
+        let Some(dir) = run_dir() else {
+            if service_of(path).is_some() {
+                own_cluster::forbid_corosync();
+            }
+            return None;
+        };
         if let Some(service) = service_of(path) {
             return Some(node_socket::connect(fd, dir, false, service.as_bytes()));
         }

@@ -1,0 +1,86 @@
+//! Turns `LD_PRELOAD=… QUORATE_SCENARIO=… ./program` into the `quorate run` that it stands for.
+//!
+//! The preload library executes this command in place of the program. The two variables end here:
+//! otherwise a process that a cluster starts for itself, such as corosync-qdevice, would start
+//! another cluster.
+
+use std::env;
+use std::ffi::{OsStr, OsString};
+use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
+use std::os::unix::process::CommandExt as _;
+use std::process::Command;
+
+use quorate_clock::programs::{LIBRARY, PRELOADED, SCENARIO};
+use quorate_spawn::environment::{find_program, other_preloads};
+
+use crate::exit::CommandError;
+
+const OPTIONS: &str = "QUORATE_OPTIONS";
+
+/// The subcommands that start other programs, and never use the machine's corosync.
+const STARTING: [&str; 4] = ["run", "search", "serve", "exec"];
+
+/// Executes this command again without `QUORATE_SCENARIO`, if that variable concerns it.
+pub(crate) fn consume_variables() -> Result<(), CommandError> {
+    let variable = OsStr::from_bytes(SCENARIO.to_bytes());
+    let Some(scenario) = env::var_os(variable) else {
+        return Ok(());
+    };
+    let mut command = Command::new(env::current_exe().map_err(CommandError::internal)?);
+    match &Vec::from_iter(env::args_os().skip(1))[..] {
+        [first, file, name, arguments @ ..] if first.as_bytes() == PRELOADED.to_bytes() => {
+            command.arg("run").args(options_of_run(scenario)?);
+            command.arg("--").arg(program(file, name)).args(arguments);
+            command.env("LD_PRELOAD", other_preloads().join(OsStr::new(" ")));
+        }
+        all @ [first, ..] if is_preloaded() && STARTING.iter().any(|verb| first == verb) => {
+            command.args(all);
+        }
+        _ => return Ok(()),
+    }
+    let error = command.env_remove(variable).env_remove(OPTIONS).exec();
+    Err(CommandError::internal(error))
+}
+
+fn is_preloaded() -> bool {
+    env::var_os("LD_PRELOAD").is_some_and(|list| list.to_string_lossy().contains(LIBRARY))
+}
+
+fn options_of_run(scenario: OsString) -> Result<Vec<OsString>, CommandError> {
+    if scenario.is_empty() {
+        return Err(CommandError::usage(
+            "QUORATE_SCENARIO is empty; set it to a scenario file, or unset it",
+        ));
+    }
+    let own = shlex::bytes::split(env::var_os(OPTIONS).unwrap_or_default().as_bytes());
+    let own = own.ok_or_else(|| {
+        CommandError::usage(format_args!("{OPTIONS} has an unclosed quote; close it"))
+    })?;
+    let has = |name: &str| {
+        let mut options = own.iter().take_while(|word| *word != b"--");
+        options.any(|word| word.split(|byte| *byte == b'=').next() == Some(name.as_bytes()))
+    };
+    if own.iter().any(|word| word == b"--") && !has("--on") {
+        return Err(CommandError::usage(format_args!(
+            "{OPTIONS} contains '--', which would replace your program; give only options of 'quorate run'"
+        )));
+    }
+    let mut options = vec![["--scenario=".into(), scenario].join(OsStr::new(""))];
+    if !has("-q") && !has("--quiet") {
+        options.push("-q".into());
+    }
+    if !has("--libraries") {
+        options.push("--libraries=quorate".into());
+    }
+    options.extend(own.into_iter().map(OsString::from_vec));
+    Ok(options)
+}
+
+/// The name by which the program was started, if that name leads to the program's file.
+fn program<'a>(file: &'a OsStr, name: &'a OsStr) -> &'a OsStr {
+    let found = find_program(name, &env::var_os("PATH").unwrap_or_default());
+    match found.and_then(std::fs::canonicalize) {
+        Ok(found) if found == file => name,
+        _ => file,
+    }
+}

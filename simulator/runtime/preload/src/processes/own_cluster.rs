@@ -1,0 +1,143 @@
+//! Gives a program a cluster of its own if it is started with `QUORATE_SCENARIO`.
+//!
+//! Before `main`, a program that is linked with a client library is replaced by `quorate run`,
+//! which starts the program again on a simulated node. Every other process continues, so that the
+//! variable passes through shells and build tools. If such a process connects to corosync all the
+//! same, it ends with a message, because its user expects a test and not the machine's cluster.
+//!
+//! Unlike the rest of the library, the start allocates. It runs only in the library's constructor.
+
+use std::ffi::{CStr, CString, OsStr, c_int};
+use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+
+use quorate_clock::programs::{COMMAND_PLACES, PRELOADED, SCENARIO};
+
+use super::environment::{self, Strings, object_of, run_dir, variable};
+use super::linkage::requires_any;
+use crate::support::errno::errno;
+use crate::syscall::direct;
+
+const CLIENT_LIBRARIES: [&str; 7] = [
+    "libvotequorum.so",
+    "libquorum.so",
+    "libcmap.so",
+    "libcfg.so",
+    "libcpg.so",
+    "libncssdk.so",
+    "libquorate_clients.so",
+];
+
+/// A program that is linked with this library starts its clusters itself.
+const LIBQUORATE: [&str; 1] = ["libquorate.so"];
+
+/// The exit status of `quorate run` when Quorate itself has failed.
+const CANNOT_RUN: c_int = 125;
+
+/// Whether the process was started with the variable. The process may clear its environment later.
+static WAS_REQUESTED: AtomicBool = AtomicBool::new(false);
+
+#[used]
+#[unsafe(link_section = ".init_array")]
+static START: unsafe extern "C" fn(c_int, Strings) = start;
+
+/// # Safety
+///
+/// The arguments are those of `main`, as glibc passes them to a constructor.
+unsafe extern "C" fn start(count: c_int, arguments: Strings) {
+    if !is_requested() {
+        return;
+    }
+    WAS_REQUESTED.store(true, Relaxed);
+    if !requires_any(&CLIENT_LIBRARIES) || requires_any(&LIBQUORATE) {
+        return;
+    }
+    if is_under_loader() {
+        exit_with(&[
+            b"QUORATE_SCENARIO would start the program again without valgrind or ld.so; \
+            put the whole command after 'quorate run --scenario FILE --'",
+        ]);
+    }
+    let Some(program) = std::env::current_exe().ok().and_then(c_string) else {
+        exit_with(&[b"QUORATE_SCENARIO needs /proc to start a cluster; mount /proc"]);
+    };
+    let command = command();
+    let mut words = vec![command.as_ptr(), PRELOADED.as_ptr(), program.as_ptr()];
+    // SAFETY: by the contract the list has `count` strings and a null, which also ends `words`.
+    let reason = unsafe {
+        words.extend(std::slice::from_raw_parts(arguments, count as usize + 1));
+        libc::execvp(command.as_ptr(), words.as_ptr());
+        CStr::from_ptr(libc::strerror(errno()))
+    };
+    exit_with(&[
+        b"QUORATE_SCENARIO needs the command ",
+        command.to_bytes(),
+        b": ",
+        reason.to_bytes(),
+        b"; set QUORATE_COMMAND to the path of quorate",
+    ]);
+}
+
+/// Ends a process that is about to connect to the machine's corosync, if it is meant to be a test.
+pub(crate) fn forbid_corosync() {
+    if !WAS_REQUESTED.load(Relaxed) && !is_requested() {
+        return;
+    }
+    let advice: &[u8] = if requires_any(&LIBQUORATE) {
+        b"has not selected a node; call quorate_use_node before it connects"
+    } else {
+        b"got no cluster, because it loads its client library late, contains it, or connects before \
+          main; start it with 'quorate run --scenario FILE -- PROGRAM'"
+    };
+    exit_with(&[b"QUORATE_SCENARIO is set, but this program ", advice]);
+}
+
+/// Whether the process is outside any cluster and has the variable. An empty value counts, because
+/// a misspelled shell variable must not lead a test to the machine's corosync.
+fn is_requested() -> bool {
+    environment::possibly_empty(SCENARIO).is_some()
+        && run_dir().is_none()
+        && variable(c"QUORATE_REAL_DIR").is_none()
+}
+
+/// Whether another program has loaded this one, and would be lost in a new start.
+fn is_under_loader() -> bool {
+    let preloaded = variable(c"LD_PRELOAD").unwrap_or_default();
+    // SAFETY: getauxval takes no pointers.
+    let has_interpreter = unsafe { libc::getauxval(libc::AT_BASE) } != 0;
+    !has_interpreter || preloaded.to_string_lossy().contains("/vgpreload_")
+}
+
+/// The command that belongs to this library, or else its name for a search in `PATH`.
+fn command() -> CString {
+    let beside_library = || {
+        let name = object_of(command as *const _).dli_fname;
+        // SAFETY: the dynamic linker's name of this library is a string, or null.
+        let name = unsafe { CStr::from_ptr(name.as_ref()?) };
+        let library = Path::new(OsStr::from_bytes(name.to_bytes()))
+            .canonicalize()
+            .ok()?;
+        let mut places = COMMAND_PLACES
+            .iter()
+            .map(|place| library.with_file_name(place));
+        c_string(places.find(|file| file.is_file())?)
+    };
+    let named = variable(c"QUORATE_COMMAND").map(CString::from);
+    named.or_else(beside_library).unwrap_or(c"quorate".into())
+}
+
+fn c_string(path: PathBuf) -> Option<CString> {
+    CString::new(path.into_os_string().into_vec()).ok()
+}
+
+/// Prints one line with the program's name and these parts, and ends the process.
+fn exit_with(parts: &[&[u8]]) -> ! {
+    let start = [b"quorate: ", environment::program_name(), b": "];
+    for part in start.iter().chain(parts).chain(&[&b"\n"[..]]) {
+        // SAFETY: the bytes are readable.
+        unsafe { direct!(SYS_write(libc::STDERR_FILENO, part.as_ptr(), part.len())) };
+    }
+    // SAFETY: _exit takes no pointers.
+    unsafe { libc::_exit(CANNOT_RUN) }
+}
