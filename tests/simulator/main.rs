@@ -1,5 +1,6 @@
 //! Tests of the simulator, through the command `quorate`.
 
+mod callbacks;
 mod commands;
 mod conformance;
 mod debugging;
@@ -15,6 +16,7 @@ use quorate_testkit::Suite;
 
 fn main() -> ExitCode {
     let mut suite = Suite::from_arguments();
+    callbacks::run_all(&mut suite);
     commands::run_all(&mut suite);
     scenarios::run_all(&mut suite);
     conformance::run_all(&mut suite);

@@ -2,6 +2,8 @@
 //!
 //! Random choices have a sequence of their own, from the cluster's seed, so that faults do not change anything else.
 
+use std::collections::BTreeSet;
+
 use quorate_engine::NodeId;
 use quorate_ipc::Service;
 use quorate_random::Rng;
@@ -12,6 +14,8 @@ use quorate_scenario::fault::{Action, Call, CallFilter, Fault};
 pub(crate) struct Faults {
     /// The faults, with the number of counted calls.
     list: Vec<(Fault, u64)>,
+    /// The indices of the faults that have applied to a call.
+    used: BTreeSet<usize>,
     rng: Rng,
     /// Increases whenever a fault is switched on or off.
     pub(crate) changes: u64,
@@ -23,6 +27,7 @@ impl Faults {
             list: faults.into_iter().map(|fault| (fault, 0)).collect(),
             // A sequence of its own: faults do not change the cluster's.
             rng: Rng::new(!seed),
+            used: BTreeSet::new(),
             changes: 1,
         }
     }
@@ -57,7 +62,14 @@ impl Faults {
                 applied = applied.or(Some((number, fault.action)));
             }
         }
+        self.used.extend(applied.map(|(number, _)| number));
         applied
+    }
+
+    /// The faults that have applied to no call.
+    pub(crate) fn unused(&self) -> impl Iterator<Item = &Fault> {
+        let unused = (0..self.list.len()).filter(|number| !self.used.contains(number));
+        unused.map(|number| &self.list[number].0)
     }
 
     /// All faults, with their current state.

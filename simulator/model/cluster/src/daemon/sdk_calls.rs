@@ -14,7 +14,7 @@ use std::path::Path;
 
 use quorate_engine::NodeId;
 use quorate_ipc::peer_credentials;
-use quorate_scenario::fault::Call;
+use quorate_scenario::fault::{Action, Call, Fault};
 
 use super::{DaemonError, SimDaemons, fault_injection};
 use crate::Cluster;
@@ -105,6 +105,14 @@ impl SimDaemons {
         watched
             .filter(|it| it.returned > it.asked)
             .map(|it| it.call)
+    }
+
+    /// The faults of the SDK that have applied to no call.
+    pub fn unused_sdk_faults(&self) -> impl Iterator<Item = &Fault> {
+        self.cluster
+            .faults
+            .unused()
+            .filter(|fault| matches!(fault.action, Action::SdkError(_)))
     }
 
     /// Decides or answers one call. Returns whether a call was waiting.

@@ -69,9 +69,9 @@ impl Comparison<'_> {
         let Some((usage, service)) = used.filter(|(_, service)| senders.contains(service)).max()
         else {
             return match senders[..] {
-                [NCSSDK] => {
-                    "the program has never registered; check the result of NCS_Register".to_owned()
-                }
+                [NCSSDK] => "the program has never registered; check that it reaches \
+                    NCS_Register, and that the call succeeds"
+                    .to_owned(),
                 _ => format!("no program connected to {}", senders.join(" or ")),
             };
         };
@@ -83,8 +83,8 @@ impl Comparison<'_> {
                 call ncs_dispatch whenever the descriptor of ncs_fd_get is readable, and check that \
                 no callback or other call blocks".to_owned(),
             (_, Usage::Closed) => format!(
-                "the connection to {service} has ended, because the program has exited or called \
-                 {prefix}_finalize, or because corosync has stopped"
+                "the connection to {service} has ended, because the program has exited, gone into the \
+                 background or called {prefix}_finalize, or because corosync has stopped"
             ),
             (_, Usage::Connected) => format!(
                 "the program is not subscribed; check that {} succeeds, and is not undone",
@@ -93,6 +93,8 @@ impl Comparison<'_> {
             (_, Usage::AskedOnce) => format!(
                 "the program has not subscribed to changes; pass CS_TRACK_CHANGES as the flags of {prefix}_trackstart"
             ),
+            ("votequorum" | "quorum", Usage::Subscribed) if self.window.step == 0 => "corosync has sent no such event; it sends the initial state with CS_TRACK_CHANGES, \
+                 but not with CS_TRACK_CHANGES_ONLY".to_owned(),
             (_, Usage::Subscribed) => "the program is subscribed, but corosync has sent it no such \
                 event since the step began".to_owned(),
         }

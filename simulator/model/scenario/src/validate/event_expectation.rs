@@ -35,12 +35,33 @@ pub(super) fn event_expectations(
         if events.is_empty() && key != EventKey::ReceivedExactly {
             return Err(source.error(span, ScenarioErrorKind::NoExpectation));
         }
-        all.push(EventExpectation {
+        let expectation = EventExpectation {
             line: source.line(&span),
             nodes: nodes.to_vec(),
             key,
             events,
-        });
+        };
+        if key != EventKey::Callbacks || nodes.is_empty() {
+            all.push(expectation);
+            continue;
+        }
+        if let Some(node) = expectation
+            .events
+            .iter()
+            .filter_map(|it| it.node)
+            .find(|it| !nodes.contains(it))
+        {
+            let reason = format!("has an event of node {node}; add that node to the key node");
+            return source.fail(list, reason);
+        }
+        // One node's callback must not stand for another node's.
+        for &node in nodes {
+            let mut own = expectation.clone();
+            own.nodes = vec![node];
+            own.events
+                .retain(|event| event.node.is_none_or(|other| other == node));
+            all.push(own);
+        }
     }
     Ok(all)
 }

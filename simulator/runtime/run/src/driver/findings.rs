@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_cluster::daemon::{ClientProcess, Overflow, SimDaemons};
 use quorate_ipc::server::Shortage;
-use quorate_scenario::fault::Call;
+use quorate_scenario::fault::{Call, Fault};
 use quorate_scenario::{Check, Coverage, Libraries, NodeId, Observations, OriginalUses, Report};
 use quorate_schedule::{Activity, Deed, Findings as _, process};
 
@@ -110,6 +110,11 @@ impl Driver<'_> {
                 .unexamined(now, &mut self.state.scheduler),
         );
         if let Some(daemons) = self.backend.daemons() {
+            report.checks.extend(
+                daemons
+                    .unused_sdk_faults()
+                    .map(|fault| unused_sdk_fault(fault, now)),
+            );
             let groups = daemons.cluster().oversized_groups();
             report
                 .checks
@@ -173,5 +178,14 @@ fn missed_sdk_call(Call { node, function }: Call, now: Duration) -> Check {
         now,
         "the program has the libncssdk of an earlier release, which does not wait for them; run \
          'quorate export' again, or link the program again",
+    )
+}
+
+fn unused_sdk_fault(fault: &Fault, now: Duration) -> Check {
+    let function = fault.function.map_or("a function of the SDK", |it| it.name);
+    Check::skipped(
+        format!("{function} {}", fault.action),
+        now,
+        "this fault has applied to no call; check its keys, and that the program makes the call",
     )
 }

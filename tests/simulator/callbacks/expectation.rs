@@ -1,0 +1,133 @@
+//! The key `callbacks`, and the warning about a `received` that is weaker than it looks.
+
+use quorate_testkit::{Requirements, Suite, add_tests};
+
+use super::{DAEMON, inputs};
+
+const RUN: &str = "quorate run -q --libraries quorate --stop-at-end --scenario";
+
+pub(super) fn run_all(suite: &mut Suite) {
+    add_tests!(
+        suite,
+        &Requirements::none()
+            .program("cc")
+            .header("corosync/votequorum.h"),
+        [
+            each_callback_counts_only_if_it_has_printed,
+            lost_callback_fails_and_received_warns,
+            callback_counts_once_in_the_step_in_which_it_runs,
+            each_named_node_needs_its_own_callback,
+            key_is_refused_where_run_cannot_know
+        ]
+    );
+}
+
+fn each_callback_counts_only_if_it_has_printed() {
+    let callbacks = [
+        ("votequorum", "quorum"),
+        ("votequorum", "nodelist"),
+        ("votequorum", "expectedvotes"),
+        ("quorum", "quorum"),
+        ("quorum", "nodelist"),
+        ("cmap", "notify"),
+        ("cfg", "shutdown"),
+        ("cpg", "deliver"),
+        ("cpg", "confchg"),
+        ("cpg", "totem_confchg"),
+    ];
+    let shell = inputs("cc all.c -pthread -lvotequorum -lquorum -lcpg -lcmap -lcfg -o all");
+    let tables = callbacks.map(|(service, event)| {
+        format!("{{ callbacks = [{{ service = '{service}', event = '{event}' }}] }}")
+    });
+    shell.write(
+        "all.toml",
+        format!(
+            "cluster.nodes = 3\n[[step]]\nat = '2s'\nexpect = [{}]",
+            tables.join(",")
+        ),
+    );
+    for (service, event) in callbacks {
+        let script = format!("{RUN} all.toml -- ./all {service}_{event}");
+        let output = shell.expect(&script, 123, &[&format!("[{service} {event}] did not run")]);
+        assert_eq!(output.matches("did not run").count(), 1, "{output}");
+        for (service, event) in callbacks {
+            let has_printed = output
+                .lines()
+                .any(|line| line == format!("{service}_{event}"));
+            let has_failed = output.contains(&format!("[{service} {event}] did not run"));
+            assert_ne!(has_printed, has_failed, "{output}");
+        }
+    }
+}
+
+fn lost_callback_fails_and_received_warns() {
+    for (mistake, scenario, cause, warning) in [
+        (
+            "CALLBACK=NULL",
+            "loss",
+            "was NULL",
+            "for which the program has no callback",
+        ),
+        (
+            "FLAGS=CS_TRACK_CURRENT",
+            "return",
+            "pass CS_TRACK_CHANGES",
+            "from before this step",
+        ),
+    ] {
+        let shell = inputs(&format!(
+            "{DAEMON}; cc -D{mistake} daemon.c -lvotequorum -o broken
+            sed s/callbacks/received/ {scenario}.toml > received.toml"
+        ));
+        shell.expect(&format!("{RUN} {scenario}.toml -- ./broken"), 123, &[cause]);
+        shell.expect(
+            &format!("{RUN} received.toml -- ./broken"),
+            0,
+            &["warning", warning],
+        );
+        for file in [scenario, "received"] {
+            let script = format!("{RUN} {file}.toml -- ./daemon > output");
+            assert_eq!(shell.expect(&script, 0, &[]), "");
+        }
+    }
+}
+
+fn callback_counts_once_in_the_step_in_which_it_runs() {
+    let shell = inputs(DAEMON);
+    shell.expect(&format!("{RUN} late.toml -- ./daemon"), 0, &[]);
+    let twice =
+        format!("tail -n 2 late.toml | cat late.toml - > twice.toml; {RUN} twice.toml -- ./daemon");
+    shell.expect(
+        &twice,
+        123,
+        &["twice.toml:26:", "no such event since the step began"],
+    );
+}
+
+fn key_is_refused_where_run_cannot_know() {
+    let shell = inputs(DAEMON);
+    let run = "quorate run -q --stop-at-end --scenario loss.toml";
+    shell.expect(
+        &format!("{run} -- ./daemon"),
+        123,
+        &["loss.toml:5:", "cannot be checked", "--libraries quorate"],
+    );
+    shell.expect(
+        &format!("{run} --real -- ./daemon"),
+        64,
+        &["loss.toml:3:", "callbacks"],
+    );
+}
+
+fn each_named_node_needs_its_own_callback() {
+    let shell = inputs(&format!(
+        "{DAEMON}; echo 'expect.node = [1, 2]' | tee -a loss.toml return.toml"
+    ));
+    shell.expect(&format!("{RUN} return.toml --node all -- ./daemon"), 0, &[]);
+    let output = shell.expect(
+        &format!("{RUN} loss.toml --node all -- ./daemon"),
+        123,
+        &["on node 2 ran"],
+    );
+    assert!(!output.contains("on node 1 ran"), "{output}");
+}

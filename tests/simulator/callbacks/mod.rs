@@ -1,0 +1,26 @@
+//! Tests of a program's callbacks: how they start, what they can expect and inject, and their output.
+
+mod expectation;
+mod output;
+mod sdk_faults;
+mod variables;
+
+use quorate_testkit::{Shell, Suite, source_root};
+
+pub(crate) fn run_all(suite: &mut Suite) {
+    expectation::run_all(suite);
+    output::run_all(suite);
+    sdk_faults::run_all(suite);
+    variables::run_all(suite);
+}
+
+/// A directory with the scenarios and programs of `inputs`, after this script has run in it.
+fn inputs(script: &str) -> Shell {
+    let shell = Shell::new("callbacks");
+    let inputs = source_root().join("tests/simulator/callbacks/inputs");
+    shell.expect(&format!("cp '{}'/* .; {script}", inputs.display()), 0, &[]);
+    shell
+}
+
+/// Compiles `./daemon` on corosync's library.
+const DAEMON: &str = "cc daemon.c -lvotequorum -o daemon";

@@ -1,0 +1,129 @@
+//! `[[fault]]` and `on_call` for the functions of Novell's SDK.
+
+use quorate_proto::ncs_report::ERRORS;
+use quorate_testkit::{Requirements, Shell, Suite, add_tests};
+
+use super::inputs;
+
+const COMPILE: &str = "cc sdk.c -Isdk/include -Lsdk/lib -lncssdk -o program -DERROR";
+
+pub(super) fn run_all(suite: &mut Suite) {
+    add_tests!(
+        suite,
+        &Requirements::none().program("cc"),
+        [
+            injected_error_has_no_effect,
+            faults_apply_with_each_schedule_and_pace,
+            step_runs_before_its_call_returns,
+            library_that_does_not_ask_causes_warning,
+            fault_of_other_node_causes_warning,
+            impossible_fault_is_refused
+        ]
+    );
+}
+
+fn program() -> Shell {
+    inputs(&format!(
+        "quorate export sdk; {COMPILE}=NCS_NOT_MEMBER
+        echo 'schedule = \"seeded\"' | cat - sdk.toml > seeded.toml"
+    ))
+}
+
+fn injected_error_has_no_effect() {
+    let shell = program();
+    for error in ERRORS
+        .into_iter()
+        .filter(|error| *error != "NCS_TRYLOCK_HELD")
+    {
+        let script = format!(
+            "{COMPILE}={error}; sed s/NCS_NOT_MEMBER/{error}/ sdk.toml > other.toml
+            quorate run -q --scenario other.toml --log log -- ./program"
+        );
+        assert_eq!(shell.expect(&script, 0, &[]), "locking\nrefused\n");
+        assert!(
+            shell
+                .read("log")
+                .contains(&format!("NCS_Lock returns {error}"))
+        );
+    }
+}
+
+fn faults_apply_with_each_schedule_and_pace() {
+    let script = "quorate run -q --scenario seeded.toml --check-determinism -- ./program
+        quorate run -q --scenario sdk.toml --pace real -- ./program
+        quorate serve --detach --owner $$ --name sdk-$$ --scenario sdk.toml
+        quorate exec --name sdk-$$ -- ./program";
+    let output = program().expect(script, 0, &[]);
+    assert!(!output.contains("quorate:"), "{output}");
+}
+
+fn step_runs_before_its_call_returns() {
+    let shell = program();
+    for file in ["sdk.toml", "seeded.toml"] {
+        shell.write(
+            file,
+            shell.read(file) + "[[step]]\non_call.function = 'NCS_Lock'\npower_off = 1\n",
+        );
+        let output = shell.expect(
+            &format!("quorate run -q --scenario {file} -- ./program"),
+            137,
+            &["locking"],
+        );
+        assert!(!output.contains("refused"), "{output}");
+    }
+}
+
+/// Without its socket, the library behaves like that of an earlier release.
+fn library_that_does_not_ask_causes_warning() {
+    let script = "quorate run -q --scenario sdk.toml --tap - -- sh -c 'rm $QUORATE_RUN_DIR/NCS_Lock; exec ./program'";
+    program().expect(
+        script,
+        134,
+        &["faults and on_call for NCS_Lock on node 1 # SKIP"],
+    );
+}
+
+fn impossible_fault_is_refused() {
+    let shell = inputs("");
+    for (fault, message) in [
+        (
+            "function = 'NCS_Lock', error = 'CS_ERR_TRY_AGAIN'",
+            "only its own errors",
+        ),
+        ("service = 'ncssdk', delay = '1s'", "only its own errors"),
+        (
+            "function = 'NCS_Lock', error = 'NCS_TRYLOCK_HELD'",
+            "never returns",
+        ),
+        (
+            "function = 'cpg_join', error = 'NCS_FAILURE'",
+            "never returns",
+        ),
+        ("service = 'cpg', error = 'NCS_FAILURE'", "never returns"),
+        (
+            "function = 'NCS_Lock', error = 'NCS_SUCCESS'",
+            "unknown error",
+        ),
+    ] {
+        shell.write(
+            "bad.toml",
+            format!("cluster.nodes = 3\nfault = [{{ {fault} }}]"),
+        );
+        shell.expect(
+            "quorate run --scenario bad.toml",
+            64,
+            &["bad.toml:2", message],
+        );
+    }
+    shell.expect("quorate run --real --scenario sdk.toml", 64, &["[[fault]]"]);
+}
+
+fn fault_of_other_node_causes_warning() {
+    let script = r#"sed -i 's/^]/{ service = "ncssdk", node = 2, error = "NCS_FAILURE" }]/' sdk.toml
+        quorate run -q --scenario sdk.toml -- ./program"#;
+    program().expect(
+        script,
+        0,
+        &["returns NCS_FAILURE: this fault has applied to no call"],
+    );
+}
