@@ -19,10 +19,11 @@ quietly() {
     [ "$status" = "$1" ] || { cat "$work/output" >&2; exit 1; }
 }
 
-echo "1. A C program on the drop-in libraries, while node 3 crashes and returns, and the votes change:"
+echo "1. A C program on the drop-in: node 3 crashes and returns, the votes change, and node 1 is cut off:"
 compile "$work/monitor" examples/callbacks/monitor.c -lvotequorum -lncssdk
 quietly 0 run -q --scenario examples/callbacks/callbacks.toml --stop-at-end -- "$work/monitor"
 sed "s|$work/|$BUILD/|; s/^.*monitor: /     /" "$work/output"
+echo "   Novell's SDK names nodes by masks: 0x1 is node 1, 0x2 is node 2, 0x4 is node 3, and 0x7 is all."
 
 echo
 echo "2. A daemon on node 1 must stop its service when the node has no quorum:"
@@ -43,7 +44,11 @@ cd "$work/replicated"
 echo "   quorate search tries random failures, and reduces one that breaks it to:"
 quietly 123 search --scenario replicated.toml --seed 1000 --output found.toml
 sed -n '/^\[\[step\]\]/,/^$/{/^\[\[\|^pace\|^$/!s/^/     /p}' found.toml
+echo "   That step freezes corosync on node 1, so the node's program still believes that it has quorum."
 echo "   To replay it: cd $BUILD/replicated && ../bin/quorate run -q --scenario found.toml"
 echo "   The replay violates this property:"
 quietly 123 run -q --scenario found.toml
 sed -n '/^quorate: seed /q; /^quorate: expectation failed/,/^quorate: seed /{s/^quorate: expectation failed at [^ ]* found.toml:[0-9]*: //; s/^/     /p}' "$work/output"
+
+echo
+echo "The demo has succeeded: the callbacks ran, the daemon passed, and the search found the planted bug."

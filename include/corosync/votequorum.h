@@ -179,6 +179,9 @@ typedef struct votequorum_ring_id votequorum_ring_id_t;
  *
  * Called by votequorum_dispatch(). `node_list` has `node_list_entries` node ids, the ring's members in
  * ascending order, and is valid until the callback returns.
+ *
+ * Corosync's manual page votequorum_initialize(3) omits `ring_id`. A callback without that parameter
+ * reads the wrong arguments and crashes, with corosync's library too.
  */
 typedef void (*votequorum_nodelist_notification_fn_t)(votequorum_handle_t handle,
                                                       uint64_t context,

@@ -94,6 +94,9 @@ pub type votequorum_quorum_notification_fn_t = Option<
 ///
 /// Called by votequorum_dispatch(). `node_list` has `node_list_entries` node ids, the ring's members in
 /// ascending order, and is valid until the callback returns.
+///
+/// Corosync's manual page votequorum_initialize(3) omits `ring_id`. A callback without that parameter
+/// reads the wrong arguments and crashes, with corosync's library too.
 pub type votequorum_nodelist_notification_fn_t = Option<
     unsafe extern "C-unwind" fn(
         handle: votequorum_handle_t,

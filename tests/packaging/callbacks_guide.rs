@@ -14,7 +14,11 @@ pub(crate) fn run(suite: &mut Suite) {
     add_tests!(
         suite,
         &needs,
-        [excerpts_are_in_example, commands_print_what_guide_shows]
+        [
+            excerpts_are_in_example,
+            commands_print_what_guide_shows,
+            mistakes_fail_with_their_cause
+        ]
     );
     for (tool, script, passed) in [
         (
@@ -84,16 +88,71 @@ fn excerpts_are_in_example() {
 
 fn commands_print_what_guide_shows() {
     let shell = example();
-    let run = || {
-        let output = shell.expect(&text_in("sh"), 0, &[]);
-        let lines = output
-            .lines()
-            .map(|line| line.rsplit("monitor: ").next().unwrap_or(line));
-        Vec::from_iter(lines).join("\n")
-    };
+    let run = || without_labels(&shell.expect(&text_in("sh"), 0, &[]));
     let first = run();
     assert!(first.contains(&text_in("text")), "{first}");
     for _ in 0..3 {
         assert_eq!(run(), first);
     }
+}
+
+/// A model chose these mistakes from `monitor.c` and the headers alone. The program's own output is
+/// the judge: the test must fail unless the program has printed all that the guide shows.
+fn mistakes_fail_with_their_cause() {
+    let commands = Vec::from_iter(
+        blocks()
+            .filter(|block| block.0 == "sh")
+            .map(|block| block.1),
+    );
+    let (export, compile) = commands[0]
+        .split_once('\n')
+        .expect("the first block exports");
+    let shell = example();
+    shell.expect(&format!("{export}; mv monitor.c correct.c"), 0, &[]);
+    let mut failures = 0;
+    let mistakes = fs::read_dir(source_root().join("tests/packaging/mistakes"));
+    for mistake in mistakes.expect("the directory exists").flatten() {
+        let edit = fs::read_to_string(mistake.path()).expect("the script is text");
+        shell.write("mistake.sed", &edit);
+        let script = format!(
+            "sed -f mistake.sed correct.c > monitor.c\n{compile}{}",
+            commands[1]
+        );
+        let output = shell.run(&script);
+        assert_ne!(shell.read("monitor.c"), shell.read("correct.c"), "{edit}");
+        let printed = without_labels(&String::from_utf8_lossy(&output.stdout));
+        if output.status.success() {
+            assert_eq!(
+                sorted_lines(&printed),
+                sorted_lines(&text_in("text")),
+                "{edit}"
+            );
+            continue;
+        }
+        let message = edit
+            .lines()
+            .find_map(|line| line.strip_prefix("# Message: "));
+        let errors = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(123), "{edit}\n{errors}");
+        assert!(
+            errors.contains(message.expect("the script names a message")),
+            "{edit}\n{errors}"
+        );
+        failures += 1;
+    }
+    // A single dispatch for each edge of epoll only delays callbacks within their step.
+    assert!(failures >= 19, "{failures}");
+}
+
+fn sorted_lines(text: &str) -> Vec<&str> {
+    let mut lines = Vec::from_iter(text.lines());
+    lines.sort_unstable();
+    lines
+}
+
+/// Also leaves out the paths of the libraries, which are in a new directory for each run.
+fn without_labels(output: &str) -> String {
+    let lines = output.split_inclusive('\n');
+    let lines = lines.map(|line| line.rsplit("monitor: ").next().unwrap_or(line));
+    lines.filter(|line| !line.starts_with("loaded ")).collect()
 }

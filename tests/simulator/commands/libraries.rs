@@ -33,11 +33,20 @@ pub(crate) fn run_all(suite: &mut Suite) {
     );
     add_tests!(
         suite,
+        &Requirements::none().programs(&["pkg-config", "script"]),
+        [
+            export_warns_if_pkg_config_garbles_its_path,
+            export_on_terminal_prints_next_line
+        ]
+    );
+    add_tests!(
+        suite,
         &both.clone().user_namespaces(),
         [
+            finalize_ends_dispatch_while_time_stands_still,
             missing_libraries_are_supplied,
             own_run_path_precedes_supplied_libraries,
-            readme_commands_succeed
+            readme_commands_print_what_it_shows
         ]
     );
 }
@@ -210,17 +219,14 @@ fn own_run_path_precedes_supplied_libraries() {
 }
 
 /// Runs the blocks of README.md as printed, in a directory with the layout of a built source tree.
-fn readme_commands_succeed() {
+/// Its first two commands have tests of their own: the demo's is above, and CI runs `cargo test`.
+fn readme_commands_print_what_it_shows() {
     let text = fs::read_to_string(source_root().join("README.md")).expect("README.md is text");
     let blocks = |language: &str| {
         let blocks = text.split("```").skip(1).step_by(2);
         Vec::from_iter(blocks.filter_map(|block| block.strip_prefix(language)))
     };
-    let ([uses @ .., daemon], [program], [printed]) = (
-        &blocks("sh\n")[..],
-        &blocks("c\n")[..],
-        &blocks("text\n")[..],
-    ) else {
+    let [link, pkg_config, preload, daemon] = blocks("sh\n")[..] else {
         panic!("README.md has other blocks");
     };
     let shell = Shell::new("readme");
@@ -228,23 +234,70 @@ fn readme_commands_succeed() {
         .expect("the directory is writable");
     fs::create_dir_all(shell.path("target/debug")).expect("the directory is writable");
     symlink(executable(), shell.path("target/debug/quorate")).expect("the directory is writable");
-    shell.write("votes.c", program);
-    let uses = uses.concat();
-    let bug = daemon
-        .replace("cc ", "cc -DBUG ")
-        .replace("state\n", "state || echo failed with $?\n");
-    let output = without_corosync(&shell, &format!("cargo() {{ :; }}\n{uses}{daemon}{bug}"));
-    let mut rest = output.as_str();
-    for part in [
-        printed,
-        printed,
-        "has the job",
-        "service started\nconnected\nservice stopped\nservice started\n",
-        "failed with 123",
-    ] {
-        let (_, after) = rest
-            .split_once(part)
-            .unwrap_or_else(|| panic!("no {part}: {output}"));
-        rest = after;
+    shell.write("watch.c", blocks("c\n").concat());
+
+    // Both builds of the program go through the test.
+    let script =
+        format!("exec 2>&1; cargo() {{ :; }}\n{link}{pkg_config}{preload}{daemon}{link}{preload}");
+    assert_eq!(
+        without_corosync(&shell, &script),
+        blocks("text\n").concat().repeat(2)
+    );
+
+    let picture = source_root().join("docs/timeline.svg");
+    if std::env::var_os("QUORATE_WRITE_PICTURE").is_some() {
+        fs::copy(shell.path("timeline.svg"), &picture).expect("the picture is writable");
     }
+    let shown = fs::read_to_string(picture).expect("the picture is text");
+    assert_eq!(
+        shell.read("timeline.svg"),
+        shown,
+        "QUORATE_WRITE_PICTURE=1 writes the picture"
+    );
+
+    let without_callback = format!("sed -i 's/&callbacks/NULL/' watch.c\n{pkg_config}{preload}");
+    shell.expect(&without_callback, 123, &["this callback was NULL"]);
+    let broken_daemon = format!("{pkg_config}{}", daemon.replace("cc ", "cc -DBUG "));
+    shell.expect(&broken_daemon, 123, &["grep stopped state"]);
+}
+
+fn export_warns_if_pkg_config_garbles_its_path() {
+    let shell = Shell::new("export");
+    for name in ["a-b_c.d+e=f@g^h~(i)", "é", "a b", "a&b", "50%", "[a]", "a!"] {
+        let warning = shell.expect(&format!("quorate export '{name}'"), 0, &[]);
+        let script = format!(
+            "set -- $(PKG_CONFIG_PATH='{name}/lib/pkgconfig' pkg-config --libs-only-L libcpg)
+            test -e ${{1#-L}}/libcpg.so"
+        );
+        assert_eq!(
+            shell.run(&script).status.success(),
+            warning.is_empty(),
+            "{name}: {warning}"
+        );
+    }
+}
+
+fn export_on_terminal_prints_next_line() {
+    let script = r#"eval "$(script -qec 'quorate export sdk' /dev/null | tail -n 1 | tr -d '\r')"
+        pkg-config --variable=preload quorate; command -v quorate"#;
+    Shell::new("export").expect(
+        script,
+        0,
+        &["/sdk/lib/libquorate_preload.so", "/sdk/bin/quorate"],
+    );
+}
+
+fn finalize_ends_dispatch_while_time_stands_still() {
+    let program =
+        CProgram::new("joins_dispatcher").source("tests/simulator/virtual_time/joins_dispatcher.c");
+    let script = format!(
+        "quorate serve --detach --owner $$ --name join-$$ --pace manual --libraries quorate
+        quorate exec --name join-$$ -- '{}'",
+        program
+            .flag("-pthread")
+            .link("votequorum")
+            .build()
+            .display()
+    );
+    Shell::new("join").expect(&script, 0, &[]);
 }
