@@ -102,7 +102,10 @@ pub(crate) struct Network {
     history: PerNode<Vec<(Duration, Endpoint)>>,
     /// The partition of the nodes that [`partition`](Self::partition) did not name.
     last_partition: usize,
-    last_island: usize,
+    /// The two ends of each cut.
+    cuts: Vec<[BTreeSet<Node>; 2]>,
+    /// Whether a stopped node would connect two nodes without a common link if it started.
+    pub(crate) has_stopped_bridge: bool,
     /// The partition of `corosync-qnetd`; `None` if all nodes reach it.
     pub(crate) qnetd_partition: Option<usize>,
     pub(crate) knet: Knet,
@@ -166,34 +169,76 @@ impl Network {
         }
     }
 
-    /// Separates `from` from `to`. Fails with a node that would still reach both, and changes nothing then.
-    pub(crate) fn cut(&mut self, from: &[Node], to: &[Node], all: &[Node]) -> Result<(), Node> {
-        let island = |node: &Node| self.endpoints[*node].island;
-        let [of_from, of_to] =
-            [from, to].map(|nodes| BTreeSet::from_iter(nodes.iter().map(island)));
-        let is_split =
-            |node: &&Node| of_from.contains(&island(node)) && of_to.contains(&island(node));
-        if let Some(between) = all
+    /// Separates `from` from `to`. Fails with a running node that would still reach both, and changes
+    /// nothing then.
+    pub(crate) fn cut(&mut self, from: &[Node], to: &[Node]) -> Result<(), Node> {
+        self.cuts
+            .push([from, to].map(|end| end.iter().copied().collect()));
+        self.divide_into_islands(&self.running())
+            .inspect_err(|_| drop(self.cuts.pop()))
+    }
+
+    /// The nodes that are not down.
+    pub(crate) fn running(&self) -> Vec<Node> {
+        self.nodes()
+            .filter(|node| self.state(*node) != DaemonState::Down)
+            .collect()
+    }
+
+    pub(crate) fn has_cuts(&self) -> bool {
+        !self.cuts.is_empty()
+    }
+
+    fn has_cut(&self, one: Node, other: Node) -> bool {
+        let runs_from = |[from, to]: &[BTreeSet<Node>; 2], a, b| from.contains(a) && to.contains(b);
+        self.cuts
             .iter()
-            .filter(is_split)
-            .find(|node| !from.contains(node) && !to.contains(node))
-        {
-            return Err(*between);
+            .any(|cut| runs_from(cut, &one, &other) || runs_from(cut, &other, &one))
+    }
+
+    /// Gives the nodes that no cut separates the same island. Fails with one of the `running` nodes
+    /// that reaches both ends of a cut, and changes nothing then.
+    pub(crate) fn divide_into_islands(&mut self, running: &[Node]) -> Result<(), Node> {
+        let mut islands: Vec<Vec<Node>> = Vec::new();
+        let stopped = self.nodes().filter(|node| !running.contains(node));
+        for (position, node) in running.iter().copied().chain(stopped).enumerate() {
+            let is_reached = |other: &Node| !self.has_cut(node, *other);
+            let own = islands
+                .iter()
+                .position(|island| island.iter().all(is_reached));
+            let others = (0..islands.len()).filter(|island| Some(*island) != own);
+            let foreign = others
+                .flat_map(|island| &islands[island])
+                .copied()
+                .find(is_reached);
+            match (own, foreign) {
+                (Some(_), Some(_)) if position < running.len() => return Err(node),
+                (None, Some(between)) if position < running.len() => return Err(between),
+                (Some(own), _) => islands[own].push(node),
+                (None, _) => islands.push(vec![node]),
+            }
         }
-        let mut new = BTreeMap::new();
-        for node in Vec::from_iter(from.iter().filter(is_split)) {
-            let island = &mut self.endpoints[*node].island;
-            let next = self.last_island + new.len() + 1;
-            *island = *new.entry(*island).or_insert(next);
+        for (number, island) in islands.into_iter().enumerate() {
+            island
+                .into_iter()
+                .for_each(|node| self.endpoints[node].island = number);
         }
-        self.last_island += new.len();
         Ok(())
+    }
+
+    /// Whether a partition, a cut or failed links keep all packets from passing between two nodes.
+    pub(crate) fn are_cut_apart(&self, one: Node, other: Node) -> bool {
+        let [first, second] = [one, other].map(|node| &self.endpoints[node]);
+        let has_lost_links =
+            first.links & second.links != 0 && first.links_up() & second.links_up() == 0;
+        first.partition != second.partition || self.has_cut(one, other) || has_lost_links
     }
 
     /// Ends all partitions and cuts.
     pub(crate) fn heal(&mut self) {
         self.partition(&BTreeMap::new(), 0);
         self.qnetd_partition = None;
+        self.cuts.clear();
         self.nodes
             .values()
             .for_each(|node| self.endpoints[*node].island = 0);
@@ -245,12 +290,16 @@ impl Network {
         *cut = *cut & !(1 << link) | u8::from(!up) << link;
     }
 
-    /// After this change of a link, one of these nodes that reaches two others which have no common link.
-    pub(crate) fn bridge(&self, changed: Node, link: u8, up: bool, all: &[Node]) -> Option<Node> {
+    /// One of these nodes that reaches two others which have no common link. `change` is a node, one
+    /// of its links, and whether that link is about to come up or to go down.
+    pub(crate) fn bridge(&self, change: Option<(Node, u8, bool)>, all: &[Node]) -> Option<Node> {
         let links_of = |node: Node| {
             let own = &self.endpoints[node];
-            let bit = if node == changed { 1 << link } else { 0 };
-            own.links_up() & !bit | if up { own.links & bit } else { 0 }
+            match change.filter(|(changed, ..)| *changed == node) {
+                Some((_, link, true)) => own.links_up() | (own.links & (1 << link)),
+                Some((_, link, false)) => own.links_up() & !(1 << link),
+                None => own.links_up(),
+            }
         };
         let sets = BTreeMap::from_iter(all.iter().rev().map(|node| (links_of(*node), *node)));
         let is_bridge = |middle: u8| {

@@ -107,6 +107,7 @@ impl Cluster {
         }
         let refused = |error| OperationError::Refused { node, error };
         let node = known;
+        self.connect_to_network(node)?;
         self.on(node, |corosync| corosync.start())
             .map_err(refused)?;
         self.network.set_state(node, Up);
@@ -123,6 +124,24 @@ impl Cluster {
         self.with_devices(|devices, cx| devices.node_started(node, cx));
         self.network_changed();
         Ok(())
+    }
+
+    /// Fails if a node that starts would reach two nodes that do not reach each other.
+    fn connect_to_network(&mut self, node: Node) -> Result<(), OperationError> {
+        if !self.network.has_cuts() && !self.network.has_stopped_bridge {
+            return Ok(());
+        }
+        let mut running = self.network.running();
+        running.push(node);
+        if let (Some(bridge), true) = (
+            self.network.bridge(None, &running),
+            self.network.has_stopped_bridge,
+        ) {
+            return Err(bridged_links(bridge));
+        }
+        self.network
+            .divide_into_islands(&running)
+            .map_err(bridged_cut)
     }
 
     /// Chooses the members of a restarted node's first ring. With udpu, the others may answer the
@@ -300,7 +319,7 @@ impl Cluster {
     ///
     /// # Errors
     ///
-    /// If a node is unknown, or corosync may form one ring after another: if a node still reaches
+    /// If a node is unknown, or corosync may form one ring after another: if a running node reaches
     /// both sides, or only one direction is cut without knet.
     pub fn cut(
         &mut self,
@@ -323,9 +342,7 @@ impl Cluster {
                 "a cut in one direction without knet".to_owned(),
             ));
         }
-        self.network.cut(&from, &to, &all).map_err(|node| {
-            OperationError::NotSimulated(format!("a cut whose sides both reach node {}", node.id()))
-        })?;
+        self.network.cut(&from, &to).map_err(bridged_cut)?;
         let groups = self.network.sides(&all);
         self.repartitioned(LogEvent::Partitioned { groups });
         Ok(())
@@ -352,12 +369,11 @@ impl Cluster {
         up: bool,
     ) -> Result<(), OperationError> {
         let all = Vec::from_iter(self.listed_or_running());
-        if let Some(bridge) = self.network.bridge(self.known(node)?, link % 8, up, &all) {
-            return Err(OperationError::NotSimulated(format!(
-                "two nodes without a common link that both reach node {}",
-                bridge.id()
-            )));
+        let change = Some((self.known(node)?, link % 8, up));
+        if let Some(bridge) = self.network.bridge(change, &self.network.running()) {
+            return Err(bridged_links(bridge));
         }
+        self.network.has_stopped_bridge = self.network.bridge(change, &all).is_some();
         self.set_link(node, link, up)
     }
 
@@ -383,6 +399,13 @@ impl Cluster {
         Ok(())
     }
 
+    /// Whether a fault of the network separates two nodes.
+    #[must_use]
+    pub fn are_cut_apart(&self, one: NodeId, other: NodeId) -> bool {
+        let nodes = self.network.node(one).zip(self.network.node(other));
+        nodes.is_some_and(|(one, other)| one != other && self.network.are_cut_apart(one, other))
+    }
+
     /// The nodes that reach each other, including those that are down.
     #[must_use]
     pub fn groups(&self) -> Vec<Vec<NodeId>> {
@@ -395,4 +418,15 @@ impl Cluster {
         }
         groups.into_values().collect()
     }
+}
+
+fn bridged_cut(node: Node) -> OperationError {
+    OperationError::NotSimulated(format!("a cut whose sides both reach node {}", node.id()))
+}
+
+fn bridged_links(node: Node) -> OperationError {
+    OperationError::NotSimulated(format!(
+        "two nodes without a common link that both reach node {}",
+        node.id()
+    ))
 }
