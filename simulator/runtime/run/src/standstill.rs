@@ -10,8 +10,13 @@ use crate::driver::Driver;
 /// The real time after which a wait that nothing bounds is reported.
 const REPORT_AFTER: Duration = Duration::from_secs(5);
 
-/// The virtual time after which a cluster that keeps changing may never become idle.
-const LONGEST_CHANGE: Duration = Duration::from_secs(600);
+/// The virtual time at one step after which an active cluster or program counts as endless. A run
+/// that follows the wall clock gets less, because its user has to sit through that time.
+const LONGEST_STEP: Duration = Duration::from_secs(600);
+const LONGEST_REAL_STEP: Duration = Duration::from_secs(60);
+
+/// The interval at which a slow run is examined for signs that it is endless.
+const LOOK_AGAIN: Duration = Duration::from_secs(1);
 
 /// The most threads that an explanation lists.
 const LISTED_THREADS: usize = 40;
@@ -52,6 +57,9 @@ impl Standstill {
             return None;
         }
         let rest = REPORT_AFTER.saturating_sub(self.unbounded_since?.elapsed());
+        if rest.is_zero() && !self.looks_endless(driver) {
+            return Some(LOOK_AGAIN);
+        }
         if rest.is_zero() {
             self.is_reported = true;
             let remedy = match due {
@@ -66,17 +74,30 @@ impl Standstill {
         Some(rest)
     }
 
+    /// Whether nothing is left that could end the wait, or ample virtual time has not ended it. Real
+    /// time alone says only that the run is slow.
+    fn looks_endless(&self, driver: &Driver<'_>) -> bool {
+        let scheduler = driver.scheduler();
+        let agenda = driver.agenda(Agenda::default());
+        let is_cluster_active = agenda.is_event_awaited && agenda.event.is_some();
+        let (has_stopped, longest) = if scheduler.follows_wall_clock() {
+            (false, LONGEST_REAL_STEP)
+        } else {
+            (
+                scheduler.is_blocked_for_good() && !is_cluster_active,
+                LONGEST_STEP,
+            )
+        };
+        self.is_unbounded(driver) && (has_stopped || driver.now() >= self.began_at + longest)
+    }
+
     fn is_unbounded(&self, driver: &Driver<'_>) -> bool {
         // Without a scenario, a run is meant to last as long as its program.
         let has_scenario = driver.scheduler().pace() == Pace::Idle || self.step > 0;
         match driver.player().due() {
             Due::Call => true,
             Due::Finished => has_scenario && has_had_time_to_settle(driver),
-            Due::Idle if driver.is_stable() => false,
-            Due::Idle => {
-                driver.now() >= self.began_at + LONGEST_CHANGE
-                    || driver.agenda(Agenda::default()).event.is_none()
-            }
+            Due::Idle => !driver.is_stable(),
             Due::At(_) | Due::Command => false,
         }
     }

@@ -203,6 +203,12 @@ impl Scheduler {
         self.threads.next_deadline().is_some()
     }
 
+    /// Whether the last examination found all programs blocked, with nothing due that would wake one.
+    #[must_use]
+    pub fn is_blocked_for_good(&self) -> bool {
+        self.examined == Examined::Blocked && !self.has_deadline() && !self.has_traffic()
+    }
+
     /// Whether programs and the simulation run in turns.
     #[must_use]
     pub fn is_in_lockstep(&self) -> bool {

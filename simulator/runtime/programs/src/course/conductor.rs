@@ -95,7 +95,7 @@ impl Programs for Conductor<'_, '_> {
         if self.programs.has_running() || !self.commands().is_empty() {
             let is_bounded = match self.phase.part() {
                 _ if self.is_debugged() => true,
-                Part::Steps => false,
+                Part::Steps => self.awaits_settling(driver),
                 Part::Awaiting(_) => self.properties.awaited().is_some(),
                 Part::Repaired(_) | Part::Concluding | Part::Terminating => true,
             };
