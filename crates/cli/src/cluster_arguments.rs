@@ -200,7 +200,7 @@ impl ClusterArguments {
         let mut scenario = scenario.map_err(|error| error.render())?;
         if self.scenario.is_none() {
             // Only a scenario says how a program has to use corosync.
-            scenario.allow = Allowed::ALL.to_vec();
+            scenario.allow = Allowed::without_scenario();
         }
         scenario.libraries = self.libraries(&scenario);
         scenario.warnings.iter().for_each(crate::output::warn);

@@ -131,6 +131,7 @@ mod tests {
             skipped: None,
             command: None,
             cause: None,
+            occasion: None,
         };
         Report {
             name: "a <b>".to_owned(),

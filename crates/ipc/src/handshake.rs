@@ -11,6 +11,9 @@ pub const TYPE_SOCKET: u32 = 0;
 /// `connection_type`: shared-memory rings.
 pub const TYPE_SHM: u32 = 1;
 
+/// The message size that libncssdk requests of a simulated node. It marks a connection as not the program's own.
+pub const MARKED_MESSAGE_SIZE: u32 = (1 << 20) - 8;
+
 /// The callbacks that a C program has set for a connection. Only a simulated node is told them, so
 /// that a scenario can tell an event that has run a callback from one that was read and dropped.
 ///

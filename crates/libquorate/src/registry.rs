@@ -69,6 +69,11 @@ impl Cluster {
         self.connect(|_| Ok(()), |client| Ok(Some(client.run_dir(node))))
     }
 
+    /// See [`Client::warnings`].
+    pub(crate) fn warnings(&self) -> Result<Vec<String>, Error> {
+        self.connect(|_| Ok(()), |client| Ok(Some(client.warnings())))
+    }
+
     /// Carries out a request.
     pub(crate) fn ask(&self, request: &Request) -> Result<Reply, Error> {
         self.connect(|client| client.start(request), Client::advance)

@@ -160,6 +160,9 @@ fn warn_about_scenario(cluster: *const quorate_t) -> Result<(), Error> {
             status.steps_left
         );
     }
+    for warning in registry::find(cluster)?.warnings()? {
+        text += &format!("quorate: warning: {warning}\n");
+    }
     if !text.is_empty() {
         // The test may have closed its standard error.
         let _ = std::io::stderr().write_all(text.as_bytes());

@@ -11,11 +11,10 @@
 
 use std::fmt;
 
+pub use quorate_ipc::handshake::MARKED_MESSAGE_SIZE;
+
 /// The name of the FIFO, which is beside the directories of the nodes.
 pub const FIFO: &str = "ncssdk-reports";
-
-/// The message size that libncssdk requests of a simulated node. It marks a connection as not the program's own.
-pub const MARKED_MESSAGE_SIZE: u32 = (1 << 20) - 8;
 
 /// The start of the names of libncssdk's threads.
 pub const THREAD_PREFIX: &str = "ncs-";

@@ -14,7 +14,7 @@ use quorate_client::{Endpoint, Options};
 use quorate_clock::programs::SANITIZER_LOG;
 use quorate_control::NodeStatus;
 use quorate_spawn::confinement::{self, Sockets};
-use quorate_spawn::{environment, libraries};
+use quorate_spawn::{environment, libraries, privileges};
 use rustix::fs::{MemfdFlags, memfd_create};
 use rustix::process::Pid;
 
@@ -146,6 +146,7 @@ fn content(mut file: File) -> io::Result<Vec<u8>> {
 
 /// Keeps also static and set-user-ID programs from a corosync of this machine.
 fn spawn_confined(command: &mut Command) -> io::Result<Child> {
+    privileges::drop_for_machine()?;
     let Some(sockets) = confinement::corosync() else {
         return command.spawn();
     };

@@ -20,7 +20,7 @@ use nix::sys::signalfd::SignalFd;
 use quorate_conf::input::is_standard;
 use quorate_programs::sweep::Sweeper;
 use quorate_programs::{Cluster, Exits, NotPreloaded, OutputMode, Setup, signals};
-use quorate_scenario::log::Record;
+use quorate_scenario::log::{LogEvent, Record};
 use quorate_scenario::{Check, Coverage, Observations, Report, Scenario};
 use quorate_search::find_text::RELEASE;
 use quorate_search::trial::{self, RunResult};
@@ -114,6 +114,8 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> Result<Exit, Failure> {
         .any(|check| check.failure.is_some());
     if search.is_none() && !(success && has_program_failed) {
         report_checks(&outcome.report);
+    } else if search.is_none() {
+        outcome.report.limits().for_each(output::warn);
     }
     if search.is_none() {
         outcome.exits.messages.iter().for_each(output::failure);
@@ -203,7 +205,8 @@ impl<'a> Reports<'a> {
     }
 }
 
-/// Reports the expectations that did not hold; if all did, warns of what was not examined.
+/// Reports the expectations that did not hold; if all did, warns of what was not examined. A limit
+/// of the simulation may explain a failure, and so is always named.
 pub(crate) fn report_checks(report: &Report) {
     for check in report.failures() {
         output::failure(format_args!(
@@ -214,6 +217,7 @@ pub(crate) fn report_checks(report: &Report) {
     if report.is_success() {
         report.warnings().for_each(output::warn);
     } else {
+        report.limits().for_each(output::warn);
         output::report(format_args!("seed {}", report.seed));
     }
 }
@@ -253,7 +257,11 @@ fn run_once(
                 .for_each(|record| excerpt.borrow_mut().add(record));
         }
         if is_compared {
-            let new = records.iter().map(|record| (record.at, record.to_json()));
+            // With the plain schedule, the machine decides how often a loop is refused.
+            let compared = records
+                .iter()
+                .filter(|it| !matches!(it.event, LogEvent::CallRefused { .. }));
+            let new = compared.map(|record| (record.at, record.to_json()));
             events.borrow_mut().extend(new);
         }
         log.write(records)

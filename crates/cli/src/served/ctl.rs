@@ -90,6 +90,7 @@ fn run(command: &Command, mut client: Client) -> Result<(), CommandError> {
                     "not examined: steps of the scenario that were not reached: {steps}"
                 ));
             }
+            client.warnings().iter().for_each(crate::output::warn);
             return Ok(client.stop()?);
         }
         Command::Step => Request::Step,

@@ -7,7 +7,7 @@ use super::transport::Channel;
 use super::{Connection, Options, complete};
 use crate::endpoint::{Endpoint, Service};
 use crate::error::Error;
-use crate::handshake::{CallbackSet, ConnectionRequest, ConnectionResponse};
+use crate::handshake::{CallbackSet, ConnectionRequest, ConnectionResponse, MARKED_MESSAGE_SIZE};
 use crate::header::{AUTHENTICATE, ResponseHeader};
 use crate::process::{self, Forks};
 use crate::sys::lock::ForkShared;
@@ -126,6 +126,7 @@ impl Connecting {
             start: Instant::now(),
             forks: Forks::now(),
             is_filtered: self.is_filtered,
+            announces_refusals: !self.is_system && self.options.max_msg_size != MARKED_MESSAGE_SIZE,
             closed: AtomicBool::new(false),
             broken: AtomicBool::new(false),
             daemon_gone: AtomicBool::new(false),

@@ -63,6 +63,8 @@ pub struct Connection {
     forks: Forks,
     /// Whether a system call filter may forbid asking about other processes.
     is_filtered: bool,
+    /// Whether this is a program's own connection to a simulated node, whose log has refused calls.
+    announces_refusals: bool,
     closed: AtomicBool,
     broken: AtomicBool,
     daemon_gone: AtomicBool,
@@ -259,6 +261,15 @@ impl Connection {
     ///
     /// [`Error::Pending`]: call again after the wait; else as [`Self::send_only`].
     pub fn advance_send(&self, call: &Call, request: [&[u8]; 2]) -> Result<(), Error> {
+        let sent = self.try_send(call, request);
+        if matches!(sent, Err(Error::FlowControl)) && self.announces_refusals {
+            sys::Hint::RefusedMulticast.give();
+        }
+        sent
+    }
+
+    #[inline]
+    fn try_send(&self, call: &Call, request: [&[u8]; 2]) -> Result<(), Error> {
         check_size(parts_len(request), self.max_msg_size)?;
         call.start(self.timeout);
         through!(&self.channel, way => {

@@ -171,18 +171,40 @@ impl EventPause {
 /// Sleeps in `poll`, which every sandbox of a client allows, and continues after signals. A thread can
 /// leave this like [`Pause::wait`]. Internal to Quorate.
 pub fn sleep(time: Duration) {
-    /// The preload library recognizes the sleep by this address: see its `waits/poll.rs`.
-    const MARK: *mut libc::pollfd = std::ptr::without_provenance_mut(0x51ee0);
-
     let end = now().saturating_add(time);
     let mut left = time;
     while !left.is_zero() {
         let ms = i32::try_from(left.as_nanos().div_ceil(1_000_000)).unwrap_or(i32::MAX);
-        // SAFETY: the kernel reads no entry, and the address of errno is valid in this thread.
-        if unsafe { poll(MARK, 0, ms) < 0 && *libc::__errno_location() != libc::EINTR } {
+        // SAFETY: the address of errno is valid in this thread.
+        if Hint::Sleep.poll(ms) < 0 && unsafe { *libc::__errno_location() } != libc::EINTR {
             return;
         }
         left = end.saturating_sub(now());
+    }
+}
+
+/// What a client library tells the preload library of a simulated node: see its `waits/poll.rs`. The
+/// value is the address of an empty array for `poll`, which the kernel ignores.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub enum Hint {
+    /// The `poll` is that of [`sleep`].
+    Sleep = 0x51ee0,
+    /// A multicast was refused.
+    RefusedMulticast = 0x51ee8,
+    /// The program has made a call of libncssdk with which it may be polling.
+    SdkQuery = 0x51ef0,
+}
+
+impl Hint {
+    /// Gives the hint. Without the preload library, this does nothing.
+    pub fn give(self) {
+        self.poll(0);
+    }
+
+    fn poll(self, ms: i32) -> i32 {
+        // SAFETY: the kernel reads no entry.
+        unsafe { poll(std::ptr::without_provenance_mut(self as usize), 0, ms) }
     }
 }
 

@@ -6,6 +6,7 @@ use super::{Sdk, Step, Wait, after, wait_until};
 use crate::types::Key;
 use crate::{Code, Input, LockCall, Request, View, node_bit};
 use quorate_client::process;
+use quorate_client::wait::Hint;
 use std::time::Instant;
 
 /// The progress of [`Sdk::deregister`] between its steps.
@@ -114,7 +115,13 @@ impl<C: Copy + Send + 'static> Sdk<C> {
     ///
     /// [`Code::BadHandle`]; [`Code::NotMember`] once the node has left the cluster.
     pub fn view(&self, handle: u32) -> Result<View, Code> {
-        let core = self.lock_core();
+        let mut core = self.lock_core();
+        if core.reporter.is_on() {
+            // The preload library may let time pass, during which the reader needs the lock.
+            drop(core);
+            Hint::SdkQuery.give();
+            core = self.lock_core();
+        }
         core.reporter.apply_fault("NCS_Query_Epoch")?;
         core.member(handle)?.machine.view(handle)
     }
@@ -139,6 +146,10 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             Ok(Step::Wait(_)) => {}
             Ok(Step::Done(())) => core.reporter.returned(Code::Success),
             Err(refused) => core.reporter.returned(refused.code),
+        }
+        if result.is_err() && core.reporter.is_on() {
+            drop(core);
+            Hint::SdkQuery.give();
         }
         result
     }

@@ -26,6 +26,11 @@ impl Reporter {
         }
     }
 
+    /// Whether the node is simulated.
+    pub(super) fn is_on(&self) -> bool {
+        self.0.is_some()
+    }
+
     /// Reports the start of a call, and fails if the scenario injects an error into it.
     pub(super) fn called(&self, function: &str, key: &[u8]) -> Result<(), Code> {
         self.send(|| {

@@ -50,6 +50,10 @@ impl Nodes for Cluster {
         self.groups()
     }
 
+    fn are_cut_apart(&self, one: NodeId, other: NodeId) -> bool {
+        self.are_cut_apart(one, other)
+    }
+
     fn is_idle(&self) -> bool {
         self.is_idle()
     }

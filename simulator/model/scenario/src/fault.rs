@@ -103,6 +103,14 @@ impl Function {
         }
     }
 
+    /// Whether it only asks for the present state, so that a program may poll with it.
+    #[must_use]
+    pub fn is_query(self) -> bool {
+        ["_get", "_iter_init", "_iteration_initialize", "_trackstart"]
+            .iter()
+            .any(|part| self.name.contains(part))
+    }
+
     /// Whether the daemon replies to it.
     #[must_use]
     pub fn has_reply(self) -> bool {
@@ -111,7 +119,8 @@ impl Function {
 }
 
 /// The service with this name.
-pub(crate) fn service_named(name: &str) -> Option<Service> {
+#[must_use]
+pub fn service_named(name: &str) -> Option<Service> {
     SERVICES.into_iter().find(|service| service.name() == name)
 }
 

@@ -34,6 +34,10 @@ pub trait Nodes {
     fn rings(&self) -> u64;
     /// The nodes that reach each other.
     fn groups(&self) -> Vec<Vec<NodeId>>;
+    /// Whether a simulated fault of the network separates two nodes. Real faults need no attention.
+    fn are_cut_apart(&self, _one: NodeId, _other: NodeId) -> bool {
+        false
+    }
     /// Whether nothing changes without a further step or call.
     fn is_idle(&self) -> bool;
     /// The violations of quorum's invariants so far.

@@ -18,6 +18,9 @@ pub struct Check {
     pub failure: Option<String>,
     /// Why nothing was examined, if that is so. The check has then neither held nor failed.
     pub skipped: Option<String>,
+    /// If a limit of the simulation is the reason: where the run has first met that limit. This varies
+    /// between runs, so a search leaves it out.
+    pub occasion: Option<String>,
     /// The result of the command, if the check is one.
     pub command: Option<CommandResult>,
     /// What the check fails as, unless that is [`Failure::Check`].
@@ -62,6 +65,7 @@ impl Check {
             at,
             failure,
             skipped: None,
+            occasion: None,
             command: None,
             cause: None,
         }
@@ -74,6 +78,26 @@ impl Check {
             skipped: Some(reason.into()),
             ..Self::new(name, at, None)
         }
+    }
+
+    /// A check that a limit of the simulation has prevented.
+    #[must_use]
+    pub fn limit(
+        name: impl Into<String>,
+        at: Duration,
+        occasion: impl Into<String>,
+        reason: &str,
+    ) -> Self {
+        Self {
+            occasion: Some(occasion.into()),
+            ..Self::skipped(name, at, reason)
+        }
+    }
+
+    /// A skipped check, as text for people.
+    #[must_use]
+    pub fn warning(&self) -> String {
+        format!("not examined: {self}")
     }
 
     /// The failure as a value; `None` if the check has not failed.
@@ -102,6 +126,9 @@ impl Check {
 impl fmt::Display for Check {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.title())?;
+        if let Some(occasion) = &self.occasion {
+            write!(f, " ({occasion})")?;
+        }
         if let Some(found) = self.failure.as_ref().or(self.skipped.as_ref()) {
             write!(f, ": {found}")?;
         }
@@ -130,7 +157,14 @@ impl Report {
 
     /// The [skipped](Self::skipped) checks, as text for people.
     pub fn warnings(&self) -> impl Iterator<Item = String> {
-        self.skipped().map(|check| format!("not examined: {check}"))
+        self.skipped().map(Check::warning)
+    }
+
+    /// Those of the [warnings](Self::warnings) that are about limits of the simulation.
+    pub fn limits(&self) -> impl Iterator<Item = String> {
+        self.skipped()
+            .filter(|check| check.occasion.is_some())
+            .map(Check::warning)
     }
 
     /// The checks that failed.

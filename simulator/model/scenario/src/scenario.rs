@@ -102,16 +102,28 @@ pub enum Allowed {
     Restart,
     /// Of the cluster: two partitions are quorate until an old vote of a quorum device expires.
     DeviceOverlap,
+    /// A process crashes while its program continues.
+    WorkerCrash,
 }
 
 impl Allowed {
+    /// What a cluster without a scenario allows: every use of corosync, but no crash.
+    #[must_use]
+    pub fn without_scenario() -> Vec<Self> {
+        Self::ALL
+            .into_iter()
+            .filter(|it| *it != Self::WorkerCrash)
+            .collect()
+    }
+
     /// All of them.
-    pub const ALL: [Self; 5] = [
+    pub const ALL: [Self; 6] = [
         Self::NoConnection,
         Self::LostConnection,
         Self::UnreadEvents,
         Self::Restart,
         Self::DeviceOverlap,
+        Self::WorkerCrash,
     ];
 
     /// Its name in scenarios.
@@ -123,6 +135,7 @@ impl Allowed {
             Self::UnreadEvents => "unread-events",
             Self::Restart => "restart",
             Self::DeviceOverlap => "device-overlap",
+            Self::WorkerCrash => "worker-crash",
         }
     }
 }

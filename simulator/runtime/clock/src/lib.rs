@@ -17,6 +17,7 @@
 
 pub mod disks;
 pub mod programs;
+pub mod reports;
 pub mod timers;
 pub mod waits;
 

@@ -52,11 +52,22 @@ pub const COMMAND_PLACES: [&str; 5] = [
     "../../target/debug/quorate",
 ];
 
-/// The variable that identifies the standard output with which Quorate has started a program.
-pub const STDOUT: &core::ffi::CStr = c"QUORATE_STDOUT";
+/// The variable that identifies a program's first process, and the standard output of that process.
+pub const FIRST_PROCESS: &core::ffi::CStr = c"QUORATE_FIRST_PROCESS";
 
-/// The first value of [`STDOUT`]. The library overwrites it in the program's first process.
-pub const UNKNOWN_STDOUT: &str = "----------------";
+/// The initial value of [`FIRST_PROCESS`]. The library overwrites it in the first process.
+pub const UNKNOWN_PROCESS: &str = "--------------------------------";
+
+/// Two spellings of 0 and 1 for `PYTHONUNBUFFERED`, by which the library tells the command's value
+/// from the user's. The library switches between them as a process's standard output changes.
+pub const PYTHON_UNBUFFERED: [&str; 2] = ["000", "001"];
+
+/// The file in the cluster's directory in which the library charges each node for its attempts to
+/// connect. A loop in a shell makes each attempt in a new process.
+pub const DEBTS: &str = "debts";
+
+/// The file beside a private node's sockets that has the address of its namespaces. It is empty while there are none.
+pub const NAMESPACES: &str = "namespaces";
 
 /// The names of corosync's sockets.
 pub const SERVICES: [&str; 5] = ["cmap", "cfg", "cpg", "quorum", "votequorum"];

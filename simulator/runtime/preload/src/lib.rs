@@ -25,6 +25,7 @@
 
 mod descriptors;
 mod files;
+mod limits;
 mod locking;
 mod processes;
 mod randomness;

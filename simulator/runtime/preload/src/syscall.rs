@@ -5,6 +5,7 @@ use libc::{c_int, c_long, timer_t};
 use crate::descriptors::close;
 use crate::files::disk::{Disk, StoredFile};
 use crate::files::{lengths, open, syncs, writes};
+use crate::limits::machine;
 use crate::locking::{futex, locks};
 use crate::processes::exec::completed;
 use crate::processes::not_preloaded::examine;
@@ -77,6 +78,7 @@ pub(crate) unsafe extern "C-unwind" fn syscall(
     // SAFETY: the caller's own arguments.
     let result = unsafe {
         futex::call(number, arguments)
+            .or_else(|| machine::refuse_system_call(number, arguments).map(c_long::from))
             .or_else(|| of_process(number, arguments, kernel))
             .or_else(|| of_posix_timer(number, arguments, kernel))
             .or_else(|| of_time(number, arguments))

@@ -50,6 +50,7 @@ impl Visit {
             .args(&words[1..])
             .envs(self.variables.clone());
         quorate_spawn::libraries::yield_in(&mut command);
+        quorate_spawn::privileges::drop_for_machine()?;
         Err(command.exec())
     }
 

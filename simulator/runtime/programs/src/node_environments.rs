@@ -276,6 +276,9 @@ impl NodeEnvironments {
         let phase_file = self.phases.add(driver, node)?;
         variables.extend(phase_file.map(|file| ("QUORATE_PHASE_FILE", file.into())));
         if self.has_host_names {
+            // For compatibility, this schedule also unbuffers the files to which Python prints.
+            variables.retain(|(name, _)| *name != "PYTHONUNBUFFERED");
+            variables.push(("PYTHONUNBUFFERED", "1".into()));
             variables.push((
                 "QUORATE_HOSTNAME",
                 host_name(driver.nodes().config(), node).into(),

@@ -158,6 +158,17 @@ impl Client {
         path.is_dir().then_some(path)
     }
 
+    /// What the simulation could not do for its programs, up to the last request for the status.
+    #[must_use]
+    pub fn warnings(&self) -> Vec<String> {
+        let lines = std::fs::read_to_string(self.directory.join(crate::WARNINGS));
+        lines
+            .unwrap_or_default()
+            .lines()
+            .map(str::to_owned)
+            .collect()
+    }
+
     /// Sends a request and waits for the reply. After any error but a refusal the connection is closed,
     /// so that a late reply cannot be taken for that of the next request.
     ///

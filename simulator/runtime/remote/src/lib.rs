@@ -31,3 +31,6 @@ pub use client::{CONNECT_INTERVAL, Client, ClientError};
 pub use cluster_name::{ClusterName, ClusterNameError, SOCKET, base};
 pub use protocol::with_old_keys;
 pub use socket::{ConnectionId, ControlSocket};
+
+/// The file in a cluster's directory that has the lines of [`Client::warnings`].
+pub const WARNINGS: &str = "warnings";

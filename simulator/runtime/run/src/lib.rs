@@ -14,6 +14,7 @@ mod driver;
 mod error;
 mod event_loop;
 mod hardware_faults;
+mod limits;
 mod log;
 mod node_programs;
 mod run_state;

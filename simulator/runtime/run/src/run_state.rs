@@ -7,6 +7,7 @@ use quorate_scenario::{Nodes, Scenario};
 use quorate_schedule::Scheduler;
 
 use crate::hardware_faults::HardwareFaults;
+use crate::limits::Limits;
 use crate::log::{EventLog, Log};
 use crate::node_programs::NodePrograms;
 use crate::settle::Settling;
@@ -20,18 +21,25 @@ pub struct RunState<'a> {
     pub(crate) settling: Settling,
     pub(crate) programs: NodePrograms,
     pub(crate) hardware_faults: HardwareFaults,
+    pub(crate) limits: Limits,
     pub(crate) log: Log<'a>,
     /// The number of the player's checks that the log has.
     checks_logged: usize,
 }
 
 impl<'a> RunState<'a> {
-    pub(crate) fn new(scenario: &'a Scenario, mut scheduler: Scheduler, log: EventLog<'a>) -> Self {
+    pub(crate) fn new(
+        scenario: &'a Scenario,
+        mut scheduler: Scheduler,
+        limits: Limits,
+        log: EventLog<'a>,
+    ) -> Self {
         Self {
             scenario,
             player: Player::new(scenario),
             hardware_faults: HardwareFaults::new(scenario, &mut scheduler),
             scheduler,
+            limits,
             settling: Settling::new(scenario.settle),
             programs: NodePrograms::default(),
             log: Log::new(log),
@@ -47,6 +55,7 @@ impl<'a> RunState<'a> {
         let mut records = self.hardware_faults.take_events(scheduler);
         records.append(&mut nodes.take_log());
         self.log.write(&records);
+        self.limits.follow(&records, nodes);
         scheduler.set_time(now);
         let operations = nodes.take_machine_operations();
         if !operations.is_empty() {

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
 use nix::unistd::{AccessFlags, access};
-use quorate_clock::programs::{FILES, LIBRARY, NODE_PREFIX, UNKNOWN_STDOUT};
+use quorate_clock::programs::{FILES, LIBRARY, NODE_PREFIX, PYTHON_UNBUFFERED, UNKNOWN_PROCESS};
 use quorate_scenario::Libraries;
 use quorate_schedule::process::{ancestors, run_dir_of};
 
@@ -76,10 +76,11 @@ pub fn of_program(run_dir: &Path, libraries: Option<Libraries>) -> Result<Vec<Va
         ("QUORATE_NODE", node.into()),
         ("QUORATE_NODE_DIR", directory.into()),
         ("QUORATE_SHARED_DIR", shared.into()),
-        // Both variables keep the last lines of a program that is killed.
-        ("QUORATE_STDOUT", UNKNOWN_STDOUT.into()),
-        ("PYTHONUNBUFFERED", "1".into()),
+        ("QUORATE_FIRST_PROCESS", UNKNOWN_PROCESS.into()),
     ]);
+    if std::env::var_os("PYTHONUNBUFFERED").is_none_or(|own| own.is_empty()) {
+        variables.push(("PYTHONUNBUFFERED", PYTHON_UNBUFFERED[1].into()));
+    }
     Ok(variables)
 }
 

@@ -12,3 +12,4 @@ pub mod environment;
 mod installed;
 pub mod libraries;
 pub mod preload;
+pub mod privileges;

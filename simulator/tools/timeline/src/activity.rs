@@ -149,7 +149,6 @@ impl Node {
         }
     }
 
-    /// A burst that has occurred before is counted there.
     fn end_burst(&mut self) {
         let Some(burst) = self.burst.take() else {
             return;
@@ -158,10 +157,14 @@ impl Node {
             let action = format!("{verb} {}", objects.join(", "));
             action.trim_end().to_owned()
         });
-        let text = actions.collect::<Vec<_>>().join("; ");
+        self.add_row(burst.first, actions.collect::<Vec<_>>().join("; "));
+    }
+
+    /// A row that has occurred before is counted there.
+    fn add_row(&mut self, first: Position, text: String) {
         match self.calls.items.iter_mut().find(|item| item.text == text) {
-            Some(same) => (same.times, same.last) = (same.times + 1, burst.first.at),
-            None => self.calls.push(Item::new(burst.first, Kind::Program, text)),
+            Some(same) => (same.times, same.last) = (same.times + 1, first.at),
+            None => self.calls.push(Item::new(first, Kind::Program, text)),
         }
     }
 
@@ -260,6 +263,15 @@ impl Activity {
             LogEvent::Reply { reply, .. } if reply == "CS_ERR_NO_SECTIONS" => return None,
             // The program sees only the epochs and locks that libncssdk makes of such a connection.
             LogEvent::ClientConnected { ncssdk: true, .. } => return None,
+            LogEvent::CallRefused { function, error } => {
+                let node = self.nodes.entry(id).or_default();
+                node.end_burst();
+                node.add_row(
+                    now,
+                    words::line(&format!("calls {function}, which is refused with {error}")),
+                );
+                return Some(());
+            }
             LogEvent::Epoch(epoch) => ("receives", epoch.to_string()),
             LogEvent::NcsCall(call) => ("calls", call.to_string()),
             LogEvent::NcsReturn { call, result } => match (call.function.as_str(), result.as_str())

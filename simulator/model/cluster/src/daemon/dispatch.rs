@@ -4,7 +4,9 @@ use quorate_engine::NodeId;
 use quorate_ipc::Service;
 use quorate_ipc::server::ConnId;
 use quorate_proto::CsError::*;
-use quorate_proto::{BadRequest, cpg, status};
+use quorate_proto::{BadRequest, CsError, cpg, status};
+use quorate_scenario::fault::Function;
+use quorate_scenario::log::LogEvent;
 
 use super::node_services::NodeServices;
 use super::{Connection, DaemonError, SimDaemons};
@@ -101,7 +103,7 @@ impl SimDaemons {
                 ring,
                 members,
                 quorate,
-            } => services.update_quorum(server, ring, &members, quorate),
+            } => services.update_quorum(server, ring, &members, quorate, self.cluster.now()),
             OutputKind::Key { key, value } => services.cmap.map.set(server, key.as_bytes(), value),
             OutputKind::Reloaded {
                 number,
@@ -227,6 +229,15 @@ impl SimDaemons {
         Ok(())
     }
 
+    /// Refuses a request that does not reach votequorum, which logs all other requests itself.
+    fn refuse(&mut self, conn: ConnId, connection: Connection, bytes: &[u8], error: CsError) {
+        self.server.reply(conn, status(0, error));
+        if let Some(function) = Function::of_request(connection.service, bytes) {
+            self.cluster
+                .record_on(connection.node, LogEvent::refusal(function.name, error));
+        }
+    }
+
     fn dispatch_to_service(
         &mut self,
         conn: ConnId,
@@ -243,9 +254,9 @@ impl SimDaemons {
                 let is_old = self.cluster.compat().no_extra_info;
                 let is_full = self.cluster.backlog(connection.node) >= BACKLOG;
                 if is_old && votequorum::requires_8_1(&request) {
-                    server.reply(conn, status(0, CS_ERR_INVALID_PARAM));
+                    self.refuse(conn, connection, bytes, CS_ERR_INVALID_PARAM);
                 } else if is_full && votequorum::is_multicast(&request) {
-                    server.reply(conn, status(0, CS_ERR_NO_RESOURCES));
+                    self.refuse(conn, connection, bytes, CS_ERR_NO_RESOURCES);
                 } else {
                     // The reply is among the cluster's outputs. Fails only if the connection is
                     // closed.
@@ -253,7 +264,12 @@ impl SimDaemons {
                 }
             }
             (Service::Quorum, _) => services.quorum.handle_request(server, conn, bytes)?,
-            (Service::Cmap, _) => return services.cmap.handle_request(server, conn, bytes),
+            (Service::Cmap, _) => {
+                if self.unmeasured_key.is_none() {
+                    self.unmeasured_key = services.cmap.unmeasured_key(conn, bytes);
+                }
+                return services.cmap.handle_request(server, conn, bytes);
+            }
             (Service::Cfg, _) => {
                 let answered = self.with_cfg(connection.node, |cfg, context| {
                     cfg.handle_request(context, conn, bytes)

@@ -4,7 +4,10 @@ use std::time::Duration;
 
 use quorate_ipc::Error;
 use quorate_ipc::server::{ClientInfo, ConnId, QUEUE_FULL, ServerEvent};
+use quorate_proto::CsError;
+use quorate_proto::ncs_report::MARKED_MESSAGE_SIZE;
 use quorate_scenario::fault::{Call, Function};
+use quorate_scenario::log::LogEvent;
 
 use super::{DaemonError, SimDaemons, access, fault_injection};
 use crate::Cluster;
@@ -75,8 +78,10 @@ impl SimDaemons {
         let some_closed = !self.closed.is_empty();
         let limit = if some_closed { Some(EXIT_GRACE) } else { limit };
         let events = self.poll(limit)?;
+        let has_refused = std::mem::take(&mut self.has_refused);
         let has_reports = self.handle_ncs_reports();
-        let anything = some_closed || has_served_sdk || has_reports || !events.is_empty();
+        let anything =
+            some_closed || has_served_sdk || has_reports || !events.is_empty() || has_refused;
         if events.is_empty() {
             self.reap_closed()?;
         }
@@ -155,15 +160,25 @@ impl SimDaemons {
         let (cluster, libraries) = (&mut self.cluster, &mut self.libraries);
         libraries.clear();
         let admit = |client: &ClientInfo| {
-            let mut nodes = nodes.iter();
-            match nodes.find(|(_, services)| services.owns(client.listener)) {
-                Some((node, services)) if services.ready => {
-                    access::check_access(&services.cmap.map, &client.credentials, owner)?;
-                    libraries.examine(client);
-                    fault_injection::connecting(cluster, *node, client.service).map_or(Ok(()), Err)
-                }
-                _ => Err(libc::EAGAIN),
+            let owner_of_socket = nodes
+                .iter()
+                .find(|(_, services)| services.owns(client.listener));
+            let (node, services) = owner_of_socket.ok_or(libc::EAGAIN)?;
+            let admission = match services.ready_since {
+                Some(_) => access::check_access(&services.cmap.map, &client.credentials, owner),
+                None => Err(libc::EAGAIN),
+            };
+            if let (Err(errno), false) = (admission, client.requested_size == MARKED_MESSAGE_SIZE) {
+                let function = Function::connecting(client.service);
+                cluster.record_on(
+                    *node,
+                    LogEvent::refusal(function.name, CsError::from_errno(errno)),
+                );
             }
+            self.has_refused |= admission.is_err();
+            admission?;
+            libraries.examine(client);
+            fault_injection::connecting(cluster, *node, client.service).map_or(Ok(()), Err)
         };
         Ok(self.server.poll(limit, admit)?)
     }

@@ -105,14 +105,27 @@ impl SimDaemons {
         bytes: &[u8],
     ) -> Result<(), DaemonError> {
         let now = self.cluster.now();
-        let retry = self.retries.delay(conn, now).map(|delay| now + delay);
+        let delay = self
+            .retries
+            .delay(conn, now)
+            .or_else(|| self.charge_query(conn, bytes));
         // Requests of a connection stay in order.
-        if let Some(at) = self.held.until(conn).or(retry) {
+        if let Some(at) = self.held.until(conn).or(delay.map(|delay| now + delay)) {
             self.held.delay(at, conn, bytes, false);
             self.cluster.wake_at(at);
             return Ok(());
         }
         self.apply_fault(conn, bytes)
+    }
+
+    /// Returns the delay of a request, if it is a query of a program that keeps polling.
+    fn charge_query(&mut self, conn: ConnId, bytes: &[u8]) -> Option<Duration> {
+        let connection = self.connections.get(&conn)?;
+        let is_free = connection.is_check || !self.retries.are_delayed;
+        if is_free || !Function::of_request(connection.service, bytes)?.is_query() {
+            return None;
+        }
+        self.polling.charge(connection.node, self.cluster.now())
     }
 
     /// When the last delayed request is due.

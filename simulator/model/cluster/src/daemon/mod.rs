@@ -57,6 +57,7 @@ mod lockstep;
 mod ncssdk;
 mod node_services;
 mod overflow;
+mod polling;
 mod retries;
 mod sdk_calls;
 mod statistics;
@@ -68,7 +69,7 @@ use std::io;
 use std::os::unix::fs::DirBuilderExt;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use quorate_engine::{ClientId, NodeId};
 use quorate_ipc::server::{ConnId, Server};
@@ -89,6 +90,7 @@ use ncssdk::NcsReports;
 use node_services::NodeServices;
 pub use overflow::Overflow;
 use overflow::limits;
+use polling::Polling;
 use retries::Retries;
 use sdk_calls::SdkCalls;
 
@@ -156,9 +158,14 @@ pub struct SimDaemons {
     client_conns: BTreeMap<ClientId, ConnId>,
     flow_control: FlowControl,
     retries: Retries,
+    polling: Polling,
+    /// The first counter of the map `stats` that a program has asked for and that is not simulated.
+    unmeasured_key: Option<String>,
     /// What was held in lockstep, until the caller takes it.
     outputs: Vec<HeldOutput>,
     activity: bool,
+    /// Whether the last poll has refused a connection, which the log then has.
+    has_refused: bool,
     held: HeldMessages,
     counters: Counters,
     /// Present if a scenario expects events.
@@ -217,8 +224,11 @@ impl SimDaemons {
             client_conns: BTreeMap::new(),
             flow_control: FlowControl::default(),
             retries: Retries::default(),
+            polling: Polling::default(),
+            unmeasured_key: None,
             outputs: Vec::new(),
             activity: false,
+            has_refused: false,
             held: HeldMessages::default(),
             counters: Counters::default(),
             deliveries: None,
@@ -284,6 +294,18 @@ impl SimDaemons {
     #[must_use]
     pub fn cluster(&self) -> &Cluster {
         &self.cluster
+    }
+
+    /// Since when a node's corosync has been accepting connections, if it does.
+    #[must_use]
+    pub fn ready_since(&self, node: NodeId) -> Option<Duration> {
+        self.nodes.get(&node)?.ready_since
+    }
+
+    /// A counter of the map `stats` that a program has asked for, and that is always 0 here.
+    #[must_use]
+    pub fn unmeasured_key(&self) -> Option<&str> {
+        self.unmeasured_key.as_deref()
     }
 
     /// The IPC server.

@@ -5,6 +5,7 @@ use quorate_proto::CsError::*;
 use quorate_scenario::api::SERVICES;
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::time::Duration;
 
 use quorate_engine::{Compat, NodeId, RingId};
 use quorate_ipc::Error;
@@ -23,8 +24,8 @@ pub(super) struct NodeServices {
     pub(super) cfg: Cfg,
     listeners: Vec<ListenerId>,
     pub(super) closed_connections: u64,
-    /// Whether the first synchronization has completed: until then connecting returns `EAGAIN`.
-    pub(super) ready: bool,
+    /// When the first synchronization was completed: until then connecting returns `EAGAIN`.
+    pub(super) ready_since: Option<Duration>,
     /// The members of the latest ring, synchronized or not.
     pub(super) members: Vec<NodeId>,
     /// `runtime.members.N.join_count`.
@@ -100,12 +101,13 @@ impl NodeServices {
         ring: RingId,
         members: &[NodeId],
         quorate: bool,
+        now: Duration,
     ) {
         if members.is_empty() {
             // votequorum is starting.
             return;
         }
-        self.ready = true;
+        self.ready_since.get_or_insert(now);
         for node in members {
             // By now each member has sent its version, unless the version is 0.
             let (key, value) = keys::default_config_version(*node);

@@ -170,6 +170,13 @@ pub enum LogEvent {
         #[serde(deserialize_with = "from_reply")]
         reply: String,
     },
+    /// A program's call failed without a request and a reply in the log.
+    CallRefused {
+        /// As in `cpg_initialize`.
+        function: String,
+        /// As in `CS_ERR_TRY_AGAIN`.
+        error: String,
+    },
     /// A client received an event.
     #[serde(alias = "notified")]
     Notification {
@@ -306,6 +313,15 @@ pub enum LogEvent {
 }
 
 impl LogEvent {
+    /// A [`Self::CallRefused`].
+    #[must_use]
+    pub fn refusal(function: &str, error: CsError) -> Self {
+        Self::CallRefused {
+            function: function.to_owned(),
+            error: error.to_string(),
+        }
+    }
+
     /// Whether the event is a detail that `quorate run` shows in its log file only.
     #[must_use]
     pub fn is_detail(&self) -> bool {
@@ -313,6 +329,7 @@ impl LogEvent {
             LogEvent::Multicast { .. }
             | LogEvent::Request { .. }
             | LogEvent::Reply { .. }
+            | LogEvent::CallRefused { .. }
             | LogEvent::Notification { .. }
             | LogEvent::CpgSent { .. }
             | LogEvent::CpgDelivered { .. }
@@ -491,6 +508,12 @@ impl fmt::Display for LogEvent {
                 text,
             } => write!(f, "fault: client {client}: {text}"),
             LogEvent::Fault { client: None, text } => write!(f, "fault: {text}"),
+            LogEvent::CallRefused { function, error } => {
+                write!(
+                    f,
+                    "a program calls {function}, which is refused with {error}"
+                )
+            }
             LogEvent::NcsCall(call) => write!(f, "a program calls {call}"),
             LogEvent::NcsReturn { call, result } => write!(f, "{call} returns {result}"),
             LogEvent::Epoch(epoch) => write!(f, "a program receives {epoch}"),

@@ -126,7 +126,7 @@ fn scenario(file: &str, text: &str, read: Read<'_>) -> Result<Scenario, Scenario
     let allowed = |word: &Spanned<Word>| {
         let mut all = Allowed::ALL.into_iter();
         let found = all.find(|allowed| allowed.name() == &**word.get_ref());
-        let reason = "expected \"no-connection\", \"lost-connection\", \"unread-events\", \"restart\" or \"device-overlap\"";
+        let reason = "expected \"no-connection\", \"lost-connection\", \"unread-events\", \"restart\", \"device-overlap\" or \"worker-crash\"";
         source.require(found, word, reason)
     };
     let allow = last.iter().flat_map(|last| &last.allow).map(allowed);

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicI32, AtomicU64, Ordering::SeqCst};
 
 use libc::c_int;
 
+use crate::limits::report;
 use crate::processes::broker;
 use crate::scheduling::connection::slots;
 use crate::sockets::node_socket::{close, inode};
@@ -19,7 +20,10 @@ const FIRST: c_int = 960;
 /// The lowest number that has been used.
 static LOWEST: AtomicI32 = AtomicI32::new(FIRST);
 
-/// A private socket.
+/// The descriptors that belong to no thread.
+static OF_PROCESS: [&Private; 2] = [&broker::CONNECTION, &report::KEPT_FILE];
+
+/// A private socket or file.
 pub(crate) struct Private {
     /// The inode in the upper half, and the descriptor in the lower one.
     socket: AtomicU64,
@@ -87,14 +91,16 @@ impl Private {
 /// Whether a number is that of a private descriptor. Keeps `errno`.
 pub(crate) fn is_private(fd: c_int) -> bool {
     fd >= LOWEST.load(SeqCst)
-        && keeping_errno(|| broker::CONNECTION.has(fd) || slots().iter().any(|slot| slot.has(fd)))
+        && keeping_errno(|| {
+            OF_PROCESS.iter().any(|own| own.has(fd)) || slots().iter().any(|slot| slot.has(fd))
+        })
 }
 
 /// The lowest private descriptor from `first` on.
 pub(crate) fn next(mut first: c_int) -> Option<c_int> {
     loop {
         let of_threads = slots().iter().flat_map(|slot| slot.numbers());
-        let all = of_threads.chain([broker::CONNECTION.number()]);
+        let all = of_threads.chain(OF_PROCESS.map(Private::number));
         let lowest = all.filter(|fd| *fd >= first).min()?;
         if is_private(lowest) {
             return Some(lowest);
@@ -108,8 +114,10 @@ pub(crate) fn vacate(fd: c_int) {
     if !is_private(fd) {
         return;
     }
-    if broker::CONNECTION.has(fd) && broker::CONNECTION.is_of_this_process() {
-        broker::CONNECTION.renumber();
+    for own in OF_PROCESS {
+        if own.has(fd) && own.is_of_this_process() {
+            own.renumber();
+        }
     }
     slots().iter().for_each(|slot| slot.vacate(fd));
 }

@@ -4,6 +4,6 @@ pub(crate) mod disk;
 pub(crate) mod lengths;
 pub(crate) mod open;
 pub(crate) mod read;
-pub(crate) mod stdout;
+mod stdout;
 pub(crate) mod syncs;
 pub(crate) mod writes;

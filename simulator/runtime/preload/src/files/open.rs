@@ -7,6 +7,7 @@ use libc::{FILE, c_char, c_int, mode_t};
 use quorate_clock::disks::{Action, Change, HiddenSyncs};
 
 use crate::files::disk::StoredFile;
+use crate::limits::machine::refuse_opening;
 use crate::randomness::random;
 use crate::scheduling::turns;
 use crate::sockets::node_socket;
@@ -111,7 +112,11 @@ macro_rules! interpose_opens {
         interpose! {
             missing fail(libc::ENOSYS);
             $(fn $name($($dir: c_int,)? path: *const c_char, flags: c_int $(; ... $mode: mode_t)?) -> c_int {
-                before_opening([$($dir,)? libc::AT_FDCWD][0], path, flags);
+                let directory = [$($dir,)? libc::AT_FDCWD][0];
+                if let Some(refused) = refuse_opening(directory, path, flags) {
+                    return Some(refused);
+                }
+                before_opening(directory, path, flags);
                 // SAFETY: the caller's own arguments.
                 let fd = unsafe { opened(path, $name::original()?($($dir,)? path, flags $(, $mode)?)) };
                 Some(after_opening(fd, flags))
@@ -157,7 +162,18 @@ interpose_creations! {
 interpose! {
     missing std::ptr::null_mut::<FILE>();
 
+    fn freopen(path: *const c_char, mode: *const c_char, stream: *mut FILE) -> *mut FILE {
+        refuse_opening(libc::AT_FDCWD, path, 0).map(|_| std::ptr::null_mut())
+    }
+
+    fn freopen64(path: *const c_char, mode: *const c_char, stream: *mut FILE) -> *mut FILE {
+        refuse_opening(libc::AT_FDCWD, path, 0).map(|_| std::ptr::null_mut())
+    }
+
     fn fopen(path: *const c_char, mode: *const c_char) -> *mut FILE {
+        if refuse_opening(libc::AT_FDCWD, path, 0).is_some() {
+            return Some(std::ptr::null_mut());
+        }
         // SAFETY: the caller's own arguments, and the stream that they have opened.
         unsafe {
             let flags = match *mode as u8 {

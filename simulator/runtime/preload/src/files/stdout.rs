@@ -6,12 +6,12 @@
 //! This applies only to the output with which Quorate has started the program, in all processes
 //! that inherit it. The program's own pipes and files are buffered as on a real machine.
 
-use std::ffi::c_int;
+use std::ffi::{CStr, c_int};
 
-use quorate_clock::programs::{self, UNKNOWN_STDOUT};
+use quorate_clock::programs::PYTHON_UNBUFFERED;
 
-use crate::processes::environment::{STDOUT, Strings, program_name, strings, variable};
-use crate::sockets::node_socket;
+use crate::processes::environment::{Strings, program_name, strings, variable};
+use crate::processes::first_process;
 
 unsafe extern "C" {
     static stdout: *mut libc::FILE;
@@ -25,10 +25,9 @@ static BUFFER_LINES: unsafe extern "C" fn(c_int, Strings) = buffer_lines;
 ///
 /// The arguments are those of `main`, as glibc passes them to a constructor.
 unsafe extern "C" fn buffer_lines(_: c_int, arguments: Strings) {
-    identify_first();
-    let is_inherited = STDOUT
-        .get()
-        .is_some_and(|first| first.to_bytes() == identity());
+    first_process::identify();
+    let is_inherited = first_process::has_same_output();
+    tell_python(is_inherited);
     let is_chosen_by_stdbuf = variable(c"_STDBUF_O").is_some();
     // SAFETY: by the contract.
     if is_inherited && !is_chosen_by_stdbuf && !unsafe { is_brief_tool(arguments) } {
@@ -37,27 +36,15 @@ unsafe extern "C" fn buffer_lines(_: c_int, arguments: Strings) {
     }
 }
 
-/// In a program's first process, records in the environment which file its standard output is.
-pub(crate) fn identify_first() {
-    if variable(programs::STDOUT).is_none_or(|it| it.to_bytes() != UNKNOWN_STDOUT.as_bytes()) {
-        return;
+/// Python has buffers of its own, which only a variable turns off.
+fn tell_python(is_unbuffered: bool) {
+    const NAME: &CStr = c"PYTHONUNBUFFERED";
+    let present = variable(NAME).and_then(|value| value.to_str().ok());
+    if present.is_some_and(|value| PYTHON_UNBUFFERED.contains(&value)) {
+        let new = PYTHON_UNBUFFERED[usize::from(is_unbuffered)];
+        // SAFETY: the initial environment is writable, and the value keeps its length.
+        unsafe { libc::getenv(NAME.as_ptr()).copy_from(new.as_ptr().cast(), new.len()) };
     }
-    // SAFETY: the initial environment is writable, and the value keeps its length. `setenv` would
-    // not do, because bash defines its own.
-    unsafe {
-        libc::getenv(programs::STDOUT.as_ptr())
-            .cast::<Identity>()
-            .write(identity())
-    };
-}
-
-/// A file's device and inode, as hexadecimal digits.
-type Identity = [u8; UNKNOWN_STDOUT.len()];
-
-fn identity() -> Identity {
-    let status = node_socket::status(libc::STDOUT_FILENO);
-    let number = status.st_ino ^ status.st_dev.reverse_bits();
-    std::array::from_fn(|digit| b"0123456789abcdef"[(number >> (4 * digit)) as usize % 16])
 }
 
 /// Whether this is a tool of corosync that prints once and exits, without `-m` or `-t` to keep

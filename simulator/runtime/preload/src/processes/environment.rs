@@ -21,8 +21,8 @@ pub(crate) struct Inherited {
 static RUN_DIR: Inherited = Inherited::new(c"QUORATE_RUN_DIR");
 pub(crate) static HOSTNAME: Inherited = Inherited::new(c"QUORATE_HOSTNAME");
 pub(crate) static RANDOM_SEED: Inherited = Inherited::new(c"QUORATE_RANDOM_SEED");
-pub(crate) static STDOUT: Inherited = Inherited::new(programs::STDOUT);
-static INHERITED: [&Inherited; 4] = [&RUN_DIR, &HOSTNAME, &RANDOM_SEED, &STDOUT];
+pub(crate) static FIRST_PROCESS: Inherited = Inherited::new(programs::FIRST_PROCESS);
+static INHERITED: [&Inherited; 4] = [&RUN_DIR, &HOSTNAME, &RANDOM_SEED, &FIRST_PROCESS];
 
 impl Inherited {
     const fn new(name: &'static CStr) -> Self {
@@ -46,7 +46,7 @@ static OWN_PATH: AtomicPtr<c_char> = AtomicPtr::new(std::ptr::null_mut());
 static SAVE: extern "C" fn() = save;
 
 extern "C" fn save() {
-    crate::files::stdout::identify_first();
+    super::first_process::identify();
     OWN_PATH.store(
         object_of(save as *const _).dli_fname.cast_mut(),
         Ordering::Relaxed,
@@ -111,10 +111,20 @@ pub(crate) fn run_dir() -> Option<&'static CStr> {
     RUN_DIR.get()
 }
 
+/// As [`run_dir`], also on a node with real daemons.
+pub(crate) fn any_run_dir() -> Option<&'static CStr> {
+    run_dir().or_else(|| variable(c"QUORATE_REAL_DIR"))
+}
+
+/// Whether this process belongs to a check or a property, and not to a program under test.
+pub(crate) fn is_check() -> bool {
+    variable(c"QUORATE_CHECK").is_some()
+}
+
 /// The id of the node; 0 without one.
 pub(crate) fn node() -> u32 {
     let id = || {
-        let mut parts = run_dir()?.to_bytes().rsplit(|byte| *byte == b'/');
+        let mut parts = any_run_dir()?.to_bytes().rsplit(|byte| *byte == b'/');
         let name = parts.find(|part| !part.is_empty())?;
         let id = name.strip_prefix(NODE_PREFIX.as_bytes())?;
         std::str::from_utf8(id).ok()?.parse().ok()
@@ -173,7 +183,10 @@ pub(crate) type Extra<'a> = Option<(&'static CStr, &'a [u8])>;
 ///
 /// As for [`strings`].
 unsafe fn missing<'a>(envp: Strings, extra: Extra<'a>) -> [Option<Variable<'a>>; 6] {
-    let is_in_cluster = INHERITED.iter().any(|variable| variable.get().is_some());
+    // A program on a real node with the plain schedule has only `FIRST_PROCESS`, and may leave.
+    let is_in_cluster = [&RUN_DIR, &HOSTNAME, &RANDOM_SEED]
+        .iter()
+        .any(|variable| variable.get().is_some());
     let Some(own) = saved(&OWN_PATH).filter(|_| is_in_cluster) else {
         return [None; 6];
     };
@@ -186,7 +199,7 @@ unsafe fn missing<'a>(envp: Strings, extra: Extra<'a>) -> [Option<Variable<'a>>;
             .filter_map(move |entry| value_of(entry, name))
     };
     // Of several entries, getenv finds the first and the dynamic linker the last.
-    let [dir, host, seed, stdout] = INHERITED.map(|variable| {
+    let [dir, host, seed, first] = INHERITED.map(|variable| {
         let is_missing = values(variable.name).next().is_none_or(<[u8]>::is_empty);
         let value = variable.get().filter(|_| is_missing)?;
         Some((variable.name, [value.to_bytes(), b"", b""]))
@@ -197,7 +210,7 @@ unsafe fn missing<'a>(envp: Strings, extra: Extra<'a>) -> [Option<Variable<'a>>;
     let separator: &[u8] = if others.is_empty() { b"" } else { b" " };
     let library = (!has_library).then_some((PRELOAD, [own, separator, others]));
     let extra = extra.map(|(name, value)| (name, [value, b"", b""]));
-    [dir, host, seed, stdout, library, extra]
+    [dir, host, seed, first, library, extra]
 }
 
 /// Calls `start` with an environment that has the variables of `envp` and those of the cluster. `None` if there is no

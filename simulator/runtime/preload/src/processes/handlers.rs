@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use libc::{c_int, pid_t, pthread_t, sighandler_t, siginfo_t, sigval};
 use quorate_clock::waits::Kind;
 
+use crate::limits::crashes;
 use crate::scheduling::connection::Connection;
 use crate::scheduling::{turns, wait};
 use crate::support::errno::{errno, fail, set_errno};
@@ -181,12 +182,17 @@ interpose! {
     missing fail(libc::ENOSYS);
 
     fn kill(process: pid_t, number: c_int) -> c_int {
+        crashes::before_sending(process, number);
         announce(number != 0)
+    }
+
+    fn killpg(group: pid_t, number: c_int) -> c_int {
+        crashes::before_sending(group.wrapping_neg(), number);
+        announce(true)
     }
 }
 
 interpose_senders! {
-    killpg(group: pid_t, number: c_int);
     tgkill(process: pid_t, thread: pid_t, number: c_int);
     sigqueue(process: pid_t, number: c_int, value: sigval);
     pidfd_send_signal(process: c_int, number: c_int, info: *mut siginfo_t, flags: c_int);

@@ -4,6 +4,7 @@ pub(crate) mod argument_list;
 pub(crate) mod broker;
 pub(crate) mod environment;
 pub(crate) mod exec;
+pub(crate) mod first_process;
 pub(crate) mod handlers;
 pub(crate) mod hostname;
 mod linkage;

@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use quorate_clock::programs::{COMMAND_PLACES, PRELOADED, SCENARIO};
 
-use super::environment::{self, Strings, object_of, run_dir, variable};
+use super::environment::{self, Strings, any_run_dir, object_of, variable};
 use super::linkage::requires_any;
 use crate::support::errno::errno;
 use crate::syscall::direct;
@@ -96,9 +96,7 @@ pub(crate) fn forbid_corosync() {
 /// Whether the process is outside any cluster and has the variable. An empty value counts, because
 /// a misspelled shell variable must not lead a test to the machine's corosync.
 fn is_requested() -> bool {
-    environment::possibly_empty(SCENARIO).is_some()
-        && run_dir().is_none()
-        && variable(c"QUORATE_REAL_DIR").is_none()
+    environment::possibly_empty(SCENARIO).is_some() && any_run_dir().is_none()
 }
 
 /// Whether another program has loaded this one, and would be lost in a new start.

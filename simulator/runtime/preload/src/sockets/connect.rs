@@ -7,6 +7,7 @@ use std::ffi::CStr;
 use libc::{c_int, sockaddr, sockaddr_un, socklen_t};
 use quorate_clock::programs::{CONNECTOR, SERVICES, SOCKET_DIRECTORIES, SYSLOG};
 
+use crate::limits::{network, polling, refusals};
 use crate::processes::environment::run_dir;
 use crate::processes::own_cluster;
 use crate::sockets::node_socket::{self, PATH, PATH_LEN, close, send_with_descriptor};
@@ -22,7 +23,10 @@ interpose! {
 
     fn connect(fd: c_int, address: *const sockaddr, len: socklen_t) -> c_int {
         // SAFETY: by the contract of `connect`, the address has `len` readable bytes.
-        let path = unsafe { unix_path(address, len) }?;
+        let Some(path) = (unsafe { unix_path(address, len) }) else {
+            // SAFETY: as above.
+            return unsafe { network::refuse_or_report(fd, address, len) };
+        };
         let Some(dir) = run_dir() else {
             if service_of(path).is_some() {
                 own_cluster::forbid_corosync();
@@ -30,7 +34,13 @@ interpose! {
             return None;
         };
         if let Some(service) = service_of(path) {
-            return Some(node_socket::connect(fd, dir, false, service.as_bytes()));
+            let name = service.as_bytes();
+            return Some(to_daemon(name, || node_socket::connect(fd, dir, false, name)));
+        }
+        if let Some(name) = name_in_node(path, dir) {
+            let original = connect::original()?;
+            // SAFETY: the caller's own arguments.
+            return Some(to_daemon(name, || unsafe { original(fd, address, len) }));
         }
         if path.split(|byte| *byte == 0).next() == Some(b"/dev/log") {
             let connected = node_socket::connect(fd, dir, false, SYSLOG.as_bytes());
@@ -45,6 +55,24 @@ interpose! {
             false => connected,
         })
     }
+}
+
+/// Connects to the node's socket with this name.
+fn to_daemon(name: &[u8], connect: impl FnOnce() -> c_int) -> c_int {
+    polling::charge_connection();
+    let result = connect();
+    if result < 0 && matches!(errno(), libc::ECONNREFUSED | libc::ENOENT) {
+        if let Some(service) = SERVICES.iter().find(|service| service.as_bytes() == name) {
+            refusals::no_daemon(service);
+        }
+    }
+    result
+}
+
+/// The name of a socket in the node's directory, to which Quorate's libraries connect by its path.
+fn name_in_node<'a>(path: &'a [u8], dir: &CStr) -> Option<&'a [u8]> {
+    let name = path.strip_prefix(dir.to_bytes())?.strip_prefix(b"/")?;
+    name.split(|byte| *byte == 0).next()
 }
 
 /// The bytes of `sun_path`, if this is the address of a Unix socket.

@@ -1,4 +1,5 @@
-//! Notices two threads that multicast on one handle of corosync's own libcpg at once.
+//! Notices two threads that multicast on one handle of corosync's own libcpg at once, and
+//! multicasts that libcpg refuses.
 //!
 //! libqb writes a request into its ring without a lock, so that on a real machine the two messages can overwrite each other.
 //! In turns that never happens. A thread can only be stalled inside of the call, which another one then finds.
@@ -9,6 +10,7 @@ use std::sync::atomic::{AtomicPtr, Ordering::Relaxed};
 use libc::{iovec, size_t, ssize_t};
 use quorate_clock::waits::Kind;
 
+use crate::limits::refusals;
 use crate::scheduling::connection::Connection;
 use crate::scheduling::turns;
 use crate::support::cleanup::with_cleanup;
@@ -57,7 +59,18 @@ unsafe extern "C-unwind" fn qb_ipcc_sendv(
             && (*parts).iov_len >= 4
             && (*parts).iov_base.cast::<i32>().read_unaligned() == MULTICAST
     };
-    let Some(clock) = turns::regain().filter(|_| is_multicast()) else {
+    if !is_multicast() {
+        return send();
+    }
+    let sent = multicast(connection, send);
+    if sent == -libc::EAGAIN as ssize_t {
+        refusals::multicast_refused();
+    }
+    sent
+}
+
+fn multicast(connection: *mut c_void, send: impl FnOnce() -> ssize_t + Copy) -> ssize_t {
+    let Some(clock) = turns::regain() else {
         return send();
     };
     if SENDING

@@ -1,6 +1,7 @@
 //! Sockets, and the connections of corosync's own libraries to the simulated node.
 
 pub(crate) mod connect;
+pub(crate) mod inet;
 pub(crate) mod libqb;
 pub(crate) mod node_socket;
 pub(crate) mod rings;

@@ -13,6 +13,7 @@ use quorate_clock::waits::Kind;
 
 use crate::descriptors::awaited;
 use crate::files::read;
+use crate::limits::network::refuse_or_report;
 use crate::scheduling::turns;
 use crate::scheduling::wait::{Wait, count_of, kernel_poll};
 use crate::support::errno::{errno, fail, set_errno};
@@ -306,6 +307,19 @@ fn receive(
         .or_else(|| Some(unannounced::call(|| original(fd, flags))))
 }
 
+/// As [`refuse_or_report`], for the address of a message.
+///
+/// # Safety
+///
+/// `message` is null or valid.
+unsafe fn refuse_message(fd: c_int, message: *const msghdr) -> Option<c_int> {
+    // SAFETY: by the contract.
+    unsafe {
+        let message = message.as_ref()?;
+        refuse_or_report(fd, message.msg_name.cast(), message.msg_namelen)
+    }
+}
+
 /// Sends in turns; `None` if the original can be called.
 fn send_by(call: &'static str, original: impl FnOnce() -> ssize_t) -> Option<ssize_t> {
     turns::may_stall(call)?;
@@ -418,6 +432,10 @@ interpose! {
     }
 
     fn sendto(fd: c_int, buffer: *const c_void, size: size_t, flags: c_int, address: *const sockaddr, len: socklen_t) -> ssize_t {
+        // SAFETY: the caller's own arguments.
+        if let Some(refused) = unsafe { refuse_or_report(fd, address, len) } {
+            return Some(refused as ssize_t);
+        }
         let part = part_of(buffer, size);
         let mut message = message_of(&part, 1);
         (message.msg_name, message.msg_namelen) = (address.cast_mut().cast(), len);
@@ -427,12 +445,22 @@ interpose! {
     }
 
     fn sendmsg(fd: c_int, message: *const msghdr, flags: c_int) -> ssize_t {
+        // SAFETY: the caller's own argument.
+        if let Some(refused) = unsafe { refuse_message(fd, message) } {
+            return Some(refused as ssize_t);
+        }
         let original = sendmsg::original()?;
         // SAFETY: the caller's own arguments, which are not written.
         unsafe { transfer(Send, fd, message.cast_mut(), flags).or_else(|| send_by("sendmsg", || original(fd, message, flags))) }
     }
 
     fn sendmmsg(fd: c_int, messages: *mut mmsghdr, count: c_uint, flags: c_int) -> c_int {
+        let mut all = 0..count.min(libc::UIO_MAXIOV as c_uint) as usize;
+        std::ptr::NonNull::new(messages)?;
+        // SAFETY: the caller's own array.
+        if let Some(refused) = all.find_map(|at| unsafe { refuse_message(fd, &(*messages.add(at)).msg_hdr) }) {
+            return Some(refused);
+        }
         // On a stream, a message may be sent in part.
         TimedCall::new(Send, fd, flags).filter(|_| option(fd, libc::SO_TYPE, 0) != libc::SOCK_STREAM)?;
         // SAFETY: the caller's own arguments.

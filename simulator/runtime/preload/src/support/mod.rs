@@ -4,3 +4,4 @@ pub(crate) mod cleanup;
 pub(crate) mod errno;
 pub(crate) mod original;
 pub(crate) mod scratch;
+pub(crate) mod text;

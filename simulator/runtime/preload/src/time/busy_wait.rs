@@ -17,7 +17,7 @@ use quorate_clock::waits::Kind;
 use crate::scheduling::turns;
 use crate::scheduling::wait::{Wait, kernel_poll, readable};
 use crate::support::cleanup::without_cancellation;
-use crate::support::errno::{errno, set_errno};
+use crate::support::errno::{errno, keeping_errno, set_errno};
 use crate::syscall::yield_processor;
 use crate::time::clock::{Clock, kernel_now, timespec_of};
 use crate::time::cpu_time;
@@ -104,20 +104,31 @@ pub(crate) fn skips_yield(clock: Clock) -> bool {
     Duration::from_nanos(standstill).as_secs() % 2 == 1
 }
 
+/// Waits for the time that [polling](crate::limits::polling) has cost. Keeps `errno`.
+pub(crate) fn pay_until(clock: Clock, deadline: u64) {
+    let wait = Wait::new(clock, Kind::Parked, "a loop that polls corosync", deadline);
+    keeping_errno(|| block(wait, clock.is_manual().then_some(LIMIT_NS)));
+}
+
 fn let_time_pass(clock: Clock, deadline: u64) {
-    let limit = (!turns::are_taken()).then(|| timespec_of(LIMIT_NS));
-    let block = |socket, timeout: Option<_>| match kernel_poll(
+    if !clock.has_ended() {
+        let wait = Wait::new(clock, Kind::Busy, "a loop", deadline);
+        block(wait, (!turns::are_taken()).then_some(LIMIT_NS));
+        cpu_time::add(SLEEP_NS);
+        // A program that waits by the clock continues to do so.
+        TIME.store(clock.now(), Ordering::Relaxed);
+    }
+}
+
+/// Waits until the deadline, a signal, or the end of a limit in real time.
+fn block(wait: Wait<'_>, limit: Option<u64>) {
+    let poll = |socket, timeout: Option<_>| match kernel_poll(
         &mut [readable(socket)],
-        timeout.or(limit),
+        timeout.or(limit.map(timespec_of)),
         None,
     ) {
         0 => 1,
         other => other.min(0),
     };
-    if !clock.has_ended() {
-        without_cancellation(|| Wait::new(clock, Kind::Busy, "a loop", deadline).once(block));
-        cpu_time::add(SLEEP_NS);
-        // A program that waits by the clock continues to do so.
-        TIME.store(clock.now(), Ordering::Relaxed);
-    }
+    without_cancellation(|| wait.once(poll));
 }

@@ -2,6 +2,7 @@
 
 use libc::{c_int, c_void, clock_t, clockid_t, time_t, timespec, timeval, timex, tms};
 
+use crate::limits::machine::refuse_adjustment;
 use crate::scheduling::turns;
 use crate::support::errno::fail;
 use crate::support::original::interpose;
@@ -68,7 +69,7 @@ interpose! {
 
     fn adjtimex(state: *mut timex) -> c_int {
         // SAFETY: the caller's own argument.
-        Some(unsafe { after_adjtimex(adjtimex::original()?(state), state) })
+        unsafe { refuse_adjustment(state).or_else(|| Some(after_adjtimex(adjtimex::original()?(state), state))) }
     }
 
     fn ntp_adjtime(state: *mut timex) -> c_int {

@@ -12,7 +12,8 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use libc::{sighandler_t, siginfo_t};
 use quorate_clock::programs::{BACKTRACE, DEBUG_SOCKET};
 
-use crate::processes::environment::variable;
+use crate::limits::crashes;
+use crate::processes::environment::{FIRST_PROCESS, is_check, variable};
 use crate::processes::handlers::{SYNCHRONOUS, sigaction};
 use crate::scheduling::turns;
 use crate::syscall::direct;
@@ -41,7 +42,8 @@ unsafe extern "C" {
 static START: extern "C" fn() = start;
 
 extern "C" fn start() {
-    if variable(BACKTRACE).is_none() || variable(DEBUG_SOCKET).is_some() {
+    let is_wanted = variable(BACKTRACE).is_some() || (FIRST_PROCESS.get().is_some() && !is_check());
+    if !is_wanted || variable(DEBUG_SOCKET).is_some() {
         return;
     }
     // SAFETY: the name is terminated.
@@ -113,6 +115,7 @@ unsafe extern "C" fn on_crash(number: c_int, info: *mut siginfo_t, context: *mut
             libc::raise(first);
         }
         install(libc::SIGSEGV, handler());
+        crashes::of_self(&*info);
         turns::unscheduled(|| write_from_caller(&*info, context));
         // The signal arrives when this handler returns, so the core dump shows the instruction that has crashed.
         install(number, libc::SIG_DFL);

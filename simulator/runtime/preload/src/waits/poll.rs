@@ -6,6 +6,7 @@
 use libc::{c_int, c_short, nfds_t, pollfd, sigset_t, size_t, timespec};
 use quorate_clock::waits::Kind;
 
+use crate::limits::{polling, refusals};
 use crate::scheduling::wait::{Wait, count_of, poll_real_raw, readable};
 use crate::support::errno::fail;
 use crate::support::original::interpose;
@@ -15,10 +16,27 @@ use crate::time::clock::{Clock, timespec_of};
 
 const _: () = assert!(size_of::<pollfd>() == size_of::<u64>());
 
-/// The array of the `poll` in which a dispatch lingers after `finalize`: see `sleep` in
-/// `quorate-ipc`. A test cannot know that it would have to advance time for that sleep. So at manual
-/// pace the sleep takes real time, and an error ends it.
-const SLEEP_OF_CLIENT_LIBRARY: usize = 0x51ee0;
+/// Follows a `Hint` of `quorate-ipc`, which is the address of an empty array. `None` if the call is an
+/// ordinary `poll`.
+fn follow_hint(fds: *mut pollfd, timeout: c_int) -> Option<c_int> {
+    const SLEEP: usize = 0x51ee0;
+    const REFUSED_MULTICAST: usize = 0x51ee8;
+    const SDK_QUERY: usize = 0x51ef0;
+    match fds.addr() {
+        // A dispatch lingers after `finalize`. A test cannot know that it would have to advance time
+        // for that, so the sleep takes real time, and an error ends it.
+        SLEEP if Clock::current()?.is_manual() => {
+            let timeout = Clock::current()?.timeout_ms(timeout)?;
+            // SAFETY: the kernel reads no entry.
+            unsafe { poll_real_raw(fds, 0, Some(timespec_of(timeout)), None) };
+            return Some(fail(libc::ETIME));
+        }
+        REFUSED_MULTICAST => refusals::multicast_refused(),
+        SDK_QUERY => polling::charge_sdk_query(),
+        _ => return None,
+    }
+    Some(0)
+}
 
 /// The wait of a function like `ppoll`, for at most `timeout` nanoseconds.
 ///
@@ -100,13 +118,11 @@ interpose! {
     missing fail(libc::ENOSYS);
 
     fn poll(fds: *mut pollfd, count: nfds_t, timeout: c_int) -> c_int {
+        if let Some(result) = (count == 0).then(|| follow_hint(fds, timeout)).flatten() {
+            return Some(result);
+        }
         let clock = Clock::regained()?;
         let timeout = clock.timeout_ms(timeout)?;
-        if count == 0 && fds.addr() == SLEEP_OF_CLIENT_LIBRARY && clock.is_manual() {
-            // SAFETY: the kernel reads no entry.
-            unsafe { poll_real_raw(fds, 0, Some(timespec_of(timeout)), None) };
-            return Some(fail(libc::ETIME));
-        }
         // SAFETY: the caller's own arguments.
         Some(unsafe { poll_for(clock, fds, count as usize, timeout, std::ptr::null()) })
     }

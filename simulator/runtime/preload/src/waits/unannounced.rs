@@ -9,6 +9,8 @@ use libc::{
     rusage, sembuf, siginfo_t, sigset_t, size_t, ssize_t,
 };
 
+use crate::limits::crashes;
+use crate::processes::environment::FIRST_PROCESS;
 use crate::scheduling::turns;
 use crate::support::errno::fail;
 use crate::support::original::interpose;
@@ -20,6 +22,11 @@ pub(crate) fn call<R>(function: impl FnOnce() -> R) -> R {
     let result = function();
     turns::resume();
     result
+}
+
+/// Whether this library has to see the waits for children.
+fn is_watched() -> bool {
+    turns::are_taken() || FIRST_PROCESS.get().is_some()
 }
 
 macro_rules! interpose_unannounced {
@@ -68,30 +75,36 @@ interpose! {
     missing fail(libc::ENOSYS);
 
     fn wait4(process: pid_t, status: *mut c_int, options: c_int, usage: *mut rusage) -> pid_t {
-        let (clock, original) = (turns::clock()?, wait4::original()?);
-        // SAFETY: the caller's own arguments.
+        let original = wait4::original()?;
+        let mut own = 0;
+        let status = if status.is_null() { &raw mut own } else { status };
+        // SAFETY: the caller's own arguments, or a local variable.
         let child = call(|| unsafe { original(process, status, options, usage) });
-        match child {
-            0 => busy_wait::count(clock),
+        match (child, turns::clock()) {
+            (0, Some(clock)) => busy_wait::count(clock),
             // SAFETY: the caller's own argument.
-            1.. => cpu_time::add_child(unsafe { usage.as_mut() }),
+            (1.., Some(_)) => cpu_time::add_child(unsafe { usage.as_mut() }),
             _ => {}
+        }
+        if child > 0 {
+            // SAFETY: the kernel has written the status.
+            crashes::of_child(child, unsafe { *status });
         }
         Some(child)
     }
 
     fn wait3(status: *mut c_int, options: c_int, usage: *mut rusage) -> pid_t {
         // SAFETY: the caller's own arguments.
-        turns::clock().map(|_| unsafe { wait4(-1, status, options, usage) })
+        is_watched().then(|| unsafe { wait4(-1, status, options, usage) })
     }
 
     fn waitpid(process: pid_t, status: *mut c_int, options: c_int) -> pid_t {
         // SAFETY: the caller's own arguments.
-        turns::clock().map(|_| unsafe { wait4(process, status, options, std::ptr::null_mut()) })
+        is_watched().then(|| unsafe { wait4(process, status, options, std::ptr::null_mut()) })
     }
 
     fn wait(status: *mut c_int) -> pid_t {
         // SAFETY: the caller's own argument.
-        turns::clock().map(|_| unsafe { wait4(-1, status, 0, std::ptr::null_mut()) })
+        is_watched().then(|| unsafe { wait4(-1, status, 0, std::ptr::null_mut()) })
     }
 }

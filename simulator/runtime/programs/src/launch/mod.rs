@@ -27,6 +27,7 @@ use nix::unistd::{Pid, alarm, dup2_stdin, getppid, setsid};
 use quorate_real::Child;
 use quorate_schedule::process::{children, with_descendants};
 use quorate_spawn::environment::Variable;
+use quorate_spawn::privileges;
 use rustix::io::Errno;
 use rustix::process::{WaitOptions, wait};
 
@@ -43,6 +44,9 @@ pub(crate) const KILL: Signal = Signal::SIGALRM;
 
 /// This program, even if its file has been replaced.
 pub const SELF: &str = "/proc/self/exe";
+
+/// How a private node sees a parent outside its PID namespace.
+const PARENT_OF_PRIVATE_NODE: u32 = 0;
 
 /// The subcommand.
 pub const LAUNCH: &str = "launch";
@@ -94,7 +98,7 @@ pub struct Options {
 pub fn command_line(options: Options, variables: &[Variable], words: &[OsString]) -> Vec<OsString> {
     let mut line: Vec<OsString> = vec![SELF.into(), LAUNCH.into()];
     let parent = if options.is_private {
-        0
+        PARENT_OF_PRIVATE_NODE
     } else {
         std::process::id()
     };
@@ -140,6 +144,9 @@ pub fn launch(arguments: &Launch, console: &dyn Console) -> io::Result<u8> {
     } = arguments;
     if let Some(limit) = open_files {
         open_files::set(*limit);
+    }
+    if *parent != PARENT_OF_PRIVATE_NODE {
+        privileges::drop_for_machine()?;
     }
     if options.same_addresses {
         // Containers often refuse it.

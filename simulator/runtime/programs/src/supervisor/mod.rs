@@ -29,8 +29,7 @@ use quorate_run::{Driver, NodeProgram};
 use quorate_scenario::NodeId;
 use quorate_scenario::log::LogEvent;
 use quorate_scenario::{
-    self as scenario, Allowed, Check, DaemonState, Operation, ProgramAction, Scenario, Signalling,
-    Target,
+    self as scenario, Allowed, Check, Operation, ProgramAction, Scenario, Signalling, Target,
 };
 use quorate_schedule::process::ancestors;
 
@@ -374,7 +373,7 @@ impl<'a> Supervisor<'a> {
         program.life = Life {
             began_at: driver.now(),
             launched: Some(launched),
-            began_without_corosync: driver.nodes().daemon_state(node) != Some(DaemonState::Up),
+            began_without_corosync: !usage::has_corosync(driver, node),
             ..Life::default()
         };
         if self.scenario.schedule.is_seeded() {
@@ -418,6 +417,7 @@ impl<'a> Supervisor<'a> {
         Syslog::receive_all(&mut self.environments.syslogs);
         self.show_syslog(driver);
         let program = &mut self.all[at];
+        driver.program_ended(program.spec.node, code);
         let ended = Ended {
             code,
             at: driver.now(),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_cluster::daemon::ClientProcess;
 use quorate_run::Driver;
-use quorate_scenario::{Allowed, Check, DaemonState, Failure, Misuse, Scenario};
+use quorate_scenario::{Allowed, Check, DaemonState, Failure, Misuse, NodeId, Scenario};
 use quorate_schedule::process::is_running;
 
 use super::program::Program;
@@ -19,9 +19,18 @@ pub(super) fn lacks_corosync(driver: &mut Driver<'_>, program: &Program) -> bool
     let own = own(&all, program);
     let has_lost = match own.iter().map(|process| process.connected).max() {
         Some(connected) => own.iter().any(|process| process.lost >= Some(connected)),
-        None => program.life.began_without_corosync,
+        None => {
+            let serves_since = driver.backend().serves_since(program.spec.node);
+            program.life.began_without_corosync || serves_since > Some(program.life.began_at)
+        }
     };
-    has_lost || driver.nodes().daemon_state(program.spec.node) != Some(DaemonState::Up)
+    has_lost || !has_corosync(driver, program.spec.node)
+}
+
+/// Whether a node's corosync runs and accepts connections, which it does not right after its start.
+pub(super) fn has_corosync(driver: &Driver<'_>, node: NodeId) -> bool {
+    driver.nodes().daemon_state(node) == Some(DaemonState::Up)
+        && driver.backend().serves_since(node).is_some()
 }
 
 fn own<'a>(all: &'a [ClientProcess], program: &Program) -> Vec<&'a ClientProcess> {

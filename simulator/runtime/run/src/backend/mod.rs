@@ -91,7 +91,7 @@ pub trait Backend {
     /// The logs of the daemons, with names such as `node1-corosync.log`.
     fn daemon_logs(&self) -> Vec<(String, Vec<u8>)>;
 
-    /// Since when a node's corosync has been answering, for daemons that do not tell who has lost a connection.
+    /// Since when a node's corosync has been accepting connections, if it does.
     fn serves_since(&self, _node: NodeId) -> Option<Duration> {
         None
     }

@@ -191,6 +191,10 @@ impl Backend for Simulated {
         Vec::new()
     }
 
+    fn serves_since(&self, node: NodeId) -> Option<Duration> {
+        self.0.ready_since(node)
+    }
+
     fn daemons(&mut self) -> Option<&mut SimDaemons> {
         Some(&mut self.0)
     }

@@ -39,7 +39,10 @@ impl Control {
                     refusal => refusal,
                 }));
             }
-            Request::Status { events_after } => return Ok(Some(self.status(driver, events_after))),
+            Request::Status { events_after } => {
+                driver.publish_warnings()?;
+                return Ok(Some(self.status(driver, events_after)));
+            }
             Request::Step if !driver.scheduler().can_skip() => {
                 return refuse(ErrorKind::State, "real daemons do not run step by step");
             }

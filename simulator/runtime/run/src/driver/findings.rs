@@ -4,11 +4,13 @@ use std::time::Duration;
 
 use quorate_cluster::daemon::{ClientProcess, Overflow, SimDaemons};
 use quorate_ipc::server::Shortage;
+use quorate_remote::WARNINGS;
 use quorate_scenario::fault::{Call, Fault};
 use quorate_scenario::{Check, Coverage, Libraries, NodeId, Observations, OriginalUses, Report};
 use quorate_schedule::{Activity, Deed, Findings as _, process};
 
 use super::Driver;
+use crate::error::Result;
 use crate::hardware_faults;
 
 impl Driver<'_> {
@@ -109,22 +111,7 @@ impl Driver<'_> {
                 .hardware_faults
                 .unexamined(now, &mut self.state.scheduler),
         );
-        if let Some(daemons) = self.backend.daemons() {
-            report.checks.extend(
-                daemons
-                    .unused_sdk_faults()
-                    .map(|fault| unused_sdk_fault(fault, now)),
-            );
-            let groups = daemons.cluster().oversized_groups();
-            report
-                .checks
-                .extend(groups.map(|group| oversized_group(group, now)));
-            report.checks.extend(
-                daemons
-                    .missed_sdk_calls()
-                    .map(|call| missed_sdk_call(call, now)),
-            );
-        }
+        report.checks.extend(self.unsimulated());
         if self.state.scenario.libraries == Libraries::Quorate {
             for warning in OriginalUses::of(self.directory()).warnings() {
                 report
@@ -133,6 +120,69 @@ impl Driver<'_> {
             }
         }
         report
+    }
+
+    /// Logs the calls that libraries have refused, and notes the limits that programs have met.
+    pub(crate) fn read_reports(&mut self) -> Result<()> {
+        let refusals = self.state.limits.read_reports(self.backend.nodes())?;
+        if !refusals.is_empty() {
+            self.state.log.write(&refusals);
+        }
+        Ok(())
+    }
+
+    /// Completes the log up to the end of a program, whose exit status the caller judges itself.
+    pub fn program_ended(&mut self, node: NodeId, status: i32) {
+        // The next pass of the loop meets the same error.
+        let _ = self.read_reports();
+        self.state.limits.program_ended(node, status);
+    }
+
+    /// What the simulation could not do for the programs so far, as skipped checks.
+    pub(crate) fn unsimulated(&mut self) -> Vec<Check> {
+        let now = self.now();
+        let error = self.read_reports().err();
+        let mut checks = self.state.limits.checks(self.state.scenario);
+        checks.extend(
+            error.map(|error| {
+                Check::skipped("the limits of the simulation", now, error.to_string())
+            }),
+        );
+        if let Some(daemons) = self.backend.daemons() {
+            checks.extend(
+                daemons
+                    .cluster()
+                    .oversized_groups()
+                    .map(|group| oversized_group(group, now)),
+            );
+            checks.extend(daemons.unmeasured_key().map(|key| unmeasured_key(key, now)));
+            checks.extend(
+                daemons
+                    .unused_sdk_faults()
+                    .map(|fault| unused_sdk_fault(fault, now)),
+            );
+            checks.extend(
+                daemons
+                    .missed_sdk_calls()
+                    .map(|call| missed_sdk_call(call, now)),
+            );
+        }
+        checks
+    }
+
+    /// Writes those warnings to a file for control clients, because a server in the background has
+    /// no standard error.
+    pub(crate) fn publish_warnings(&mut self) -> Result<()> {
+        let lines = String::from_iter(
+            self.unsimulated()
+                .iter()
+                .map(|check| check.warning() + "\n"),
+        );
+        let file = self.directory().join(WARNINGS);
+        if std::fs::read_to_string(&file).unwrap_or_default() != lines {
+            std::fs::write(file, lines)?;
+        }
+        Ok(())
     }
 
     /// Records [`Self::observations`] from now on.
@@ -188,4 +238,10 @@ fn unused_sdk_fault(fault: &Fault, now: Duration) -> Check {
         now,
         "this fault has applied to no call; check its keys, and that the program makes the call",
     )
+}
+
+fn unmeasured_key(key: &str, now: Duration) -> Check {
+    let reason =
+        "a simulated node has no packets or latencies, and answers 0; pass --real to measure them";
+    Check::limit("the network's counters in the map stats", now, key, reason)
 }

@@ -24,6 +24,7 @@ use crate::attached::Attached;
 use crate::backend::{Backend, Change};
 use crate::error::Result;
 use crate::hardware_faults;
+use crate::limits::Limits;
 use crate::log::EventLog;
 use crate::node_programs::NodeProgram;
 use crate::run_state::RunState;
@@ -62,7 +63,8 @@ impl<'a> Driver<'a> {
         scenario: &'a Scenario,
         log: EventLog<'a>,
     ) -> Result<Self> {
-        let mut state = RunState::new(scenario, scheduler, log);
+        let limits = Limits::new(backend.server().runtime_dir(), scenario)?;
+        let mut state = RunState::new(scenario, scheduler, limits, log);
         let mut operations = scenario.operations();
         if let Some(reason) =
             operations.find_map(|it| hardware_faults::refusal(it, &mut state.scheduler))
@@ -157,6 +159,7 @@ impl<'a> Driver<'a> {
         &mut self,
         operation: &Operation,
     ) -> Result<std::result::Result<CsError, Refusal>> {
+        self.read_reports()?;
         self.backend.operate(&mut self.state, operation)
     }
 
@@ -189,6 +192,7 @@ impl<'a> Driver<'a> {
     /// Runs the next step now, without waiting for programs, and skips the time that it waits for. A step that waits for a
     /// call or has a command is left out, as a failure.
     pub fn force_step(&mut self) -> Result<()> {
+        self.read_reports()?;
         match self.player().due() {
             Due::Call => self.state.player.skip_call(self.backend.nodes()),
             Due::Command => self.state.player.skip_command(self.backend.nodes()),

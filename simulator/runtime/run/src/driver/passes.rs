@@ -16,6 +16,9 @@ use crate::event_loop::Programs;
 use crate::hardware_faults;
 use crate::run_state::RunState;
 
+/// The longest real time between two looks at the preload library's reports, while time passes anyway.
+const REPORT_INTERVAL: Duration = Duration::from_millis(100);
+
 impl Driver<'_> {
     /// Completes what the caller and the control clients wait for with what is due in the cluster and the scenario.
     pub(crate) fn agenda(&self, wishes: Agenda) -> Agenda {
@@ -90,6 +93,7 @@ impl Driver<'_> {
     /// Answers the requests of programs, and returns whether there were any. A step that waits for a call runs before the
     /// call is served.
     pub(crate) fn serve(&mut self) -> Result<bool> {
+        self.read_reports()?;
         let has_served = self.backend.serve(&mut self.state)?;
         if has_served {
             self.state.scheduler.expect_activity();
@@ -236,6 +240,10 @@ impl Driver<'_> {
         if is_activity || programs != State::Blocked {
             self.state.player.activity();
         }
+        if !self.scheduler().is_in_lockstep() {
+            // In lockstep, no program has run since it was served.
+            self.read_reports()?;
+        }
         self.backend.change(&mut self.state, change)?;
         assert!(self.now() >= before, "time never goes back");
         if let Next::Deadline(deadline) = next {
@@ -255,7 +263,12 @@ impl Driver<'_> {
     /// Blocks until a program sends something, a watched descriptor is readable, or the timeout expires. Returns whether
     /// a watched descriptor may be readable.
     pub(crate) fn wait(&mut self, timeout: Option<Duration>) -> Result<bool> {
-        self.backend.wait(timeout)
+        // A report does not end the wait, and gets the time at which it is read.
+        let limit = self
+            .scheduler()
+            .follows_wall_clock()
+            .then_some(REPORT_INTERVAL);
+        self.backend.wait(timeout.into_iter().chain(limit).min())
     }
 
     /// Fails if the disks or dates have not done what they should. At the end, this includes all programs that have run.

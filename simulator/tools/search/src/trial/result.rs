@@ -92,7 +92,12 @@ impl RunResult {
             crash_site: exits.backtrace.place(),
             backtrace: exits.backtrace.to_string(),
             reason: exits.reason.clone(),
-            messages: exits.messages.clone(),
+            messages: exits
+                .messages
+                .iter()
+                .cloned()
+                .chain(report.limits())
+                .collect(),
             sanitizer_report: exits.sanitizer_report.clone(),
             excerpt,
             coverage,

@@ -7,7 +7,7 @@ use std::time::Duration;
 use quorate_scenario::log::{LogEvent, Record};
 
 use super::messages::{MessageId, Messages};
-use crate::model::{Kind, State};
+use crate::model::{Kind, State, time};
 use crate::news::News;
 use crate::text::truncate;
 use crate::words::{self, Received};
@@ -36,6 +36,8 @@ pub(super) struct Line {
     pub(super) program: String,
     pub(super) text: String,
     pub(super) is_routine: bool,
+    /// The event, if it is a refused call, and how often it has happened.
+    refusals: Option<(LogEvent, usize)>,
     pub(super) message: Option<(End, MessageId)>,
     /// The state of each lane after the event.
     pub(super) states: Vec<(u32, State)>,
@@ -100,6 +102,32 @@ impl Page {
             line.text = format!("{}\n{}", line.text, output.trim_end());
             self.mark_named(output);
         }
+        if let LogEvent::CallRefused { .. } = record.event {
+            return self.push_refusal(line, &record.event);
+        }
+        self.push(line);
+    }
+
+    /// Counts a refused call in the line of its first refusal since the last change of the cluster.
+    fn push_refusal(&mut self, mut line: Line, event: &LogEvent) {
+        let recent = self
+            .lines
+            .iter_mut()
+            .rev()
+            .take_while(|earlier| earlier.kind != Kind::Cluster);
+        for earlier in recent.filter(|earlier| earlier.node == line.node) {
+            if let Some((_, times)) = earlier
+                .refusals
+                .as_mut()
+                .filter(|(first, _)| first == event)
+            {
+                *times += 1;
+                earlier.text = format!("{} ({times} times until {})", line.text, time(line.at));
+                return;
+            }
+        }
+        line.refusals = Some((event.clone(), 1));
+        line.is_routine = false;
         self.push(line);
     }
 
@@ -141,6 +169,7 @@ impl Page {
             text: truncate(&record.event.to_string(), CHARACTERS),
             is_routine: matches!(kind, Kind::Program | Kind::Quorum),
             message: None,
+            refusals: None,
             states: states.collect(),
         };
         if !line.is_routine && kind != Kind::Output {

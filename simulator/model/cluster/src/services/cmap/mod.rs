@@ -87,6 +87,33 @@ impl Cmap {
         })
     }
 
+    /// The key of a request that picks out a counter which is 0 here and never on a real node. A
+    /// client that lists all keys has no interest in that counter.
+    pub(crate) fn unmeasured_key(&self, conn: ConnId, request: &[u8]) -> Option<String> {
+        self.clients
+            .get(&conn)
+            .filter(|client| client.statistics && client.iterators.is_empty())?;
+        let Ok(Request::Get { name, .. } | Request::TrackAdd { name, .. }) =
+            Request::decode(request)
+        else {
+            return None;
+        };
+        self.statistics.get(name)?;
+        let name = String::from_utf8_lossy(name);
+        let parts = [
+            "latency_",
+            "_packets",
+            "_bytes",
+            "_time_",
+            ".time_since",
+            ".mtt_",
+        ];
+        parts
+            .iter()
+            .any(|part| name.contains(part))
+            .then(|| name.into_owned())
+    }
+
     /// Sets the keys of the map `stats`. Returns whether they have changed.
     pub(crate) fn update_statistics(&mut self, server: &mut Server, mut keys: Statistics) -> bool {
         self.cleared.subtract_from(&mut keys);

@@ -1,0 +1,175 @@
+//! What the preload library tells the cluster about things that the daemons cannot see.
+//!
+//! The library appends each [`Report`] to a file as one line. Unlike the connections to the
+//! scheduler, that works with every pace, on real nodes, and in a process that is crashing.
+
+use core::fmt;
+use core::net::SocketAddr;
+
+/// The file in the cluster's directory to which the library appends its reports.
+pub const REPORTS: &str = "reports";
+
+/// The file in the cluster's directory that says which addresses programs must not reach. A line is
+/// one of these, and both the cluster and the library append to the file:
+///
+/// | line | meaning |
+/// |---|---|
+/// | `host ADDRESS` or `host NAME` | corosync.conf names this machine |
+/// | `port NAMESPACE PROTOCOL ADDRESS:PORT` | a program listens there, in this network namespace |
+/// | `machine NAMESPACE` | the cluster runs in this PID namespace |
+pub const ADDRESSES: &str = "addresses";
+
+/// A line of [`REPORTS`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Report<'a> {
+    /// The node of the reporting process.
+    pub node: u32,
+    /// What the process has done.
+    pub fact: Fact<'a>,
+}
+
+/// What a process has done. No text contains a space.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Fact<'a> {
+    /// It receives at the socket's address.
+    Listens(Socket),
+    /// It has connected or sent to the socket's address.
+    Sends(Socket),
+    /// It could not receive at the socket's address, because the port was in use.
+    PortInUse(Socket),
+    /// It was kept from this address of corosync.conf, or could not resolve this name from there.
+    Unreachable(&'a str),
+    /// It could not bind a socket to this address of corosync.conf.
+    NoAddress(&'a str),
+    /// It was kept from acting on the machine through this function or file.
+    Forbidden(&'a str),
+    /// It has found no corosync at the socket of this service.
+    NoDaemon(&'a str),
+    /// Its library has refused a multicast with `CS_ERR_TRY_AGAIN`.
+    MulticastRefused,
+    /// It or its child is dying of a signal that indicates a crash.
+    Crash {
+        /// The id of the dying process.
+        process: i32,
+        /// The number of the signal.
+        signal: i32,
+        /// The name of the dying process; empty in the parent's report.
+        name: &'a str,
+    },
+    /// Such a signal was sent by another process, and so is no crash.
+    Sent {
+        /// The id of the receiver, or 0 for a group of processes.
+        process: i32,
+        /// The number of the signal.
+        signal: i32,
+    },
+}
+
+/// A socket of TCP or UDP, and an address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Socket {
+    /// The socket's protocol.
+    pub protocol: Protocol,
+    /// An IPv4 address is never in its IPv6 form.
+    pub address: SocketAddr,
+    /// Identifies the socket in `/proc/net`.
+    pub inode: u32,
+}
+
+/// A protocol with ports.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Protocol {
+    /// TCP.
+    Tcp,
+    /// UDP.
+    Udp,
+}
+
+impl Protocol {
+    /// Both protocols.
+    pub const ALL: [Self; 2] = [Self::Tcp, Self::Udp];
+
+    /// The name of the protocol's table in `/proc/net`.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Tcp => "tcp",
+            Self::Udp => "udp",
+        }
+    }
+}
+
+impl<'a> Report<'a> {
+    /// Parses a line without its end.
+    #[must_use]
+    pub fn parse(line: &'a str) -> Option<Self> {
+        let mut words = line.split(' ');
+        let [node, kind, first, second, third] =
+            core::array::from_fn(|_| words.next().unwrap_or(""));
+        let socket = || {
+            Some(Socket {
+                protocol: Protocol::ALL.into_iter().find(|it| it.name() == first)?,
+                address: second.parse().ok()?,
+                inode: third.parse().ok()?,
+            })
+        };
+        let fact = match kind {
+            "listens" => Fact::Listens(socket()?),
+            "port-in-use" => Fact::PortInUse(socket()?),
+            "sends" => Fact::Sends(socket()?),
+            "unreachable" => Fact::Unreachable(first),
+            "no-address" => Fact::NoAddress(first),
+            "forbidden" => Fact::Forbidden(first),
+            "no-daemon" => Fact::NoDaemon(first),
+            "multicast-refused" => Fact::MulticastRefused,
+            "crash" => Fact::Crash {
+                process: first.parse().ok()?,
+                signal: second.parse().ok()?,
+                name: third,
+            },
+            "sent" => Fact::Sent {
+                process: first.parse().ok()?,
+                signal: second.parse().ok()?,
+            },
+            _ => return None,
+        };
+        Some(Self {
+            node: node.parse().ok()?,
+            fact,
+        })
+    }
+}
+
+impl fmt::Display for Report<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} ", self.node)?;
+        match self.fact {
+            Fact::Listens(socket) => write!(f, "listens {socket}"),
+            Fact::PortInUse(socket) => write!(f, "port-in-use {socket}"),
+            Fact::Sends(socket) => write!(f, "sends {socket}"),
+            Fact::Unreachable(host) => write!(f, "unreachable {host}"),
+            Fact::NoAddress(host) => write!(f, "no-address {host}"),
+            Fact::Forbidden(what) => write!(f, "forbidden {what}"),
+            Fact::NoDaemon(service) => write!(f, "no-daemon {service}"),
+            Fact::MulticastRefused => write!(f, "multicast-refused"),
+            Fact::Crash {
+                process,
+                signal,
+                name,
+            } => write!(f, "crash {process} {signal} {name}"),
+            Fact::Sent { process, signal } => write!(f, "sent {process} {signal}"),
+        }
+    }
+}
+
+impl fmt::Display for Socket {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "{} {} {}",
+            self.protocol.name(),
+            self.address,
+            self.inode
+        )
+    }
+}

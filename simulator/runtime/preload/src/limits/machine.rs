@@ -1,0 +1,183 @@
+//! Keeps a program from setting the machine's clock, and from resetting the machine.
+//!
+//! Cluster software fences its own node, and tests often run as root. A private node may do that: its
+//! `reboot` ends only its namespaces, and its watchdog devices are `/dev/null`.
+
+use std::ffi::{CStr, c_char, c_int, c_long, c_void};
+
+use libc::{clockid_t, timespec, timeval, timex};
+use quorate_clock::programs::{NAMESPACES, NODE_PREFIX};
+use quorate_clock::reports::Fact;
+
+use super::addresses;
+use super::report::report_refusal;
+use crate::processes::environment::{node, run_dir};
+use crate::sockets::node_socket::{close, open_in_cluster, status};
+use crate::support::errno::{errno, fail, keeping_errno};
+use crate::support::original::interpose;
+use crate::support::text::Text;
+use crate::syscall::direct;
+
+/// How the paths of the files begin that reset the machine.
+const WATCHDOG: &str = "/dev/watchdog";
+const SYSRQ: &str = "/proc/sysrq-trigger";
+
+/// Refuses a function on a simulated node: returns -1 and sets `errno`. Elsewhere returns `None`.
+fn refuse(what: &str) -> Option<c_int> {
+    run_dir()?;
+    report_refusal(Fact::Forbidden(what), what);
+    Some(fail(libc::EPERM))
+}
+
+fn refuse_unless_private(what: &str) -> Option<c_int> {
+    let mark = Text::new(format_args!("{NODE_PREFIX}{}/{NAMESPACES}", node()));
+    let mark = open_in_cluster(run_dir()?, mark.as_str(), libc::O_PATH);
+    close(mark);
+    // A shell after `quorate env` belongs to a private node without being in its namespaces.
+    if mark >= 0 && !addresses::is_in_namespace_of_machine() {
+        return None;
+    }
+    refuse(what)
+}
+
+/// As [`refuse`], for a call of `adjtimex` that would change the clock.
+///
+/// # Safety
+///
+/// `state` is null or valid.
+pub(crate) unsafe fn refuse_adjustment(state: *const timex) -> Option<c_int> {
+    // SAFETY: by the contract.
+    match unsafe { state.as_ref() }?.modes {
+        0 | libc::ADJ_OFFSET_SS_READ => None,
+        _ => refuse("adjtimex"),
+    }
+}
+
+/// As [`refuse`], for a system call that a program makes by its number.
+///
+/// # Safety
+///
+/// As for the system call.
+pub(crate) unsafe fn refuse_system_call(
+    number: c_long,
+    [a, b, c, ..]: [usize; 6],
+) -> Option<c_int> {
+    // SAFETY: the arguments of a call that is known have its types.
+    unsafe {
+        match number {
+            libc::SYS_reboot => refuse_unless_private("reboot"),
+            libc::SYS_clock_settime => refuse("clock_settime"),
+            libc::SYS_settimeofday => refuse("settimeofday"),
+            libc::SYS_adjtimex => refuse_adjustment(a as _),
+            libc::SYS_clock_adjtime => refuse_adjustment(b as _),
+            #[cfg(target_arch = "x86_64")]
+            libc::SYS_open => refuse_opening(libc::AT_FDCWD, a as _, b as _),
+            libc::SYS_openat => refuse_opening(a as _, b as _, c as _),
+            libc::SYS_openat2 => refuse_opening(a as _, b as _, 0),
+            _ => None,
+        }
+    }
+}
+
+/// As [`refuse`], for a file that resets the machine. Merely opening a watchdog starts its timer.
+pub(crate) fn refuse_opening(directory: c_int, path: *const c_char, flags: c_int) -> Option<c_int> {
+    if path.is_null() || flags & (libc::O_PATH | libc::O_DIRECTORY) != 0 {
+        return None;
+    }
+    run_dir()?;
+    refuse_unless_private(keeping_errno(|| resetting_file(directory, path))?)
+}
+
+/// Which of those files the path leads to. Most paths cost one system call.
+fn resetting_file(directory: c_int, path: *const c_char) -> Option<&'static str> {
+    // SAFETY: stat is plain data. The path is a string unless the kernel cannot read it.
+    let (kind, name) = unsafe {
+        let mut status: libc::stat = std::mem::zeroed();
+        let found = direct!(SYS_newfstatat(
+            directory,
+            path,
+            &raw mut status,
+            libc::AT_SYMLINK_NOFOLLOW
+        ));
+        if found < 0 && errno() != libc::ENOENT {
+            return None;
+        }
+        (
+            status.st_mode & libc::S_IFMT,
+            CStr::from_ptr(path).to_bytes(),
+        )
+    };
+    let last = name.rsplit(|byte| *byte == b'/').next()?;
+    let is_suspect = matches!(kind, libc::S_IFCHR | libc::S_IFLNK)
+        || last.starts_with(b"watchdog")
+        || last == b"sysrq-trigger";
+    if !is_suspect {
+        return None;
+    }
+    by_name(name).or_else(|| {
+        // SAFETY: the path is a string. This flag does not open a device.
+        let file = unsafe { direct!(SYS_openat(directory, path, libc::O_PATH | libc::O_CLOEXEC)) };
+        let found = by_descriptor(file);
+        close(file);
+        found
+    })
+}
+
+fn by_name(path: &[u8]) -> Option<&'static str> {
+    [WATCHDOG, SYSRQ].into_iter().find(|start| {
+        path.strip_prefix(start.as_bytes())
+            .is_some_and(|rest| rest.iter().all(u8::is_ascii_digit))
+    })
+}
+
+fn by_descriptor(file: c_int) -> Option<&'static str> {
+    let status = status(file);
+    let mut target = [0; 256];
+    if status.st_mode & libc::S_IFMT == libc::S_IFCHR {
+        let major = libc::major(status.st_rdev);
+        let minor = libc::minor(status.st_rdev);
+        // The link leads to .../misc/watchdog or .../watchdog/watchdogN.
+        let link = Text::new(format_args!("/sys/dev/char/{major}:{minor}"));
+        let mut parts = read_link(&link, &mut target).split(|byte| *byte == b'/');
+        if parts.any(|part| part == b"watchdog") {
+            return Some(WATCHDOG);
+        }
+    }
+    by_name(read_link(
+        &Text::new(format_args!("/proc/self/fd/{file}")),
+        &mut target,
+    ))
+}
+
+fn read_link<'a>(link: &Text, target: &'a mut [u8]) -> &'a [u8] {
+    // SAFETY: the path is terminated, and the buffer has this size.
+    let len = unsafe {
+        direct!(SYS_readlinkat(
+            libc::AT_FDCWD,
+            link.as_c_str().as_ptr(),
+            target.as_mut_ptr(),
+            target.len()
+        ))
+    };
+    target.get(..len as usize).unwrap_or_default()
+}
+
+interpose! {
+    missing fail(libc::ENOSYS);
+
+    fn reboot(command: c_int) -> c_int {
+        refuse_unless_private("reboot")
+    }
+
+    fn clock_settime(clock: clockid_t, time: *const timespec) -> c_int {
+        refuse("clock_settime")
+    }
+
+    fn settimeofday(time: *const timeval, zone: *const c_void) -> c_int {
+        refuse("settimeofday")
+    }
+
+    fn adjtime(change: *const timeval, rest: *mut timeval) -> c_int {
+        if change.is_null() { None } else { refuse("adjtime") }
+    }
+}

@@ -1,0 +1,194 @@
+//! Reports the programs' own TCP and UDP, and refuses the addresses of corosync.conf.
+//!
+//! A simulated node has no address. The address that cmap shows is either made up, or belongs to a
+//! live node. A program may use it only if it leads to another program of this cluster.
+
+use std::ffi::{CStr, c_char, c_int};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+use std::net::{IpAddr, SocketAddr};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+use libc::{addrinfo, hostent, sockaddr, socklen_t};
+use quorate_clock::reports::{Fact, Protocol, Socket};
+
+use super::addresses;
+use super::report::{period, report, report_refusal};
+use crate::processes::environment::{is_check, run_dir};
+use crate::sockets::inet::{address_of, is_local, parse, protocol_of, raw_address_of};
+use crate::sockets::node_socket::inode;
+use crate::support::errno::{errno, fail, keeping_errno};
+use crate::support::original::interpose;
+use crate::support::text::Text;
+
+/// Examines the address to which a call is about to connect or send. Returns -1 and sets `errno` if
+/// the call is refused, and otherwise `None`.
+///
+/// # Safety
+///
+/// `address` is null or has `len` readable bytes.
+pub(crate) unsafe fn refuse_or_report(
+    fd: c_int,
+    address: *const sockaddr,
+    len: socklen_t,
+) -> Option<c_int> {
+    std::ptr::NonNull::new(address.cast_mut())?;
+    run_dir()?;
+    // SAFETY: by the contract.
+    let peer = unsafe { parse(address, len) }?;
+    let protocol = protocol_of(fd);
+    let host = peer.ip();
+    if !host.is_loopback() && addresses::lacks_descriptors() {
+        return Some(fail(libc::EMFILE));
+    }
+    let is_configured = !host.is_loopback() && addresses::has_host(host);
+    if is_configured
+        && !(protocol.is_some_and(|it| addresses::has_port(it, peer)) && is_local(host))
+    {
+        let host = Text::new(format_args!("{host}"));
+        report_refusal(Fact::Unreachable(host.as_str()), host.as_str());
+        return Some(fail(libc::ENETUNREACH));
+    }
+    if protocol == Some(Protocol::Udp) {
+        bind_if_unbound(fd);
+    }
+    if !is_check() {
+        report_sending(Socket {
+            protocol: protocol?,
+            address: peer,
+            inode: inode(fd),
+        });
+    }
+    None
+}
+
+/// Reports a socket's datagrams to one address only once in each period.
+fn report_sending(socket: Socket) {
+    static RECENT: [AtomicU64; 64] = [const { AtomicU64::new(0) }; 64];
+    let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one((
+        socket.inode,
+        socket.address,
+        period(),
+    ));
+    if RECENT[hash as usize % RECENT.len()].swap(hash, Relaxed) != hash {
+        report(Fact::Sends(socket));
+    }
+}
+
+/// Gives a UDP socket its port now, as the kernel is about to, so that the cluster knows whom a reply
+/// is for.
+fn bind_if_unbound(fd: c_int) {
+    let (own, len) = raw_address_of(fd);
+    if own.sin6_port == 0 {
+        // SAFETY: a local variable of this size.
+        keeping_errno(|| unsafe { bind(fd, (&raw const own).cast(), len) });
+    }
+}
+
+fn report_listener(fd: c_int, protocol: Protocol) -> Option<()> {
+    let address = address_of(fd)?;
+    if !address.ip().is_loopback() {
+        addresses::add_port(protocol, address);
+    }
+    if !is_check() {
+        report(Fact::Listens(Socket {
+            protocol,
+            address,
+            inode: inode(fd),
+        }));
+    }
+    Some(())
+}
+
+/// Reports the error in `errno`, if a node with a network of its own might not have got it.
+fn report_failed_bind(fd: c_int, address: SocketAddr) -> Option<()> {
+    if errno() == libc::EADDRINUSE {
+        report(Fact::PortInUse(Socket {
+            protocol: protocol_of(fd)?,
+            address,
+            inode: inode(fd),
+        }));
+    } else if addresses::has_host(address.ip()) {
+        report(Fact::NoAddress(
+            Text::new(format_args!("{}", address.ip())).as_str(),
+        ));
+    }
+    Some(())
+}
+
+/// Reports a name of corosync.conf that does not resolve, or else refuses its addresses from now on.
+///
+/// # Safety
+///
+/// `name` is null or a string.
+unsafe fn resolved(name: *const c_char, hosts: impl Iterator<Item = IpAddr>) -> Option<()> {
+    // SAFETY: by the contract.
+    let name = unsafe { CStr::from_ptr(name.as_ref()?) }.to_str().ok()?;
+    if name.parse::<IpAddr>().is_err() && addresses::has_host(name) {
+        let mut hosts = hosts.peekable();
+        if hosts.peek().is_none() && !is_check() {
+            report(Fact::Unreachable(name));
+        }
+        hosts.for_each(addresses::add_host);
+    }
+    Some(())
+}
+
+interpose! {
+    missing fail(libc::ENOSYS);
+
+    fn bind(fd: c_int, address: *const sockaddr, len: socklen_t) -> c_int {
+        run_dir()?;
+        // SAFETY: the caller's own arguments.
+        let result = unsafe { bind::original()?(fd, address, len) };
+        if result == 0 && protocol_of(fd) == Some(Protocol::Udp) {
+            report_listener(fd, Protocol::Udp);
+        }
+        if result < 0 && matches!(errno(), libc::EADDRNOTAVAIL | libc::EADDRINUSE) {
+            // SAFETY: the kernel has read the address.
+            unsafe { parse(address, len) }.and_then(|own| report_failed_bind(fd, own));
+        }
+        Some(result)
+    }
+
+    fn listen(fd: c_int, backlog: c_int) -> c_int {
+        run_dir()?;
+        // SAFETY: no pointers.
+        let result = unsafe { listen::original()?(fd, backlog) };
+        if result == 0 {
+            report_listener(fd, Protocol::Tcp);
+        } else if errno() == libc::EADDRINUSE {
+            address_of(fd).and_then(|own| report_failed_bind(fd, own));
+        }
+        Some(result)
+    }
+
+    fn getaddrinfo(name: *const c_char, service: *const c_char, hints: *const addrinfo, list: *mut *mut addrinfo) -> c_int {
+        run_dir()?;
+        // SAFETY: the caller's own arguments, and the list that the original has made.
+        unsafe {
+            if hints.as_ref().is_some_and(|hints| hints.ai_flags & libc::AI_NUMERICHOST != 0) {
+                return None;
+            }
+            let result = getaddrinfo::original()?(name, service, hints, list);
+            let first = if result == 0 { (*list).as_ref() } else { None };
+            let entries = std::iter::successors(first, |entry| entry.ai_next.as_ref());
+            resolved(name, entries.filter_map(|entry| Some(parse(entry.ai_addr, entry.ai_addrlen)?.ip())));
+            Some(result)
+        }
+    }
+}
+
+interpose! {
+    missing std::ptr::null_mut::<hostent>();
+
+    fn gethostbyname(name: *const c_char) -> *mut hostent {
+        run_dir()?;
+        // SAFETY: the caller's own argument. The result has a list of IPv4 addresses that ends with null.
+        unsafe {
+            let host = gethostbyname::original()?(name);
+            let entry = |at| (*host.as_ref()?.h_addr_list.add(at)).cast::<[u8; 4]>().as_ref();
+            resolved(name, (0..).map_while(entry).map(|bytes| IpAddr::from(*bytes)));
+            Some(host)
+        }
+    }
+}

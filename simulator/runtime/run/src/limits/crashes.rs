@@ -1,0 +1,67 @@
+//! The processes that have crashed while their programs continued.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use nix::sys::signal::Signal;
+use quorate_scenario::{Check, NodeId};
+
+/// A signal that indicates a crash, in one process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Death {
+    pub(super) node: NodeId,
+    /// 0 stands for every process.
+    pub(super) process: i32,
+    pub(super) signal: i32,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Crashes {
+    /// With the time, and the name of the process.
+    deaths: BTreeMap<Death, (Duration, String)>,
+    /// The signals that another process has sent.
+    sent: BTreeSet<Death>,
+}
+
+impl Crashes {
+    pub(super) fn add(&mut self, death: Death, name: &str, at: Duration) {
+        let name = if name.is_empty() {
+            "a child process"
+        } else {
+            name
+        };
+        self.deaths.entry(death).or_insert((at, name.to_owned()));
+    }
+
+    pub(super) fn excuse(&mut self, death: Death) {
+        self.sent.insert(death);
+    }
+
+    /// Forgets the crashes that a program has passed on as its own exit status, as a shell does.
+    pub(super) fn forget(&mut self, node: NodeId, signal: i32) {
+        self.deaths
+            .retain(|death, _| death.node != node || death.signal != signal);
+    }
+
+    /// The warning about the first crash.
+    pub(super) fn check(&self) -> Option<Check> {
+        let is_sent = |death: Death| {
+            self.sent.contains(&death)
+                || self.sent.contains(&Death {
+                    process: 0,
+                    ..death
+                })
+        };
+        let crashes = self.deaths.iter().filter(|(death, _)| !is_sent(**death));
+        let (Death { node, signal, .. }, &(at, ref name)) =
+            crashes.min_by_key(|(_, (at, _))| *at)?;
+        let signal = Signal::try_from(*signal).ok()?;
+        Some(Check::limit(
+            format!("a worker's crash with {signal}"),
+            at,
+            format!("{name} on node {node}, at {at:?}"),
+            "a process has crashed while its program continued; fix the crash, or let the parent fail, \
+             or add `allow = [\"worker-crash\"]` to `[expect]`",
+        ))
+    }
+}

@@ -1,0 +1,235 @@
+//! Warns when programs meet a limit of the simulation, so that such a run does not pass silently.
+//!
+//! The preload library [reports](quorate_clock::reports) what programs do. The reports are read
+//! before each change of the cluster, so each is judged by the network as it was at its time.
+
+mod addresses;
+mod crashes;
+mod kernel_sockets;
+mod network;
+mod report_file;
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::IpAddr;
+use std::path::Path;
+use std::time::Duration;
+
+use nix::sys::signal::Signal;
+use quorate_clock::programs::DEBTS;
+use quorate_clock::reports::{Fact, Report};
+use quorate_proto::CsError;
+use quorate_scenario::fault::{Function, service_named};
+use quorate_scenario::log::{LogEvent, Record};
+use quorate_scenario::{Allowed, Check, NodeId, Nodes, Scenario};
+
+use addresses::Addresses;
+use crashes::{Crashes, Death};
+use network::ProgramNetwork;
+use report_file::{ReportFile, create_shared};
+
+/// Something that the simulation cannot do. A run warns of each once.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Limit {
+    UncutTraffic,
+    NodeAddress,
+    SharedPorts,
+    Machine,
+}
+
+impl Limit {
+    /// What was not examined; and why, with what to do.
+    fn words(self) -> [&'static str; 2] {
+        match self {
+            Self::UncutTraffic => [
+                "the programs' own network under a fault",
+                "the simulation cuts only corosync's traffic, so the programs' TCP or UDP has escaped \
+                 the fault; pass --real to cut that too",
+            ],
+            Self::NodeAddress => [
+                "connections to the addresses of corosync.conf",
+                "simulated nodes have no addresses, and connections to a live cluster are refused; \
+                 pass --real to give the nodes a private network with these addresses",
+            ],
+            Self::SharedPorts => [
+                "a network for each node",
+                "simulated nodes and the jobs of a search share this machine's ports, which outlast a \
+                 power cut; pass --real, or give each node its own port and search with --jobs 1",
+            ],
+            Self::Machine => [
+                "setting the clock or resetting the node",
+                "the call was refused, because it would act on this machine; use the step clock_step \
+                 for the clock, and a private node or --real for a program that reboots its node",
+            ],
+        }
+    }
+}
+
+/// The limits that the programs of a cluster have met.
+#[derive(Debug)]
+pub(crate) struct Limits {
+    reports: ReportFile,
+    addresses: Addresses,
+    network: ProgramNetwork,
+    crashes: Crashes,
+    /// The last port that each node could not get although no other node has it. A program may only
+    /// be looking for a free port, so this counts once the program fails.
+    ports_in_use: BTreeMap<NodeId, (Duration, String)>,
+    /// When each limit was first met, and how.
+    met: BTreeMap<Limit, (Duration, String)>,
+}
+
+impl Limits {
+    /// Creates the files that the preload library uses in the cluster's directory.
+    pub(crate) fn new(cluster: &Path, scenario: &Scenario) -> io::Result<Self> {
+        create_shared(&cluster.join(DEBTS))?;
+        Ok(Self {
+            reports: ReportFile::create(cluster)?,
+            addresses: Addresses::create(cluster, &scenario.config)?,
+            network: ProgramNetwork::new(cluster),
+            crashes: Crashes::default(),
+            ports_in_use: BTreeMap::new(),
+            met: BTreeMap::new(),
+        })
+    }
+
+    /// Reads the new reports, and returns the refused calls among them for the log.
+    pub(crate) fn read_reports(&mut self, nodes: &dyn Nodes) -> io::Result<Vec<Record>> {
+        self.addresses.flush()?;
+        let lines = self.reports.read()?;
+        let mut records = Vec::new();
+        for report in lines.lines().filter_map(Report::parse) {
+            let node = NodeId(report.node);
+            self.note(node, report.fact, nodes);
+            records.extend(refusal(report.fact).map(|event| Record {
+                at: nodes.now(),
+                node: Some(node),
+                event,
+            }));
+        }
+        Ok(records)
+    }
+
+    fn note(&mut self, node: NodeId, fact: Fact<'_>, nodes: &dyn Nodes) {
+        let now = nodes.now();
+        match fact {
+            Fact::Listens(socket) => self.network.add_listener(node, socket),
+            Fact::Sends(socket) => {
+                if let Some(occasion) = self.network.add_sender(node, socket, nodes) {
+                    self.meet(Limit::UncutTraffic, now, occasion);
+                }
+            }
+            // Many programs look up their own host name, and do without the result.
+            Fact::Unreachable(host)
+                if nodes
+                    .config()
+                    .node(node)
+                    .is_some_and(|own| own.name == host && host.parse::<IpAddr>().is_err()) => {}
+            Fact::Unreachable(host) => self.meet(
+                Limit::NodeAddress,
+                now,
+                format!("node {node} could not reach {host}"),
+            ),
+            Fact::NoAddress(host) => self.meet(
+                Limit::NodeAddress,
+                now,
+                format!("node {node} could not bind to {host}"),
+            ),
+            Fact::Forbidden(what) => {
+                self.meet(Limit::Machine, now, format!("{what} on node {node}"))
+            }
+            Fact::PortInUse(socket) if !self.network.is_private(node) => {
+                let occasion = format!("node {node} found port {} in use", socket.address.port());
+                if self.network.has_other_listener(node, socket) {
+                    self.meet(Limit::SharedPorts, now, occasion);
+                } else {
+                    self.ports_in_use.insert(node, (now, occasion));
+                }
+            }
+            Fact::Crash {
+                process,
+                signal,
+                name,
+            } => self.crashes.add(
+                Death {
+                    node,
+                    process,
+                    signal,
+                },
+                name,
+                now,
+            ),
+            Fact::Sent { process, signal } => self.crashes.excuse(Death {
+                node,
+                process,
+                signal,
+            }),
+            Fact::PortInUse(_) | Fact::NoDaemon(_) | Fact::MulticastRefused => {}
+        }
+    }
+
+    /// Follows the events of a change, before the programs of a node without power are killed.
+    pub(crate) fn follow(&mut self, records: &[Record], nodes: &dyn Nodes) {
+        let mut files = Vec::new();
+        for record in records {
+            let occasion = match (&record.event, record.node) {
+                (LogEvent::Started | LogEvent::Reload, Some(node)) => {
+                    self.network.power_on(node);
+                    files.push(nodes.file_of(node));
+                    None
+                }
+                _ if self.met.contains_key(&Limit::UncutTraffic) => None,
+                (LogEvent::Partitioned { .. } | LogEvent::LinkDown { .. }, _) => {
+                    self.network.connection_across_fault(nodes)
+                }
+                (LogEvent::PoweredOff, Some(node)) => self.network.power_off(node),
+                _ => None,
+            };
+            if let Some(occasion) = occasion {
+                self.meet(Limit::UncutTraffic, record.at, occasion);
+            }
+        }
+        files.dedup_by(|one, other| std::ptr::eq(*one, *other));
+        files.into_iter().for_each(|file| self.addresses.add(file));
+    }
+
+    /// Takes the exit status of a program, which the caller judges itself.
+    pub(crate) fn program_ended(&mut self, node: NodeId, status: i32) {
+        self.crashes.forget(node, status - 128);
+        let has_failed = (1..128).contains(&status) || status == 128 + Signal::SIGABRT as i32;
+        if let (Some((at, occasion)), true) = (self.ports_in_use.remove(&node), has_failed) {
+            self.meet(Limit::SharedPorts, at, occasion);
+        }
+    }
+
+    fn meet(&mut self, limit: Limit, at: Duration, occasion: String) {
+        self.met.entry(limit).or_insert((at, occasion));
+    }
+
+    /// A skipped check for each limit that was met.
+    pub(crate) fn checks(&self, scenario: &Scenario) -> Vec<Check> {
+        let mut checks = Vec::from_iter(self.met.iter().map(|(limit, (at, occasion))| {
+            let [name, reason] = limit.words();
+            Check::limit(name, *at, occasion, reason)
+        }));
+        if !scenario.allow.contains(&Allowed::WorkerCrash) {
+            checks.extend(self.crashes.check());
+        }
+        checks
+    }
+}
+
+/// The event of the log, if the fact is a refused call.
+fn refusal(fact: Fact<'_>) -> Option<LogEvent> {
+    match fact {
+        Fact::NoDaemon(service) => {
+            let function = Function::connecting(service_named(service)?);
+            Some(LogEvent::refusal(function.name, CsError::CS_ERR_LIBRARY))
+        }
+        Fact::MulticastRefused => Some(LogEvent::refusal(
+            "cpg_mcast_joined",
+            CsError::CS_ERR_TRY_AGAIN,
+        )),
+        _ => None,
+    }
+}
