@@ -107,3 +107,12 @@ def test_real_daemons_skip_tests_that_need_the_simulation(pytester):
     result = pytester.runpytest_subprocess("--quorate-real", "-rs")
     result.assert_outcomes(skipped=3, failed=1)
     result.stdout.fnmatch_lines(["SKIPPED*only the simulation can do*clock_step*"])
+
+
+def test_connection_across_partition_causes_warning():
+    server = "import socket; s = socket.create_server(('127.0.0.1', 0)); print(s.getsockname()[1]); s.accept()"
+    with pytest.warns(quorate.NotExaminedWarning, match="node 1 called node 2"), quorate.Cluster() as cluster:
+        listener = cluster.node(2).spawn([sys.executable, "-c", server])
+        cluster.wait_until(lambda: listener.output.endswith("\n"))
+        cluster.partition([1], [2, 3])
+        cluster.node(1).run(["bash", "-c", f": > /dev/tcp/127.0.0.1/{listener.output}"], check=True)

@@ -4,6 +4,7 @@ mod callbacks;
 mod commands;
 mod conformance;
 mod debugging;
+mod limits;
 mod machines;
 mod programs;
 mod races;
@@ -22,6 +23,7 @@ fn main() -> ExitCode {
     conformance::run_all(&mut suite);
     virtual_time::run_all(&mut suite);
     debugging::run_all(&mut suite);
+    limits::run_all(&mut suite);
     machines::run_all(&mut suite);
     programs::run_all(&mut suite);
     races::run_all(&mut suite);

@@ -5,7 +5,7 @@ mod output;
 mod sdk_faults;
 mod variables;
 
-use quorate_testkit::{Shell, Suite, source_root};
+use quorate_testkit::{Shell, Suite};
 
 pub(crate) fn run_all(suite: &mut Suite) {
     expectation::run_all(suite);
@@ -16,10 +16,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
 
 /// A directory with the scenarios and programs of `inputs`, after this script has run in it.
 fn inputs(script: &str) -> Shell {
-    let shell = Shell::new("callbacks");
-    let inputs = source_root().join("tests/simulator/callbacks/inputs");
-    shell.expect(&format!("cp '{}'/* .; {script}", inputs.display()), 0, &[]);
-    shell
+    Shell::with_inputs("tests/simulator/callbacks/inputs", script)
 }
 
 /// Compiles `./daemon` on corosync's library.

@@ -26,7 +26,7 @@ fn lines_of_terminated_program_reach_pipe_and_file() {
         "-- ./daemon | cat",
         "-- ./daemon > file; cat file",
         "--junit report.xml -- ./daemon",
-        "-- bash -c 'exec env -u QUORATE_STDOUT ./daemon'",
+        "-- bash -c 'exec env -u QUORATE_FIRST_PROCESS ./daemon'",
     ] {
         assert_eq!(
             shell.expect(&format!("{RUN} {rest}"), 0, &[]),
@@ -55,6 +55,12 @@ fn find_has_last_line_of_aborted_program() {
 
 fn own_files_and_brief_tools_keep_their_buffering() {
     let shell = inputs(DAEMON);
+    shell.write("lose.py", "import os; print(1); os._exit(0)");
+    shell.expect(
+        "unset PYTHONUNBUFFERED; quorate run -q -- sh -c 'python3 lose.py > own'; test ! -s own",
+        0,
+        &[],
+    );
     shell.expect(
         &format!("{RUN} -- sh -c 'exec ./daemon > own'; test ! -s own"),
         0,

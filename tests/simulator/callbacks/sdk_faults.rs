@@ -59,14 +59,15 @@ fn faults_apply_with_each_schedule_and_pace() {
 
 fn step_runs_before_its_call_returns() {
     let shell = program();
-    for file in ["sdk.toml", "seeded.toml"] {
+    // With the seeded schedule, a main program may lose its power.
+    for (file, status) in [("sdk.toml", 137), ("seeded.toml", 0)] {
         shell.write(
             file,
             shell.read(file) + "[[step]]\non_call.function = 'NCS_Lock'\npower_off = 1\n",
         );
         let output = shell.expect(
             &format!("quorate run -q --scenario {file} -- ./program"),
-            137,
+            status,
             &["locking"],
         );
         assert!(!output.contains("refused"), "{output}");

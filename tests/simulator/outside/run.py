@@ -5,6 +5,8 @@
 
 A test may fail only if it also fails without Quorate, or if expected.txt says why. Each program runs as nobody in
 namespaces of its own, so that it reaches no other process and no network.
+
+Some tests crash their children on purpose. test_time calls clock_settime, of which the run warns.
 """
 
 import os
@@ -38,7 +40,7 @@ def run(quorate, schedule, name, command):
     with tempfile.TemporaryDirectory() as directory:
         os.chmod(directory, 0o777)
         if schedule:
-            scenario = f"{SCHEDULES[schedule]}\ncluster.nodes = 1\nexpect.allow = ['no-connection']\n"
+            scenario = f"{SCHEDULES[schedule]}\ncluster.nodes = 1\nexpect.allow = ['no-connection', 'worker-crash']\n"
             Path(directory, "s.toml").write_text(scenario)
             command = [quorate, "run", "-q", f"--timeout={LIMIT_SECONDS}", "--scenario=s.toml", "--", *command]
         result = subprocess.run(

@@ -18,6 +18,19 @@ impl Shell {
         Self(Scratch::new(purpose))
     }
 
+    /// A copy of a directory of the source tree, after this script has run in it.
+    #[must_use]
+    pub fn with_inputs(directory: &str, script: &str) -> Self {
+        let shell = Self::new("inputs");
+        let inputs = crate::source_root().join(directory);
+        shell.expect(
+            &format!("cp '{}'/*.* .; {script}", inputs.display()),
+            0,
+            &[],
+        );
+        shell
+    }
+
     /// The path of a file in it.
     #[must_use]
     pub fn path(&self, name: &str) -> PathBuf {

@@ -1,0 +1,90 @@
+//! A program cannot set the machine's clock or reset the machine. These tests have no privilege on
+//! the machine, see only stand-ins for its devices, and pass invalid arguments.
+
+use quorate_testkit::{Requirements, Suite, add_tests};
+
+use super::{inputs, isolated};
+
+pub(super) fn run_all(suite: &mut Suite) {
+    let needs = Requirements::none()
+        .programs(&["cc", "ip"])
+        .user_namespaces();
+    add_tests!(
+        suite,
+        &needs,
+        [
+            calls_on_machine_are_refused_and_reported,
+            only_private_node_has_capabilities
+        ]
+    );
+}
+
+fn calls_on_machine_are_refused_and_reported() {
+    let shell = inputs("cc fence.c -o fence");
+    let run = |call| {
+        isolated(
+            &shell,
+            &format!(". ./stand-ins.sh; quorate run -q -- env -i ./fence {call}"),
+            0,
+            &[],
+        )
+    };
+    for (call, reported) in [
+        ("reboot", "reboot"),
+        ("SYS_reboot", "reboot"),
+        ("clock_settime", "clock_settime"),
+        ("SYS_clock_settime", "clock_settime"),
+        ("settimeofday", "settimeofday"),
+        ("adjtime", "adjtime"),
+        ("adjtimex", "adjtimex"),
+        ("open /dev/watchdog", "/dev/watchdog"),
+        ("open link", "/dev/watchdog"),
+        ("SYS_openat /dev/../dev/watchdog1", "/dev/watchdog"),
+        ("fopen /proc/sysrq-trigger", "/proc/sysrq-trigger"),
+    ] {
+        let output = run(call);
+        assert!(
+            output.starts_with("Operation not permitted"),
+            "{call}: {output}"
+        );
+        assert!(
+            output.contains(&format!("({reported} on node 1)")),
+            "{call}: {output}"
+        );
+    }
+    for harmless in ["read_clock", "open watchdog", "open /dev/null"] {
+        assert_eq!(run(harmless), "done\n");
+    }
+}
+
+fn only_private_node_has_capabilities() {
+    const SYS_BOOT_AND_SYS_TIME: u64 = (1 << 22) | (1 << 25);
+    let shell = inputs("echo 'grep -E ^Cap[PEB] /proc/self/status > caps' > caps.sh");
+    shell.write(
+        "check.toml",
+        "cluster.nodes = 1\n[[step]]\ncheck = 'sh caps.sh'",
+    );
+    shell.write("private.toml", "cluster.nodes = 1\nexpect.allow = ['no-connection']\n[[program]]\ncommand = 'sh caps.sh'\nprivate = ['/run']");
+    for (command, expected) in [
+        ("sh caps.sh", SYS_BOOT_AND_SYS_TIME),
+        ("quorate run -- sh caps.sh", 0),
+        ("quorate run --scenario check.toml", 0),
+        ("quorate serve --detach; quorate exec -- sh caps.sh", 0),
+        (
+            "quorate serve --detach; quorate exec --in-place sh -- sh caps.sh",
+            0,
+        ),
+        ("quorate run --scenario private.toml", SYS_BOOT_AND_SYS_TIME),
+    ] {
+        isolated(&shell, &format!("rm -f caps; {command}"), 0, &[]);
+        let sets = shell.read("caps");
+        let sets = sets
+            .lines()
+            .filter_map(|line| u64::from_str_radix(line.split_once('\t')?.1, 16).ok());
+        assert_eq!(
+            Vec::from_iter(sets.map(|set| set & SYS_BOOT_AND_SYS_TIME)),
+            [expected; 3],
+            "{command}"
+        );
+    }
+}

@@ -1,0 +1,208 @@
+//! The programs' own TCP and UDP.
+
+use quorate_testkit::{Requirements, Shell, Suite, add_tests};
+
+use super::{inputs, isolated};
+
+const ESCAPED: &str = "has escaped the fault; pass --real";
+const NO_ADDRESS: &str = "simulated nodes have no addresses";
+
+const PARTITION: &str = "partition = [[1], [2, 3]]";
+const RUN: &str = "quorate run -q --scenario s.toml --node all";
+
+pub(super) fn run_all(suite: &mut Suite) {
+    let needs = Requirements::none()
+        .programs(&["cc", "ip"])
+        .user_namespaces();
+    add_tests!(
+        suite,
+        &needs,
+        [
+            only_traffic_across_fault_causes_one_warning,
+            connection_of_static_program_causes_warning,
+            warning_reaches_reports_search_and_detached_server,
+            private_node_that_calls_its_peer_causes_warning,
+            port_of_other_node_or_job_is_explained,
+            live_node_gets_no_byte,
+            address_of_node_works_where_program_listens
+        ]
+    );
+}
+
+fn peers(step: &str) -> Shell {
+    let shell = inputs("cc peer.c -o peer");
+    write_scenario(&shell, step);
+    shell
+}
+
+fn write_scenario(shell: &Shell, step: &str) {
+    let scenario = format!(
+        "cluster.nodes = 3\nexpect.allow = ['no-connection']\nstep = [{{ at = '2.5s', {step} }}]\n"
+    );
+    shell.write("s.toml", scenario);
+}
+
+fn only_traffic_across_fault_causes_one_warning() {
+    let shell = peers(PARTITION);
+    for (step, arguments, warnings) in [
+        (PARTITION, "tcp 127.0.0.1 7002", 1),
+        (PARTITION, "tcp ::ffff:127.0.0.1 7002", 1),
+        (PARTITION, "brief 127.0.0.2 7002", 1),
+        (PARTITION, "udp 127.0.0.1 7002", 1),
+        ("cut = { from = [2, 3], to = 1 }", "tcp 127.0.0.1 7002", 1),
+        (
+            "link_down = { node = 2, link = 0 }",
+            "tcp 127.0.0.1 7002",
+            1,
+        ),
+        ("power_off = 2", "tcp 127.0.0.1 7002", 1),
+        ("power_off = 2", "brief 127.0.0.1 7002", 1),
+        (PARTITION, "brief 127.0.0.1 7002 chroot", 1),
+        ("kill = 2", "tcp 127.0.0.1 7002", 0),
+        ("partition = [[1, 2], [3]]", "tcp 127.0.0.1 7002", 0),
+        (PARTITION, "tcp 127.0.0.1 7001", 0),
+        (PARTITION, "udp 127.0.0.1 7001", 0),
+        (PARTITION, "tcp 127.0.0.1 7009", 0),
+    ] {
+        write_scenario(&shell, step);
+        let script = format!("{SERVER_OF_TEST}{RUN} -- ./peer {arguments}");
+        let output = isolated(&shell, &script, 0, &["arrived"]);
+        assert_eq!(
+            output.matches(ESCAPED).count(),
+            warnings,
+            "{step}, {arguments}: {output}"
+        );
+        assert_eq!(output.matches("quorate:").count(), warnings, "{output}");
+    }
+}
+
+/// Starts servers outside the cluster at port 7009. They end with the test's PID namespace.
+const SERVER_OF_TEST: &str = "for protocol in tcp udp; do
+        QUORATE_NODE=9 ./peer $protocol &
+        until grep -q :1B61 /proc/net/$protocol; do sleep 0.01; done
+    done\n";
+
+fn connection_of_static_program_causes_warning() {
+    let shell = peers(&format!("{PARTITION} }}, {{ after = '1ms', heal = true"));
+    let script = format!(
+        "cc -static peer.c -o peer; sed -i '1i settle = \"1ms\"' s.toml; {RUN} -- ./peer tcp 127.0.0.1 7002"
+    );
+    isolated(
+        &shell,
+        &script,
+        0,
+        &["node 1 stayed connected to node 2 at port 7002/tcp"],
+    );
+}
+
+fn warning_reaches_reports_search_and_detached_server() {
+    let shell = peers(PARTITION);
+    shell.write(
+        "s.toml",
+        shell.read("s.toml") + "[[program]]\ncommand = './peer tcp 127.0.0.1 7002'\n",
+    );
+    for (script, status) in [
+        ("quorate run -q --scenario s.toml --junit run.xml", 0),
+        (
+            "quorate run -q --scenario s.toml --eventually false --within 1s",
+            123,
+        ),
+        (
+            "quorate search --scenario s.toml --runs 3 --jobs 1 --finds finds --junit search.xml",
+            0,
+        ),
+        (
+            "quorate serve --detach --pace manual --scenario s.toml
+            quorate ctl advance 5s; quorate ctl stop",
+            0,
+        ),
+    ] {
+        let output = isolated(&shell, script, status, &[]);
+        assert_eq!(output.matches(ESCAPED).count(), 1, "{script}: {output}");
+    }
+    for file in ["run.xml", "search.xml", "finds/.report/index.html"] {
+        assert!(shell.read(file).contains(ESCAPED), "{file}");
+    }
+}
+
+fn private_node_that_calls_its_peer_causes_warning() {
+    let shell = peers(PARTITION);
+    let scenario = shell.read("s.toml");
+    for (peer, warnings) in [("node2 7002", 1), ("127.0.0.1 7001", 0)] {
+        shell.write(
+            "s.toml",
+            format!("{scenario}[[program]]\ncommand = './peer tcp {peer}'\nprivate = ['/run']\n"),
+        );
+        let output = isolated(&shell, "quorate run -q --scenario s.toml", 0, &[]);
+        assert_eq!(output.matches(NO_ADDRESS).count(), warnings, "{output}");
+        assert_eq!(output.matches("quorate:").count(), warnings, "{output}");
+    }
+}
+
+/// Gives the test's network the addresses of `live.conf`, and another one for the name of node 2.
+const LIVE_NETWORK: &str = "for host in 1 2 22 99; do ip address add 192.0.2.$host/24 dev lo; done
+    echo '192.0.2.22 beta' > hosts; mount --bind hosts /etc/hosts
+    sed -i \"s/^cluster.*/cluster.config = 'live.conf'/\" s.toml\n";
+
+fn live_node_gets_no_byte() {
+    let shell = peers("heal = true");
+    let run = |arguments| {
+        let script =
+            format!("{LIVE_NETWORK}{SERVER_OF_TEST}{RUN} -- ./peer {arguments} 7009; sleep 0.1");
+        isolated(&shell, &script, 0, &[])
+    };
+    for arguments in [
+        "tcp 192.0.2.2",
+        "udp 192.0.2.2",
+        "tcp ::ffff:192.0.2.1",
+        "tcp beta",
+        "tcp BETA",
+    ] {
+        let output = run(arguments);
+        assert!(
+            output.contains(NO_ADDRESS) && !output.contains("arrived"),
+            "{arguments}: {output}"
+        );
+    }
+    let output = run("tcp 192.0.2.99");
+    assert!(
+        output.contains("arrived") && !output.contains("quorate:"),
+        "{output}"
+    );
+}
+
+fn address_of_node_works_where_program_listens() {
+    let shell = peers("heal = true");
+    for protocol in ["tcp", "udp"] {
+        let script = format!("{LIVE_NETWORK}{RUN} -- ./peer {protocol} 192.0.2.2 7002");
+        assert!(!isolated(&shell, &script, 0, &["arrived"]).contains("quorate:"));
+    }
+    // A program that listens on all addresses does not listen on those of another machine.
+    let script =
+        format!("echo 1 > /proc/sys/net/ipv4/ip_nonlocal_bind; {RUN} -- ./peer tcp 192.0.2.2 7002");
+    isolated(&shell, &script, 0, &[NO_ADDRESS]);
+}
+
+fn port_of_other_node_or_job_is_explained() {
+    let shell = peers(PARTITION);
+    let explained = ["found port 7009 in use", "share this machine's ports"];
+    let program = "env QUORATE_NODE=9 ./peer tcp";
+    isolated(
+        &shell,
+        &format!("{RUN} -- sh -c '{program}; sleep 9'"),
+        0,
+        &explained,
+    );
+    isolated(
+        &shell,
+        &format!("{SERVER_OF_TEST}quorate run -q -- {program}"),
+        2,
+        &explained,
+    );
+    isolated(
+        &shell,
+        &format!("{SERVER_OF_TEST}quorate search --runs 1 -- {program}"),
+        123,
+        &explained,
+    );
+}
