@@ -254,6 +254,7 @@ impl Arguments {
                 has_second_run: self.check_determinism,
                 invariants_from: self.invariants_from,
                 ends_after_progress: self.ends_after_progress,
+                times_out_only_at_standstill: self.in_search,
             },
             debugging: self.debug.debugging(&names, &programs)?,
             directory,

@@ -7,7 +7,7 @@ use std::time::Duration;
 use quorate_conf::input::is_standard;
 use quorate_scenario::{Check, Report};
 use quorate_search::histories::History;
-use quorate_search::trial::Failed;
+use quorate_search::trial::{Failed, LongRuns};
 use quorate_search::{Explored, Find, Found, Search, Standing, find_text};
 use quorate_timeline::text::plural;
 
@@ -114,11 +114,13 @@ pub(super) fn write_results(
             ))
         ),
     };
-    report.warnings().for_each(output::warn);
+    let too_short = short_timeout(search.long_runs());
+    let warnings = Vec::from_iter(report.warnings().chain(too_short));
+    warnings.iter().for_each(output::warn);
     let notes = broken
         .map(str::to_owned)
         .into_iter()
-        .chain(report.warnings())
+        .chain(warnings)
         .collect();
     let page = page::write(
         printer,
@@ -132,6 +134,16 @@ pub(super) fn write_results(
     written
         .and(page)
         .and(junit.map_or(Ok(()), |file| write(file, &crate::report::junit(&report))))
+}
+
+fn short_timeout(runs: LongRuns) -> Option<String> {
+    (runs.count > 0).then(|| {
+        format!(
+            "--timeout is too short for this machine: {} passed only with more time, up to {:.1?}",
+            plural(runs.count, "run"),
+            runs.longest
+        )
+    })
 }
 
 fn check_of(find: &Find) -> Check {

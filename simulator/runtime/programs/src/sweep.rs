@@ -22,10 +22,15 @@ pub fn sweep() -> io::Result<()> {
     signals::termination().thread_block()?;
     io::copy(&mut io::stdin(), &mut io::sink())?;
     for _ in 0..ATTEMPTS {
-        remove_abandoned(&base());
+        remove_abandoned_clusters();
         std::thread::sleep(INTERVAL);
     }
     Ok(())
+}
+
+/// Removes the directories of the clusters whose command has been killed.
+pub fn remove_abandoned_clusters() {
+    remove_abandoned(&base());
 }
 
 /// The process that runs [`sweep`]. Dropping it ends that.

@@ -7,7 +7,7 @@ use crate::observer::{Event, Observer};
 use crate::options::Options;
 use crate::reduce::{self, Likeness};
 use crate::retry::{Passed, Retried, retry};
-use crate::trial::{Failed, Stop, Trial};
+use crate::trial::{Failed, LongRuns, Stop, Trial};
 
 /// What every part of a search needs to run histories.
 #[derive(Clone, Copy)]
@@ -74,6 +74,12 @@ impl<'a> Search<'a> {
         self.campaign
             .as_ref()
             .map_or(&[], |campaign| &campaign.finds)
+    }
+
+    /// The runs that show that `--timeout` is too short.
+    #[must_use]
+    pub fn long_runs(&self) -> LongRuns {
+        self.cx.trial.long_runs()
     }
 
     /// Whether a history or a stored find has failed.

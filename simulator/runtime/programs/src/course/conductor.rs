@@ -1,7 +1,7 @@
 //! The loop's caller in a run. It starts programs and commands when they are due, and carries out the transitions that
 //! [`Phase::next`] decides on.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use nix::sys::signalfd::SignalFd;
@@ -12,6 +12,7 @@ use quorate_schedule::{Influence, POLL, Pace};
 
 use super::Ending;
 use super::command::RunningCommand;
+use super::deadline::{Deadline, Position};
 use super::life::{AllPrograms, Facts, Goals, MainProgram, Moment, Part, Phase, Steps};
 use super::lull::Lull;
 use super::properties::{Goal, Properties};
@@ -48,8 +49,8 @@ pub(super) struct Conductor<'a, 'b> {
     standstill: Standstill,
     /// The programs that misused corosync until the scenario ended.
     pub(super) misuse: Option<Vec<Check>>,
-    /// When the real time of the run is over, and what the run then waited for.
-    deadline: Option<Instant>,
+    pub(super) deadline: Option<Deadline>,
+    /// What the run waited for when the deadline passed.
     pub(super) timed_out: Option<String>,
     pub(super) interrupted: Option<Signal>,
     pub(super) debugger: Option<Debugger<'b>>,
@@ -116,7 +117,7 @@ impl Programs for Conductor<'_, '_> {
         }
         if let Some(termination) = &mut self.termination {
             let is_cut_short = self.timed_out.is_some() || self.interrupted.is_some();
-            let is_overdue = self.deadline.is_some_and(|end| Instant::now() >= end);
+            let is_overdue = self.deadline.as_ref().is_some_and(Deadline::has_passed);
             if is_cut_short || !self.scenario.schedule.is_seeded() {
                 termination.hasten(self.programs);
             }
@@ -125,8 +126,8 @@ impl Programs for Conductor<'_, '_> {
             }
             timeouts.push(POLL);
         }
-        if let (Some(deadline), None) = (self.deadline, &self.timed_out) {
-            timeouts.push(deadline.saturating_duration_since(Instant::now()));
+        if let (Some(deadline), None) = (&self.deadline, &self.timed_out) {
+            timeouts.push(deadline.time_left());
         }
         Ok(timeouts.into_iter().min())
     }
@@ -195,7 +196,9 @@ impl<'a, 'b> Conductor<'a, 'b> {
             lull: Lull::default(),
             standstill: Standstill::default(),
             misuse: None,
-            deadline: scenario.timeout.map(|limit| Instant::now() + limit),
+            deadline: scenario
+                .timeout
+                .map(|limit| Deadline::new(limit, scenario.settle)),
             timed_out: None,
             interrupted: None,
             debugger: None,
@@ -292,7 +295,22 @@ impl<'a, 'b> Conductor<'a, 'b> {
 
     /// Looks at the wall clock. If the run's time is over, records what the run was waiting for.
     fn note_timeout(&mut self, driver: &Driver<'_>) {
-        if self.timed_out.is_none() && self.deadline.is_some_and(|end| Instant::now() >= end) {
+        let (Some(deadline), None) = (&mut self.deadline, &self.timed_out) else {
+            return;
+        };
+        if self.ending.times_out_only_at_standstill {
+            let scheduler = driver.scheduler();
+            let is_virtual = !scheduler.follows_wall_clock();
+            deadline.extend_on_advance(Position {
+                step: driver.player().position(),
+                part: self.phase.part(),
+                virtual_time: is_virtual.then(|| driver.now()),
+                is_wait_bounded: self.properties.is_unmet()
+                    || matches!(driver.player().due(), Due::At(_) | Due::Command),
+                are_programs_blocked: is_virtual && scheduler.is_blocked_for_good(),
+            });
+        }
+        if deadline.has_passed() {
             self.timed_out = Some(Standstill::explain_fully(driver));
         }
     }
@@ -345,8 +363,7 @@ impl<'a, 'b> Conductor<'a, 'b> {
             was_debugged = true;
         }
         if was_debugged {
-            let now = Instant::now();
-            self.deadline = self.scenario.timeout.map(|limit| now + limit);
+            self.deadline.iter_mut().for_each(Deadline::restart);
             self.termination
                 .iter_mut()
                 .for_each(Termination::restart_timeouts);

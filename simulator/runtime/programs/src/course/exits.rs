@@ -34,6 +34,8 @@ pub struct Exits {
     pub(super) early_exit: Option<Check>,
     /// Whether the real time of the run was over before its end.
     pub has_timed_out: bool,
+    /// Whether a slow machine cannot explain the timeout, as with a deadlock.
+    pub is_endless: bool,
     /// The number of steps that had run when the last program ended; `None` if one was still running.
     pub steps_seen: Option<usize>,
 }

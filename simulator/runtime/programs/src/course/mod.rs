@@ -4,6 +4,7 @@
 
 mod command;
 mod conductor;
+mod deadline;
 mod exits;
 mod life;
 mod lull;
@@ -17,6 +18,7 @@ use std::os::fd::AsFd as _;
 
 pub(crate) use command::is_check;
 use conductor::Conductor;
+use deadline::Deadline;
 use exits::End;
 pub use exits::Exits;
 use nix::sys::signalfd::SignalFd;
@@ -41,6 +43,8 @@ pub struct Ending {
     pub invariants_from: usize,
     /// Whether the run is cut short once `progress` has held, as after a property that has failed.
     pub ends_after_progress: bool,
+    /// Whether the timeout begins anew whenever the run advances, as it does in a search.
+    pub times_out_only_at_standstill: bool,
 }
 
 impl Cluster<'_> {
@@ -93,8 +97,9 @@ impl Cluster<'_> {
         run.enter(remainder, &mut events.driver)?;
         let cleanup = run.finish_phase(events)?;
         let unexamined = unexamined(&run, ending, &events.driver);
-        if run.properties.ends_run() {
-            // Their files stay as the property saw them.
+        let hangs = ending.times_out_only_at_standstill && run.timed_out.is_some();
+        if run.properties.ends_run() || hangs {
+            // The programs' files stay as they were at the failure.
             run.programs.abort(&mut events.driver)?;
         }
         run.programs.wait_launched(&mut events.driver)?;
@@ -109,6 +114,7 @@ impl Cluster<'_> {
         };
         let mut exits = Exits::of(run.programs, scenario, &end);
         exits.has_timed_out = run.timed_out.is_some();
+        exits.is_endless = hangs && run.deadline.as_ref().is_some_and(Deadline::is_run_endless);
         exits.steps_seen = run.programs.steps_seen();
         // The programs free their files when they end.
         let full = run.programs.environments.shortage();

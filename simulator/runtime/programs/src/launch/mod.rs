@@ -40,7 +40,7 @@ use status::{BEFORE_SIGTERM, Status};
 pub(crate) const TERMINATION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Makes `quorate launch` kill all processes of its program at once.
-pub(crate) const KILL: Signal = Signal::SIGALRM;
+pub const KILL: Signal = Signal::SIGALRM;
 
 /// This program, even if its file has been replaced.
 pub const SELF: &str = "/proc/self/exe";

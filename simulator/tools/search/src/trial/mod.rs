@@ -10,16 +10,16 @@ use std::fs::File;
 use std::io::{self, BufReader, Read as _, Seek as _, Write as _};
 use std::os::fd::AsFd as _;
 use std::os::unix::process::CommandExt as _;
-use std::process::{Child, ExitStatus, Stdio};
+use std::process::{Child, ChildStderr, ExitStatus, Stdio};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use nix::poll::{PollFd, PollFlags, poll};
 use nix::sys::memfd::{MFdFlags, memfd_create};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use parking_lot::RwLock;
-use quorate_programs::{Tail, launch};
+use parking_lot::{Mutex, RwLock};
+use quorate_programs::{Tail, launch, sweep};
 use quorate_scenario::{Coverage, Failure, Observations, ProgramEnd};
 
 pub use interrupt::Interrupt;
@@ -38,6 +38,9 @@ const LAST_LINES: usize = 20;
 
 /// How often a run is asked whether its result is still wanted, in milliseconds.
 const POLL_INTERVAL: u8 = 10;
+
+/// How long the programs of a cancelled run get to follow SIGTERM, before they are killed.
+const TIME_TO_END: Duration = Duration::from_secs(2);
 
 /// The exit statuses of a shell for a command that it cannot execute or find.
 const NOT_EXECUTED: [i32; 2] = [126, 127];
@@ -90,6 +93,8 @@ pub struct Failed {
     pub waits: Vec<Duration>,
     /// Whether it took until the timeout, as each repetition will.
     pub hung: bool,
+    /// Whether the hang is a deadlock, or has lasted for ample virtual time.
+    is_endless: bool,
     /// The files that have lost writes.
     pub lost: BTreeSet<String>,
 }
@@ -102,6 +107,11 @@ impl Failed {
             .into_iter()
             .chain(programs)
             .collect()
+    }
+
+    /// Whether the failure is a timeout that a busy machine could have caused.
+    pub fn may_be_load(&self) -> bool {
+        self.hung && !self.is_endless
     }
 
     /// The first failure.
@@ -163,7 +173,16 @@ pub enum Stop {
     Broken(String),
 }
 
-/// The command line of the runs.
+/// The runs that have needed more time than `--timeout`, and have ended by themselves.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct LongRuns {
+    /// The number of these runs.
+    pub count: u64,
+    /// The real time of the longest run.
+    pub longest: Duration,
+}
+
+/// Runs one history as a `quorate run` subprocess, and returns its verdict.
 #[derive(Debug)]
 pub struct Trial {
     /// The options for the daemons.
@@ -172,6 +191,7 @@ pub struct Trial {
     interrupt: Arc<Interrupt>,
     /// Shared by parallel runs, and exclusive to one that runs alone.
     machine: RwLock<()>,
+    long_runs: Mutex<LongRuns>,
 }
 
 impl Trial {
@@ -182,6 +202,7 @@ impl Trial {
             timeout,
             interrupt,
             machine: RwLock::new(()),
+            long_runs: Mutex::default(),
         }
     }
 
@@ -190,7 +211,13 @@ impl Trial {
         Self::new(options, timeout, Arc::clone(&self.interrupt))
     }
 
-    /// Runs a history. One that exceeds the timeout runs again alone, because the machine may have been too busy.
+    /// The runs so far that show that `--timeout` is too short.
+    pub fn long_runs(&self) -> LongRuns {
+        *self.long_runs.lock()
+    }
+
+    /// Runs a history. If a busy machine may have made it hang, it runs again, alone and with
+    /// twice the time.
     pub(crate) fn run(
         &self,
         history: &History,
@@ -199,11 +226,15 @@ impl Trial {
         let shared = self.machine.read();
         let first = self.run_once(history, &[], is_obsolete)?;
         drop(shared);
-        if !first.failed.as_ref().is_some_and(|failed| failed.hung) {
+        if !first.failed.as_ref().is_some_and(Failed::may_be_load) {
             return Ok(first);
         }
         let _alone = self.machine.write();
-        let second = self.run_once(history, &[], is_obsolete)?;
+        let second = self.run_within(2 * self.timeout, history, &[], is_obsolete)?;
+        if second.failed.as_ref().is_some_and(Failed::may_be_load) {
+            // The message of the first run names the timeout that the user has given.
+            return Ok(first);
+        }
         let was_slow = second.failed.is_none();
         Ok(Outcome { was_slow, ..second })
     }
@@ -215,8 +246,19 @@ impl Trial {
         options: &[OsString],
         is_obsolete: IsObsolete<'_>,
     ) -> Result<Outcome, Stop> {
+        self.run_within(self.timeout, history, options, is_obsolete)
+    }
+
+    fn run_within(
+        &self,
+        timeout: Duration,
+        history: &History,
+        options: &[OsString],
+        is_obsolete: IsObsolete<'_>,
+    ) -> Result<Outcome, Stop> {
         self.proceed(is_obsolete)?;
-        let output = self.output(&history.to_toml(), options, is_obsolete);
+        let began = Instant::now();
+        let output = self.output(timeout, &history.to_toml(), options, is_obsolete);
         self.proceed(is_obsolete)?;
         let (status, printed, result) = output.map_err(|error| Stop::Broken(error.to_string()))?;
         let Some(result) = result.filter(|result| status.success() || !result.failures.is_empty())
@@ -226,6 +268,11 @@ impl Trial {
                 last_lines(&printed)
             )));
         };
+        if began.elapsed() > self.timeout && result.failures.is_empty() {
+            let mut long_runs = self.long_runs.lock();
+            long_runs.count += 1;
+            long_runs.longest = long_runs.longest.max(began.elapsed());
+        }
         let mut outcome = result.into_outcome(printed);
         if !history.is_empty()
             && outcome
@@ -257,11 +304,12 @@ impl Trial {
     /// The exit status of a run, what it has printed, and its result.
     fn output(
         &self,
+        timeout: Duration,
         input: &str,
         options: &[OsString],
         is_obsolete: IsObsolete<'_>,
     ) -> io::Result<(ExitStatus, String, Option<RunResult>)> {
-        let timeout = format!("{}us", self.timeout.as_micros());
+        let timeout = format!("{}us", timeout.as_micros());
         let fixed = [
             launch::SELF,
             "run",
@@ -307,23 +355,40 @@ impl Trial {
             .take()
             .expect("the standard error of a run is a pipe");
         let mut printed = Tail::new(MAX_OUTPUT, 0);
-        let mut buffer = [0; 8192];
-        while self.proceed(is_obsolete).is_ok() {
-            if poll(
-                &mut [PollFd::new(stderr.as_fd(), PollFlags::POLLIN)],
-                POLL_INTERVAL,
-            ) == Ok(1)
-            {
-                match stderr.read(&mut buffer)? {
-                    0 => return Ok(printed.to_string()),
-                    length => printed.write_all(&buffer[..length])?,
-                }
-            }
+        if read_while(&mut stderr, &mut printed, || {
+            self.proceed(is_obsolete).is_ok()
+        })? {
+            return Ok(printed.to_string());
         }
-        kill(Pid::from_raw(run.id() as i32), Signal::SIGTERM)?;
-        io::copy(&mut stderr, &mut io::sink())?;
+        let launcher = Pid::from_raw(run.id() as i32);
+        kill(launcher, Signal::SIGTERM)?;
+        let told = Instant::now();
+        if !read_while(&mut stderr, &mut printed, || told.elapsed() < TIME_TO_END)? {
+            kill(launcher, launch::KILL)?;
+            run.wait()?;
+            sweep::remove_abandoned_clusters();
+        }
         Ok(String::new())
     }
+}
+
+/// Reads a pipe for as long as a condition holds, and returns whether the pipe has ended.
+fn read_while(
+    pipe: &mut ChildStderr,
+    printed: &mut Tail,
+    holds: impl Fn() -> bool,
+) -> io::Result<bool> {
+    let mut buffer = [0; 8192];
+    while holds() {
+        let mut readable = [PollFd::new(pipe.as_fd(), PollFlags::POLLIN)];
+        if poll(&mut readable, POLL_INTERVAL) == Ok(1) {
+            match pipe.read(&mut buffer)? {
+                0 => return Ok(true),
+                length => printed.write_all(&buffer[..length])?,
+            }
+        }
+    }
+    Ok(false)
 }
 
 /// Whether an interpreter has not found its script. Python, dash, awk and Perl all exit with 2 then.

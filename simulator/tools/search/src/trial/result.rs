@@ -21,6 +21,7 @@ pub struct RunResult {
     /// The summaries of the checks that have examined nothing.
     pub(super) skipped: Vec<String>,
     pub(super) has_timed_out: bool,
+    pub(super) is_endless: bool,
     /// The number of steps that had run when the last program ended, if that was before the end.
     pub(super) steps_seen: Option<usize>,
     /// The number of steps that had run when the first program failed, and where that program has crashed.
@@ -87,6 +88,7 @@ impl RunResult {
             failures: failures.collect(),
             skipped: report.checks.iter().filter_map(skipped).collect(),
             has_timed_out: exits.has_timed_out,
+            is_endless: exits.is_endless,
             steps_seen: exits.steps_seen,
             steps_before_failure: exits.steps_before_failure,
             crash_site: exits.backtrace.place(),
@@ -135,6 +137,7 @@ impl RunResult {
                 backtrace: self.backtrace,
                 waits: self.observations.waits.clone(),
                 hung: self.has_timed_out,
+                is_endless: self.is_endless,
                 lost: self.coverage.losses.clone(),
             };
             if is_of_program {
