@@ -10,9 +10,11 @@ use quorate_conf::input;
 use quorate_engine::Compat;
 use quorate_programs::{Setup, Spec};
 use quorate_scenario::{
-    Allowed, Libraries, Scenario, ScenarioError, ScenarioErrorKind, add_compat,
+    Allowed, Libraries, Scenario, ScenarioError, ScenarioErrorKind, add_compat, find_files,
 };
 use quorate_schedule::Pace;
+
+use crate::values;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct ClusterArguments {
@@ -46,8 +48,8 @@ pub(crate) struct ClusterArguments {
         hide_short_help = true
     )]
     other_machine: bool,
-    /// Run a scenario, see quorate-scenario(5)
-    #[arg(long, value_name = "FILE", help_heading = "Cluster")]
+    /// Run a scenario, see quorate-scenario(5), or the directory of a find
+    #[arg(long, value_name = "FILE", value_parser = values::file_of_find(find_files::SCENARIO), help_heading = "Cluster")]
     scenario: Option<PathBuf>,
     /// The random seed
     #[arg(long, value_name = "SEED", help_heading = "Cluster")]

@@ -4,6 +4,7 @@ use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use quorate_scenario::find_files::LOG;
 use quorate_timeline::terminal::{self, Style};
 use quorate_timeline::{Builder, Timeline, html, svg};
 
@@ -19,8 +20,8 @@ use crate::{files, values};
 #[derive(Debug, clap::Args)]
 #[command(after_help = HELP)]
 pub(crate) struct Arguments {
-    /// The event log
-    #[arg(value_name = "LOG")]
+    /// The event log, or the directory of a find
+    #[arg(value_name = "LOG", value_parser = values::file_of_find(LOG))]
     log: PathBuf,
     /// Write an SVG file instead of text
     #[arg(long, value_name = "FILE")]
@@ -80,7 +81,7 @@ impl Arguments {
             page.add(&line.record);
             Ok(())
         })?;
-        Ok(page.draw(&self.title(), ""))
+        Ok(page.draw(&self.title(), "", None))
     }
 
     fn title(&self) -> String {

@@ -1,12 +1,20 @@
-//! Nodes and times on the command line.
+//! Files, nodes and times on the command line.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
+use clap::builder::{PathBufValueParser, TypedValueParser};
+use quorate_scenario::find_files;
 use quorate_scenario::is_empty_command;
 use quorate_scenario::parse_time;
 
 /// The longest timeout.
 const MAX_SECONDS: u64 = 1_000_000_000_000;
+
+/// A file, or the directory of a find, which stands for its file with this name.
+pub(crate) fn file_of_find(name: &'static str) -> impl TypedValueParser<Value = PathBuf> {
+    PathBufValueParser::new().map(move |path| find_files::resolve(&path, name))
+}
 
 /// A timeout: a time, or a number of seconds.
 pub(crate) fn timeout(text: &str) -> Result<Duration, String> {

@@ -34,6 +34,7 @@ mod event_expectation;
 mod expectation;
 mod failure;
 pub mod fault;
+pub mod find_files;
 mod incident;
 mod libraries;
 pub mod log;

@@ -11,6 +11,8 @@ use crate::trigger::ClusterEvent;
 pub struct Observations {
     /// For each step that has run, the `after` that would have given it the same time.
     pub waits: Vec<Duration>,
+    /// The virtual time of each step that has run.
+    pub step_times: Vec<Duration>,
     /// The calls and events that follow changes, until the steps are over.
     pub points: Vec<Point>,
     /// The behaviours of the nodes.

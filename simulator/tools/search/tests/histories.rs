@@ -298,6 +298,7 @@ fn explored(generator: &Generator, jobs: usize) -> Vec<(Option<u64>, String)> {
             planned,
             Some(Observations {
                 waits: Vec::new(),
+                step_times: Vec::new(),
                 points,
                 behaviours,
             }),

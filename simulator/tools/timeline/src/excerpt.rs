@@ -21,6 +21,10 @@ const CHANGES: usize = 30;
 const NEWS: usize = 16;
 const LAST: usize = 4;
 
+/// The most last words of one program on one node, and of all programs together.
+const LAST_WORDS_OF_PROGRAM: usize = 3;
+const LAST_WORDS: usize = 9;
+
 /// The last records up to the first failure of a run.
 #[derive(Debug, Default)]
 pub struct FailureExcerpt {
@@ -73,6 +77,30 @@ impl FailureExcerpt {
             next = index + 1;
         }
         text
+    }
+
+    /// The last lines of output before the failure: on the node whose program has failed, or else
+    /// on each node.
+    #[must_use]
+    pub fn last_words(&self) -> String {
+        let failed_node = self.records.back().and_then(|last| match last.event {
+            LogEvent::ProgramEnded { failed: true, .. } => last.node,
+            _ => None,
+        });
+        let mut counts = BTreeMap::<_, usize>::new();
+        let mut lines = Vec::new();
+        for record in self.records.iter().rev() {
+            let (LogEvent::Output { program, text }, Some(node)) = (&record.event, record.node)
+            else {
+                continue;
+            };
+            let count = counts.entry((node, program)).or_default();
+            *count += 1;
+            if *count <= LAST_WORDS_OF_PROGRAM && failed_node.is_none_or(|failed| failed == node) {
+                lines.push(format!("node {node}: {program}: {text}\n"));
+            }
+        }
+        lines.into_iter().take(LAST_WORDS).rev().collect()
     }
 
     fn selection(&self) -> BTreeSet<usize> {

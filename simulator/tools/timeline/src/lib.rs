@@ -11,6 +11,7 @@ pub mod html;
 mod model;
 mod news;
 pub mod svg;
+mod synopsis;
 pub mod terminal;
 #[cfg(test)]
 mod tests;
@@ -20,3 +21,4 @@ mod words;
 pub use build::Builder;
 pub use excerpt::FailureExcerpt;
 pub use model::Timeline;
+pub use synopsis::{ListedStep, Synopsis};

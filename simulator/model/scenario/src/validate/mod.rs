@@ -19,6 +19,7 @@ use toml::Spanned;
 
 use crate::error::{ScenarioError, ScenarioErrorKind};
 use crate::event_expectation::EventKey;
+use crate::find_files;
 use crate::operation::Operation;
 use crate::raw::{RawFile, RawScenario, STEP_KEYS, gather_operations_of_steps, misplaced_key};
 use crate::scenario::{Allowed, SETTLE, Scenario};
@@ -43,7 +44,8 @@ impl Scenario {
         scenario(file, &text.replace("\r\n", "\n"), read)
     }
 
-    /// Reads a scenario from a file. Other files are relative to its directory.
+    /// Reads a scenario from a file, or from the directory of a find. Other files are relative to
+    /// the scenario's directory.
     ///
     /// # Errors
     ///
@@ -58,6 +60,7 @@ impl Scenario {
     ///
     /// The same.
     pub fn load_with_text(path: &Path) -> Result<(Self, String), ScenarioError> {
+        let path = &find_files::resolve(path, find_files::SCENARIO);
         let file = path.display().to_string();
         let text = input::text(path).map_err(|reason| ScenarioError::Unreadable {
             file: file.clone(),

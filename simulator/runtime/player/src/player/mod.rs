@@ -99,6 +99,7 @@ struct SearchNotes {
     triggers: Counts,
     /// How long each step that has run has waited.
     waits: Vec<Duration>,
+    step_times: Vec<Duration>,
     /// Present if a search needs them.
     points: Option<Points>,
     are_steps_over: bool,
@@ -326,6 +327,7 @@ impl<'a> Player<'a> {
     pub fn observations(&self, behaviours: impl Iterator<Item = Behaviour>) -> Observations {
         Observations {
             waits: self.notes.waits.clone(),
+            step_times: self.notes.step_times.clone(),
             points: self.notes.points.clone().unwrap_or_default().all,
             behaviours: behaviours.collect(),
         }
@@ -360,6 +362,7 @@ impl<'a> Player<'a> {
         self.notes
             .waits
             .push(now.saturating_sub(self.times.previous));
+        self.notes.step_times.push(now);
         self.next += 1;
         self.times.previous = now;
     }

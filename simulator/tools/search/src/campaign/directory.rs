@@ -153,7 +153,11 @@ pub(super) fn draw(find: &Path, found: &Found) -> Result<(), Box<dyn Error>> {
     let failed = &found.failed;
     replace_file(
         &find.join(PAGE),
-        page.draw(&failed.first().to_string(), &failed.programs.join("\n")),
+        page.draw(
+            &failed.first().to_string(),
+            &failed.programs.join("\n"),
+            None,
+        ),
     )?;
     Ok(replace_file(
         &find.join(PICTURE),

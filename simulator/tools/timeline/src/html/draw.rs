@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use quorate_conf::escape_xml as escape;
 
+use super::lead::Lead;
 use super::lines::{End, Line, Page};
 use crate::model::{Kind, State};
 use crate::text::plural;
@@ -11,7 +12,8 @@ use crate::text::plural;
 impl Page {
     /// The whole document. `details` are shown below the first failure, such as the backtrace of a crash.
     #[must_use]
-    pub fn draw(mut self, title: &str, details: &str) -> String {
+    pub fn draw(mut self, title: &str, details: &str, lead: Option<Lead<'_>>) -> String {
+        self.push_steps_before(None);
         let mut lines = Vec::from(std::mem::take(&mut self.lines));
         for line in &mut lines {
             if let Some((end, id)) = line.message {
@@ -30,15 +32,17 @@ impl Page {
         }
         let parts = lines.chunk_by(|one, next| one.is_routine && next.is_routine);
         let body = format!(
-            "{}<main>\n{}{end}<svg aria-hidden=\"true\"></svg>\n</main>\n<script>\n{}</script>\n",
-            self.header(title, &lines),
+            "<h1>{}</h1>\n{}{}<main>\n{}{end}<svg aria-hidden=\"true\"></svg>\n</main>\n<script>\n{}</script>\n",
+            escape(title),
+            lead.map(Lead::to_html).unwrap_or_default(),
+            self.header(&lines),
             String::from_iter(parts.map(|part| self.part(part))),
             include_str!("timeline.js")
         );
         super::document(title, &body)
     }
 
-    fn header(&self, title: &str, lines: &[Line]) -> String {
+    fn header(&self, lines: &[Line]) -> String {
         let nodes = BTreeSet::from_iter(lines.iter().filter_map(|line| line.node));
         let options =
             String::from_iter(nodes.iter().map(|node| format!("<option>{node}</option>")));
@@ -59,14 +63,13 @@ impl Page {
             ),
         };
         format!(
-            "<header>\n<h1>{}</h1>\n<nav>\n\
+            "<header>\n<nav>\n\
              <label>Node <select id=\"node\"><option value=\"\">all</option>{options}</select></label>\n\
              <label>Text <input id=\"text\" type=\"search\"></label>\n\
              <label><input id=\"unfold\" type=\"checkbox\"> Unfold all</label>\n\
              <button id=\"to-failure\">Go to the failure</button>\n<button id=\"to-named\">Previous named line</button>\n\
              <span class=\"legend\">{}</span>\n</nav>\n\
              <div class=\"line\"><time>seconds</time>{lanes}<b></b><span>{left_out}</span></div>\n</header>\n",
-            escape(title),
             legend.concat()
         )
     }
@@ -95,6 +98,7 @@ impl Page {
 
     fn line(&self, line: &Line) -> String {
         let class = match line.kind {
+            _ if line.step.is_some() => "step",
             Kind::Error | Kind::Crash => "failure",
             Kind::Clue => "named",
             Kind::Output => "output",
@@ -103,18 +107,20 @@ impl Page {
             _ => "routine",
         };
         let node = line.node.map(|node| node.to_string()).unwrap_or_default();
-        let label = line
-            .node
-            .map(|node| format!("node {node}"))
-            .unwrap_or_default();
-        let message = match line.message {
-            Some((End::Sends, id)) => format!(" data-sends=\"{id}\""),
-            Some((End::Receives, id)) => format!(" data-receives=\"{id}\""),
-            None => String::new(),
+        let label = match (line.step, line.node) {
+            (Some(number), _) => format!("step {number}"),
+            (None, Some(node)) => format!("node {node}"),
+            (None, None) => String::new(),
+        };
+        let attribute = match (line.message, line.step) {
+            (Some((End::Sends, id)), _) => format!(" data-sends=\"{id}\""),
+            (Some((End::Receives, id)), _) => format!(" data-receives=\"{id}\""),
+            (None, Some(number)) => format!(" id=\"step-{number}\""),
+            (None, None) => String::new(),
         };
         let colon = if line.program.is_empty() { "" } else { ": " };
         format!(
-            "<div class=\"line {class}\" data-node=\"{node}\"{message}><time>{:.6}</time>{}<b>{label}</b><span>{}{colon}{}</span></div>\n",
+            "<div class=\"line {class}\" data-node=\"{node}\"{attribute}><time>{:.6}</time>{}<b>{label}</b><span>{}{colon}{}</span></div>\n",
             line.at.as_secs_f64(),
             self.lanes_of(line, line.node),
             escape(&line.program),

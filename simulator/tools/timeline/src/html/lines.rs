@@ -1,5 +1,6 @@
 //! Turns the records of a log into the lines of a page, and decides which of them are folded.
 
+use std::cmp::Ordering;
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -7,8 +8,10 @@ use std::time::Duration;
 use quorate_scenario::log::{LogEvent, Record};
 
 use super::messages::{MessageId, Messages};
+use super::sentences;
 use crate::model::{Kind, State, time};
 use crate::news::News;
+use crate::synopsis::ListedStep;
 use crate::text::truncate;
 use crate::words::{self, Received};
 
@@ -36,6 +39,8 @@ pub(super) struct Line {
     pub(super) program: String,
     pub(super) text: String,
     pub(super) is_routine: bool,
+    /// The number of the step, if the line marks one.
+    pub(super) step: Option<usize>,
     /// The event, if it is a refused call, and how often it has happened.
     refusals: Option<(LogEvent, usize)>,
     pub(super) message: Option<(End, MessageId)>,
@@ -63,6 +68,8 @@ pub struct Page {
     pub(super) messages: Messages,
     /// The kinds of output since the last change of the cluster.
     news: News,
+    /// The lines of the steps that the log has not reached yet.
+    steps: VecDeque<Line>,
 }
 
 impl Page {
@@ -78,11 +85,62 @@ impl Page {
             lanes: BTreeMap::new(),
             messages: Messages::default(),
             news: News::default(),
+            steps: VecDeque::new(),
         }
+    }
+
+    /// Gives each step that has run a line of its own. Call this before the first record.
+    pub fn mark_steps(&mut self, steps: &[ListedStep]) {
+        let lines = (1..).zip(steps).filter_map(|(number, step)| {
+            Some(Line {
+                at: step.at?,
+                node: None,
+                kind: Kind::Cluster,
+                program: String::new(),
+                text: step.text.clone(),
+                is_routine: false,
+                step: Some(number),
+                refusals: None,
+                message: None,
+                states: Vec::new(),
+            })
+        });
+        self.steps = lines.collect();
+    }
+
+    /// Adds the lines of the steps that precede a record, or without a record all that are left.
+    ///
+    /// The log has no event for a step. Among the events of its microsecond, a step comes just
+    /// before the first one that an operation can have caused.
+    pub(super) fn push_steps_before(&mut self, record: Option<&Record>) {
+        let precedes = |step: &Line| {
+            record.is_none_or(
+                |record| match step.at.as_micros().cmp(&record.at.as_micros()) {
+                    Ordering::Less => true,
+                    Ordering::Equal => is_effect_of_step(&record.event),
+                    Ordering::Greater => false,
+                },
+            )
+        };
+        let count = self.steps.iter().take_while(|step| precedes(step)).count();
+        for step in Vec::from_iter(self.steps.drain(..count)) {
+            let states = self.states();
+            self.push(Line { states, ..step });
+        }
+    }
+
+    fn states(&self) -> Vec<(u32, State)> {
+        let lanes = self.lanes.iter();
+        lanes
+            .map(|(node, (state, is_paused))| {
+                (*node, if *is_paused { State::Paused } else { *state })
+            })
+            .collect()
     }
 
     /// Adds a record that is not earlier than the last one.
     pub fn add(&mut self, record: &Record) {
+        self.push_steps_before(Some(record));
         self.follow_state(record);
         let Some(mut line) = self.line_of(record) else {
             return;
@@ -158,19 +216,17 @@ impl Page {
     fn line_of(&mut self, record: &Record) -> Option<Line> {
         let node = record.node.map_or(0, |node| node.0);
         let kind = kind_of(&record.event);
-        let states = self.lanes.iter().map(|(node, (state, is_paused))| {
-            (*node, if *is_paused { State::Paused } else { *state })
-        });
         let mut line = Line {
             at: record.at,
             node: record.node.map(|node| node.0),
             kind,
             program: String::new(),
-            text: truncate(&record.event.to_string(), CHARACTERS),
+            text: truncate(&sentences::of(&record.event), CHARACTERS),
             is_routine: matches!(kind, Kind::Program | Kind::Quorum),
+            step: None,
             message: None,
             refusals: None,
-            states: states.collect(),
+            states: self.states(),
         };
         if !line.is_routine && kind != Kind::Output {
             self.news = News::default();
@@ -217,11 +273,10 @@ impl Page {
         }
         if self.lines.len() >= BEFORE_FAILURE && !self.has_failed {
             self.left_out += 1;
-            self.earlier_output.extend(
-                self.lines
-                    .pop_front()
-                    .filter(|oldest| oldest.kind == Kind::Output),
-            );
+            let oldest = self.lines.iter().position(|line| line.step.is_none());
+            let oldest = oldest.and_then(|index| self.lines.remove(index));
+            self.earlier_output
+                .extend(oldest.filter(|line| line.kind == Kind::Output));
             if self.earlier_output.len() > EARLIER_OUTPUT {
                 self.earlier_output.pop_front();
             }
@@ -258,9 +313,19 @@ impl Page {
             .filter(|line| line.kind == Kind::Clue)
         {
             self.left_out -= 1;
-            self.lines.push_front(line);
+            let is_earlier_step = |other: &&Line| other.step.is_some() && other.at <= line.at;
+            let index = self.lines.iter().take_while(is_earlier_step).count();
+            self.lines.insert(index, line);
         }
     }
+}
+
+fn is_effect_of_step(event: &LogEvent) -> bool {
+    let is_consequence = matches!(
+        event,
+        LogEvent::Quorum { .. } | LogEvent::ProgramStarted { .. }
+    );
+    !is_consequence && words::event(event).is_some()
 }
 
 fn kind_of(event: &LogEvent) -> Kind {

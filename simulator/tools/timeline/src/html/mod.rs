@@ -4,11 +4,14 @@
 //! Its script only adds the filters, the jump to the failure, and the lines from a cpg message to its deliveries.
 
 mod draw;
+mod lead;
 mod lines;
 mod messages;
+mod sentences;
 
 use quorate_conf::escape_xml;
 
+pub use lead::{Lead, block, synopsis};
 pub use lines::Page;
 
 /// A whole document with this HTML as its body, in the style that all pages share.

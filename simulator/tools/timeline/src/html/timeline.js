@@ -69,4 +69,5 @@ document.querySelector("nav").addEventListener("input", applyFilters);
 main.addEventListener("toggle", connectSoon, true);
 addEventListener("resize", connectSoon);
 connectMessages();
-if (failure) goTo(failure);
+// The page of a find opens at its steps, which precede the timeline.
+if (failure && !document.querySelector("article")) goTo(failure);

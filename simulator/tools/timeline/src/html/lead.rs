@@ -1,0 +1,69 @@
+//! The part of a page that tells what a find is, before any timeline.
+
+use quorate_conf::escape_xml as escape;
+
+use crate::synopsis::Synopsis;
+
+/// What the page of a find shows above its timeline.
+#[derive(Clone, Copy, Debug)]
+pub struct Lead<'a> {
+    /// The steps, which are also marked in the timeline, and the last words.
+    pub synopsis: &'a Synopsis,
+    /// What explains the failure, such as the output of a property.
+    pub cause: &'a str,
+    /// The command that replays the find.
+    pub replay: &'a str,
+    /// The relative address of the page that lists all finds.
+    pub overview: &'a str,
+}
+
+impl Lead<'_> {
+    pub(super) fn to_html(self) -> String {
+        format!(
+            "<article>\n{}<h3>Replay</h3>\n{}<p><a href=\"{}\">Back to all finds</a></p>\n</article>\n",
+            synopsis(self.synopsis, self.cause, true),
+            block(self.replay),
+            escape(self.overview)
+        )
+    }
+}
+
+/// The steps, last words and cause of a find. On a page with a timeline, steps link to their rows.
+#[must_use]
+pub fn synopsis(synopsis: &Synopsis, cause: &str, has_timeline: bool) -> String {
+    let mut html = String::new();
+    for delay in &synopsis.delays {
+        html += &format!("<p class=\"notable\">{}</p>\n", escape(delay));
+    }
+    html += "<h3>Steps</h3>\n";
+    if synopsis.steps.is_empty() {
+        html += "<p>The failure needs no step.</p>\n";
+    } else {
+        html += "<ol>\n";
+        for (number, step) in (1..).zip(&synopsis.steps) {
+            let text = escape(&step.text);
+            if has_timeline && step.at.is_some() {
+                html += &format!("<li><a href=\"#step-{number}\">{text}</a></li>\n");
+            } else {
+                html += &format!("<li>{text}</li>\n");
+            }
+        }
+        html += "</ol>\n";
+    }
+    for (title, text) in [("Last words", &*synopsis.last_words), ("Failure", cause)] {
+        if !text.is_empty() {
+            html += &format!("<h3>{title}</h3>\n{}", block(text));
+        }
+    }
+    html
+}
+
+/// Text whose lines stay as they are, or nothing for an empty text.
+#[must_use]
+pub fn block(text: &str) -> String {
+    if text.is_empty() {
+        String::new()
+    } else {
+        format!("<pre>{}</pre>\n", escape(text.trim_end()))
+    }
+}

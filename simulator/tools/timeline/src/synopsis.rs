@@ -1,0 +1,193 @@
+//! What a report of a find begins with: the steps in words, and what the programs said last.
+
+use std::time::Duration;
+
+use quorate_scenario::{ClusterEvent, ConditionKind, NodeId, Operation, Since, Step, When};
+
+use crate::model::names;
+
+/// The short account of a find, for the terminal and for pages.
+#[derive(Clone, Debug, Default)]
+pub struct Synopsis {
+    /// The steps of the find, in their order.
+    pub steps: Vec<ListedStep>,
+    /// A sentence for each kind of delay in the find's schedule.
+    pub delays: Vec<String>,
+    /// The last lines that programs have printed before the failure.
+    pub last_words: String,
+}
+
+/// One table `[[step]]` of a find.
+#[derive(Clone, Debug)]
+pub struct ListedStep {
+    /// When the step runs and what it does: `after 2s, kill corosync on node 1`.
+    pub text: String,
+    /// The virtual time at which the step has run, if that is known.
+    pub at: Option<Duration>,
+}
+
+impl ListedStep {
+    /// Lists the steps of a scenario, which have run at these `times`. The failure has come after
+    /// `before_failure` steps.
+    #[must_use]
+    pub fn list(steps: &[Step], times: &[Duration], before_failure: usize) -> Vec<Self> {
+        let mut listed = Vec::new();
+        let mut index = 0;
+        // The parser makes two steps of a table that has both an operation and a check.
+        let is_reaction =
+            |step: &Step, next: &Step| step.line == next.line && next.operation.is_none();
+        for parts in steps.chunk_by(is_reaction) {
+            let actions = Vec::from_iter(parts.iter().flat_map(actions));
+            let mut text = moment(&parts[0].when) + &actions.join(", and ");
+            if index >= before_failure {
+                text += " (after the failure)";
+            }
+            let at = times.get(index).copied();
+            listed.push(Self { text, at });
+            index += parts.len();
+        }
+        listed
+    }
+}
+
+/// The beginning of a step's text. It is empty for a step that just waits for an idle cluster.
+fn moment(when: &When) -> String {
+    let on = |ids: &[NodeId]| match ids {
+        [] => String::new(),
+        ids => format!(" on {}", nodes(ids)),
+    };
+    let at_latest = |limit: Option<Duration>| {
+        limit.map_or(String::new(), |limit| format!(" (or after {limit:?})"))
+    };
+    match when {
+        When::Idle => String::new(),
+        When::At(time) => format!("at {time:?}, "),
+        When::After(Duration::ZERO) => "at once, ".to_owned(),
+        When::After(wait) => format!("after {wait:?}, "),
+        When::Call(call) => {
+            let since = match call.since {
+                None => "",
+                Some(Since::Membership) => " since the new membership",
+                Some(Since::Join) => " since a cpg_join",
+            };
+            format!(
+                "at call {} of {}{}{since}{}, ",
+                call.nth,
+                call.function.name,
+                on(&call.nodes),
+                at_latest(call.or_after)
+            )
+        }
+        When::Event(trigger) => {
+            let relation = match trigger.delay {
+                Duration::ZERO => "at".to_owned(),
+                delay => format!("{delay:?} after"),
+            };
+            let event = match trigger.event {
+                ClusterEvent::Membership => "membership change".to_owned(),
+                ClusterEvent::SyncPhase => "synchronization phase".to_owned(),
+                other => other.to_string(),
+            };
+            format!(
+                "{relation} {event} {}{}{}, ",
+                trigger.nth,
+                on(&trigger.nodes),
+                at_latest(trigger.or_after)
+            )
+        }
+    }
+}
+
+fn actions(step: &Step) -> Vec<String> {
+    let mut actions = Vec::from_iter(step.operation.iter().map(operation));
+    if !(step.expect.is_empty() && step.received.is_empty()) {
+        actions.push("check the step's expectations".to_owned());
+    }
+    actions.extend(
+        step.conditions
+            .iter()
+            .map(|condition| match &condition.kind {
+                ConditionKind::Command(check) => format!("run the check '{}'", check.command),
+                ConditionKind::Connected(ids) => format!("wait for connections on {}", nodes(ids)),
+            }),
+    );
+    actions
+}
+
+/// An operation as an instruction. Operations that searches rarely choose keep the scenario's form.
+fn operation(operation: &Operation) -> String {
+    let program = |name: &Option<String>| name.clone().unwrap_or("the programs".to_owned());
+    match operation {
+        Operation::Up(ids) => format!("start corosync on {}", nodes(ids)),
+        Operation::Leave(ids) => format!("stop corosync on {}", nodes(ids)),
+        Operation::Kill(ids)
+        | Operation::Restart(ids)
+        | Operation::Pause(ids)
+        | Operation::Resume(ids) => {
+            format!("{} corosync on {}", operation.key(), nodes(ids))
+        }
+        Operation::PowerOff(ids) => format!("power off {}", nodes(ids)),
+        Operation::PowerOn(ids) => format!("power on {}", nodes(ids)),
+        Operation::Partition(groups) if !groups.concat().contains(&NodeId::QDEVICE) => {
+            let groups = Vec::from_iter(groups.iter().map(|group| nodes(group)));
+            format!("partition the network: {}", groups.join(" | "))
+        }
+        Operation::Heal => "heal the network".to_owned(),
+        Operation::Signal(sent) => format!(
+            "send {} to {} on node {}",
+            sent.signal,
+            program(&sent.program),
+            sent.node
+        ),
+        Operation::StartProgram(target) => {
+            format!("start {} on node {}", program(&target.program), target.node)
+        }
+        Operation::FlowControl(fault) => format!(
+            "turn on flow control on {} for {:?}",
+            nodes(&fault.node),
+            fault.time
+        ),
+        Operation::FaultOn(name) => format!("turn on the fault '{name}'"),
+        Operation::FaultOff(name) => format!("turn off the fault '{name}'"),
+        other => other.to_string(),
+    }
+}
+
+fn nodes(ids: &[NodeId]) -> String {
+    let mut ids = Vec::from_iter(ids.iter().map(|id| id.0));
+    ids.sort_unstable();
+    names(&ids)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use quorate_scenario::Scenario;
+
+    #[test]
+    fn list_has_one_entry_for_each_table() {
+        let text = "cluster.nodes = 3\nstep = [{ kill = [2, 1], check = 'true' },\n\
+            { on_call = { function = 'cpg_join', nth = 2, node = 3 }, up = 1 },\n\
+            { after = '1.5s', heal = true }]";
+        let scenario = Scenario::parse("", text, &|name| Err(name.to_owned())).unwrap();
+        let steps = ListedStep::list(&scenario.steps, &[1, 2, 3].map(Duration::from_secs), 3);
+        assert_eq!(
+            Vec::from_iter(
+                steps
+                    .iter()
+                    .map(|step| (&*step.text, step.at.map(|at| at.as_secs())))
+            ),
+            [
+                (
+                    "kill corosync on nodes 1 2, and run the check 'true'",
+                    Some(1)
+                ),
+                (
+                    "at call 2 of cpg_join on node 3, start corosync on node 1",
+                    Some(3)
+                ),
+                ("after 1.5s, heal the network (after the failure)", None),
+            ]
+        );
+    }
+}
