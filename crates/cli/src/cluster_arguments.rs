@@ -13,22 +13,18 @@ use quorate_scenario::{
     Allowed, Libraries, Scenario, ScenarioError, ScenarioErrorKind, add_compat, find_files,
 };
 use quorate_schedule::Pace;
+use quorate_search::find_text;
 
 use crate::values;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct ClusterArguments {
     /// The number of nodes, up to 2000 [default: 3]; corosync supports 384
-    #[arg(long, value_name = "N", conflicts_with_all = ["config", "scenario"],
+    #[arg(long, value_name = "N", conflicts_with = "config",
           value_parser = clap::value_parser!(u32).range(1..=2000), help_heading = "Cluster")]
     nodes: Option<u32>,
     /// Use the nodes and settings of this corosync.conf
-    #[arg(
-        long,
-        value_name = "FILE",
-        conflicts_with = "scenario",
-        help_heading = "Cluster"
-    )]
+    #[arg(long, value_name = "FILE", help_heading = "Cluster")]
     config: Option<PathBuf>,
     /// Look up the host names of corosync.conf in this copy of a node's /etc/hosts
     #[arg(
@@ -167,10 +163,47 @@ impl ClusterArguments {
 
     /// Reads the scenario, without applying `--seed` and `--compat`.
     pub(crate) fn read(&self) -> Result<Loaded, String> {
+        self.refuse_second_cluster()?;
+        self.read_from(self.scenario.as_deref())
+    }
+
+    /// The file of `--scenario`.
+    pub(crate) fn scenario_file(&self) -> Option<&Path> {
+        self.scenario.as_deref()
+    }
+
+    /// Whether `--nodes` or `--config` chooses the cluster.
+    pub(crate) fn has_cluster_option(&self) -> bool {
+        self.nodes.is_some() || self.config.is_some()
+    }
+
+    /// The libraries of `--libraries`.
+    pub(crate) fn given_libraries(&self) -> Option<Libraries> {
+        self.libraries
+    }
+
+    /// Fails if an option chooses the cluster although the scenario does.
+    pub(crate) fn refuse_second_cluster(&self) -> Result<(), String> {
+        if self.has_scenario() && self.has_cluster_option() {
+            let option = if self.nodes.is_some() {
+                "--nodes"
+            } else {
+                "--config"
+            };
+            return Err(format!(
+                "{option} cannot be used with --scenario, which has its own cluster; \
+                 only 'quorate search --retry' can give a find another cluster"
+            ));
+        }
+        Ok(())
+    }
+
+    /// Reads this scenario, or without one the cluster of the options.
+    pub(crate) fn read_from(&self, source: Option<&Path>) -> Result<Loaded, String> {
         if self.allow_users && !nix::unistd::geteuid().is_root() {
             return Err("--allow-users: requires root".to_owned());
         }
-        let (file, text) = match &self.scenario {
+        let (file, text) = match source {
             Some(path) => {
                 let file = path.display().to_string();
                 let text = input::text(path).map_err(|reason| {
@@ -181,7 +214,7 @@ impl ClusterArguments {
             }
             None => ("cluster".to_owned(), self.table().to_string()),
         };
-        let path = |name: &str| match &self.scenario {
+        let path = |name: &str| match source {
             Some(scenario) => input::directory_of(scenario).join(name),
             None => {
                 // A name in a scenario is Unicode, that of an option need not be.
@@ -200,14 +233,15 @@ impl ClusterArguments {
             Ok(files[name].clone())
         });
         let mut scenario = scenario.map_err(|error| error.render())?;
-        if self.scenario.is_none() {
+        scenario.found_by = find_text::release_of(&scenario, &text);
+        if source.is_none() {
             // Only a scenario says how a program has to use corosync.
             scenario.allow = Allowed::without_scenario();
         }
         scenario.libraries = self.libraries(&scenario);
         scenario.warnings.iter().for_each(crate::output::warn);
         let files = files.into_inner();
-        let mut inputs = Vec::from_iter(self.scenario.clone());
+        let mut inputs = Vec::from_iter(source.map(Path::to_owned));
         inputs.extend(files.keys().map(|name| path(name)));
         Ok(Loaded {
             scenario,

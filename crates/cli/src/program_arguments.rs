@@ -5,6 +5,7 @@ use std::ffi::OsString;
 
 use quorate_engine::NodeId;
 use quorate_scenario::{NodeNames, Scenario};
+use quorate_search::stored::{self, TypedProgram};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct ProgramArguments {
@@ -21,6 +22,15 @@ pub(crate) struct ProgramArguments {
         hide_short_help = true
     )]
     on: Option<String>,
+    /// The name of the stored program that PROGRAM replaces, if a find has several
+    #[arg(
+        long,
+        value_name = "NAME",
+        requires = "words",
+        help_heading = "Programs",
+        hide_short_help = true
+    )]
+    replace: Option<String>,
     /// The program and its arguments, which replace the stored program of a find
     #[arg(last = true, value_name = "PROGRAM")]
     words: Vec<OsString>,
@@ -37,8 +47,8 @@ pub(crate) struct Command {
 pub(crate) struct Placement {
     /// The program after `--`, or else the scenario's `[main]`; empty if there is neither.
     pub(crate) words: Vec<OsString>,
-    /// Whether the command line has that program.
-    pub(crate) is_typed: bool,
+    /// What the command line says about the program after `--`, if it has one.
+    pub(crate) typed: Option<TypedProgram>,
     /// The first node of that program.
     pub(crate) node: NodeId,
     /// All its nodes, if `--node` is a list or `all`.
@@ -48,8 +58,7 @@ pub(crate) struct Placement {
 }
 
 impl ProgramArguments {
-    /// `recorded` is the node of a recording that is replayed. If the scenario has replaceable programs, they take the
-    /// program after `--`, unless `--node` puts that on other nodes.
+    /// `recorded` is the node of a recording that is replayed.
     pub(crate) fn place(
         &self,
         scenario: &mut Scenario,
@@ -71,14 +80,17 @@ impl ProgramArguments {
                 "{option} {node}: node {node} is not in the cluster"
             ));
         }
-        let is_typed = !typed.is_empty();
-        let mut replaces = false;
-        for program in &mut scenario.programs {
-            if is_typed && program.is_replaceable && (named.is_empty() || named == program.nodes) {
-                program.words = typed.to_vec();
-                replaces = true;
-            }
+        let program = (!typed.is_empty()).then(|| TypedProgram {
+            words: typed.to_vec(),
+            node: named.first().copied(),
+            replaces: self.replace.clone(),
+        });
+        let replaced = self.replaced(scenario, typed, &named)?;
+        for &index in &replaced {
+            scenario.programs[index].words = typed.to_vec();
+            scenario.programs[index].is_replaceable = true;
         }
+        let replaces = !replaced.is_empty();
         let typed = if replaces { &[] } else { typed };
         let words = match &scenario.main {
             Some(main) if typed.is_empty() => &main.words,
@@ -96,12 +108,49 @@ impl ProgramArguments {
         let node = named.first().copied().or(recorded).or(stored);
         Ok(Placement {
             words: words.to_vec(),
-            is_typed,
+            typed: program,
             // A configuration without nodes is refused when it is read.
             node: node.or(known.first().copied()).unwrap_or(NodeId(1)),
             list: is_list.then_some(named),
             others,
         })
+    }
+
+    /// The indices of the `[[program]]`s whose command the program after `--` replaces. If `--node`
+    /// puts that program on other nodes, it runs beside them.
+    fn replaced(
+        &self,
+        scenario: &Scenario,
+        typed: &[OsString],
+        nodes: &[NodeId],
+    ) -> Result<Vec<usize>, String> {
+        let programs = &scenario.programs;
+        if typed.is_empty() || programs.is_empty() {
+            return Ok(Vec::new());
+        }
+        let has_nodes = |index: &usize| nodes.is_empty() || nodes == programs[*index].nodes;
+        let all = 0..programs.len();
+        if scenario.found_by.is_none() && self.replace.is_none() {
+            return Ok(all
+                .filter(|index| programs[*index].is_replaceable)
+                .filter(has_nodes)
+                .collect());
+        }
+        match stored::replaced_programs(scenario, typed, self.replace.as_deref()) {
+            Ok(chosen) if chosen.iter().all(has_nodes) => Ok(chosen),
+            Ok(_) if self.replace.is_some() => {
+                Err("--replace: the program keeps its nodes; leave out --node".to_owned())
+            }
+            Err(error) if self.replace.is_some() || all.into_iter().any(|it| has_nodes(&it)) => {
+                Err(format!("{}: {error}", scenario.file))
+            }
+            _ => {
+                crate::output::warn(
+                    "your program runs beside the stored programs; to replace one of them, leave out --node",
+                );
+                Ok(Vec::new())
+            }
+        }
     }
 }
 

@@ -1,8 +1,10 @@
 //! The arguments that say what programs must achieve.
 
+use std::path::Path;
 use std::time::Duration;
 
-use quorate_scenario::{Properties, Property, PropertyNodes};
+use quorate_scenario::{Properties, Property, PropertyNodes, Scenario};
+use quorate_search::stored;
 
 use crate::values;
 
@@ -19,15 +21,15 @@ pub(crate) struct PropertyArguments {
     eventually: Vec<String>,
     /// For how much virtual time --progress and --eventually are each retried [default: 60s]
     #[arg(long, value_name = "TIME", value_parser = values::timeout, help_heading = "Properties", hide_short_help = true)]
-    within: Option<Duration>,
+    pub(crate) within: Option<Duration>,
     /// Run --invariant and --eventually on every node that has power
     #[arg(long, help_heading = "Properties", hide_short_help = true)]
     all_nodes: bool,
 }
 
 impl PropertyArguments {
-    /// Adds them to those of a scenario.
-    pub(crate) fn add_to(&self, properties: &mut Properties) -> Result<(), String> {
+    /// The properties of the options alone.
+    pub(crate) fn given(&self) -> Result<Properties, String> {
         if self.all_nodes && self.invariant.is_empty() && self.eventually.is_empty() {
             return Err("--all-nodes: requires --invariant or --eventually".to_owned());
         }
@@ -40,15 +42,30 @@ impl PropertyArguments {
                 PropertyNodes::Default
             },
         };
-        properties
-            .invariants
-            .extend(self.invariant.iter().map(property));
-        properties
-            .progress
-            .extend(self.progress.iter().map(property));
-        properties
-            .eventually
-            .extend(self.eventually.iter().map(property));
+        Ok(Properties {
+            invariants: self.invariant.iter().map(property).collect(),
+            progress: self.progress.iter().map(property).collect(),
+            eventually: self.eventually.iter().map(property).collect(),
+            ..Properties::default()
+        })
+    }
+
+    /// Adds the properties to those of a scenario, whose commands run in `directory`. In a find,
+    /// they replace their stored versions.
+    pub(crate) fn add_to(
+        &self,
+        scenario: &mut Scenario,
+        directory: Option<&Path>,
+    ) -> Result<(), String> {
+        let given = self.given()?;
+        if scenario.found_by.is_some() {
+            scenario.properties = stored::merged_properties(scenario, &given, directory);
+        } else {
+            scenario.properties.invariants.extend(given.invariants);
+            scenario.properties.progress.extend(given.progress);
+            scenario.properties.eventually.extend(given.eventually);
+        }
+        let properties = &mut scenario.properties;
         if self.within.is_some() && !properties.follow_repairs() {
             return Err("--within: requires --eventually or --progress, or one of these keys in the scenario".to_owned());
         }

@@ -18,6 +18,7 @@ mod files;
 mod finds;
 mod leftovers;
 mod libraries;
+mod life;
 mod manual;
 mod not_at_fault;
 mod older_daemons;
@@ -51,6 +52,7 @@ pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     finds::run_all(suite);
     leftovers::run_all(suite);
     libraries::run_all(suite);
+    life::run_all(suite);
     manual::run_all(suite);
     not_at_fault::run_all(suite);
     older_daemons::run_all(suite);

@@ -8,7 +8,6 @@ use quorate_engine::Compat;
 use quorate_programs::{Debugging, Ending, Spec, specs, validate_keep};
 use quorate_scenario::log::LogEvent;
 use quorate_scenario::{Allowed, NodeNames, Operation, Program, Scenario};
-use quorate_search::find_text;
 
 use super::debug::DebugArguments;
 use crate::cluster_arguments::ClusterArguments;
@@ -176,8 +175,7 @@ impl Arguments {
     pub(super) fn plan(&self) -> Result<Plan, String> {
         let (mut scenario, mut inputs, deviations, recorded) = match &self.replay {
             None => {
-                let mut loaded = self.cluster.scenario()?;
-                loaded.scenario.found_by = find_text::release_of(&loaded.scenario, &loaded.text);
+                let loaded = self.cluster.scenario()?;
                 (loaded.scenario, loaded.inputs, Vec::new(), None)
             }
             Some(file) => {
@@ -190,21 +188,19 @@ impl Arguments {
                 )
             }
         };
-        self.properties.add_to(&mut scenario.properties)?;
+        let directory = self.cluster.directory(&scenario);
+        self.properties
+            .add_to(&mut scenario, directory.as_deref())?;
         scenario.timeout = self.timeout.or(scenario.timeout);
         let names = NodeNames::of_config(&scenario.config);
         let Placement {
             words,
-            is_typed,
+            typed,
             node: main,
             list,
             others,
         } = self.programs.place(&mut scenario, recorded)?;
-        let directory = if is_typed {
-            None
-        } else {
-            self.cluster.directory(&scenario)
-        };
+        let directory = if typed.is_some() { None } else { directory };
         let mut foreground = Vec::new();
         if let Some(nodes) = list {
             scenario.add_program(Program::new(words, nodes));

@@ -251,7 +251,7 @@ fn run_once(
     let events = RefCell::new(Vec::new());
     let excerpt = RefCell::new(FailureExcerpt::default());
     let log = Box::new(|records: &[Record]| {
-        if arguments.in_search && plan.scenario.schedule.is_seeded() {
+        if arguments.in_search {
             records
                 .iter()
                 .for_each(|record| excerpt.borrow_mut().add(record));

@@ -1,16 +1,16 @@
 //! The arguments of `quorate search`.
 
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use quorate_scenario::{Main, Program, Scenario};
-use quorate_search::histories::{BaseScenario, Generator, HistoryCheck, StepKind};
-use quorate_search::{Options, Shard, base_scenario};
+use quorate_scenario::Scenario;
+use quorate_search::histories::StepKind;
+use quorate_search::{Options, Shard, TimeLimit};
 
-use crate::cluster_arguments::{ClusterArguments, Loaded};
+use crate::cluster_arguments::ClusterArguments;
 use crate::confinement::Confinement;
-use crate::files::{examine_output, named_by, validate_outputs};
-use crate::program_arguments::{Placement, ProgramArguments};
+use crate::files::examine_output;
+use crate::program_arguments::ProgramArguments;
 use crate::property_arguments::PropertyArguments;
 use crate::real::RealArguments;
 use crate::values;
@@ -29,9 +29,9 @@ pub(crate) struct Arguments {
     #[command(flatten)]
     pub(super) real: RealArguments,
     #[command(flatten)]
-    programs: ProgramArguments,
+    pub(super) programs: ProgramArguments,
     #[command(flatten)]
-    properties: PropertyArguments,
+    pub(super) properties: PropertyArguments,
     /// The maximum number of runs [default: 1000; with --retry, up to 500; with --duration, no limit]
     #[arg(long, value_name = "N", help_heading = "Histories")]
     pub(super) runs: Option<u64>,
@@ -60,7 +60,7 @@ pub(crate) struct Arguments {
     /// The maximum number of steps in a history
     #[arg(long, value_name = "N", default_value_t = 12,
           value_parser = clap::value_parser!(u16).range(1..=1000), help_heading = "Histories", hide_short_help = true)]
-    steps: u16,
+    pub(super) steps: u16,
     /// The operations in a history, as in 'all,-pause'; --help lists them
     #[arg(
         long,
@@ -69,7 +69,7 @@ pub(crate) struct Arguments {
         allow_hyphen_values = true,
         help_heading = "Histories"
     )]
-    operations: Vec<String>,
+    pub(super) operations: Vec<String>,
     /// Add faults of busy daemons: CS_ERR_TRY_AGAIN, late replies, late events
     #[arg(
         long,
@@ -80,7 +80,7 @@ pub(crate) struct Arguments {
     faults: bool,
     /// A shell command that must exit with 0 at the end of every history, within 10 s of virtual time
     #[arg(long, value_name = "COMMAND", value_parser = values::command, help_heading = "Properties", hide_short_help = true)]
-    check: Option<String>,
+    pub(super) check: Option<String>,
     /// Run --check after every step, while corosync runs on the program's node
     #[arg(
         long,
@@ -88,11 +88,11 @@ pub(crate) struct Arguments {
         help_heading = "Properties",
         hide_short_help = true
     )]
-    always: bool,
+    pub(super) always: bool,
     /// The number of parallel runs [default: by the number of processors; 1 with --check]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024), help_heading = "Histories", hide_short_help = true)]
     jobs: Option<u16>,
-    /// The real time after which a run counts as hanging; a number is seconds [with --real: 600]
+    /// A run hangs if it stands still for this real time; a number is seconds [with --real: 600]
     #[arg(long, value_name = "TIME", default_value = "30", default_value_if("real", "true", "600"), value_parser = values::timeout, help_heading = "Programs")]
     pub(super) timeout: Duration,
     /// Write the scenario to a file instead of standard output
@@ -130,12 +130,16 @@ Operations:
 
 The same seed and options repeat a search, with any number of --jobs. Without --seed, the search chooses a
 seed and prints it. Parallel runs share the working directory, so let your program keep its files in
-$QUORATE_NODE_DIR. A history that exceeds --timeout runs again alone, and counts only if it fails again.
+$QUORATE_NODE_DIR. A run that is slow but still advances gets more time than --timeout.
+
+With --retry and --finds, a stored find contributes its generated steps, its seed and its schedule. The
+programs, properties, expectations and cluster that you give replace the stored ones. Whatever you leave
+out comes from the find.
 
 Exit status:
     0  no run failed
    64  an argument is invalid, or a program or property cannot be executed
-  123  a run failed, or a stored find still fails
+  123  a run failed, or a stored find still fails or cannot run
   125  Quorate itself failed, cannot write an output, or lacks memory, descriptors or disk space
   130  Ctrl-C ended the search before a run failed; the summary and the reports were written
 
@@ -147,98 +151,7 @@ Examples:
   quorate search --node all --invariant ./one-leader.sh --eventually ./same-state.sh -- ./my_daemon
   quorate search --scenario service.toml --duration 8h --finds finds --confirm";
 
-/// After `--duration`, a search may spend a tenth more on its finds, within these bounds.
-const LEAST_OVERTIME: Duration = Duration::from_secs(10);
-const MOST_OVERTIME: Duration = Duration::from_secs(300);
-
-/// What to search, after all files have been read.
-pub(super) struct Plan {
-    pub(super) generator: Generator,
-    /// The working directory, if it has to change.
-    pub(super) directory: Option<PathBuf>,
-}
-
 impl Arguments {
-    /// Reads the files and validates the arguments.
-    pub(super) fn plan(&self) -> Result<Plan, String> {
-        let Loaded {
-            mut scenario,
-            mut inputs,
-            text,
-            files,
-        } = self.cluster.read()?;
-        let mut table = base_scenario::table(&scenario, &text, files, self.cluster.compat())?;
-        self.properties.add_to(&mut scenario.properties)?;
-        let placement = self.programs.place(&mut scenario, None)?;
-        base_scenario::update_replaceable(&mut table, &scenario);
-        let node = placement.node;
-        let has_typed_program = placement.is_typed || !placement.others.is_empty();
-        let (main, programs) = as_keys(placement, &scenario);
-        if main.is_none() && programs.is_empty() && scenario.programs.is_empty() {
-            return Err(
-                "expected -- PROGRAM, or a scenario with [[program]] or [main]; see --help"
-                    .to_owned(),
-            );
-        }
-        base_scenario::set_main(&mut table, main.as_ref());
-        base_scenario::add_programs(&mut table, &scenario, &programs);
-        base_scenario::set_properties(&mut table, &scenario.properties);
-        let text = toml::to_string(&table).map_err(|error| error.to_string())?;
-        let read = |name: &str| quorate_conf::input::bytes(Path::new(name));
-        let base =
-            BaseScenario::parse(&scenario.file, &text, &read).map_err(|error| error.render())?;
-        let words = main.iter().flat_map(|main| &main.words).map(AsRef::as_ref);
-        let check = self.check.iter().map(AsRef::as_ref);
-        inputs.extend(named_by(base.scenario(), words.chain(check)));
-        validate_outputs(
-            &[("--output", &self.output), ("--junit", &self.junit)],
-            &inputs,
-        )?;
-        if let Some(keep) = &self.keep {
-            quorate_programs::validate_keep(keep, base.scenario(), self.real.real)?;
-        }
-        let kinds = self.kinds(base.scenario())?;
-        let check = self.check.clone().map(|command| HistoryCheck {
-            command,
-            node,
-            always: self.always,
-        });
-        let base = match check {
-            Some(check) => base.with_check(check),
-            None => base,
-        };
-        let mut named = self
-            .operations
-            .iter()
-            .filter_map(|name| StepKind::named(name));
-        let base = if named.clone().any(|kind| kind == StepKind::Qdevice) {
-            base.with_device_overlaps()
-        } else {
-            base
-        };
-        let base = if named.any(StepKind::changes_votes) {
-            base
-        } else {
-            base.with_safe_votes()
-        };
-        self.real.corosync(&scenario)?;
-        if self.confirm {
-            quorate_real::Corosync::find(None).map_err(|error| format!("--confirm: {error}"))?;
-        }
-        let mut generator = Generator::new(base, &kinds, self.steps.into());
-        if self.real.real {
-            generator.use_real_daemons();
-        }
-        Ok(Plan {
-            generator,
-            directory: if has_typed_program {
-                None
-            } else {
-                self.cluster.directory(&scenario)
-            },
-        })
-    }
-
     /// Fails if a result could not be written, which would show only after hours.
     pub(super) fn examine_outputs(&self) -> Result<(), String> {
         for (option, file) in [("--output", &self.output), ("--junit", &self.junit)] {
@@ -270,10 +183,7 @@ impl Arguments {
             seed: self.seed(),
             runs: self.runs.or(self.duration.is_none().then_some(1000)),
             shard: self.shard,
-            deadline: self.duration.map(|time| Instant::now() + time),
-            last_moment: self.duration.map(|time| {
-                Instant::now() + time + (time / 10).clamp(LEAST_OVERTIME, MOST_OVERTIME)
-            }),
+            time: self.duration.map(TimeLimit::from_now),
             jobs: self.jobs(scenario.schedule.is_seeded()),
             timeout: self.timeout,
             is_real: self.real.real,
@@ -298,7 +208,7 @@ impl Arguments {
         }
     }
 
-    fn kinds(&self, scenario: &Scenario) -> Result<Vec<StepKind>, String> {
+    pub(super) fn kinds(&self, scenario: &Scenario) -> Result<Vec<StepKind>, String> {
         let all = self.possible_kinds(scenario);
         let mut default = all.clone();
         default
@@ -362,39 +272,4 @@ impl Arguments {
         };
         self.jobs.map_or(default, usize::from)
     }
-}
-
-/// The programs of the command line as `[main]` and `[[program]]`, because a find must contain them. A scenario has no key
-/// for the further main programs that `--on` means in `run`, so several programs are each a `[[program]]`.
-fn as_keys(placement: Placement, scenario: &Scenario) -> (Option<Main>, Vec<Program>) {
-    let Placement {
-        words,
-        node,
-        list,
-        others,
-        ..
-    } = placement;
-    let is_alone = others.is_empty() && scenario.programs.is_empty();
-    let mut main = None;
-    let mut programs = Vec::new();
-    match list {
-        _ if words.is_empty() => {}
-        None if is_alone || scenario.main.is_some() => {
-            let node = (scenario.nodes().first() != Some(&node)).then_some(node);
-            main = Some(Main { words, node });
-        }
-        list => programs.push(Program {
-            is_replaceable: true,
-            ..Program::new(words, list.unwrap_or(vec![node]))
-        }),
-    }
-    for other in others {
-        match programs.last_mut() {
-            Some(last) if last.words == other.words && !last.nodes.contains(&other.node) => {
-                last.nodes.push(other.node)
-            }
-            _ => programs.push(Program::new(other.words, vec![other.node])),
-        }
-    }
-    (main, programs)
 }

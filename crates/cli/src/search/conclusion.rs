@@ -11,13 +11,18 @@ use quorate_search::trial::{Failed, LongRuns};
 use quorate_search::{Explored, Find, Found, Search, Standing, find_text};
 use quorate_timeline::text::plural;
 
-use super::printer::{Printer, passed};
+use super::printer::Printer;
+use super::standing::passed;
 use super::{page, summary};
 use crate::files::{create, write};
 use crate::output;
 
 /// Writes a failure to `--output` before it is shrunk, in case the search is killed.
 pub(super) fn save_early(printer: &Printer<'_>, found: &Found) {
+    // The replays may yet show that this is no find.
+    if found.failed.may_be_load() {
+        return;
+    }
     if let Some(file) = printer.arguments.output.as_deref().filter(is_regular) {
         // The end of the search writes the file again, and reports an error.
         let _ = write(
@@ -76,12 +81,16 @@ pub(super) fn write_results(
             Duration::ZERO,
             failure,
         ));
-    } else if runs == 0 && search.found.is_none() {
+    } else if runs == 0 && (options.explores() || search.finds().is_empty()) {
         checks.push(Check::skipped(
             "random histories",
             Duration::ZERO,
             "none has run",
         ));
+    }
+    if let (Some(finds), [], false) = (&arguments.finds, search.finds(), options.explores()) {
+        let reason = format!("{} contains none", finds.display());
+        checks.push(Check::skipped("stored finds", Duration::ZERO, reason));
     }
     checks.extend(search.finds().iter().map(check_of));
     if let Some(retried) = &search.passed {
@@ -150,11 +159,22 @@ fn check_of(find: &Find) -> Check {
     let name = find.directory.display().to_string();
     match &find.standing {
         Standing::Untried => Check::skipped(name, Duration::ZERO, "the search has ended before it"),
-        Standing::NotExamined(reason) => Check::skipped(name, Duration::ZERO, reason),
+        Standing::NotExamined(reason) => Check::new(
+            name,
+            Duration::ZERO,
+            Some(format!("not examined: {reason}")),
+        ),
+        Standing::Passes(passes) if passes.missing > 0 => {
+            let reason = format!(
+                "--duration left no time for {}; the next search continues, and --runs 0 runs them all",
+                plural(passes.missing, "more seed")
+            );
+            Check::skipped(name, Duration::ZERO, reason)
+        }
         _ => Check::new(
             name,
             Duration::ZERO,
-            find.failed().map(|failed| failed.first().to_string()),
+            find.found().map(|found| found.failed.first().to_string()),
         ),
     }
 }
@@ -170,9 +190,9 @@ fn unexamined(explored: &Explored) -> Vec<Check> {
 
 /// Warns of a history that has exceeded the timeout beside others and passed alone, and keeps its scenario: beside
 /// `--output`, or else among the temporary files.
-pub(super) fn keep_slow(printer: &Printer<'_>, seed: Option<u64>, origin: &str, history: &History) {
+pub(super) fn keep_slow(printer: &Printer<'_>, origin: &str, history: &History) {
     let Printer { arguments, options } = printer;
-    let seed = seed.map_or("no-steps".to_owned(), |seed| seed.to_string());
+    let seed = history.seed();
     let why = format!("{origin} exceeded --timeout, and passed when it ran again alone");
     let beside = arguments
         .output

@@ -3,21 +3,24 @@
 mod arguments;
 mod conclusion;
 mod page;
+mod plan;
 mod printer;
 mod progress;
+mod standing;
 mod summary;
 
 use std::sync::Arc;
 
 pub(crate) use arguments::Arguments;
+use plan::Work;
 use printer::Printer;
 use quorate_programs::sweep::Sweeper;
 use quorate_search::trial::{Interrupt, Stop, Trial};
-use quorate_search::{Campaign, Search};
+use quorate_search::{Campaign, Search, synopsis_of};
 
 use crate::exit::{CommandError, Exit};
 use crate::files;
-use crate::output::report;
+use crate::output::{report, warn};
 
 pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
     let plan = arguments.plan().map_err(CommandError::usage)?;
@@ -37,9 +40,18 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
             .map_err(CommandError::usage)?;
     }
     let arguments = &arguments;
-    let options = &arguments.options(plan.generator.scenario());
-    let campaign = arguments.finds.as_deref().map(Campaign::open);
+    let options = &arguments.options(plan.work.scenario());
+    let campaign = arguments
+        .finds
+        .as_deref()
+        .map(|finds| Campaign::open(finds, plan.given));
     let campaign = campaign.transpose().map_err(CommandError::usage)?;
+    for path in campaign.iter().flat_map(Campaign::ignored) {
+        warn(format_args!(
+            "not examined: {} has no find.json; run it with --retry",
+            path.display()
+        ));
+    }
     let _sweeper = Sweeper::start().map_err(CommandError::internal)?;
     if !arguments.real.real {
         arguments.confinement.apply();
@@ -55,11 +67,17 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
         Arc::clone(&interrupt),
     );
     let printer = Printer { arguments, options };
-    let mut search = Search::new(plan.generator, campaign, options, &trial, &printer);
-    let result = if arguments.retry {
-        search.retry(arguments.runs.map(|runs| runs as usize))
-    } else {
-        search.run()
+    let mut search = Search::new(campaign, options, &trial, &printer);
+    let result = match plan.work {
+        Work::Explore(generator) => search.run(generator),
+        Work::Retry(adopted) => {
+            printer::show_replacements(&adopted.remarks);
+            let result = search.retry(&adopted.history, arguments.runs.map(|runs| runs as usize));
+            if search.passed.is_some() {
+                printer::show_steps(&synopsis_of(adopted.history.base_scenario()));
+            }
+            result
+        }
     };
     let mut error = None;
     match result {
@@ -71,11 +89,7 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
         }
         Ok(()) => {}
     }
-    search
-        .finds()
-        .iter()
-        .map(printer::standing_line)
-        .for_each(report);
+    search.finds().iter().map(standing::line).for_each(report);
     let written =
         conclusion::write_results(&printer, &search, error.as_ref().map(|it| &*it.message));
     error.map_or(written.map_err(CommandError::internal), Err)?;

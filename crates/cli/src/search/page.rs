@@ -4,15 +4,13 @@ use std::path::PathBuf;
 use std::time::SystemTime;
 
 use quorate_conf::escape_xml as escape;
-use quorate_search::{Explored, Find, READABLE_FILES, find_text, replace_file};
-use quorate_timeline::html;
+use quorate_search::{Explored, Find, READABLE_FILES, find_text, write_overview};
+use quorate_timeline::html::{self, block};
 use quorate_timeline::text::plural;
 
-use super::printer::{NOT_SHRUNK, Printer, standing};
+use super::printer::Printer;
+use super::standing::{self, NOT_SHRUNK};
 use super::summary;
-
-/// The page's directory is hidden, because scripts take each entry of `finds/*` for a find.
-const DIRECTORY: &str = ".report";
 
 const WIDTH: usize = 120;
 
@@ -32,17 +30,15 @@ pub(super) fn write(
     finds: &[Find],
     stage: &Stage<'_>,
 ) -> Result<Option<PathBuf>, String> {
-    let Some(directory) = printer
-        .arguments
-        .finds
-        .as_ref()
-        .map(|finds| finds.join(DIRECTORY))
-    else {
-        return Ok(None);
-    };
-    let mut finds = Vec::from_iter(finds);
-    finds.sort_by_key(|find| (find.failed().is_none(), std::cmp::Reverse(find.runs)));
-    let failing = finds.iter().filter_map(|find| find.failed()).count();
+    let directory = printer.arguments.finds.as_deref();
+    directory
+        .map(|it| write_overview(it, finds, |all| document(printer, all, stage)))
+        .transpose()
+}
+
+fn document(printer: &Printer<'_>, mut finds: Vec<&Find>, stage: &Stage<'_>) -> String {
+    finds.sort_by_key(|find| (!find.fails_search(), std::cmp::Reverse(find.runs)));
+    let failing = finds.iter().filter(|find| find.fails_search()).count();
     let title = format!(
         "quorate search: {}, {failing} failing",
         plural(finds.len(), "find")
@@ -55,11 +51,7 @@ pub(super) fn write(
         printer.options.seed,
         String::from_iter(finds.iter().map(|find| section(printer, find)))
     );
-    let file = directory.join("index.html");
-    let written = std::fs::create_dir_all(directory)
-        .and_then(|()| replace_file(&file, html::document(&title, &body)));
-    written.map_err(|error| format!("{}: {error}", file.display()))?;
-    Ok(Some(file))
+    html::document(&title, &body)
 }
 
 /// What precedes the finds, and what follows them.
@@ -83,16 +75,15 @@ fn describe(stage: &Stage<'_>) -> (String, String) {
 
 fn section(printer: &Printer<'_>, find: &Find) -> String {
     let stored = &find.description;
-    let (class, failure, cause) = match find.failed() {
-        Some(failed) => ("fails", failed.first().to_string(), failed.cause()),
+    let class = if find.fails_search() { "fails" } else { "" };
+    let (failure, cause) = match find.found() {
+        Some(found) => (found.failed.first().to_string(), found.failed.cause()),
         None => (
-            "",
             stored.failure.clone(),
             stored.crash_site.as_ref().unwrap_or(&stored.gist).clone(),
         ),
     };
     let rows = [
-        ("Status", escape(&standing(find))),
         (
             "Count",
             format!("{} of this search", plural(find.runs, "run")),
@@ -124,9 +115,10 @@ fn section(printer: &Printer<'_>, find: &Find) -> String {
     ];
     let rows = rows.map(|(name, html)| format!("<dt>{name}</dt><dd>{html}</dd>\n"));
     format!(
-        "<section class=\"{class}\">\n<h2>{}</h2>\n{}<dl>\n{}</dl>\n</section>\n",
+        "<section class=\"{class}\">\n<h2>{}</h2>\n<p>Status: {}</p>\n{}<dl>\n{}</dl>\n</section>\n",
         escape(&failure),
-        block(&cause),
+        escape(&standing::text(find)),
+        html::synopsis(&find.synopsis(), &cause, false),
         rows.concat()
     )
 }
@@ -149,12 +141,4 @@ fn links(find: &Find) -> String {
         .iter()
         .filter(|file| find.directory.join(file).exists());
     Vec::from_iter(files.map(|file| format!("<a href=\"../{name}/{file}\">{file}</a>"))).join(", ")
-}
-
-fn block(text: &str) -> String {
-    if text.is_empty() {
-        String::new()
-    } else {
-        format!("<pre>{}</pre>\n", escape(text.trim_end()))
-    }
 }

@@ -1,13 +1,14 @@
 //! Puts the events of a search into words.
 
 use quorate_search::histories::{Generator, StepKind};
-use quorate_search::trial::Failed;
-use quorate_search::{Event, Find, Observer, Options, Progress, Standing, find_text};
+use quorate_search::stored::Remark;
+use quorate_search::{Event, Found, Observer, Options, Progress, find_text};
+use quorate_timeline::Synopsis;
 use quorate_timeline::text::{plural, wrap};
 
 use super::arguments::Arguments;
 use super::progress::{Bar, above_bars, failure, report};
-use super::{conclusion, page, summary};
+use super::{conclusion, page, standing, summary};
 use crate::output;
 
 const NOT_DETERMINISTIC: &str = "the failure is not deterministic: `quorate run --check-determinism` names the first wake-up that differs";
@@ -20,20 +21,22 @@ pub(super) struct Printer<'a> {
 impl Observer for Printer<'_> {
     fn notify(&self, event: Event<'_>) {
         match event {
-            Event::Tried(find) => report(standing_line(find)),
-            Event::FailsWithoutSteps(failed) => {
-                show_output(failed);
+            Event::Tried(find) => {
+                report(standing::line(find));
+                if let Some(found) = find.found() {
+                    show_synopsis(&found.synopsis());
+                    show_cause(found);
+                }
+            }
+            Event::FailsWithoutSteps(found) => {
+                show_output(found);
                 failure(format_args!(
                     "the program fails without any steps: {}",
-                    failed.first()
+                    found.failed.first()
                 ));
             }
             Event::Exploring => self.report_extent(),
-            Event::Slow {
-                seed,
-                origin,
-                history,
-            } => conclusion::keep_slow(self, seed, origin, history),
+            Event::Slow { origin, history } => conclusion::keep_slow(self, origin, history),
             Event::Explored(explored) => {
                 let runs = plural(explored.runs, "run");
                 report(format_args!(
@@ -51,14 +54,17 @@ impl Observer for Printer<'_> {
                 }
                 self.report_untried(generator);
             }
-            Event::Failed(found) => {
+            Event::Failed(found) | Event::RetryFailed(found) => {
                 conclusion::save_early(self, found);
                 failure(format_args!(
                     "{} failed: {}",
                     found.origin,
                     found.failed.first()
                 ));
-                above_bars(|| output::eprint(found.failed.cause()));
+                if let Event::RetryFailed(_) = event {
+                    show_synopsis(&found.synopsis());
+                }
+                show_cause(found);
             }
             // The end of the search writes the page again, and reports an error.
             Event::Changed(finds) => _ = page::write(self, finds, &page::Stage::Running),
@@ -76,9 +82,12 @@ impl Observer for Printer<'_> {
                 }
             }
             Event::Confirmed(confirmation) => report(confirmation),
-            Event::Reduced(failed) => show_output(failed),
+            Event::Reduced(found) => show_output(found),
             Event::Incomplete(reason) => report(reason),
-            Event::Saved(find) => report(find_text::whereabouts(self.options, &find.scenario())),
+            Event::Saved(find) => {
+                show_synopsis(&find.synopsis());
+                report(find_text::whereabouts(self.options, &find.scenario()));
+            }
         }
     }
 
@@ -116,62 +125,48 @@ impl Printer<'_> {
     }
 }
 
-/// What has become of a find.
-pub(super) fn standing(find: &Find) -> String {
-    let found_by = format!("found by {}", find.description.release);
-    match &find.standing {
-        Standing::Untried => format!("was not tried; {found_by}"),
-        Standing::NotExamined(reason) => format!("not examined: {reason}"),
-        Standing::NoLongerFails(variants) => {
-            format!("no longer fails; {found_by}; {}", passed(*variants))
-        }
-        Standing::StillFails(_) => format!("still fails; {found_by}"),
-        Standing::FailsOtherwise(_) => {
-            "still fails, but with another failure, which has a find of its own".to_owned()
-        }
-        Standing::Refreshed(_) => {
-            "still fails, but with another seed or timing, which is now stored".to_owned()
-        }
-        Standing::New(_) => "new".to_owned(),
+/// Says what the command line of `--retry` changes in the find.
+pub(super) fn show_replacements(remarks: &[Remark]) {
+    for remark in remarks
+        .iter()
+        .filter(|it| !matches!(it, Remark::Kept { .. }))
+    {
+        report(format_args!("the find runs {}", standing::remark(remark)));
     }
 }
 
-/// How often a stored history has passed.
-pub(super) fn passed(variants: usize) -> String {
-    format!(
-        "it passed with its own seed, and in {} with other seeds and timings",
-        plural(variants, "run")
-    )
+pub(super) fn show_steps(synopsis: &Synopsis) {
+    synopsis.delays.iter().for_each(report);
+    if !synopsis.steps.is_empty() {
+        let steps = (1..).zip(&synopsis.steps);
+        let lines = steps.map(|(number, step)| format!("\n{number:4}. {}", step.text));
+        report(format_args!("the steps:{}", String::from_iter(lines)));
+    }
 }
 
-pub(super) const NOT_SHRUNK: &str = "not shrunk yet, which the next search will do";
-
-/// One line for a find.
-pub(super) fn standing_line(find: &Find) -> String {
-    let mut parts = vec![standing(find)];
-    if find.runs > 0 {
-        parts.push(format!("in {}", plural(find.runs, "run")));
+fn show_synopsis(synopsis: &Synopsis) {
+    show_steps(synopsis);
+    if !synopsis.last_words.is_empty() {
+        let lines = synopsis
+            .last_words
+            .lines()
+            .map(|line| format!("\n   {line}"));
+        report(format_args!("the last words:{}", String::from_iter(lines)));
     }
-    if let Standing::New(_) = find.standing {
-        parts.push(
-            find.description
-                .replays
-                .as_deref()
-                .unwrap_or(NOT_SHRUNK)
-                .to_owned(),
-        );
-    }
-    if find.failed().is_some() {
-        parts.extend(find.description.real.clone());
-    }
-    format!("{}: {}", find.directory.display(), parts.join("; "))
 }
 
-fn show_output(failed: &Failed) {
+fn show_cause(found: &Found) {
+    above_bars(|| output::eprint(found.failed.cause()));
+}
+
+/// Shows the steps, and all output that leads to the failure.
+fn show_output(found: &Found) {
+    show_steps(&found.synopsis());
+    let failed = &found.failed;
     if !(failed.output.is_empty() && failed.check_output.is_empty()) {
         report("output of the last failed run:");
     }
-    if failed.excerpt.is_empty() {
+    if failed.excerpt.is_empty() || !found.history.base_scenario().schedule.is_seeded() {
         output::eprint(&failed.output);
     } else {
         output::eprint(&failed.excerpt);

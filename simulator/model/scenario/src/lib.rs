@@ -72,6 +72,7 @@ pub use observations::{Behaviour, Observations, Point, PointKind};
 pub use operation::*;
 pub use program::*;
 pub use quorate_engine::NodeId;
+pub use raw::STEP_KEYS;
 pub use report::{Check, Place, Report};
 pub use scenario::*;
 pub use state::DaemonState;

@@ -181,7 +181,7 @@ pub(super) struct RawStep {
 }
 
 /// The keys of a step that are not operations.
-pub(super) const STEP_KEYS: [&str; 10] = [
+pub const STEP_KEYS: [&str; 10] = [
     "at",
     "after",
     "pace",

@@ -100,6 +100,11 @@ fn states(process: u32) -> impl Iterator<Item = char> {
     all.filter_map(move |thread| status(process, thread, "State")?.chars().next())
 }
 
+/// Whether a process is stopped, frozen or waiting for a device, and so cannot run.
+pub fn is_held(process: u32) -> bool {
+    states(process).any(|state| matches!(state, 'T' | 't' | 'D'))
+}
+
 /// The process that traces a thread.
 pub fn tracer(process: u32, thread: u32) -> Option<u32> {
     let tracer = status(process, thread, "TracerPid")?

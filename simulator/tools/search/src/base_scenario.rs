@@ -25,10 +25,10 @@ pub fn table(
         append(section, "compat", compat);
     }
     // The search has its own values for these.
-    for key in ["found_by", "directory", "timeout", "libraries"] {
+    for key in ["found_by", "directory", "timeout"] {
         table.remove(key);
     }
-    if scenario.libraries != Libraries::default() {
+    if scenario.libraries != Libraries::default() || table.contains_key("libraries") {
         table.insert("libraries".to_owned(), scenario.libraries.name().into());
     }
     Ok(table)
@@ -84,6 +84,7 @@ pub fn update_replaceable(table: &mut Table, scenario: &Scenario) {
         if program.is_replaceable {
             keys.insert("name".to_owned(), program.name.clone().into());
             keys.insert("command".to_owned(), command(&program.words));
+            keys.insert("replaceable".to_owned(), true.into());
         }
     }
 }
@@ -171,7 +172,7 @@ pub fn add_programs(table: &mut Table, scenario: &Scenario, programs: &[Program]
 }
 
 /// The words as a list, or as a line for the shell if they are not UTF-8.
-fn command(words: &[OsString]) -> Value {
+pub(crate) fn command(words: &[OsString]) -> Value {
     let texts: Option<Vec<_>> = words.iter().map(|word| word.to_str()).collect();
     if let Some(texts) = texts {
         return texts.into();

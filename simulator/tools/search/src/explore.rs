@@ -7,24 +7,15 @@ use std::time::Instant;
 use parking_lot::{Condvar, Mutex};
 use quorate_scenario::Coverage;
 
-use crate::histories::{Explorer, Generator, History, Novelty, Planned};
+use crate::context::Context;
+use crate::found::Found;
+use crate::histories::{Explorer, Generator, Novelty, Planned};
 use crate::observer::{Activity, Event, Progress};
-use crate::search::Context;
-use crate::trial::{Failed, Outcome, Stop};
+use crate::time_limit::TimeLimit;
+use crate::trial::{Outcome, Stop};
 
 /// The most histories that are kept because they were slow.
 const MAX_SLOW: usize = 10;
-
-/// A history that fails.
-#[derive(Clone)]
-pub struct Found {
-    /// The history.
-    pub history: History,
-    /// How its last run has failed.
-    pub failed: Failed,
-    /// Its first run, for people: `run 3 (seed 1003)`.
-    pub origin: String,
-}
 
 /// The result of all runs.
 #[derive(Default)]
@@ -66,6 +57,8 @@ struct Order {
 struct Workers<'a> {
     cx: Context<'a>,
     ends_at_failure: bool,
+    /// No history but the first starts after this moment.
+    deadline: Option<Instant>,
     progress: Box<dyn Progress>,
     shared: Mutex<Shared<'a>>,
     has_changed: Condvar,
@@ -83,6 +76,7 @@ pub(crate) fn explore(
     let workers = Workers {
         cx,
         ends_at_failure,
+        deadline: cx.options.time.map(TimeLimit::end_of_exploring),
         progress: cx.observer.begin(limit),
         shared: Mutex::new(Shared {
             explorer: Explorer::new(generator),
@@ -167,13 +161,8 @@ impl Workers<'_> {
         let mut shared = self.shared.lock();
         loop {
             let run = shared.explorer.next_run();
-            if run >= shared.end
-                || self
-                    .cx
-                    .options
-                    .deadline
-                    .is_some_and(|end| Instant::now() >= end)
-            {
+            let is_late = self.deadline.is_some_and(|end| Instant::now() >= end);
+            if run >= shared.end || (is_late && run > 0) {
                 return None;
             }
             match shared.explorer.plan(self.seed(run)) {
@@ -210,7 +199,6 @@ impl Workers<'_> {
         explored.slow += usize::from(outcome.was_slow);
         if outcome.was_slow && explored.slow <= MAX_SLOW {
             self.cx.observer.notify(Event::Slow {
-                seed: Some(self.seed(run)),
                 origin: &origin,
                 history: &planned.history,
             });
@@ -227,11 +215,9 @@ impl Workers<'_> {
         explored.coverage.merge(outcome.coverage);
         self.progress.advance(Activity::Exploring);
         let history = planned.history.clone();
-        let found = outcome.failed.map(|failed| Found {
-            history,
-            failed,
-            origin,
-        });
+        let found = outcome
+            .failed
+            .map(|failed| Found::new(history, failed, origin));
         if found.is_some() && self.ends_at_failure {
             // Later runs cannot change the result.
             *end = run.min(*end);

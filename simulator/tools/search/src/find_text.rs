@@ -10,10 +10,9 @@ use quorate_scenario::Scenario;
 use toml::Value;
 use toml::de::{DeTable, DeValue};
 
-use crate::explore::Found;
+use crate::found::Found;
 use crate::histories::History;
 use crate::options::Options;
-use crate::trial::Failed;
 
 /// This release, as finds name it.
 pub const RELEASE: &str = concat!("quorate ", env!("CARGO_PKG_VERSION"));
@@ -35,7 +34,7 @@ pub fn release_of(scenario: &Scenario, text: &str) -> Option<String> {
 #[must_use]
 pub fn of_failure(options: &Options, found: &Found, file: Option<&Path>) -> String {
     let why = found.failed.first().to_string();
-    text(options, &found.history, &why, Some(&found.failed), file)
+    text(options, &found.history, &why, Some(found), file)
 }
 
 /// The scenario of a history, below comments that say `why` it was found and how to run it. Without a `file` it is
@@ -44,12 +43,13 @@ pub fn text(
     options: &Options,
     history: &History,
     why: &str,
-    failed: Option<&Failed>,
+    found: Option<&Found>,
     file: Option<&Path>,
 ) -> String {
+    let failed = found.map(|found| &found.failed);
     let hangs = failed.is_some_and(|it| it.hung);
     let mut text = format!("found_by = \"{RELEASE}\"\n");
-    if let Some(directory) = working_directory(file) {
+    if let Some(directory) = working_directory(history, file) {
         text += &format!("directory = {}\n", Value::from(directory));
     }
     if hangs {
@@ -80,7 +80,13 @@ pub fn text(
         Some(failed) => &failed.sanitizer_report,
         None => "",
     };
-    let report = report.trim_end().lines();
+    let delays = found
+        .map(|found| found.synopsis().delays)
+        .unwrap_or_default();
+    let report = delays
+        .iter()
+        .map(String::as_str)
+        .chain(report.trim_end().lines());
     let report = String::from_iter(
         report.map(|line| format!("# {}", escape(line)).trim_end().to_owned() + "\n"),
     );
@@ -120,12 +126,13 @@ fn replay_options(options: &Options) -> String {
 }
 
 /// The working directory, relative to a file. A printed find is commonly saved in it.
-fn working_directory(file: Option<&Path>) -> Option<String> {
+fn working_directory(history: &History, file: Option<&Path>) -> Option<String> {
     let here = std::env::current_dir().ok()?;
     let from = match file {
         Some(file) => resolve(file).ok()?.parent()?.to_owned(),
         None => here.clone(),
     };
+    let here = history.directory().unwrap_or(&here);
     let common = from
         .ancestors()
         .find(|ancestor| here.starts_with(ancestor))?;

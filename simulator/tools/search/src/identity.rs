@@ -18,7 +18,7 @@ use std::collections::BTreeSet;
 
 use quorate_scenario::Failure;
 
-use crate::explore::Found;
+use crate::found::Found;
 
 /// The most finds with one failure; the first of them explains all further variants. A command's output may have words
 /// that differ in every run.
@@ -64,7 +64,7 @@ impl Identity {
         Some(variants.swap_remove(index).1)
     }
 
-    /// The name of a find's directory: a few words, and the FNV-1a hash of the identity. Jobs that find the same bug choose
+    /// The name of a find's directory: a few words, and the hash of the identity. Jobs that find the same bug choose
     /// the same name, so their directories merge by copying.
     pub(crate) fn name(&self) -> String {
         let failure = self.failure.to_string();
@@ -74,9 +74,7 @@ impl Identity {
             None => parts.extend(&self.effects),
         }
         let bytes = parts.into_iter().flat_map(|text| text.bytes().chain([0]));
-        let hash = bytes.fold(0x811c_9dc5_u32, |hash, byte| {
-            (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193)
-        });
+        let hash = hash(bytes);
         let text = match (
             &self.failure,
             self.crash_site.as_deref().unwrap_or(&self.gist),
@@ -96,6 +94,13 @@ impl Identity {
         let words: String = words.map(|word| word.to_lowercase() + "-").collect();
         format!("{words}{hash:08x}")
     }
+}
+
+/// FNV-1a, which is the same on every machine and in every release.
+pub(crate) fn hash(bytes: impl Iterator<Item = u8>) -> u32 {
+    bytes.fold(0x811c_9dc5, |hash, byte| {
+        (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193)
+    })
 }
 
 /// The message of a Python traceback. A bare `AssertionError` says nothing, so the statement that has failed stands for it.

@@ -11,7 +11,9 @@
 //! | `explore` | runs many histories in parallel |
 //! | `reduce` | shrinks, replays and confirms a failure |
 //! | `shortcuts` | makes the runs of shrinking cheaper |
-//! | `retry` | decides whether a stored history still fails |
+//! | [`stored`] | decides what a stored find and the present command each contribute to a run |
+//! | `retry` | runs a stored history with other seeds and timings |
+//! | `time_limit` | divides `--duration` |
 //! | `parallel` | runs the histories of `reduce` and `retry` on all jobs |
 //! | `identity` | decides when two finds are the same |
 //! | `campaign`, [`find_text`] | store finds |
@@ -20,8 +22,10 @@
 
 pub mod base_scenario;
 mod campaign;
+mod context;
 mod explore;
 pub mod find_text;
+mod found;
 pub mod histories;
 mod identity;
 mod observer;
@@ -31,12 +35,16 @@ mod reduce;
 mod retry;
 mod search;
 mod shortcuts;
+pub mod stored;
+mod time_limit;
 pub mod trial;
 
-pub use campaign::{Campaign, Description, Find, READABLE_FILES, Standing, replace_file};
-pub use explore::{Explored, Found};
+pub use campaign::{Campaign, Description, Find, Passes, READABLE_FILES, Standing, write_overview};
+pub use explore::Explored;
+pub use found::{Found, synopsis_of};
 pub use observer::{Activity, Event, Observer, Progress};
 pub use options::{Options, Shard};
 pub use reduce::{Confirmation, Replays};
 pub use retry::Passed;
 pub use search::Search;
+pub use time_limit::TimeLimit;

@@ -1,10 +1,10 @@
 //! What a search tells its caller while it runs.
 
 use crate::campaign::Find;
-use crate::explore::{Explored, Found};
+use crate::explore::Explored;
+use crate::found::Found;
 use crate::histories::{Generator, History};
 use crate::reduce::{Confirmation, Replays};
-use crate::trial::Failed;
 
 /// Shows a search to the user. Several threads call it.
 pub trait Observer: Sync {
@@ -41,12 +41,11 @@ pub enum Event<'a> {
     /// The find of an earlier search has run again.
     Tried(&'a Find),
     /// The program fails even in the history without random steps.
-    FailsWithoutSteps(&'a Failed),
+    FailsWithoutSteps(&'a Found),
     /// The random histories begin.
     Exploring,
-    /// A history has exceeded the timeout beside other runs, and has passed alone. The history without steps has no seed.
+    /// A history has exceeded the timeout beside other runs, and has passed alone.
     Slow {
-        seed: Option<u64>,
         origin: &'a str,
         history: &'a History,
     },
@@ -56,6 +55,8 @@ pub enum Event<'a> {
     Completed(&'a Explored, &'a Generator),
     /// A failure is new, and is about to be shrunk.
     Failed(&'a Found),
+    /// The scenario of `--retry` has failed.
+    RetryFailed(&'a Found),
     /// A history has gone from one number of steps to another.
     Shrunk { from: usize, to: usize, runs: usize },
     /// The shrunk history has run several times.
@@ -63,7 +64,7 @@ pub enum Event<'a> {
     /// The shrunk history has been tried on real daemons.
     Confirmed(&'a Confirmation),
     /// The failure that ends the search has its final form.
-    Reduced(&'a Failed),
+    Reduced(&'a Found),
     /// A find lacks its log or its picture, for this reason.
     Incomplete(&'a str),
     /// A find has been stored.

@@ -3,7 +3,9 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::str::FromStr;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use crate::time_limit::TimeLimit;
 
 /// The options of `quorate search` that do not shape its histories.
 #[derive(Clone, Debug)]
@@ -14,10 +16,8 @@ pub struct Options {
     pub runs: Option<u64>,
     /// The part of those runs to make.
     pub shard: Shard,
-    /// No history starts after this moment.
-    pub deadline: Option<Instant>,
-    /// Shrinking, replays and the runs of stored finds end at this moment.
-    pub last_moment: Option<Instant>,
+    /// The limit of `--duration`.
+    pub time: Option<TimeLimit>,
     /// The number of parallel runs.
     pub jobs: usize,
     /// The real time after which a run counts as hanging.
@@ -33,8 +33,15 @@ pub struct Options {
 }
 
 impl Options {
-    pub(crate) fn is_out_of_time(&self) -> bool {
-        self.last_moment.is_some_and(|end| Instant::now() >= end)
+    /// Whether the search runs new histories, unlike `--runs 0`.
+    #[must_use]
+    pub fn explores(&self) -> bool {
+        self.runs != Some(0)
+    }
+
+    /// The time that work on finds has to share with new histories.
+    pub(crate) fn shared_time(&self) -> Option<TimeLimit> {
+        if self.explores() { self.time } else { None }
     }
 
     /// The number of runs of this shard, if it has a limit.

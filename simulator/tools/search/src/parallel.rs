@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 
-use crate::search::Context;
+use crate::context::Context;
 use crate::trial::{IsObsolete, Stop};
 
 /// The lowest index below `count` for which `attempt` returns something, with that value. Later attempts are cancelled.
@@ -18,7 +18,7 @@ pub(crate) fn first<T: Send>(
         if index >= end.load(SeqCst) {
             return None;
         }
-        let is_obsolete = || index >= end.load(SeqCst) || cx.options.is_out_of_time();
+        let is_obsolete = || index >= end.load(SeqCst) || cx.is_out_of_time();
         if let Some(result) = attempt(index, &is_obsolete).transpose() {
             end.fetch_min(index, SeqCst);
             return Some((index, result));

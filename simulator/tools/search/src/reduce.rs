@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use quorate_scenario::{Failure, Scenario, Schedule};
 
-use crate::explore::Found;
+use crate::context::Context;
+use crate::found::Found;
 use crate::histories::{History, shrink, shrink_losses, without_triggers};
 use crate::observer::{Activity, Event, Progress};
 use crate::parallel;
-use crate::search::Context;
 use crate::shortcuts::{self, Shortcuts};
-use crate::trial::{Failed, IsObsolete, Stop};
+use crate::trial::{Failed, IsObsolete, Outcome, Stop};
 
 /// The number of replays of a failure, and of one that takes the whole timeout or runs on real daemons.
 const REPLAYS: usize = 10;
@@ -213,6 +213,11 @@ pub(crate) fn shrink_and_replay(
         {
             let taken = shrink_failure(cx, found, likeness, Evidence::EXACT, shortcuts)?;
             let replays = replay(cx, found)?;
+            if is_explained_by_load(found, replays) {
+                // The load may have made a shorter history fail, although the original hangs.
+                found.clone_from(&original);
+                return replay(cx, found);
+            }
             if found.failed.hung || 2 * replays.failed >= replays.runs {
                 return Ok(replays);
             }
@@ -223,7 +228,7 @@ pub(crate) fn shrink_and_replay(
         }
     }
     let again = fails_like(cx, &found.history, &[], &found.failed, &|| {
-        cx.options.is_out_of_time()
+        cx.is_out_of_time()
     })?;
     shrink_failure(
         cx,
@@ -233,6 +238,34 @@ pub(crate) fn shrink_and_replay(
         Shortcuts::Off,
     )?;
     replay(cx, found)
+}
+
+/// Whether a failure is a timeout that no replay has shown. It is then no find.
+pub(crate) fn is_explained_by_load(found: &Found, replays: Replays) -> bool {
+    found.failed.may_be_load() && replays.failed == 0
+}
+
+/// Runs a history whose failure would not be shrunk. A timeout counts only if a replay shows it too.
+pub(crate) fn run_and_rule_out_load(
+    cx: Context<'_>,
+    history: &History,
+    origin: &str,
+    is_obsolete: IsObsolete<'_>,
+) -> Result<Outcome, Stop> {
+    let mut outcome = cx.trial.run(history, is_obsolete)?;
+    if outcome.failed.as_ref().is_some_and(Failed::may_be_load) {
+        for _ in 0..SLOW_REPLAYS {
+            outcome = cx.trial.run_once(history, &[], is_obsolete)?;
+            if outcome.failed.is_some() {
+                return Ok(outcome);
+            }
+        }
+        outcome.was_slow = true;
+    }
+    if outcome.was_slow {
+        cx.observer.notify(Event::Slow { origin, history });
+    }
+    Ok(outcome)
 }
 
 /// Returns whether the candidates have taken shortcuts.
@@ -274,6 +307,7 @@ fn shrink_failure(
     });
     let timed = without_triggers(&judge.found.history, &judge.found.failed.waits);
     judge.first_failing(timed.as_slice());
+    judge.found.needs_delays = judge.stop.is_none() && judge.found.history.has_added_delays();
     drop(judge.progress);
     cx.observer.notify(Event::Shrunk {
         from,
@@ -314,9 +348,7 @@ pub(crate) fn replay(cx: Context<'_>, found: &Found) -> Result<Replays, Stop> {
 
 /// Finds out how often the history fails in the same way on real daemons.
 pub(crate) fn confirm(cx: Context<'_>, found: &Found) -> Result<Confirmation, Stop> {
-    let scenario = Scenario::parse("find", &found.history.to_toml(), &|name| {
-        Err(name.to_owned())
-    });
+    let scenario = found.history.scenario();
     let scenario = scenario.map_err(|error| Stop::Broken(error.render()))?;
     let confirmation = if let Some(part) = simulated_only(&scenario, found.failed.first()) {
         Confirmation::SimulatedOnly(part)

@@ -1,29 +1,27 @@
-//! Decides whether a stored history still fails: with its own seed, or else in one of its variants.
+//! Runs the variants of a stored history that has passed with its own seed.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use parking_lot::Mutex;
 use quorate_scenario::Schedule;
 
-use crate::explore::Found;
-use crate::histories::History;
+use crate::context::Context;
+use crate::found::Found;
+use crate::histories::{History, Stalls};
 use crate::observer::Activity;
-use crate::parallel;
-use crate::search::Context;
 use crate::trial::{Failed, Stop};
+use crate::{parallel, reduce};
 
-/// The default numbers of variants. The seed decides little without a seeded schedule, and nothing on real daemons.
-/// Races that need a stall are the rarest.
+/// The numbers of variants in a thorough examination. The seed decides little without a seeded
+/// schedule, and nothing on real daemons. Races that need a stall are the rarest.
 const STALLED_VARIANTS: usize = 500;
 const SEEDED_VARIANTS: usize = 100;
 const PLAIN_VARIANTS: usize = 20;
 const REAL_VARIANTS: usize = 3;
 
-pub(crate) enum Retried {
-    Fails(Found),
-    VariantFails(Found),
-    Passes(Passed),
-}
+pub(crate) const OWN_SEED: &str = "the stored scenario";
 
 /// A stored history that has passed.
 pub struct Passed {
@@ -31,60 +29,117 @@ pub struct Passed {
     pub variants: usize,
     /// What its own run has not examined.
     pub skipped: Vec<String>,
-    /// The variants that have shown another failure.
-    pub(crate) others: Vec<Found>,
 }
 
-/// Runs a history, and then this number of its variants until one has a failure that `is_wanted`.
-pub(crate) fn retry(
+/// What the variants of a history have shown.
+#[derive(Default)]
+pub(crate) struct Variants {
+    /// The first variant with the failure that was looked for.
+    pub(crate) wanted: Option<Found>,
+    /// The variants with another failure.
+    pub(crate) others: Vec<Found>,
+    pub(crate) passed: usize,
+    /// Whether the time was over before all variants had run.
+    pub(crate) is_cut_short: bool,
+}
+
+/// The number of variants that must pass before a history counts as fixed.
+pub(crate) fn thorough_count(cx: Context<'_>, history: &History) -> usize {
+    match history.base_scenario().schedule {
+        _ if cx.options.is_real => REAL_VARIANTS,
+        Schedule::SeededWithStalls => STALLED_VARIANTS,
+        Schedule::Seeded => SEEDED_VARIANTS,
+        Schedule::Plain => PLAIN_VARIANTS,
+    }
+}
+
+/// Runs the variants with these numbers until one has a failure that `is_wanted`.
+///
+/// Half of the variants get stalls. If such a variant fails, a variant without them is preferred,
+/// because real daemons cannot run a find with stalls, and its fix takes five times the runs.
+pub(crate) fn run_variants(
     cx: Context<'_>,
     history: &History,
-    variants: Option<usize>,
-    is_wanted: impl Fn(&Failed) -> bool + Sync,
-) -> Result<Retried, Stop> {
-    // Even after `--duration`, or else a short search would pass with a stored find that fails.
-    let own = cx.trial.run(history, &|| false)?;
-    if let Some(failed) = own.failed {
-        return Ok(Retried::Fails(Found {
-            history: history.clone(),
-            failed,
-            origin: "the stored scenario".to_owned(),
-        }));
-    }
-    let count = variants.unwrap_or(if cx.options.is_real {
-        REAL_VARIANTS
-    } else if history.base_scenario().schedule == Schedule::SeededWithStalls {
-        STALLED_VARIANTS
-    } else if history.is_seeded() {
-        SEEDED_VARIANTS
-    } else {
-        PLAIN_VARIANTS
-    });
-    let progress = cx.observer.begin(None);
-    let others = Mutex::new(BTreeMap::new());
-    let wanted = parallel::first(cx, count, |index, is_obsolete| {
-        let seed = cx.options.seed.wrapping_add(index as u64);
-        let history = history.variant(seed);
-        let failed = cx.trial.run(&history, is_obsolete)?.failed;
-        progress.advance(Activity::Retrying(count));
-        let origin = format!("variant {} (seed {seed})", index + 1);
-        match failed.map(|failed| Found {
-            history,
-            failed,
-            origin,
-        }) {
-            Some(found) if !is_wanted(&found.failed) => _ = others.lock().insert(index, found),
-            wanted => return Ok(wanted),
+    numbers: Range<usize>,
+    is_wanted: &(dyn Fn(&Failed) -> bool + Sync),
+) -> Result<Variants, Stop> {
+    let series = Series {
+        cx,
+        history,
+        is_wanted,
+    };
+    let seed = cx.options.seed.wrapping_add(numbers.start as u64);
+    let mut variants = series.run(seed, numbers.len(), Stalls::AddedToHalf)?;
+    let has_gained_stalls = |found: &&mut Found| {
+        found.history.base_scenario().schedule != history.base_scenario().schedule
+    };
+    if let Some(found) = variants.wanted.as_mut().filter(has_gained_stalls) {
+        let is_same =
+            |failed: &Failed| is_wanted(failed) && failed.first().is_like(found.failed.first());
+        let series = Series {
+            is_wanted: &is_same,
+            ..series
+        };
+        match series.run(
+            found.history.seed(),
+            thorough_count(cx, history),
+            Stalls::AsStored,
+        ) {
+            Ok(Variants {
+                wanted: Some(simpler),
+                ..
+            }) => *found = simpler,
+            Ok(without) => found.needs_delays = !without.is_cut_short,
+            // The failure stands, and the next run notices the signal again.
+            Err(Stop::Interrupted) => {}
+            Err(stop) => return Err(stop),
         }
-        Ok(None)
-    })?;
-    let others = Vec::from_iter(others.into_inner().into_values());
-    Ok(match wanted {
-        Some((_, found)) => Retried::VariantFails(found),
-        None => Retried::Passes(Passed {
-            variants: count - others.len(),
-            skipped: own.skipped,
-            others,
-        }),
-    })
+    }
+    Ok(variants)
+}
+
+struct Series<'a> {
+    cx: Context<'a>,
+    history: &'a History,
+    is_wanted: &'a (dyn Fn(&Failed) -> bool + Sync),
+}
+
+impl Series<'_> {
+    fn run(&self, first_seed: u64, count: usize, stalls: Stalls) -> Result<Variants, Stop> {
+        let progress = self.cx.observer.begin(None);
+        let passed = AtomicUsize::new(0);
+        let failures = Mutex::new(BTreeMap::new());
+        let end = parallel::first(self.cx, count, |index, is_obsolete| {
+            let seed = first_seed.wrapping_add(index as u64);
+            let history = self.history.variant(seed, stalls);
+            let origin = format!("the variant with seed {seed}");
+            let outcome = reduce::run_and_rule_out_load(self.cx, &history, &origin, is_obsolete)?;
+            progress.advance(Activity::Retrying(count));
+            let Some(failed) = outcome.failed else {
+                passed.fetch_add(1, Relaxed);
+                return Ok(None);
+            };
+            let is_wanted = (self.is_wanted)(&failed);
+            failures
+                .lock()
+                .insert(index, Found::new(history, failed, origin));
+            Ok(is_wanted.then_some(()))
+        });
+        let mut variants = Variants {
+            passed: passed.into_inner(),
+            ..Variants::default()
+        };
+        match end {
+            Err(Stop::Cancelled) => variants.is_cut_short = true,
+            end => _ = end?,
+        }
+        for found in failures.into_inner().into_values() {
+            if (self.is_wanted)(&found.failed) {
+                variants.wanted = Some(found);
+                break;
+            }
+            variants.others.push(found);
+        }
+        Ok(variants)
+    }
 }

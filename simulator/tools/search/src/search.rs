@@ -1,38 +1,20 @@
 //! The course of a search.
 
 use crate::campaign::{Campaign, Find};
-use crate::explore::{Explored, Found, explore};
-use crate::histories::Generator;
+use crate::context::Context;
+use crate::explore::{Explored, explore};
+use crate::found::Found;
+use crate::histories::{Generator, History};
 use crate::observer::{Event, Observer};
 use crate::options::Options;
 use crate::reduce::{self, Likeness};
-use crate::retry::{Passed, Retried, retry};
-use crate::trial::{Failed, LongRuns, Stop, Trial};
-
-/// What every part of a search needs to run histories.
-#[derive(Clone, Copy)]
-pub(crate) struct Context<'a> {
-    pub(crate) options: &'a Options,
-    pub(crate) trial: &'a Trial,
-    pub(crate) observer: &'a dyn Observer,
-    /// The number of parallel runs of one list of histories.
-    pub(crate) jobs: usize,
-}
-
-impl Context<'_> {
-    /// A hang is judged by the wall clock, so its runs must not slow each other down.
-    pub(crate) fn for_failure(self, failed: &Failed) -> Self {
-        Self {
-            jobs: if failed.hung { 1 } else { self.jobs },
-            ..self
-        }
-    }
-}
+use crate::retry::{self, Passed};
+use crate::time_limit::TimeLimit;
+use crate::trial::{LongRuns, Stop, Trial};
 
 /// A search. Its results are valid however it has stopped.
 pub struct Search<'a> {
     cx: Context<'a>,
-    generator: Generator,
     /// With a campaign, the search stores each distinct failure and continues.
     campaign: Option<Campaign>,
     /// What the random histories have covered, if they have begun.
@@ -46,7 +28,6 @@ pub struct Search<'a> {
 impl<'a> Search<'a> {
     /// A search that has not begun.
     pub fn new(
-        generator: Generator,
         campaign: Option<Campaign>,
         options: &'a Options,
         trial: &'a Trial,
@@ -57,10 +38,10 @@ impl<'a> Search<'a> {
             trial,
             observer,
             jobs: options.jobs,
+            end: options.time.map(TimeLimit::end_of_overtime),
         };
         Self {
             cx,
-            generator,
             campaign,
             explored: None,
             found: None,
@@ -82,10 +63,10 @@ impl<'a> Search<'a> {
         self.cx.trial.long_runs()
     }
 
-    /// Whether a history or a stored find has failed.
+    /// Whether a history or a stored find has failed, or a stored find could not be examined.
     #[must_use]
     pub fn has_failure(&self) -> bool {
-        self.found.is_some() || self.finds().iter().any(|find| find.failed().is_some())
+        self.found.is_some() || self.finds().iter().any(Find::fails_search)
     }
 
     /// Runs the history without steps, then the stored finds, then random histories, and reduces what fails.
@@ -93,12 +74,12 @@ impl<'a> Search<'a> {
     /// # Errors
     ///
     /// If a signal or a fault of the machine ends the search early.
-    pub fn run(&mut self) -> Result<(), Stop> {
+    pub fn run(&mut self, mut generator: Generator) -> Result<(), Stop> {
         let cx = self.cx;
         // This run comes first because it shows a mistyped command.
-        let without_steps = self.run_without_steps()?;
+        let without_steps = self.run_without_steps(&mut generator)?;
         if let Some(campaign) = &mut self.campaign {
-            campaign.try_stored(cx, &self.generator)?;
+            campaign.try_stored(cx, &generator)?;
         }
         if let Some(found) = without_steps {
             if let Some(campaign) = &mut self.campaign {
@@ -110,94 +91,120 @@ impl<'a> Search<'a> {
             }
             return keep(cx, found);
         }
-        self.explore()?;
-        let Some(found) = &mut self.found else {
+        if cx.options.explores() {
+            self.explore_and_shrink(&generator)?;
+        }
+        let Some(found) = &self.found else {
             return Ok(());
         };
-        reduce::shrink_and_replay(cx, found, Likeness::Failure)?;
         if cx.options.confirms {
             reduce::confirm(cx, found)?;
         }
-        cx.observer.notify(Event::Reduced(&found.failed));
+        cx.observer.notify(Event::Reduced(found));
         keep(cx, found)
     }
 
-    /// Adds no steps: runs the scenario itself, and then its variants until one fails.
+    /// Adds no steps: runs a history as it is, and then its variants until one fails.
     ///
     /// # Errors
     ///
     /// As [`Self::run`].
-    pub fn retry(&mut self, variants: Option<usize>) -> Result<(), Stop> {
+    pub fn retry(&mut self, history: &History, count: Option<usize>) -> Result<(), Stop> {
         let cx = self.cx;
-        let history = self.generator.own_scenario().map_err(Stop::Usage)?;
-        match retry(cx, &history, variants, |_| true)? {
-            Retried::Passes(passed) => self.passed = Some(passed),
-            Retried::Fails(found) | Retried::VariantFails(found) => {
-                if let Some(error) = found.failed.usage_error() {
-                    return Err(Stop::Usage(error));
-                }
-                let found = self.found.insert(found);
-                cx.observer.notify(Event::Failed(found));
-                if cx.options.confirms {
-                    reduce::confirm(cx, found)?;
-                }
-                keep(cx, found)?;
+        let own = reduce::run_and_rule_out_load(cx, history, retry::OWN_SEED, &|| false)?;
+        let found = if let Some(failed) = own.failed {
+            if let Some(error) = failed.usage_error() {
+                return Err(Stop::Usage(error));
             }
+            Found::new(history.clone(), failed, retry::OWN_SEED.to_owned())
+        } else {
+            let count = count.unwrap_or(retry::thorough_count(cx, history));
+            let variants = retry::run_variants(cx, history, 0..count, &|_| true)?;
+            let Some(found) = variants.wanted else {
+                self.passed = Some(Passed {
+                    variants: variants.passed,
+                    skipped: own.skipped,
+                });
+                return Ok(());
+            };
+            found
+        };
+        let found = self.found.insert(found);
+        cx.observer.notify(Event::RetryFailed(found));
+        if cx.options.confirms {
+            reduce::confirm(cx, found)?;
         }
-        Ok(())
+        keep(cx, found)
     }
 
     /// If this run passes, the generator learns from it which calls the programs make.
-    fn run_without_steps(&mut self) -> Result<Option<Found>, Stop> {
+    fn run_without_steps(&self, generator: &mut Generator) -> Result<Option<Found>, Stop> {
         const ORIGIN: &str = "the history without steps";
 
-        let history = self.generator.nothing();
-        let outcome = self.cx.trial.run(&history, &|| false)?;
-        if outcome.was_slow {
-            self.cx.observer.notify(Event::Slow {
-                seed: None,
-                origin: ORIGIN,
-                history: &history,
-            });
+        let history = generator.nothing();
+        let scenario = history.base_scenario();
+        // `--finds` with `--runs 0` can take all programs from the finds.
+        if scenario.main.is_none() && scenario.programs.is_empty() {
+            return Ok(None);
         }
+        let outcome = reduce::run_and_rule_out_load(self.cx, &history, ORIGIN, &|| false)?;
         let Some(failed) = outcome.failed else {
-            self.generator.learn(&outcome.coverage);
+            generator.learn(&outcome.coverage);
             return Ok(None);
         };
         if let Some(error) = failed.usage_error() {
             return Err(Stop::Usage(error));
         }
-        self.cx.observer.notify(Event::FailsWithoutSteps(&failed));
-        Ok(Some(Found {
-            history,
-            failed,
-            origin: ORIGIN.to_owned(),
-        }))
+        let found = Found::new(history, failed, ORIGIN.to_owned());
+        self.cx.observer.notify(Event::FailsWithoutSteps(&found));
+        Ok(Some(found))
     }
 
-    fn explore(&mut self) -> Result<(), Stop> {
+    /// Explores, and begins again if the failure that has ended the histories was only load.
+    fn explore_and_shrink(&mut self, generator: &Generator) -> Result<(), Stop> {
+        loop {
+            self.explore(generator)?;
+            let Some(found) = &mut self.found else {
+                return Ok(());
+            };
+            let replays = reduce::shrink_and_replay(self.cx, found, Likeness::Failure)?;
+            if !reduce::is_explained_by_load(found, replays) {
+                return Ok(());
+            }
+            self.cx.observer.notify(Event::Slow {
+                origin: &found.origin,
+                history: &found.history,
+            });
+            self.found = None;
+        }
+    }
+
+    fn explore(&mut self, generator: &Generator) -> Result<(), Stop> {
         let cx = self.cx;
         cx.observer.notify(Event::Exploring);
         let ends_at_failure = self.campaign.is_none();
-        let mut explored = explore(cx, &self.generator, ends_at_failure, |new| {
+        let mut explored = explore(cx, generator, ends_at_failure, |new| {
             match &mut self.campaign {
                 Some(campaign) => campaign.add(cx, new)?,
                 None => _ = self.found.get_or_insert(new),
             }
             Ok(())
         });
+        explored.failures = explored
+            .failures
+            .saturating_sub(self.campaign.as_ref().map_or(0, |it| it.withdrawn));
         let result = explored.stop.take().map_or(Ok(()), Err);
         if matches!(result, Err(Stop::Broken(_) | Stop::Usage(_))) && explored.failures == 0 {
             return result;
         }
-        for kind in self.generator.operations() {
+        for kind in generator.operations() {
             explored.coverage.operations.add(kind, 0);
         }
         let explored = self.explored.insert(explored);
         cx.observer.notify(Event::Explored(explored));
         cx.observer.notify(match &self.found {
             Some(found) => Event::Failed(found),
-            None => Event::Completed(explored, &self.generator),
+            None => Event::Completed(explored, generator),
         });
         result
     }

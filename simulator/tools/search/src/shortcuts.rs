@@ -7,9 +7,9 @@ use std::ffi::OsString;
 
 use quorate_scenario::Failure;
 
-use crate::explore::Found;
+use crate::context::Context;
+use crate::found::Found;
 use crate::histories::History;
-use crate::search::Context;
 use crate::trial::{Failed, Stop};
 
 /// Whether the candidates for a shorter history take shortcuts.
@@ -45,9 +45,7 @@ pub(crate) fn are_harmless(cx: Context<'_>, found: &Found) -> Result<bool, Stop>
     } = found;
     let again = cx
         .trial
-        .run_once(history, &options(history, failed), &|| {
-            cx.options.is_out_of_time()
-        })?
+        .run_once(history, &options(history, failed), &|| cx.is_out_of_time())?
         .failed;
     Ok(again.is_some_and(|again| {
         again.first().is_like(failed.first()) && again.output == failed.output

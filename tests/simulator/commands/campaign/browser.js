@@ -9,8 +9,15 @@ addEventListener("load", () => {
   const failures = [];
   const check = (name, holds) => holds || failures.push(name);
 
+  check("opens at the steps", scrollY === 0 && one("article li").textContent.startsWith("partition the network"));
+  check("marks a step before its effect", one("#step-1").nextElementSibling.textContent.includes("partitioned"));
+  check("has the command and the way back", one("article").textContent.includes("quorate run") && one("a[href$='index.html']"));
+  const isWide = (text) => text.getBoundingClientRect().width >= 200;
+  check("fits a phone", innerWidth > 390 || (document.documentElement.scrollWidth <= 390 && shown(".line span").every(isWide)));
+
+  one("#to-failure").click();
   const failure = one("main .failure").getBoundingClientRect();
-  check("opens at the failure", scrollY > 0 && failure.top > one("header").offsetHeight && failure.bottom <= innerHeight);
+  check("goes to the failure", scrollY > 0 && failure.top > one("header").offsetHeight && failure.bottom <= innerHeight);
   check("loads nothing", performance.getEntriesByType("resource").length === 0);
   check("keeps output as text", !one("img") && shown(".output").some((it) => it.textContent.includes("<img src=x>")));
   check("shows a message across a ring change", shown("path.notable").length > 0);
@@ -30,5 +37,5 @@ addEventListener("load", () => {
   const curves = document.querySelectorAll("path").length;
   const deliveries = shown("[data-receives]").length;
   check(`${curves} curves for ${deliveries} deliveries`, curves === deliveries);
-  document.title = failures.length ? `failed: ${failures}` : "all checks passed";
+  top.document.title = failures.length ? `failed: ${failures}` : "all checks passed";
 });

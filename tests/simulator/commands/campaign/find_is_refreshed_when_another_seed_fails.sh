@@ -25,3 +25,21 @@ has 'still fails, but with another seed'
 exits 123 quorate run --scenario finds/*/scenario.toml
 cmp first.toml finds/*/scenario.toml.orig
 has 'exited with 3' finds/*/timeline.html
+
+# Each refresh keeps what the user has added, and adds no stalls, whichever variant fails first.
+set -- finds/*
+echo analysis > "$1/files/notes"
+sed -i 's/^{/{ "ticket": 4711,/' "$1/find.json"
+for bad in 2 3 0 1; do
+    echo $bad > bad
+    echo "# comment $bad" >> "$1/scenario.toml"
+    echo "note $bad" > "$1/files/node1/notes"
+    exits 123 search "${options[@]}" --runs 0
+    has "comment $bad" "$1"/earlier/*/scenario.toml
+    has "note $bad" "$1"/earlier/*/files/node1/notes
+    lacks stalls "$1/scenario.toml"
+done
+has '"ticket": 4711' "$1/find.json"
+rm "$1/timeline.svg"
+exits 123 search "${options[@]}" --runs 0
+has analysis "$1/files/notes"

@@ -12,12 +12,14 @@ for signal in TERM HUP KILL; do
     has 'not shrunk yet' finds/.report/index.html
     set -- finds/*-unshrunk
     test "$(grep -c '^..step' "$1/scenario.toml")" -gt 2
+    echo '# my comment' >> "$1/scenario.toml"
     # As if another job had stored the same failure.
     cp -r "$1" finds/other-unshrunk
 
     exits 123 quorate search "${options[@]}" --runs 0 -- ./daemon
     test "$(count_finds)" = 1
     test "$(grep -c '^..step' finds/*/scenario.toml)" = 2
+    has 'my comment' finds/*/earlier/1/scenario.toml
     has '10 of 10 replays' finds/*/find.json
     has 'exited with 3' finds/*/timeline.html
 done

@@ -23,3 +23,8 @@ cat "finds/.report/$link" - <<< "<script>$(cat browser.js)</script>" > page.html
 browse page.html
 grep '<title>' out
 has '<title>all checks passed'
+
+# Chromium's window cannot be as narrow as a phone.
+echo "<iframe width=390 height=560 srcdoc=\"$(sed 's/&/\&amp;/g; s/"/\&quot;/g' page.html)\"></iframe>" > phone.html
+browse phone.html
+has '<title>all checks passed'

@@ -8,6 +8,8 @@ command = ["perl", "-MPOSIX", "-e", "for (;;) { fork or _exit(0); sleep 1; waitp
 END
 exits 123 search --scenario s.toml --runs 30 --steps 3 --output found.toml
 has 'slow_children = true' found.toml
+head -n 2 found.toml | grep 'needs a slow child.*slow_children = false'
+has 'needs a slow child'
 exits 0 search --scenario s.toml --runs 6 --steps 3 --operations -sigstop
 
 # This daemon is started again within `settle`, if the time of slow children does not count.

@@ -19,8 +19,11 @@ lacks 'proves little'
 exits 0 search --retry --runs 3 --scenario finds/*/scenario.toml -- new/fixed
 has 'in 3 runs with other seeds'
 
-exits 0 search --finds finds --runs 0 -- new/fixed
-has 'not examined: this search runs no program on node 2'
+# The placement on all nodes comes from the find.
+# shellcheck disable=SC2016 # the program's shell expands the variable
+exits 123 search --finds finds --runs 0 -- sh -c 'touch ran$QUORATE_NODE; exec new/broken'
+test -e ran2
+test -e ran3
 
 sed /^found_by/d finds/*/scenario.toml > old.toml
 exits 0 quorate run --scenario old.toml -- new/fixed

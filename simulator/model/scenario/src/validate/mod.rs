@@ -51,15 +51,6 @@ impl Scenario {
     ///
     /// If it can't be read or is invalid.
     pub fn load(path: &Path) -> Result<Self, ScenarioError> {
-        Self::load_with_text(path).map(|(scenario, _)| scenario)
-    }
-
-    /// Like [`Self::load`], with the text of the file: a pipe can be read only once.
-    ///
-    /// # Errors
-    ///
-    /// The same.
-    pub fn load_with_text(path: &Path) -> Result<(Self, String), ScenarioError> {
         let path = &find_files::resolve(path, find_files::SCENARIO);
         let file = path.display().to_string();
         let text = input::text(path).map_err(|reason| ScenarioError::Unreadable {
@@ -68,7 +59,7 @@ impl Scenario {
         })?;
         let directory = input::directory_of(path);
         let read = |name: &str| input::bytes(&directory.join(name));
-        Ok((Scenario::parse(&file, &text, &read)?, text))
+        Scenario::parse(&file, &text, &read)
     }
 }
 

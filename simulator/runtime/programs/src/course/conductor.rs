@@ -49,9 +49,11 @@ pub(super) struct Conductor<'a, 'b> {
     standstill: Standstill,
     /// The programs that misused corosync until the scenario ended.
     pub(super) misuse: Option<Vec<Check>>,
-    pub(super) deadline: Option<Deadline>,
+    deadline: Option<Deadline>,
     /// What the run waited for when the deadline passed.
     pub(super) timed_out: Option<String>,
+    /// Whether the run would not have ended on an idle machine either.
+    pub(super) is_endless: bool,
     pub(super) interrupted: Option<Signal>,
     pub(super) debugger: Option<Debugger<'b>>,
 }
@@ -200,6 +202,7 @@ impl<'a, 'b> Conductor<'a, 'b> {
                 .timeout
                 .map(|limit| Deadline::new(limit, scenario.settle)),
             timed_out: None,
+            is_endless: false,
             interrupted: None,
             debugger: None,
         }
@@ -311,6 +314,7 @@ impl<'a, 'b> Conductor<'a, 'b> {
             });
         }
         if deadline.has_passed() {
+            self.is_endless = deadline.is_run_endless() && !self.programs.is_any_held();
             self.timed_out = Some(Standstill::explain_fully(driver));
         }
     }

@@ -18,7 +18,6 @@ use std::os::fd::AsFd as _;
 
 pub(crate) use command::is_check;
 use conductor::Conductor;
-use deadline::Deadline;
 use exits::End;
 pub use exits::Exits;
 use nix::sys::signalfd::SignalFd;
@@ -114,7 +113,7 @@ impl Cluster<'_> {
         };
         let mut exits = Exits::of(run.programs, scenario, &end);
         exits.has_timed_out = run.timed_out.is_some();
-        exits.is_endless = hangs && run.deadline.as_ref().is_some_and(Deadline::is_run_endless);
+        exits.is_endless = run.is_endless;
         exits.steps_seen = run.programs.steps_seen();
         // The programs free their files when they end.
         let full = run.programs.environments.shortage();

@@ -31,7 +31,7 @@ use quorate_scenario::log::LogEvent;
 use quorate_scenario::{
     self as scenario, Allowed, Check, Operation, ProgramAction, Scenario, Signalling, Target,
 };
-use quorate_schedule::process::ancestors;
+use quorate_schedule::process::{ancestors, is_held, with_descendants};
 
 use crate::launch::{self, code};
 use crate::node_environments::{NodeEnvironments, Role, Start};
@@ -170,6 +170,11 @@ impl<'a> Supervisor<'a> {
     /// Whether a program runs.
     pub(crate) fn has_running(&self) -> bool {
         self.running().next().is_some()
+    }
+
+    /// Whether the machine keeps a process of a program from running.
+    pub(crate) fn is_any_held(&self) -> bool {
+        with_descendants(self.running()).into_iter().any(is_held)
     }
 
     pub(crate) fn is_powered_off(&self, node: NodeId) -> bool {

@@ -5,9 +5,10 @@ use std::collections::BTreeSet;
 use quorate_scenario::{Failure, Property, Scenario};
 use serde::{Deserialize, Serialize};
 
-use crate::explore::Found;
 use crate::find_text::RELEASE;
+use crate::found::Found;
 use crate::identity::{Identity, gist};
+use crate::stored::Remark;
 use crate::trial::Failed;
 
 /// The content of `find.json`.
@@ -28,6 +29,23 @@ pub struct Description {
     pub replays: Option<String>,
     /// What real daemons say of the find, once `--confirm` has asked them.
     pub real: Option<String>,
+    /// The last lines that programs have printed before the failure.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(super) last_words: String,
+    /// Tells the user's own steps from the generated steps. Releases up to 0.1.1 lack this key.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) step_counts: Option<StepCounts>,
+    /// The keys that the user or a later release has added.
+    #[serde(flatten)]
+    pub(super) other_keys: serde_json::Map<String, serde_json::Value>,
+}
+
+/// Numbers of tables `[[step]]`.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) struct StepCounts {
+    pub(super) own: usize,
+    /// If the scenario has another number, the user has edited it, and `own` may be wrong.
+    pub(super) all: usize,
 }
 
 impl Description {
@@ -47,7 +65,34 @@ impl Description {
             effects,
             replays: None,
             real: None,
+            last_words: found.failed.last_words.clone(),
+            step_counts: found.history.own_steps().map(|own| StepCounts {
+                own,
+                all: found.synopsis().steps.len(),
+            }),
+            other_keys: serde_json::Map::new(),
         }
+    }
+
+    /// The failure as it would read with the commands that have replaced the stored ones.
+    pub(super) fn with_present_commands(&self, stored: &Scenario, remarks: &[Remark]) -> Self {
+        let mut description = self.clone();
+        for remark in remarks {
+            match remark {
+                Remark::Replaced {
+                    stored: old,
+                    present,
+                } if self.failed_command(stored) == Some(old) => {
+                    description.failure = self.failure.replace(old, present);
+                }
+                _ => {}
+            }
+        }
+        description
+    }
+
+    pub(super) fn is_of_property(&self) -> bool {
+        self.failure.ends_with(" does not hold")
     }
 
     /// The property or check of the stored scenario that has failed, if the failure is one.
@@ -61,10 +106,7 @@ impl Description {
     }
 
     /// The property of the stored scenario that has failed, with its key.
-    pub(super) fn failed_property<'a>(
-        &self,
-        stored: &'a Scenario,
-    ) -> Option<(&'a str, &'a Property)> {
+    fn failed_property<'a>(&self, stored: &'a Scenario) -> Option<(&'a str, &'a Property)> {
         let lists = stored.properties.lists().into_iter();
         let mut properties =
             lists.flat_map(|(key, list)| list.iter().map(move |property| (key, property)));

@@ -1,34 +1,86 @@
-//! The files of a find. A search may be killed between any two writes, so directories and files appear by a rename.
+//! The files of a find.
+//!
+//! A search may be killed between any two writes, so directories and files appear by a rename.
+//! Several searches may share the directory of `--finds`, so they [`lock`] it for each change.
+//!
+//! The user may have changed any file. So a file that a search replaces moves to `earlier/N` in the
+//! find. A search deletes only an unshrunk find that is still as the same search has written it.
 
-use std::error::Error;
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
-use quorate_scenario::log::LogReader;
-use quorate_timeline::{Builder, html, svg};
+use nix::fcntl::{Flock, FlockArg};
+use quorate_scenario::find_files::{LOG, SCENARIO};
 
 use super::description::Description;
-use crate::explore::Found;
 use crate::find_text;
+use crate::found::Found;
 use crate::options::Options;
 
 pub(super) const DESCRIPTION: &str = "find.json";
-pub(super) const SCENARIO: &str = "scenario.toml";
 const OUTPUT: &str = "output.txt";
-pub(super) const LOG: &str = "log.jsonl";
 pub(super) const FILES: &str = "files";
-const PAGE: &str = "timeline.html";
+pub(super) const PAGE: &str = "timeline.html";
+const EARLIER: &str = "earlier";
 
 /// Written last, so a find that has its picture has all its files.
-const PICTURE: &str = "timeline.svg";
+pub(super) const PICTURE: &str = "timeline.svg";
 
 /// The scenario as it was before its first refresh.
 const FIRST_SCENARIO: &str = "scenario.toml.orig";
 
 /// The files that people open, the most useful first.
 pub const READABLE_FILES: [&str; 5] = [PAGE, PICTURE, OUTPUT, SCENARIO, LOG];
+
+/// Keeps other searches from changing the campaign's directory. A file system that has no locks
+/// still works for a single search.
+pub(super) fn lock(campaign: &Path) -> Option<Flock<File>> {
+    Flock::lock(File::open(campaign).ok()?, FlockArg::LockExclusive).ok()
+}
+
+/// The finds in a directory, which need not exist.
+pub(super) fn list(campaign: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut finds = subdirectories(campaign)?;
+    finds.retain(|path| path.join(DESCRIPTION).exists());
+    Ok(finds)
+}
+
+/// Leaves out hidden directories, which are still being written.
+pub(super) fn subdirectories(campaign: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut paths = entries(campaign)?;
+    paths.retain(|path| path.is_dir() && !name_of(path).as_encoded_bytes().starts_with(b"."));
+    Ok(paths)
+}
+
+fn entries(directory: &Path) -> io::Result<Vec<PathBuf>> {
+    match fs::read_dir(directory) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
+        entries => entries?.map(|entry| Ok(entry?.path())).collect(),
+    }
+}
+
+fn name_of(path: &Path) -> &std::ffi::OsStr {
+    path.file_name().unwrap_or_default()
+}
+
+/// A hidden directory for files that are not complete yet. Dropping it removes what is left of it.
+pub(super) struct Draft(pub(super) PathBuf);
+
+impl Draft {
+    pub(super) fn create(campaign: &Path) -> io::Result<Self> {
+        let path = free_path(campaign, &format!(".new-{}", std::process::id()));
+        fs::create_dir(&path)?;
+        Ok(Self(path))
+    }
+}
+
+impl Drop for Draft {
+    fn drop(&mut self) {
+        let _ = fs::remove_dir_all(&self.0);
+    }
+}
 
 /// Creates a find in `parent`. If its name is taken, it gets a number.
 pub(super) fn create(
@@ -38,24 +90,31 @@ pub(super) fn create(
     found: &Found,
     description: &Description,
 ) -> io::Result<PathBuf> {
-    fs::create_dir_all(parent)?;
-    let new = free_path(parent, &format!(".new-{}", std::process::id()));
-    fs::create_dir(&new)?;
+    let draft = Draft::create(parent)?;
+    write_find(&draft.0, options, found, description)?;
     let directory = free_path(parent, name);
-    let created =
-        write_find(&new, options, found, description).and_then(|()| fs::rename(&new, &directory));
-    created.inspect_err(|_| _ = fs::remove_dir_all(&new))?;
+    fs::rename(&draft.0, &directory)?;
     Ok(directory)
 }
 
 fn free_path(parent: &Path, name: &str) -> PathBuf {
-    let names = [name.to_owned()]
-        .into_iter()
-        .chain((2..).map(|number| format!("{name}-{number}")));
+    let numbered = (2..).map(|number| format!("{name}-{number}"));
+    first_free(parent, [name.to_owned()].into_iter().chain(numbered))
+}
+
+fn first_free(parent: &Path, names: impl Iterator<Item = String>) -> PathBuf {
     names
         .map(|name| parent.join(name))
         .find(|path| path.symlink_metadata().is_err())
         .unwrap_or_default()
+}
+
+/// The path for the next earlier version of a find.
+fn next_earlier(find: &Path) -> PathBuf {
+    first_free(
+        &find.join(EARLIER),
+        (1..).map(|number: u32| number.to_string()),
+    )
 }
 
 /// Replaces the scenario of a find by one that fails today.
@@ -68,7 +127,14 @@ pub(super) fn refresh(
     if !find.join(FIRST_SCENARIO).exists() {
         replace_file(&find.join(FIRST_SCENARIO), fs::read(find.join(SCENARIO))?)?;
     }
-    remove_drawing(find)?;
+    let earlier = next_earlier(find);
+    fs::create_dir_all(&earlier)?;
+    // These are copied, so that the find is valid at every moment.
+    for name in [SCENARIO, DESCRIPTION] {
+        replace_file(&earlier.join(name), fs::read(find.join(name))?)?;
+    }
+    move_drawing(find, &earlier)?;
+    move_if_present(&find.join(OUTPUT), &earlier.join(OUTPUT))?;
     write_find(find, options, found, description)
 }
 
@@ -87,19 +153,25 @@ fn write_find(
     describe(find, description)
 }
 
+pub(super) fn read_description(find: &Path) -> Result<Description, String> {
+    let text = quorate_conf::input::text(&find.join(DESCRIPTION))?;
+    serde_json::from_str(&text).map_err(|error| error.to_string())
+}
+
+/// Writes `find.json`, with the keys that the user has added up to this moment.
 pub(super) fn describe(find: &Path, description: &Description) -> io::Result<()> {
+    let mut description = description.clone();
+    if find.join(DESCRIPTION).exists() {
+        description.other_keys = read_description(find).map_err(io::Error::other)?.other_keys;
+    }
     replace_file(
         &find.join(DESCRIPTION),
-        serde_json::to_string_pretty(description)? + "\n",
+        serde_json::to_string_pretty(&description)? + "\n",
     )
 }
 
 /// Writes a file so that it always has either its old or its new content.
-///
-/// # Errors
-///
-/// If the file cannot be written. The old content then stays.
-pub fn replace_file(file: &Path, content: impl AsRef<[u8]>) -> io::Result<()> {
+pub(super) fn replace_file(file: &Path, content: impl AsRef<[u8]>) -> io::Result<()> {
     let new = file.with_file_name(format!(".new-{}", std::process::id()));
     let mut open = File::create(&new)?;
     let written = open
@@ -110,57 +182,72 @@ pub fn replace_file(file: &Path, content: impl AsRef<[u8]>) -> io::Result<()> {
         .inspect_err(|_| _ = fs::remove_file(&new))
 }
 
-/// Removes a find that another one has superseded. Files that a user has added stay.
-pub(super) fn remove(find: &Path) -> io::Result<()> {
-    remove_drawing(find)?;
-    for name in [DESCRIPTION, SCENARIO, OUTPUT] {
-        unless_gone(fs::remove_file(find.join(name)))?;
+/// The files of a find that has no subdirectory, to tell later whether the user has changed it.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Snapshot(BTreeMap<PathBuf, Vec<u8>>);
+
+impl Snapshot {
+    pub(super) fn of(find: &Path) -> Option<Self> {
+        let files = entries(find).ok()?.into_iter();
+        let contents = files.map(|path| Some((path.clone(), fs::read(path).ok()?)));
+        contents.collect::<Option<_>>().map(Self)
     }
-    match fs::remove_dir(find) {
-        Err(error) if error.kind() == ErrorKind::DirectoryNotEmpty => Ok(()),
-        result => unless_gone(result),
+
+    /// Removes the find unless it has changed.
+    pub(super) fn remove_if_unchanged(&self, find: &Path) -> io::Result<()> {
+        if Self::of(find).as_ref() == Some(self) {
+            // Without this file, the rest no longer counts as a find.
+            fs::remove_file(find.join(DESCRIPTION))?;
+            fs::remove_dir_all(find)?;
+        }
+        Ok(())
     }
+}
+
+/// Makes a find an earlier version of the find that supersedes it.
+pub(super) fn supersede(old: &Path, new: &Path) -> io::Result<()> {
+    move_if_present(old, &next_earlier(new))
 }
 
 pub(super) fn is_drawn(find: &Path) -> bool {
     find.join(PICTURE).exists()
 }
 
-/// Removes what a run of the find has left, and the timelines of that run.
-pub(super) fn remove_drawing(find: &Path) -> io::Result<()> {
-    for name in [PICTURE, PAGE, LOG] {
-        unless_gone(fs::remove_file(find.join(name)))?;
-    }
-    unless_gone(fs::remove_dir_all(find.join(FILES)))
+/// Gives a find the log, the nodes' files and the timelines of a draft.
+pub(super) fn install_drawing(draft: &Draft, find: &Path) -> io::Result<()> {
+    move_drawing(find, &next_earlier(find))?;
+    let mut names = drawing(&draft.0)?;
+    names.reverse();
+    names
+        .iter()
+        .try_for_each(|name| move_if_present(&draft.0.join(name), &find.join(name)))
 }
 
-fn unless_gone(removed: io::Result<()>) -> io::Result<()> {
-    match removed {
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
-        result => result,
-    }
+fn move_drawing(find: &Path, to: &Path) -> io::Result<()> {
+    drawing(find)?
+        .iter()
+        .try_for_each(|name| move_if_present(&find.join(name), &to.join(name)))
 }
 
-/// Draws the timelines of the find's log.
-pub(super) fn draw(find: &Path, found: &Found) -> Result<(), Box<dyn Error>> {
-    let mut picture = Builder::new(Duration::ZERO..=Duration::MAX);
-    let mut page = html::Page::new(Duration::ZERO..=Duration::MAX);
-    for line in LogReader::new(LOG, quorate_conf::input::stream(&find.join(LOG))?) {
-        let record = line?.record;
-        page.add(&record);
-        picture.add(&record)?;
+/// The relative paths of what a run and its timelines have left, with the picture first.
+fn drawing(find: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut names = Vec::from([PICTURE, PAGE, LOG].map(PathBuf::from));
+    for path in entries(&find.join(FILES))? {
+        let name = name_of(&path).to_string_lossy();
+        let is_node = name
+            .strip_prefix("node")
+            .is_some_and(|id| id.parse::<u32>().is_ok());
+        if is_node || name == "shared" {
+            names.push(Path::new(FILES).join(&*name));
+        }
     }
-    let failed = &found.failed;
-    replace_file(
-        &find.join(PAGE),
-        page.draw(
-            &failed.first().to_string(),
-            &failed.programs.join("\n"),
-            None,
-        ),
-    )?;
-    Ok(replace_file(
-        &find.join(PICTURE),
-        svg::draw(&picture.finish(LOG)),
-    )?)
+    Ok(names)
+}
+
+fn move_if_present(from: &Path, to: &Path) -> io::Result<()> {
+    if from.symlink_metadata().is_err() {
+        return Ok(());
+    }
+    fs::create_dir_all(to.parent().unwrap_or(to))?;
+    fs::rename(from, to)
 }

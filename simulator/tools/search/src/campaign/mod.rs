@@ -10,65 +10,88 @@
 //! | drawn | it contains `timeline.svg` |
 //! | confirmed | `find.json` contains `real` |
 //!
-//! A shrunk find is never removed.
+//! A shrunk find is never removed. `recheck` decides whether it still fails.
 
 mod description;
 mod directory;
+mod drawing;
 mod find;
+mod recheck;
+mod report;
 
-use std::fs;
-use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+use std::{fs, io};
 
 pub use description::Description;
-pub use directory::{READABLE_FILES, replace_file};
-pub use find::{Find, Standing};
+pub use directory::READABLE_FILES;
+use directory::{DESCRIPTION, Snapshot};
+pub use find::{Find, Passes, Standing};
+use quorate_scenario::find_files::SCENARIO;
+pub use report::write_overview;
 
-use crate::explore::Found;
+use crate::context::Context;
 use crate::find_text;
+use crate::found::Found;
 use crate::histories::Generator;
 use crate::identity::Identity;
 use crate::observer::Event;
 use crate::reduce::{self, Confirmation, Likeness, Replays};
-use crate::retry::{Retried, retry};
-use crate::search::Context;
+use crate::stored::Given;
 use crate::trial::Stop;
 
 /// The finds in the directory of `--finds`.
 #[derive(Debug)]
 pub struct Campaign {
     directory: PathBuf,
+    given: Given,
     pub(crate) finds: Vec<Find>,
+    /// The real time that shrinking, replaying and confirming have taken.
+    spent: Duration,
+    /// The number of failed runs that have turned out to be only slow.
+    pub(crate) withdrawn: u64,
 }
 
 impl Campaign {
-    /// Reads the finds of a directory, which need not exist.
+    /// Reads the finds of a directory, which need not exist. They will run with what is `given`.
     ///
     /// # Errors
     ///
     /// If a find cannot be read.
-    pub fn open(directory: &Path) -> Result<Self, String> {
-        let entries = match fs::read_dir(directory) {
-            Ok(entries) => Vec::from_iter(entries.flatten()),
-            Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
-            Err(error) => return Err(format!("--finds: {}: {error}", directory.display())),
-        };
-        // A hidden directory is still being written.
-        let visible = entries
-            .iter()
-            .filter(|entry| !entry.file_name().as_encoded_bytes().starts_with(b"."));
-        let paths = visible
-            .map(fs::DirEntry::path)
-            .filter(|path| path.join(directory::DESCRIPTION).exists());
+    pub fn open(directory: &Path, mut given: Given) -> Result<Self, String> {
+        let name = directory.display();
+        if directory.join(DESCRIPTION).exists() {
+            return Err(format!(
+                "--finds {name}: this is a single find; pass the directory that contains it, or use --retry --scenario {name}"
+            ));
+        }
+        let _lock = directory::lock(directory);
+        let paths =
+            directory::list(directory).map_err(|error| format!("--finds: {name}: {error}"))?;
         let mut finds = paths
-            .map(|path| Find::open(&path))
+            .iter()
+            .map(|path| Find::open(path))
             .collect::<Result<Vec<_>, _>>()?;
         // A shrunk find may explain one that is not.
         finds.sort_by_key(|find| (!find.is_shrunk(), find.directory.clone()));
+        given
+            .programs
+            .recognize_own_finds(finds.iter().map(|find| &find.stored));
         Ok(Self {
             directory: directory.to_owned(),
+            given,
             finds,
+            spent: Duration::ZERO,
+            withdrawn: 0,
         })
+    }
+
+    /// The subdirectories that have a scenario, but do not run because they lack `find.json`.
+    #[must_use]
+    pub fn ignored(&self) -> Vec<PathBuf> {
+        let mut paths = directory::subdirectories(&self.directory).unwrap_or_default();
+        paths.retain(|path| path.join(SCENARIO).exists() && !path.join(DESCRIPTION).exists());
+        paths
     }
 
     /// Runs the finds of earlier searches, and completes those that still fail.
@@ -77,24 +100,72 @@ impl Campaign {
         cx: Context<'_>,
         generator: &Generator,
     ) -> Result<(), Stop> {
-        let mut others = Vec::new();
-        while let Some(index) = self
-            .finds
-            .iter()
-            .position(|find| matches!(find.standing, Standing::Untried))
-        {
-            let found = try_find(cx, generator, &mut self.finds[index], &mut others)?;
-            cx.observer.notify(Event::Tried(&self.finds[index]));
-            match found {
-                Some(found) if self.finds[index].is_shrunk() => {
-                    complete(cx, &mut self.finds[index], &found)?
-                }
-                Some(found) => self.resume(cx, generator, index, found)?,
-                None => {}
+        let others = recheck::recheck(cx, &self.given, &mut self.finds);
+        // Even an interrupted search stores the seeds that have failed.
+        for index in 0..self.finds.len() {
+            if let Standing::Refreshed(found) = &self.finds[index].standing {
+                self.refresh(cx, index, &found.clone())?;
+            }
+        }
+        let others = others?;
+        for path in Vec::from_iter(self.finds.iter().map(|find| find.directory.clone())) {
+            let Some(index) = self.finds.iter().position(|find| find.directory == path) else {
+                continue;
+            };
+            let find = &self.finds[index];
+            let (Standing::StillFails(found) | Standing::Refreshed(found)) = &find.standing else {
+                continue;
+            };
+            if find.is_shrunk() {
+                self.complete(cx, index, &found.clone())?;
+            } else if !find.is_of_other_programs() {
+                self.resume(cx, generator, index, found.clone())?;
             }
         }
         cx.observer.notify(Event::Changed(&self.finds));
         others.into_iter().try_for_each(|found| self.add(cx, found))
+    }
+
+    /// Does work on a find within the time that is left for that. Returns `None` if it runs out.
+    fn spend<T>(
+        &mut self,
+        cx: Context<'_>,
+        work: impl FnOnce(Context<'_>) -> Result<T, Stop>,
+    ) -> Result<Option<T>, Stop> {
+        let time = cx.options.shared_time();
+        let cx = cx.within(time.map(|time| time.for_shrinking().saturating_sub(self.spent)));
+        if cx.is_out_of_time() {
+            return Ok(None);
+        }
+        let began = Instant::now();
+        let result = work(cx);
+        self.spent += began.elapsed();
+        match result {
+            Err(Stop::Cancelled) => Ok(None),
+            result => result.map(Some),
+        }
+    }
+
+    /// Stores the variant that fails in place of a find that has passed.
+    fn refresh(&mut self, cx: Context<'_>, index: usize, found: &Found) -> Result<(), Stop> {
+        let mut description = Description::of(found);
+        if self.finds[index].is_shrunk() {
+            description.replays = Some(match self.spend(cx, |cx| reduce::replay(cx, found)) {
+                Ok(Some(replays)) => replays.to_string(),
+                Ok(None) | Err(Stop::Interrupted) => "not replayed, for lack of time".to_owned(),
+                Err(stop) => return Err(stop),
+            });
+        }
+        let find = &mut self.finds[index];
+        description.effects.clone_from(&find.description.effects);
+        let _lock = directory::lock(&self.directory);
+        // Another search may have superseded an unshrunk find.
+        if find.directory.exists() {
+            directory::refresh(&find.directory, cx.options, found, &description)
+                .map_err(broken(&find.directory))?;
+        }
+        find.description = description;
+        Ok(())
     }
 
     /// Merges or shrinks a find that an earlier search has only stored.
@@ -105,8 +176,12 @@ impl Campaign {
         index: usize,
         mut found: Found,
     ) -> Result<(), Stop> {
+        let find = &self.finds[index];
+        let expected = find
+            .description
+            .with_present_commands(&find.stored.scenario, &find.remarks);
         // Another bug may hide this one for now, and must not take its place.
-        if !self.finds[index].description.describes(&found.failed) {
+        if !expected.describes(&found.failed) {
             return Ok(());
         }
         if let Some(known) = explaining(
@@ -114,23 +189,22 @@ impl Campaign {
             &found,
         ) {
             known.runs += 1;
+            let known = known.directory.clone();
             let merged = self.finds.remove(index).directory;
-            return directory::remove(&merged).map_err(broken(&merged));
+            let _lock = directory::lock(&self.directory);
+            return directory::supersede(&merged, &known).map_err(broken(&merged));
         }
         if let Some(history) = generator.reopen(&found.history) {
-            let failed = cx
-                .trial
-                .run(&history, &|| cx.options.is_out_of_time())?
-                .failed;
-            if let Some(failed) = failed.filter(|it| self.finds[index].description.describes(it)) {
-                found = Found {
-                    history,
-                    failed,
-                    ..found
-                };
+            let Some(outcome) =
+                self.spend(cx, |cx| cx.trial.run(&history, &|| cx.is_out_of_time()))?
+            else {
+                return Ok(());
+            };
+            if let Some(failed) = outcome.failed.filter(|it| expected.describes(it)) {
+                found = Found::new(history, failed, found.origin);
             }
         }
-        self.shrink(cx, index, found)
+        self.shrink(cx, index, found, None)
     }
 
     /// Counts a failure that is known, or else stores and examines it.
@@ -139,157 +213,140 @@ impl Campaign {
             known.runs += 1;
             return Ok(());
         }
-        self.finds.push(self.store(cx, &found, None)?);
+        let find = self.store(cx, &found, None)?;
+        let written = Snapshot::of(&find.directory);
+        self.finds.push(find);
         cx.observer.notify(Event::Failed(&found));
         cx.observer.notify(Event::Changed(&self.finds));
-        let result = self.shrink(cx, self.finds.len() - 1, found);
+        let result = self.shrink(cx, self.finds.len() - 1, found, written);
         cx.observer.notify(Event::Changed(&self.finds));
         result
     }
 
     /// Replaces a find by its shrunk form, or after an interruption by the shortest form so far.
-    fn shrink(&mut self, cx: Context<'_>, index: usize, mut found: Found) -> Result<(), Stop> {
+    /// `written` is the find as this search has stored it.
+    fn shrink(
+        &mut self,
+        cx: Context<'_>,
+        index: usize,
+        mut found: Found,
+        written: Option<Snapshot>,
+    ) -> Result<(), Stop> {
         let steps = found.history.len();
-        let replays = reduce::shrink_and_replay(cx, &mut found, Likeness::Symptom);
-        if replays.is_ok() || found.history.len() < steps {
-            let shorter = self.store(cx, &found, replays.as_ref().ok())?;
-            let longer = std::mem::replace(&mut self.finds[index], shorter).directory;
-            directory::remove(&longer).map_err(broken(&longer))?;
+        let result = self.spend(cx, |cx| {
+            reduce::shrink_and_replay(cx, &mut found, Likeness::Symptom)
+        });
+        let replays = result.as_ref().ok().copied().flatten();
+        let longer = self.finds[index].directory.clone();
+        if replays.is_some_and(|it| reduce::is_explained_by_load(&found, it)) {
+            cx.observer.notify(Event::Slow {
+                origin: &found.origin,
+                history: &found.history,
+            });
+            self.withdrawn += self.finds.remove(index).runs;
+            return self.retire(&longer, written, None).map_err(broken(&longer));
         }
-        let result = replays.and_then(|_| complete(cx, &mut self.finds[index], &found));
+        if replays.is_some() || found.history.len() < steps {
+            self.finds[index] = self.store(cx, &found, replays)?;
+            let shorter = &self.finds[index].directory;
+            self.retire(&longer, written, Some(shorter))
+                .map_err(broken(&longer))?;
+        }
+        let result = match result {
+            Ok(Some(_)) => self.complete(cx, index, &found),
+            unfinished => unfinished.map(drop),
+        };
         cx.observer.notify(Event::Saved(&self.finds[index]));
         result
+    }
+
+    /// Deletes an unshrunk find if it is as it was `written`, or else moves it into its successor.
+    fn retire(
+        &self,
+        find: &Path,
+        written: Option<Snapshot>,
+        successor: Option<&Path>,
+    ) -> io::Result<()> {
+        let _lock = directory::lock(&self.directory);
+        if let Some(written) = written {
+            written.remove_if_unchanged(find)?;
+        }
+        successor.map_or(Ok(()), |successor| directory::supersede(find, successor))
     }
 
     fn store(
         &self,
         cx: Context<'_>,
         found: &Found,
-        replays: Option<&Replays>,
+        replays: Option<Replays>,
     ) -> Result<Find, Stop> {
-        let mut description = Description::of(found);
-        description.replays = replays.map(ToString::to_string);
-        let name = Identity::of(found).name() + if replays.is_some() { "" } else { "-unshrunk" };
-        let created = directory::create(&self.directory, &name, cx.options, found, &description);
-        let directory = created.map_err(|error| {
+        let unsaved = |error| {
             let text = find_text::of_failure(cx.options, found, None);
             Stop::Broken(format!(
                 "--finds {}: {error}; the find is:\n{text}",
                 self.directory.display()
             ))
-        })?;
+        };
+        let mut description = Description::of(found);
+        description.replays = replays.map(|it| it.to_string());
+        let name = Identity::of(found).name() + if replays.is_some() { "" } else { "-unshrunk" };
+        fs::create_dir_all(&self.directory).map_err(unsaved)?;
+        let _lock = directory::lock(&self.directory);
+        let mut path = self.directory.join(&name);
+        if replays.is_none() || !self.has_other_search_stored(&path, found) {
+            path = directory::create(&self.directory, &name, cx.options, found, &description)
+                .map_err(unsaved)?;
+        }
         Ok(Find {
-            directory,
-            description,
-            standing: Standing::New(found.failed.clone()),
+            standing: Standing::New(found.clone()),
             runs: 1,
+            ..Find::open(&path).map_err(Stop::Broken)?
         })
+    }
+
+    /// Whether a search of the same programs has stored a find at this path since this one began.
+    fn has_other_search_stored(&self, path: &Path, found: &Found) -> bool {
+        let own = found.history.base_scenario();
+        let has_same_programs = |find: Find| {
+            find.stored.scenario.main == own.main && find.stored.scenario.programs == own.programs
+        };
+        self.finds.iter().all(|find| find.directory != path)
+            && Find::open(path).is_ok_and(has_same_programs)
+    }
+
+    /// Draws and confirms a shrunk find, as far as that has not been done.
+    fn complete(&mut self, cx: Context<'_>, index: usize, found: &Found) -> Result<(), Stop> {
+        let find = &self.finds[index];
+        if !directory::is_drawn(&find.directory) {
+            match drawing::draw(cx, &self.directory, find, found) {
+                Err(Stop::Broken(reason)) => cx.observer.notify(Event::Incomplete(&reason)),
+                Err(Stop::Cancelled) => {}
+                result => result?,
+            }
+        }
+        if !cx.options.confirms || find.description.real.is_some() {
+            return Ok(());
+        }
+        match self.spend(cx, |cx| reduce::confirm(cx, found))? {
+            None | Some(Confirmation::Broken(_)) => Ok(()),
+            Some(confirmation) => {
+                let find = &mut self.finds[index];
+                find.description.real = Some(confirmation.to_string());
+                let _lock = directory::lock(&self.directory);
+                directory::describe(&find.directory, &find.description)
+                    .map_err(broken(&find.directory))
+            }
+        }
     }
 }
 
+/// The find of the present programs that has the same bug.
 fn explaining<'a>(
     finds: impl Iterator<Item = &'a mut Find>,
     found: &Found,
 ) -> Option<&'a mut Find> {
-    Identity::of(found).explained_by(finds.filter_map(|find| Some((find.identity()?, find))))
-}
-
-/// Sets the standing of a stored find, and returns its failure. Runs that fail in another way are added to `others`.
-fn try_find(
-    cx: Context<'_>,
-    generator: &Generator,
-    find: &mut Find,
-    others: &mut Vec<Found>,
-) -> Result<Option<Found>, Stop> {
-    let history = match find.history(generator) {
-        Ok(history) => history,
-        Err(reason) => {
-            find.standing = Standing::NotExamined(reason);
-            return Ok(None);
-        }
-    };
-    let retried = retry(cx, &history, None, |failed| {
-        find.description.describes(failed)
-    });
-    if let Err(Stop::Cancelled) = retried {
-        let reason = "it passed with its own seed, but --duration left no time for the other seeds";
-        find.standing = Standing::NotExamined(reason.to_owned());
-        return Ok(None);
-    }
-    match retried? {
-        Retried::Passes(passed) => {
-            let command = find.description.failed_command(history.base_scenario());
-            let skipped = command.and_then(|command| {
-                passed
-                    .skipped
-                    .into_iter()
-                    .find(|what| what.contains(command))
-            });
-            find.standing = skipped.map_or(
-                Standing::NoLongerFails(passed.variants),
-                Standing::NotExamined,
-            );
-            others.extend(passed.others);
-            Ok(None)
-        }
-        Retried::Fails(found) if find.description.excludes(&found.failed) => {
-            find.standing = Standing::FailsOtherwise(found.failed.clone());
-            others.push(found);
-            Ok(None)
-        }
-        Retried::Fails(found) => {
-            find.standing = Standing::StillFails(found.failed.clone());
-            Ok(Some(found))
-        }
-        Retried::VariantFails(found) => {
-            find.standing = Standing::Refreshed(found.failed.clone());
-            if find.is_shrunk() {
-                find.description.real = None;
-                find.description.replays = Some(reduce::replay(cx, &found)?.to_string());
-                find_text::RELEASE.clone_into(&mut find.description.release);
-                find.description
-                    .crash_site
-                    .clone_from(&found.failed.crash_site);
-                directory::refresh(&find.directory, cx.options, &found, &find.description)
-                    .map_err(broken(&find.directory))?;
-            }
-            Ok(Some(found))
-        }
-    }
-}
-
-/// Draws and confirms a shrunk find, as far as that has not been done.
-fn complete(cx: Context<'_>, find: &mut Find, found: &Found) -> Result<(), Stop> {
-    let path = &find.directory;
-    if !directory::is_drawn(path) {
-        match draw(cx, path, found) {
-            Err(Stop::Broken(reason)) => cx.observer.notify(Event::Incomplete(&reason)),
-            result => result?,
-        }
-    }
-    if cx.options.confirms && find.description.real.is_none() {
-        let confirmation = reduce::confirm(cx, found)?;
-        if !matches!(confirmation, Confirmation::Broken(_)) {
-            find.description.real = Some(confirmation.to_string());
-            directory::describe(path, &find.description).map_err(broken(path))?;
-        }
-    }
-    Ok(())
-}
-
-/// Runs a find once more, for its log and the nodes' files.
-fn draw(cx: Context<'_>, find: &Path, found: &Found) -> Result<(), Stop> {
-    directory::remove_drawing(find).map_err(broken(find))?;
-    let options = [
-        "--log".into(),
-        find.join(directory::LOG).into(),
-        "--keep".into(),
-        find.join(directory::FILES).into(),
-    ];
-    cx.trial
-        .run_once(&found.history, &options, &|| cx.options.is_out_of_time())?;
-    directory::draw(find, found)
-        .map_err(|error| Stop::Broken(format!("{}: the timeline: {error}", find.display())))
+    let own = finds.filter(|find| !find.is_of_other_programs());
+    Identity::of(found).explained_by(own.filter_map(|find| Some((find.identity()?, find))))
 }
 
 fn broken(find: &Path) -> impl Fn(io::Error) -> Stop {

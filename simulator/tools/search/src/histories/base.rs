@@ -1,5 +1,7 @@
 //! The scenario to which random steps are added.
 
+use std::path::PathBuf;
+
 use quorate_engine::NodeId;
 use quorate_scenario::{Allowed, Operation, Scenario, ScenarioError, Step};
 
@@ -13,7 +15,7 @@ use crate::base_scenario::tables;
 const DATE: &str = "2026-01-01T00:00:00Z";
 
 /// The name of the corosync.conf that has a further node.
-pub(super) const ADDED_NODE: &str = "added-node.conf";
+pub(crate) const ADDED_NODE: &str = "added-node.conf";
 
 /// A scenario to which random steps are added.
 #[derive(Clone, Debug)]
@@ -29,6 +31,10 @@ pub struct BaseScenario {
     pub(super) may_kill: bool,
     /// Whether the scenario is a stored history, which has its own last steps.
     pub(super) is_complete: bool,
+    /// The number of tables `[[step]]` that the user has written. In a stored history it may be unknown.
+    pub(super) own_steps: Option<usize>,
+    /// Where the programs are if the working directory does not have them.
+    pub(super) directory: Option<PathBuf>,
 }
 
 /// A shell command that must succeed in every history.
@@ -63,6 +69,8 @@ impl BaseScenario {
             table.entry("random").or_insert("seeded".into());
         }
         let mut base = BaseScenario {
+            own_steps: Some(tables(&mut table, "step").count()),
+            directory: None,
             table,
             state: State::new(&scenario),
             larger: match StepKind::Reload.obstacle(&scenario) {

@@ -44,6 +44,12 @@ impl History {
         }
     }
 
+    /// The cluster's seed.
+    #[must_use]
+    pub fn seed(&self) -> u64 {
+        self.seed
+    }
+
     /// The number of random steps.
     #[must_use]
     pub fn len(&self) -> usize {
@@ -64,6 +70,12 @@ impl History {
 
     pub(crate) fn has_invariants(&self) -> bool {
         !self.base.scenario().properties.invariants.is_empty()
+    }
+
+    /// Whether the search has given the history a delay that the user's scenario lacks.
+    pub(crate) fn has_added_delays(&self) -> bool {
+        let is_open = |key| !self.base.table.contains_key(key);
+        (self.stalls && is_open("stalls")) || (self.slow_children && is_open("slow_children"))
     }
 
     /// Whether its schedule is seeded.

@@ -40,9 +40,11 @@ mod timing;
 mod variants;
 mod votes;
 
+pub(crate) use base::ADDED_NODE;
 pub use base::{BaseScenario, HistoryCheck};
 pub use explorer::{Explorer, Novelty, Planned};
 pub use generate::Generator;
 pub use history::History;
 pub use kind::StepKind;
 pub use shrink::{FirstFailing, shrink, shrink_losses, without_triggers};
+pub(crate) use variants::Stalls;

@@ -25,9 +25,16 @@ const SHIFTS: [Duration; 3] = [
 const STALLS: u64 = 4;
 const LONGEST_STALL_WAIT: Duration = Duration::from_secs(10);
 
+/// Whether the variants of a history without stalls get them.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Stalls {
+    AddedToHalf,
+    AsStored,
+}
+
 impl History {
     /// The variant of this seed.
-    pub(crate) fn variant(&self, seed: u64) -> Self {
+    pub(crate) fn variant(&self, seed: u64, stalls: Stalls) -> Self {
         let mut rng = Rng::new(seed);
         let mut table = self.base.table.clone();
         let scenario = self.base.scenario();
@@ -35,7 +42,7 @@ impl History {
         if let Some(Value::Table(cluster)) = table.get_mut("cluster") {
             cluster.insert("seed".to_owned(), (seed as i64 & i64::MAX).into());
         }
-        if self.is_seeded() && rng.one_in(2) {
+        if self.is_seeded() && rng.one_in(2) && stalls == Stalls::AddedToHalf {
             table.entry("stalls").or_insert(true.into());
         }
         let mut keys = Vec::from_iter(tables(&mut table, "step"));
@@ -66,7 +73,9 @@ impl History {
                 set_time(keys[index], &when);
             }
         }
-        Self::complete(&table).expect("another seed and other waits keep a scenario valid")
+        Self::complete(&table, self.own_steps())
+            .expect("another seed and other waits keep a scenario valid")
+            .in_directory(self.base.directory.clone())
     }
 }
 
@@ -139,7 +148,7 @@ mod tests {
         "schedule = 'seeded'\nstalls = true\ncluster.nodes = 3\nprogram = [{ command = 'a' }]\n";
 
     fn stored(text: &str) -> History {
-        History::complete(&text.parse().unwrap()).unwrap()
+        History::complete(&text.parse().unwrap(), None).unwrap()
     }
 
     #[test]
@@ -149,7 +158,8 @@ mod tests {
         kinds.retain(|kind| kind.is_default(base.scenario()));
         let generator = Generator::new(base, &kinds, 8);
         for seed in 0..300 {
-            let variant = stored(&generator.history(seed).to_toml()).variant(seed);
+            let variant =
+                stored(&generator.history(seed).to_toml()).variant(seed, Stalls::AddedToHalf);
             let (report, _) = quorate_player::run(variant.base_scenario()).unwrap();
             assert!(report.is_success(), "{report:?}\n{}", variant.to_toml());
         }
@@ -160,7 +170,7 @@ mod tests {
         let steps = "step = [{ kill = 1, check = 'true' }, { after = '60s', up = 1 }]";
         let find = stored(&format!("{BASE}{steps}"));
         for seed in 0..50 {
-            let variant = find.variant(seed);
+            let variant = find.variant(seed, Stalls::AddedToHalf);
             match &variant.base_scenario().steps.last().unwrap().when {
                 When::After(wait) => assert!((59..=61).contains(&wait.as_secs())),
                 When::Event(stall) => assert_eq!(stall.event, ClusterEvent::Stall),

@@ -10,6 +10,7 @@ use std::fs::File;
 use std::io::{self, BufReader, Read as _, Seek as _, Write as _};
 use std::os::fd::AsFd as _;
 use std::os::unix::process::CommandExt as _;
+use std::path::Path;
 use std::process::{Child, ChildStderr, ExitStatus, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -73,8 +74,10 @@ pub struct Failed {
     pub output: String,
     /// The output of the commands that failed.
     pub check_output: String,
-    /// The part of the output that leads to the failure; empty if the output has no labels.
+    /// The part of the output that leads to the failure.
     pub excerpt: String,
+    /// The last lines that programs have printed before the failure.
+    pub last_words: String,
     /// The programs that have failed, each with its node.
     pub programs: Vec<String>,
     /// Empty if no sanitizer has made one.
@@ -91,6 +94,8 @@ pub struct Failed {
     pub(crate) steps_run: usize,
     /// See [`Observations::waits`].
     pub waits: Vec<Duration>,
+    /// See [`Observations::step_times`].
+    pub(crate) step_times: Vec<Duration>,
     /// Whether it took until the timeout, as each repetition will.
     pub hung: bool,
     /// Whether the hang is a deadlock, or has lasted for ample virtual time.
@@ -257,8 +262,12 @@ impl Trial {
         is_obsolete: IsObsolete<'_>,
     ) -> Result<Outcome, Stop> {
         self.proceed(is_obsolete)?;
+        let mut scenario = history.to_toml();
+        if let Some(directory) = history.directory().and_then(Path::to_str) {
+            scenario = format!("directory = {}\n{scenario}", toml::Value::from(directory));
+        }
         let began = Instant::now();
-        let output = self.output(timeout, &history.to_toml(), options, is_obsolete);
+        let output = self.output(timeout, &scenario, options, is_obsolete);
         self.proceed(is_obsolete)?;
         let (status, printed, result) = output.map_err(|error| Stop::Broken(error.to_string()))?;
         let Some(result) = result.filter(|result| status.success() || !result.failures.is_empty())

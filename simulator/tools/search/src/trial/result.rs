@@ -35,6 +35,7 @@ pub struct RunResult {
     pub(super) sanitizer_report: String,
     /// The labelled lines that lead to the first failure.
     pub(super) excerpt: String,
+    pub(super) last_words: String,
     pub(super) coverage: Coverage,
     pub(super) observations: Observations,
 }
@@ -62,10 +63,11 @@ impl RunResult {
         if !exits.has_timed_out {
             failures.sort_by_key(|check| (check.at, !exits.checks.contains(check)));
         }
+        let nothing = FailureExcerpt::default();
         let excerpt = if failures.is_empty() {
-            String::new()
+            &nothing
         } else {
-            excerpt.text()
+            excerpt
         };
         let failures = failures.into_iter().filter_map(|check| {
             let failure = check.as_failure()?;
@@ -101,7 +103,8 @@ impl RunResult {
                 .chain(report.limits())
                 .collect(),
             sanitizer_report: exits.sanitizer_report.clone(),
-            excerpt,
+            excerpt: excerpt.text(),
+            last_words: excerpt.last_words(),
             coverage,
             observations,
         }
@@ -127,6 +130,7 @@ impl RunResult {
                 steps_run,
                 output,
                 excerpt: self.excerpt,
+                last_words: self.last_words,
                 programs: self.messages,
                 sanitizer_report: self.sanitizer_report,
                 gist: first
@@ -136,6 +140,7 @@ impl RunResult {
                 crash_site: None,
                 backtrace: self.backtrace,
                 waits: self.observations.waits.clone(),
+                step_times: self.observations.step_times.clone(),
                 hung: self.has_timed_out,
                 is_endless: self.is_endless,
                 lost: self.coverage.losses.clone(),

@@ -1,0 +1,263 @@
+//! Reads the files of `quorate search`, and decides what it runs.
+
+use std::path::{Path, PathBuf};
+
+use quorate_scenario::{Main, NodeId, Program, Scenario};
+use quorate_search::base_scenario;
+use quorate_search::histories::{BaseScenario, Generator, History, HistoryCheck, StepKind};
+use quorate_search::stored::{Adopted, Given, GivenPrograms, StoredFind};
+use toml::{Table, Value};
+
+use super::arguments::Arguments;
+use crate::cluster_arguments::Loaded;
+use crate::files::{named_by, validate_outputs};
+use crate::program_arguments::Placement;
+
+/// What to search, after all files have been read.
+pub(super) struct Plan {
+    pub(super) work: Work,
+    /// What the command contributes to the runs of stored finds.
+    pub(super) given: Given,
+    /// The working directory, if it has to change.
+    pub(super) directory: Option<PathBuf>,
+}
+
+pub(super) enum Work {
+    Explore(Generator),
+    Retry(Adopted),
+}
+
+impl Work {
+    pub(super) fn scenario(&self) -> &Scenario {
+        match self {
+            Self::Explore(generator) => generator.scenario(),
+            Self::Retry(adopted) => adopted.history.base_scenario(),
+        }
+    }
+}
+
+/// A scenario with the programs and options of the command line.
+struct Combined {
+    table: Table,
+    given: Given,
+    /// The node of the main program.
+    node: NodeId,
+    has_typed_program: bool,
+}
+
+impl Arguments {
+    /// Reads the files and validates the arguments.
+    pub(super) fn plan(&self) -> Result<Plan, String> {
+        let file = self.cluster.scenario_file();
+        let mut loaded = self.cluster.read_from(file)?;
+        let directory = self.cluster.directory(&loaded.scenario);
+        let mut inputs = loaded.inputs.clone();
+        let (work, combined) = match file {
+            Some(file) if self.retry && loaded.scenario.found_by.is_some() => {
+                let mut options = self.cluster.read_from(None)?;
+                inputs.append(&mut options.inputs);
+                self.retry_find(file, loaded, options)?
+            }
+            _ => {
+                self.cluster.refuse_second_cluster()?;
+                self.real.corosync(&loaded.scenario)?;
+                self.properties
+                    .add_to(&mut loaded.scenario, directory.as_deref())?;
+                let name = loaded.scenario.file.clone();
+                let combined = self.combine(loaded, file.is_some())?;
+                (self.work(&name, &combined)?, combined)
+            }
+        };
+        self.validate(work.scenario(), inputs)?;
+        Ok(Plan {
+            work,
+            given: combined.given,
+            directory: if combined.has_typed_program {
+                None
+            } else {
+                directory
+            },
+        })
+    }
+
+    /// `options` is the scenario that the command line would give without `--scenario`.
+    fn retry_find(
+        &self,
+        file: &Path,
+        find: Loaded,
+        mut options: Loaded,
+    ) -> Result<(Work, Combined), String> {
+        self.real.corosync(&find.scenario)?;
+        if !self.cluster.has_cluster_option() {
+            // `--node` and `--on` name the nodes of the find.
+            options.scenario.config = find.scenario.config.clone();
+        }
+        options.scenario.properties = self.properties.given()?;
+        let combined = self.combine(options, false)?;
+        let adopted =
+            StoredFind::new(file, find.scenario, &find.text, find.files)?.adopt(&combined.given);
+        let adopted = adopted.map_err(|error| format!("{}: {error}", file.display()))?;
+        Ok((Work::Retry(adopted), combined))
+    }
+
+    fn combine(&self, loaded: Loaded, is_scenario: bool) -> Result<Combined, String> {
+        let Loaded {
+            mut scenario,
+            text,
+            files,
+            ..
+        } = loaded;
+        let mut table = base_scenario::table(&scenario, &text, files, self.cluster.compat())?;
+        let keys = self.explicit_keys(table.clone(), is_scenario);
+        let mut placement = self.programs.place(&mut scenario, None)?;
+        base_scenario::update_replaceable(&mut table, &scenario);
+        let node = placement.node;
+        let typed = placement.typed.take();
+        let has_typed_program = typed.is_some() || !placement.others.is_empty();
+        let (main, programs) = as_keys(placement, &scenario);
+        base_scenario::set_main(&mut table, main.as_ref());
+        base_scenario::add_programs(&mut table, &scenario, &programs);
+        base_scenario::set_properties(&mut table, &scenario.properties);
+        let given = Given {
+            keys,
+            is_scenario,
+            programs: GivenPrograms::new(&table, &scenario, typed),
+            properties: scenario.properties,
+            check: self.check.clone(),
+        };
+        Ok(Combined {
+            table,
+            given,
+            node,
+            has_typed_program,
+        })
+    }
+
+    /// Removes the default cluster from a scenario's keys, and adds the options that stand for keys.
+    fn explicit_keys(&self, mut keys: Table, is_scenario: bool) -> Table {
+        if !is_scenario && !self.cluster.has_cluster_option() {
+            if let Some(Value::Table(cluster)) = keys.get_mut("cluster") {
+                cluster.remove("nodes");
+            }
+        }
+        if let Some(libraries) = self.cluster.given_libraries() {
+            keys.insert("libraries".to_owned(), libraries.name().into());
+        }
+        if let Some(within) = self.properties.within {
+            keys.insert(
+                "within".to_owned(),
+                humantime::format_duration(within).to_string().into(),
+            );
+        }
+        keys
+    }
+
+    fn work(&self, name: &str, combined: &Combined) -> Result<Work, String> {
+        let text = toml::to_string(&combined.table).map_err(|error| error.to_string())?;
+        let read = |name: &str| quorate_conf::input::bytes(Path::new(name));
+        let base = BaseScenario::parse(name, &text, &read).map_err(|error| error.render())?;
+        if self.retry {
+            let history = History::complete(&combined.table, None)?;
+            return Ok(Work::Retry(Adopted {
+                history,
+                remarks: Vec::new(),
+            }));
+        }
+        self.generator(base, combined.node).map(Work::Explore)
+    }
+
+    fn generator(&self, base: BaseScenario, node: NodeId) -> Result<Generator, String> {
+        let kinds = self.kinds(base.scenario())?;
+        let check = self.check.clone().map(|command| HistoryCheck {
+            command,
+            node,
+            always: self.always,
+        });
+        let base = match check {
+            Some(check) => base.with_check(check),
+            None => base,
+        };
+        let mut named = self
+            .operations
+            .iter()
+            .filter_map(|name| StepKind::named(name));
+        let base = if named.clone().any(|kind| kind == StepKind::Qdevice) {
+            base.with_device_overlaps()
+        } else {
+            base
+        };
+        let base = if named.any(StepKind::changes_votes) {
+            base
+        } else {
+            base.with_safe_votes()
+        };
+        let mut generator = Generator::new(base, &kinds, self.steps.into());
+        if self.real.real {
+            generator.use_real_daemons();
+        }
+        Ok(generator)
+    }
+
+    fn validate(&self, scenario: &Scenario, mut inputs: Vec<PathBuf>) -> Result<(), String> {
+        let only_runs_finds = self.finds.is_some() && self.runs == Some(0);
+        if scenario.main.is_none() && scenario.programs.is_empty() && !only_runs_finds {
+            return Err(
+                "expected -- PROGRAM, or a scenario with [[program]] or [main]; see --help"
+                    .to_owned(),
+            );
+        }
+        let words = scenario
+            .main
+            .iter()
+            .flat_map(|main| &main.words)
+            .map(AsRef::as_ref);
+        let check = self.check.iter().map(AsRef::as_ref);
+        inputs.extend(named_by(scenario, words.chain(check)));
+        validate_outputs(
+            &[("--output", &self.output), ("--junit", &self.junit)],
+            &inputs,
+        )?;
+        if let Some(keep) = &self.keep {
+            quorate_programs::validate_keep(keep, scenario, self.real.real)?;
+        }
+        if self.confirm {
+            quorate_real::Corosync::find(None).map_err(|error| format!("--confirm: {error}"))?;
+        }
+        Ok(())
+    }
+}
+
+/// The programs of the command line as `[main]` and `[[program]]`, because a find must contain them. A scenario has no key
+/// for the further main programs that `--on` means in `run`, so several programs are each a `[[program]]`.
+fn as_keys(placement: Placement, scenario: &Scenario) -> (Option<Main>, Vec<Program>) {
+    let Placement {
+        words,
+        node,
+        list,
+        others,
+        ..
+    } = placement;
+    let is_alone = others.is_empty() && scenario.programs.is_empty();
+    let mut main = None;
+    let mut programs = Vec::new();
+    match list {
+        _ if words.is_empty() => {}
+        None if is_alone || scenario.main.is_some() => {
+            let node = (scenario.nodes().first() != Some(&node)).then_some(node);
+            main = Some(Main { words, node });
+        }
+        list => programs.push(Program {
+            is_replaceable: true,
+            ..Program::new(words, list.unwrap_or(vec![node]))
+        }),
+    }
+    for other in others {
+        match programs.last_mut() {
+            Some(last) if last.words == other.words && !last.nodes.contains(&other.node) => {
+                last.nodes.push(other.node)
+            }
+            _ => programs.push(Program::new(other.words, vec![other.node])),
+        }
+    }
+    (main, programs)
+}

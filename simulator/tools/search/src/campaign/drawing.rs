@@ -1,0 +1,78 @@
+//! Runs a find once more, for its log, the nodes' files and the timelines.
+
+use std::error::Error;
+use std::path::Path;
+use std::time::Duration;
+
+use quorate_scenario::find_files::LOG;
+use quorate_scenario::log::LogReader;
+use quorate_timeline::{Builder, html, svg};
+
+use super::directory::{self, Draft, FILES, PAGE, PICTURE, replace_file};
+use super::find::Find;
+use super::report::OVERVIEW_LINK;
+use crate::context::Context;
+use crate::find_text;
+use crate::found::Found;
+use crate::trial::Stop;
+
+pub(super) fn draw(
+    cx: Context<'_>,
+    campaign: &Path,
+    find: &Find,
+    found: &Found,
+) -> Result<(), Stop> {
+    let broken = |error: &dyn Error| {
+        Stop::Broken(format!(
+            "{}: the timeline: {error}",
+            find.directory.display()
+        ))
+    };
+    let draft = Draft::create(campaign).map_err(|error| broken(&error))?;
+    let options = [
+        "--log".into(),
+        draft.0.join(LOG).into(),
+        "--keep".into(),
+        draft.0.join(FILES).into(),
+    ];
+    let outcome = cx
+        .trial
+        .run_once(&found.history, &options, &|| cx.is_out_of_time())?;
+    let mut drawn = found.clone();
+    drawn.failed.step_times = outcome.observations.step_times;
+    let replay = find_text::replay_command(cx.options, &find.scenario());
+    write_timelines(&draft.0, &drawn, &replay).map_err(|error| broken(&*error))?;
+    let _lock = directory::lock(campaign);
+    // Another search may have drawn the same find meanwhile.
+    if !directory::is_drawn(&find.directory) {
+        directory::install_drawing(&draft, &find.directory).map_err(|error| broken(&error))?;
+    }
+    Ok(())
+}
+
+fn write_timelines(draft: &Path, found: &Found, replay: &str) -> Result<(), Box<dyn Error>> {
+    let synopsis = &found.synopsis();
+    let mut picture = Builder::new(Duration::ZERO..=Duration::MAX);
+    let mut page = html::Page::new(Duration::ZERO..=Duration::MAX);
+    page.mark_steps(&synopsis.steps);
+    for line in LogReader::new(LOG, quorate_conf::input::stream(&draft.join(LOG))?) {
+        let record = line?.record;
+        page.add(&record);
+        picture.add(&record)?;
+    }
+    let failed = &found.failed;
+    let lead = html::Lead {
+        synopsis,
+        cause: &failed.cause(),
+        replay,
+        overview: OVERVIEW_LINK,
+    };
+    let page = page.draw(
+        &failed.first().to_string(),
+        &failed.programs.join("\n"),
+        Some(lead),
+    );
+    replace_file(&draft.join(PAGE), page)?;
+    replace_file(&draft.join(PICTURE), svg::draw(&picture.finish(LOG)))?;
+    Ok(())
+}

@@ -1,0 +1,158 @@
+//! Decides whether the stored finds still fail.
+//!
+//! Each find first runs with its own seed, whatever the time. If that passes, its variants follow.
+//! `--runs 0` runs all of them every time. A search that explores does so once for each fix, over
+//! several searches if time is short, and afterwards runs only a few fresh variants.
+
+use super::description::Description;
+use super::find::{Find, Passes, Standing};
+use super::report::Memory;
+use crate::context::Context;
+use crate::found::Found;
+use crate::histories::History;
+use crate::observer::Event;
+use crate::stored::{Given, Remark};
+use crate::time_limit::TimeLimit;
+use crate::trial::Stop;
+use crate::{reduce, retry};
+
+/// The variants of a find whose fix has been examined thoroughly.
+const FRESH_VARIANTS: usize = 3;
+
+/// A find that has passed with its own seed.
+struct Candidate<'a> {
+    find: &'a mut Find,
+    history: History,
+    /// The failure that would show that the bug is still there.
+    expected: Description,
+    memory: Memory,
+}
+
+/// Sets the standing of each find. Returns the runs that have failed in another way.
+pub(super) fn recheck(
+    cx: Context<'_>,
+    given: &Given,
+    finds: &mut [Find],
+) -> Result<Vec<Found>, Stop> {
+    let mut others = Vec::new();
+    let mut candidates = Vec::new();
+    for find in finds {
+        candidates.extend(run_own_seed(cx, given, find, &mut others)?);
+    }
+    // If time is short, the finds that have passed least often go first.
+    candidates.sort_by_cached_key(|candidate| candidate.memory.passed());
+    let cx = cx.within(cx.options.shared_time().map(TimeLimit::for_stored_finds));
+    for candidate in candidates {
+        candidate.find.standing = run_variants(cx, &candidate, &mut others)?;
+        cx.observer.notify(Event::Tried(candidate.find));
+    }
+    Ok(others)
+}
+
+/// Sets the standing of a find, or returns the find if only its variants can decide that.
+fn run_own_seed<'a>(
+    cx: Context<'_>,
+    given: &Given,
+    find: &'a mut Find,
+    others: &mut Vec<Found>,
+) -> Result<Option<Candidate<'a>>, Stop> {
+    let decide = |find: &mut Find, standing| {
+        find.standing = standing;
+        cx.observer.notify(Event::Tried(find));
+        Ok(None)
+    };
+    let adopted = match find.stored.adopt_or_keep(given) {
+        Ok(adopted) => adopted,
+        Err(error) => return decide(find, Standing::NotExamined(error.to_string())),
+    };
+    find.remarks = adopted.remarks;
+    let history = adopted.history;
+    if let (Some(part), true) = (history.base_scenario().simulated_only(), cx.options.is_real) {
+        return decide(
+            find,
+            Standing::NotExamined(format!("only the simulation has {}", part.key)),
+        );
+    }
+    let expected = find
+        .description
+        .with_present_commands(&find.stored.scenario, &find.remarks);
+    let memory = Memory::of(&find.directory, &history, cx.options.is_real);
+    let outcome = reduce::run_and_rule_out_load(cx, &history, retry::OWN_SEED, &|| false)?;
+    let Some(failed) = outcome.failed else {
+        let command = expected.failed_command(history.base_scenario());
+        let is_of_command = |what: &String| command.is_some_and(|it| what.contains(it));
+        return match outcome.skipped.into_iter().find(is_of_command) {
+            Some(reason) => decide(find, Standing::NotExamined(reason)),
+            None => Ok(Some(Candidate {
+                find,
+                history,
+                expected,
+                memory,
+            })),
+        };
+    };
+    memory.forget();
+    let found = Found::new(history, failed, retry::OWN_SEED.to_owned());
+    let standing = match found.failed.usage_error() {
+        Some(error) if !expected.describes(&found.failed) => Standing::NotExamined(error),
+        _ if expected.excludes(&found.failed) && !find.is_of_other_programs() => {
+            others.push(found.clone());
+            Standing::FailsOtherwise(found)
+        }
+        _ => Standing::StillFails(found),
+    };
+    decide(find, standing)
+}
+
+fn run_variants(
+    cx: Context<'_>,
+    candidate: &Candidate<'_>,
+    others: &mut Vec<Found>,
+) -> Result<Standing, Stop> {
+    let Candidate {
+        find,
+        history,
+        expected,
+        memory,
+    } = candidate;
+    // As with `--check`, because the command may look at files that parallel runs share.
+    let has_stored_check = find
+        .remarks
+        .iter()
+        .any(|it| matches!(it, Remark::Kept { kind: "check", .. }));
+    let cx = Context {
+        jobs: if has_stored_check { 1 } else { cx.jobs },
+        ..cx
+    };
+    let thorough = retry::thorough_count(cx, history);
+    let earlier = if cx.options.explores() {
+        memory.passed()
+    } else {
+        0
+    };
+    let numbers = earlier..thorough.max(earlier.saturating_add(FRESH_VARIANTS));
+    let is_wanted = |failed: &_| expected.describes(failed) || find.is_of_other_programs();
+    let mut variants = retry::run_variants(cx, history, numbers, &is_wanted)?;
+    if let Some(found) = variants.wanted {
+        memory.forget();
+        return Ok(Standing::Refreshed(found));
+    }
+    if let Some(first) = variants.others.first().cloned() {
+        memory.forget();
+        others.append(&mut variants.others);
+        return Ok(Standing::FailsOtherwise(first));
+    }
+    let now = variants.passed;
+    memory.remember(earlier + now);
+    if variants.is_cut_short && !cx.options.explores() {
+        return Ok(Standing::NotExamined(format!(
+            "it passed with its own seed, but --duration left time for only {now} of {thorough} other seeds"
+        )));
+    }
+    let missing = thorough.saturating_sub(earlier + now);
+    Ok(Standing::Passes(Passes {
+        now,
+        earlier,
+        missing,
+    }))
+}

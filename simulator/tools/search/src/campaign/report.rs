@@ -1,0 +1,113 @@
+//! The directory `.report`: the overview, and the memory of how often each find has passed.
+//!
+//! The directory is hidden, because scripts take each entry of `finds/*` for a find. It can be
+//! deleted at any time, and the next search then examines each fix thoroughly again.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use super::directory::{self, replace_file};
+use super::find::{Find, Standing};
+use crate::histories::History;
+use crate::identity::hash;
+
+const REPORT: &str = ".report";
+const OVERVIEW: &str = "index.html";
+const MEMORY: &str = "passed.json";
+
+/// The address of the overview on the page of a find.
+pub(super) const OVERVIEW_LINK: &str = "../.report/index.html";
+
+/// Writes the overview, and returns its path. `draw` gets the finds that the directory has now:
+/// those of this search, and those that other searches have stored meanwhile.
+pub fn write_overview(
+    campaign: &Path,
+    own: &[Find],
+    draw: impl FnOnce(Vec<&Find>) -> String,
+) -> Result<PathBuf, String> {
+    let file = campaign.join(REPORT).join(OVERVIEW);
+    let failed = |error: io::Error| format!("{}: {error}", file.display());
+    fs::create_dir_all(campaign.join(REPORT)).map_err(failed)?;
+    let _lock = directory::lock(campaign);
+    let paths = directory::list(campaign).map_err(failed)?;
+    let new = paths
+        .iter()
+        .filter(|path| own.iter().all(|find| find.directory != **path));
+    // The next search reports a find that is damaged.
+    let new = new.filter_map(|path| Find::open(path).ok());
+    let new = Vec::from_iter(new.map(|find| Find {
+        standing: Standing::OfOtherSearch,
+        ..find
+    }));
+    let own = own.iter().filter(|find| paths.contains(&find.directory));
+    replace_file(&file, draw(own.chain(&new).collect())).map_err(failed)?;
+    Ok(file)
+}
+
+/// For each find and each scenario that it has run as, the variants that have passed since the
+/// find last failed.
+type Counts = BTreeMap<String, BTreeMap<String, usize>>;
+
+/// The entry of one find in the memory. An error in reading or writing it only costs runs.
+pub(super) struct Memory {
+    campaign: PathBuf,
+    find: String,
+    /// Another command, property or configuration makes another fix, which needs its own runs.
+    scenario: String,
+}
+
+impl Memory {
+    pub(super) fn of(find: &Path, history: &History, is_real: bool) -> Self {
+        Self {
+            campaign: find.parent().unwrap_or(find).to_owned(),
+            find: find
+                .file_name()
+                .unwrap_or_default()
+                .to_string_lossy()
+                .into_owned(),
+            scenario: format!(
+                "{:08x}",
+                hash(history.to_toml().bytes().chain([is_real.into()]))
+            ),
+        }
+    }
+
+    pub(super) fn passed(&self) -> usize {
+        let counts = self.read().remove(&self.find).unwrap_or_default();
+        counts.get(&self.scenario).copied().unwrap_or(0)
+    }
+
+    pub(super) fn remember(&self, passed: usize) {
+        self.change(|counts| {
+            let own = counts.entry(self.find.clone()).or_default();
+            own.insert(self.scenario.clone(), passed);
+        });
+    }
+
+    pub(super) fn forget(&self) {
+        self.change(|counts| _ = counts.remove(&self.find));
+    }
+
+    fn file(&self) -> PathBuf {
+        self.campaign.join(REPORT).join(MEMORY)
+    }
+
+    fn read(&self) -> Counts {
+        serde_json::from_slice(&fs::read(self.file()).unwrap_or_default()).unwrap_or_default()
+    }
+
+    fn change(&self, change: impl FnOnce(&mut Counts)) {
+        let _lock = directory::lock(&self.campaign);
+        let before = self.read();
+        let mut counts = before.clone();
+        change(&mut counts);
+        counts.retain(|find, _| self.campaign.join(find).exists());
+        if counts != before {
+            let text = serde_json::to_string_pretty(&counts).unwrap_or_default();
+            let _ = fs::create_dir_all(self.campaign.join(REPORT))
+                .and_then(|()| replace_file(&self.file(), text + "\n"));
+        }
+    }
+}

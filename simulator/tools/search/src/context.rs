@@ -1,0 +1,41 @@
+//! What every part of a search needs to run histories.
+
+use std::time::{Duration, Instant};
+
+use crate::observer::Observer;
+use crate::options::Options;
+use crate::trial::{Failed, Trial};
+
+#[derive(Clone, Copy)]
+pub(crate) struct Context<'a> {
+    pub(crate) options: &'a Options,
+    pub(crate) trial: &'a Trial,
+    pub(crate) observer: &'a dyn Observer,
+    /// The number of parallel runs of one list of histories.
+    pub(crate) jobs: usize,
+    /// The moment at which the runs of the present task are cancelled.
+    pub(crate) end: Option<Instant>,
+}
+
+impl Context<'_> {
+    /// A hang is judged by the wall clock, so its runs must not slow each other down.
+    pub(crate) fn for_failure(self, failed: &Failed) -> Self {
+        Self {
+            jobs: if failed.hung { 1 } else { self.jobs },
+            ..self
+        }
+    }
+
+    /// The context of a task that may take this time from now.
+    pub(crate) fn within(self, time: Option<Duration>) -> Self {
+        let end = time.map(|time| Instant::now() + time);
+        Self {
+            end: end.into_iter().chain(self.end).min(),
+            ..self
+        }
+    }
+
+    pub(crate) fn is_out_of_time(self) -> bool {
+        self.end.is_some_and(|end| Instant::now() >= end)
+    }
+}

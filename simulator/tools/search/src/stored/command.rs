@@ -1,0 +1,124 @@
+//! Recognizes a command after its file has moved or its arguments have changed.
+//!
+//! Two commands are versions of each other if they start a program or script with the same file
+//! name. For example, `sh /old/rule.sh` and `checks/rule.sh --strict` both start `rule.sh`.
+
+use std::path::Path;
+
+/// Programs and words of the shell that only lead up to the command's own program.
+const WRAPPERS: [&str; 15] = [
+    "!", "{", "bash", "dash", "do", "env", "exec", "if", "nice", "sh", "stdbuf", "timeout",
+    "until", "valgrind", "while",
+];
+
+/// Interpreters whose first argument is either a script or the text of a program.
+const INTERPRETERS: [&str; 6] = ["awk", "gawk", "node", "perl", "python", "ruby"];
+
+const SCRIPT_EXTENSIONS: [&str; 6] = ["awk", "js", "pl", "py", "rb", "sh"];
+
+/// Whether a file name says nothing about which program a command starts.
+pub(super) fn is_wrapper(name: &str) -> bool {
+    WRAPPERS.contains(&name) || is_interpreter(name)
+}
+
+fn is_interpreter(name: &str) -> bool {
+    INTERPRETERS.contains(&name.trim_end_matches(|it: char| it.is_ascii_digit() || it == '.'))
+}
+
+fn file_name(word: &str) -> &str {
+    word.rsplit('/').next().unwrap_or(word)
+}
+
+fn is_script(word: &str) -> bool {
+    word.rsplit_once('.')
+        .is_some_and(|(_, end)| SCRIPT_EXTENSIONS.contains(&end))
+}
+
+fn words(command: &str) -> Vec<&str> {
+    let parts = command.split(|it: char| it.is_whitespace() || "'\";&|()".contains(it));
+    parts.filter(|word| !word.is_empty()).collect()
+}
+
+/// The path of the program or script that a command starts, if it is evident.
+fn subject(command: &str) -> Option<&str> {
+    let words = words(command);
+    let start = words.iter().rposition(|word| *word == "exec").unwrap_or(0);
+    let mut words = words[start..].iter().copied();
+    while let Some(word) = words.next() {
+        let is_argument =
+            word.starts_with(|it: char| it == '-' || it.is_ascii_digit()) || word.contains('=');
+        match file_name(word) {
+            "cd" => _ = words.next(),
+            name if is_interpreter(name) => return words.find(|word| is_script(word)),
+            name if is_wrapper(name) || is_argument => {}
+            _ => return Some(word),
+        }
+    }
+    None
+}
+
+/// The file name of the program or script that a command starts.
+pub(super) fn name(command: &str) -> Option<&str> {
+    subject(command).map(file_name)
+}
+
+pub(super) fn differ_only_in_paths(one: &str, other: &str) -> bool {
+    words(one)
+        .into_iter()
+        .map(file_name)
+        .eq(words(other).into_iter().map(file_name))
+}
+
+pub(super) fn are_versions(one: &str, other: &str) -> bool {
+    one == other || name(one).is_some_and(|own| name(other) == Some(own))
+}
+
+/// Whether a command starts a file that is neither here, nor in `directory`, nor in `PATH`.
+pub(super) fn is_gone(command: &str, directory: Option<&Path>) -> bool {
+    let Some(file) = subject(command) else {
+        return false;
+    };
+    let before = command.split(file).next().unwrap_or_default();
+    let is_plain =
+        !file.contains(['$', '~', '*']) && !before.contains('$') && !words(before).contains(&"cd");
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let exists = Path::new(file).exists()
+        || directory.is_some_and(|it| it.join(file).exists())
+        || (!file.contains('/') && std::env::split_paths(&path).any(|it| it.join(file).exists()));
+    is_plain && (file.contains('/') || is_script(file)) && !exists
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn commands_are_versions_if_they_start_same_file() {
+        for (one, other, expected) in [
+            ("sh /old/rule.sh", "checks/rule.sh --strict", true),
+            ("cd t && python3.11 -u rule.py", "env A=1 ./rule.py", true),
+            ("mkdir x; exec ./a", "timeout 5 build/a", true),
+            ("awk -f a.awk log", "awk -f b.awk log", false),
+            ("awk '/a/' log", "awk '/a/ || /b/' log", false),
+            ("sh a.sh", "sh b.sh", false),
+            ("test -e fixed", "true", false),
+        ] {
+            assert_eq!(are_versions(one, other), expected, "{one}, {other}");
+        }
+    }
+
+    #[test]
+    fn only_evidently_missing_file_is_gone() {
+        for (command, expected) in [
+            ("sh missing.sh", true),
+            ("./missing --check", true),
+            ("./Cargo.toml", false),
+            ("test -e ./missing", false),
+            ("\"$HOME\"/missing", false),
+            ("cd tests && ./missing", false),
+            ("awk '/missing/' log", false),
+        ] {
+            assert_eq!(is_gone(command, None), expected, "{command}");
+        }
+    }
+}

@@ -1,0 +1,360 @@
+//! Decides which programs run in a stored find.
+//!
+//! A program of the present scenario replaces the stored program with its name. The program after
+//! `--` may have any name, because it is often another build. A stored program without a successor
+//! still runs, since the bug may need it. If no program has a successor, the find is one of other
+//! programs.
+
+use std::ffi::OsString;
+
+use quorate_scenario::{NodeId, Scenario};
+use toml::{Table, Value};
+
+use super::{AdoptError, Merge, Remark, StoredFind, command, list, pair, section, set_list};
+use crate::base_scenario::{self, tables};
+
+/// The program after `--`.
+#[derive(Clone, Debug)]
+pub struct TypedProgram {
+    /// The program and its arguments.
+    pub words: Vec<OsString>,
+    /// The first node of `--node`.
+    pub node: Option<NodeId>,
+    /// The name that `--replace` gives.
+    pub replaces: Option<String>,
+}
+
+/// The programs of the present command.
+#[derive(Clone, Debug)]
+pub struct GivenPrograms {
+    all: Vec<ProgramTable>,
+    /// The index of the program after `--`.
+    typed: Option<usize>,
+    replaces: Option<String>,
+    /// Whether that program replaces only programs of its own name, or whose file is gone.
+    needs_same_name: bool,
+}
+
+/// A table `[[program]]`, or the table `[main]`.
+#[derive(Clone, Debug)]
+struct ProgramTable {
+    name: String,
+    keys: Table,
+    /// The value of `nodes`, unless the placement is left to a default of the command line.
+    nodes: Option<Value>,
+    is_main: bool,
+}
+
+impl ProgramTable {
+    /// The programs of a scenario's table, with the main program last.
+    fn list(table: &Table, scenario: &Scenario) -> Vec<Self> {
+        let mut all = Vec::new();
+        for (index, keys) in list(table, "program").into_iter().enumerate() {
+            let name = keys.get("name").and_then(Value::as_str);
+            let default_name = scenario.programs.get(index).map(|it| it.name.as_str());
+            all.push(Self {
+                name: name.or(default_name).unwrap_or_default().to_owned(),
+                nodes: Some(keys.get("nodes").cloned().unwrap_or("all".into())),
+                keys,
+                is_main: false,
+            });
+        }
+        if table.contains_key("main") {
+            let mut keys = section(table, "main");
+            all.push(Self {
+                name: command::name(&line(&keys["command"]))
+                    .unwrap_or("main")
+                    .to_owned(),
+                nodes: keys.remove("node"),
+                keys,
+                is_main: true,
+            });
+        }
+        all
+    }
+
+    fn command(&self) -> String {
+        line(&self.keys["command"])
+    }
+
+    fn has(&self, flag: &str) -> bool {
+        self.keys.get(flag) == Some(&true.into())
+    }
+
+    fn has_name_of(&self, other: &Self) -> bool {
+        self.name == other.name && !command::is_wrapper(&self.name)
+    }
+
+    fn is_version_of(&self, other: &Self) -> bool {
+        command::are_versions(&self.command(), &other.command())
+    }
+
+    /// This stored program with the command of another one, and with its nodes if it has any.
+    fn overlaid(&self, new: &Self) -> Self {
+        let mut keys = self.keys.clone();
+        keys.extend(new.keys.clone());
+        let is_main = self.is_main && (new.is_main || new.nodes.is_none());
+        // New histories name a program after its file, and their failures must match the find's.
+        let keeps_name = new.is_main || self.keys.contains_key("name");
+        Self {
+            name: if keeps_name { &self.name } else { &new.name }.clone(),
+            keys,
+            nodes: new.nodes.clone().or(self.nodes.clone()),
+            is_main,
+        }
+    }
+}
+
+/// The value of a key `command` as one line.
+fn line(command: &Value) -> String {
+    match command {
+        Value::Array(words) => Vec::from_iter(words.iter().filter_map(Value::as_str)).join(" "),
+        other => other.as_str().unwrap_or_default().to_owned(),
+    }
+}
+
+impl GivenPrograms {
+    /// `table` has all programs of the command, and `scenario` only those of `--scenario`.
+    #[must_use]
+    pub fn new(table: &Table, scenario: &Scenario, typed: Option<TypedProgram>) -> Self {
+        let mut given = Self {
+            all: ProgramTable::list(table, scenario),
+            typed: None,
+            replaces: None,
+            needs_same_name: false,
+        };
+        let Some(typed) = typed else {
+            return given;
+        };
+        let command = base_scenario::command(&typed.words);
+        let is_typed = |it: &ProgramTable| {
+            (it.is_main || it.has("replaceable")) && it.keys["command"] == command
+        };
+        given.typed = given.all.iter().position(is_typed);
+        given.replaces = typed.replaces;
+        if let Some(index) = given
+            .typed
+            .filter(|index| *index >= scenario.programs.len())
+        {
+            let program = &mut given.all[index];
+            match (typed.node, program.is_main) {
+                (Some(node), true) => program.nodes = Some(node.0.into()),
+                (None, false) => program.nodes = None,
+                _ => {}
+            }
+        }
+        given
+    }
+
+    /// Whether the command has no program.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.all.is_empty()
+    }
+
+    /// If the program after `--` has finds of its own name in a directory, then it is no other
+    /// build of the remaining programs there.
+    pub(crate) fn recognize_own_finds<'a>(&mut self, finds: impl Iterator<Item = &'a StoredFind>) {
+        let mut stored = finds.flat_map(|find| ProgramTable::list(&find.table, &find.scenario));
+        if let (Some(typed), None) = (self.typed, &self.replaces) {
+            self.needs_same_name = stored.any(|it| it.is_version_of(&self.all[typed]));
+        }
+    }
+}
+
+/// The indices of the `[[program]]`s of a find whose command the program after `--` replaces. The
+/// list is empty if that program takes the place of `[main]`.
+pub fn replaced_programs(
+    find: &Scenario,
+    words: &[OsString],
+    name: Option<&str>,
+) -> Result<Vec<usize>, AdoptError> {
+    let mut table = Table::new();
+    let programs = find.programs.iter().map(|program| {
+        Table::from_iter([
+            ("command".to_owned(), base_scenario::command(&program.words)),
+            ("client".to_owned(), program.is_client.into()),
+            ("replaceable".to_owned(), program.is_replaceable.into()),
+        ])
+    });
+    set_list(&mut table, "program", programs.collect());
+    base_scenario::set_main(&mut table, find.main.as_ref());
+    let stored = ProgramTable::list(&table, find);
+    let all = Vec::from_iter(0..stored.len());
+    let mut chosen = choose(&stored, &all, &line(&base_scenario::command(words)), name)?;
+    chosen.retain(|index| !stored[*index].is_main);
+    Ok(chosen)
+}
+
+/// The `candidates` among the stored programs that the program after `--` replaces.
+fn choose(
+    stored: &[ProgramTable],
+    candidates: &[usize],
+    typed: &str,
+    name: Option<&str>,
+) -> Result<Vec<usize>, AdoptError> {
+    let those = |test: &dyn Fn(&ProgramTable) -> bool| {
+        Vec::from_iter(candidates.iter().copied().filter(|it| test(&stored[*it])))
+    };
+    let is_version = |it: &ProgramTable| command::are_versions(&it.command(), typed);
+    let preferences = match name {
+        _ if candidates.is_empty() => return Ok(Vec::new()),
+        Some(name) => vec![those(&|it| it.name == name)],
+        None => vec![
+            those(&|it| is_version(it) && (it.has("replaceable") || it.is_main)),
+            those(&is_version),
+            those(&|it| it.has("replaceable")),
+            those(&|it| it.is_main),
+            those(&|it| !it.has("client")),
+        ],
+    };
+    let is_one_program = |chosen: &Vec<usize>| {
+        let is_same = |it: &ProgramTable| {
+            it.has("replaceable") || it.command() == stored[chosen[0]].command()
+        };
+        name.is_some() || chosen.iter().all(|index| is_same(&stored[*index]))
+    };
+    let best = preferences.into_iter().find(|chosen| !chosen.is_empty());
+    best.filter(is_one_program)
+        .ok_or_else(|| other_programs(stored))
+}
+
+fn other_programs(stored: &[ProgramTable]) -> AdoptError {
+    let mut names = Vec::from_iter(stored.iter().map(|it| it.name.clone()));
+    names.dedup();
+    AdoptError::OtherPrograms(names)
+}
+
+impl Merge<'_> {
+    pub(super) fn programs(&mut self) -> Result<(), AdoptError> {
+        let given = &self.given.programs;
+        if given.is_empty() {
+            return Ok(());
+        }
+        let stored = ProgramTable::list(&self.table, &self.find.scenario);
+        let successors = self.program_successors(&stored)?;
+        let mut merged = Vec::new();
+        for (old, successor) in stored.iter().zip(&successors) {
+            let Some(index) = *successor else {
+                self.remarks.push(Remark::Kept {
+                    kind: "program",
+                    command: old.command(),
+                });
+                merged.push(old.clone());
+                continue;
+            };
+            let mut new = given.all[index].clone();
+            if successors.iter().filter(|it| *it == successor).count() > 1 {
+                new.name.clone_from(&old.name);
+                new.nodes = None;
+            }
+            if given.typed == Some(index) || new.is_main || !self.given.is_scenario {
+                new = old.overlaid(&new);
+            }
+            self.remarks
+                .extend(Remark::replaced(&old.command(), &new.command()));
+            if new.nodes != old.nodes {
+                self.remarks.push(Remark::Present("nodes of the program"));
+            }
+            self.rename_in_steps(&old.name, &new.name);
+            merged.push(new);
+        }
+        for index in (0..given.all.len()).filter(|index| !successors.contains(&Some(*index))) {
+            let mut added = given.all[index].clone();
+            if merged.iter().any(|it| it.name == added.name) {
+                added.name += &format!("-{}", merged.len() + 1);
+            }
+            merged.push(added);
+        }
+        self.write_programs(merged);
+        Ok(())
+    }
+
+    /// For each stored program, the index of the present program that takes its place.
+    fn program_successors(
+        &self,
+        stored: &[ProgramTable],
+    ) -> Result<Vec<Option<usize>>, AdoptError> {
+        let given = &self.given.programs;
+        let is_gone =
+            |it: &ProgramTable| command::is_gone(&it.command(), self.find.directory.as_deref());
+        let pair_untyped =
+            |successors: &mut Vec<_>, is_match: &dyn Fn(&ProgramTable, &ProgramTable) -> bool| {
+                pair(successors, given.all.len(), |old, new| {
+                    // A program of `--on` runs beside the stored programs of other nodes.
+                    let may_replace =
+                        self.given.is_scenario || stored[old].nodes == given.all[new].nodes;
+                    given.typed != Some(new)
+                        && may_replace
+                        && is_match(&stored[old], &given.all[new])
+                });
+            };
+        let mut successors = vec![None; stored.len()];
+        pair_untyped(&mut successors, &|old, new| {
+            old.name == new.name && old.is_version_of(new)
+        });
+        pair_untyped(&mut successors, &ProgramTable::has_name_of);
+        pair_untyped(&mut successors, &ProgramTable::is_version_of);
+        if let Some(index) = given.typed {
+            let typed = &given.all[index];
+            let mut free =
+                Vec::from_iter((0..stored.len()).filter(|old| successors[*old].is_none()));
+            if given.needs_same_name {
+                free.retain(|old| stored[*old].is_version_of(typed) || is_gone(&stored[*old]));
+            }
+            for old in choose(stored, &free, &typed.command(), given.replaces.as_deref())? {
+                successors[old] = Some(index);
+            }
+        }
+        let has_same_role =
+            |old: &ProgramTable, new: &ProgramTable| old.has("client") == new.has("client");
+        pair_untyped(&mut successors, &|old, new| {
+            is_gone(old) && has_same_role(old, new)
+        });
+
+        // A client that two services share does not make them one.
+        let mut pairs = stored.iter().zip(&successors);
+        let is_related = successors.iter().all(Option::is_some)
+            || pairs.any(|(old, new)| new.is_some() && (!old.has("client") || *new == given.typed));
+        let only_adds = !self.given.is_scenario && given.typed.is_none();
+        if !is_related && !only_adds {
+            return Err(other_programs(stored));
+        }
+        if self.given.is_scenario {
+            pair_untyped(&mut successors, &has_same_role);
+        }
+        Ok(successors)
+    }
+
+    fn rename_in_steps(&mut self, old: &str, new: &str) {
+        let operations = tables(&mut self.table, "step").flat_map(|step| step.iter_mut());
+        for name in operations.filter_map(|(_, value)| value.get_mut("program")) {
+            if name.as_str() == Some(old) {
+                *name = new.into();
+            }
+        }
+    }
+
+    fn write_programs(&mut self, merged: Vec<ProgramTable>) {
+        self.table.remove("main");
+        let mut programs = Vec::new();
+        for ProgramTable {
+            name,
+            mut keys,
+            nodes,
+            is_main,
+        } in merged
+        {
+            if is_main {
+                keys.retain(|key, _| key == "command");
+                keys.extend(nodes.map(|node| ("node".to_owned(), node)));
+                self.table.insert("main".to_owned(), keys.into());
+            } else {
+                keys.insert("name".to_owned(), name.into());
+                keys.extend(nodes.map(|nodes| ("nodes".to_owned(), nodes)));
+                programs.push(keys);
+            }
+        }
+        set_list(&mut self.table, "program", programs);
+    }
+}

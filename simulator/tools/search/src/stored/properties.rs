@@ -1,0 +1,117 @@
+//! Decides which properties judge a stored find.
+//!
+//! The present properties always run. The stored property that has failed runs too, unless a
+//! present property of its kind is a [version](command) of it, or its script is gone and a new
+//! property has appeared. Other stored properties run only if the command gives none of their kind.
+
+use std::path::Path;
+
+use quorate_scenario::{Properties, Property, PropertyNodes, Scenario};
+
+use super::{Merge, Remark, command};
+use crate::base_scenario;
+
+impl Merge<'_> {
+    pub(super) fn properties(&mut self) {
+        let stored = Stored {
+            properties: &self.find.scenario.properties,
+            essential: &self.find.essential_commands,
+            directory: self.find.directory.as_deref(),
+        };
+        let properties = stored.merge(&self.given.properties, &mut self.remarks);
+        base_scenario::set_properties(&mut self.table, &properties);
+    }
+}
+
+/// The properties of a find when the command line gives these.
+#[must_use]
+pub fn merged_properties(
+    find: &Scenario,
+    given: &Properties,
+    directory: Option<&Path>,
+) -> Properties {
+    let stored = Stored {
+        properties: &find.properties,
+        essential: &Vec::from_iter(find.commands().map(str::to_owned)),
+        directory,
+    };
+    stored.merge(given, &mut Vec::new())
+}
+
+struct Stored<'a> {
+    properties: &'a Properties,
+    essential: &'a [String],
+    directory: Option<&'a Path>,
+}
+
+impl Stored<'_> {
+    fn merge(&self, given: &Properties, remarks: &mut Vec<Remark>) -> Properties {
+        let stored = self.properties;
+        Properties {
+            invariants: self.merge_kind(
+                "invariant",
+                &stored.invariants,
+                &given.invariants,
+                remarks,
+            ),
+            progress: self.merge_kind("progress", &stored.progress, &given.progress, remarks),
+            eventually: self.merge_kind(
+                "eventually",
+                &stored.eventually,
+                &given.eventually,
+                remarks,
+            ),
+            within: stored.within,
+        }
+    }
+
+    fn merge_kind(
+        &self,
+        kind: &'static str,
+        stored: &[Property],
+        given: &[Property],
+        remarks: &mut Vec<Remark>,
+    ) -> Vec<Property> {
+        let commands = |list: &[Property]| Vec::from_iter(list.iter().map(|it| it.command.clone()));
+        let successors = successors(&commands(stored), &commands(given), self.directory);
+        let mut merged = given.to_vec();
+        for (old, successor) in stored.iter().zip(successors) {
+            let is_wanted = self.essential.contains(&old.command)
+                || (given.is_empty() && !command::is_gone(&old.command, self.directory));
+            if let Some(index) = successor {
+                let new = &mut merged[index];
+                if new.nodes == PropertyNodes::Default {
+                    new.nodes = old.nodes.clone();
+                }
+                remarks.extend(Remark::replaced(&old.command, &new.command));
+            } else if is_wanted {
+                merged.push(old.clone());
+                remarks.push(Remark::Kept {
+                    kind,
+                    command: old.command.clone(),
+                });
+            }
+        }
+        merged
+    }
+}
+
+/// For each stored command, the index of the present command that takes its place. A present
+/// command takes only one place, and the closer matches are made first.
+pub(super) fn successors(
+    stored: &[String],
+    present: &[String],
+    directory: Option<&Path>,
+) -> Vec<Option<usize>> {
+    let matches: [&dyn Fn(usize, usize) -> bool; 4] = [
+        &|old, new| stored[old] == present[new],
+        &|old, new| command::differ_only_in_paths(&stored[old], &present[new]),
+        &|old, new| command::are_versions(&stored[old], &present[new]),
+        &|old, _| command::is_gone(&stored[old], directory),
+    ];
+    let mut successors = vec![None; stored.len()];
+    for is_match in matches {
+        super::pair(&mut successors, present.len(), is_match);
+    }
+    successors
+}

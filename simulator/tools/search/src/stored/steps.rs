@@ -1,0 +1,145 @@
+//! Puts the present scenario's own steps and faults before those that the search has generated.
+
+use std::collections::BTreeSet;
+
+use quorate_scenario::STEP_KEYS;
+use toml::{Table, Value};
+
+use super::properties::successors;
+use super::{Merge, Remark, command, list, set_list};
+
+impl Merge<'_> {
+    /// Returns the number of tables that precede the generated steps, if it is known.
+    pub(super) fn steps(&mut self) -> Option<usize> {
+        let present = list(&self.given.keys, "step");
+        let mut own = list(&self.table, "step");
+        let mut count = self
+            .find
+            .own_steps
+            .or_else(|| count_own_steps(&own, &present));
+        let mut generated = own.split_off(count.unwrap_or(0));
+        self.update_checks(&mut generated);
+
+        let can_replace = count.is_some()
+            && self.given.keys.contains_key("step")
+            && self.follow_checks(&own, &present);
+        if without_defaults(&own) != without_defaults(&present) {
+            if can_replace {
+                self.remarks.push(Remark::Present("steps of the scenario"));
+            } else if self.given.is_scenario {
+                self.remarks.push(Remark::Stored("steps of the scenario"));
+            }
+        }
+        if can_replace {
+            count = Some(present.len());
+            own = present;
+        }
+        own.append(&mut generated);
+        set_list(&mut self.table, "step", own);
+        count
+    }
+
+    /// Notes what has become of the checks in the scenario's own steps. Returns false if the check
+    /// that has failed would be lost with the stored steps.
+    fn follow_checks(&mut self, stored: &[Table], present: &[Table]) -> bool {
+        let stored = checks(stored);
+        let present = checks(present);
+        let successors = successors(&stored, &present, self.find.directory.as_deref());
+        let mut remarks = Vec::new();
+        for (old, successor) in stored.iter().zip(successors) {
+            match successor {
+                Some(index) => remarks.extend(Remark::replaced(old, &present[index])),
+                None if self.find.essential_commands.contains(old) => return false,
+                None => {}
+            }
+        }
+        self.remarks.append(&mut remarks);
+        true
+    }
+
+    /// Applies the rule for properties to the command of `--check` in the generated steps.
+    fn update_checks(&mut self, generated: &mut [Table]) {
+        for old in checks(generated) {
+            let is_essential = self.find.essential_commands.contains(&old);
+            let is_gone = command::is_gone(&old, self.find.directory.as_deref());
+            let new = match &self.given.check {
+                Some(new) if !is_essential || is_gone || command::are_versions(&old, new) => new,
+                // The step stays, because later steps count their time from it.
+                None if is_gone && !is_essential => "true",
+                _ => {
+                    self.remarks.push(Remark::Kept {
+                        kind: "check",
+                        command: old,
+                    });
+                    continue;
+                }
+            };
+            self.remarks.extend(Remark::replaced(&old, new));
+            for step in generated
+                .iter_mut()
+                .filter(|step| check(step) == Some(&old))
+            {
+                step.insert("check".to_owned(), new.into());
+            }
+        }
+    }
+
+    /// The present faults replace the stored ones, except for those that the steps still switch.
+    pub(super) fn faults(&mut self) {
+        let mut faults = list(&self.given.keys, "fault");
+        if !self.given.keys.contains_key("fault") {
+            return;
+        }
+        let steps = list(&self.table, "step");
+        let is_needed = |name: &Value| {
+            let switches =
+                |step: &Table| step.get("fault_on").or(step.get("fault_off")) == Some(name);
+            steps.iter().any(switches) && !faults.iter().any(|it| it.get("name") == Some(name))
+        };
+        let mut stored = list(&self.table, "fault");
+        stored.retain(|fault| fault.get("name").is_some_and(is_needed));
+        faults.append(&mut stored);
+        set_list(&mut self.table, "fault", faults);
+    }
+}
+
+/// Finds the end of the scenario's own steps in a find that does not record it, as those of 0.1.1
+/// and earlier. That works if the find begins with the operations of the present scenario.
+fn count_own_steps(stored: &[Table], present: &[Table]) -> Option<usize> {
+    if present.is_empty() {
+        return None;
+    }
+    let mut rest = stored
+        .iter()
+        .enumerate()
+        .filter_map(|(index, step)| Some((index, operation(step)?)));
+    for expected in present.iter().filter_map(operation) {
+        let (_, found) = rest.next()?;
+        if found != expected {
+            return None;
+        }
+    }
+    Some(rest.next().map_or(stored.len(), |(index, _)| index))
+}
+
+fn operation(step: &Table) -> Option<(&String, &Value)> {
+    step.iter()
+        .find(|(key, _)| !STEP_KEYS.contains(&key.as_str()))
+}
+
+fn check(step: &Table) -> Option<&str> {
+    step.get("check")?.as_str()
+}
+
+/// The distinct commands of the steps' checks.
+fn checks(steps: &[Table]) -> Vec<String> {
+    let commands = BTreeSet::from_iter(steps.iter().filter_map(check));
+    commands.into_iter().map(str::to_owned).collect()
+}
+
+/// A find leaves out `pace = "idle"`.
+fn without_defaults(steps: &[Table]) -> Vec<Table> {
+    let mut steps = steps.to_vec();
+    steps.iter_mut().for_each(|step| _ = step.remove("pace"));
+    steps
+}

@@ -1,0 +1,50 @@
+//! Divides `--duration` among the parts of a search, so that new histories always get their share.
+//!
+//! | part | share |
+//! |---|---|
+//! | the further seeds of stored finds | at most a quarter |
+//! | shrinking, replaying and confirming the finds of `--finds` | at most half |
+//! | new histories | the rest |
+
+use std::time::{Duration, Instant};
+
+/// After `--duration`, a search may spend a tenth more on its finds, within these bounds.
+const LEAST_OVERTIME: Duration = Duration::from_secs(10);
+const MOST_OVERTIME: Duration = Duration::from_secs(300);
+
+/// The real time of a search with `--duration`.
+#[derive(Clone, Copy, Debug)]
+pub struct TimeLimit {
+    began: Instant,
+    duration: Duration,
+}
+
+impl TimeLimit {
+    /// The limit of a search that begins now.
+    #[must_use]
+    pub fn from_now(duration: Duration) -> Self {
+        Self {
+            began: Instant::now(),
+            duration,
+        }
+    }
+
+    pub(crate) fn for_stored_finds(self) -> Duration {
+        self.duration / 4
+    }
+
+    pub(crate) fn for_shrinking(self) -> Duration {
+        self.duration / 2
+    }
+
+    /// When histories that begin now stop starting. They get a quarter of the time even if the
+    /// stored finds have used it all, because nothing cuts a find's first run short.
+    pub(crate) fn end_of_exploring(self) -> Instant {
+        (self.began + self.duration).max(Instant::now() + self.duration / 4)
+    }
+
+    /// When all work on finds ends.
+    pub(crate) fn end_of_overtime(self) -> Instant {
+        self.began + self.duration + (self.duration / 10).clamp(LEAST_OVERTIME, MOST_OVERTIME)
+    }
+}

@@ -1,0 +1,2 @@
+#!/bin/sh
+test ! -e "$QUORATE_SHARED_DIR/unsafe"
