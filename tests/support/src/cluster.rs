@@ -140,9 +140,13 @@ impl Builder {
         }
         let scratch = Scratch::new("cluster");
         let mut network = Network::new(0).expect("the network's thread starts");
+        let peers = (1..)
+            .take(self.settings.nodes)
+            .flat_map(|id| [address(0, id), address(1, id)]);
+        let peers = Vec::from_iter(peers.chain([SERVER_ADDRESS]));
         let mut connect = |id, mounts, addresses| {
             let space = NodeSpace::with_mounts(mounts).unwrap_or_else(|why| panic!("{why}"));
-            let attached = network.attach(id, &space.namespaces, addresses, 24);
+            let attached = network.attach(id, &space.namespaces, addresses, 24, peers.clone());
             attached.unwrap_or_else(|why| panic!("{why}"));
             Arc::new(space)
         };

@@ -281,9 +281,11 @@ impl RealCluster {
             .into_iter()
             .flat_map(|node| node.links());
         let addresses = own.chain(server.filter(|_| id == SERVER)).collect();
+        let own_server = files::server(&node.config).map(|server| server.address);
+        let peers = files::addresses(&node.config).chain(own_server).collect();
         let machine = std::rc::Rc::clone(&node.machine);
         self.network
-            .attach(id, machine.borrow_mut().booted()?, addresses, prefix)
+            .attach(id, machine.borrow_mut().booted()?, addresses, prefix, peers)
     }
 
     fn install(&mut self, id: NodeId, config: &ClusterConfig) -> io::Result<()> {
