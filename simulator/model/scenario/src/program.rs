@@ -27,6 +27,8 @@ pub struct Program {
     pub nodes: Vec<NodeId>,
     /// The time after which it is started again if it has failed.
     pub restart_after: Option<Duration>,
+    /// The time between SIGTERM at the end of the run and SIGKILL, if the scenario sets it.
+    pub stop_timeout: Option<Duration>,
     /// What it requires of its nodes, if they have namespaces for it.
     pub private: Option<Private>,
     /// Whether it is the test's client: a search sends it no signals, and its use of corosync is not judged.
@@ -81,6 +83,7 @@ impl Program {
             words,
             nodes,
             restart_after: None,
+            stop_timeout: None,
             private: None,
             is_client: false,
             is_replaceable: false,

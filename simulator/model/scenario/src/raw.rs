@@ -74,6 +74,7 @@ pub(super) struct RawProgram {
     pub(super) nodes: Option<Spanned<Value>>,
     pub(super) name: Option<String>,
     pub(super) restart_after: Option<Spanned<Word>>,
+    pub(super) stop_timeout: Option<Spanned<Word>>,
     pub(super) private: Option<Spanned<Value>>,
     pub(super) users: Option<Spanned<Value>>,
     #[serde(default)]

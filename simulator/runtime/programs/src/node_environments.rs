@@ -11,6 +11,7 @@ use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::rc::Rc;
+use std::time::Duration;
 
 use quorate_clock::programs::{FILES, SYSLOG};
 use quorate_cluster::daemon::run_dir;
@@ -40,6 +41,7 @@ pub(crate) struct NodeEnvironments {
     seed: Option<u64>,
     /// Whether each process is confined by itself, since this one is not.
     pub(crate) confines: bool,
+    pub(crate) has_real_daemons: bool,
     variables: BTreeMap<NodeId, Vec<Variable>>,
     /// Shared with the real daemons, if the cluster has those.
     private: BTreeMap<NodeId, Rc<RefCell<Machine>>>,
@@ -60,6 +62,7 @@ pub(crate) struct Start<'a> {
     /// The socket of `quorate launch --repeat`.
     pub(crate) repeat: Option<OwnedFd>,
     pub(crate) role: Role,
+    pub(crate) stop_timeout: Option<Duration>,
     /// Tells it from the node's other processes, and from its own other starts.
     pub(crate) stream: [u64; 2],
 }
@@ -102,6 +105,7 @@ impl NodeEnvironments {
             has_host_names: scenario.schedule.is_seeded(),
             seed: scenario.seeded_random.then_some(scenario.seed),
             confines: false,
+            has_real_daemons: corosync.is_some(),
             variables: BTreeMap::new(),
             private: BTreeMap::new(),
             syslogs: BTreeMap::new(),
@@ -202,6 +206,9 @@ impl NodeEnvironments {
             confine: self.confines,
             repeat: start.repeat.is_some(),
             same_addresses: driver.scheduler().is_in_lockstep(),
+            stop_timeout: start
+                .stop_timeout
+                .map(|time| time.as_secs_f64().ceil() as u32),
             is_private: self.is_private(start.node),
         };
         let mut command = launch::command(options, &variables, start.words);

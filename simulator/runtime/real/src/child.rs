@@ -31,11 +31,7 @@ impl Child {
 
     /// The process id in its own PID namespace.
     pub(crate) fn inner_id(&self) -> Option<u32> {
-        let status = std::fs::read_to_string(format!("/proc/{}/status", self.id)).ok()?;
-        let ids = status
-            .lines()
-            .find_map(|line| line.strip_prefix("NSpid:"))?;
-        ids.split_whitespace().last()?.parse().ok()
+        id_on_node(self.id())
     }
 
     /// The exit status, if the process has ended.
@@ -70,4 +66,14 @@ impl From<std::process::Child> for Child {
     fn from(child: std::process::Child) -> Self {
         Self::new(Pid::from_raw(child.id() as i32))
     }
+}
+
+/// The id that a process of this machine has in its own PID namespace.
+#[must_use]
+pub fn id_on_node(process: u32) -> Option<u32> {
+    let status = std::fs::read_to_string(format!("/proc/{process}/status")).ok()?;
+    let ids = status
+        .lines()
+        .find_map(|line| line.strip_prefix("NSpid:"))?;
+    ids.split_whitespace().last()?.parse().ok()
 }

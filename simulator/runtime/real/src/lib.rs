@@ -28,7 +28,7 @@ mod stability;
 mod sys;
 
 pub use agent::Observation;
-pub use child::Child;
+pub use child::{Child, id_on_node};
 pub use cluster::RealCluster;
 pub use disk::Disk;
 pub use entrance::{Entrance, Kind};

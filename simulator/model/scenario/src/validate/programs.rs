@@ -140,6 +140,7 @@ fn program(
     let mut program = command(source, &raw.command, nodes)?;
     program.name = raw.name.clone().unwrap_or(program.name);
     program.restart_after = positive_time(source, &raw.restart_after)?;
+    program.stop_timeout = positive_time(source, &raw.stop_timeout)?;
     program.private = private(source, raw)?;
     program.is_replaceable = raw.replaceable;
     program.is_client = raw.client;

@@ -82,6 +82,7 @@ impl RunningCommand {
     ) -> io::Result<Self> {
         let output = File::from(memfd_create("output", MFdFlags::MFD_CLOEXEC)?);
         let start = Start {
+            stop_timeout: None,
             node,
             words: &["sh", "-c", command].map(Into::into),
             output: Some([output.try_clone()?.into(), output.try_clone()?.into()]),

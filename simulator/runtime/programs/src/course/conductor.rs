@@ -121,10 +121,12 @@ impl Programs for Conductor<'_, '_> {
             let is_cut_short = self.timed_out.is_some() || self.interrupted.is_some();
             let is_overdue = self.deadline.as_ref().is_some_and(Deadline::has_passed);
             if is_cut_short || !self.scenario.schedule.is_seeded() {
-                termination.hasten(self.programs);
+                termination.hasten(self.programs, driver);
             }
-            if is_cut_short || is_overdue || !termination.has_virtual_time_left(driver.now()) {
-                termination.kill_if_late(self.programs);
+            if is_cut_short || is_overdue {
+                termination.kill_all_if_late(self.programs);
+            } else {
+                termination.kill_late_programs(self.programs, driver.now());
             }
             timeouts.push(POLL);
         }
@@ -287,7 +289,7 @@ impl<'a, 'b> Conductor<'a, 'b> {
         let mut has_acted = phase != self.phase;
         self.enter(phase, driver)?;
         if let Some(termination) = &mut self.termination {
-            has_acted |= termination.signal_next(self.programs);
+            has_acted |= termination.signal_next(self.programs, driver);
         }
         Ok(has_acted)
     }
@@ -309,6 +311,7 @@ impl<'a, 'b> Conductor<'a, 'b> {
                 part: self.phase.part(),
                 virtual_time: is_virtual.then(|| driver.now()),
                 is_wait_bounded: self.properties.is_unmet()
+                    || self.programs.next_stop_deadline().is_some()
                     || matches!(driver.player().due(), Due::At(_) | Due::Command),
                 are_programs_blocked: is_virtual && scheduler.is_blocked_for_good(),
             });

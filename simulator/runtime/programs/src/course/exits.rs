@@ -168,8 +168,9 @@ impl Exits {
             .map(|core| format!("; {core}"))
             .unwrap_or_default();
         self.messages.push(format!(
-            "{title}: {what} at {:?}{more}{core}{}",
+            "{title}: {what} at {:?}{more}{core}{}{}",
             ended.at,
+            program.stop_advice().unwrap_or_default(),
             frames.trim_end()
         ));
     }

@@ -4,20 +4,19 @@
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
+use quorate_run::Driver;
 
-use crate::launch::{self, TERMINATION_TIMEOUT};
-use crate::supervisor::Supervisor;
+use crate::launch::TERMINATION_TIMEOUT;
+use crate::supervisor::{Supervisor, Timestamp};
 
 /// How long a busy program may delay SIGTERM for the next one, unless the order has to repeat.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
 pub(super) struct Termination {
-    began: Instant,
-    /// The virtual time at which it began.
-    began_at: Duration,
-    /// The virtual time, and when it last advanced.
-    clock: (Duration, Instant),
+    began: Timestamp,
+    /// When virtual time has last advanced.
+    clock: Timestamp,
     last_signal: Option<Instant>,
 }
 
@@ -26,51 +25,56 @@ impl Termination {
     pub(super) fn begin(programs: &mut Supervisor<'_>, now: Duration) -> Self {
         programs.begin_end(Signal::SIGTERM);
         Self {
-            began: Instant::now(),
-            began_at: now,
-            clock: (now, Instant::now()),
+            began: Timestamp::at(now),
+            clock: Timestamp::at(now),
             last_signal: None,
         }
     }
 
     /// Returns false if every process has had its signal.
-    pub(super) fn signal_next(&mut self, programs: &mut Supervisor<'_>) -> bool {
+    pub(super) fn signal_next(
+        &mut self,
+        programs: &mut Supervisor<'_>,
+        driver: &Driver<'_>,
+    ) -> bool {
         self.last_signal = Some(Instant::now());
-        programs.terminate_next()
+        programs.terminate_next(driver)
     }
 
     /// Stops waiting for programs that do not settle.
-    pub(super) fn hasten(&mut self, programs: &mut Supervisor<'_>) {
+    pub(super) fn hasten(&mut self, programs: &mut Supervisor<'_>, driver: &Driver<'_>) {
         if self
             .last_signal
             .is_none_or(|last| last.elapsed() > BUSY_TIMEOUT)
         {
-            self.signal_next(programs);
+            self.signal_next(programs, driver);
         }
     }
 
-    /// Whether the programs are still within [`TERMINATION_TIMEOUT`] in virtual time, and that time advances. On a busy machine it
-    /// can pass more slowly than real time, which is not the programs' fault.
-    pub(super) fn has_virtual_time_left(&mut self, now: Duration) -> bool {
-        if now != self.clock.0 {
-            self.clock = (now, Instant::now());
+    /// Kills the programs whose time to stop has passed in real time. They are spared while virtual
+    /// time advances and is not over, because on a busy machine it can pass more slowly.
+    pub(super) fn kill_late_programs(&mut self, programs: &mut Supervisor<'_>, now: Duration) {
+        if now != self.clock.virtual_time {
+            self.clock = Timestamp::at(now);
         }
-        now < self.began_at + TERMINATION_TIMEOUT && self.clock.1.elapsed() <= TERMINATION_TIMEOUT
+        programs.kill_late_programs(self.began, |since, limit| {
+            let has_virtual_time =
+                now < since.virtual_time + limit && self.clock.real.elapsed() <= limit;
+            since.real.max(self.began.real).elapsed() > limit && !has_virtual_time
+        });
     }
 
-    /// Kills the programs once [`TERMINATION_TIMEOUT`] has passed in real time.
-    pub(super) fn kill_if_late(&mut self, programs: &Supervisor<'_>) {
-        if self.began.elapsed() > TERMINATION_TIMEOUT {
-            // This is repeated only if they still run after the same time.
-            self.began = Instant::now();
-            programs.signal(launch::KILL);
-        }
+    /// For a run that is cut short: kills all programs after the default time, whatever their own.
+    pub(super) fn kill_all_if_late(&self, programs: &mut Supervisor<'_>) {
+        programs.kill_late_programs(self.began, |_, _| {
+            self.began.real.elapsed() > TERMINATION_TIMEOUT
+        });
     }
 
     /// Time in a debugger does not count.
     pub(super) fn restart_timeouts(&mut self) {
-        self.began = Instant::now();
-        self.clock.1 = self.began;
-        self.last_signal = self.last_signal.and(Some(self.began));
+        self.began.real = Instant::now();
+        self.clock.real = self.began.real;
+        self.last_signal = self.last_signal.and(Some(self.began.real));
     }
 }

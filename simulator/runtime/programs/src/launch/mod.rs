@@ -4,7 +4,7 @@
 //! launch` as its parent, which adopts orphaned descendants (`PR_SET_CHILD_SUBREAPER`) and notices the death of
 //! the process that started it (`PR_SET_PDEATHSIG`). When either the program or that process has ended, the
 //! remaining processes are terminated from the top down: each receives SIGTERM once its parent has ended, so
-//! that a daemon can end its own helpers. After ten seconds all of them are killed.
+//! that a daemon can end its own helpers. After the time to stop, all of them are killed.
 
 mod simple_command;
 mod spawn;
@@ -89,6 +89,9 @@ pub struct Options {
     /// Do not randomize the addresses of the program
     #[arg(long)]
     pub same_addresses: bool,
+    /// The seconds that the remaining processes get between SIGTERM and SIGKILL, if more than the default
+    #[arg(long)]
+    pub stop_timeout: Option<u32>,
     /// The parent is outside of the PID namespace, and so has the id 0.
     #[arg(skip)]
     pub is_private: bool,
@@ -105,6 +108,11 @@ pub fn command_line(options: Options, variables: &[Variable], words: &[OsString]
     line.push(format!("--parent={parent}").into());
     line.extend(open_files::original().map(|limit| format!("--open-files={limit}").into()));
     line.extend(options.node.map(|node| format!("--node={node}").into()));
+    line.extend(
+        options
+            .stop_timeout
+            .map(|time| format!("--stop-timeout={time}").into()),
+    );
     line.extend(options.follow.then(|| "--follow".into()));
     line.extend(options.confine.then(|| "--confine".into()));
     line.extend(options.repeat.then(|| "--repeat".into()));
@@ -194,7 +202,12 @@ fn run(
     words: &[OsString],
     variables: &[OsString],
     parent: Option<u32>,
-    Options { follow, repeat, .. }: Options,
+    Options {
+        follow,
+        repeat,
+        stop_timeout,
+        ..
+    }: Options,
     console: &dyn Console,
 ) -> io::Result<Option<u8>> {
     set_child_subreaper(true)?;
@@ -235,7 +248,8 @@ fn run(
         let code = status.code();
         let ending = code.is_some_and(|code| code != 0 || !follow) || orphaned();
         if ending {
-            remaining.terminate();
+            // Without its run, nobody waits for the program.
+            remaining.terminate(if orphaned() { None } else { stop_timeout });
         }
         let Some(info) = signals.read_signal()? else {
             continue;
@@ -267,20 +281,26 @@ fn run(
 struct Remaining {
     /// The children that have received SIGTERM, once termination has begun.
     terminated: Option<Vec<u32>>,
+    /// The time that the alarm for SIGKILL has been set to.
+    seconds: u32,
     killed: bool,
 }
 
 impl Remaining {
     /// Sends SIGTERM to children that have not received it. Orphans become children when their parent ends.
-    fn terminate(&mut self) {
+    fn terminate(&mut self, stop_timeout: Option<u32>) {
         if self.killed {
             return self.kill();
         }
         let children = children(std::process::id());
         let before = self.terminated.replace(children.clone());
-        if before.is_none() {
+        let seconds = stop_timeout
+            .unwrap_or(0)
+            .max(TERMINATION_TIMEOUT.as_secs() as u32);
+        if seconds != self.seconds {
+            self.seconds = seconds;
             // A system call with a timeout would look like a program that waits in real time.
-            alarm::set(TERMINATION_TIMEOUT.as_secs() as u32);
+            alarm::set(seconds);
         }
         let before = before.unwrap_or_default();
         for child in children.into_iter().filter(|id| !before.contains(id)) {

@@ -8,6 +8,7 @@ mod core_file;
 mod processes;
 mod program;
 mod sanitizers;
+mod stopping;
 mod usage;
 mod verdict;
 
@@ -41,6 +42,7 @@ use crate::syslog::Syslog;
 pub(crate) use backtrace::Backtrace;
 use core_file::CoreFile;
 use program::Life;
+pub(crate) use stopping::Timestamp;
 use verdict::{Circumstances, NOT_EXECUTED, Verdict};
 
 /// The failures in a row after which a program is not restarted. The run has failed, and more would only bury the first.
@@ -71,6 +73,8 @@ pub(crate) struct Supervisor<'a> {
     powered_off: BTreeSet<NodeId>,
     /// The signals by which the run ends. No program starts after the first.
     ending: Vec<Signal>,
+    /// When the connections to real daemons are next looked up.
+    next_lookup: Duration,
 }
 
 /// The programs of the command line, then those of the scenario.
@@ -86,6 +90,7 @@ pub fn specs(scenario: &Scenario, mut specs: Vec<Spec>) -> Result<Vec<Spec>, Str
             words: program.words.clone(),
             role: Role::Service,
             restart_after: program.restart_after,
+            stop_timeout: program.stop_timeout,
             is_client: program.is_client,
         }));
     }
@@ -120,6 +125,7 @@ impl<'a> Supervisor<'a> {
             queue: order.into_iter().map(|at| (at, Wake::Start)).collect(),
             powered_off: BTreeSet::new(),
             ending: Vec::new(),
+            next_lookup: Duration::ZERO,
         }
     }
 
@@ -199,7 +205,10 @@ impl<'a> Supervisor<'a> {
     /// The virtual time at which [`Self::wake_next`] has something to do.
     pub(crate) fn due(&self, now: Duration) -> Option<Duration> {
         let restarts = self.all.iter().filter_map(|program| program.restart_at);
-        restarts.chain(self.queue.front().map(|_| now)).min()
+        restarts
+            .chain(self.next_stop_deadline())
+            .chain(self.queue.front().map(|_| now))
+            .min()
     }
 
     /// Collects output and exit statuses.
@@ -243,6 +252,9 @@ impl<'a> Supervisor<'a> {
                 program.life.connected.insert(process);
                 program.has_ever_connected = true;
             }
+        }
+        if driver.now() >= self.next_lookup {
+            self.look_up_real_connections(driver);
         }
         for (target, action) in driver.take_program_actions() {
             self.act_on(driver, &target, action)?;
@@ -321,6 +333,10 @@ impl<'a> Supervisor<'a> {
     /// Starts or wakes one program, if one is due; returns whether one was.
     pub(crate) fn wake_next(&mut self, driver: &mut Driver<'_>) -> io::Result<bool> {
         let now = driver.now();
+        if self.next_stop_deadline().is_some_and(|at| at <= now) {
+            self.kill_at_stop_deadline(now);
+            return Ok(true);
+        }
         let restart = self
             .all
             .iter()
@@ -332,6 +348,9 @@ impl<'a> Supervisor<'a> {
         else {
             return Ok(false);
         };
+        if wake == Wake::Terminate {
+            self.look_up_real_connections(driver);
+        }
         let program = &mut self.all[at];
         match (wake, program.process()) {
             (Wake::Start, None) if self.ending.is_empty() => self.spawn(driver, at)?,
@@ -361,6 +380,7 @@ impl<'a> Supervisor<'a> {
         ));
         let start = Start {
             repeat: None,
+            stop_timeout: program.spec.stop_timeout,
             variables,
             node,
             words: &program.spec.words,
@@ -637,24 +657,6 @@ impl<'a> Supervisor<'a> {
         self.running().for_each(quorate_schedule::process::freeze);
         self.begin_end(Signal::SIGKILL);
         (0..self.all.len()).try_for_each(|at| self.kill(driver, at))
-    }
-
-    /// Sends SIGTERM to the next process that has to end, if there is one. The order can be repeated: program by
-    /// program, the main one first. Returns whether there was one.
-    pub(crate) fn terminate_next(&mut self) -> bool {
-        for program in &mut self.all {
-            let Some(launch) = program.process() else {
-                continue;
-            };
-            let mut found = processes::to_terminate(launch, &program.life.connected).into_iter();
-            if let Some(process) = found.find(|id| program.life.terminated.insert(*id)) {
-                launch::announce_sigterm(launch);
-                send(process, Signal::SIGTERM);
-                program.resume();
-                return true;
-            }
-        }
-        false
     }
 
     /// Waits until each program has been executed, or has failed to be.

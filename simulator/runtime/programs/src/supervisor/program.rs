@@ -13,6 +13,7 @@ use super::Backtrace;
 use super::core_file::CoreFile;
 use super::processes::continue_descendants;
 use super::sanitizers::Report;
+use super::stopping::Timestamp;
 use crate::node_environments::Role;
 
 /// What is to run.
@@ -24,6 +25,7 @@ pub struct Spec {
     pub words: Vec<OsString>,
     pub(crate) role: Role,
     pub(crate) restart_after: Option<Duration>,
+    pub(crate) stop_timeout: Option<Duration>,
     pub(crate) is_client: bool,
 }
 
@@ -37,6 +39,7 @@ impl Spec {
             words,
             role: Role::Foreground,
             restart_after: None,
+            stop_timeout: None,
             is_client: false,
         }
     }
@@ -76,6 +79,10 @@ pub(super) struct Life {
     pub(super) connected: BTreeSet<u32>,
     /// The processes that have received SIGTERM at the end of the run.
     pub(super) terminated: BTreeSet<u32>,
+    /// When the first of those processes has received SIGTERM.
+    pub(super) stopping_since: Option<Timestamp>,
+    /// Whether the run has killed the program because its time to stop was over.
+    pub(super) has_outlasted_stop: bool,
     pub(super) began_at: Duration,
     /// The same by the wall clock.
     pub(super) launched: Option<SystemTime>,

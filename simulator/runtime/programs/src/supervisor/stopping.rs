@@ -1,0 +1,153 @@
+//! Stops programs as systemd does: SIGTERM for the main process, and SIGKILL for all processes once
+//! the program's time to stop is over.
+//!
+//! A `stop_timeout` is exact in virtual time. Without that key, a program is killed only when the
+//! default has passed in real time too, because released scenarios may rely on that.
+
+use std::time::{Duration, Instant};
+
+use nix::sys::signal::Signal;
+use quorate_run::Driver;
+use quorate_schedule::process::with_descendants;
+
+use super::processes::{self, send};
+use super::{Program, Supervisor};
+use crate::launch::{self, TERMINATION_TIMEOUT};
+
+/// The interval at which the connections to real daemons are looked up.
+const LOOKUP_INTERVAL: Duration = Duration::from_millis(500);
+
+/// One moment on both clocks of a run.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Timestamp {
+    pub(crate) virtual_time: Duration,
+    pub(crate) real: Instant,
+}
+
+impl Timestamp {
+    pub(crate) fn at(virtual_time: Duration) -> Self {
+        Self {
+            virtual_time,
+            real: Instant::now(),
+        }
+    }
+}
+
+impl Program {
+    fn time_to_stop(&self) -> Duration {
+        self.spec.stop_timeout.unwrap_or(TERMINATION_TIMEOUT)
+    }
+
+    /// The virtual time at which the program's own `stop_timeout` is over.
+    fn stop_deadline(&self) -> Option<Duration> {
+        if self.child.is_none() || self.life.has_outlasted_stop {
+            return None;
+        }
+        Some(self.life.stopping_since?.virtual_time + self.spec.stop_timeout?)
+    }
+
+    fn kill_as_late(&mut self) {
+        if let (Some(launch), false) = (self.process(), self.life.has_outlasted_stop) {
+            self.life.has_outlasted_stop = true;
+            send(launch, launch::KILL);
+        }
+    }
+
+    /// Why the program has been killed, as the end of the message about its failure.
+    pub(crate) fn stop_advice(&self) -> Option<String> {
+        let is_killed = self.failure?.signal() == Some(Signal::SIGKILL);
+        (is_killed && self.life.has_outlasted_stop && self.life.stopping_since.is_some()).then(|| {
+            format!(
+                "; it had not stopped {:?} after SIGTERM; if it needs more time, raise stop_timeout in [[program]]",
+                self.time_to_stop()
+            )
+        })
+    }
+}
+
+impl Supervisor<'_> {
+    /// Records which processes are connected to real daemons, which do not announce their clients.
+    /// A process that has connected is its program's main process.
+    pub(super) fn look_up_real_connections(&mut self, driver: &Driver<'_>) {
+        if !self.environments.has_real_daemons || !self.has_running() {
+            return;
+        }
+        self.next_lookup = driver.now() + LOOKUP_INTERVAL;
+        let connections = driver.backend().connections();
+        for program in &mut self.all {
+            for process in with_descendants(program.process()) {
+                let id = quorate_real::id_on_node(process);
+                let mut on_node = connections
+                    .iter()
+                    .filter(|it| it.node == program.spec.node.0);
+                if on_node.any(|it| Some(it.process) == id) {
+                    program.life.connected.insert(process);
+                }
+            }
+        }
+    }
+
+    /// Sends SIGTERM to the next process that has to end, and returns whether there was one. The
+    /// order can be repeated: program by program, the main program first.
+    pub(crate) fn terminate_next(&mut self, driver: &Driver<'_>) -> bool {
+        if self.all.iter().all(|it| it.life.stopping_since.is_none()) {
+            self.look_up_real_connections(driver);
+        }
+        for program in &mut self.all {
+            let Some(launch) = program.process() else {
+                continue;
+            };
+            let mut found = processes::to_terminate(launch, &program.life.connected).into_iter();
+            if let Some(process) = found.find(|id| !program.life.terminated.contains(id)) {
+                program.life.terminated.insert(process);
+                program
+                    .life
+                    .stopping_since
+                    .get_or_insert(Timestamp::at(driver.now()));
+                launch::announce_sigterm(launch);
+                send(process, Signal::SIGTERM);
+                program.resume();
+                return true;
+            }
+        }
+        false
+    }
+
+    pub(crate) fn next_stop_deadline(&self) -> Option<Duration> {
+        self.all.iter().filter_map(Program::stop_deadline).min()
+    }
+
+    pub(super) fn kill_at_stop_deadline(&mut self, now: Duration) {
+        let late = self
+            .all
+            .iter_mut()
+            .find(|it| it.stop_deadline().is_some_and(|at| at <= now));
+        late.into_iter().for_each(Program::kill_as_late);
+    }
+
+    /// Kills each program whose time to stop `is_over`, counted from its SIGTERM. A program that
+    /// still waits for its turn gets the longest time, from the last SIGTERM or else from `began`.
+    pub(crate) fn kill_late_programs(
+        &mut self,
+        began: Timestamp,
+        is_over: impl Fn(Timestamp, Duration) -> bool,
+    ) {
+        let signals = self.all.iter().filter_map(|it| it.life.stopping_since);
+        let last = signals.max_by_key(|it| it.real).unwrap_or(began);
+        let longest = self
+            .all
+            .iter()
+            .map(Program::time_to_stop)
+            .fold(TERMINATION_TIMEOUT, Duration::max);
+        for program in &mut self.all {
+            let is_late = match program.life.stopping_since {
+                // Real time is no measure for a short timeout, because the machine may be busy.
+                Some(since) => is_over(since, program.time_to_stop().max(TERMINATION_TIMEOUT)),
+                None => is_over(last, longest),
+            };
+            if is_late {
+                program.kill_as_late();
+            }
+        }
+    }
+}
