@@ -192,7 +192,7 @@ impl ClusterArguments {
             };
             return Err(format!(
                 "{option} cannot be used with --scenario, which has its own cluster; \
-                 only 'quorate search --retry' can give a find another cluster"
+                 to give a find another cluster, use 'quorate search --retry'"
             ));
         }
         Ok(())

@@ -21,6 +21,7 @@ mod program_arguments;
 mod property_arguments;
 mod real;
 mod record;
+mod remarks;
 mod report;
 mod run;
 mod search;

@@ -59,7 +59,9 @@ impl PropertyArguments {
     ) -> Result<(), String> {
         let given = self.given()?;
         if scenario.found_by.is_some() {
-            scenario.properties = stored::merged_properties(scenario, &given, directory);
+            let (properties, remarks) = stored::merged_properties(scenario, &given, directory);
+            scenario.properties = properties;
+            crate::remarks::show(&remarks);
         } else {
             scenario.properties.invariants.extend(given.invariants);
             scenario.properties.progress.extend(given.progress);

@@ -92,9 +92,9 @@ pub(crate) struct Arguments {
     /// The number of parallel runs [default: by the number of processors; 1 with --check]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024), help_heading = "Histories", hide_short_help = true)]
     jobs: Option<u16>,
-    /// A run hangs if it stands still for this real time; a number is seconds [with --real: 600]
-    #[arg(long, value_name = "TIME", default_value = "30", default_value_if("real", "true", "600"), value_parser = values::timeout, help_heading = "Programs")]
-    pub(super) timeout: Duration,
+    /// A run hangs if it stands still for this real time; a number is seconds [default: 30; with --real, 600]
+    #[arg(long, value_name = "TIME", value_parser = values::timeout, help_heading = "Programs")]
+    pub(super) timeout: Option<Duration>,
     /// Write the scenario to a file instead of standard output
     #[arg(long, short, value_name = "FILE", help_heading = "Results")]
     pub(super) output: Option<PathBuf>,
@@ -151,6 +151,10 @@ Examples:
   quorate search --node all --invariant ./one-leader.sh --eventually ./same-state.sh -- ./my_daemon
   quorate search --scenario service.toml --duration 8h --finds finds --confirm";
 
+/// The defaults of `--timeout`.
+const TIMEOUT: Duration = Duration::from_secs(30);
+const REAL_TIMEOUT: Duration = Duration::from_secs(600);
+
 impl Arguments {
     /// Fails if a result could not be written, which would show only after hours.
     pub(super) fn examine_outputs(&self) -> Result<(), String> {
@@ -185,7 +189,11 @@ impl Arguments {
             shard: self.shard,
             time: self.duration.map(TimeLimit::from_now),
             jobs: self.jobs(scenario.schedule.is_seeded()),
-            timeout: self.timeout,
+            timeout: self.timeout.unwrap_or(if self.real.real {
+                REAL_TIMEOUT
+            } else {
+                TIMEOUT
+            }),
             is_real: self.real.real,
             confirms: self.confirm,
             replay_options,

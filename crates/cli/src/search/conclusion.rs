@@ -7,6 +7,7 @@ use std::time::Duration;
 use quorate_conf::input::is_standard;
 use quorate_scenario::{Check, Report};
 use quorate_search::histories::History;
+use quorate_search::stored::Remark;
 use quorate_search::trial::{Failed, LongRuns};
 use quorate_search::{Explored, Find, Found, Search, Standing, find_text};
 use quorate_timeline::text::plural;
@@ -93,6 +94,7 @@ pub(super) fn write_results(
         checks.push(Check::skipped("stored finds", Duration::ZERO, reason));
     }
     checks.extend(search.finds().iter().map(check_of));
+    checks.extend(search.finds().iter().flat_map(rewritten_properties));
     if let Some(retried) = &search.passed {
         output::report(format_args!(
             "the scenario no longer fails; {}",
@@ -177,6 +179,20 @@ fn check_of(find: &Find) -> Check {
             find.found().map(|found| found.failed.first().to_string()),
         ),
     }
+}
+
+/// A find that passes with another property says nothing about its stored property.
+fn rewritten_properties(find: &Find) -> impl Iterator<Item = Check> {
+    find.remarks
+        .iter()
+        .filter_map(|remark| match (remark, &find.standing) {
+            (Remark::Rewritten { stored, present }, Standing::Passes(_)) => Some(Check::skipped(
+                format!("{}: '{stored}'", find.directory.display()),
+                Duration::ZERO,
+                format!("'{present}' has replaced it; to examine both, pass both"),
+            )),
+            _ => None,
+        })
 }
 
 /// What the runs have not examined, as skipped checks.

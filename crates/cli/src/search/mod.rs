@@ -46,7 +46,8 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
         .as_deref()
         .map(|finds| Campaign::open(finds, plan.given));
     let campaign = campaign.transpose().map_err(CommandError::usage)?;
-    for path in campaign.iter().flat_map(Campaign::ignored) {
+    let ignored = Vec::from_iter(campaign.iter().flat_map(Campaign::ignored));
+    for path in &ignored {
         warn(format_args!(
             "not examined: {} has no find.json; run it with --retry",
             path.display()
@@ -63,7 +64,7 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
             arguments.cluster.run_options(),
         ]
         .concat(),
-        arguments.timeout,
+        options.timeout,
         Arc::clone(&interrupt),
     );
     let printer = Printer { arguments, options };
@@ -71,7 +72,7 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
     let result = match plan.work {
         Work::Explore(generator) => search.run(generator),
         Work::Retry(adopted) => {
-            printer::show_replacements(&adopted.remarks);
+            crate::remarks::show(&adopted.remarks);
             let result = search.retry(&adopted.history, arguments.runs.map(|runs| runs as usize));
             if search.passed.is_some() {
                 printer::show_steps(&synopsis_of(adopted.history.base_scenario()));
@@ -96,6 +97,7 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
     Ok(match interrupt.take_status() {
         _ if search.has_failure() => Exit::Expectation,
         Some(status) => Exit::Program(status),
+        None if !ignored.is_empty() && !options.explores() => Exit::Expectation,
         None => Exit::Success,
     })
 }

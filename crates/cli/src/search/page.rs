@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::SystemTime;
 
 use quorate_conf::escape_xml as escape;
-use quorate_search::{Explored, Find, READABLE_FILES, find_text, write_overview};
+use quorate_search::{Explored, Find, READABLE_FILES, Standing, find_text, write_overview};
 use quorate_timeline::html::{self, block};
 use quorate_timeline::text::plural;
 
@@ -77,6 +77,10 @@ fn section(printer: &Printer<'_>, find: &Find) -> String {
     let stored = &find.description;
     let class = if find.fails_search() { "fails" } else { "" };
     let (failure, cause) = match find.found() {
+        Some(found) if matches!(find.standing, Standing::FailsOtherwise(_)) => (
+            stored.failure.clone(),
+            format!("now: {}\n{}", found.failed.first(), found.failed.cause()),
+        ),
         Some(found) => (found.failed.first().to_string(), found.failed.cause()),
         None => (
             stored.failure.clone(),
@@ -102,7 +106,7 @@ fn section(printer: &Printer<'_>, find: &Find) -> String {
             ),
         ),
         (
-            "Replay",
+            "Replay as stored",
             format!(
                 "<code>{}</code>",
                 escape(&find_text::replay_command(

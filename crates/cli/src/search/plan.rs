@@ -123,6 +123,8 @@ impl Arguments {
             is_scenario,
             programs: GivenPrograms::new(&table, &scenario, typed),
             properties: scenario.properties,
+            // The timeout of a simulated find is too short for real daemons.
+            has_timeout: self.timeout.is_some() || self.real.real,
             check: self.check.clone(),
         };
         Ok(Combined {

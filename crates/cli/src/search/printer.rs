@@ -1,7 +1,6 @@
 //! Puts the events of a search into words.
 
 use quorate_search::histories::{Generator, StepKind};
-use quorate_search::stored::Remark;
 use quorate_search::{Event, Found, Observer, Options, Progress, find_text};
 use quorate_timeline::Synopsis;
 use quorate_timeline::text::{plural, wrap};
@@ -122,16 +121,6 @@ impl Printer<'_> {
             let text = format!("not tried: {names}; add them by --operations all");
             report(wrap(&text, output::width() - "quorate: ".len()).join("\n         "));
         }
-    }
-}
-
-/// Says what the command line of `--retry` changes in the find.
-pub(super) fn show_replacements(remarks: &[Remark]) {
-    for remark in remarks
-        .iter()
-        .filter(|it| !matches!(it, Remark::Kept { .. }))
-    {
-        report(format_args!("the find runs {}", standing::remark(remark)));
     }
 }
 

@@ -1,48 +1,29 @@
 //! Puts into words what has become of a find.
 
-use quorate_search::stored::Remark;
 use quorate_search::{Find, Passes, Standing};
-use quorate_timeline::text::{plural, truncate};
+use quorate_timeline::text::plural;
+
+use crate::remarks;
 
 pub(super) const NOT_SHRUNK: &str = "not shrunk yet, which the next search will do";
-
-/// The most characters of a command in a remark.
-const COMMAND_WIDTH: usize = 100;
 
 /// The verdict on a find, and what it has run with.
 pub(super) fn text(find: &Find) -> String {
     let found_by = format!("found by {}", find.description.release);
     let verdict = match &find.standing {
-        Standing::Untried => format!("was not tried; {found_by}"),
+        Standing::Untried => format!("was not examined, because the search ended first; {found_by}"),
         Standing::OfOtherSearch => "new, from another search in this directory".to_owned(),
         Standing::NotExamined(reason) => format!("not examined: {}", reason.trim_end()),
         Standing::Passes(passes) if passes.missing > 0 => format!("has not failed so far; {}", counts(*passes)),
         Standing::Passes(passes) => format!("no longer fails; {found_by}; {}", counts(*passes)),
         Standing::StillFails(_) => format!("still fails; {found_by}"),
         Standing::FailsOtherwise(_) => "still fails, but with another failure, which has a find of its own".to_owned(),
-        Standing::Refreshed(_) => "still fails, but with another seed or timing, which is now stored; the previous version is in earlier/".to_owned(),
+        Standing::Refreshed(_) => "still fails, but with another seed or timing, which is now stored with the present programs; the previous version is in earlier/".to_owned(),
         Standing::New(_) => "new".to_owned(),
     };
-    find.remarks
-        .iter()
-        .fold(verdict, |text, it| format!("{text}; it ran {}", remark(it)))
-}
-
-/// Completes the sentence "it ran".
-pub(super) fn remark(remark: &Remark) -> String {
-    let short = |command: &str| truncate(&command.replace('\n', " "), COMMAND_WIDTH);
-    match remark {
-        Remark::Replaced { stored, present } => {
-            format!("with '{}' in place of '{}'", short(present), short(stored))
-        }
-        Remark::Kept { kind, command } => format!("with its stored {kind} '{}'", short(command)),
-        Remark::Present(part) => format!("with the present {part}"),
-        Remark::Stored(part) => format!("with the stored {part}"),
-        Remark::OtherPrograms(names) => format!(
-            "as stored, because it is a find of other programs ({})",
-            names.join(", ")
-        ),
-    }
+    find.remarks.iter().fold(verdict, |text, it| {
+        format!("{text}; it ran {}", remarks::text(it))
+    })
 }
 
 fn counts(passes: Passes) -> String {

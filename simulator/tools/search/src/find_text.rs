@@ -55,7 +55,7 @@ pub fn text(
     if hangs {
         text += &format!(
             "timeout = \"{}\"\n",
-            humantime::format_duration(options.timeout)
+            humantime::format_duration(history.settings().timeout.unwrap_or(options.timeout))
         );
     }
     text += &history.to_toml();
@@ -132,7 +132,7 @@ fn working_directory(history: &History, file: Option<&Path>) -> Option<String> {
         Some(file) => resolve(file).ok()?.parent()?.to_owned(),
         None => here.clone(),
     };
-    let here = history.directory().unwrap_or(&here);
+    let here = history.settings().directory.as_deref().unwrap_or(&here);
     let common = from
         .ancestors()
         .find(|ancestor| here.starts_with(ancestor))?;

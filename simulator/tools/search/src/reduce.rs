@@ -9,7 +9,7 @@ use quorate_scenario::{Failure, Scenario, Schedule};
 
 use crate::context::Context;
 use crate::found::Found;
-use crate::histories::{History, shrink, shrink_losses, without_triggers};
+use crate::histories::{History, RunSettings, shrink, shrink_losses, without_triggers};
 use crate::observer::{Activity, Event, Progress};
 use crate::parallel;
 use crate::shortcuts::{self, Shortcuts};
@@ -353,6 +353,14 @@ pub(crate) fn confirm(cx: Context<'_>, found: &Found) -> Result<Confirmation, St
     let confirmation = if let Some(part) = simulated_only(&scenario, found.failed.first()) {
         Confirmation::SimulatedOnly(part)
     } else {
+        let settings = RunSettings {
+            timeout: None,
+            ..found.history.settings().clone()
+        };
+        let found = &Found {
+            history: found.history.clone().with_settings(settings),
+            ..found.clone()
+        };
         let trial = &cx
             .trial
             .with(vec!["--real".into()], cx.options.timeout.max(REAL_TIMEOUT));

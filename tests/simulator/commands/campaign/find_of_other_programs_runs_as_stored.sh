@@ -9,6 +9,9 @@ exits 123 search --scenario s.toml --runs 0 --finds ../finds
 has 'as stored, because it is a find of other programs (locks)'
 has 'ended with 3'
 exits 123 search --runs 0 --finds ../finds
+rm ../locks
+exits 123 search --scenario s.toml --runs 0 --finds ../finds
+has 'not examined'
 cp queue ../locks
 exits 0 search --scenario s.toml --runs 0 --finds ../finds
 
@@ -17,3 +20,5 @@ has 'not examined: the find does not fit'
 exits 64 search --runs 0 --finds ../finds/* -- ./queue
 exits 0 search --runs 0 --finds empty -- ./queue
 has 'warning: not examined: stored finds: empty contains none'
+rm ../finds/*/find.json
+exits 123 search --runs 0 --finds ../finds -- ./queue

@@ -21,5 +21,6 @@ exits 123 search --finds finds --runs 0 --junit report.xml -- ./daemon
 has 'not examined'
 has '<failure' report.xml
 exits 0 search --finds finds --runs 0 --invariant 'sh renamed.sh' -- ./daemon
+has "'sh renamed.sh' has replaced it"
 exits 0 search --retry --runs 1 --scenario finds/* --invariant 'sh renamed.sh'
 exits 0 quorate run --scenario finds/* --invariant 'sh renamed.sh'

@@ -35,3 +35,14 @@ has 'node 3: daemon'
 exits 64 retry --nodes 1
 has 'does not fit the present cluster'
 exits 64 search --retry --scenario s.toml --nodes 3
+
+# A regression job is not green while the named build has not run.
+cp broken daemon
+exits 123 search --scenario s.toml --runs 1 --steps 1 --operations partition --finds finds
+cp good daemon
+exits 123 search --finds finds --runs 0 --scenario s.toml -- ./good
+has 'pass --replace'
+exits 123 search --finds finds --runs 0 --scenario s.toml --replace daemon -- ./broken
+has 'still fails'
+exits 123 search --finds finds --runs 0 --replace typo -- ./broken
+has 'not examined'

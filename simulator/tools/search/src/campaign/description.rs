@@ -82,6 +82,10 @@ impl Description {
                 Remark::Replaced {
                     stored: old,
                     present,
+                }
+                | Remark::Rewritten {
+                    stored: old,
+                    present,
                 } if self.failed_command(stored) == Some(old) => {
                     description.failure = self.failure.replace(old, present);
                 }

@@ -133,7 +133,7 @@ impl Find {
     }
 
     pub(super) fn is_of_other_programs(&self) -> bool {
-        matches!(self.remarks[..], [Remark::OtherPrograms(_)])
+        matches!(self.remarks[..], [Remark::OtherPrograms(_), ..])
     }
 
     /// What a new failure must have in common with this find to count as the same bug.

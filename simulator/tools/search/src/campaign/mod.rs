@@ -58,7 +58,7 @@ impl Campaign {
     /// # Errors
     ///
     /// If a find cannot be read.
-    pub fn open(directory: &Path, mut given: Given) -> Result<Self, String> {
+    pub fn open(directory: &Path, given: Given) -> Result<Self, String> {
         let name = directory.display();
         if directory.join(DESCRIPTION).exists() {
             return Err(format!(
@@ -74,9 +74,6 @@ impl Campaign {
             .collect::<Result<Vec<_>, _>>()?;
         // A shrunk find may explain one that is not.
         finds.sort_by_key(|find| (!find.is_shrunk(), find.directory.clone()));
-        given
-            .programs
-            .recognize_own_finds(finds.iter().map(|find| &find.stored));
         Ok(Self {
             directory: directory.to_owned(),
             given,

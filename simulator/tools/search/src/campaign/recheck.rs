@@ -79,6 +79,12 @@ fn run_own_seed<'a>(
     let memory = Memory::of(&find.directory, &history, cx.options.is_real);
     let outcome = reduce::run_and_rule_out_load(cx, &history, retry::OWN_SEED, &|| false)?;
     let Some(failed) = outcome.failed else {
+        if matches!(find.remarks.last(), Some(Remark::Unused(_))) {
+            return decide(
+                find,
+                Standing::NotExamined("only its stored programs have passed".to_owned()),
+            );
+        }
         let command = expected.failed_command(history.base_scenario());
         let is_of_command = |what: &String| command.is_some_and(|it| what.contains(it));
         return match outcome.skipped.into_iter().find(is_of_command) {

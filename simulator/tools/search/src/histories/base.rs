@@ -1,6 +1,7 @@
 //! The scenario to which random steps are added.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use quorate_engine::NodeId;
 use quorate_scenario::{Allowed, Operation, Scenario, ScenarioError, Step};
@@ -33,8 +34,16 @@ pub struct BaseScenario {
     pub(super) is_complete: bool,
     /// The number of tables `[[step]]` that the user has written. In a stored history it may be unknown.
     pub(super) own_steps: Option<usize>,
+    pub(super) settings: RunSettings,
+}
+
+/// The keys of a stored find that take the place of the search's own settings.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct RunSettings {
     /// Where the programs are if the working directory does not have them.
-    pub(super) directory: Option<PathBuf>,
+    pub(crate) directory: Option<PathBuf>,
+    /// The timeout that a hang has exceeded.
+    pub(crate) timeout: Option<Duration>,
 }
 
 /// A shell command that must succeed in every history.
@@ -70,7 +79,7 @@ impl BaseScenario {
         }
         let mut base = BaseScenario {
             own_steps: Some(tables(&mut table, "step").count()),
-            directory: None,
+            settings: RunSettings::default(),
             table,
             state: State::new(&scenario),
             larger: match StepKind::Reload.obstacle(&scenario) {

@@ -40,7 +40,7 @@ mod timing;
 mod variants;
 mod votes;
 
-pub(crate) use base::ADDED_NODE;
+pub(crate) use base::{ADDED_NODE, RunSettings};
 pub use base::{BaseScenario, HistoryCheck};
 pub use explorer::{Explorer, Novelty, Planned};
 pub use generate::Generator;

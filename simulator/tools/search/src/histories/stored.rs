@@ -1,12 +1,11 @@
 //! Histories that get no further steps, such as stored finds.
 
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use quorate_scenario::{Scenario, ScenarioError, Step};
 use toml::{Table, Value};
 
-use super::base::BaseScenario;
+use super::base::{BaseScenario, RunSettings};
 use super::faults;
 use super::generate::Generator;
 use super::history::History;
@@ -36,14 +35,13 @@ impl History {
         self.base.own_steps
     }
 
-    /// Lets the programs run in this directory if the working directory does not have them.
-    pub(crate) fn in_directory(mut self, directory: Option<PathBuf>) -> Self {
-        Arc::make_mut(&mut self.base).directory = directory;
+    pub(crate) fn with_settings(mut self, settings: RunSettings) -> Self {
+        Arc::make_mut(&mut self.base).settings = settings;
         self
     }
 
-    pub(crate) fn directory(&self) -> Option<&Path> {
-        self.base.directory.as_deref()
+    pub(crate) fn settings(&self) -> &RunSettings {
+        &self.base.settings
     }
 }
 
@@ -85,11 +83,7 @@ impl Generator {
                 .collect(),
             ..History::of(Arc::new(base))
         };
-        Some(
-            history
-                .possible()
-                .in_directory(stored.base.directory.clone()),
-        )
+        Some(history.possible().with_settings(stored.settings().clone()))
     }
 }
 

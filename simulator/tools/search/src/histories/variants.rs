@@ -75,7 +75,7 @@ impl History {
         }
         Self::complete(&table, self.own_steps())
             .expect("another seed and other waits keep a scenario valid")
-            .in_directory(self.base.directory.clone())
+            .with_settings(self.settings().clone())
     }
 }
 

@@ -26,7 +26,7 @@ pub use programs::{GivenPrograms, TypedProgram, replaced_programs};
 pub use properties::merged_properties;
 
 use crate::base_scenario;
-use crate::histories::{ADDED_NODE, History};
+use crate::histories::{ADDED_NODE, History, RunSettings};
 
 /// What the present command gives explicitly.
 #[derive(Clone, Debug)]
@@ -39,6 +39,8 @@ pub struct Given {
     pub programs: GivenPrograms,
     /// The properties of the scenario and of the command line.
     pub properties: Properties,
+    /// Whether the command has `--timeout`.
+    pub has_timeout: bool,
     /// The command of `--check`.
     pub check: Option<String>,
 }
@@ -71,6 +73,10 @@ pub struct Adopted {
 pub enum Remark {
     /// The command of a program, a property or a check has taken the place of another one.
     Replaced { stored: String, present: String },
+    /// As `Replaced`, for a property or check that may now examine something else.
+    Rewritten { stored: String, present: String },
+    /// The command of a present program that has no counterpart in the find.
+    Added(String),
     /// The present command lacks this program, property or check.
     Kept { kind: &'static str, command: String },
     /// A part of the scenario differs, and the present version counts.
@@ -79,9 +85,21 @@ pub enum Remark {
     Stored(&'static str),
     /// The find has run as it was stored, because it is a find of these other programs.
     OtherPrograms(Vec<String>),
+    /// The program after `--` has not run, for this reason.
+    Unused(String),
 }
 
 impl Remark {
+    fn of_property(stored: &str, present: &str) -> Option<Self> {
+        if command::differ_only_in_paths(stored, present) {
+            return Self::replaced(stored, present);
+        }
+        Some(Self::Rewritten {
+            stored: stored.to_owned(),
+            present: present.to_owned(),
+        })
+    }
+
     fn replaced(stored: &str, present: &str) -> Option<Self> {
         (stored != present).then(|| Self::Replaced {
             stored: stored.to_owned(),
@@ -93,8 +111,11 @@ impl Remark {
 /// Why a find cannot run for the present command.
 #[derive(Debug, thiserror::Error)]
 pub enum AdoptError {
-    /// None of the programs with these names is clearly the counterpart of a present program.
+    /// None of the programs with these names is clearly the counterpart of the program after `--`.
     #[error("it is unclear which program to replace; pass --replace with one of these names: {}", .0.join(", "))]
+    Unclear(Vec<String>),
+    /// The present scenario has none of the programs with these names.
+    #[error("it is a find of other programs: {}", .0.join(", "))]
     OtherPrograms(Vec<String>),
     /// The steps of the find do not fit the present cluster or programs.
     #[error("the find does not fit the present cluster and programs: {0}")]
@@ -153,28 +174,42 @@ impl StoredFind {
         merge.cluster();
         merge.expectations();
         merge.other_keys();
-        let mut history = runnable(&merge.table, own_steps)?;
+        let history = runnable(&merge.table, own_steps)?;
         if history.base_scenario().config != self.scenario.config {
             merge.remarks.push(Remark::Present("cluster"));
         }
-        if given.programs.is_empty() {
-            history = history.in_directory(self.directory.clone());
+        let mut settings = self.settings(given);
+        if !given.programs.is_empty() {
+            settings.directory = None;
         }
         Ok(Adopted {
-            history,
+            history: history.with_settings(settings),
             remarks: merge.remarks,
         })
     }
 
     /// As [`Self::adopt`], but a find of other programs stays as it was stored.
     pub(crate) fn adopt_or_keep(&self, given: &Given) -> Result<Adopted, AdoptError> {
-        match self.adopt(given) {
-            Err(AdoptError::OtherPrograms(names)) => Ok(Adopted {
-                history: runnable(&self.table, self.own_steps)?
-                    .in_directory(self.directory.clone()),
-                remarks: vec![Remark::OtherPrograms(names)],
-            }),
-            result => result,
+        let remarks = match self.adopt(given) {
+            Err(AdoptError::OtherPrograms(names)) => vec![Remark::OtherPrograms(names)],
+            Err(ref error @ AdoptError::Unclear(ref names)) => vec![
+                Remark::OtherPrograms(names.clone()),
+                Remark::Unused(error.to_string()),
+            ],
+            result => return result,
+        };
+        let history = runnable(&self.table, self.own_steps)?.with_settings(self.settings(given));
+        Ok(Adopted { history, remarks })
+    }
+
+    fn settings(&self, given: &Given) -> RunSettings {
+        RunSettings {
+            directory: self.directory.clone(),
+            timeout: if given.has_timeout {
+                None
+            } else {
+                self.scenario.timeout
+            },
         }
     }
 }
@@ -210,6 +245,9 @@ impl Merge<'_> {
             }
             _ => true,
         });
+        if cluster.contains_key("config") {
+            self.remarks.push(Remark::Stored("corosync.conf"));
+        }
         cluster.extend(present);
         let mut files = section(&self.table, "files");
         files.extend(section(&self.given.keys, "files"));

@@ -10,7 +10,7 @@ use std::ffi::OsString;
 use quorate_scenario::{NodeId, Scenario};
 use toml::{Table, Value};
 
-use super::{AdoptError, Merge, Remark, StoredFind, command, list, pair, section, set_list};
+use super::{AdoptError, Merge, Remark, command, list, pair, section, set_list};
 use crate::base_scenario::{self, tables};
 
 /// The program after `--`.
@@ -31,8 +31,6 @@ pub struct GivenPrograms {
     /// The index of the program after `--`.
     typed: Option<usize>,
     replaces: Option<String>,
-    /// Whether that program replaces only programs of its own name, or whose file is gone.
-    needs_same_name: bool,
 }
 
 /// A table `[[program]]`, or the table `[main]`.
@@ -121,7 +119,6 @@ impl GivenPrograms {
             all: ProgramTable::list(table, scenario),
             typed: None,
             replaces: None,
-            needs_same_name: false,
         };
         let Some(typed) = typed else {
             return given;
@@ -150,15 +147,6 @@ impl GivenPrograms {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.all.is_empty()
-    }
-
-    /// If the program after `--` has finds of its own name in a directory, then it is no other
-    /// build of the remaining programs there.
-    pub(crate) fn recognize_own_finds<'a>(&mut self, finds: impl Iterator<Item = &'a StoredFind>) {
-        let mut stored = finds.flat_map(|find| ProgramTable::list(&find.table, &find.scenario));
-        if let (Some(typed), None) = (self.typed, &self.replaces) {
-            self.needs_same_name = stored.any(|it| it.is_version_of(&self.all[typed]));
-        }
     }
 }
 
@@ -216,21 +204,18 @@ fn choose(
     };
     let best = preferences.into_iter().find(|chosen| !chosen.is_empty());
     best.filter(is_one_program)
-        .ok_or_else(|| other_programs(stored))
+        .ok_or_else(|| AdoptError::Unclear(names(stored)))
 }
 
-fn other_programs(stored: &[ProgramTable]) -> AdoptError {
+fn names(stored: &[ProgramTable]) -> Vec<String> {
     let mut names = Vec::from_iter(stored.iter().map(|it| it.name.clone()));
     names.dedup();
-    AdoptError::OtherPrograms(names)
+    names
 }
 
 impl Merge<'_> {
     pub(super) fn programs(&mut self) -> Result<(), AdoptError> {
         let given = &self.given.programs;
-        if given.is_empty() {
-            return Ok(());
-        }
         let stored = ProgramTable::list(&self.table, &self.find.scenario);
         let successors = self.program_successors(&stored)?;
         let mut merged = Vec::new();
@@ -264,6 +249,7 @@ impl Merge<'_> {
             if merged.iter().any(|it| it.name == added.name) {
                 added.name += &format!("-{}", merged.len() + 1);
             }
+            self.remarks.push(Remark::Added(added.command()));
             merged.push(added);
         }
         self.write_programs(merged);
@@ -276,8 +262,6 @@ impl Merge<'_> {
         stored: &[ProgramTable],
     ) -> Result<Vec<Option<usize>>, AdoptError> {
         let given = &self.given.programs;
-        let is_gone =
-            |it: &ProgramTable| command::is_gone(&it.command(), self.find.directory.as_deref());
         let pair_untyped =
             |successors: &mut Vec<_>, is_match: &dyn Fn(&ProgramTable, &ProgramTable) -> bool| {
                 pair(successors, given.all.len(), |old, new| {
@@ -297,31 +281,28 @@ impl Merge<'_> {
         pair_untyped(&mut successors, &ProgramTable::is_version_of);
         if let Some(index) = given.typed {
             let typed = &given.all[index];
-            let mut free =
-                Vec::from_iter((0..stored.len()).filter(|old| successors[*old].is_none()));
-            if given.needs_same_name {
-                free.retain(|old| stored[*old].is_version_of(typed) || is_gone(&stored[*old]));
+            let free = Vec::from_iter((0..stored.len()).filter(|old| successors[*old].is_none()));
+            // The scenario's programs have taken all places, so this may be another build or an addition.
+            if free.is_empty() && !stored.is_empty() && typed.nodes.is_none() {
+                return Err(AdoptError::Unclear(names(stored)));
             }
             for old in choose(stored, &free, &typed.command(), given.replaces.as_deref())? {
                 successors[old] = Some(index);
             }
         }
-        let has_same_role =
-            |old: &ProgramTable, new: &ProgramTable| old.has("client") == new.has("client");
-        pair_untyped(&mut successors, &|old, new| {
-            is_gone(old) && has_same_role(old, new)
-        });
 
         // A client that two services share does not make them one.
         let mut pairs = stored.iter().zip(&successors);
         let is_related = successors.iter().all(Option::is_some)
             || pairs.any(|(old, new)| new.is_some() && (!old.has("client") || *new == given.typed));
-        let only_adds = !self.given.is_scenario && given.typed.is_none();
+        let only_adds = given.is_empty() || (!self.given.is_scenario && given.typed.is_none());
         if !is_related && !only_adds {
-            return Err(other_programs(stored));
+            return Err(AdoptError::OtherPrograms(names(stored)));
         }
         if self.given.is_scenario {
-            pair_untyped(&mut successors, &has_same_role);
+            pair_untyped(&mut successors, &|old, new| {
+                old.has("client") == new.has("client")
+            });
         }
         Ok(successors)
     }

@@ -23,19 +23,20 @@ impl Merge<'_> {
     }
 }
 
-/// The properties of a find when the command line gives these.
+/// The properties of a find when the command line gives these, and what has been replaced.
 #[must_use]
 pub fn merged_properties(
     find: &Scenario,
     given: &Properties,
     directory: Option<&Path>,
-) -> Properties {
+) -> (Properties, Vec<Remark>) {
     let stored = Stored {
         properties: &find.properties,
         essential: &Vec::from_iter(find.commands().map(str::to_owned)),
         directory,
     };
-    stored.merge(given, &mut Vec::new())
+    let mut remarks = Vec::new();
+    (stored.merge(given, &mut remarks), remarks)
 }
 
 struct Stored<'a> {
@@ -83,7 +84,7 @@ impl Stored<'_> {
                 if new.nodes == PropertyNodes::Default {
                     new.nodes = old.nodes.clone();
                 }
-                remarks.extend(Remark::replaced(&old.command, &new.command));
+                remarks.extend(Remark::of_property(&old.command, &new.command));
             } else if is_wanted {
                 merged.push(old.clone());
                 remarks.push(Remark::Kept {

@@ -48,7 +48,7 @@ impl Merge<'_> {
         let mut remarks = Vec::new();
         for (old, successor) in stored.iter().zip(successors) {
             match successor {
-                Some(index) => remarks.extend(Remark::replaced(old, &present[index])),
+                Some(index) => remarks.extend(Remark::of_property(old, &present[index])),
                 None if self.find.essential_commands.contains(old) => return false,
                 None => {}
             }
@@ -74,7 +74,7 @@ impl Merge<'_> {
                     continue;
                 }
             };
-            self.remarks.extend(Remark::replaced(&old, new));
+            self.remarks.extend(Remark::of_property(&old, new));
             for step in generated
                 .iter_mut()
                 .filter(|step| check(step) == Some(&old))

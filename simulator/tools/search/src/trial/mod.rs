@@ -235,7 +235,7 @@ impl Trial {
             return Ok(first);
         }
         let _alone = self.machine.write();
-        let second = self.run_within(2 * self.timeout, history, &[], is_obsolete)?;
+        let second = self.run_within(2 * self.timeout_of(history), history, &[], is_obsolete)?;
         if second.failed.as_ref().is_some_and(Failed::may_be_load) {
             // The message of the first run names the timeout that the user has given.
             return Ok(first);
@@ -251,7 +251,11 @@ impl Trial {
         options: &[OsString],
         is_obsolete: IsObsolete<'_>,
     ) -> Result<Outcome, Stop> {
-        self.run_within(self.timeout, history, options, is_obsolete)
+        self.run_within(self.timeout_of(history), history, options, is_obsolete)
+    }
+
+    fn timeout_of(&self, history: &History) -> Duration {
+        history.settings().timeout.unwrap_or(self.timeout)
     }
 
     fn run_within(
@@ -263,7 +267,12 @@ impl Trial {
     ) -> Result<Outcome, Stop> {
         self.proceed(is_obsolete)?;
         let mut scenario = history.to_toml();
-        if let Some(directory) = history.directory().and_then(Path::to_str) {
+        if let Some(directory) = history
+            .settings()
+            .directory
+            .as_deref()
+            .and_then(Path::to_str)
+        {
             scenario = format!("directory = {}\n{scenario}", toml::Value::from(directory));
         }
         let began = Instant::now();
