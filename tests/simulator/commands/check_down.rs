@@ -16,6 +16,8 @@ pub(crate) fn run_all(suite: &mut Suite) {
             table_starts_from_failures,
             advice_is_that_of_whole_cluster,
             procedure_starts_from_failures,
+            steps_give_proxmox_the_file,
+            moved_node_is_brought_back,
             unknown_name_is_usage_error,
         ]
     );
@@ -36,6 +38,11 @@ fn table_starts_from_failures() {
             "the loss of the only link stops the cluster",
         ),
         (File::of(3), "link0,link1", "the cluster has no quorum now"),
+        (
+            File::of(2).with("quorum.two_node=1"),
+            "n2",
+            "after a reboot of n1, or a restart of corosync there, the cluster has no quorum without n2",
+        ),
         (File::of(4).with(DEVICE), "n1", "survives any 1 node"),
         (
             File::of(4).with(DEVICE),
@@ -118,6 +125,13 @@ fn procedure_starts_from_failures() {
             true,
         ),
         (
+            File::of(3),
+            "nodelist.node.2.ring0_addr=10.0.0.13",
+            "link0,link1",
+            "stop",
+            false,
+        ),
+        (
             pair(),
             "quorum.device.net.host=10.0.0.101",
             "device",
@@ -134,6 +148,55 @@ fn procedure_starts_from_failures() {
     ] {
         let files = Files::new(&old, &old.clone().with(change));
         files.assert_procedure(&["--down", down], procedure, Some(keeps_quorum));
+    }
+}
+
+/// pmxcfs takes a file only with quorum, and takes it even if its version is unchanged.
+fn steps_give_proxmox_the_file() {
+    let heavy = File::of(2).with("nodelist.node.0.quorum_votes=2");
+    for (old, words) in [
+        (
+            File::of(2),
+            [
+                "run 'pvecm expected 1' on n1",
+                "copy new.conf",
+                "crm_node --force --remove n2",
+            ],
+        ),
+        (
+            heavy,
+            [
+                "copy to /etc/corosync/corosync.conf",
+                "start corosync",
+                "save new.conf as /etc/pve/corosync.conf",
+            ],
+        ),
+    ] {
+        let [old, new] = [old, File::of(1)].map(|file| file.with("totem.config_version=1"));
+        let verdict = Files::new(&old, &new).json(&["--down", "n2"]);
+        let steps = verdict["edit"]["steps"].to_string();
+        assert!(
+            words
+                .map(|part| steps.find(part).expect(&steps))
+                .is_sorted(),
+            "{steps}"
+        );
+        let advice = verdict["advice"].to_string();
+        assert!(
+            advice.contains("not risen") && !advice.contains("Proxmox"),
+            "{advice}"
+        );
+    }
+}
+
+fn moved_node_is_brought_back() {
+    let files = Files::new(
+        &File::of(3),
+        &File::of(3).with("nodelist.node.2.ring0_addr=10.0.0.13"),
+    );
+    let summary = files.json(&["--down", "n3"])["edit"]["summary"].to_string();
+    for words in ["start corosync on n3", "stonith_admin --confirm"] {
+        assert!(summary.contains(words), "{summary}");
     }
 }
 

@@ -8,6 +8,7 @@ mod host_programs;
 mod ncs_locks;
 mod notifyd;
 mod pacemaker;
+mod pacemaker_edits;
 pub(crate) mod qnetd;
 mod quorumtool;
 mod replicated;
@@ -24,6 +25,7 @@ pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     ncs_locks::run_all(suite);
     notifyd::run_all(suite);
     pacemaker::run_all(suite);
+    pacemaker_edits::run_all(suite);
     qnetd::run_all(suite);
     quorumtool::run_all(suite);
     replicated::run_all(suite);

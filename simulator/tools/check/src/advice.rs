@@ -160,7 +160,7 @@ fn rule_of_sbd(config: &ClusterConfig, watchdog: u64) -> Option<Advice> {
     let timeout = u64::from(quorum_config(config.keys()).device?.sync_timeout);
     let highest = watchdog / 1000 * 1000;
     let reason = format!(
-        "sbd without a disk does not start while this timeout, {}, exceeds its watchdog timeout of {}",
+        "sbd without a disk does not start, or resets a running node, while this timeout, {}, exceeds its watchdog timeout of {}",
         seconds(timeout),
         seconds(watchdog)
     );

@@ -60,15 +60,43 @@ fn unknown(config: &ClusterConfig, word: &str) -> String {
     .to_string()
 }
 
-/// The failures that remain after an edit. The edit ends a failure by removing what has failed, or by naming another server.
+/// The failures that remain after an edit. The edit ends a failure by removing what has failed, by naming another server,
+/// or by following [machines that have moved](moved_links).
 pub(crate) fn after_edit(
     down: &[Failure],
     old: &ClusterConfig,
     new: &ClusterConfig,
 ) -> Vec<Failure> {
-    let is_replaced = |failure: &Failure| *failure == Failure::Device && !has_same_server(old, new);
+    let is_replaced = |failure: &Failure| match failure {
+        Failure::Device => !has_same_server(old, new),
+        Failure::Link(link) => moved_links(down, old, new).contains(link),
+        _ => false,
+    };
     let remains = |failure: &&Failure| exists(new, failure) && !is_replaced(failure);
     down.iter().filter(remains).cloned().collect()
+}
+
+/// Whether all links of a cluster are down.
+pub(crate) fn has_no_network(down: &[Failure], config: &ClusterConfig) -> bool {
+    let mut links = config.links().into_iter();
+    !down.is_empty() && links.all(|link| down.contains(&Failure::Link(link as u8)))
+}
+
+/// The links that get new addresses in a cluster without a working link. Its machines have moved
+/// to those addresses, so the edit is the repair.
+pub(crate) fn moved_links(down: &[Failure], old: &ClusterConfig, new: &ClusterConfig) -> Vec<u8> {
+    if !has_no_network(down, old) {
+        return Vec::new();
+    }
+    let has_moved = |link: &usize| {
+        let mut nodes = old.nodes().iter();
+        nodes.any(|node| {
+            new.node(node.id)
+                .is_some_and(|same| old.address(node, *link) != new.address(same, *link))
+        })
+    };
+    let links = (&old.links() & &new.links()).into_iter();
+    links.filter(has_moved).map(|link| link as u8).collect()
 }
 
 pub(crate) fn has_same_server(one: &ClusterConfig, other: &ClusterConfig) -> bool {

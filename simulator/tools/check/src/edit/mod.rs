@@ -7,6 +7,7 @@
 //! |---|---|
 //! | `changes`, `settings` | compare two files |
 //! | `step`, `preconditions`, `verification` | word the steps |
+//! | `managers` | adds what Pacemaker and Proxmox need |
 //! | `stage` | orders the steps between two files |
 //! | `trial` | simulates and records steps; a step exists only as part of a trial |
 //! | `plan`, `candidates`, `draft` | search for intermediate files |
@@ -16,6 +17,7 @@ mod candidates;
 mod changes;
 mod draft;
 mod file;
+mod managers;
 mod plan;
 mod preconditions;
 mod settings;

@@ -15,8 +15,8 @@ pub(super) fn of_edit(edit: &Edit<'_>, down: &[NodeId]) -> Vec<String> {
     if !down.is_empty() {
         let nodes = names(edit.old, down);
         steps.push(format!(
-            "make sure that corosync cannot start on {nodes} with the old file; leave out {nodes} below, and give a node \
-             that returns the new files and settings first"
+            "make sure that corosync cannot start on {nodes} with the old file; leave out {nodes} where a step says \
+             \"all nodes\", and give a node that returns the new files and settings first"
         ));
     }
     steps.extend(key(edit));

@@ -7,11 +7,11 @@ use quorate_engine::NodeId;
 use super::Task;
 use super::changes::{Edit, Need, addresses};
 use super::file::File;
-use super::preconditions;
 use super::settings::CLUSTER_NAME;
 use super::step::Step;
 use super::trial::{Setback, Trial};
-use crate::down::has_same_server;
+use super::{managers, preconditions};
+use crate::down::{has_same_server, moved_links};
 use crate::failures::Failure;
 
 pub(super) struct Stage<'a> {
@@ -40,6 +40,7 @@ impl<'a> Stage<'a> {
         if self.stops_devices() && new.has_device() {
             trial.run(Step::disable_devices(&running))?;
         }
+        managers::before_reload(&mut trial, self.to, running[0]);
         trial.run(Step::reload(self.to, running[0]))?;
         // A device that is removed must keep voting until the reload has lowered the quorum.
         if self.stops_devices() && !new.has_device() {
@@ -70,6 +71,7 @@ impl<'a> Stage<'a> {
         self.require(|need| matches!(need, Need::NewAddress { .. } | Need::Restart))?;
         let mut trial = before.clone();
         self.prepare(&mut trial);
+        managers::before_copy(&mut trial, self.to);
         trial.run(Step::copy_without_reload(self.to))?;
         restart(&mut trial, self.edit.new, &before.running())?;
         self.await_links(&mut trial);
@@ -92,6 +94,10 @@ impl<'a> Stage<'a> {
             ));
         }
         self.prepare(&mut trial);
+        for link in moved_links(self.task.down, old, new) {
+            trial.run_in_outage(Step::move_link(old, link))?;
+        }
+        managers::before_copy(&mut trial, self.to);
         trial.run_in_outage(Step::copy_while_stopped(self.to, running[0]))?;
         if self.starts_devices() && self.replaces_failed_server() {
             trial.run_in_outage(Step::start_server())?;

@@ -5,7 +5,7 @@
 
 use quorate_conf::{ClusterConfig, escape};
 use quorate_engine::NodeId;
-use quorate_scenario::{Device, DeviceAction, Operation, OwnConfig, Reload};
+use quorate_scenario::{Device, DeviceAction, Link, Operation, OwnConfig, Reload};
 
 use super::file::File;
 
@@ -31,7 +31,15 @@ impl Step {
     }
 
     pub(super) fn stop(config: &ClusterConfig, nodes: &[NodeId]) -> Self {
-        let text = format!("stop corosync on {}", names(config, nodes));
+        let text = format!(
+            "stop corosync on {} (with Pacemaker, first stop Pacemaker {})",
+            names(config, nodes),
+            if nodes.len() == 1 {
+                "there"
+            } else {
+                "on all of them"
+            }
+        );
         Self::new(text, [Operation::Leave(nodes.to_vec())])
     }
 
@@ -41,7 +49,7 @@ impl Step {
         step
     }
 
-    /// systemd stops corosync-qdevice with corosync, but does not start it with corosync.
+    /// systemd stops corosync-qdevice and Pacemaker with corosync, but starts neither with corosync.
     pub(super) fn start(config: &ClusterConfig, nodes: &[NodeId]) -> Self {
         let mut operations = vec![Operation::Up(nodes.to_vec())];
         let mut daemons = "corosync";
@@ -49,13 +57,14 @@ impl Step {
             operations.extend(set_devices(nodes, true));
             daemons = "corosync and corosync-qdevice";
         }
-        let who = if nodes.len() == 1 {
-            "the node has"
+        let (who, whom) = if nodes.len() == 1 {
+            ("the node has", "the node")
         } else {
-            "the nodes have"
+            ("the nodes have", "the nodes")
         };
         let text = format!(
-            "start {daemons} on {}, and wait until {who} joined",
+            "start {daemons} on {}, and wait until {who} joined (with Pacemaker, then start Pacemaker there, and wait until \
+             'crm_mon -1' shows {whom} online)",
             names(config, nodes)
         );
         Self::new(text, operations)
@@ -108,6 +117,17 @@ impl Step {
         Self::new(
             "enable and start corosync-qdevice on all running nodes",
             set_devices(nodes, true),
+        )
+    }
+
+    /// For a link that has failed only because the machines have left its old addresses.
+    pub(super) fn move_link(config: &ClusterConfig, link: u8) -> Self {
+        let nodes = config.nodes().iter().map(|node| node.id);
+        Self::new(
+            format!(
+                "make sure that the nodes reach each other on link {link} with their new addresses"
+            ),
+            nodes.map(|node| Operation::LinkUp(Link { node, link })),
         )
     }
 

@@ -37,6 +37,8 @@ pub(super) struct Trial {
     pub(super) cluster: Cluster,
     /// Each step with the state that follows it.
     steps: Vec<(Step, State)>,
+    /// Whether the nodes have got a file that Proxmox's `/etc/pve` lacks.
+    pub(super) has_bypassed_pmxcfs: bool,
 }
 
 /// The running nodes.
@@ -45,7 +47,11 @@ pub(super) type State = BTreeMap<NodeId, NodeStatus>;
 impl Trial {
     pub(super) fn new(cluster: Cluster) -> Self {
         let steps = Vec::new();
-        Self { cluster, steps }
+        Self {
+            cluster,
+            steps,
+            has_bypassed_pmxcfs: false,
+        }
     }
 
     pub(super) fn state(&self) -> State {
@@ -54,6 +60,24 @@ impl Trial {
 
     pub(super) fn running(&self) -> Vec<NodeId> {
         self.state().into_keys().collect()
+    }
+
+    pub(super) fn has_quorum(&self) -> bool {
+        self.state().values().any(|status| status.quorate)
+    }
+
+    /// Whether an operation would give all running nodes quorum, and leave no trace after a step.
+    pub(super) fn gives_quorum_only_until(&self, operation: Operation, step: &Step) -> bool {
+        let compare = || {
+            let mut with = self.cluster.clone();
+            operate(&mut with, &[operation])?;
+            let is_quorate = state(&with).values().all(|status| status.quorate);
+            judge(&mut with, &step.operations, &step.text)?;
+            let mut without = self.clone();
+            operate(&mut without.cluster, &step.operations)?;
+            Ok::<_, Setback>(is_quorate && without.behaves_like(&with)?)
+        };
+        compare().unwrap_or(false)
     }
 
     pub(super) fn steps(&self) -> impl Iterator<Item = &Step> {

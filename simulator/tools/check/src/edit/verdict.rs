@@ -7,26 +7,18 @@ use serde::Serialize;
 
 use super::changes::{Change, Edit, Need, ReloadEffect};
 use super::file::File;
+use super::managers::{self, ADDRESSES, FENCING, NAMES, PROXMOX, UNCLEAN};
 use super::plan::{NoPlan, Plan, keeping_quorum};
-use super::settings::{CLUSTER_NAME, CONFIG_VERSION};
+use super::settings::CONFIG_VERSION;
 use super::stage::Stage;
-use super::step::names;
+use super::step::{Step, names};
 use super::verification::{Verification, verifications};
 use super::{Procedure, Task};
+use crate::down::{after_edit, has_no_network};
 use crate::failures::Failure;
 use crate::scenarios::{self, CONFIG, OLD_CONFIG};
 use crate::table::{Sign, Statement};
 use crate::verdict::SourceFile;
-
-const FENCING: &str = "Pacemaker or Proxmox HA can fence a node while its corosync is down or without quorum. With \
-    Pacemaker, stop it on that node before corosync (pcs cluster stop, crm cluster stop). On Proxmox, first stop pve-ha-lrm on \
-    all nodes, then pve-ha-crm, and start them afterwards";
-
-const PROXMOX: &str = "on Proxmox, saving /etc/pve/corosync.conf copies and reloads the file, except on nodes whose corosync is \
-    stopped; copy it to /etc/corosync/corosync.conf there";
-
-const NAMES: &str = "these steps cover corosync alone. Pacemaker, Proxmox, DLM and GFS2 also store the names of the nodes \
-    or of the cluster, so read their manuals before you change a name";
 
 /// The result of `--from`, as the key `edit` of `--json`.
 #[derive(Debug, Serialize)]
@@ -47,6 +39,9 @@ pub struct EditVerdict {
     keeps_quorum: Option<bool>,
     /// What the procedure promises, and what it leaves open.
     pub summary: Vec<Statement>,
+    /// The texts in the summary that the user must read before the first step.
+    #[serde(skip)]
+    precautions: Vec<String>,
     /// Whether the table of failures is known to describe the cluster after the procedure.
     #[serde(skip)]
     reaches_table: bool,
@@ -99,6 +94,7 @@ impl EditVerdict {
             verify: Vec::new(),
             keeps_quorum: None,
             summary: Vec::new(),
+            precautions: Vec::new(),
             reaches_table: false,
             scenario: None,
         };
@@ -132,9 +128,11 @@ impl EditVerdict {
         if has_risen || self.procedure == Procedure::Nothing {
             None
         } else if new.is_some() && new < old {
-            self.raise_version("it is lower than before: a node that starts with this file beside one with the old stops")
+            self.raise_version("it is lower than before: a node that starts with this file beside one with the old stops, and Proxmox does not install the file")
+        } else if new.is_none() {
+            self.raise_version("it is missing: Proxmox does not install the file, and a node that has missed the edit joins unnoticed")
         } else {
-            self.raise_version("it has not risen: Proxmox does not take the file, and a node that has missed the edit joins unnoticed")
+            self.raise_version("it has not risen: a node that has missed the edit joins unnoticed")
         }
     }
 
@@ -143,7 +141,7 @@ impl EditVerdict {
         let ConfigVersion { new, has_risen, .. } = self.config_version;
         if has_risen && new < self.lowest_version() {
             self.raise_version(
-                "it is too low to rise with each stage of the edit, as Proxmox requires",
+                "it is too low to rise with each stage of the edit, as Proxmox's manual asks",
             )
         } else {
             None
@@ -170,12 +168,17 @@ impl EditVerdict {
     #[must_use]
     pub fn precautions_and_rest(&self) -> (Vec<Statement>, Vec<Statement>) {
         let statements = self.summary.iter().cloned();
-        statements.partition(|statement| [FENCING, NAMES].contains(&statement.text.as_str()))
+        statements.partition(|statement| self.precautions.contains(&statement.text))
     }
 
     fn say(&mut self, sign: Sign, text: impl AsRef<str>) {
         let text = escape(text.as_ref()).to_string();
         self.summary.push(Statement { sign, text });
+    }
+
+    fn say_before_steps(&mut self, sign: Sign, text: impl AsRef<str>) {
+        self.precautions.push(escape(text.as_ref()).to_string());
+        self.say(sign, text);
     }
 
     fn leave_open(&mut self, reason: impl std::fmt::Display) {
@@ -199,20 +202,20 @@ impl EditVerdict {
                 format!("config_version has risen from {old} to {new}"),
             );
         } else {
-            let sign = if self.advice().is_some() {
-                Sign::Weakness
+            let text = format!("config_version has not risen: it was {old}, and is {new}");
+            if self.advice().is_some() {
+                self.say_before_steps(Sign::Weakness, text);
             } else {
-                Sign::Fact
-            };
-            self.say(
-                sign,
-                format!("config_version has not risen: it was {old}, and is {new}"),
-            );
+                self.say(Sign::Fact, text);
+            }
         }
     }
 
     fn recommend(&mut self, task: &Task<'_>, edit: &Edit<'_>) -> Result<(), OperationError> {
-        if !edit.needs(Need::Stop) {
+        let still_down = after_edit(task.down, edit.old, edit.new);
+        if has_no_network(task.down, edit.old) && !has_no_network(&still_down, edit.new) {
+            self.say(Sign::Fact, "no link works now, so the steps assume that the machines have moved to the new addresses");
+        } else if !edit.needs(Need::Stop) {
             match keeping_quorum(task) {
                 Ok(plan) => return self.adopt(task, edit, plan),
                 Err(NoPlan::TooManyFiles) => {
@@ -250,6 +253,7 @@ impl EditVerdict {
         mut plan: Plan,
     ) -> Result<(), OperationError> {
         self.reaches_table = plan.trial.behaves_like(&task.goal)?;
+        managers::after_edit(&mut plan.trial, edit, task.new);
         self.verify = verifications(edit, &plan.trial.state());
         let commands = Vec::from_iter(self.verify.iter().map(ToString::to_string));
         plan.trial.instruct(format!(
@@ -262,17 +266,40 @@ impl EditVerdict {
             Some(scenarios::setup(&task.setup, edit.old.nodes().len()) + &plan.trial.scenario());
         self.describe_stages(task.old, &plan.stages);
         self.describe_quorum(task, &plan);
-        if plan.procedure != Procedure::Stop {
-            self.say(Sign::Fact, PROXMOX);
+        if plan.procedure != Procedure::Stop && managers::may_be_proxmox(task.old) {
+            self.say_before_steps(Sign::Fact, PROXMOX);
         }
         let mut operations = plan.trial.steps().flat_map(|step| &step.operations);
         if operations.any(|operation| matches!(operation, Operation::Leave(_))) {
-            self.say(Sign::Depends, FENCING);
+            self.say_before_steps(Sign::Depends, FENCING);
         }
-        if edit.changes_key(CLUSTER_NAME) || edit.changes_key("nodelist.node.name") {
-            self.say(Sign::Depends, NAMES);
+        if managers::changes_identity(edit) {
+            self.say_before_steps(Sign::Depends, NAMES);
         }
+        let has_moved = has_no_network(task.down, edit.old);
+        if has_moved || task.down.iter().any(Failure::is_node) {
+            self.say_before_steps(Sign::Depends, UNCLEAN);
+        }
+        if has_moved {
+            self.say_before_steps(Sign::Depends, ADDRESSES);
+        }
+        self.describe_moved_nodes(task, edit, &plan);
         Ok(())
+    }
+
+    /// A node may be down only because it has its new address already.
+    fn describe_moved_nodes(&mut self, task: &Task<'_>, edit: &Edit<'_>, plan: &Plan) {
+        let mut moved = Vec::from_iter(edit.new_addresses().into_iter().map(|(node, _)| node.id));
+        moved.retain(|node| task.is_node_down(*node));
+        moved.dedup();
+        let start = Step::start(edit.new, &moved);
+        if moved.is_empty() || plan.trial.clone().run(start.clone()).is_err() {
+            return;
+        }
+        self.say(Sign::Fact, format!(
+            "to bring {} back afterwards, stop corosync there, copy {} to /etc/corosync/corosync.conf there, {}",
+            names(edit.new, &moved), task.new.name, start.text
+        ));
     }
 
     fn describe_stages(&mut self, old: &File, stages: &[File]) {
@@ -318,13 +345,13 @@ impl EditVerdict {
         let state = plan.trial.state();
         let mut missing = task.startable_nodes(&task.new.config);
         missing.retain(|node| state.get(node).is_none_or(|status| !status.quorate));
-        let had_quorum = task.start.state().values().any(|status| status.quorate);
+        let had_quorum = task.start.has_quorum();
         self.keeps_quorum =
             Some(had_quorum && missing.is_empty() && plan.procedure != Procedure::Stop);
         if plan.procedure == Procedure::Stop {
             self.say(Sign::Weakness, "the whole cluster is down meanwhile");
         } else if !had_quorum {
-            self.say(Sign::Weakness, "the cluster has no quorum at the start; be sure that the other nodes are off, and not just unreachable");
+            self.say_before_steps(Sign::Weakness, "the cluster has no quorum at the start; be sure that the other nodes are off, and not just unreachable");
         } else if missing.is_empty() && task.down.is_empty() {
             self.say(Sign::Survives, "quorum holds throughout, if all nodes are up at the start and nothing fails meanwhile");
         } else if missing.is_empty() {
@@ -335,7 +362,7 @@ impl EditVerdict {
             );
         }
         if !missing.is_empty() {
-            self.say(
+            self.say_before_steps(
                 Sign::Weakness,
                 format!(
                     "afterwards, quorum is missing on {}",
@@ -346,7 +373,10 @@ impl EditVerdict {
         if self.reaches_table {
             self.say(Sign::Fact, "what follows is the cluster afterwards");
         } else {
-            self.say(Sign::Weakness, "afterwards the cluster does not behave as follows, until all nodes have stopped and started together");
+            self.say(
+                Sign::Weakness,
+                "the table below applies only once all nodes have stopped and started together",
+            );
         }
     }
 }

@@ -70,6 +70,9 @@ pub struct Failures {
     /// The operations that start the cluster.
     #[serde(skip)]
     pub setup: Vec<Operation>,
+    /// Whether what is down would keep the running nodes from getting quorum after their restart.
+    #[serde(skip)]
+    pub is_restart_fatal: bool,
 }
 
 /// Simulates the failure of every node, link and quorum device, of every two of them at once and
@@ -115,9 +118,11 @@ pub(crate) fn simulate_failures(
         has_all_splits: false,
         cases: Vec::new(),
         setup: subject.setup.clone(),
+        is_restart_fatal: false,
     };
     if failures.can_simulate(&subject, &[]) {
         failures.cases.push(subject.at_once(Vec::new())?.0);
+        failures.is_restart_fatal = !down.is_empty() && !subject.has_quorum_after_restart()?;
         failures.add_ones_and_twos(&subject)?;
         failures.add_splits(&subject)?;
         let survives = tolerance::survives(&subject)?;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use quorate_cluster::{Cluster, OperationError};
 use quorate_conf::{Addresses, ClusterConfig, Device, quorum_config};
 use quorate_engine::{Compat, Engine, NodeId};
-use quorate_scenario::{Heuristics, Link, Operation};
+use quorate_scenario::{Heuristics, Link, Nodes as _, Operation};
 
 use super::case::{Case, Failure};
 
@@ -106,6 +106,18 @@ impl<'a> Subject<'a> {
             setup,
             complete,
         })
+    }
+
+    /// Whether the members have quorum after all of them have restarted.
+    pub(super) fn has_quorum_after_restart(&self) -> Result<bool, OperationError> {
+        let members = Vec::from_iter(self.members.keys().copied().map(NodeId));
+        let mut cluster = self.complete.clone();
+        operate(&mut cluster, &[Operation::Kill(members.clone())])?;
+        operate(&mut cluster, &[Operation::Up(members.clone())])?;
+        let mut states = members
+            .into_iter()
+            .filter_map(|node| cluster.votequorum(node));
+        Ok(states.any(|status| status.quorate))
     }
 
     /// The member on which the quorum device's server runs.

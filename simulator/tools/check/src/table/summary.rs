@@ -77,6 +77,13 @@ pub(crate) fn summary(config: &ClusterConfig, failures: &Failures) -> Vec<Statem
             summary.add_device(config);
         }
     }
+    let has_quorum = failures
+        .cases
+        .first()
+        .is_some_and(|case| Effect::of(case) != Effect::Stop);
+    if has_quorum && failures.is_restart_fatal {
+        summary.add_restart(config);
+    }
     for what in &failures.not_simulated {
         summary.say(Sign::NotSimulated, format!("not simulated: {what}"));
     }
@@ -180,6 +187,16 @@ impl<'a> Summary<'a> {
             ),
         };
         Some(format!("the loss of {which} stops the cluster"))
+    }
+
+    /// `two_node` implies `wait_for_all`, and a restart also undoes `last_man_standing`.
+    fn add_restart(&mut self, config: &ClusterConfig) {
+        let who = match self.failures.classes.concat()[..] {
+            [node] => name(self.failures, node).to_string(),
+            _ => "all running nodes".to_owned(),
+        };
+        let down = crate::down::describe(config, &self.failures.down);
+        self.say(Sign::Weakness, format!("after a reboot of {who}, or a restart of corosync there, the cluster has no quorum without {down}"));
     }
 
     fn add_nodes(&mut self) {

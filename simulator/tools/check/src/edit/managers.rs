@@ -1,0 +1,110 @@
+//! What an edit means for Pacemaker and for Proxmox, which run on corosync.
+//!
+//! The sentences rely on these facts:
+//!
+//! * `pacemaker.service` requires `corosync.service`. So it stops with corosync, but does not start
+//!   with it.
+//! * Proxmox's pmxcfs accepts a write to `/etc/pve` only with quorum. Each member then copies the
+//!   file to `/etc/corosync`, unless its `config_version` is missing or lower than the local one,
+//!   and the writing node reloads (`dcdb_sync_corosync_conf` in pve-cluster 9.1.6).
+//! * pmxcfs repeats that copy when it starts or synchronizes, and never copies the other way.
+
+use quorate_conf::{ClusterConfig, NodeConfig};
+use quorate_engine::NodeId;
+use quorate_scenario::{ExpectedVotes, Operation};
+
+use super::changes::Edit;
+use super::file::File;
+use super::settings::CLUSTER_NAME;
+use super::step::{Step, names};
+use super::trial::Trial;
+
+pub(super) const FENCING: &str = "Pacemaker or Proxmox HA can fence a node while its corosync is down or without quorum. \
+    The steps say when to stop and start Pacemaker; 'pcs cluster stop' or 'crm cluster stop' stops it and then corosync, and \
+    'start' starts both. With Proxmox HA, first stop pve-ha-lrm on all nodes and then pve-ha-crm, \
+    and start both after the last step; skip that if the cluster has no quorum, which a clean stop needs";
+
+pub(super) const UNCLEAN: &str = "Pacemaker fences a lost node before it starts resources or stops. If fencing fails, 'crm_mon -1' \
+    keeps showing that node as UNCLEAN: power the node off yourself, and only then run 'stonith_admin --confirm NODE'";
+
+pub(super) const ADDRESSES: &str = "these steps change only corosync's addresses; also check /etc/hosts, and with Pacemaker the \
+    floating addresses and fence devices";
+
+pub(super) const PROXMOX: &str = "on Proxmox, copy a file to all nodes by saving it as /etc/pve/corosync.conf, which also \
+    reloads it. That misses the nodes whose corosync is stopped, so copy it to /etc/corosync/corosync.conf there";
+
+pub(super) const NAMES: &str = "these steps do not rename anything outside corosync. Pacemaker, Proxmox and DLM also store the \
+    names or ids of the nodes or of the cluster, so read their manuals first";
+
+/// Whether an edit changes how a cluster manager knows the cluster or one of its nodes.
+pub(super) fn changes_identity(edit: &Edit<'_>) -> bool {
+    // Pacemaker names a node without `name` after its first address.
+    let name = |config: &ClusterConfig, node: &NodeConfig| {
+        let key = |key| {
+            config
+                .keys()
+                .get(&format!("nodelist.node.{}.{key}", node.position))
+        };
+        key("name").or(key("ring0_addr")).cloned()
+    };
+    let is_renamed = |[old, new]: [&NodeConfig; 2]| name(edit.old, old) != name(edit.new, new);
+    let has_new_id = |node: &NodeConfig| edit.added().iter().any(|new| new.name == node.name);
+    edit.changes_key(CLUSTER_NAME)
+        || edit.common().into_iter().any(is_renamed)
+        || edit.removed().into_iter().any(has_new_id)
+}
+
+/// Proxmox cannot work with a file that has no version.
+pub(super) fn may_be_proxmox(file: &File) -> bool {
+    file.version().is_some()
+}
+
+/// Makes `/etc/pve` writable for the reload of a file, if the cluster has no quorum.
+///
+/// Only users of Proxmox lower the expected votes. So that is advised only if the simulation shows
+/// the same cluster after the reload, with and without it.
+pub(super) fn before_reload(trial: &mut Trial, file: &File, node: NodeId) {
+    if trial.has_quorum() || !may_be_proxmox(file) {
+        return;
+    }
+    let votes = trial.state()[&node].total_votes;
+    let lowering = Operation::SetExpected(ExpectedVotes { node, votes });
+    if !trial.gives_quorum_only_until(lowering, &Step::reload(file, node)) {
+        return before_copy(trial, file);
+    }
+    trial.instruct(format!(
+        "on Proxmox, /etc/pve is read-only without quorum: make sure that the missing nodes are off, and run \
+         'pvecm expected {votes}' on {}",
+        names(&file.config, &[node])
+    ));
+}
+
+/// Leads a file past `/etc/pve`, if the cluster has no quorum.
+pub(super) fn before_copy(trial: &mut Trial, file: &File) {
+    if !trial.has_quorum() && may_be_proxmox(file) {
+        trial.has_bypassed_pmxcfs = true;
+        trial.instruct(
+            "on Proxmox, /etc/pve is read-only now, so copy to /etc/corosync/corosync.conf in the next step; the file needs a \
+             higher config_version than the one in /etc/pve, or Proxmox may put that one back",
+        );
+    }
+}
+
+/// The steps that are left when corosync has the new file.
+pub(super) fn after_edit(trial: &mut Trial, edit: &Edit<'_>, new: &File) {
+    if trial.has_bypassed_pmxcfs {
+        trial.instruct(format!(
+            "on Proxmox, save {} as /etc/pve/corosync.conf on one node, as soon as the cluster has quorum; otherwise the \
+             next edit there undoes this one",
+            new.name
+        ));
+    }
+    for node in edit.removed() {
+        if edit.new.nodes().iter().all(|other| other.name != node.name) {
+            trial.instruct(format!(
+                "with Pacemaker, run 'crm_node --force --remove {}' on one running node",
+                node.name
+            ));
+        }
+    }
+}
