@@ -424,7 +424,7 @@ LONG_GROUPS := both timed edits rows virtual-time replicated replicated-default 
 	races threads-c threads-py threads-rs install bindings
 
 # Each part is a target check-PART, and a job of .github/workflows/long.yml.
-LONG_PARTS := long-crates long-suites $(LONG_GROUPS:%=long-%) long-random long-histories \
+LONG_PARTS := long-crates long-suites $(LONG_GROUPS:%=long-%) long-random long-histories long-postgresql \
 	instrumented toolchain outside old-kernel other-releases ncs-model ncs-search ncs-real ncs-upgrade
 .PHONY: $(LONG_PARTS:%=check-%) long-parts
 
@@ -469,6 +469,10 @@ check-long-random: test-programs
 
 check-long-histories: test-programs
 	QUORATE_SIMULATION_SEED=$$(date +%s) QUORATE_SIMULATION_HISTORIES=200 tests/check.sh histories/random --nocapture
+
+check-long-postgresql: command
+	tests/deps.sh postgresql resource-agents resource-agents-paf
+	tests/simulator/programs/postgresql.sh $(QUORATE)
 
 check-ncs-model:
 	QUORATE_NCS_MODEL=full $(CARGO) test --release -p quorate-ncs --test model -- --nocapture

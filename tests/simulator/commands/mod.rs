@@ -19,6 +19,7 @@ mod finds;
 mod leftovers;
 mod libraries;
 mod life;
+mod machines;
 mod manual;
 mod not_at_fault;
 mod older_daemons;
@@ -53,6 +54,7 @@ pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     leftovers::run_all(suite);
     libraries::run_all(suite);
     life::run_all(suite);
+    machines::run_all(suite);
     manual::run_all(suite);
     not_at_fault::run_all(suite);
     older_daemons::run_all(suite);

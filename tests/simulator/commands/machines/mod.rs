@@ -1,0 +1,50 @@
+//! What a cluster manager needs of its machines: an address that moves, and time to stop.
+
+use quorate_testkit::{Requirements, Shell, Suite, add_tests};
+
+const INPUTS: &str = "tests/simulator/commands/machines";
+
+pub(crate) fn run_all(suite: &mut Suite) {
+    let needs = Requirements::none()
+        .user_namespaces()
+        .programs(&["bash", "cc", "corosync", "ip", "python3"])
+        .header("corosync/quorum.h");
+    add_tests!(
+        suite,
+        &needs,
+        [
+            added_address_moves_and_obeys_faults,
+            only_manager_gets_sigterm_and_has_its_stop_timeout
+        ]
+    );
+}
+
+fn added_address_moves_and_obeys_faults() {
+    let shell = Shell::with_inputs(INPUTS, "true");
+    shell.expect(
+        "PATH=$PATH:/usr/sbin quorate run --real --scenario floating.toml",
+        0,
+        &[],
+    );
+}
+
+fn only_manager_gets_sigterm_and_has_its_stop_timeout() {
+    let shell = Shell::with_inputs(INPUTS, "cc -o manager manager.c -lquorum");
+    let late = "it had not stopped 2s after SIGTERM; if it needs more time, raise stop_timeout";
+    for (timeout, status, words) in [("1m", 0, "the resource was alive"), ("2s", 137, late)] {
+        shell.write(
+            "s.toml",
+            format!(
+                "settle = '100ms'\ncluster.nodes = 1\nstep = [{{ connected = 1, within = '1m' }}]\n\
+             program = [{{ command = './manager', stop_timeout = '{timeout}' }}]"
+            ),
+        );
+        for real in ["", "--real"] {
+            shell.expect(
+                &format!("quorate run --scenario s.toml {real}"),
+                status,
+                &[words],
+            );
+        }
+    }
+}
