@@ -229,14 +229,16 @@ impl Trial {
         is_obsolete: IsObsolete<'_>,
     ) -> Result<Outcome, Stop> {
         let shared = self.machine.read();
-        let first = self.run_once(history, &[], is_obsolete)?;
+        let mut first = self.run_once(history, &[], is_obsolete)?;
         drop(shared);
         if !first.failed.as_ref().is_some_and(Failed::may_be_load) {
             return Ok(first);
         }
         let _alone = self.machine.write();
         let second = self.run_within(2 * self.timeout_of(history), history, &[], is_obsolete)?;
-        if second.failed.as_ref().is_some_and(Failed::may_be_load) {
+        let hangs_again = second.failed.as_ref().filter(|failed| failed.hung);
+        if let (Some(failed), Some(again)) = (&mut first.failed, hangs_again) {
+            failed.is_endless = again.is_endless;
             // The message of the first run names the timeout that the user has given.
             return Ok(first);
         }
