@@ -5,32 +5,32 @@
 //! another cluster.
 
 use std::env;
-use std::ffi::{OsStr, OsString};
+use std::ffi::{CStr, OsStr, OsString};
 use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 
 use anyhow::anyhow;
-use quorate_clock::programs::{LIBRARY, PRELOADED, SCENARIO};
+use quorate_clock::programs::{CONSUMED, LIBRARY, OPTIONS, PRELOADED, SCENARIO};
 use quorate_spawn::environment::{find_program, other_preloads};
 
 use crate::exit::CommandError;
 
-const OPTIONS: &str = "QUORATE_OPTIONS";
-
 /// The subcommands that start other programs, and never use the machine's corosync.
 const STARTING: [&str; 4] = ["run", "search", "serve", "exec"];
 
-/// Executes this command again without `QUORATE_SCENARIO`, if that variable concerns it.
+/// Executes this command again without the two variables, if they concern it.
 pub(crate) fn consume_variables() -> Result<(), CommandError> {
-    let variable = OsStr::from_bytes(SCENARIO.to_bytes());
-    let Some(scenario) = env::var_os(variable) else {
+    let scenario = env::var_os(variable(SCENARIO));
+    if scenario.is_none() && env::var_os(variable(OPTIONS)).is_none() {
         return Ok(());
-    };
+    }
     let mut command = Command::new(env::current_exe().map_err(CommandError::internal)?);
     match &Vec::from_iter(env::args_os().skip(1))[..] {
         [first, file, name, arguments @ ..] if first.as_bytes() == PRELOADED.to_bytes() => {
-            command.arg("run").args(options_of_run(scenario)?);
+            command
+                .arg("run")
+                .args(options_of_run(scenario.unwrap_or_default())?);
             command.arg("--").arg(program(file, name)).args(arguments);
             command.env("LD_PRELOAD", other_preloads().join(OsStr::new(" ")));
         }
@@ -39,8 +39,14 @@ pub(crate) fn consume_variables() -> Result<(), CommandError> {
         }
         _ => return Ok(()),
     }
-    let error = command.env_remove(variable).env_remove(OPTIONS).exec();
-    Err(CommandError::internal(error))
+    command.env_remove(variable(SCENARIO));
+    command.env_remove(variable(OPTIONS));
+    command.env(variable(CONSUMED), "1");
+    Err(CommandError::internal(command.exec()))
+}
+
+fn variable(name: &CStr) -> &OsStr {
+    OsStr::from_bytes(name.to_bytes())
 }
 
 fn is_preloaded() -> bool {
@@ -53,16 +59,21 @@ fn options_of_run(scenario: OsString) -> Result<Vec<OsString>, CommandError> {
             "QUORATE_SCENARIO is empty; set it to a scenario file, or unset it"
         )));
     }
-    let own = shlex::bytes::split(env::var_os(OPTIONS).unwrap_or_default().as_bytes());
-    let own = own
-        .ok_or_else(|| CommandError::usage(anyhow!("{OPTIONS} has an unclosed quote; close it")))?;
+    let own = shlex::bytes::split(
+        env::var_os(variable(OPTIONS))
+            .unwrap_or_default()
+            .as_bytes(),
+    );
+    let own = own.ok_or_else(|| {
+        CommandError::usage(anyhow!("QUORATE_OPTIONS has an unclosed quote; close it"))
+    })?;
     let has = |name: &str| {
         let mut options = own.iter().take_while(|word| *word != b"--");
         options.any(|word| word.split(|byte| *byte == b'=').next() == Some(name.as_bytes()))
     };
     if own.iter().any(|word| word == b"--") && !has("--on") {
         return Err(CommandError::usage(anyhow!(
-            "{OPTIONS} contains '--', which would replace your program; give only options of 'quorate run'"
+            "QUORATE_OPTIONS contains '--', which would replace your program; give only options of 'quorate run'"
         )));
     }
     let mut options = vec![["--scenario=".into(), scenario].join(OsStr::new(""))];
@@ -78,7 +89,7 @@ fn options_of_run(scenario: OsString) -> Result<Vec<OsString>, CommandError> {
 
 /// The name by which the program was started, if that name leads to the program's file.
 fn program<'a>(file: &'a OsStr, name: &'a OsStr) -> &'a OsStr {
-    let found = find_program(name, &env::var_os("PATH").unwrap_or_default());
+    let found = find_program(name, &env::var_os("PATH").unwrap_or("/bin:/usr/bin".into()));
     match found.and_then(std::fs::canonicalize) {
         Ok(found) if found == file => name,
         _ => file,

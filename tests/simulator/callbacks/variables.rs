@@ -11,7 +11,7 @@ const VARIABLES: &str = "export PATH=/usr/bin:/bin:/usr/sbin LD_PRELOAD=$PWD/sdk
 const CALLBACKS: &str = "quorate 1\nquorate 0\n";
 
 pub(super) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::none().programs(&["cc", "make", "python3", "valgrind"]);
+    let needs = Requirements::none().programs(&["cc", "gdb", "make", "python3", "valgrind"]);
     let needs = needs.header("corosync/votequorum.h").ours();
     add_tests!(
         suite,
@@ -19,13 +19,18 @@ pub(super) fn run_all(suite: &mut Suite) {
         [
             output_and_status_equal_those_of_run,
             only_linked_program_outside_cluster_starts_one,
-            bad_variable_is_named
+            bad_variable_is_named,
+            debugger_gets_advice
         ]
     );
     add_tests!(
         suite,
         &needs.clone().user_namespaces(),
-        [program_without_cluster_never_reaches_corosync]
+        [
+            program_without_cluster_never_reaches_corosync,
+            child_with_cleared_environment_never_reaches_corosync,
+            missing_scenario_is_named
+        ]
     );
     add_tests!(
         suite,
@@ -148,6 +153,50 @@ fn program_without_cluster_never_reaches_corosync() {
         let output = shell.expect(&format!("{VARIABLES}; {script}"), 125, &[advice]);
         assert_eq!(output.lines().count(), 1, "{output}");
     }
+}
+
+fn child_with_cleared_environment_never_reaches_corosync() {
+    let shell = exported();
+    for parent in [
+        "env -i",
+        "env -i sh -c",
+        "env -u LD_PRELOAD",
+        "env -u QUORATE_SCENARIO",
+        "python3 -c 'import subprocess, sys; exit(subprocess.call(sys.argv[1], env={}))'",
+        "python3 -c 'import os, sys; os.environ.clear(); exit(os.waitstatus_to_exitcode(os.system(sys.argv[1])))'",
+    ] {
+        let script = format!("unshare -rn python3 stand_in.py {parent} ./daemon");
+        shell.expect(&script, 1, &["reached corosync"]);
+        assert_eq!(
+            shell.expect(&format!("{VARIABLES}; {script}"), 0, &[]),
+            CALLBACKS
+        );
+        shell.expect(
+            &format!("{VARIABLES}; QUORATE_SCENARIO= {script}"),
+            64,
+            &["is empty"],
+        );
+    }
+    let without_options = "env -u QUORATE_OPTIONS sh -c 'echo ${QUORATE_OPTIONS-unset}'";
+    shell.expect(&format!("{VARIABLES}; {without_options}"), 0, &["unset"]);
+}
+
+fn missing_scenario_is_named() {
+    let shell = exported();
+    for (unset, program, status) in [
+        ("", "python3 stand_in.py ./daemon", 125),
+        ("", "python3 stand_in.py env -i ./daemon", 125),
+        ("QUORATE_OPTIONS", "./daemon", 1),
+    ] {
+        let script = format!("{VARIABLES}; unset QUORATE_SCENARIO {unset}; unshare -rn {program}");
+        let output = shell.expect(&script, status, &["set QUORATE_SCENARIO"]);
+        assert_eq!(output.lines().count(), 1, "{output}");
+    }
+}
+
+fn debugger_gets_advice() {
+    let script = format!("{VARIABLES}; gdb -nx -batch -ex run ./daemon");
+    exported().expect(&script, 0, &["'--debug 1'"]);
 }
 
 /// The dynamic linker drops `LD_PRELOAD` for such a program, so this one is linked with the library.

@@ -38,6 +38,24 @@ pub const DEBUG_SOCKET: &core::ffi::CStr = c"QUORATE_DEBUG_SOCKET";
 /// The variable with a scenario, in which the library starts a program that is outside any cluster.
 pub const SCENARIO: &core::ffi::CStr = c"QUORATE_SCENARIO";
 
+/// The variable with further options for the cluster of [`SCENARIO`].
+pub const OPTIONS: &core::ffi::CStr = c"QUORATE_OPTIONS";
+
+/// The variable by which the command says that it has removed [`SCENARIO`] and [`OPTIONS`] on
+/// purpose, so that the library does not restore them.
+pub const CONSUMED: &core::ffi::CStr = c"QUORATE_SCENARIO_CONSUMED";
+
+/// The beginnings of the file names of the libraries through which programs use corosync.
+pub const CLIENT_LIBRARIES: [&str; 7] = [
+    "libvotequorum.so",
+    "libquorum.so",
+    "libcmap.so",
+    "libcfg.so",
+    "libcpg.so",
+    "libncssdk.so",
+    "libquorate_clients.so",
+];
+
 /// The first argument with which the library executes the command for that. The program's file
 /// follows, and then all arguments of the program, from its name on.
 pub const PRELOADED: &core::ffi::CStr = c"--preloaded";

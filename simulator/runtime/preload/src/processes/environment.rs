@@ -2,6 +2,9 @@
 //!
 //! The library saves the cluster's variables and its own path when it is loaded. A saved value applies while its variable
 //! is missing, and all are added to the environment of every new program that lacks them.
+//!
+//! Outside a cluster, the same holds for the variables that [request one](super::own_cluster).
+//! Otherwise a tool that pcs starts with a fresh environment would reach the machine's corosync.
 
 use std::ffi::{CStr, c_char};
 use std::sync::atomic::{AtomicPtr, Ordering};
@@ -22,7 +25,12 @@ static RUN_DIR: Inherited = Inherited::new(c"QUORATE_RUN_DIR");
 pub(crate) static HOSTNAME: Inherited = Inherited::new(c"QUORATE_HOSTNAME");
 pub(crate) static RANDOM_SEED: Inherited = Inherited::new(c"QUORATE_RANDOM_SEED");
 pub(crate) static FIRST_PROCESS: Inherited = Inherited::new(programs::FIRST_PROCESS);
-static INHERITED: [&Inherited; 4] = [&RUN_DIR, &HOSTNAME, &RANDOM_SEED, &FIRST_PROCESS];
+static OF_CLUSTER: [&Inherited; 4] = [&RUN_DIR, &HOSTNAME, &RANDOM_SEED, &FIRST_PROCESS];
+
+pub(super) static SCENARIO: Inherited = Inherited::new(programs::SCENARIO);
+static OPTIONS: Inherited = Inherited::new(programs::OPTIONS);
+pub(super) static COMMAND: Inherited = Inherited::new(c"QUORATE_COMMAND");
+static OF_REQUEST: [&Inherited; 3] = [&SCENARIO, &OPTIONS, &COMMAND];
 
 impl Inherited {
     const fn new(name: &'static CStr) -> Self {
@@ -32,7 +40,17 @@ impl Inherited {
 
     /// The value; `None` without one, and in a set-user-ID program.
     pub(crate) fn get(&self) -> Option<&'static CStr> {
-        variable(self.name).or_else(|| saved(&self.first))
+        self.current().or_else(|| saved(&self.first))
+    }
+
+    fn current(&self) -> Option<&'static CStr> {
+        possibly_empty(self.name).filter(|value| self.accepts(value.to_bytes()))
+    }
+
+    /// Whether a value counts as set. An empty scenario does, because a misspelled shell variable
+    /// must not lead a test to the machine's corosync.
+    fn accepts(&self, value: &[u8]) -> bool {
+        !value.is_empty() || self.name == programs::SCENARIO
     }
 }
 
@@ -54,9 +72,11 @@ extern "C" fn save() {
     // SAFETY: the values are terminated. They are copied, because programs overwrite their first environment to change their
     // title.
     unsafe {
-        for Inherited { name, first } in INHERITED {
-            if let Some(value) = variable(name) {
-                first.store(libc::strdup(value.as_ptr()), Ordering::Release);
+        for variable in OF_CLUSTER.into_iter().chain(OF_REQUEST) {
+            if let Some(value) = variable.current() {
+                variable
+                    .first
+                    .store(libc::strdup(value.as_ptr()), Ordering::Release);
             }
         }
     }
@@ -84,7 +104,7 @@ pub(crate) fn variable(name: &CStr) -> Option<&'static CStr> {
 }
 
 /// A variable of this process, unless the program is set-user-ID or set-group-ID.
-pub(crate) fn possibly_empty(name: &CStr) -> Option<&'static CStr> {
+fn possibly_empty(name: &CStr) -> Option<&'static CStr> {
     // SAFETY: getauxval takes no pointers.
     if unsafe { libc::getauxval(libc::AT_SECURE) } != 0 {
         return None;
@@ -114,6 +134,11 @@ pub(crate) fn run_dir() -> Option<&'static CStr> {
 /// As [`run_dir`], also on a node with real daemons.
 pub(crate) fn any_run_dir() -> Option<&'static CStr> {
     run_dir().or_else(|| variable(c"QUORATE_REAL_DIR"))
+}
+
+/// Whether this process is outside any cluster, although its variables say that it is in a test.
+pub(super) fn is_cluster_requested() -> bool {
+    any_run_dir().is_none() && (SCENARIO.get().is_some() || OPTIONS.get().is_some())
 }
 
 /// Whether this process belongs to a check or a property, and not to a program under test.
@@ -182,15 +207,11 @@ pub(crate) type Extra<'a> = Option<(&'static CStr, &'a [u8])>;
 /// # Safety
 ///
 /// As for [`strings`].
-unsafe fn missing<'a>(envp: Strings, extra: Extra<'a>) -> [Option<Variable<'a>>; 6] {
+unsafe fn missing<'a>(envp: Strings, extra: Extra<'a>) -> [Option<Variable<'a>>; 9] {
     // A program on a real node with the plain schedule has only `FIRST_PROCESS`, and may leave.
     let is_in_cluster = [&RUN_DIR, &HOSTNAME, &RANDOM_SEED]
         .iter()
         .any(|variable| variable.get().is_some());
-    let Some(own) = saved(&OWN_PATH).filter(|_| is_in_cluster) else {
-        return [None; 6];
-    };
-    let own = own.to_bytes();
     // SAFETY: by the contract.
     let entries = unsafe { strings(envp) };
     let values = |name| {
@@ -198,19 +219,39 @@ unsafe fn missing<'a>(envp: Strings, extra: Extra<'a>) -> [Option<Variable<'a>>;
             .clone()
             .filter_map(move |entry| value_of(entry, name))
     };
+    let is_request = is_cluster_requested() && values(programs::CONSUMED).next().is_none();
+    let own = match saved(&OWN_PATH) {
+        Some(own) if is_in_cluster || is_request => own.to_bytes(),
+        _ => return [None; 9],
+    };
     // Of several entries, getenv finds the first and the dynamic linker the last.
-    let [dir, host, seed, first] = INHERITED.map(|variable| {
-        let is_missing = values(variable.name).next().is_none_or(<[u8]>::is_empty);
-        let value = variable.get().filter(|_| is_missing)?;
-        Some((variable.name, [value.to_bytes(), b"", b""]))
-    });
+    let has = |variable: &Inherited| {
+        values(variable.name)
+            .next()
+            .is_some_and(|value| variable.accepts(value))
+    };
+    let restored = |variable: &Inherited| {
+        if has(variable) {
+            return None;
+        }
+        Some((variable.name, [variable.get()?.to_bytes(), b"", b""]))
+    };
+    let [dir, host, seed, first] = OF_CLUSTER.map(restored);
+    // A parent that passes a scenario on has chosen the options too, or has unset them.
+    let [scenario, options, command] = if is_request && !has(&SCENARIO) {
+        OF_REQUEST.map(restored)
+    } else {
+        [None; 3]
+    };
     let others = values(PRELOAD).last().unwrap_or_default();
     let mut libraries = others.split(|byte| b" :".contains(byte));
     let has_library = libraries.any(|path| path == own || path.ends_with(LIBRARY.as_bytes()));
     let separator: &[u8] = if others.is_empty() { b"" } else { b" " };
     let library = (!has_library).then_some((PRELOAD, [own, separator, others]));
     let extra = extra.map(|(name, value)| (name, [value, b"", b""]));
-    [dir, host, seed, first, library, extra]
+    [
+        dir, host, seed, first, scenario, options, command, library, extra,
+    ]
 }
 
 /// Calls `start` with an environment that has the variables of `envp` and those of the cluster. `None` if there is no

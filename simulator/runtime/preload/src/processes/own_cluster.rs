@@ -12,22 +12,14 @@ use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-use quorate_clock::programs::{COMMAND_PLACES, PRELOADED, SCENARIO};
+use quorate_clock::programs::{CLIENT_LIBRARIES, COMMAND_PLACES, LIBRARY, PRELOADED};
 
-use super::environment::{self, Strings, any_run_dir, object_of, variable};
+use super::environment::{
+    self, COMMAND, SCENARIO, Strings, any_run_dir, is_cluster_requested, object_of, variable,
+};
 use super::linkage::requires_any;
-use crate::support::errno::errno;
+use crate::support::errno::{errno, keeping_errno};
 use crate::syscall::direct;
-
-const CLIENT_LIBRARIES: [&str; 7] = [
-    "libvotequorum.so",
-    "libquorum.so",
-    "libcmap.so",
-    "libcfg.so",
-    "libcpg.so",
-    "libncssdk.so",
-    "libquorate_clients.so",
-];
 
 /// A program that is linked with this library starts its clusters itself.
 const LIBQUORATE: [&str; 1] = ["libquorate.so"];
@@ -35,8 +27,9 @@ const LIBQUORATE: [&str; 1] = ["libquorate.so"];
 /// The exit status of `quorate run` when Quorate itself has failed.
 const CANNOT_RUN: c_int = 125;
 
-/// Whether the process was started with the variable. The process may clear its environment later.
-static WAS_REQUESTED: AtomicBool = AtomicBool::new(false);
+const OPTIONS_ALONE: &[u8] = b"QUORATE_OPTIONS alone starts no cluster; ";
+const SET_SCENARIO: &[u8] =
+    b"set QUORATE_SCENARIO to a scenario file, such as one with the line 'cluster.nodes = 3'";
 
 #[used]
 #[unsafe(link_section = ".init_array")]
@@ -46,12 +39,15 @@ static START: unsafe extern "C" fn(c_int, Strings) = start;
 ///
 /// The arguments are those of `main`, as glibc passes them to a constructor.
 unsafe extern "C" fn start(count: c_int, arguments: Strings) {
-    if !is_requested() {
+    if !is_cluster_requested() {
         return;
     }
-    WAS_REQUESTED.store(true, Relaxed);
     if !requires_any(&CLIENT_LIBRARIES) || requires_any(&LIBQUORATE) {
         return;
+    }
+    if SCENARIO.get().is_none() {
+        // Say it now, because a daemon has closed its standard error when it connects.
+        return suggest_once(OPTIONS_ALONE);
     }
     if is_under_loader() {
         exit_with(&[
@@ -81,8 +77,12 @@ unsafe extern "C" fn start(count: c_int, arguments: Strings) {
 
 /// Ends a process that is about to connect to the machine's corosync, if it is meant to be a test.
 pub(crate) fn forbid_corosync() {
-    if !WAS_REQUESTED.load(Relaxed) && !is_requested() {
+    if !is_cluster_requested() {
         return;
+    }
+    if SCENARIO.get().is_none() {
+        suggest_once(OPTIONS_ALONE);
+        exit();
     }
     let advice: &[u8] = if requires_any(&LIBQUORATE) {
         b"has not selected a node; call quorate_use_node before it connects"
@@ -93,10 +93,24 @@ pub(crate) fn forbid_corosync() {
     exit_with(&[b"QUORATE_SCENARIO is set, but this program ", advice]);
 }
 
-/// Whether the process is outside any cluster and has the variable. An empty value counts, because
-/// a misspelled shell variable must not lead a test to the machine's corosync.
-fn is_requested() -> bool {
-    environment::possibly_empty(SCENARIO).is_some() && any_run_dir().is_none()
+/// Says once how to get a cluster, after a process has found no corosync on the machine. It stays
+/// silent on a real node, and in a test that has loaded this library by itself.
+pub(crate) fn suggest_scenario() {
+    let list = variable(c"LD_PRELOAD").unwrap_or_default().to_bytes();
+    let is_preloaded = list
+        .windows(LIBRARY.len())
+        .any(|part| part == LIBRARY.as_bytes());
+    if is_preloaded && any_run_dir().is_none() {
+        suggest_once(b"found no corosync; for a simulated cluster, ");
+    }
+}
+
+fn suggest_once(occasion: &[u8]) {
+    static HAS_SUGGESTED: AtomicBool = AtomicBool::new(false);
+    let has_suggested = HAS_SUGGESTED.swap(true, Relaxed);
+    if !has_suggested {
+        keeping_errno(|| print(&[occasion, SET_SCENARIO]));
+    }
 }
 
 /// Whether another program has loaded this one, and would be lost in a new start.
@@ -121,7 +135,7 @@ fn command() -> CString {
             .map(|place| library.with_file_name(place));
         c_string(places.find(|file| file.is_file())?)
     };
-    let named = variable(c"QUORATE_COMMAND").map(CString::from);
+    let named = COMMAND.get().map(CString::from);
     named.or_else(beside_library).unwrap_or(c"quorate".into())
 }
 
@@ -129,13 +143,21 @@ fn c_string(path: PathBuf) -> Option<CString> {
     CString::new(path.into_os_string().into_vec()).ok()
 }
 
-/// Prints one line with the program's name and these parts, and ends the process.
-fn exit_with(parts: &[&[u8]]) -> ! {
+/// Prints one line with the program's name and these parts.
+fn print(parts: &[&[u8]]) {
     let start = [b"quorate: ", environment::program_name(), b": "];
     for part in start.iter().chain(parts).chain(&[&b"\n"[..]]) {
         // SAFETY: the bytes are readable.
         unsafe { direct!(SYS_write(libc::STDERR_FILENO, part.as_ptr(), part.len())) };
     }
+}
+
+fn exit_with(parts: &[&[u8]]) -> ! {
+    print(parts);
+    exit()
+}
+
+fn exit() -> ! {
     // SAFETY: _exit takes no pointers.
     unsafe { libc::_exit(CANNOT_RUN) }
 }

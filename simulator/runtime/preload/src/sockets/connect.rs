@@ -28,10 +28,14 @@ interpose! {
             return unsafe { network::refuse_or_report(fd, address, len) };
         };
         let Some(dir) = run_dir() else {
-            if service_of(path).is_some() {
-                own_cluster::forbid_corosync();
+            service_of(path)?;
+            own_cluster::forbid_corosync();
+            // SAFETY: the caller's own arguments.
+            let connected = unsafe { connect::original()?(fd, address, len) };
+            if connected < 0 && matches!(errno(), libc::ECONNREFUSED | libc::ENOENT) {
+                own_cluster::suggest_scenario();
             }
-            return None;
+            return Some(connected);
         };
         if let Some(service) = service_of(path) {
             let name = service.as_bytes();
