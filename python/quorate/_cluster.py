@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
 from collections.abc import Callable, Sequence
 from typing import Any, TypeVar
@@ -18,9 +17,6 @@ T = TypeVar("T")
 
 #: The last lines of a program that a report shows.
 _REPORTED_LINES = 200
-
-#: The virtual time, and the real time, from SIGTERM to SIGKILL.
-_TERMINATION_SECONDS = 5
 
 
 class Cluster(Operations):
@@ -57,8 +53,6 @@ class Cluster(Operations):
         self._connection = self._server.connection
         self._processes: list[Process] = []
         self._is_stopped = False
-        # Steps that the test has not reached must not run while its programs end.
-        self._termination_time = _TERMINATION_SECONDS if scenario is None else 0
         self.seed: int = self.status()["seed"]
 
     def __repr__(self) -> str:
@@ -73,42 +67,20 @@ class Cluster(Operations):
     def stop(self) -> None:
         """Ends the programs, first by SIGTERM, and removes all files.
 
-        Raises if an expectation of the scenario did not hold, a quorum invariant was violated, or a program whose
-        status was not collected has crashed or has a sanitizer's report. Warns of steps that were not reached.
+        Raises if an expectation of the scenario did not hold, a quorum invariant was violated, or a program that
+        the test has not seen fail has crashed or has a sanitizer's report. Warns of steps that were not reached.
         """
         __tracebackhide__ = True
         if self._is_stopped:
             return
-        failures = self._take_crashes()
         self._is_stopped = True
         try:
-            with contextlib.suppress(Error), contextlib.closing(self._connection):
-                self._terminate()
-            failures += filter(None, [self._server.stop()])
+            failures = self._server.stop()
         finally:
             for process in self._processes:
                 process._release()
         if failures:
             raise Error("\n".join(failures))
-
-    def _terminate(self) -> None:
-        """Lets the programs that handle SIGTERM exit, which is when gcov and profilers write their data."""
-        ending = [spawned.process for spawned in self._server.spawned if peek(spawned.process) is None]
-        for process in ending:
-            process.terminate()
-        # A program that computes holds virtual time.
-        self._connection.limit = _TERMINATION_SECONDS
-        for process in ending:
-            if peek(process) is None:
-                self._connection.advance(self._termination_time, process.pid)
-
-    def _take_crashes(self) -> list[str]:
-        """Describes each program that has crashed or has a sanitizer's report, once."""
-        if self._is_stopped:
-            return []
-        examined = [(spawned, spawned.failure()) for spawned in self._server.spawned]
-        self._server.spawned = [spawned for spawned, failure in examined if failure is None]
-        return [failure for _, failure in examined if failure is not None]
 
     @property
     def nodes(self) -> list[Node]:

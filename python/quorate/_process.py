@@ -58,7 +58,7 @@ def start_on_node(
     environment = outside_environment(os.environ if options.get("env") is None else options["env"])
     _require_program(program, environment, options.get("cwd"))
     directory = os.path.abspath(os.fsdecode(options.get("cwd") or ""))
-    spawned = Spawned(process, node, server.files / f"sanitizers-{next(_numbers)}", directory)
+    spawned = Spawned(process, f"node {node}: {args!r}", server.files / f"sanitizers-{next(_numbers)}", directory)
     environment["QUORATE_SANITIZER_LOG"] = str(spawned.sanitizer_log)
     line = [command(), "exec", f"--name={server.name}", f"--node={node}", f"--in-place={words[0]}", "--", program]
     own_launch.active = True
@@ -73,7 +73,7 @@ def start_on_node(
         process.kill()
         subprocess.Popen.wait(process)
         raise
-    server.spawned = [*(other for other in server.spawned if other.process.returncode is None), spawned]
+    server.spawned = [*(other for other in server.spawned if not other.release()), spawned]
     return spawned
 
 
@@ -109,7 +109,7 @@ class Process(_Popen):
     """A program on a node. Virtual time passes in `wait`, in `communicate`, and while its pipes are read.
 
     Timeouts are virtual seconds. What is not redirected goes to `output`. A crash or a sanitizer's report fails the
-    test, unless it has collected the status by `wait`, `poll` or `communicate`.
+    test, unless it has collected a status other than 0 by `wait`, `poll` or `communicate`.
     """
 
     def __init__(self, server: Server, node: int, args: Any, **options: Any) -> None:

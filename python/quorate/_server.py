@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import importlib.metadata
 import itertools
@@ -21,6 +22,8 @@ from ._errors import Error, InvalidError, NeedsSimulationError, NotExaminedWarni
 from ._spawned import Spawned
 
 _USAGE = 64
+#: The real time after which a server that does not stop is given up.
+_STOP_SECONDS = 60
 _numbers = itertools.count()
 
 #: Its attribute `active` is true while a thread starts a process that no `with node` block may move to its node.
@@ -90,7 +93,8 @@ class Server:
             self._serve(options)
             self.connection = Connection(Path(output_of("env", "--directory", f"--name={self.name}")))
         except BaseException:
-            self.stop()
+            self._end()
+            shutil.rmtree(self.files)
             raise
 
     def _serve(self, options: list[str]) -> None:
@@ -121,22 +125,42 @@ class Server:
         variables: dict[str, str] = json.loads(output_of("env", "--json", f"--name={self.name}", str(node)))
         return variables
 
-    def stop(self) -> str | None:
-        """Stops the server and removes the files. Returns its message if it has failed."""
+    def take_crashes(self) -> list[str]:
+        """Describes each program that has crashed or has a sanitizer's report, once."""
+        examined = [(spawned, spawned.failure()) for spawned in self.spawned if not spawned.release()]
+        self.spawned = [spawned for spawned, failure in examined if failure is None]
+        crashes = [failure for _, failure in examined if failure is not None]
+        # The server lists the crashes of daemons in the background.
+        with contextlib.suppress(FileNotFoundError):
+            listed = self.connection.directory / "crashes"
+            crashes += listed.rename(listed.with_suffix(".taken")).read_text().splitlines()
+        return crashes
+
+    def stop(self) -> list[str]:
+        """Stops the programs and the server, and removes the files. Returns what fails the test."""
         try:
-            if self._process is None:
-                return None
             earlier = len(self.printed("stderr"))
-            self._process.terminate()
-            try:
-                status = self._process.wait(60)
-            except subprocess.TimeoutExpired:
-                self._process.kill()
-                status = self._process.wait()
+            self.connection.limit = _STOP_SECONDS
+            with contextlib.suppress(Error), contextlib.closing(self.connection):
+                self.connection.ask("stop")
+            status = self._end()
+            failures = self.take_crashes()
             if status != 0:
-                return self.printed("stderr").strip() or f"quorate serve ended with {status}"
-            if warning := self.printed("stderr")[earlier:].strip():
+                failures.append(self.printed("stderr").strip() or f"quorate serve ended with {status}")
+            elif warning := self.printed("stderr")[earlier:].strip():
                 warnings.warn(warning, NotExaminedWarning, stacklevel=3)
-            return None
+            return failures
         finally:
+            self.spawned = []
             shutil.rmtree(self.files)
+
+    def _end(self) -> int:
+        """Ends the server's process, and returns its status."""
+        if self._process is None:
+            return 0
+        self._process.terminate()
+        try:
+            return self._process.wait(_STOP_SECONDS)
+        except subprocess.TimeoutExpired:
+            self._process.kill()
+            return self._process.wait()

@@ -65,11 +65,10 @@ def pytest_runtest_makereport(item: pytest.Item, call: Any) -> Generator[None, A
     # Those of the user's own fixtures too, which may have a wider scope.
     others = [value for value in (getattr(item, "funcargs", None) or {}).values() if isinstance(value, Cluster)]
     clusters = dict.fromkeys([*_CLUSTERS.get(item, []), *others])
-    if report.when == "call" and (crashes := [crash for cluster in clusters for crash in cluster._take_crashes()]):
-        if report.passed or report.skipped:
-            report.outcome, report.longrepr = "failed", "\n".join(crashes)
-        else:
-            report.sections.append(("quorate: crashes", "\n".join(crashes)))
+    if report.when == "call" and (crashes := [crash for it in clusters for crash in it._server.take_crashes()]):
+        # A crash comes before the assertion that has probably failed because of it.
+        report.longrepr = "\n".join([*crashes, report.longreprtext] if report.failed else crashes)
+        report.outcome = "failed"
     if report.failed:
         for cluster in clusters:
             report.sections.append((f"quorate (repeat with --quorate-seed={cluster.seed})", cluster.report()))

@@ -47,6 +47,24 @@ def test_sanitizer_report_raises_at_stop(options):
         cluster.node(1).spawn(["./a.out"], **options)
 
 
+def test_sanitizer_report_of_daemon_raises_after_its_start_has_succeeded():
+    Path("late.c").write_text("#include <unistd.h>\nint main(int n, char **a) { daemon(1, 0); return n + 2147483647; }")
+    subprocess.run(["cc", "-w", "-fsanitize=undefined", "late.c"], check=True)
+    with pytest.raises(quorate.Error, match="has a sanitizer's report"), quorate.Cluster() as cluster:
+        cluster.node(1).run(["./a.out"], check=True)
+
+
+def test_crash_of_daemon_precedes_failed_assertion(pytester):
+    pytester.makepyfile(f"""
+        def test_daemon(cluster):
+            cluster.node(1).run(["setsid", "--fork", "sh", "-c", {CRASH!r}], check=True)
+            assert not "consequence"
+    """)
+    result = pytester.runpytest_subprocess()
+    result.assert_outcomes(failed=1)
+    result.stdout.fnmatch_lines(["node 1: sh was killed by SIGSEGV*", "E*consequence*"])
+
+
 def test_address_sanitizer_report_is_named_by_its_summary():
     Path("freed.c").write_text("#include <stdlib.h>\nint main(void) { char *p = malloc(1); free(p); return *p; }")
     subprocess.run(["cc", "-w", "-fsanitize=address", "freed.c"], check=True)

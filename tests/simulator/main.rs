@@ -5,6 +5,7 @@ mod commands;
 mod conformance;
 mod debugging;
 mod limits;
+mod lives;
 mod machines;
 mod programs;
 mod races;
@@ -24,6 +25,7 @@ fn main() -> ExitCode {
     virtual_time::run_all(&mut suite);
     debugging::run_all(&mut suite);
     limits::run_all(&mut suite);
+    lives::run_all(&mut suite);
     machines::run_all(&mut suite);
     programs::run_all(&mut suite);
     races::run_all(&mut suite);

@@ -1,6 +1,7 @@
 //! The exit statuses of the command.
 
-use std::fmt::Display;
+use std::ffi::OsStr;
+use std::path::Path;
 use std::process::ExitCode;
 
 use quorate_scenario::Verdict;
@@ -95,12 +96,19 @@ impl CommandError {
     }
 
     /// A program has not been started.
-    pub(crate) fn not_executed(program: impl Display, error: std::io::Error) -> Self {
+    pub(crate) fn not_executed(program: &OsStr, error: std::io::Error) -> Self {
         let exit = match error.kind() {
             std::io::ErrorKind::NotFound => Exit::NotFound,
             _ => Exit::NotRunnable,
         };
-        Self::new(anyhow::Error::new(error).context(program.to_string()), exit)
+        let name = program.to_string_lossy();
+        if exit == Exit::NotFound && !name.contains('/') && Path::new(program).is_file() {
+            return Self::new(
+                anyhow::anyhow!("{name} is not in PATH; write ./{name}"),
+                exit,
+            );
+        }
+        Self::new(anyhow::Error::new(error).context(name.into_owned()), exit)
     }
 
     pub(crate) fn internal(cause: impl Into<anyhow::Error>) -> Self {

@@ -106,11 +106,8 @@ fn run_launch(arguments: &launch::Launch) -> Result<Exit, CommandError> {
     if arguments.options.confine {
         confinement::Confinement::default().apply();
     }
-    let status = launch::launch(arguments, &output::Terminal).map_err(|error| {
-        let node = arguments.options.node.map(|node| format!("node {node}: "));
-        let program = arguments.words[0].to_string_lossy();
-        CommandError::not_executed(format_args!("{}{program}", node.unwrap_or_default()), error)
-    })?;
+    let status = launch::launch(arguments, &output::Terminal)
+        .map_err(|error| CommandError::not_executed(&arguments.words[0], error))?;
     Ok(Exit::Program(status))
 }
 

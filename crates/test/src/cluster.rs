@@ -21,13 +21,13 @@ const INTERVAL: Duration = Duration::from_millis(100);
 /// Virtual time passes in [`advance`](Self::advance), in the methods that wait, and while a [`Program`](crate::Program) is awaited.
 /// An operation returns at once: the nodes notice it when time passes.
 ///
-/// Dropping the cluster kills its programs and removes its files. It prints the seed and the timeline, which `cargo test` shows if
+/// Dropping the cluster ends its programs, first by SIGTERM, and removes its files. It prints the seed and the timeline, which `cargo test` shows if
 /// the test has failed.
 ///
 /// # Panics
 ///
 /// When it is dropped, if an expectation of its scenario did not hold or a quorum invariant was violated; and if a
-/// program has crashed or has a sanitizer's report, unless the test has collected its status.
+/// program has crashed or has a sanitizer's report, unless the test has seen it fail.
 #[derive(Debug)]
 pub struct Cluster {
     pub(crate) connection: Connection,
@@ -120,10 +120,11 @@ impl Drop for Cluster {
         let title = format!("cluster {}, seed {}", status.name, status.seed);
         eprint!("{}", self.timeline.finish(&title));
         let failures = self.connection.stop();
-        assert!(
-            failures.is_empty() || std::thread::panicking(),
-            "{}",
-            failures.join("\n")
-        );
+        if std::thread::panicking() {
+            // A crash is the likely cause of the assertion that has failed.
+            failures.iter().for_each(|failure| eprintln!("{failure}"));
+        } else {
+            assert!(failures.is_empty(), "{}", failures.join("\n"));
+        }
     }
 }

@@ -102,7 +102,7 @@ impl<'a> Node<'a> {
             warn_once(warning);
         }
         static NUMBER: AtomicU64 = AtomicU64::new(0);
-        let sanitizer_log = cluster.join(format!(
+        let sanitizer_log = self.connection.sanitizer_logs.path().join(format!(
             "sanitizers-{}",
             NUMBER.fetch_add(1, Ordering::Relaxed)
         ));
@@ -112,7 +112,7 @@ impl<'a> Node<'a> {
             io::Error::new(error.kind(), format!("{program}: {error}"))
         })?;
         let spawned = Spawned {
-            process: Pid::from_child(&child),
+            process: Some(Pid::from_child(&child)),
             node: self.id,
             title: format!(
                 "node {}: {}",

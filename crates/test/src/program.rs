@@ -15,8 +15,8 @@ const SLICE: Duration = Duration::from_secs(10);
 
 /// A running program, like a [`Child`]. Virtual time passes while the test waits for its end, but not while it reads from a pipe.
 ///
-/// The program continues if this is dropped. It is killed when its node is powered off or the cluster is dropped. If it
-/// crashes or has a sanitizer's report, the test fails, unless one of the methods that wait has returned its status.
+/// The program continues if this is dropped. It ends when its node is powered off or the cluster is dropped. If it
+/// crashes or has a sanitizer's report, the test fails, unless one of the methods that wait has returned a failure.
 #[derive(Debug)]
 pub struct Program<'a> {
     connection: &'a Connection,
@@ -56,7 +56,7 @@ impl<'a> Program<'a> {
         // `try_wait` would collect its status.
         let process = Pid::from_child(&self.child);
         let spawned = self.connection.spawned();
-        if let Some(program) = spawned.iter().find(|it| it.process == process) {
+        if let Some(program) = spawned.iter().find(|it| it.process == Some(process)) {
             program.signal(signal)?;
         }
         Ok(())
@@ -64,7 +64,10 @@ impl<'a> Program<'a> {
 
     /// Its exit status, if it has exited.
     pub fn try_wait(&mut self) -> Result<Option<ExitStatus>> {
-        Ok(self.child.try_wait()?.inspect(|_| self.collect()))
+        Ok(self
+            .child
+            .try_wait()?
+            .inspect(|status| self.collect(*status)))
     }
 
     /// Closes its standard input, and advances virtual time until it exits.
@@ -81,12 +84,18 @@ impl<'a> Program<'a> {
     pub fn wait_timeout(&mut self, timeout: Duration) -> Result<Option<ExitStatus>> {
         let has_exited = self.connection.advance(timeout, Some(self.id()))?;
         let status = has_exited.then(|| self.child.wait()).transpose()?;
-        Ok(status.inspect(|_| self.collect()))
+        Ok(status.inspect(|status| self.collect(*status)))
     }
 
-    /// Leaves it to the test to judge the program.
-    fn collect(&self) {
-        let process = Pid::from_child(&self.child);
-        self.connection.spawned().retain(|it| it.process != process);
+    /// Leaves it to the test to judge a program that has failed. After a success, a sanitizer's
+    /// report still fails the test.
+    fn collect(&self, status: ExitStatus) {
+        let process = Some(Pid::from_child(&self.child));
+        let mut spawned = self.connection.spawned();
+        match spawned.iter().position(|it| it.process == process) {
+            Some(index) if status.success() => spawned[index].process = None,
+            Some(index) => drop(spawned.remove(index)),
+            None => {}
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! The programs whose status the test has not collected. One that crashes or has a sanitizer's report fails the test.
+//! The programs that the test has not seen fail. One that crashes or has a sanitizer's report fails the test.
 
 use std::io;
 use std::path::PathBuf;
@@ -18,7 +18,8 @@ const CRASHES: [(Signal, &str); 7] = [
 
 #[derive(Debug)]
 pub(crate) struct Spawned {
-    pub(crate) process: Pid,
+    /// Its first process, until the test has collected the status.
+    pub(crate) process: Option<Pid>,
     pub(crate) node: u32,
     /// Its node and name.
     pub(crate) title: String,
@@ -35,18 +36,18 @@ impl Spawned {
             quorate_scenario::Signal::Stop => Signal::STOP,
             quorate_scenario::Signal::Cont => Signal::CONT,
         };
-        Ok(kill_process(self.process, signal)?)
+        self.process
+            .map_or(Ok(()), |process| Ok(kill_process(process, signal)?))
     }
 
-    /// What is wrong with the program, if anything is.
+    /// What is wrong with the program, if anything is. A report can also come from its daemon.
     pub(crate) fn failure(&self) -> Option<String> {
-        let ended = waitpid(Some(self.process), WaitOptions::NOHANG).ok()?;
         if let Ok(reports) = std::fs::read_to_string(&self.sanitizer_log) {
             let summary = reports.lines().find(|line| line.starts_with("SUMMARY: "));
             let first = summary.or(reports.lines().next()).unwrap_or_default();
             return Some(format!("{} has a sanitizer's report: {first}", self.title));
         }
-        let (_, status) = ended?;
+        let (_, status) = waitpid(Some(self.process?), WaitOptions::NOHANG).ok()??;
         // A shell exits with 128 + N if signal N has ended its command.
         let signal = status
             .terminating_signal()

@@ -108,7 +108,7 @@ fn key_is_refused_where_run_cannot_know() {
     let shell = inputs(DAEMON);
     let run = "quorate run -q --stop-at-end --scenario loss.toml";
     shell.expect(
-        &format!("{run} -- ./daemon"),
+        &format!("{run} --libraries installed -- ./daemon"),
         123,
         &["loss.toml:5:", "cannot be checked", "--libraries quorate"],
     );

@@ -98,7 +98,7 @@ fn search_examines_outputs_first() {
         );
     }
     shell.expect(
-        "quorate search --runs 1 -o old.toml --keep kept -- quorate status",
+        "quorate search --runs 1 -o old.toml --keep kept --check true -- quorate status",
         0,
         &[],
     );

@@ -108,7 +108,7 @@ fn failed_program_is_reported() {
             assert_eq!(shown.lines().count(), 1, "{shown}");
             let (tap, junit) = (fixture.text("tap"), fixture.text("junit"));
             let failed = format!(
-                "not ok 2 - node 1: sh: exits successfully\n  ---\n  message: \"it {with}\""
+                "not ok 1 - node 1: sh: exits successfully\n  ---\n  message: \"it {with}\""
             );
             assert!(tap.contains(&failed), "{tap}");
             assert!(junit.contains("tests=\"2\" failures=\"1\""), "{junit}");

@@ -190,7 +190,14 @@ fn scenario_steps_run_first() {
     let text = "[cluster]\nconfig = \"corosync.conf\"\n[[step]]\nat = \"1s\"\nkill = 2\n\
         [[step]]\npace = \"idle\"\nexpect = { node = 1, quorate = false }\n[expect]\nexit_code = 3\n";
     fs::write(&file, text).expect("a file can be written");
-    let options = ["--scenario", file.to_str().expect("text"), "--runs", "5"];
+    let options = [
+        "--scenario",
+        file.to_str().expect("text"),
+        "--runs",
+        "5",
+        "--check",
+        "true",
+    ];
     for (code, expected) in [("3", 0), ("4", 123)] {
         let words = ["sh", "-c", &format!("exit {code}")].map(str::to_owned);
         let output = search(&with(&options, &words));

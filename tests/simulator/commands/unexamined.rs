@@ -194,13 +194,14 @@ fn served_steps_that_are_not_reached_warn() {
 
 fn search_warns_of_histories_without_program() {
     let shell = with_scenario("step = [{ kill = 3 }]");
-    for options in ["", "--node all", "--scenario s.toml"] {
+    // With the seeded schedule of `--node all`, some steps run during the program's calls.
+    for (options, status) in [("", 123), ("--node all", 0), ("--scenario s.toml", 123)] {
         let search = format!(
             "quorate search --runs 3 --seed 1 --operations partition --junit xml {options} -- quorate status"
         );
         shell.expect(
             &search,
-            0,
+            status,
             &["the program had ended before the first one: in "],
         );
         assert!(shell.read("xml").contains("<skipped"));

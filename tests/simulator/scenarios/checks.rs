@@ -175,10 +175,6 @@ fn mistakes_of_daemons_are_failures() {
         let expected = if allow.is_empty() { 0 } else { 123 };
         assert_eq!(output.status.code(), Some(expected), "{shown}");
     }
-    let (output, _) = run(restarts, &format!("exec {program} daemon"));
-    let shown = errors(&output);
-    assert_eq!(output.status.code(), Some(123), "{shown}");
-    assert!(shown.contains("2 steps ran without it"), "{shown}");
     // It hangs after it has read one event of several.
     let partition = "[cluster]\nnodes = 2\n[[step]]\npartition = [[1], [2]]\n";
     let (output, _) = run(partition, &format!("exec {program} callback"));

@@ -93,8 +93,7 @@ fn sbd_polls_every_second() {
         .build();
     let script = format!(
         "LD_PRELOAD=\"{} $LD_PRELOAD\" QUORATE_CALL_LOG=calls SBD_SYNC_RESOURCE_STARTUP=no \
-         SBD_PACEMAKER=no sbd -w /dev/null -Z -Z -P -P -c -n node1 watch\n\
-         trap 'kill $!; exit 0' TERM\nsleep infinity & wait",
+         SBD_PACEMAKER=no sbd -w /dev/null -Z -Z -P -P -c -n node1 watch",
         logger.display()
     );
     let steps = "[cluster]\nconfig = \"corosync.conf\"\ncompat = [\"corosync-3.1\"]\n\

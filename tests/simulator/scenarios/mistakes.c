@@ -5,7 +5,6 @@
  *   helper             after that, only the tool that it runs every second connects
  *   dispatch           it never reads the events of cpg
  *   callback           it does not return from the callback of the first event
- *   daemon             it forks into the background
  */
 #include <poll.h>
 #include <signal.h>
@@ -99,9 +98,6 @@ int main(int count, char **arguments)
 
     mistake = count > 1 ? arguments[1] : "none";
     sigaction(SIGTERM, &action, NULL);
-    if (makes("daemon") && daemon(1, 1) != 0) {
-        return 1;
-    }
     while (!stopping) {
         if (again && makes("helper")) {
             if (system("corosync-quorumtool -s >/dev/null 2>&1") == -1) {

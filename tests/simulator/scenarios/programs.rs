@@ -23,7 +23,6 @@ pub(crate) fn run_all(suite: &mut Suite) {
             failure_is_not_excused_by_restart,
             failure_is_not_hidden_by_step_or_starter,
             error_after_sigterm_is_not_restarted,
-            daemon_may_fork_into_background,
             helper_of_terminated_program_may_die_of_sigpipe,
             sigterm_excuses_no_other_death,
             daemon_of_daemon_is_no_helper,
@@ -208,16 +207,6 @@ fn failure_is_not_excused_by_restart() {
         "ends with 0: it ended with 3",
     );
     printed(&run("quit", partition, allow));
-}
-
-fn daemon_may_fork_into_background() {
-    let program = "[[program]]\ncommand = ['./service', 'fork']\n";
-    let directory = Directory::new(&[THREE, program, &steps(&["power_off = 3", "kill = 2"])]);
-    assert_fails(&directory.run(&[]), 1, "node 2: service: ended with 1");
-    assert_eq!(
-        [2, 3].map(|node| directory.life(node)),
-        ["start lost", "start"]
-    );
 }
 
 const TERMINATED_BY_STEP: &[&str] = &[

@@ -4,7 +4,6 @@
  *
  *   crash   aborts instead
  *   flood   on node 1, multicasts 70 MB after 10 s
- *   fork    continues in the background
  *   quit    exits with 3 when it is alone in the group after it was not
  */
 #include <poll.h>
@@ -82,9 +81,6 @@ static void serve(void)
 int main(int count, char **arguments)
 {
 	mode = count > 1 ? arguments[1] : mode;
-	if (strcmp(mode, "fork") == 0 && daemon(1, 1) != 0) {
-		return 2;
-	}
 	note("start", 0);
 	serve();
 	note("lost", 0);

@@ -6,6 +6,7 @@ use std::time::{Duration, SystemTime};
 use anyhow::bail;
 use quorate_cluster::replay::{Deviation, Replay, replay};
 use quorate_engine::Compat;
+use quorate_programs::launch::Leftovers;
 use quorate_programs::{Debugging, RunOptions, Spec, specs, validate_keep};
 use quorate_scenario::log::LogEvent;
 use quorate_scenario::{Allowed, NodeNames, Operation, Program, Scenario};
@@ -216,6 +217,11 @@ impl Arguments {
                     .map(|other| Spec::foreground(other.node, other.words)),
             );
         }
+        let stops_at_end = self.stop_at_end || scenario.main.is_some();
+        if let (Some(main), false) = (foreground.first_mut(), stops_at_end) {
+            // Only the exit of the main program's first process can end such a run.
+            main.leftovers = Leftovers::End;
+        }
         let programs = specs(&scenario, foreground)?;
         let has_steps = self.cluster.has_scenario() || recorded.is_some();
         if programs.is_empty() && !has_steps {
@@ -245,7 +251,7 @@ impl Arguments {
             corosync: self.real.corosync(&scenario)?,
             options: RunOptions {
                 node: main,
-                stops_at_end: self.stop_at_end || scenario.main.is_some(),
+                stops_at_end,
                 allows_no_connection: self.cluster.has_scenario()
                     && scenario.allow.contains(&Allowed::NoConnection),
                 has_second_run: self.check_determinism,

@@ -4,8 +4,9 @@ use anyhow::{Context as _, anyhow};
 use quorate_engine::NodeId;
 use quorate_programs::{Debugging, Spec};
 use quorate_scenario::NodeNames;
+use quorate_schedule::process;
 
-use crate::values;
+use crate::{output, values};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct DebugArguments {
@@ -58,5 +59,19 @@ impl DebugArguments {
         };
         debugging.validate(programs)?;
         Ok(Some(debugging))
+    }
+}
+
+/// Names `--debug` if the run was started in a debugger, where no breakpoint of the program is hit.
+pub(super) fn advise_if_debugged(node: NodeId) {
+    let own = std::process::id();
+    let tracer = process::tracer(own, own)
+        .map(process::name)
+        .unwrap_or_default();
+    if tracer.contains("gdb") || tracer.contains("lldb") {
+        output::warn(format_args!(
+            "{tracer} is debugging quorate, and not your program; start the test without {tracer}, \
+             and add '--debug {node}' to QUORATE_OPTIONS or to 'quorate run'"
+        ));
     }
 }

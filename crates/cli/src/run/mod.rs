@@ -32,6 +32,7 @@ use crate::{files, output};
 
 pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
     let plan = arguments.plan().map_err(CommandError::usage)?;
+    debug::advise_if_debugged(plan.options.node);
     if let Some(directory) = &plan.directory {
         let Arguments {
             log,
@@ -94,6 +95,10 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> anyhow::Result<Exit> {
         let (_, second) = run_once(arguments, plan, &signals, log, None)?;
         verdict.checks.extend(compare_runs([trace, second]));
     }
+    // Reports lead with the programs that have failed.
+    verdict
+        .checks
+        .sort_by_key(|check| !(check.is_of_exit && check.failure.is_some()));
     reports.write(&verdict)?;
     let exit = Exit::of_run(&verdict);
     if !matches!(exit, Exit::Success | Exit::Program(0)) {

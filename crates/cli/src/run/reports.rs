@@ -14,23 +14,29 @@ use super::arguments::Arguments;
 use crate::{files, output};
 
 /// Prints what has failed, or if nothing has, what was not examined. A limit of the simulation may
-/// explain a failure, and so is always named.
+/// explain a failure, and so is always named. Failed programs come first, because expectations
+/// fail without them.
 pub(crate) fn print_verdict(verdict: &Verdict) {
-    for check in verdict.failed_expectations() {
+    verdict.messages.iter().for_each(output::failure);
+    if verdict.is_success() {
+        verdict.warnings().for_each(output::warn);
+    } else {
+        // A worker's crash, or a daemon that was not followed, may explain the failed checks.
+        verdict.limits().for_each(output::warn);
+    }
+    for check in verdict
+        .failures_by_cause()
+        .into_iter()
+        .filter(|check| !check.is_of_exit)
+    {
         output::failure(format_args!(
             "expectation failed at {:?}: {check}",
             check.at
         ));
     }
-    if verdict.is_success() {
-        verdict.warnings().for_each(output::warn);
-    } else {
-        verdict.limits().for_each(output::warn);
-    }
     if verdict.failed_expectations().next().is_some() {
         output::report(format_args!("seed {}", verdict.seed));
     }
-    verdict.messages.iter().for_each(output::failure);
 }
 
 /// Sends the verdict to the `quorate search` that has started this run.

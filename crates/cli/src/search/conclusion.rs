@@ -19,6 +19,9 @@ use super::{page, summary};
 use crate::files::{create, write};
 use crate::output;
 
+pub(super) const NOTHING_TESTED: &str = "the search has tested nothing, because no step or fault has \
+    reached a living program; keep your program running, or give the search a property";
+
 /// Writes a failure to `--output` before it is shrunk, in case the search is killed.
 pub(super) fn save_early(arguments: &Arguments, options: &Options, found: &FailedRun) {
     // The replays may yet show that this is no find.
@@ -65,11 +68,13 @@ pub(super) fn write_results(
                 Err(anyhow!("{error:#}; the scenario was printed instead"))
             }),
     };
+    let explored = search.explored.as_ref();
+    let has_tested_nothing = explored.is_some_and(Explored::has_tested_nothing);
+    let broken = broken.or(has_tested_nothing.then_some(NOTHING_TESTED));
     let failed = search.found.as_ref();
     let failure = failed
         .map(|failed| failed.failure.to_string())
         .or(broken.map(str::to_owned));
-    let explored = search.explored.as_ref();
     let retries = search.passed.as_ref().map(|it| 1 + it.variants as u64);
     let runs = retries
         .or(explored.map(|explored| explored.runs))

@@ -93,11 +93,10 @@ pub(crate) fn exec(arguments: &Exec) -> Result<Exit, CommandError> {
         NotPreloaded::from_now(cluster)
     });
     if let Some(name) = &arguments.in_place {
-        let failed =
-            |error| CommandError::not_executed(arguments.words[0].to_string_lossy(), error);
-        visit
-            .replace_process(name, &arguments.words)
-            .map_err(failed)?;
+        let status = visit.run_in_place(name, &arguments.words);
+        return status
+            .map(Exit::Program)
+            .map_err(|error| CommandError::not_executed(&arguments.words[0], error));
     }
     let originals = match arguments
         .libraries

@@ -15,7 +15,7 @@ pub(crate) struct Faults {
     /// The faults, with the number of counted calls.
     list: Vec<(Fault, u64)>,
     /// The indices of the faults that have applied to a call.
-    used: BTreeSet<usize>,
+    pub(crate) used: BTreeSet<usize>,
     rng: Rng,
     /// Increases whenever a fault is switched on or off.
     pub(crate) changes: u64,

@@ -306,6 +306,21 @@ impl Scenario {
         self.programs.push(program);
     }
 
+    /// The libraries that programs get unless a key or an option chooses them. Only Quorate's
+    /// libraries tell a run which callbacks a program has.
+    #[must_use]
+    pub fn default_libraries(&self) -> Libraries {
+        let of_steps = self.steps.iter().flat_map(|step| &step.received);
+        if of_steps
+            .chain(&self.received)
+            .any(|events| events.key == crate::EventKey::Callbacks)
+        {
+            Libraries::Quorate
+        } else {
+            Libraries::Installed
+        }
+    }
+
     /// Whether steps or properties have commands, which only `quorate run` runs.
     #[must_use]
     pub fn has_commands(&self) -> bool {

@@ -55,6 +55,8 @@ pub struct Verdict {
     /// The number of steps that had run when the last program ended, or `None` if a program
     /// outlasted the scenario.
     pub steps_seen: Option<usize>,
+    /// Whether a step or a fault has reached a living program, or a check or property has run.
+    pub has_tested_programs: bool,
     /// The operations, errors and events that have reached the programs.
     pub coverage: Coverage,
     /// The times of steps and calls, from which a search derives further histories.

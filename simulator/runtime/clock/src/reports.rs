@@ -55,6 +55,8 @@ pub enum Fact<'a> {
         signal: i32,
         /// The name of the dying process; empty in the parent's report.
         name: &'a str,
+        /// The id of its parent; 0 in the parent's report.
+        parent: u32,
     },
     /// Such a signal was sent by another process, and so is no crash.
     Sent {
@@ -104,7 +106,7 @@ impl<'a> Report<'a> {
     #[must_use]
     pub fn parse(line: &'a str) -> Option<Self> {
         let mut words = line.split(' ');
-        let [node, kind, first, second, third] =
+        let [node, kind, first, second, third, fourth] =
             core::array::from_fn(|_| words.next().unwrap_or(""));
         let socket = || {
             Some(Socket {
@@ -126,6 +128,7 @@ impl<'a> Report<'a> {
                 process: first.parse().ok()?,
                 signal: second.parse().ok()?,
                 name: third,
+                parent: fourth.parse().unwrap_or(0),
             },
             "sent" => Fact::Sent {
                 process: first.parse().ok()?,
@@ -156,7 +159,8 @@ impl fmt::Display for Report<'_> {
                 process,
                 signal,
                 name,
-            } => write!(f, "crash {process} {signal} {name}"),
+                parent,
+            } => write!(f, "crash {process} {signal} {name} {parent}"),
             Fact::Sent { process, signal } => write!(f, "sent {process} {signal}"),
         }
     }

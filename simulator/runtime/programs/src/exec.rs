@@ -14,9 +14,10 @@ use quorate_real::Entrance;
 use quorate_scenario::Libraries;
 use quorate_spawn::environment::{Variable, of_program};
 
+use crate::launch::{self, Leftovers, Options};
 use crate::output::Console;
 use crate::private::ADDRESS;
-use crate::{launch, real, signals};
+use crate::{real, signals};
 
 /// The environment variables and namespaces that put a program on its node.
 #[derive(Debug)]
@@ -41,11 +42,11 @@ impl NodeEntry {
         })
     }
 
-    /// Replaces this process by the program. Does nothing on a private node, whose PID namespace
-    /// only a child can enter.
-    pub fn replace_process(&self, name: &OsStr, words: &[OsString]) -> io::Result<()> {
-        if self.entrance.is_some() {
-            return Ok(());
+    /// Replaces this process by the program, and leaves its daemons to the cluster. Only a child
+    /// can enter a private node, so there this returns the status of the program's first process.
+    pub fn run_in_place(&self, name: &OsStr, words: &[OsString]) -> io::Result<u8> {
+        if let Some(entrance) = &self.entrance {
+            return run_inside(entrance, Leftovers::Leave, &self.variables, words);
         }
         let mut command = Command::new(&words[0]);
         command
@@ -59,18 +60,11 @@ impl NodeEntry {
 
     /// Runs the program to its end, and returns its exit status as a shell shows it.
     pub fn run(&self, words: &[OsString], console: &dyn Console) -> io::Result<u8> {
-        let options = launch::Options {
-            is_private: self.entrance.is_some(),
-            ..launch::Options::default()
-        };
-        let Some(entrance) = &self.entrance else {
-            return launch::supervise(
-                &launch::command_line(options, &self.variables, words),
-                console,
-            );
-        };
-        let status = run_inside(entrance, launch::command(options, &self.variables, words))?;
-        Ok(launch::code(status) as u8)
+        if let Some(entrance) = &self.entrance {
+            return run_inside(entrance, Leftovers::End, &self.variables, words);
+        }
+        let line = launch::command_line(Options::default(), &self.variables, words);
+        launch::supervise(&line, console)
     }
 }
 
@@ -90,14 +84,24 @@ pub fn entrance(run_dir: &Path) -> anyhow::Result<Option<Entrance>> {
 }
 
 /// Runs a `quorate launch` inside a node's namespaces until it ends, and forwards signals to it.
-fn run_inside(entrance: &Entrance, command: Command) -> io::Result<std::process::ExitStatus> {
+fn run_inside(
+    entrance: &Entrance,
+    leftovers: Leftovers,
+    variables: &[Variable],
+    words: &[OsString],
+) -> io::Result<u8> {
+    let options = Options {
+        leftovers,
+        is_private: true,
+        ..Options::default()
+    };
     let signals = launch::supervised();
     signals.thread_block()?;
     let signals = SignalFd::new(&signals)?;
-    let mut child = entrance.spawn(command)?;
+    let mut child = entrance.spawn(launch::command(options, variables, words))?;
     loop {
         if let Some(status) = child.try_wait()? {
-            return Ok(status);
+            return Ok(launch::code(status) as u8);
         }
         let info = signals.read_signal()?;
         let info = info.filter(|info| info.ssi_code != signals::FROM_TERMINAL);

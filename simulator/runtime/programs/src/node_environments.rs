@@ -12,7 +12,6 @@ use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::rc::Rc;
-use std::time::Duration;
 
 use anyhow::anyhow;
 use quorate_clock::programs::{DEBUG_SOCKET, FILES, SYSLOG};
@@ -69,7 +68,8 @@ pub(crate) struct Start<'a> {
     /// The socket through which a reusable launcher receives further commands.
     pub(crate) repeat: Option<OwnedFd>,
     pub(crate) role: Role,
-    pub(crate) stop_timeout: Option<Duration>,
+    /// How the launcher follows and stops the process. The node adds its own options.
+    pub(crate) options: Options,
     /// Distinguishes the program from the node's other programs, so that each gets its own random
     /// numbers.
     pub(crate) program_key: u64,
@@ -83,7 +83,7 @@ pub(crate) struct Start<'a> {
 pub(crate) enum Role {
     /// A program of the command line, which shares the standard input.
     Foreground,
-    /// A `[[program]]`, which may fork into the background.
+    /// A `[[program]]`, which need not use corosync.
     Service,
     /// The command of a check or a property.
     Check,
@@ -243,15 +243,11 @@ impl NodeEnvironments {
     ) -> io::Result<Child> {
         let variables = self.announce(testbed, &start)?;
         let options = Options {
-            node: Some(start.node.0).filter(|_| start.role == Role::Foreground),
-            follow: start.role == Role::Service,
             confine: self.confines,
             repeat: start.repeat.is_some(),
             same_addresses: testbed.scheduler().is_in_lockstep(),
-            stop_timeout: start
-                .stop_timeout
-                .map(|time| time.as_secs_f64().ceil() as u32),
             is_private: self.is_private(start.node),
+            ..start.options
         };
         let mut command = launch::command(options, &variables, start.words);
         if self.debugged.is_some() {

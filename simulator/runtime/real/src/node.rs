@@ -314,7 +314,8 @@ impl Node {
                 .and_then(|rest| rest.strip_suffix("-header"));
             let service = request.or(file.strip_prefix("qb-control-"))?;
             let process = directory.split('-').nth(1)?.parse().ok()?;
-            let name = fs::read(root.join(format!("proc/{process}/comm"))).ok()?;
+            // The process may have left its connection to a child, as with daemon(3).
+            let name = fs::read(root.join(format!("proc/{process}/comm"))).unwrap_or_default();
             let name = String::from_utf8_lossy(&name);
             let is_program = ![agent, qdevice].contains(&Some(process));
             is_program.then(|| (service.to_owned(), process, name.trim_end().to_owned()))

@@ -23,7 +23,7 @@ use crate::control_server::Control;
 use crate::error::Result;
 use crate::test_process::Watchdog;
 use crate::testbed::Testbed;
-use crate::{advance, examine, lockstep};
+use crate::{advance, attached, examine, lockstep};
 
 /// The most cluster events that run in a row before programs and control clients are served again.
 const BATCH: usize = 1000;
@@ -139,6 +139,7 @@ impl<'a> EventLoop<'a> {
                 self.explain_hangs(),
             ];
             if self.control.is_stopping() {
+                attached::judge_daemons(&mut self.testbed)?;
                 self.testbed.validate_hardware(true)?;
                 return Ok(Stop::Requested);
             }
@@ -225,6 +226,7 @@ impl<'a> EventLoop<'a> {
             State::WallClock if is_in_lockstep => lockstep::release_all(&mut self.testbed)?,
             State::Blocked | State::WallClock | State::Busy => {}
         }
+        attached::judge_daemons(&mut self.testbed)?;
         self.advance(programs, state)
     }
 

@@ -7,10 +7,11 @@ use quorate_cluster::daemon::{ClientProcess, NewProcess, Overflow, SimDaemons};
 use quorate_ipc::server::Shortage;
 use quorate_remote::WARNINGS;
 use quorate_scenario::fault::{Call, Fault};
-use quorate_scenario::{Check, Libraries, OriginalUses, Verdict};
+use quorate_scenario::{Allowed, Check, Libraries, OriginalUses, Verdict};
 use quorate_schedule::{Activity, Deed, Findings as _, process};
 
 use crate::error::Result;
+use crate::node_processes::NodeProcesses;
 use crate::testbed::Testbed;
 
 /// Adds to a verdict what the testbed knows at the end of a run: the scenario's expectations, what
@@ -21,6 +22,7 @@ pub fn add_to(verdict: &mut Verdict, testbed: &mut Testbed<'_>, exit_code: Optio
     let trace = testbed.backend.daemons().map(SimDaemons::client_trace);
     let player = testbed.player().clone();
     let checks = &mut verdict.checks;
+    checks.extend(crate::attached::crashes(testbed.directory(), now));
     checks.extend(player.finish(testbed.nodes(), &trace.unwrap_or_default(), exit_code));
     let state = &mut testbed.state;
     checks.extend(state.hardware_faults.unexamined(now, &mut state.scheduler));
@@ -42,6 +44,54 @@ pub fn add_to(verdict: &mut Verdict, testbed: &mut Testbed<'_>, exit_code: Optio
         verdict.coverage.merge(daemons.coverage());
     }
     verdict.coverage.triggers = state.player.triggers().clone();
+}
+
+/// Warns of each process that has not followed Novell's rule to register again after
+/// `Members == 0`, although its node has quorum. Call it before the programs are stopped.
+pub fn warn_of_evicted(testbed: &mut Testbed<'_>) {
+    if testbed
+        .state
+        .scenario
+        .allow
+        .contains(&Allowed::LostConnection)
+    {
+        return;
+    }
+    let all = testbed
+        .backend
+        .daemons()
+        .into_iter()
+        .flat_map(|it| it.ncs_processes());
+    let evicted =
+        Vec::from_iter(all.filter_map(|(key, process)| Some((*key, process.evicted_at?))));
+    for ((node, id), at) in evicted {
+        if !testbed
+            .nodes()
+            .votequorum(node)
+            .is_some_and(|it| it.quorate)
+        {
+            continue;
+        }
+        let Some(name) = NodeProcesses::of(&testbed.run_dir(node)).name_if_active(id) else {
+            continue;
+        };
+        testbed.add_check(Check::limit(
+            format!("{name} after Members == 0"),
+            at,
+            format!("on node {node}, at {at:?}"),
+            "the node has quorum, but the program has not registered again; call NCS_Deregister, and \
+             poll NCS_Register; raise `settle` if it polls slowly, or add \
+             `allow = [\"lost-connection\"]` to `[expect]`",
+        ));
+    }
+}
+
+/// Returns whether a `[[fault]]` has applied to any call.
+pub fn has_fault_applied(testbed: &mut Testbed<'_>) -> bool {
+    testbed
+        .backend
+        .daemons()
+        .is_some_and(|it| it.cluster().has_fault_applied())
 }
 
 /// Returns the resource that the machine lacks, if programs could not connect or could not be

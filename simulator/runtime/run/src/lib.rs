@@ -21,6 +21,7 @@ mod hardware_faults;
 mod limits;
 mod lockstep;
 mod log;
+mod node_processes;
 mod node_programs;
 mod run_state;
 mod settle;

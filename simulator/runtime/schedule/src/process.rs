@@ -299,9 +299,29 @@ pub fn run_dir_of(process: u32) -> Option<PathBuf> {
     variable(process, "QUORATE_RUN_DIR").map(PathBuf::from)
 }
 
+/// As [`run_dir_of`], for a process that may be in execve(2), where `/proc` shows no environment.
+/// The wait is limited, because the environment of a busy process may really be empty.
+pub fn run_dir_after_exec(process: u32) -> Option<PathBuf> {
+    const ATTEMPTS: u32 = 500;
+    for _ in 0..ATTEMPTS {
+        let is_active = states(process).any(|state| matches!(state, 'R' | 'D'));
+        let environment = read_proc_file(format!("/proc/{process}/environ"))?;
+        let run_dir = value_in(&environment, "QUORATE_RUN_DIR");
+        // An exec can also cut the reading short, in the middle of a variable.
+        if environment.ends_with(b"\0") || !is_active {
+            return run_dir.map(PathBuf::from);
+        }
+        std::thread::sleep(Duration::from_millis(1));
+    }
+    None
+}
+
 /// Returns a variable from the environment with which a process was started.
 pub fn variable(process: u32, name: &str) -> Option<OsString> {
-    let environment = read_proc_file(format!("/proc/{process}/environ"))?;
+    value_in(&read_proc_file(format!("/proc/{process}/environ"))?, name)
+}
+
+fn value_in(environment: &[u8], name: &str) -> Option<OsString> {
     let mut variables = environment.split(|&byte| byte == 0);
     let value = variables
         .find_map(|variable| variable.strip_prefix(name.as_bytes())?.strip_prefix(b"="))?;

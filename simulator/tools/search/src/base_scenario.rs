@@ -6,7 +6,7 @@ use std::ffi::OsString;
 use std::fmt::Write as _;
 use std::path::Path;
 
-use quorate_scenario::{Libraries, Main, Program, Properties, Property, PropertyNodes, Scenario};
+use quorate_scenario::{Main, Program, Properties, Property, PropertyNodes, Scenario};
 use toml::{Table, Value};
 
 /// Parses a scenario's text into a self-contained TOML table, which includes the files that the
@@ -30,7 +30,7 @@ pub fn table(
     for key in ["found_by", "directory", "timeout"] {
         table.remove(key);
     }
-    if scenario.libraries != Libraries::default() || table.contains_key("libraries") {
+    if scenario.libraries != scenario.default_libraries() || table.contains_key("libraries") {
         table.insert("libraries".to_owned(), scenario.libraries.name().into());
     }
     Ok(table)

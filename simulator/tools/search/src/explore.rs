@@ -181,6 +181,7 @@ impl Workers<'_> {
         let found = FailedRun::of(&planned.history, &verdict, &origin);
         let was_slow = verdict.timeliness == Timeliness::Slow;
         explored.runs += 1;
+        explored.has_tested_programs |= verdict.has_tested_programs;
         explored.failures += u64::from(found.is_some());
         explored.derived += u64::from(planned.parent.is_some());
         explored.slow += usize::from(was_slow);

@@ -151,11 +151,13 @@ impl FailedRun {
         output
     }
 
-    /// Returns what explains the failure: the output of checks, a sanitizer's report, and the exits
-    /// of programs with a backtrace.
+    /// Returns what explains the failure: a sanitizer's report, the exits of programs with a
+    /// backtrace, and the output of checks.
     #[must_use]
     pub fn cause(&self) -> String {
-        self.check_output() + self.sanitizer_report() + &self.messages().join("\n")
+        let mut cause = self.sanitizer_report().to_owned();
+        cause.extend(self.messages().into_iter().map(|line| line + "\n"));
+        cause + &self.check_output()
     }
 
     /// Returns an error message if the run has failed only because a command could not be executed.

@@ -67,10 +67,15 @@ impl<'a> Search<'a> {
         self.cx.runner.long_runs()
     }
 
-    /// Whether a history or a stored find has failed, or a stored find could not be examined.
+    /// Whether a history or a stored find has failed, or if either could not be examined.
     #[must_use]
     pub fn has_failure(&self) -> bool {
-        self.found.is_some() || self.finds().iter().any(Find::fails_search)
+        self.found.is_some()
+            || self.finds().iter().any(Find::fails_search)
+            || self
+                .explored
+                .as_ref()
+                .is_some_and(Explored::has_tested_nothing)
     }
 
     /// Runs the history without steps, then the stored finds, then random histories, and reduces
@@ -202,6 +207,7 @@ impl<'a> Search<'a> {
             .failures
             .saturating_sub(self.campaign.as_ref().map_or(0, |it| it.withdrawn));
         let result = explored.error.take().map_or(Ok(()), Err);
+        explored.is_complete = result.is_ok();
         if matches!(result, Err(SearchError::Broken(_) | SearchError::Usage(_)))
             && explored.failures == 0
         {

@@ -17,6 +17,10 @@ pub struct Explored {
     pub rate: f64,
     /// The number of runs that have failed.
     pub failures: u64,
+    /// Whether any run [has tested](quorate_scenario::Verdict::has_tested_programs) the programs.
+    pub(crate) has_tested_programs: bool,
+    /// Whether no signal or error has ended the runs early.
+    pub(crate) is_complete: bool,
     /// The number of runs that were derived from earlier runs.
     pub derived: u64,
     /// The number of runs that have timed out beside other runs, and have passed alone.
@@ -30,6 +34,14 @@ pub struct Explored {
     pub skipped: BTreeMap<String, u64>,
     /// The error that has ended the random histories early.
     pub(crate) error: Option<SearchError>,
+}
+
+impl Explored {
+    /// Whether the runs have passed only because nothing has happened to the programs.
+    #[must_use]
+    pub fn has_tested_nothing(&self) -> bool {
+        self.is_complete && self.runs > 0 && self.failures == 0 && !self.has_tested_programs
+    }
 }
 
 /// Says in how many of its replays a history has shown the same failure again.

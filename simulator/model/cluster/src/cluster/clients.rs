@@ -219,6 +219,12 @@ impl Cluster {
         }
     }
 
+    /// Whether an injected fault has applied to any call.
+    #[must_use]
+    pub fn has_fault_applied(&self) -> bool {
+        !self.faults.used.is_empty()
+    }
+
     /// Replaces the injected faults, which apply to clients of
     /// [`SimDaemons`](crate::daemon::SimDaemons).
     pub fn set_faults(&mut self, faults: Vec<Fault>) {

@@ -25,6 +25,8 @@ pub struct NcsProcess {
     pub busy: BTreeMap<u32, Instant>,
     /// Whether `NCS_Register` has succeeded, and `NCS_Deregister` has not been called since.
     pub is_registered: bool,
+    /// When the process got `Members == 0`, unless it has registered again since.
+    pub evicted_at: Option<Duration>,
     /// When the process has last reported anything.
     pub reported_at: Instant,
 }
@@ -101,6 +103,7 @@ impl SimDaemons {
             calls: BTreeMap::new(),
             busy: BTreeMap::new(),
             is_registered: false,
+            evicted_at: None,
             reported_at: now,
         });
         process.reported_at = now;
@@ -116,8 +119,10 @@ impl SimDaemons {
             }
             News::Return(result) => {
                 if let Some((call, _)) = process.calls.remove(&report.thread) {
-                    process.is_registered |=
-                        call.function == "NCS_Register" && result == "NCS_SUCCESS";
+                    if call.function == "NCS_Register" && result == "NCS_SUCCESS" {
+                        process.is_registered = true;
+                        process.evicted_at = None;
+                    }
                     self.counters.ncs_return(node, &result);
                     self.sdk_calls.returned(node, &call.function);
                     self.cluster
@@ -125,6 +130,9 @@ impl SimDaemons {
                 }
             }
             News::Epoch([epoch, members, failed, master]) => {
+                if members == 0 {
+                    process.evicted_at = Some(self.cluster.now());
+                }
                 let epoch = Epoch {
                     epoch,
                     members: nodes_of(members),

@@ -42,6 +42,7 @@ pub(super) fn add(
     scenario.seeded_random = is_seeded(&raw.random)?;
     scenario.progress_while_stopped = raw.progress_while_stopped == Some(true);
     scenario.shares_log = raw.share_log == Some(true);
+    scenario.libraries = scenario.default_libraries();
     if let Some(word) = &raw.libraries {
         let libraries = word.get_ref().parse();
         scenario.libraries = libraries.map_err(|kind| source.error(word.span(), kind))?;

@@ -25,11 +25,14 @@ pub(crate) fn of_self(info: &siginfo_t) {
         report(Fact::Sent { process, signal });
     } else if first_process::is_descendant() && !is_check() {
         let name = Text::new(format_args!("{}", program_name().escape_ascii()));
-        let name = name.as_str().get(..LONGEST_NAME).unwrap_or(name.as_str());
+        // A daemon may have changed its title, and a report has no room for spaces.
+        let name = name.as_str().split(' ').next().unwrap_or_default();
+        let name = name.get(..LONGEST_NAME).unwrap_or(name);
         report(Fact::Crash {
             process,
             signal,
             name,
+            parent: std::os::unix::process::parent_id(),
         });
     }
 }
@@ -42,6 +45,7 @@ pub(crate) fn of_child(process: pid_t, status: c_int) {
             process,
             signal: libc::WTERMSIG(status),
             name: "",
+            parent: 0,
         });
     }
 }

@@ -37,7 +37,7 @@ fn shell_words(command: &str) -> [OsString; 3] {
 
 fn start_of<'a>(testbed: &Testbed<'_>, node: NodeId, words: &'a [OsString]) -> Start<'a> {
     Start {
-        stop_timeout: None,
+        options: launch::Options::default(),
         node,
         words,
         output: None,

@@ -16,50 +16,74 @@ use crate::supervisor::{Ended, Program};
 pub(super) struct RunEnd {
     /// The virtual time at which the run has ended.
     pub(super) at: Duration,
-    /// Whether the run has sent the programs SIGTERM because the scenario was over.
-    pub(super) has_stopped_programs: bool,
+    /// The [exit of the main program](exit_of_main), if that has run to its end.
+    pub(super) main_exit: Option<Ended>,
     /// Whether a timeout or a failed property has ended the run before the programs had ended.
     pub(super) is_cut_short: bool,
     /// The signal with which the user has interrupted `quorate run`.
     pub(super) interrupted: Option<Signal>,
     /// What the run had yet to examine, as text for the user.
     pub(super) unexamined: Option<String>,
-    /// The number of steps that ran after the main program had exited, although it should have
-    /// lasted until the end.
-    pub(super) steps_missed: usize,
+    /// Whether the main program should have lasted until the scenario was over.
+    pub(super) is_main_to_last: bool,
     /// The exit status that the scenario expects with its key `exit_code`.
     pub(super) expected_code: Option<i32>,
 }
 
+/// The exit of one program, and whether it fails the run.
+struct JudgedExit<'a> {
+    program: &'a Program,
+    failure: Option<Ended>,
+    /// Says how many steps ran without the program.
+    missed_steps: Option<String>,
+}
+
+/// Returns the exit that has ended a run's main program. `has_stopped_programs` says that the run
+/// has lasted until the scenario was over, and has then sent SIGTERM.
+pub(super) fn exit_of_main(main: &Program, has_stopped_programs: bool) -> Option<Ended> {
+    let mut ended = main.failure.or(main.ended())?;
+    if has_stopped_programs && main.failure.is_none() {
+        ended.code = 0;
+    }
+    if main.was_ended_by_step() {
+        ended.steps_left = 0;
+    }
+    Some(ended)
+}
+
 impl RunEnd {
-    /// Adds a check for the exit of each program to the verdict, and the details of the first
-    /// failure.
+    /// Adds a check for the exit of each program to the verdict, with the earliest failure first.
     pub(super) fn judge(&self, programs: &[Program], verdict: &mut Verdict) {
-        if let Some(main) = Program::main_of(programs) {
-            self.judge_main(main, verdict);
-            for program in &programs[1..] {
-                self.record(verdict, program, program.failure, "");
-            }
-        } else {
-            let mut programs = Vec::from_iter(programs);
-            programs.sort_by_key(|program| program.failure.map_or(Duration::MAX, |ended| ended.at));
-            for program in programs {
-                let is_unexpected = |ended: &Ended| {
-                    program.report.is_some() || self.expected_code != Some(ended.code)
-                };
-                self.record(verdict, program, program.failure.filter(is_unexpected), "");
-            }
+        let main = Program::main_of(programs);
+        let mut exits = Vec::new();
+        if let Some(main) = main {
+            exits.extend(self.judge_main(main));
+            verdict.failed_status = exits.iter().find_map(|exit| Some(exit.failure?.code));
+        }
+        for program in &programs[main.is_some().into()..] {
+            let is_unexpected = |ended: &Ended| {
+                main.is_some() || program.report.is_some() || self.expected_code != Some(ended.code)
+            };
+            exits.push(JudgedExit {
+                program,
+                failure: program.failure.filter(is_unexpected),
+                missed_steps: None,
+            });
+        }
+        exits.sort_by_key(|exit| exit.failure.map_or(Duration::MAX, |ended| ended.at));
+        for exit in exits {
+            self.record(verdict, exit);
         }
         if let Some(signal) = self.interrupted {
-            self.judge_interrupt(signal, programs, verdict);
+            self.judge_interrupt(signal, verdict);
         }
     }
 
     /// Returns the status to compare with the scenario's `exit_code`, or `None` if no program has
     /// run to its end.
     pub(super) fn exit_code(&self, programs: &[Program]) -> Option<i32> {
-        if let Some(main) = Program::main_of(programs) {
-            return self.exit_of_main(main).map(|ended| ended.code);
+        if Program::main_of(programs).is_some() {
+            return self.main_exit.map(|ended| ended.code);
         }
         if programs.is_empty() || self.interrupted.is_some() {
             return None;
@@ -76,58 +100,40 @@ impl RunEnd {
     /// over, so that the remaining steps have tested nothing.
     pub(super) fn early_exit(&self, programs: &[Program]) -> Option<Check> {
         let main = Program::main_of(programs)?;
-        let ended = self.exit_of_main(main)?;
+        let ended = self.main_exit?;
         let missed = self.describe_missed_steps()?;
-        if ended.code != 0 || self.expected_code.is_some() {
+        if ended.code != 0 {
             return None;
         }
         let name = format!("{}: runs until the scenario is over", main.title());
         let failure = format!(
-            "it ended with 0, and {missed}; a daemon has to stay in the foreground; \
-             [expect] exit_code = 0 permits this"
+            "it ended with 0, and {missed}; if that is intended, add `exit_code = 0` to `[expect]`"
         );
         Some(Check::new(name, ended.at, Some(failure)))
     }
 
-    /// Returns the exit by which the main program is judged, or `None` if the program has not ended
-    /// by itself.
-    fn exit_of_main(&self, main: &Program) -> Option<Ended> {
-        if self.is_cut_short {
-            return None;
-        }
-        let ended = main.ended()?;
-        Some(match main.failure {
-            Some(reported) if main.report.is_some() => reported,
-            None if self.has_stopped_programs => Ended { code: 0, ..ended },
-            _ => ended,
-        })
-    }
-
-    fn judge_main(&self, main: &Program, verdict: &mut Verdict) {
-        let Some(ended) = self.exit_of_main(main) else {
-            return;
-        };
-        match self.expected_code {
-            None if ended.code == 0 => self.record(verdict, main, None, ""),
-            None => {
-                let remark = self
-                    .describe_missed_steps()
-                    .map(|steps| format!(", before the scenario was over: {steps}"));
-                self.record(verdict, main, Some(ended), &remark.unwrap_or_default());
-            }
+    /// Returns `None` if the main program has not ended, or if its status is left to the scenario
+    /// player, which compares it with `exit_code`.
+    fn judge_main<'a>(&self, main: &'a Program) -> Option<JudgedExit<'a>> {
+        let ended = self.main_exit.or(main.failure)?;
+        let is_judged_here = match self.expected_code {
             // A sanitizer's report fails the program even if it exits with the expected status.
-            Some(_) if main.report.is_some() => self.record(verdict, main, Some(ended), ""),
-            Some(0) if ended.code != 0 => self.record(verdict, main, Some(ended), ""),
-            // The scenario player compares any other status with `exit_code`, as an expectation.
-            Some(_) => {}
-        }
+            _ if main.report.is_some() => true,
+            Some(0) => ended.code != 0,
+            Some(expected) => self.is_cut_short && ended.code != expected,
+            None => true,
+        };
+        is_judged_here.then(|| JudgedExit {
+            program: main,
+            failure: (ended.code != 0).then_some(ended),
+            missed_steps: self.describe_missed_steps(),
+        })
     }
 
     /// Fails a run that a signal has left incomplete. A main program that has ended by itself still
     /// decides the exit status, unless that would make the run look successful.
-    fn judge_interrupt(&self, signal: Signal, programs: &[Program], verdict: &mut Verdict) {
-        let has_main_ended =
-            Program::main_of(programs).is_some_and(|main| self.exit_of_main(main).is_some());
+    fn judge_interrupt(&self, signal: Signal, verdict: &mut Verdict) {
+        let has_main_ended = self.main_exit.is_some();
         let rest = match &self.unexamined {
             Some(rest) => rest,
             None if has_main_ended => return,
@@ -146,41 +152,42 @@ impl RunEnd {
         });
     }
 
-    /// Adds the check for one program's exit. A `failure` also gets a message, which includes
-    /// `remark`.
-    fn record(
-        &self,
-        verdict: &mut Verdict,
-        program: &Program,
-        failure: Option<Ended>,
-        remark: &str,
-    ) {
+    /// Adds the check for one program's exit, and a message if the program has failed.
+    fn record(&self, verdict: &mut Verdict, exit: JudgedExit<'_>) {
+        let program = exit.program;
         verdict.checks.push(Check {
             is_of_exit: true,
-            ..program.check(failure, self.at)
+            ..program.check(exit.failure, self.at)
         });
-        let Some(ended) = failure else {
+        let Some(ended) = exit.failure else {
             return;
         };
         let mut message = format!(
-            "{}: {} at {:?}{remark}",
+            "{}: {} at {:?}",
             program.title(),
             program.describe(ended),
             ended.at
+        );
+        message.extend(
+            exit.missed_steps
+                .map(|steps| format!(", before the scenario was over: {steps}")),
         );
         message.extend(program.core_file.as_ref().map(|core| format!("; {core}")));
         message.extend(program.stop_advice());
         if verdict.failed_program.is_none() {
             let evidence = evidence(program, ended);
             message += format!("\n{}", evidence.backtrace).trim_end();
-            verdict.failed_status = Some(ended.code);
+            verdict.failed_status.get_or_insert(ended.code);
             verdict.failed_program = Some(evidence);
         }
         verdict.messages.push(message);
     }
 
     fn describe_missed_steps(&self) -> Option<String> {
-        match self.steps_missed {
+        if !self.is_main_to_last || self.expected_code.is_some() {
+            return None;
+        }
+        match self.main_exit?.steps_left {
             0 => None,
             1 => Some("1 step ran without it".to_owned()),
             steps => Some(format!("{steps} steps ran without it")),
@@ -217,6 +224,11 @@ mod tests {
 
     /// Returns the status with which the programs fail a run that has ended in this way.
     fn failed_status(end: &RunEnd, programs: &[Program]) -> Option<i32> {
+        let end = RunEnd {
+            main_exit: Program::main_of(programs).and_then(|main| exit_of_main(main, false)),
+            unexamined: end.unexamined.clone(),
+            ..*end
+        };
         let mut verdict = Verdict::default();
         end.judge(programs, &mut verdict);
         assert_eq!(verdict.is_success(), verdict.failed_status.is_none());
@@ -268,35 +280,28 @@ mod tests {
 
     #[test]
     fn main_program_that_run_has_stopped_counts_as_zero() {
-        let end = RunEnd {
-            has_stopped_programs: true,
-            ..RunEnd::default()
-        };
-        let mut programs = [Program::exited(Foreground, 143, 1)];
-        programs[0].failure = None;
-        assert_eq!(failed_status(&end, &programs), None);
-        assert_eq!(end.exit_code(&programs), Some(0));
-        assert_eq!(
-            failed_status(&end, &[Program::exited(Foreground, 139, 1)]),
-            Some(139)
-        );
+        let mut main = Program::exited(Foreground, 143, 1);
+        assert_eq!(exit_of_main(&main, true).unwrap().code, 143);
+        main.failure = None;
+        assert_eq!(exit_of_main(&main, true).unwrap().code, 0);
     }
 
     #[test]
     fn success_before_last_step_fails_unless_expected() {
-        for (steps_missed, expected_code, fails) in
+        for (steps_left, expected_code, fails) in
             [(2, None, true), (2, Some(0), false), (0, None, false)]
         {
             let end = RunEnd {
-                steps_missed,
+                main_exit: Some(Ended {
+                    steps_left,
+                    ..Ended::default()
+                }),
+                is_main_to_last: true,
                 expected_code,
                 ..RunEnd::default()
             };
-            assert_eq!(
-                end.early_exit(&[Program::exited(Foreground, 0, 1)])
-                    .is_some(),
-                fails
-            );
+            let check = end.early_exit(&[Program::exited(Foreground, 0, 1)]);
+            assert_eq!(check.is_some(), fails);
         }
     }
 

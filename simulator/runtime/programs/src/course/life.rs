@@ -113,7 +113,8 @@ pub(super) struct Facts {
     pub(super) is_examining: bool,
     /// Whether a program that a step has killed is about to restart.
     pub(super) awaits_restart: bool,
-    pub(super) has_property_failed: bool,
+    /// Whether a property has failed, or a program could not be executed.
+    pub(super) is_abandoned: bool,
     /// Whether the real time of `--timeout` is over.
     pub(super) has_timed_out: bool,
     /// Whether `quorate run` has received a signal to terminate, and has passed it on to the
@@ -127,7 +128,7 @@ impl Phase {
     pub(super) fn next(self, moment: Moment, facts: &Facts) -> Option<Self> {
         match (self, moment) {
             (Self::Running(part), Moment::Pass) => {
-                let is_cut_short = facts.has_timed_out || facts.has_property_failed;
+                let is_cut_short = facts.has_timed_out || facts.is_abandoned;
                 (is_cut_short || part.are_programs_done(facts)).then_some(Self::Remainder(part))
             }
             (Self::Remainder(part), Moment::Pass) => {
@@ -135,8 +136,7 @@ impl Phase {
                     && (part == Part::Terminating || !facts.has_properties);
                 // Steps in virtual time take no real time, so they still run after a timeout.
                 let is_out_of_time = facts.has_timed_out && facts.steps != Steps::InVirtualTime;
-                let is_cut_short =
-                    is_out_of_time || facts.has_property_failed || facts.is_interrupted;
+                let is_cut_short = is_out_of_time || facts.is_abandoned || facts.is_interrupted;
                 (is_over || is_cut_short).then_some(Self::Cleanup)
             }
             (Self::Cleanup, Moment::Pass) => {
@@ -222,7 +222,7 @@ mod tests {
             (Facts { programs: AllPrograms::None, ..gone }, [ENDS,  ENDS,  STAYS, STAYS, ENDS]),
             (Facts { is_interrupted: true, ..gone },        [ENDS,  ENDS,  ENDS,  ENDS,  ENDS]),
             (Facts { is_interrupted: true, ..plain },       [STAYS, STAYS, ENDS,  ENDS,  STAYS]),
-            (Facts { has_property_failed: true, ..plain },  [ENDS,  ENDS,  ENDS,  ENDS,  STAYS]),
+            (Facts { is_abandoned: true, ..plain },         [ENDS,  ENDS,  ENDS,  ENDS,  STAYS]),
             (late,                                          [ENDS,  ENDS,  STAYS, STAYS, STAYS]),
             (Facts { steps: Steps::InRealTime, ..late },    [ENDS,  ENDS,  ENDS,  ENDS,  STAYS]),
             (finished,                                      [STAYS, STAYS, ENDS,  ENDS,  STAYS]),

@@ -53,16 +53,16 @@ pub fn run<'a>(
     // In the first phase, the scenario runs until the programs end, a property fails, or the
     // timeout expires.
     let remainder = run.finish_phase(events)?;
-    let is_cut_short = run.timed_out.is_some() || run.properties.ends_run();
+    let is_cut_short = run.timed_out.is_some() || run.is_abandoned();
     if !is_cut_short {
         events.testbed.drain()?;
     }
     let has_stopped_programs = run.is_terminating();
     run.judge_usage(&mut events.testbed, has_stopped_programs);
-    let steps_missed = if options.stops_at_end && !is_cut_short && run.interrupted.is_none() {
-        events.testbed.player().steps_left()
-    } else {
-        0
+    // Take the main program's exit now, because a remaining step may start the program again.
+    let main_exit = match run.programs.main() {
+        Some(main) if !is_cut_short => exits::exit_of_main(main, has_stopped_programs),
+        _ => None,
     };
 
     // In the second phase, the steps and properties that are left run without waiting for programs.
@@ -70,7 +70,7 @@ pub fn run<'a>(
     let cleanup = run.finish_phase(events)?;
     let unexamined = unexamined(&run, &events.testbed);
     let hangs = options.times_out_only_at_standstill && run.timed_out.is_some();
-    if run.properties.ends_run() || hangs {
+    if run.is_abandoned() || hangs {
         // Kill the programs at once, so that their files stay as they were at the failure.
         run.programs.abort(&mut events.testbed)?;
     }
@@ -79,11 +79,11 @@ pub fn run<'a>(
     // Judge the programs' exits before the cleanup, whose signals must not count as failures.
     let end = RunEnd {
         at: events.testbed.now(),
-        has_stopped_programs,
+        main_exit,
         is_cut_short,
         interrupted: run.interrupted,
         unexamined,
-        steps_missed,
+        is_main_to_last: options.stops_at_end && run.interrupted.is_none(),
         expected_code: scenario.exit_code,
     };
     let mut verdict = Verdict::new(scenario);
@@ -152,8 +152,19 @@ fn complete(
         run.programs
             .unexamined_usage(testbed, run.options.allows_no_connection, at),
     );
-    // Reports list the expectations before the exits of the programs.
-    checks.sort_by_key(|check| check.is_of_exit);
+    if run.programs.has_failed_to_start() {
+        // No expectation can hold without its program.
+        checks.retain(|check| check.is_of_exit && check.failure.is_some());
+        checks.push(Check::skipped(
+            "the scenario",
+            at,
+            "a program could not be executed",
+        ));
+    }
+    verdict.has_tested_programs = run.programs.has_met_operation
+        || findings::has_fault_applied(testbed)
+        || run.properties.has_examined()
+        || checks.iter().any(|check| check.command.is_some());
 
     verdict.output = run.programs.output.borrow().last();
     if !verdict.is_success() {

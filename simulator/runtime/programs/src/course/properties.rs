@@ -148,6 +148,11 @@ impl<'a> Properties<'a> {
         self.ends_run
     }
 
+    /// Returns whether the command of any property has run.
+    pub(super) fn has_examined(&self) -> bool {
+        self.examined.values().any(|has_run| *has_run)
+    }
+
     /// Returns the command of the property that is being examined.
     pub(super) fn command(&self) -> Option<&RunningCommand> {
         Some(&self.running.as_ref()?.command)

@@ -165,6 +165,7 @@ impl Programs for Run<'_, '_> {
 
     fn act(&mut self, testbed: &mut Testbed<'_>, is_settled: bool) -> Result<Option<Duration>> {
         self.programs.show_syslog(testbed);
+        self.programs.follow_background(testbed);
         if self.is_action_due(testbed) {
             return self.run_action(testbed).map(Some);
         }
@@ -253,7 +254,7 @@ impl<'a, 'b> Run<'a, 'b> {
             stops_at_end: self.options.stops_at_end,
             is_examining: self.properties.is_busy(),
             awaits_restart: self.programs.iter().any(Program::awaits_restart_after_step),
-            has_property_failed: self.properties.ends_run(),
+            is_abandoned: self.is_abandoned(),
             has_timed_out: self.timed_out.is_some(),
             is_interrupted: self.interrupted.is_some(),
         }
@@ -290,7 +291,7 @@ impl<'a, 'b> Run<'a, 'b> {
     }
 
     /// Enters a phase now that the programs have settled, and sends the next SIGTERM if the run is
-    /// options. Returns false if there was nothing to do.
+    /// terminating. Returns false if there was nothing to do.
     fn proceed(&mut self, phase: Phase, testbed: &mut Testbed<'_>) -> Result<bool> {
         testbed.state.player.end_steps();
         let mut has_acted = phase != self.phase;
@@ -299,6 +300,11 @@ impl<'a, 'b> Run<'a, 'b> {
             has_acted |= termination.signal_next(self.programs, testbed);
         }
         Ok(has_acted)
+    }
+
+    /// Returns whether the run ends at once, because the rest could only show consequences.
+    pub(super) fn is_abandoned(&self) -> bool {
+        self.properties.ends_run() || self.programs.has_failed_to_start()
     }
 
     pub(super) fn is_terminating(&self) -> bool {
@@ -336,7 +342,7 @@ impl<'a, 'b> Run<'a, 'b> {
     /// Runs the remaining steps without waiting for programs, until the phase is over or a command
     /// has to be awaited. `--timeout` is only checked while the run waits.
     fn force_steps(&mut self, testbed: &mut Testbed<'_>) -> Result<()> {
-        while self.interrupted.is_none() && !self.properties.ends_run() {
+        while self.interrupted.is_none() && !self.is_abandoned() {
             self.collect_command(testbed)?;
             if self.next_phase(Moment::Pass, testbed).is_some() {
                 break;
@@ -415,14 +421,15 @@ impl<'a, 'b> Run<'a, 'b> {
         self.programs.collect(testbed)
     }
 
-    /// Returns whether a step has ended the main program in a scenario that may start it again. The
-    /// run then continues.
+    /// Returns whether a step has ended the main program in a run that may start it again, or that
+    /// does not wait for its status. The run then continues.
     fn may_return(&self, main: &Program) -> bool {
         let acts = |operation: &Operation| {
             operation.target().is_some() || matches!(operation, Operation::PowerOn(_))
         };
         main.was_ended_by_step()
             && (self.scenario.schedule.is_seeded()
+                || (self.options.stops_at_end && matches!(self.scenario.exit_code, None | Some(0)))
                 || self.scenario.properties.follow_repairs()
                 || self.scenario.operations().any(acts))
     }
@@ -479,13 +486,16 @@ impl<'a, 'b> Run<'a, 'b> {
     /// Checks once, at the end of the scenario, whether the programs have connected to corosync and
     /// read their events.
     pub(super) fn judge_usage(&mut self, testbed: &mut Testbed<'_>, have_settled: bool) {
-        if self.misuse.is_some() || self.interrupted.is_some() || self.properties.ends_run() {
+        if self.misuse.is_some() || self.interrupted.is_some() || self.is_abandoned() {
             return;
         }
         let failures = usage::failures(testbed, &self.programs.all, self.scenario, have_settled);
         let now = testbed.now();
         testbed.state.log.write_checks(now, &failures);
         self.misuse = Some(failures);
+        if have_settled {
+            findings::warn_of_evicted(testbed);
+        }
     }
 
     /// Starts the command of a step's `check` if it is due, and returns whether it has started.

@@ -95,8 +95,7 @@ fn is_subject(process: u32) -> bool {
         .iter()
         .any(|directory| file.starts_with(directory))
         || env::current_exe().is_ok_and(|own| own == file);
-    let maps = || fs::read(format!("/proc/{process}/maps")).unwrap_or_default();
-    !is_tool || String::from_utf8_lossy(&maps()).contains("/libcorosync_common.so")
+    !is_tool || crate::launch::reports::has_client_library(process)
 }
 
 fn is_alive(process: u32) -> bool {

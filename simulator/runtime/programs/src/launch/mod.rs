@@ -5,19 +5,22 @@
 //! notices the death of the process that started it (`PR_SET_PDEATHSIG`). When either the program
 //! or that process has ended, the remaining processes are terminated from the top down: each
 //! receives SIGTERM once its parent has ended, so that a daemon can end its own helpers. After the
-//! time to stop, all of them are killed.
+//! time to stop, all of them are killed. [`Leftovers`] says whether a program ends with its first
+//! process.
 
 mod job;
+pub(crate) mod reports;
 mod simple_command;
 mod spawn;
-mod status;
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, Write as _};
 use std::os::fd::AsFd as _;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::ExitStatusExt as _;
+use std::path::PathBuf;
 use std::process::{Command, ExitStatus};
 use std::time::Duration;
 
@@ -36,14 +39,16 @@ use rustix::process::{WaitOptions, wait};
 use crate::output::Console;
 use crate::{open_files, signals};
 pub(crate) use job::Job;
-pub(crate) use status::announce_sigterm;
-use status::{BEFORE_SIGTERM, Status};
+use reports::{Pipe, Report, has_client_library};
 
 /// The default time that a program gets to stop, between SIGTERM and SIGKILL.
 pub(crate) const TERMINATION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The signal that makes `quorate launch` kill all processes of its program at once.
 pub const KILL: Signal = Signal::SIGALRM;
+
+/// The signal by which its parent makes `quorate launch` terminate all processes of its program.
+pub(crate) const END: Signal = Signal::SIGURG;
 
 /// The path of the running `quorate` executable, which works even if its file has been replaced.
 pub const SELF: &str = "/proc/self/exe";
@@ -76,15 +81,17 @@ pub struct Launch {
 }
 
 /// The options of `quorate launch` that differ between programs, checks and debuggers.
-#[derive(Clone, Copy, Debug, Default, clap::Args)]
+#[derive(Clone, Debug, Default, clap::Args)]
 pub struct Options {
-    /// The id of the program's node, which error messages name
+    /// What becomes of the processes that outlive the first one
+    #[arg(long, value_enum)]
+    pub leftovers: Leftovers,
+    /// Report the ends of the program's processes to this named pipe
     #[arg(long)]
-    pub node: Option<u32>,
-    /// If the program succeeds, let the processes that it has left behind run to their end, as
-    /// those of a daemon
-    #[arg(long)]
-    pub follow: bool,
+    pub pipe: Option<PathBuf>,
+    /// The number of the program in those reports
+    #[arg(long, default_value_t)]
+    pub index: usize,
     /// Keep the program from the corosync of this machine
     #[arg(long)]
     pub confine: bool,
@@ -103,6 +110,18 @@ pub struct Options {
     pub is_private: bool,
 }
 
+/// What becomes of the processes that outlive a program's first process.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
+pub enum Leftovers {
+    /// They are terminated.
+    #[default]
+    End,
+    /// If the first process succeeds, they run to their end.
+    Follow,
+    /// They are left to the cluster, which follows the programs of a test.
+    Leave,
+}
+
 /// Returns the command line that runs a program under `quorate launch`, as a child of this process.
 pub fn command_line(options: Options, variables: &[Variable], words: &[OsString]) -> Vec<OsString> {
     let mut line: Vec<OsString> = vec![SELF.into(), LAUNCH.into()];
@@ -113,13 +132,23 @@ pub fn command_line(options: Options, variables: &[Variable], words: &[OsString]
     };
     line.push(format!("--parent={parent}").into());
     line.extend(open_files::original().map(|limit| format!("--open-files={limit}").into()));
-    line.extend(options.node.map(|node| format!("--node={node}").into()));
     line.extend(
         options
             .stop_timeout
             .map(|time| format!("--stop-timeout={time}").into()),
     );
-    line.extend(options.follow.then(|| "--follow".into()));
+    line.push(
+        format!("--leftovers={:?}", options.leftovers)
+            .to_lowercase()
+            .into(),
+    );
+    if let Some(pipe) = options.pipe {
+        line.extend([
+            "--pipe".into(),
+            pipe.into(),
+            format!("--index={}", options.index).into(),
+        ]);
+    }
     line.extend(options.confine.then(|| "--confine".into()));
     line.extend(options.repeat.then(|| "--repeat".into()));
     line.extend(options.same_addresses.then(|| "--same-addresses".into()));
@@ -168,7 +197,7 @@ pub fn launch(arguments: &Launch, console: &dyn Console) -> io::Result<u8> {
         let _ =
             personality::get().and_then(|own| personality::set(own | Persona::ADDR_NO_RANDOMIZE));
     }
-    let run = |job: &Job| run(&job.words, &job.variables, Some(*parent), *options, console);
+    let run = |job: &Job| run(&job.words, &job.variables, Some(*parent), options, console);
     let mut job = Job {
         variables: env.clone(),
         words: words.clone(),
@@ -194,7 +223,7 @@ pub fn launch(arguments: &Launch, console: &dyn Console) -> io::Result<u8> {
 /// Runs a program and ends the processes that it leaves behind, even if the parent of this process
 /// exits first.
 pub fn supervise(words: &[OsString], console: &dyn Console) -> io::Result<u8> {
-    Ok(run(words, &[], None, Options::default(), console)?.unwrap_or(NOT_RUNNABLE))
+    Ok(run(words, &[], None, &Options::default(), console)?.unwrap_or(NOT_RUNNABLE))
 }
 
 /// Converts an exit status to the number that a shell shows, which is 128 + N after signal N.
@@ -212,66 +241,93 @@ pub(crate) fn supervised() -> SigSet {
 }
 
 /// Runs a program to its end and forwards signals to it; then ends the processes that it left
-/// behind. Returns the exit status, if the program has one. The program ends with the process
-/// `parent`.
+/// behind. Returns the exit status of the first process, if it has ended. The program ends with
+/// the process `parent`.
 fn run(
     words: &[OsString],
     variables: &[OsString],
     parent: Option<u32>,
-    Options {
-        follow,
-        repeat,
-        stop_timeout,
-        ..
-    }: Options,
+    options: &Options,
     console: &dyn Console,
 ) -> io::Result<Option<u8>> {
-    set_child_subreaper(true)?;
+    let follow = options.leftovers == Leftovers::Follow;
+    set_child_subreaper(options.leftovers != Leftovers::Leave)?;
     let orphaned = || parent.is_some_and(|parent| getppid().as_raw() as u32 != parent);
     if orphaned() {
         return Ok(None);
     }
     let mut mask = SigSet::thread_get_mask()?;
-    let signals = supervised();
+    let signals = supervised() | END;
     signals.thread_block()?;
     signals.iter().for_each(|signal| mask.remove(signal));
-    if follow {
-        SigSet::from(BEFORE_SIGTERM).thread_block()?;
-    }
+    let pipe = options.pipe.as_deref().map(Pipe::open).transpose()?;
+    let report = |report| {
+        if let Some(Err(error)) = pipe.as_ref().map(|pipe| pipe.send(options.index, report)) {
+            console.report(&format!(
+                "the end of a process could not be reported: {error}"
+            ));
+        }
+    };
     // The leader of a process group cannot leave the group, because setsid(2) would fail.
     let leaves_group = parent.is_some() && getpgrp() != Pid::this();
     let setup = spawn::Setup { mask, leaves_group };
-    let program = if follow || repeat {
+    let program = if follow || options.repeat {
         spawn::command(words, variables, setup)?
     } else {
         spawn::program(words, variables, setup)?
     };
     let signals = SignalFd::new(&signals)?;
-    let mut status = Status::new(program.as_raw() as u32, follow);
+    let mut code = None;
+    let mut ending = false;
+    let mut clients = BTreeSet::new();
     let mut remaining = Remaining::default();
     loop {
         loop {
             // This uses rustix, because nix loses the status of a process that a real-time signal
             // has killed.
             match wait(WaitOptions::NOHANG) {
-                Ok(Some((process, end))) => status.record(process.as_raw_pid() as u32, end),
+                Ok(Some((process, end))) => {
+                    let process = process.as_raw_pid() as u32;
+                    let status = self::code(ExitStatus::from_raw(end.as_raw()));
+                    if code.is_none() && process == program.as_raw() as u32 {
+                        code = Some(status as u8);
+                        report(Report::First { code: status });
+                    } else {
+                        report(Report::Orphan {
+                            process,
+                            code: status,
+                        });
+                    }
+                }
                 Ok(None) => break,
                 Err(Errno::INTR) => {}
                 // Any other error of wait(2) means that all processes of the program have ended.
-                Err(_) => return Ok(status.code()),
+                Err(_) => return Ok(code),
             }
         }
-        let code = status.code();
-        let ending = code.is_some_and(|code| code != 0 || !follow) || orphaned();
+        if code == Some(0) {
+            for process in children(std::process::id()) {
+                if !clients.contains(&process) && has_client_library(process) {
+                    clients.insert(process);
+                    report(Report::Client { process });
+                }
+            }
+        }
+        ending |= code.is_some_and(|code| code != 0 || !follow) || orphaned();
         if ending {
             // If the run itself has died, the program gets only the default time to stop.
-            remaining.terminate(if orphaned() { None } else { stop_timeout });
+            remaining.terminate(if orphaned() {
+                None
+            } else {
+                options.stop_timeout
+            });
         }
         let Some(info) = signals.read_signal()? else {
             continue;
         };
         match Signal::try_from(info.ssi_signo as i32) {
             Ok(Signal::SIGCHLD) | Err(_) => {}
+            Ok(END) => ending |= Some(info.ssi_pid) == parent,
             Ok(KILL) if remaining.killed => {
                 console.report("some processes of the program cannot be killed");
                 return Ok(code);

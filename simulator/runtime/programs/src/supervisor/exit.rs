@@ -37,18 +37,22 @@ impl Supervisor<'_> {
 
         let program = &mut self.all[index];
         testbed.program_ended(program.spec.node, code);
-        let ended = Ended {
-            code,
-            at: testbed.now(),
-            steps: testbed.player().position(),
-        };
         program.child = None;
-        program.life.ended = Some(ended);
         let circumstances = Circumstances {
             told: program.life.told,
             ending: &self.ending,
             may_exit: may_exit(testbed, program),
         };
+        let background = &program.life.background;
+        let ended = match (background.status, background.last_exit) {
+            (None, Some(exit)) => exit,
+            _ => Ended::now(code, testbed),
+        };
+        program.life.ended = Some(ended);
+        let steps = &self.scenario.steps[program.life.steps_before..ended.steps];
+        self.has_met_operation |=
+            !program.spec.is_client && steps.iter().any(|step| step.operation.is_some());
+
         let kind = ExitKind::of(ended, circumstances);
         let mut has_failed = kind.is_failure();
         if program.failure.is_none() {

@@ -3,6 +3,7 @@
 //! With a seeded schedule, each start or signal that makes a program run waits in a queue until all
 //! programs are blocked. Programs therefore start, and handle signals, one after another.
 
+mod background;
 mod backtrace;
 mod core_file;
 mod exit;
@@ -18,6 +19,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::io;
 use std::os::fd::AsFd as _;
 use std::path::PathBuf;
+use std::process::ExitStatus;
 use std::rc::Rc;
 use std::time::{Duration, SystemTime};
 
@@ -36,7 +38,8 @@ use quorate_scenario::{
 };
 use quorate_schedule::process::{is_held, with_descendants};
 
-use crate::launch::{self, code};
+use crate::launch::reports::Pipe;
+use crate::launch::{self, Leftovers};
 use crate::node_environments::{NodeEnvironments, Role, Start};
 use crate::output::ProgramOutput;
 use crate::signals;
@@ -51,6 +54,8 @@ enum Wake {
     Start,
     Terminate,
     Continue,
+    /// Terminates the processes that a failed daemon has left.
+    End,
 }
 
 /// Owns the processes of all programs, and records how each program ends. Dropping the supervisor
@@ -63,11 +68,15 @@ pub struct Supervisor<'a> {
     /// All programs, with the main program first.
     pub(crate) all: Vec<Program>,
     queue: VecDeque<(usize, Wake)>,
+    /// Where the launchers report, once the programs have begun.
+    pipe: Option<Pipe>,
     powered_off: BTreeSet<NodeId>,
     /// The signals that have been used to end the run. No program starts once there is one.
     ending: Vec<Signal>,
     /// When the connections to real daemons are next looked up.
     next_lookup: Duration,
+    /// Whether the operation of a step has run during the life of a program that has ended since.
+    pub(crate) has_met_operation: bool,
 }
 
 /// Lists all programs of a run: first the given programs of the command line, then the scenario's,
@@ -83,6 +92,7 @@ pub fn specs(scenario: &Scenario, mut specs: Vec<Spec>) -> anyhow::Result<Vec<Sp
             name: program.name.clone(),
             words: program.words.clone(),
             role: Role::Service,
+            leftovers: Leftovers::Follow,
             restart_after: program.restart_after,
             stop_timeout: program.stop_timeout,
             is_client: program.is_client,
@@ -118,9 +128,11 @@ impl<'a> Supervisor<'a> {
             output,
             all: specs.iter().cloned().map(Program::new).collect(),
             queue: order.into_iter().map(|at| (at, Wake::Start)).collect(),
+            pipe: None,
             powered_off: BTreeSet::new(),
             ending: Vec::new(),
             next_lookup: Duration::ZERO,
+            has_met_operation: false,
         }
     }
 
@@ -143,6 +155,8 @@ impl<'a> Supervisor<'a> {
                 .watch_fd(syslog.socket.as_fd())
                 .map_err(io::Error::other)?;
         }
+        let pipe = self.pipe.insert(Pipe::create(&pipe_path(testbed))?);
+        testbed.watch_fd(pipe.0.as_fd()).map_err(io::Error::other)?;
         let setup = testbed.take_program_actions();
         if self.scenario.schedule.is_seeded() {
             for (target, action) in setup {
@@ -210,17 +224,32 @@ impl<'a> Supervisor<'a> {
     pub(crate) fn collect(&mut self, testbed: &mut Testbed<'_>) -> io::Result<()> {
         self.forward(testbed);
         Syslog::receive_all(&mut self.environments.syslogs);
+        self.read_reports(testbed);
         for at in 0..self.all.len() {
             let child = self.all[at].child.as_mut();
             if let Some(status) = child.map_or(Ok(None), |child| child.try_wait())? {
                 let node = self.all[at].spec.node;
                 match self.environments.take_reset(node)? {
                     Some(restarts) => self.reset(testbed, node, restarts)?,
-                    None => self.record_exit(testbed, at, code(status)),
+                    None => {
+                        let code = self.exit_code(testbed, at, status);
+                        self.record_exit(testbed, at, code);
+                    }
                 }
             }
         }
         Ok(())
+    }
+
+    /// Returns the exit status of a program whose launcher has ended with this status.
+    fn exit_code(&mut self, testbed: &mut Testbed<'_>, at: usize, status: ExitStatus) -> i32 {
+        self.read_reports(testbed);
+        self.queue.retain(|queued| *queued != (at, Wake::End));
+        self.all[at]
+            .life
+            .background
+            .status
+            .unwrap_or(launch::code(status))
     }
 
     /// Powers a private node off, and on again if it `restarts`, after a program has called
@@ -250,6 +279,7 @@ impl<'a> Supervisor<'a> {
             if let Some(program) = self.all.iter_mut().find(is_parent) {
                 program.life.connected.insert(process.id);
                 program.has_ever_connected = true;
+                program.life.background.add_client(process.lineage);
             }
         }
         if testbed.now() >= self.next_lookup {
@@ -365,12 +395,13 @@ impl<'a> Supervisor<'a> {
                 let processes = processes::to_terminate(launch, &program.life.connected);
                 if !processes.iter().all(|id| processes::ignores_sigterm(*id)) {
                     program.life.told = Some(Signal::SIGTERM);
-                    launch::announce_sigterm(launch);
+                    program.life.background.expect_sigterm(launch);
                 }
                 processes
                     .into_iter()
                     .for_each(|process| send(process, Signal::SIGTERM));
             }
+            (Wake::End, Some(launch)) => send(launch, launch::END),
             (Wake::Continue, Some(_)) => program.resume(),
             (Wake::Start, _) | (_, None) => {}
         }
@@ -387,7 +418,16 @@ impl<'a> Supervisor<'a> {
         ));
         let start = Start {
             repeat: None,
-            stop_timeout: program.spec.stop_timeout,
+            options: launch::Options {
+                leftovers: program.spec.leftovers,
+                pipe: Some(pipe_path(testbed)),
+                index: at,
+                stop_timeout: program
+                    .spec
+                    .stop_timeout
+                    .map(|time| time.as_secs_f64().ceil() as u32),
+                ..launch::Options::default()
+            },
             variables,
             node,
             words: &program.spec.words,
@@ -405,6 +445,7 @@ impl<'a> Supervisor<'a> {
         program.restart_at = None;
         program.life = Life {
             began_at: testbed.now(),
+            steps_before: testbed.player().position(),
             launched: Some(launched),
             began_without_corosync: !usage::has_corosync(testbed, node),
             ..Life::default()
@@ -430,14 +471,15 @@ impl<'a> Supervisor<'a> {
         }
         // The program may have failed before the kill, while its last processes were still ending.
         // An error status proves that only if the program cannot have run since the step.
-        let code = code(child.wait()?);
+        let status = child.wait()?;
+        let code = self.exit_code(testbed, at, status);
         let is_exact = self.scenario.schedule.is_seeded() && testbed.scheduler().can_skip();
         let has_crashed = Signal::try_from(code - 128).is_ok_and(signals::is_crash);
         let has_exited = (1..=125).contains(&code) || NOT_EXECUTED.contains(&code);
         if has_crashed || (is_exact && has_exited) {
             self.record_exit(testbed, at, code);
         } else {
-            program.life.told = Some(Signal::SIGKILL);
+            self.all[at].life.told = Some(Signal::SIGKILL);
             self.record_exit(testbed, at, 128 + Signal::SIGKILL as i32);
         }
         Ok(())
@@ -487,17 +529,24 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    /// Returns a skipped check for each `[[program]]` that never started, or that ended before the
-    /// first step.
+    /// Returns whether a program could not be executed, so that the run has nothing to examine.
+    pub(crate) fn has_failed_to_start(&self) -> bool {
+        let unconnected = self.all.iter().filter(|it| !it.has_ever_connected);
+        unconnected
+            .filter_map(|it| it.failure)
+            .any(|Ended { code, steps, .. }| {
+                steps == 0 && NOT_EXECUTED.contains(&code) && self.scenario.exit_code != Some(code)
+            })
+    }
+
+    /// Returns a skipped check for each program beside the main one that never started, or that
+    /// ended before the first step.
     pub(crate) fn untested(&self, now: Duration) -> impl Iterator<Item = Check> {
-        let services = self
-            .all
-            .iter()
-            .filter(|program| program.spec.role == Role::Service);
-        services.filter_map(move |program| {
+        let others = self.all.iter().skip(self.main().is_some().into());
+        others.filter_map(move |program| {
             let (at, reason) = match program.first_end {
                 _ if program.starts == 0 => (now, "it was never started"),
-                Some(Ended { code: 0, steps: 0, at }) if !self.scenario.steps.is_empty() => (
+                Some(Ended { code: 0, steps: 0, at, .. }) if !self.scenario.steps.is_empty() => (
                     at,
                     "it ended with 0 before the first step, as a daemon does whose pid file another node has taken",
                 ),
@@ -597,16 +646,23 @@ impl<'a> Supervisor<'a> {
     }
 }
 
-fn sanitizer_log(testbed: &Testbed<'_>, program: usize) -> PathBuf {
+fn pipe_path(testbed: &Testbed<'_>) -> PathBuf {
+    testbed.directory().join("launchers")
+}
+
+/// Returns a file in which a sanitizer or the preload library tells something about a program.
+fn file_of(testbed: &Testbed<'_>, program: usize, subject: &str) -> PathBuf {
     testbed
         .directory()
-        .join(format!("sanitizers-of-program-{program}"))
+        .join(format!("{subject}-of-program-{program}"))
+}
+
+fn sanitizer_log(testbed: &Testbed<'_>, program: usize) -> PathBuf {
+    file_of(testbed, program, "sanitizers")
 }
 
 fn backtrace_file(testbed: &Testbed<'_>, program: usize) -> PathBuf {
-    testbed
-        .directory()
-        .join(format!("backtrace-of-program-{program}"))
+    file_of(testbed, program, "backtrace")
 }
 
 impl Drop for Supervisor<'_> {

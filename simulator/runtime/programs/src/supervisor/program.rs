@@ -6,14 +6,17 @@ use std::time::{Duration, SystemTime};
 
 use nix::sys::signal::Signal;
 use quorate_real::Child;
+use quorate_run::Testbed;
 use quorate_scenario::NodeId;
 use quorate_scenario::{Check, Failure, ProgramEnd};
 
+use super::background::Background;
 use super::backtrace::Backtrace;
 use super::core_file::CoreFile;
 use super::processes::continue_descendants;
 use super::sanitizers::SanitizerReport;
 use super::stopping::Timestamp;
+use crate::launch::Leftovers;
 use crate::node_environments::Role;
 
 /// Says which program runs on which node, and how it is restarted and stopped.
@@ -23,6 +26,7 @@ pub struct Spec {
     pub(crate) name: String,
     pub words: Vec<OsString>,
     pub(crate) role: Role,
+    pub leftovers: Leftovers,
     pub(crate) restart_after: Option<Duration>,
     pub(crate) stop_timeout: Option<Duration>,
     pub(crate) is_client: bool,
@@ -37,6 +41,7 @@ impl Spec {
             name: name.unwrap_or_default().into_owned(),
             words,
             role: Role::Foreground,
+            leftovers: Leftovers::Follow,
             restart_after: None,
             stop_timeout: None,
             is_client: false,
@@ -83,7 +88,10 @@ pub(super) struct Life {
     pub(super) stopping_since: Option<Timestamp>,
     /// Whether the run has killed the program because its time to stop was over.
     pub(super) has_outlasted_stop: bool,
+    pub(super) background: Background,
     pub(super) began_at: Duration,
+    /// The number of steps that had run before the program's start.
+    pub(super) steps_before: usize,
     /// The time of the program's start by the wall clock, by which its core file is recognized.
     pub(super) launched: Option<SystemTime>,
     pub(super) began_without_corosync: bool,
@@ -103,9 +111,20 @@ pub(crate) struct Ended {
     pub(crate) at: Duration,
     /// The number of steps that had run before the exit.
     pub(crate) steps: usize,
+    /// The number of tables `[[step]]` that had yet to run.
+    pub(crate) steps_left: usize,
 }
 
 impl Ended {
+    pub(super) fn now(code: i32, testbed: &Testbed<'_>) -> Self {
+        Self {
+            code,
+            at: testbed.now(),
+            steps: testbed.player().position(),
+            steps_left: testbed.player().steps_left(),
+        }
+    }
+
     /// Returns the signal that has killed the program, if the exit status stands for one.
     pub(crate) fn signal(self) -> Option<Signal> {
         Signal::try_from(self.code - 128).ok()
@@ -220,7 +239,7 @@ impl Program {
         let ended = Ended {
             code,
             at: Duration::from_secs(seconds),
-            steps: 0,
+            ..Ended::default()
         };
         program.spec.role = role;
         program.life.ended = Some(ended);

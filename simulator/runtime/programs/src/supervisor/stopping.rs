@@ -4,11 +4,12 @@
 //! A `stop_timeout` is exact in virtual time. Without that key, a program is killed only when the
 //! default has passed in real time too, because released scenarios may rely on that.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 use quorate_run::Testbed;
-use quorate_schedule::process::with_descendants;
+use quorate_schedule::process::{ancestors_in_run, with_descendants};
 
 use super::processes::{self, send};
 use super::{Program, Supervisor};
@@ -76,14 +77,21 @@ impl Supervisor<'_> {
         self.next_lookup = testbed.now() + LOOKUP_INTERVAL;
         let connections = testbed.backend.connections();
         for program in &mut self.all {
+            let on_node = connections
+                .iter()
+                .filter(|it| it.node == program.spec.node.0);
+            let connected = BTreeSet::from_iter(on_node.map(|it| it.process));
             for process in with_descendants(program.process()) {
-                let id = quorate_real::id_on_node(process);
-                let mut on_node = connections
-                    .iter()
-                    .filter(|it| it.node == program.spec.node.0);
-                if on_node.any(|it| Some(it.process) == id) {
+                if quorate_real::id_on_node(process).is_some_and(|id| connected.contains(&id)) {
                     program.life.connected.insert(process);
+                    program
+                        .life
+                        .background
+                        .add_client([vec![process], ancestors_in_run(process)].concat());
                 }
+            }
+            if !connected.is_disjoint(&program.life.background.clients) {
+                program.life.background.last_exit = None;
             }
         }
     }
@@ -105,7 +113,7 @@ impl Supervisor<'_> {
                     .life
                     .stopping_since
                     .get_or_insert(Timestamp::at(testbed.now()));
-                launch::announce_sigterm(launch);
+                program.life.background.expect_sigterm(launch);
                 send(process, Signal::SIGTERM);
                 program.resume();
                 return true;

@@ -22,7 +22,8 @@ pub(crate) struct Control {
     /// The name of a served cluster. The cluster of `quorate run` has no name.
     name: Option<ClusterName>,
     waits: BTreeMap<ConnectionId, Wait>,
-    is_stopping: bool,
+    /// The client that has requested the end of the cluster.
+    stopper: Option<ConnectionId>,
 }
 
 impl Control {
@@ -33,13 +34,14 @@ impl Control {
             socket,
             name,
             waits: BTreeMap::new(),
-            is_stopping: false,
+            stopper: None,
         })
     }
 
-    /// Whether a client has requested the end of the cluster.
+    /// Whether a client has requested the end of the cluster, and no longer waits for programs.
     pub(crate) fn is_stopping(&self) -> bool {
-        self.is_stopping
+        self.stopper
+            .is_some_and(|client| !self.waits.contains_key(&client))
     }
 
     /// Returns whether the cluster belongs to `quorate run`, in which case no test controls it from

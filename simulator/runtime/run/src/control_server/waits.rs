@@ -17,6 +17,9 @@ use crate::testbed::Testbed;
 /// programs may keep calling corosync, or wait for a debugger or for the reader of their output.
 const BLOCKING_LIMIT: Duration = Duration::from_secs(5);
 
+/// The virtual time, and the real time, that the programs of a test get from SIGTERM to SIGKILL.
+pub(super) const TIME_TO_STOP: Duration = Duration::from_secs(5);
+
 /// The most real time that one pass of the event loop counts against a wait. Any more is due to a
 /// busy machine.
 const LONGEST_PASS: Duration = POLL.saturating_mul(2);
@@ -60,6 +63,8 @@ pub(super) enum Until {
     },
     /// Wait until all programs are blocked. The reply says whether the given process has exited.
     Blocked { process: Option<u32> },
+    /// Wait until this virtual time or the exit of all attached processes.
+    Stopped(Duration),
     /// Let virtual time follow the wall clock until the client disconnects. The value is the
     /// virtual time to reach next.
     Never(Duration),
@@ -88,11 +93,14 @@ pub(super) fn add_wishes<'a>(
             Until::Time(time) => limits.push(time),
             // If the cluster follows the wall clock, waiting for a program's exit must not make
             // time skip.
-            Until::Exit { .. } if matches!(pace, Pace::Real(_)) => {}
+            Until::Exit { .. } | Until::Stopped(_) if matches!(pace, Pace::Real(_)) => {}
+            Until::Stopped(time) if !have_stopped(testbed, time) => limits.push(time),
             Until::Exit { time, process } if now < time && !has_exited(testbed, process) => {
                 limits.push(time);
             }
-            Until::Exit { .. } | Until::Blocked { .. } => wishes.action = Some(now),
+            Until::Exit { .. } | Until::Blocked { .. } | Until::Stopped(_) => {
+                wishes.action = Some(now)
+            }
             Until::Connected { .. } => connected = Some(TimeRequest::Settled),
             Until::Settled { .. } => {
                 (wishes.awaits_settling, settled) = (true, Some(TimeRequest::Settled))
@@ -107,6 +115,10 @@ pub(super) fn add_wishes<'a>(
 
 fn has_exited(testbed: &Testbed<'_>, process: Option<u32>) -> bool {
     process.is_some_and(|process| testbed.attached.processes().all(|other| other != process))
+}
+
+fn have_stopped(testbed: &Testbed<'_>, deadline: Duration) -> bool {
+    testbed.now() >= deadline || testbed.attached.processes().next().is_none()
 }
 
 impl Wait {
@@ -147,6 +159,7 @@ impl Wait {
             Until::Exit { process, .. } | Until::Blocked { process } => {
                 Some(done(testbed, has_exited(testbed, process)))
             }
+            Until::Stopped(time) => have_stopped(testbed, time).then(|| done(testbed, true)),
             Until::Time(_) | Until::Connected { .. } | Until::Never(_) => None,
         }
     }
@@ -186,6 +199,12 @@ impl Wait {
                 testbed.attached.remove_exited();
                 if now >= time || has_exited(testbed, process) {
                     (self.until, self.since) = (Until::Blocked { process }, Instant::now());
+                }
+            }
+            Until::Stopped(_) => {
+                testbed.attached.remove_exited();
+                if passed >= TIME_TO_STOP || testbed.attached.processes().next().is_none() {
+                    return Polled::Over(done(testbed, true));
                 }
             }
             Until::Blocked { process } if self.patience.is_zero() => {

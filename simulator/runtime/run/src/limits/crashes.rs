@@ -1,4 +1,5 @@
-//! Warns of worker processes that have crashed while their program continued.
+//! Collects the crashes of processes whose exit status Quorate does not get. A worker's crash causes
+//! a warning, and that of a test's daemon [fails the test](crate::attached).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -16,15 +17,22 @@ pub(super) struct Death {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Crashes {
+pub(crate) struct Crashes {
     /// The crashes, each with its virtual time and the name of the process.
     deaths: BTreeMap<Death, (Duration, String)>,
+    /// The new crashes that no parent has waited for, each with the id of the parent.
+    unawaited: BTreeMap<Death, u32>,
     /// The signals that another process has sent on purpose, which therefore are no crashes.
     sent: BTreeSet<Death>,
 }
 
 impl Crashes {
-    pub(super) fn add(&mut self, death: Death, name: &str, at: Duration) {
+    pub(super) fn add(&mut self, death: Death, name: &str, parent: u32, at: Duration) {
+        if parent == 0 {
+            self.unawaited.remove(&death);
+        } else {
+            self.unawaited.insert(death, parent);
+        }
         let name = if name.is_empty() {
             "a child process"
         } else {
@@ -41,6 +49,24 @@ impl Crashes {
     pub(super) fn forget(&mut self, node: NodeId, signal: i32) {
         self.deaths
             .retain(|death, _| death.node != node || death.signal != signal);
+    }
+
+    /// Takes and describes the new crashes of daemons. `counts` gets a process's node, parent and
+    /// signal.
+    pub(crate) fn take_of_daemons(
+        &mut self,
+        counts: impl Fn(NodeId, u32, i32) -> bool,
+    ) -> Vec<String> {
+        let unawaited = std::mem::take(&mut self.unawaited).into_iter();
+        let daemons = unawaited.filter(|(death, parent)| counts(death.node, *parent, death.signal));
+        Vec::from_iter(daemons.filter_map(|(death, _)| {
+            let (at, name) = self.deaths.remove(&death)?;
+            let signal = Signal::try_from(death.signal).ok()?;
+            Some(format!(
+                "node {}: {name} was killed by {signal} at {at:?}",
+                death.node
+            ))
+        }))
     }
 
     /// Returns a warning about the first crash of a worker process, if there was one.

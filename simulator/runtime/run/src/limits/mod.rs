@@ -73,7 +73,7 @@ pub(crate) struct Limits {
     reports: ReportFile,
     addresses: Addresses,
     network: ProgramNetwork,
-    crashes: Crashes,
+    pub(crate) crashes: Crashes,
     /// For each node, the last port that a program found in use by something outside the cluster.
     /// The program may only be looking for a free port, so the run warns only if the program fails.
     ports_in_use: BTreeMap<NodeId, (Duration, String)>,
@@ -153,6 +153,7 @@ impl Limits {
                 process,
                 signal,
                 name,
+                parent,
             } => self.crashes.add(
                 Death {
                     node,
@@ -160,6 +161,7 @@ impl Limits {
                     signal,
                 },
                 name,
+                parent,
                 now,
             ),
             Fact::Sent { process, signal } => self.crashes.excuse(Death {

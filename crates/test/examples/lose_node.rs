@@ -1,0 +1,14 @@
+//! `lose_node PROGRAM...` takes a program through the loss of a node, and panics if it crashes.
+
+use std::process::Command;
+
+use quorate_test::{Cluster, Result};
+
+fn main() -> Result {
+    let mut words = std::env::args_os().skip(1);
+    let program = words.next().expect("usage: lose_node PROGRAM...");
+    let cluster = Cluster::start(3)?;
+    cluster.node(1).spawn(Command::new(program).args(words))?;
+    cluster.kill(&[3])?;
+    cluster.wait_idle()
+}

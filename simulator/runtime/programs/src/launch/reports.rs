@@ -1,0 +1,65 @@
+//! Tells the supervisor about the children of each launcher.
+//!
+//! Only a launcher gets the exit status of a daemon, and only the supervisor knows what that status
+//! means. The launchers of a run write lines to one named pipe, which private nodes can reach too.
+
+use std::fs::{self, File};
+use std::io::{self, BufRead as _, BufReader, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::Path;
+
+use nix::fcntl::OFlag;
+use nix::sys::stat::Mode;
+use quorate_clock::programs::CLIENT_LIBRARIES;
+
+/// A fact about a child of a launcher. Process ids are those of the launcher's PID namespace.
+#[derive(Clone, Copy, Debug, serde::Serialize, serde::Deserialize)]
+pub(crate) enum Report {
+    /// The process that the launcher has started has ended.
+    First { code: i32 },
+    /// A process that the launcher has adopted has ended.
+    Orphan { process: u32, code: i32 },
+    /// A child has loaded a client library.
+    Client { process: u32 },
+}
+
+#[derive(Debug)]
+pub(crate) struct Pipe(pub(crate) File);
+
+impl Pipe {
+    pub(crate) fn create(path: &Path) -> io::Result<Self> {
+        nix::unistd::mkfifo(path, Mode::S_IRUSR | Mode::S_IWUSR)?;
+        Self::open(path)
+    }
+
+    /// The pipe never blocks, because the supervisor does not read while it kills a program.
+    pub(super) fn open(path: &Path) -> io::Result<Self> {
+        let mut options = File::options();
+        options
+            .read(true)
+            .write(true)
+            .custom_flags(OFlag::O_NONBLOCK.bits());
+        options.open(path).map(Self)
+    }
+
+    /// Writes a line in one call, so that the lines of several launchers do not mix.
+    pub(super) fn send(&self, program: usize, report: Report) -> io::Result<()> {
+        let line = serde_json::to_string(&(program, report))? + "\n";
+        (&self.0).write_all(line.as_bytes())
+    }
+
+    /// Takes the new reports, each with the index of its program.
+    pub(crate) fn take(&self) -> Vec<(usize, Report)> {
+        let lines = BufReader::new(&self.0).lines().map_while(Result::ok);
+        lines
+            .filter_map(|line| serde_json::from_str(&line).ok())
+            .collect()
+    }
+}
+
+/// Returns whether a process has loaded a library through which programs use corosync.
+pub(crate) fn has_client_library(process: u32) -> bool {
+    let maps = fs::read(format!("/proc/{process}/maps")).unwrap_or_default();
+    let maps = String::from_utf8_lossy(&maps);
+    CLIENT_LIBRARIES.iter().any(|name| maps.contains(name))
+}

@@ -1,0 +1,24 @@
+#!/bin/bash
+# start.sh WAY PROGRAM...: takes the program through the loss of a node.
+way=$1
+shift
+ulimit -c 0
+run=(quorate run -q --timeout 300 --scenario)
+words=$(printf '"%s", ' "$@")
+pytest=("$SOURCE/build/venv/bin/pytest" -q -p no:cacheprovider -p quorate.pytest_plugin)
+export PYTHONPATH=$SOURCE/python PYTHONDONTWRITEBYTECODE=1 WORDS=$*
+
+case $way in
+after_dashes) "${run[@]}" loss.toml --stop-at-end -- "$@" ;;
+all_nodes) "${run[@]}" loss.toml --node all -- "$@" ;;
+on) "${run[@]}" loss.toml --stop-at-end --on 2 -- "$@" -- ./service foreground ;;
+main) echo "main.command = [$words]" | cat - loss.toml | "${run[@]}" - ;;
+program) echo "program = [{ nodes = [1], command = [$words] }]" | cat - loss.toml | "${run[@]}" - ;;
+preload) LD_PRELOAD=$PWD/sdk/lib/libquorate_preload.so QUORATE_SCENARIO=callbacks.toml QUORATE_OPTIONS=--stop-at-end "$@" ;;
+search) quorate search --seed 1 --runs 3 --steps 2 --jobs 1 --timeout 300 --operations partition -- "$@" ;;
+pytest) "${pytest[@]}" ;;
+rust) "$RUST_TEST" "$@" ;;
+real) "${run[@]}" loss.toml --real --stop-at-end -- "$@" ;;
+real_pytest) "${pytest[@]}" --quorate-real ;;
+*) exit 64 ;;
+esac

@@ -1,0 +1,8 @@
+import os
+
+
+def test_loss(cluster):
+    cluster.node(1).spawn(os.environ["WORDS"].split())
+    cluster.wait_connected(1)
+    cluster.leave(3)
+    cluster.wait_idle()

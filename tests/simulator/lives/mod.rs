@@ -1,0 +1,23 @@
+//! How programs are followed into the background, stopped and judged.
+
+mod results;
+mod same_verdict;
+
+use quorate_testkit::{Requirements, Shell, Suite};
+
+pub(crate) fn run_all(suite: &mut Suite) {
+    let needs = Requirements::none()
+        .program("cc")
+        .header("corosync/votequorum.h");
+    results::run_all(suite, &needs);
+    same_verdict::run_all(suite, &needs);
+}
+
+/// A directory with `./service` on corosync's libvotequorum, and `./member` on libncssdk.
+fn inputs() -> Shell {
+    Shell::with_inputs(
+        "tests/simulator/lives/inputs",
+        "quorate export sdk; cc -g service.c -lvotequorum -o service
+        cc -g -DSDK service.c -Isdk/include -Lsdk/lib -Wl,-rpath,$PWD/sdk/lib -lncssdk -o member",
+    )
+}
