@@ -17,7 +17,7 @@ fn main() {
     println!("cargo::rerun-if-changed=abi");
     // nodelete: the threads of libncssdk may still run after dlclose(). crates/ffi explains -init.
     println!(
-        "cargo::rustc-link-arg-cdylib=-Wl,-z,nodelete,-Bsymbolic-functions,-init,quorate_library_loaded"
+        "cargo::rustc-link-arg-cdylib=-Wl,-z,nodelete,-Bsymbolic-functions,-init,quorate_sdk_loaded"
     );
     for (key, variable) in [
         ("opt_level", "OPT_LEVEL"),

@@ -7,17 +7,19 @@
 //!
 //! The thread blocks all signals while it waits, so that it takes none that the program awaits with
 //! `sigwait` or a signalfd. A callback runs with the mask of the process's first `NCS_Register`,
-//! because the programs that a callback starts inherit its mask.
+//! because the programs that a callback starts inherit its mask. Once the [program's
+//! threads](program_threads) have ended, this thread takes the signals in their place.
 
+use super::program_threads;
 use super::session::{EpochChange, guarded, run};
+use super::thread_mark::ThreadMark;
 use crate::per_process::PerProcess;
-use libc::{c_long, c_void, pthread_key_t};
-use quorate_client::process::{self, Signals, Thread};
+use libc::{c_long, c_void};
+use quorate_client::process::{Signals, Thread};
 use quorate_ffi::{Step, catch_panic};
-use quorate_ncs::{Code, Dispatch, Sdk};
+use quorate_ncs::{Callback, Code, Dispatch, Sdk, Wait};
 use std::ptr;
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicU32, Ordering};
 
 /// What a program may expect in its callbacks: as much as in its first thread.
 const STACK: usize = 8 << 20;
@@ -30,9 +32,7 @@ unsafe extern "C-unwind" {
 /// The signal mask with which a callback thread begins its first callback.
 static CALLBACK_MASK: PerProcess<OnceLock<u64>> = PerProcess::new(OnceLock::new(), OnceLock::new);
 
-/// The key whose destructor is [`ended`], plus one; 0 until there is one. A callback thread's value is
-/// the [generation](process::generation) of the process that has started the thread.
-static KEY: AtomicU32 = AtomicU32::new(0);
+static MARK: ThreadMark = ThreadMark::new(ended);
 
 /// The calling thread's signal mask.
 #[inline(always)]
@@ -58,8 +58,11 @@ fn replace_mask(new: Option<&u64>) -> u64 {
     old
 }
 
-/// Sets the mask for callbacks, unless this process has done so before.
-pub(super) fn init_mask(mask: u64) -> Result<(), Code> {
+/// Records that the calling thread registers. The first one's mask becomes that of the callbacks.
+pub(super) fn add_caller(mask: u64) -> Result<(), Code> {
+    if !MARK.is_set() {
+        program_threads::add_current();
+    }
     CALLBACK_MASK
         .get()
         .map_err(|_| Code::AllocError)?
@@ -69,41 +72,33 @@ pub(super) fn init_mask(mask: u64) -> Result<(), Code> {
 
 /// Starts a callback thread. The caller holds the SDK's lock.
 pub(super) fn start() -> Option<Thread> {
-    key()?;
+    MARK.key()?;
     // SAFETY: `main` ignores its argument.
     unsafe { Thread::start_raw(STACK, Signals::Blocked, main, ptr::null_mut()) }.ok()
 }
 
-/// Creates the key once. Only called with the SDK's lock held; a forked child inherits it.
-fn key() -> Option<pthread_key_t> {
-    match KEY.load(Ordering::Relaxed) {
-        0 => {
-            let mut key = 0;
-            // SAFETY: `key` is writable. The library is never unloaded, so `ended` stays callable.
-            if unsafe { libc::pthread_key_create(&mut key, Some(ended)) } != 0 {
-                return None;
-            }
-            KEY.store(key + 1, Ordering::Relaxed);
-            Some(key)
-        }
-        key => Some(key - 1),
-    }
-}
-
 extern "C-unwind" fn main(_: *mut c_void) -> *mut c_void {
     let begun = catch_panic(|| {
-        let generation = ptr::without_provenance(process::generation() as usize);
-        // SAFETY: the key exists; the name is a string.
-        unsafe {
-            libc::pthread_setspecific(key()?, generation);
-            libc::prctl(libc::PR_SET_NAME, c"ncs-callbacks".as_ptr());
-        }
+        MARK.set()?;
+        // SAFETY: the name is a string.
+        unsafe { libc::prctl(libc::PR_SET_NAME, c"ncs-callbacks".as_ptr()) };
         CALLBACK_MASK.get().ok()?.get().copied()
     });
     let Ok(Some(mut callback_mask)) = begun else {
         return ptr::null_mut();
     };
-    while let Ok(callback) = guarded(|sdk| sdk.next_callback(0, Dispatch::Library)) {
+    // This mask leaves out the signals that the C library needs in every thread.
+    let all_signals = signal_mask();
+    let mut reserved = u64::MAX;
+    while let Ok(task) = guarded(|sdk| next_task(sdk, reserved)) {
+        let callback = match task {
+            Task::Run(callback) => callback,
+            Task::Reserve(signals) => {
+                reserved = signals;
+                replace_mask(Some(&(all_signals & (reserved | callback_mask))));
+                continue;
+            }
+        };
         let idle_mask = replace_mask(Some(&callback_mask));
         // A child that was forked in the callback ends with it.
         if !run(callback) {
@@ -119,10 +114,27 @@ extern "C-unwind" fn main(_: *mut c_void) -> *mut c_void {
     ptr::null_mut()
 }
 
+enum Task {
+    Run(Callback<EpochChange>),
+    /// From now on, block only these signals and those that callbacks block.
+    Reserve(u64),
+}
+
+fn next_task(sdk: &'static Sdk<EpochChange>, reserved: u64) -> Result<Step<Task, Wait>, Code> {
+    Ok(match sdk.next_callback(0, Dispatch::Library)? {
+        Step::Done(callback) => Step::Done(Task::Run(callback)),
+        // The wait was prepared first, so a later change of the signals ends it.
+        Step::Wait(wait) => match program_threads::reserved_signals() {
+            signals if signals == reserved => Step::Wait(wait),
+            signals => Step::Done(Task::Reserve(signals)),
+        },
+    })
+}
+
 /// Runs at the end of a callback thread, whatever ended it.
-extern "C" fn ended(generation: *mut c_void) {
+extern "C" fn ended(mark: *mut c_void) {
     let _ = catch_panic(|| {
-        if generation.addr() == process::generation() as usize {
+        if ThreadMark::is_of_this_process(mark) {
             let _ = guarded(|sdk| {
                 sdk.callback_thread_ended(start);
                 Ok::<_, Code>(Step::Done(()))

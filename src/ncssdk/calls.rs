@@ -51,7 +51,7 @@ pub unsafe extern "C-unwind" fn NCS_Register(
     status(|sdk| {
         if handle.is_none() {
             environment::configure_guard();
-            callback_thread::init_mask(mask)?;
+            callback_thread::add_caller(mask)?;
         }
         sdk.register(callback, &mut handle, callback_thread::start, |handle| {
             // SAFETY: not NULL, and otherwise writable by this function's contract.

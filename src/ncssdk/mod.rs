@@ -11,8 +11,10 @@ mod callback_thread;
 mod calls;
 mod codes;
 mod dispatch;
+mod program_threads;
 mod scalars;
 mod session;
+mod thread_mark;
 mod types;
 
 pub use calls::*;

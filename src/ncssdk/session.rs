@@ -43,7 +43,7 @@ pub(super) fn status(
     }
 }
 
-fn sdk() -> Result<&'static Sdk<EpochChange>, Code> {
+pub(super) fn sdk() -> Result<&'static Sdk<EpochChange>, Code> {
     SDK.get().map_err(|_| Code::AllocError)
 }
 

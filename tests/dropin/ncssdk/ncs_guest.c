@@ -55,6 +55,70 @@ TEST(idle_threads_take_no_signal,
 	run_one_callback();
 }
 
+static void exit_at_signal(int number)
+{
+	dprintf(STDOUT_FILENO, "handler %d\n", number);
+	_exit(0);
+}
+
+static void *register_and_end(void *unused)
+{
+	first = registered(ignore);
+	return unused;
+}
+
+/* Sends SIGTERM once the main thread has ended, and leaves it to the library unless it `awaits` it. */
+static int awaits;
+
+static void *terminate_after(void *main_thread)
+{
+	sigset_t term = block(SIGTERM);
+	int number = 0;
+
+	pthread_join((pthread_t)main_thread, NULL);
+	kill(getpid(), SIGTERM);
+	if (awaits) {
+		usleep(100000);
+		sigwait(&term, &number);
+		printf("sigwait %d\n", number);
+		exit(0);
+	}
+	return NULL;
+}
+
+static void end_main_thread(void)
+{
+	pthread_t thread;
+
+	signal(SIGTERM, exit_at_signal);
+	pthread_create(&thread, NULL, terminate_after, (void *)pthread_self());
+	pthread_exit(NULL);
+}
+
+TEST(signal_arrives_after_main_thread_has_ended, .ours = "handler 15\n")
+{
+	first = registered(ignore);
+	end_main_thread();
+}
+
+TEST(signal_arrives_after_registering_thread_has_ended, .ours = "handler 15\n")
+{
+	pthread_t thread;
+
+	pthread_create(&thread, NULL, register_and_end, NULL);
+	pthread_join(thread, NULL);
+	end_main_thread();
+}
+
+TEST(sigwait_works_after_main_thread_has_ended, .ours = "callback blocks USR1 0 TERM 0\nsigwait 15\n")
+{
+	first = registered(ignore);
+	run_one_callback();
+	block(SIGTERM);
+	awaits = 1;
+	end_main_thread();
+}
+
 /* glibc changes the user by a signal to every thread, and waits for all. */
 TEST(idle_threads_let_setuid_return, .ours = "callback blocks USR1 0 TERM 0\nsetuid 0\n")
 {

@@ -108,6 +108,11 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         }))
     }
 
+    /// Ends the waits that [`Self::next_callback`] has returned.
+    pub fn wake_waiters(&self) {
+        self.changed.notify();
+    }
+
     /// The calling callback thread exits. If the program has ended it, `restart` starts another one.
     pub fn callback_thread_ended(&self, restart: impl FnOnce() -> Option<Thread>) {
         let mut core = self.lock_core();

@@ -1,0 +1,60 @@
+//! Calls a function at the end of each marked thread, whatever ends the thread.
+
+use libc::{c_void, pthread_key_t};
+use quorate_client::process;
+use std::ptr;
+use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
+
+/// A thread's value is the [generation](process::generation) of the process that has marked it.
+pub(super) struct ThreadMark {
+    /// The key plus one; 0 until there is one. A forked child inherits it.
+    key: AtomicU32,
+    ended: extern "C" fn(*mut c_void),
+}
+
+impl ThreadMark {
+    pub(super) const fn new(ended: extern "C" fn(*mut c_void)) -> Self {
+        Self {
+            key: AtomicU32::new(0),
+            ended,
+        }
+    }
+
+    /// Creates the key once. It takes no lock, which a fork could leave locked.
+    pub(super) fn key(&self) -> Option<pthread_key_t> {
+        if self.key.load(SeqCst) == 0 {
+            let mut key = 0;
+            // SAFETY: `key` is writable. The library is never unloaded, so `ended` stays callable.
+            if unsafe { libc::pthread_key_create(&mut key, Some(self.ended)) } != 0 {
+                return None;
+            }
+            let stored = self.key.compare_exchange(0, key + 1, SeqCst, SeqCst);
+            if stored.is_err() {
+                // SAFETY: no other thread knows this key.
+                unsafe { libc::pthread_key_delete(key) };
+            }
+        }
+        Some(self.key.load(SeqCst) - 1)
+    }
+
+    /// Marks the calling thread.
+    pub(super) fn set(&self) -> Option<()> {
+        let generation = ptr::without_provenance(process::generation() as usize);
+        // SAFETY: the key exists.
+        let error = unsafe { libc::pthread_setspecific(self.key()?, generation) };
+        (error == 0).then_some(())
+    }
+
+    pub(super) fn is_set(&self) -> bool {
+        // SAFETY: the key exists.
+        let mark = self
+            .key()
+            .map(|key| unsafe { libc::pthread_getspecific(key) });
+        mark.is_some_and(Self::is_of_this_process)
+    }
+
+    /// Whether a mark was set in this process, and not inherited through a fork.
+    pub(super) fn is_of_this_process(mark: *mut c_void) -> bool {
+        mark.addr() == process::generation() as usize
+    }
+}
