@@ -18,10 +18,6 @@ use std::mem::{MaybeUninit, needs_drop};
 /// The room for the events of a batch, in bytes. It fits into a CPU's L2 cache.
 const ROOM: usize = if cfg!(loom) { 64 } else { 64 << 10 };
 
-/// Some callbacks write a NUL behind their message, which the original's large buffer forgives. That
-/// NUL lands in the next event's header, which is already decoded, or else in these bytes.
-const SLACK: usize = 8;
-
 /// The bit of `users` that is set while a thread changes the batch.
 const WRITER: u32 = 1 << 31;
 
@@ -41,7 +37,7 @@ pub(crate) struct Batch<E> {
 }
 
 #[repr(align(8))]
-struct Room([u8; ROOM + SLACK]);
+struct Room([u8; ROOM]);
 
 // SAFETY: `users` excludes a writer from all others, and an event goes to one reader. Any thread
 // that dispatches a handle may run its callbacks.
@@ -56,7 +52,7 @@ impl<E> Batch<E> {
                 handle: AtomicU64::new(NO_HANDLE),
                 offer: UnsafeCell::new(None),
                 events: UnsafeCell::new([const { MaybeUninit::uninit() }; Offer::MAX_EVENTS]),
-                room: UnsafeCell::new(Room([0; ROOM + SLACK])),
+                room: UnsafeCell::new(Room([0; ROOM])),
             }
         }
     }

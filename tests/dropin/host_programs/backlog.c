@@ -1,4 +1,4 @@
-/* A sender gives up while corosync reads no requests. Corosync must serve other clients afterwards. */
+/* Messages accumulate, because corosync or their receiver does not read them. */
 #include "one_service.h"
 #include "filters.h"
 
@@ -18,16 +18,26 @@ static void count(cpg_handle_t handle, const struct cpg_name *group, uint32_t no
 	delivered++;
 }
 
-static void join_and_stop_daemon(void)
-{
-	struct cpg_name group;
+static struct cpg_name group;
 
-	group.length = (uint32_t)snprintf(group.value, sizeof(group.value), "backlog %d", getpid());
-	REPEATED(cpg_initialize(&sender, &(cpg_callbacks_t){count, NULL}));
-	while (REPEATED(cpg_join(sender, &group)) == CS_ERR_TRY_AGAIN) {
+static cpg_handle_t joined(cpg_deliver_fn_t deliver)
+{
+	cpg_handle_t handle;
+
+	if (group.length == 0) {
+		group.length = (uint32_t)snprintf(group.value, sizeof(group.value), "backlog %d", getpid());
+	}
+	REPEATED(cpg_initialize(&handle, &(cpg_callbacks_t){deliver, NULL}));
+	while (REPEATED(cpg_join(handle, &group)) == CS_ERR_TRY_AGAIN) {
 		usleep(1000);
 	}
-	cpg_dispatch(sender, CS_DISPATCH_ONE);
+	cpg_dispatch(handle, CS_DISPATCH_ONE);
+	return handle;
+}
+
+static void join_and_stop_daemon(void)
+{
+	sender = joined(count);
 	daemon_order("stop");
 }
 
@@ -133,4 +143,71 @@ TEST(send_to_full_ring_of_killed_daemon_returns_library,
 	puts(cs_error_name(send_until_failure(100000)));
 	daemon_order("kill");
 	puts(cs_error_name(send_until_failure(100000)));
+}
+
+static void send_texts(int number, size_t len)
+{
+	char text[] = "a text that is sent without its NUL";
+
+	while (number > 0) {
+		number -= cpg_mcast_joined(sender, CPG_TYPE_AGREED, &(struct iovec){text, len}, 1) == CS_OK;
+	}
+}
+
+static void count_text(cpg_handle_t handle, const struct cpg_name *name, uint32_t node, uint32_t pid, void *message,
+		       size_t len)
+{
+	if (strlen(message) != len) {
+		puts("garbage follows the message");
+	}
+	count(handle, name, node, pid, message, len);
+}
+
+/* The lengths rise, because the original leaves the end of a longer message in its buffer. */
+TEST(message_in_backlog_can_be_read_as_string, .original = "done\n", .ours = "done\n")
+{
+	sender = joined(count_text);
+	for (size_t len = 8; len <= 32; len += 4) {
+		send_texts(50, len);
+		usleep(20000);
+		for (delivered = 0; delivered < 50;) {
+			cpg_dispatch(sender, CS_DISPATCH_ONE);
+		}
+	}
+	puts("done");
+}
+
+static void require(int has_succeeded)
+{
+	if (!has_succeeded) {
+		abort();
+	}
+}
+
+TEST(finalize_after_daemon_under_filter_loses_no_message, .original = "100\n", .ours = "100\n")
+{
+	cpg_handle_t receiver = joined(count);
+	int ends[2];
+	char byte;
+
+	require(socketpair(AF_UNIX, SOCK_STREAM, 0, ends) == 0);
+	if (fork() == 0) {
+		refuse(SYS_acct);
+		sender = joined(count);
+		require(daemon(1, 1) == 0);
+		require(write(ends[1], "", 1) == 1 && read(ends[1], &byte, 1) == 1);
+		send_texts(100, 4);
+		cpg_finalize(sender);
+		_exit(0);
+	}
+	require(read(ends[0], &byte, 1) == 1);
+	daemon_order("stop");
+	require(write(ends[0], "", 1) == 1);
+	usleep(200000);
+	daemon_order("continue");
+	/* The events are the service's arrival, its messages, and its departure. */
+	for (int events = 0; events - delivered < 2; events++) {
+		cpg_dispatch(receiver, CS_DISPATCH_ONE);
+	}
+	printf("%d\n", delivered);
 }

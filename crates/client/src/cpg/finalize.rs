@@ -38,6 +38,9 @@ enum Step {
     /// The connection stays open, and the member with this process id must leave.
     Leave(u32),
     Retire,
+    /// The member stays, but the connection may close when this process exits. Corosync would then
+    /// discard the messages that it has not read, and a reply proves that it has read them.
+    Flush,
     Done,
 }
 
@@ -76,6 +79,7 @@ impl<L: Link> Cpg<L> {
                 Step::AnnounceClose => return self.request_finalize(),
                 Step::Leave(pid) => self.remove_member(group, pid).map(|()| Step::Retire),
                 Step::Retire => self.retire().map(|()| Step::Done),
+                Step::Flush => return self.local_nodeid().map(drop),
                 Step::Done => return Ok(()),
             };
             match next {
@@ -117,7 +121,7 @@ impl<L: Link> Cpg<L> {
             pid if !group.is_empty() && connection.acts_for(pid) => {
                 Step::Leave(self.pid.unwrap_or(pid))
             }
-            _ => Step::Done,
+            _ => Step::Flush,
         }
     }
 

@@ -164,10 +164,12 @@ impl<R: Ring> Rings<R> {
             let Ok(chunk) = self.event.read(at, self.max_msg_size, copy) else {
                 break;
             };
-            let Some((event, rest)) = room.split_at_mut_checked(chunk.len.next_multiple_of(8))
-            else {
+            // Programs read or write a NUL behind a message, which the original's buffer forgives.
+            let size = (chunk.len + 1).next_multiple_of(8);
+            let Some((event, rest)) = room.split_at_mut_checked(size) else {
                 break;
             };
+            event[chunk.len] = 0;
             if !accept(&mut event[..chunk.len]) {
                 break;
             }
