@@ -13,6 +13,7 @@ pub(super) fn run_all(suite: &mut Suite) {
         [
             lines_of_terminated_program_reach_pipe_and_file,
             find_has_last_line_of_aborted_program,
+            program_that_ends_by_itself_survives_impatient_reader,
             own_files_and_brief_tools_keep_their_buffering
         ]
     );
@@ -33,7 +34,16 @@ fn lines_of_terminated_program_reach_pipe_and_file() {
             "quorate 1\nquorate 0\n"
         );
     }
-    let python = "env -u PYTHONUNBUFFERED quorate run -q -- python3 -c 'import os; print(6 * 7); os._exit(0)'";
+    shell.write(
+        "term.toml",
+        "cluster.nodes = 3\nstep = [{ at = '1s', signal = { node = 1, signal = 'TERM' } }]",
+    );
+    shell.expect(
+        "quorate run -q --libraries quorate --scenario term.toml -- ./daemon | cat",
+        0,
+        &["quorate 1"],
+    );
+    let python = "env -u PYTHONUNBUFFERED quorate run -q -- python3 -c 'import os; print(6 * 7); os._exit(0)' > file; cat file";
     assert_eq!(shell.expect(python, 0, &[]), "42\n");
     shell.expect(
         &format!("{RUN} -- corosync-quorumtool -m"),
@@ -75,4 +85,29 @@ fn own_files_and_brief_tools_keep_their_buffering() {
         0,
         &[],
     );
+}
+
+fn program_that_ends_by_itself_survives_impatient_reader() {
+    let shell = inputs(
+        r#"echo 'int main() { puts("one"); usleep(200000); puts("two"); }' |
+        cc -include stdio.h -include unistd.h -x c - -o status"#,
+    );
+    shell.write(
+        "status.py",
+        "import time; print('one'); time.sleep(0.2); print('two')",
+    );
+    for program in ["./status", "sh -c './status; exit'", "python3 status.py"] {
+        for pipeline in [
+            format!("quorate run -q -- {program} | grep -q one"),
+            format!(
+                "quorate run -q -- bash -o pipefail -c \"quorate exec -- {program} | grep -q one\""
+            ),
+        ] {
+            shell.expect(
+                &format!("set -o pipefail; unset PYTHONUNBUFFERED; {pipeline}"),
+                0,
+                &[],
+            );
+        }
+    }
 }

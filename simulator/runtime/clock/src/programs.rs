@@ -76,6 +76,10 @@ pub const FIRST_PROCESS: &core::ffi::CStr = c"QUORATE_FIRST_PROCESS";
 /// The initial value of [`FIRST_PROCESS`]. The library overwrites it in the first process.
 pub const UNKNOWN_PROCESS: &str = "--------------------------------";
 
+/// The initial value of [`FIRST_PROCESS`] for a program that ends by itself, and whose output
+/// Quorate does not keep. If that output is a pipe, it keeps its usual buffering.
+pub const UNATTENDED_PROCESS: &str = "-------------------------------|";
+
 /// Two spellings of 0 and 1 for `PYTHONUNBUFFERED`, by which the library tells the command's value
 /// from the user's. The library switches between them as a process's standard output changes.
 pub const PYTHON_UNBUFFERED: [&str; 2] = ["000", "001"];

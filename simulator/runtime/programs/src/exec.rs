@@ -59,7 +59,8 @@ impl NodeEntry {
     }
 
     /// Runs the program to its end, and returns its exit status as a shell shows it.
-    pub fn run(&self, words: &[OsString], console: &dyn Console) -> io::Result<u8> {
+    pub fn run(mut self, words: &[OsString], console: &dyn Console) -> io::Result<u8> {
+        quorate_spawn::environment::leave_pipe_buffered(&mut self.variables);
         if let Some(entrance) = &self.entrance {
             return run_inside(entrance, Leftovers::End, &self.variables, words);
         }

@@ -1,6 +1,8 @@
 //! Tells the process that Quorate has started for a program from that process's descendants.
 
-use quorate_clock::programs::{self, UNKNOWN_PROCESS};
+use std::ffi::CStr;
+
+use quorate_clock::programs::{self, UNATTENDED_PROCESS, UNKNOWN_PROCESS};
 
 use super::environment::{FIRST_PROCESS, variable};
 use crate::sockets::node_socket;
@@ -8,21 +10,27 @@ use crate::sockets::node_socket;
 /// A number in hexadecimal. The variable has two: the process id, and the standard output.
 type Digits = [u8; UNKNOWN_PROCESS.len() / 2];
 
+const NO_OUTPUT: Digits = [b'-'; size_of::<Digits>()];
+
 /// Fills in the variable if this is the first process.
 pub(crate) fn identify() {
-    if variable(programs::FIRST_PROCESS)
-        .is_some_and(|it| it.to_bytes() == UNKNOWN_PROCESS.as_bytes())
-    {
-        // SAFETY: the initial environment is writable, and the value keeps its length. `setenv`
-        // would not do, because bash defines its own.
-        unsafe {
-            let value = libc::getenv(programs::FIRST_PROCESS.as_ptr());
-            value.cast::<[Digits; 2]>().write([own_id(), own_output()]);
-        }
+    let is_pipe =
+        || node_socket::status(libc::STDOUT_FILENO).st_mode & libc::S_IFMT == libc::S_IFIFO;
+    let output = match variable(programs::FIRST_PROCESS).map(CStr::to_str) {
+        // A reader such as `grep -q` may leave after one line, and the next would raise SIGPIPE.
+        Some(Ok(UNATTENDED_PROCESS)) if is_pipe() => NO_OUTPUT,
+        Some(Ok(UNATTENDED_PROCESS | UNKNOWN_PROCESS)) => own_output(),
+        _ => return,
+    };
+    // SAFETY: the initial environment is writable, and the value keeps its length. `setenv` would
+    // not do, because bash defines its own.
+    unsafe {
+        let value = libc::getenv(programs::FIRST_PROCESS.as_ptr());
+        value.cast::<[Digits; 2]>().write([own_id(), output]);
     }
 }
 
-/// Whether this process has the standard output of the first one.
+/// Whether this process has the standard output of the first one, and that is to be line-buffered.
 pub(crate) fn has_same_output() -> bool {
     FIRST_PROCESS
         .get()

@@ -416,6 +416,13 @@ impl<'a> Supervisor<'a> {
             BACKTRACE.to_str().unwrap_or_default(),
             backtrace_file(testbed, at).into(),
         ));
+        let output = self
+            .output
+            .borrow_mut()
+            .add(at, (node, &program.spec.name), testbed)?;
+        if output.is_none() && ends_by_itself(&program.spec, self.scenario) {
+            quorate_spawn::environment::leave_pipe_buffered(&mut variables);
+        }
         let start = Start {
             repeat: None,
             options: launch::Options {
@@ -431,10 +438,7 @@ impl<'a> Supervisor<'a> {
             variables,
             node,
             words: &program.spec.words,
-            output: self
-                .output
-                .borrow_mut()
-                .add(at, (node, &program.spec.name), testbed)?,
+            output,
             role,
             program_key: at as u64,
             start_key: program.starts,
@@ -644,6 +648,15 @@ impl<'a> Supervisor<'a> {
         }
         self.collect(testbed)
     }
+}
+
+/// Returns whether neither a step, a timeout nor the scenario's end can end a program.
+fn ends_by_itself(spec: &Spec, scenario: &Scenario) -> bool {
+    let ends_programs =
+        |it: &Operation| matches!(it, Operation::Signal(_) | Operation::PowerOff(_));
+    spec.leftovers == Leftovers::End
+        && scenario.timeout.is_none()
+        && !scenario.operations().any(ends_programs)
 }
 
 fn pipe_path(testbed: &Testbed<'_>) -> PathBuf {
