@@ -1,6 +1,6 @@
 //! The programs' own TCP and UDP.
 
-use quorate_testkit::{Requirements, Shell, Suite, add_tests};
+use quorate_testkit::{Requirements, Shell, Suite, add_tests, source_root};
 
 use super::{inputs, isolated};
 
@@ -30,7 +30,8 @@ pub(super) fn run_all(suite: &mut Suite) {
 }
 
 fn peers(step: &str) -> Shell {
-    let shell = inputs("cc peer.c -o peer");
+    let header = source_root().join("tests/support/include/filters.h");
+    let shell = inputs(&format!("cp {header:?} .; cc -w peer.c -o peer"));
     write_scenario(&shell, step);
     shell
 }
@@ -58,6 +59,8 @@ fn only_traffic_across_fault_causes_one_warning() {
         ("power_off = 2", "tcp 127.0.0.1 7002", 1),
         ("power_off = 2", "brief 127.0.0.1 7002", 1),
         (PARTITION, "brief 127.0.0.1 7002 chroot", 1),
+        (PARTITION, "brief 127.0.0.1 7002 sandbox", 1),
+        (PARTITION, "udp 127.0.0.1 7002 sandbox", 1),
         ("kill = 2", "tcp 127.0.0.1 7002", 0),
         ("partition = [[1, 2], [3]]", "tcp 127.0.0.1 7002", 0),
         (PARTITION, "tcp 127.0.0.1 7001", 0),
@@ -148,15 +151,17 @@ fn live_node_gets_no_byte() {
     let shell = peers("heal = true");
     let run = |arguments| {
         let script =
-            format!("{LIVE_NETWORK}{SERVER_OF_TEST}{RUN} -- ./peer {arguments} 7009; sleep 0.1");
+            format!("{LIVE_NETWORK}{SERVER_OF_TEST}{RUN} -- ./peer {arguments}; sleep 0.1");
         isolated(&shell, &script, 0, &[])
     };
     for arguments in [
-        "tcp 192.0.2.2",
-        "udp 192.0.2.2",
-        "tcp ::ffff:192.0.2.1",
-        "tcp beta",
-        "tcp BETA",
+        "tcp 192.0.2.2 7009",
+        "udp 192.0.2.2 7009",
+        "udp 192.0.2.2 7009 sandbox",
+        "tcp 192.0.2.2 7009 chroot",
+        "tcp ::ffff:192.0.2.1 7009",
+        "tcp beta 7009",
+        "tcp BETA 7009",
     ] {
         let output = run(arguments);
         assert!(
@@ -164,7 +169,7 @@ fn live_node_gets_no_byte() {
             "{arguments}: {output}"
         );
     }
-    let output = run("tcp 192.0.2.99");
+    let output = run("tcp 192.0.2.99 7009");
     assert!(
         output.contains("arrived") && !output.contains("quorate:"),
         "{output}"

@@ -4,7 +4,7 @@
 //! scheduler, that works with every pace, on real nodes, and in a process that is crashing.
 
 use core::fmt;
-use core::net::SocketAddr;
+use core::net::{IpAddr, SocketAddr};
 
 /// The file in the cluster's directory to which the library appends its reports.
 pub const REPORTS: &str = "reports";
@@ -15,9 +15,18 @@ pub const REPORTS: &str = "reports";
 /// | line | meaning |
 /// |---|---|
 /// | `host ADDRESS` or `host NAME` | corosync.conf names this machine |
-/// | `port NAMESPACE PROTOCOL ADDRESS:PORT` | a program listens there, in this network namespace |
 /// | `machine NAMESPACE` | the cluster runs in this PID namespace |
 pub const ADDRESSES: &str = "addresses";
+
+/// The file in the cluster's directory that has the exceptions from [`ADDRESSES`]. A line
+/// `NAMESPACE PROTOCOL ADDRESS:PORT` says that a program listens there, in this network namespace.
+pub const PORTS: &str = "ports";
+
+/// Returns whether an address is one for multicast, or looks like one for broadcast.
+#[must_use]
+pub fn is_group(host: IpAddr) -> bool {
+    host.is_multicast() || matches!(host, IpAddr::V4(host) if host.octets()[3] == u8::MAX)
+}
 
 /// A line of [`REPORTS`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,7 +5,7 @@ use libc::{c_int, c_long, timer_t};
 use crate::descriptors::close;
 use crate::files::disk::{Disk, StoredFile};
 use crate::files::{lengths, open, syncs, writes};
-use crate::limits::machine;
+use crate::limits::{cluster_file, machine};
 use crate::locking::{futex, locks};
 use crate::processes::exec::completed;
 use crate::processes::not_preloaded::examine;
@@ -129,6 +129,10 @@ unsafe fn of_process(
             | libc::SYS_setreuid
             | libc::SYS_setresuid
             | libc::SYS_setfsuid => broker::prepare()?.into(),
+            libc::SYS_seccomp => cluster_file::keep_all()?.into(),
+            libc::SYS_prctl if a as c_int == libc::PR_SET_SECCOMP => {
+                cluster_file::keep_all()?.into()
+            }
             libc::SYS_uname => call!(hostname::uname(a)),
             libc::SYS_getrandom => call!(random::after_getrandom(a, kernel(arguments))),
             _ => return None,

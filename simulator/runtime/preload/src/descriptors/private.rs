@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicI32, AtomicU64, Ordering::SeqCst};
 
 use libc::c_int;
 
-use crate::limits::report;
+use crate::limits::cluster_file::{ADDRESSES, PORTS, REPORTS};
 use crate::processes::broker;
 use crate::scheduling::connection::slots;
 use crate::sockets::node_socket::{close, inode};
@@ -21,7 +21,12 @@ const FIRST: c_int = 960;
 static LOWEST: AtomicI32 = AtomicI32::new(FIRST);
 
 /// The descriptors that belong to no thread.
-static OF_PROCESS: [&Private; 2] = [&broker::CONNECTION, &report::KEPT_FILE];
+static OF_PROCESS: [&Private; 4] = [
+    &broker::CONNECTION,
+    &REPORTS.kept,
+    &ADDRESSES.kept,
+    &PORTS.kept,
+];
 
 /// A private socket or file.
 pub(crate) struct Private {

@@ -2,15 +2,10 @@
 //! from live nodes. The cluster turns the [reports](quorate_clock::reports) into warnings.
 
 mod addresses;
+pub(crate) mod cluster_file;
 pub(crate) mod crashes;
 pub(crate) mod machine;
 pub(crate) mod network;
 pub(crate) mod polling;
 pub(crate) mod refusals;
-pub(crate) mod report;
-
-/// Keeps the cluster's files within reach, before this process changes its user or its root directory.
-pub(crate) fn keep_files() {
-    addresses::keep();
-    report::keep();
-}
+mod report;

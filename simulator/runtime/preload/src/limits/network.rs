@@ -9,12 +9,12 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use libc::{addrinfo, hostent, sockaddr, socklen_t};
-use quorate_clock::reports::{Fact, Protocol, Socket};
+use quorate_clock::reports::{Fact, Protocol, Socket, is_group};
 
 use super::addresses;
 use super::report::{period, report, report_refusal};
 use crate::processes::environment::{is_check, run_dir};
-use crate::sockets::inet::{address_of, is_local, parse, protocol_of, raw_address_of};
+use crate::sockets::inet::{address_of, is_local, is_unmapped, parse, protocol_of, raw_address_of};
 use crate::sockets::node_socket::inode;
 use crate::support::errno::{errno, fail, keeping_errno};
 use crate::support::original::interpose;
@@ -33,14 +33,23 @@ pub(crate) unsafe fn refuse_or_report(
 ) -> Option<c_int> {
     std::ptr::NonNull::new(address.cast_mut())?;
     run_dir()?;
+    if is_unmapped(address) {
+        return None;
+    }
     // SAFETY: by the contract.
     let peer = unsafe { parse(address, len) }?;
     let protocol = protocol_of(fd);
     let host = peer.ip();
-    if !host.is_loopback() && addresses::lacks_descriptors() {
-        return Some(fail(libc::EMFILE));
+    let listed = if host.is_loopback() {
+        Ok(false)
+    } else {
+        addresses::has_host(host)
+    };
+    if let Err(error @ (libc::EMFILE | libc::ENFILE | libc::EIO)) = listed {
+        // The address might be that of a live node.
+        return Some(fail(error));
     }
-    let is_configured = !host.is_loopback() && addresses::has_host(host);
+    let is_configured = listed == Ok(true);
     if is_configured
         && !(protocol.is_some_and(|it| addresses::has_port(it, peer)) && is_local(host))
     {
@@ -48,7 +57,7 @@ pub(crate) unsafe fn refuse_or_report(
         report_refusal(Fact::Unreachable(host.as_str()), host.as_str());
         return Some(fail(libc::ENETUNREACH));
     }
-    if protocol == Some(Protocol::Udp) {
+    if protocol == Some(Protocol::Udp) && (is_configured || is_group(host)) {
         bind_if_unbound(fd);
     }
     if !is_check() {
@@ -74,8 +83,8 @@ fn report_sending(socket: Socket) {
     }
 }
 
-/// Gives a UDP socket its port now, as the kernel is about to, so that the cluster knows whom a reply
-/// is for.
+/// Gives a UDP socket its port now, as the kernel is about to, so that a reply is not refused
+/// although it goes to an address of corosync.conf.
 fn bind_if_unbound(fd: c_int) {
     let (own, len) = raw_address_of(fd);
     if own.sin6_port == 0 {
@@ -107,7 +116,7 @@ fn report_failed_bind(fd: c_int, address: SocketAddr) -> Option<()> {
             address,
             inode: inode(fd),
         }));
-    } else if addresses::has_host(address.ip()) {
+    } else if addresses::has_host(address.ip()) == Ok(true) {
         report(Fact::NoAddress(
             Text::new(format_args!("{}", address.ip())).as_str(),
         ));
@@ -123,7 +132,7 @@ fn report_failed_bind(fd: c_int, address: SocketAddr) -> Option<()> {
 unsafe fn resolved(name: *const c_char, hosts: impl Iterator<Item = IpAddr>) -> Option<()> {
     // SAFETY: by the contract.
     let name = unsafe { CStr::from_ptr(name.as_ref()?) }.to_str().ok()?;
-    if name.parse::<IpAddr>().is_err() && addresses::has_host(name) {
+    if name.parse::<IpAddr>().is_err() && addresses::has_host(name) == Ok(true) {
         let mut hosts = hosts.peekable();
         if hosts.peek().is_none() && !is_check() {
             report(Fact::Unreachable(name));

@@ -9,9 +9,7 @@
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
-use quorate_clock::programs::DEBTS;
-
-use super::report::with_writable;
+use super::cluster_file::DEBTS;
 use crate::processes::environment::{is_check, node};
 use crate::scheduling::turns;
 use crate::syscall::direct;
@@ -63,7 +61,7 @@ pub(crate) fn charge_connection() {
     let offset = node() as usize % DEBT_SLOTS * size_of::<u64>();
     charge(price, |change| {
         // SAFETY: a local variable of this size.
-        with_writable(DEBTS, 0, |file| unsafe {
+        DEBTS.with_writable(|file| unsafe {
             let mut paid_off = 0_u64;
             direct!(SYS_pread64(
                 file,

@@ -20,7 +20,7 @@ pub(crate) static CONNECTION: Private = Private::new();
 
 /// Opens the connection if there is none. Keeps `errno`, and returns `None` so that the original is called.
 pub(crate) fn prepare() -> Option<c_int> {
-    crate::limits::keep_files();
+    crate::limits::cluster_file::keep_all();
     let (clock, reason) = (Clock::current()?, errno());
     if let Some(socket) = CONNECTION
         .get()

@@ -7,7 +7,7 @@ use quorate_clock::reports::Protocol;
 
 use super::node_socket::close;
 use super::socket_timeouts::option;
-use crate::support::errno::keeping_errno;
+use crate::support::errno::{errno, keeping_errno};
 use crate::syscall::direct;
 
 /// The address, if it is one of IPv4 or IPv6. An IPv4 address loses its IPv6 form.
@@ -33,6 +33,15 @@ pub(crate) unsafe fn parse(address: *const sockaddr, len: socklen_t) -> Option<S
         host.to_canonical(),
         u16::from_be_bytes(*port),
     ))
+}
+
+/// Whether the kernel would refuse this pointer with `EFAULT`. The question is a futex operation
+/// that wakes nobody, because nearly every seccomp filter permits futexes.
+pub(crate) fn is_unmapped(address: *const sockaddr) -> bool {
+    const COMPARE: c_int = libc::FUTEX_CMP_REQUEUE | libc::FUTEX_PRIVATE_FLAG;
+    let word = address.addr() & !3;
+    // SAFETY: the kernel only reads the word.
+    keeping_errno(|| unsafe { direct!(SYS_futex(word, COMPARE, 0, 0, word, 0)) } < 0 && errno() == libc::EFAULT)
 }
 
 pub(crate) fn protocol_of(fd: c_int) -> Option<Protocol> {

@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use quorate_clock::programs::DEBTS;
-use quorate_clock::reports::{Fact, Report};
+use quorate_clock::reports::{Fact, PORTS, Report};
 use quorate_proto::CsError;
 use quorate_scenario::fault::{Function, service_named};
 use quorate_scenario::log::{LogEvent, Record};
@@ -85,6 +85,7 @@ impl Limits {
     /// Creates the files that the preload library uses in the cluster's directory.
     pub(crate) fn new(cluster: &Path, scenario: &Scenario) -> io::Result<Self> {
         create_shared(&cluster.join(DEBTS))?;
+        create_shared(&cluster.join(PORTS))?;
         Ok(Self {
             reports: ReportFile::create(cluster)?,
             addresses: Addresses::create(cluster, &scenario.config)?,

@@ -9,7 +9,7 @@ use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::path::{Path, PathBuf};
 
 use quorate_clock::programs::{NAMESPACES, NOT_PRELOADED};
-use quorate_clock::reports::{Protocol, Socket};
+use quorate_clock::reports::{Protocol, Socket, is_group};
 use quorate_cluster::daemon::run_dir;
 use quorate_scenario::{NodeId, Nodes};
 
@@ -138,8 +138,14 @@ impl ProgramNetwork {
             return Vec::new();
         }
         let sockets = kernel_sockets::all();
-        for socket in sockets.iter().filter(|socket| socket.peer.is_none()) {
-            if let Some(node) = unreported.get(&socket.own.inode) {
+        for socket in &sockets {
+            // A UDP socket also receives at the port that the kernel has given it for sending.
+            let receives = socket.peer.is_none() || socket.own.protocol == Protocol::Udp;
+            let inode = socket.own.inode;
+            if let (Some(node), true) = (
+                self.senders.get(&inode).or(unreported.get(&inode)),
+                receives,
+            ) {
                 self.add_listener(*node, socket.own);
             }
         }
@@ -171,8 +177,7 @@ impl ProgramNetwork {
             return Vec::new();
         };
         let host = address.ip();
-        let is_broadcast = matches!(host, IpAddr::V4(host) if host.octets()[3] == u8::MAX);
-        if protocol == Protocol::Udp && (host.is_multicast() || is_broadcast) {
+        if protocol == Protocol::Udp && is_group(host) {
             return listeners.iter().map(|(_, node)| *node).collect();
         }
         let exact = listeners

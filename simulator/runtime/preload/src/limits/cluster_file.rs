@@ -1,0 +1,153 @@
+//! Reads and extends the files of the cluster's directory. All functions keep `errno`.
+
+use std::fmt;
+
+use libc::{c_int, c_ulong};
+use quorate_clock::{programs, reports};
+
+use crate::descriptors::private::Private;
+use crate::processes::environment::{any_run_dir, run_dir};
+use crate::sockets::node_socket::{close, open_in_cluster, status};
+use crate::support::errno::{errno, keeping_errno};
+use crate::support::text::Text;
+use crate::syscall::direct;
+
+pub(crate) static REPORTS: ClusterFile = ClusterFile::new(reports::REPORTS, libc::O_APPEND);
+pub(crate) static ADDRESSES: ClusterFile = ClusterFile::new(reports::ADDRESSES, libc::O_APPEND);
+pub(crate) static PORTS: ClusterFile = ClusterFile::new(reports::PORTS, libc::O_APPEND);
+pub(super) static DEBTS: ClusterFile = ClusterFile::new(programs::DEBTS, 0);
+
+/// A file that is opened for each use, until the process [keeps](Self::keep) it.
+pub(crate) struct ClusterFile {
+    name: &'static str,
+    flags: c_int,
+    pub(crate) kept: Private,
+}
+
+impl ClusterFile {
+    const fn new(name: &'static str, flags: c_int) -> Self {
+        Self {
+            name,
+            flags: flags | libc::O_RDWR,
+            kept: Private::new(),
+        }
+    }
+
+    fn open(&self) -> Result<c_int, c_int> {
+        let dir = any_run_dir().ok_or(libc::ENOENT)?;
+        // A sandbox may permit only reading, which is enough to keep a program from live nodes.
+        let mut attempts = [self.flags, libc::O_RDONLY]
+            .into_iter()
+            .map(|flags| open_in_cluster(dir, self.name, flags));
+        attempts.find(|file| *file >= 0).ok_or_else(errno)
+    }
+
+    fn keep(&self) {
+        if self.kept.get().is_none() {
+            if let Ok(file) = self.open() {
+                self.kept.set(file);
+            }
+        }
+    }
+
+    /// Gives `act` the file, or returns the error number that says why it cannot be opened.
+    fn with<R>(&self, act: impl FnOnce(c_int) -> R) -> Result<R, c_int> {
+        keeping_errno(|| {
+            if let Some(file) = self.kept.get() {
+                return Ok(act(file));
+            }
+            let file = self.open()?;
+            let result = act(file);
+            close(file);
+            Ok(result)
+        })
+    }
+
+    pub(super) fn with_writable<R>(&self, act: impl FnOnce(c_int) -> R) -> Option<R> {
+        self.with(|file| may_grow(file).then(|| act(file))).ok()?
+    }
+
+    /// Appends a line, and returns whether that was possible.
+    pub(super) fn append(&self, line: fmt::Arguments<'_>) -> bool {
+        self.with_writable(|file| write_line(file, line)) == Some(true)
+    }
+
+    /// Returns whether the file has one of these lines, or the error number.
+    pub(super) fn has_any(&self, wanted: &[Text]) -> Result<bool, c_int> {
+        let is_wanted = |line: &[u8]| {
+            wanted
+                .iter()
+                .any(|it| line.eq_ignore_ascii_case(it.as_str().as_bytes()))
+        };
+        self.with(|file| {
+            let mut buffer = [0_u8; 1024];
+            let mut offset = 0_usize;
+            loop {
+                // SAFETY: a local variable of this size.
+                let count = unsafe {
+                    direct!(SYS_pread64(file, buffer.as_mut_ptr(), buffer.len(), offset))
+                };
+                let part = &buffer[..usize::try_from(count).map_err(|_| libc::EIO)?];
+                if part.is_empty() {
+                    return Ok(false);
+                }
+                let end = part
+                    .iter()
+                    .rposition(|byte| *byte == b'\n')
+                    .unwrap_or(part.len());
+                if part[..end].split(|byte| *byte == b'\n').any(is_wanted) {
+                    return Ok(true);
+                }
+                offset += end + 1;
+            }
+        })?
+    }
+}
+
+/// Opens the files for good, before this process changes its user or its root directory, or
+/// installs a seccomp filter. Returns `None`, so that the original function is called.
+pub(crate) fn keep_all() -> Option<c_int> {
+    run_dir()?;
+    for file in [&REPORTS, &ADDRESSES, &PORTS] {
+        keeping_errno(|| file.keep());
+    }
+    None
+}
+
+/// # Safety
+///
+/// As for the C library's function, which is only the system call too.
+#[unsafe(no_mangle)]
+pub(crate) unsafe extern "C" fn prctl(
+    option: c_int,
+    a: c_ulong,
+    b: c_ulong,
+    c: c_ulong,
+    d: c_ulong,
+) -> c_int {
+    if option == libc::PR_SET_SECCOMP {
+        keep_all();
+    }
+    // SAFETY: the caller's own arguments.
+    unsafe { direct!(SYS_prctl(option, a, b, c, d)) }
+}
+
+/// Whether a write to the file stays below the program's limit of file sizes. Otherwise the kernel
+/// would send the program SIGXFSZ.
+fn may_grow(file: c_int) -> bool {
+    const MARGIN: u64 = 1 << 16;
+    let mut limit = libc::rlimit {
+        rlim_cur: 0,
+        rlim_max: 0,
+    };
+    // SAFETY: a local variable.
+    unsafe { libc::getrlimit(libc::RLIMIT_FSIZE, &mut limit) };
+    limit.rlim_cur == libc::RLIM_INFINITY || status(file).st_size as u64 + MARGIN < limit.rlim_cur
+}
+
+pub(super) fn write_line(file: c_int, line: fmt::Arguments<'_>) -> bool {
+    let line = Text::new(format_args!("{line}\n"));
+    let line = line.as_str();
+    // SAFETY: the text has this length.
+    unsafe { direct!(SYS_write(file, line.as_ptr(), line.len())) > 0 }
+}
