@@ -12,6 +12,9 @@ use std::time::Duration;
 use quorate_control::{Client, ClientError, ClusterName, ErrorKind, Pace, Request, TestCluster};
 use quorate_sim::scenario::Scenario;
 
+/// The longest time that a test waits for anything.
+const LIMIT: Duration = Duration::from_secs(120);
+
 fn scenario() -> Scenario {
     let read = |name: &str| Err(name.to_owned());
     Scenario::parse("test", "cluster.nodes = 3", &read).unwrap()
@@ -35,11 +38,14 @@ impl TestServer {
     }
 
     fn connect(&self) -> UnixStream {
-        UnixStream::connect(self.directory().join(quorate_control::SOCKET)).unwrap()
+        let stream = UnixStream::connect(self.directory().join(quorate_control::SOCKET)).unwrap();
+        stream.set_read_timeout(Some(LIMIT)).unwrap();
+        stream.set_write_timeout(Some(LIMIT)).unwrap();
+        stream
     }
 
     fn client(&self) -> Client {
-        self.0.client().unwrap()
+        Client::find(self.0.name(), Some(LIMIT)).unwrap()
     }
 
     /// Checks that the server still handles requests.
@@ -100,6 +106,10 @@ fn unterminated_request_is_disconnected() {
     let mut stream = server.connect();
     let part = [b'x'; 64 << 10];
     while stream.write_all(&part).is_ok() {}
+    assert_eq!(
+        stream.write(&part).unwrap_err().kind(),
+        io::ErrorKind::BrokenPipe
+    );
     server.assert_works();
 }
 
@@ -118,9 +128,13 @@ fn idle_connections_are_evicted() {
 fn oldest_wait_is_evicted() {
     let server = TestServer::start_with("waiters", Pace::Real(0.001));
     server.client().change("kill = 3").unwrap();
-    let mut connections: Vec<_> = (0..100).map(|_| server.connect()).collect();
-    for one in &mut connections {
-        let _ = one.write_all(b"{\"request\":\"wait\",\"limit_ms\":600000}\n");
+    let mut connections = Vec::new();
+    for _ in 0..100 {
+        // Each one asks before the next one connects, because a silent one would be evicted first.
+        let mut one = server.connect();
+        one.write_all(b"{\"request\":\"wait\",\"limit_ms\":600000}\n")
+            .unwrap();
+        connections.push(one);
     }
     let mut client = server.client();
     assert!(!client.status(0).unwrap().idle);
@@ -202,8 +216,9 @@ fn late_reply_is_discarded() {
     let (send_reply, reply_due) = mpsc::channel();
     let answering = thread::spawn(move || {
         let mut stream = slow.accept().unwrap().0;
+        stream.set_read_timeout(Some(LIMIT)).unwrap();
         answer(&mut stream);
-        reply_due.recv().unwrap();
+        reply_due.recv_timeout(LIMIT).unwrap();
         let _ = stream.write_all(b"{\"reply\":\"done\",\"time_us\":1,\"happened\":true}\n");
         stream
     });
@@ -226,7 +241,7 @@ fn writable_directory_is_untrusted() {
     let directory = server.directory();
     for mode in [0o722, 0o720, 0o777] {
         std::fs::set_permissions(&directory, PermissionsExt::from_mode(mode)).unwrap();
-        let error = Client::find(server.0.name(), None).unwrap_err();
+        let error = Client::find(server.0.name(), Some(LIMIT)).unwrap_err();
         assert!(matches!(error, ClientError::Untrusted(_)), "{error}");
     }
     std::fs::set_permissions(&directory, PermissionsExt::from_mode(0o700)).unwrap();

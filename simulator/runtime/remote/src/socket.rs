@@ -153,9 +153,13 @@ impl ControlSocket {
             return;
         }
         if self.connections.len() >= MAX_CONNECTIONS {
-            // Prefer one that does not wait for a reply.
+            // Prefer one that does not wait for a reply. A request may have arrived since the last
+            // pass. A connection that cannot be read is removed in the next one.
+            for connection in self.connections.values_mut().filter(|it| !it.busy) {
+                let _ = connection.read();
+            }
             let oldest = self.connections.iter();
-            let oldest = oldest.min_by_key(|(id, connection)| (connection.busy, **id));
+            let oldest = oldest.min_by_key(|(id, connection)| (connection.awaits_reply(), **id));
             if let Some(oldest) = oldest.map(|(id, _)| *id) {
                 self.connections.remove(&oldest);
             }
@@ -182,6 +186,10 @@ fn watch(poller: &OwnedFd, fd: impl AsFd) -> io::Result<()> {
 }
 
 impl Connection {
+    fn awaits_reply(&self) -> bool {
+        self.busy || (self.output.is_empty() && self.input.contains(&b'\n'))
+    }
+
     /// The next request, if it is complete and no reply is pending; or why it is invalid.
     fn next_request(&mut self) -> io::Result<Option<Result<Request, protocol::RequestError>>> {
         if self.busy {
