@@ -33,6 +33,7 @@ pub(crate) fn read_log(
         let number = line.number;
         each(line, reader.size()).with_context(|| format!("{name}:{number}"))?;
     }
+    reader.unknown_event().iter().for_each(output::warn);
     reader.warning().iter().for_each(output::warn);
     Ok(())
 }

@@ -48,6 +48,8 @@ enum LineError {
     NotAnObject,
     #[error("{}", invalid(.0))]
     Invalid(serde_json::Error),
+    #[error("this release does not know the event `{0}`; all unknown events are left out")]
+    UnknownEvent(String),
     #[error("a second recording or log begins here; expected one in each file")]
     SecondLog,
     #[error("time is earlier than in the previous line")]
@@ -86,6 +88,7 @@ pub struct LogReader<'a, R> {
     /// The time of the last record.
     now: Option<Duration>,
     warning: Option<LogError>,
+    unknown_event: Option<LogError>,
     has_ended: bool,
 }
 
@@ -100,6 +103,7 @@ impl<'a, R: BufRead> LogReader<'a, R> {
             size: 0,
             now: None,
             warning: None,
+            unknown_event: None,
             has_ended: false,
         }
     }
@@ -112,6 +116,24 @@ impl<'a, R: BufRead> LogReader<'a, R> {
     /// Says where the log was cut off, once it is read to its end.
     pub fn warning(&self) -> Option<&LogError> {
         self.warning.as_ref()
+    }
+
+    /// Names the first event that was skipped, because only a later release knows it.
+    pub fn unknown_event(&self) -> Option<&LogError> {
+        self.unknown_event.as_ref()
+    }
+
+    fn next_record(&mut self) -> Result<Option<Record>, LineError> {
+        while self.read_line()? {
+            match self.parse_line() {
+                Err(unknown @ LineError::UnknownEvent(_)) => {
+                    let warning = LogError::new(self.file, self.number, unknown.to_string());
+                    self.unknown_event.get_or_insert(warning);
+                }
+                other => return other,
+            }
+        }
+        Ok(None)
     }
 
     /// Reads the next line that is not empty; `false` at the end.
@@ -158,6 +180,13 @@ impl<'a, R: BufRead> LogReader<'a, R> {
                 "the log is cut off in this line, and is read up to there",
             ));
         }
+        if let Some(name) = parsed
+            .as_ref()
+            .err()
+            .and_then(|error| unknown_name(content, error))
+        {
+            return Err(LineError::UnknownEvent(name));
+        }
         let record = match parsed {
             Ok(record) => record,
             // Earlier releases have read such a log.
@@ -194,14 +223,14 @@ impl<R: BufRead> Iterator for LogReader<'_, R> {
         if self.has_ended {
             return None;
         }
-        let record = match self.read_line() {
-            Ok(true) => self.parse_line(),
-            other => other.map(|_| None),
-        };
+        let record = self.next_record();
         self.has_ended = !matches!(record, Ok(Some(_)));
         let (file, number) = (self.file, self.number);
         match record {
-            Ok(None) if self.now.is_none() => Some(Err(LogError::new(file, 1, "the log is empty"))),
+            Ok(None) if self.now.is_none() => {
+                let empty = LogError::new(file, 1, "the log is empty");
+                Some(Err(self.unknown_event.take().unwrap_or(empty)))
+            }
             Ok(record) => record.map(|record| Ok(LogLine { number, record })),
             Err(reason) => Some(Err(LogError::new(file, number, reason.to_string()))),
         }
@@ -219,6 +248,16 @@ fn validate_version(line: &str) -> Result<(), LineError> {
         Some(1..) => Ok(()),
         _ => Err(LineError::InvalidVersion),
     }
+}
+
+/// Returns the name of a line's event, if that name has caused the error.
+fn unknown_name(line: &[u8], error: &serde_json::Error) -> Option<String> {
+    let record: serde_json::Value = serde_json::from_slice(line).ok()?;
+    let name = record.get("event")?.as_str()?;
+    let is_cause = error
+        .to_string()
+        .starts_with(&format!("unknown variant `{name}`"));
+    is_cause.then(|| name.to_owned())
 }
 
 /// Strips the parser's position, which counts from the start of the line.
@@ -251,8 +290,8 @@ mod tests {
             ("nonsense\n{}", "f:4: not a log: expected a JSON object"),
             ("[1]\n", "f:4: not a log: expected a JSON object"),
             (
-                "{\"time_us\":9,\"event\":\"dance\"}\n",
-                "f:4: invalid record: unknown variant `dance`",
+                "{\"time_us\":9,\"event\":\"ring\"}\n",
+                "f:4: invalid record: missing field",
             ),
             (
                 "{\"time_us\":-1,\"event\":\"healed\"}\n",
@@ -274,6 +313,16 @@ mod tests {
         }
         assert_eq!(read_log("f", "\n").unwrap_err().line, 1);
         assert!(read_log("f", "{\"time_us\":").is_err());
+    }
+
+    #[test]
+    fn log_unknown_events_are_skipped_with_one_warning() {
+        let unknown = r#"{"time_us":5,"event":"dance","steps":[1]}"#;
+        let text = format!("{unknown}\n{VALID}{unknown}\n{VALID}{unknown}");
+        let mut reader = LogReader::new("f", text.as_bytes());
+        assert_eq!(reader.by_ref().map(Result::unwrap).count(), 4);
+        assert_eq!(reader.unknown_event().unwrap().line, 1);
+        assert_eq!(reader.warning(), None);
     }
 
     #[test]
