@@ -119,6 +119,8 @@ fn procedure_and_quorum_follow_from_changes() {
         (edited(""), "nothing", None),
         (edited("nodelist.node.0.quorum_votes=1"), "nothing", None),
         (edited("totem.token=2000"), "reload", Some(true)),
+        (edited("totem.crypto_model=openssl"), "reload", Some(false)),
+        (edited("totem.crypto_cipher=aes128"), "reload", Some(false)),
         ((three(), sized(5)), "reload", Some(true)),
         ((three(), sized(7)), "stages", Some(true)),
         ((sized(5), three()), "reload", Some(true)),
@@ -136,7 +138,7 @@ fn procedure_and_quorum_follow_from_changes() {
         (
             (File::of(3), three().with(renumbered)),
             "stages",
-            Some(true),
+            Some(false),
         ),
         ((sized(1), sized(2)), "stages", Some(true)),
         (
@@ -178,7 +180,6 @@ fn common_edits_get_procedure() {
         ("totem.interface.1.knet_link_priority=9", "reload"),
         ("totem.interface.0.mcastport=5405", "reload"),
         ("totem.interface.0.mcastport=5415", "stages"),
-        ("totem.crypto_model=openssl", "reload"),
         ("logging.debug=on logging.to_syslog=no", "reload"),
         ("nodelist.node.0.name=m1", "reload"),
         ("quorum.device.net.host=10.0.0.101", "reload"),

@@ -265,7 +265,8 @@ impl EditVerdict {
         self.scenario =
             Some(scenarios::setup(&task.setup, edit.old.nodes().len()) + &plan.trial.scenario());
         self.describe_stages(task.old, &plan.stages);
-        self.describe_quorum(task, &plan);
+        let may_drop_node = plan.procedure != Procedure::Stop && edit.changes_encryption();
+        self.describe_quorum(task, &plan, may_drop_node);
         if plan.procedure != Procedure::Stop && managers::may_be_proxmox(task.old) {
             self.say_before_steps(Sign::Fact, PROXMOX);
         }
@@ -273,7 +274,7 @@ impl EditVerdict {
         if operations.any(|operation| matches!(operation, Operation::Leave(_))) {
             self.say_before_steps(Sign::Depends, FENCING);
         }
-        if plan.procedure != Procedure::Stop && edit.changes_encryption() {
+        if may_drop_node {
             self.say_before_steps(Sign::Depends, NEW_ENCRYPTION);
         }
         if managers::changes_identity(edit) {
@@ -344,17 +345,23 @@ impl EditVerdict {
         }
     }
 
-    fn describe_quorum(&mut self, task: &Task<'_>, plan: &Plan) {
+    fn describe_quorum(&mut self, task: &Task<'_>, plan: &Plan, may_drop_node: bool) {
         let state = plan.trial.state();
         let mut missing = task.startable_nodes(&task.new.config);
         missing.retain(|node| state.get(node).is_none_or(|status| !status.quorate));
         let had_quorum = task.start.has_quorum();
-        self.keeps_quorum =
-            Some(had_quorum && missing.is_empty() && plan.procedure != Procedure::Stop);
+        self.keeps_quorum = Some(
+            had_quorum && missing.is_empty() && plan.procedure != Procedure::Stop && !may_drop_node,
+        );
         if plan.procedure == Procedure::Stop {
             self.say(Sign::Weakness, "the whole cluster is down meanwhile");
         } else if !had_quorum {
             self.say_before_steps(Sign::Weakness, "the cluster has no quorum at the start; be sure that the other nodes are off, and not just unreachable");
+        } else if may_drop_node {
+            self.say(
+                Sign::Weakness,
+                "a node can lose quorum during the reload that changes the encryption",
+            );
         } else if missing.is_empty() && task.down.is_empty() {
             self.say(Sign::Survives, "quorum holds throughout, if all nodes are up at the start and nothing fails meanwhile");
         } else if missing.is_empty() {
