@@ -11,6 +11,8 @@ pub(crate) fn run_all(suite: &mut Suite) {
             signal_before_expectations_fails,
             signal_after_expectations_leaves_status_to_program,
             empty_check_is_refused,
+            missing_directory_of_finds_is_refused,
+            failure_of_second_run_counts,
             unexamined_parts_warn_and_are_skipped,
             complete_runs_do_not_warn,
             served_steps_that_are_not_reached_warn,
@@ -205,5 +207,22 @@ fn search_warns_of_histories_without_program() {
             &["the program had ended before the first one: in "],
         );
         assert!(shell.read("xml").contains("<skipped"));
+    }
+}
+
+fn missing_directory_of_finds_is_refused() {
+    let shell = Shell::new("unexamined");
+    let search = "quorate search --finds typo --runs 0";
+    shell.expect(search, 64, &["typo", "mkdir"]);
+    shell.expect(&format!("mkdir typo; {search}"), 0, &["warning"]);
+}
+
+fn failure_of_second_run_counts() {
+    let shell = with_scenario("expect.allow = ['no-connection']");
+    for (failure, status) in [("kill -SEGV $$", 139), ("exit 3", 3)] {
+        let script = format!("ulimit -c 0; rm -rf once
+            quorate run -q --scenario s.toml --check-determinism --junit xml -- sh -c 'mkdir once || {failure}'");
+        shell.expect(&script, status, &["only the second run has failed"]);
+        assert!(shell.read("xml").contains("<failure"));
     }
 }

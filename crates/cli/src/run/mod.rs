@@ -92,7 +92,12 @@ fn run_plan(arguments: &Arguments, plan: &Plan) -> anyhow::Result<Exit> {
     let daemon_logs = std::mem::take(&mut trace.daemon_logs);
     if plan.options.has_second_run && !signals::is_terminating() {
         let log = EventLog::open(arguments.quiet, None)?;
-        let (_, second) = run_once(arguments, plan, &signals, log, None)?;
+        let (second_verdict, second) = run_once(arguments, plan, &signals, log, None)?;
+        if verdict.is_success() && !second_verdict.is_success() {
+            output::failure("only the second run has failed");
+            print_verdict(&second_verdict);
+            verdict = second_verdict;
+        }
         verdict.checks.extend(compare_runs([trace, second]));
     }
     // Reports lead with the programs that have failed.

@@ -210,6 +210,14 @@ impl Arguments {
         if scenario.main.is_none() && scenario.programs.is_empty() && !only_runs_finds {
             bail!("expected -- PROGRAM, or a scenario with [[program]] or [main]; see --help");
         }
+        if let (Some(finds), true) = (&self.finds, only_runs_finds) {
+            if !finds.exists() {
+                bail!(
+                    "--finds: {} does not exist, so --runs 0 has nothing to examine; correct the name, or create the directory with mkdir",
+                    finds.display()
+                );
+            }
+        }
         let words = scenario
             .main
             .iter()

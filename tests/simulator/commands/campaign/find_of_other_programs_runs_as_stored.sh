@@ -18,6 +18,7 @@ exits 0 search --scenario s.toml --runs 0 --finds ../finds
 exits 123 search --nodes 1 --runs 0 --finds ../finds -- ./queue
 has 'not examined: the find does not fit'
 exits 64 search --runs 0 --finds ../finds/* -- ./queue
+mkdir empty
 exits 0 search --runs 0 --finds empty -- ./queue
 has 'warning: not examined: stored finds: empty contains none'
 rm ../finds/*/find.json

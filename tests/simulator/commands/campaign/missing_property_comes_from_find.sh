@@ -24,3 +24,13 @@ exits 0 search --finds finds --runs 0 --invariant 'sh renamed.sh' -- ./daemon
 has "'sh renamed.sh' has replaced it"
 exits 0 search --retry --runs 1 --scenario finds/* --invariant 'sh renamed.sh'
 exits 0 quorate run --scenario finds/* --invariant 'sh renamed.sh'
+
+# Another rule with the same tool replaces nothing, until the stored rule is retired.
+for property in --invariant --check; do
+    rm -r finds
+    exits 123 search --finds finds $property 'test -e obsolete' -- ./daemon
+    exits 123 search --finds finds --runs 0 $property 'test -e fixed' -- ./daemon
+    has retire
+    sed -i s/obsolete/fixed/ finds/*/scenario.toml
+    exits 0 search --finds finds --runs 0 $property 'test -e fixed' -- ./daemon
+done

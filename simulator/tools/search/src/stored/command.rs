@@ -75,6 +75,33 @@ pub(super) fn are_versions(one: &str, other: &str) -> bool {
     one == other || name(one).is_some_and(|own| name(other) == Some(own))
 }
 
+/// Returns whether two properties or checks are versions of one rule. A tool such as grep serves
+/// many rules, so with a tool they may differ only in files that have moved.
+pub(super) fn are_same_rule(stored: &str, present: &str) -> bool {
+    let has_directory = |word: &str| Path::new(".").join(word).parent().is_some_and(Path::exists);
+    let has_moved = |old: &str, new: &str| {
+        is_script(old)
+            || subject(stored) == Some(old)
+            || (!has_directory(old) && has_directory(new))
+    };
+    let mut pairs = words(stored).into_iter().zip(words(present));
+    (are_versions(stored, present)
+        && [stored, present]
+            .into_iter()
+            .filter_map(subject)
+            .any(is_own_file))
+        || (differ_only_in_paths(stored, present)
+            && pairs.all(|(old, new)| old == new || has_moved(old, new)))
+}
+
+/// Returns whether the program of a command is the user's, and not a tool of the system.
+fn is_own_file(word: &str) -> bool {
+    let is_of_system = ["/bin/", "/sbin/", "/usr/bin/", "/usr/sbin/"]
+        .iter()
+        .any(|it| word.starts_with(it));
+    is_script(word) || (word.contains('/') && !is_of_system)
+}
+
 /// Returns whether a command starts a file that exists neither in the working directory, nor in
 /// `directory`, nor in `PATH`.
 pub(super) fn is_gone(command: &str, directory: Option<&Path>) -> bool {
@@ -107,6 +134,26 @@ mod tests {
             ("test -e fixed", "true", false),
         ] {
             assert_eq!(are_versions(one, other), expected, "{one}, {other}");
+        }
+    }
+
+    #[test]
+    fn same_tool_does_not_make_same_rule() {
+        for (stored, present, expected) in [
+            ("sh /old/rule.sh", "checks/rule.sh --strict", true),
+            ("./rule 1", "./rule 2", true),
+            ("cat log | old/rule.sh", "cat log | new/rule.sh", true),
+            ("grep a /moved/away/log", "/bin/grep a src/log", true),
+            ("! grep a log", "! grep b log", false),
+            ("/usr/bin/test -e a", "/usr/bin/test -e b", false),
+            ("grep a $D/one/log", "grep a $D/two/log", false),
+            ("awk '/a/' log", "awk '/b/' log", false),
+        ] {
+            assert_eq!(
+                are_same_rule(stored, present),
+                expected,
+                "{stored}, {present}"
+            );
         }
     }
 

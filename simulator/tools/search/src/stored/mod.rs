@@ -85,6 +85,9 @@ pub enum Remark {
     /// A stored program, property or check still runs, because the command line has no counterpart
     /// for it.
     Kept { kind: &'static str, command: String },
+    /// This stored command was kept although a present one uses the same tool, and may be meant to
+    /// replace it.
+    SameTool(String),
     /// The named part of the scenario has changed since the find was stored, and the present
     /// version is used.
     Present(&'static str),
@@ -106,6 +109,10 @@ impl Remark {
             stored: stored.to_owned(),
             present: present.to_owned(),
         })
+    }
+
+    fn of_same_tool(stored: &str, present: &str) -> Option<Self> {
+        (command::name(stored) == command::name(present)).then(|| Self::SameTool(stored.to_owned()))
     }
 
     fn replaced(stored: &str, present: &str) -> Option<Self> {

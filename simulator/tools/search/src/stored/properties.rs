@@ -92,6 +92,11 @@ impl Stored<'_> {
                     kind,
                     command: old.command.clone(),
                 });
+                remarks.extend(
+                    given
+                        .iter()
+                        .find_map(|new| Remark::of_same_tool(&old.command, &new.command)),
+                );
             }
         }
         merged
@@ -106,10 +111,11 @@ pub(super) fn successors(
     present: &[String],
     directory: Option<&Path>,
 ) -> Vec<Option<usize>> {
+    let is_same = |old: usize, new: usize| command::are_same_rule(&stored[old], &present[new]);
     let matches: [&dyn Fn(usize, usize) -> bool; 4] = [
         &|old, new| stored[old] == present[new],
-        &|old, new| command::differ_only_in_paths(&stored[old], &present[new]),
-        &|old, new| command::are_versions(&stored[old], &present[new]),
+        &|old, new| is_same(old, new) && command::differ_only_in_paths(&stored[old], &present[new]),
+        &is_same,
         &|old, _| command::is_gone(&stored[old], directory),
     ];
     let mut successors = vec![None; stored.len()];

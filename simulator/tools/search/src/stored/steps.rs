@@ -65,15 +65,18 @@ impl Merge<'_> {
             let is_essential = self.find.essential_commands.contains(&old);
             let is_gone = command::is_gone(&old, self.find.directory.as_deref());
             let new = match &self.given.check {
-                Some(new) if !is_essential || is_gone || command::are_versions(&old, new) => new,
+                Some(new) if !is_essential || is_gone || command::are_same_rule(&old, new) => new,
                 // Replace a check whose script is gone by `true`. The step must stay, because later
                 // steps count their time from it.
                 None if is_gone && !is_essential => "true",
                 _ => {
                     self.remarks.push(Remark::Kept {
                         kind: "check",
-                        command: old,
+                        command: old.clone(),
                     });
+                    let new = self.given.check.as_ref();
+                    self.remarks
+                        .extend(new.and_then(|new| Remark::of_same_tool(&old, new)));
                     continue;
                 }
             };
