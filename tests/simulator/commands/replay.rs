@@ -243,9 +243,9 @@ fn invalid_recording_is_rejected() {
     }
 }
 
-/// Corosync restarted, restarted with another configuration, a third node was added to two, and a
-/// peer restarted within the token timeout. A deviation
-/// from the recording is a failure, and so is a program that does not connect again.
+/// Corosync restarted, restarted with another configuration, a third node was added to two, a peer
+/// restarted within the token timeout, and votes changed before the recorder had queried a new ring.
+/// A deviation from the recording is a failure, and so is a program that does not connect again.
 fn restarts_and_growth_are_reproduced() {
     let recordings = source_root().join("tests/simulator/commands/recordings");
     for (name, expected) in [
@@ -253,6 +253,7 @@ fn restarts_and_growth_are_reproduced() {
         ("restart_with_new_config", "Quorate:          No"),
         ("growth", "Nodes:            3"),
         ("quick_restart", "Nodes:            3"),
+        ("late_recorder", "Expected votes:   7"),
     ] {
         let file = recordings.join(format!("{name}.jsonl"));
         let file = file.to_str().expect("text");

@@ -185,6 +185,10 @@ impl Parser<'_> {
                 self.announced = Some(seq);
             }
             Some(Parsed::Quorum { .. }) => self.open = false,
+            // The ring is complete, so this is another event. The recorder was too late for a view.
+            Some(Parsed::ExpectedVotes(_)) if !self.open && self.number.is_some() => {
+                self.flush(None)
+            }
             Some(Parsed::ExpectedVotes(_) | Parsed::ExtraInfo) => {}
         }
         self.began.get_or_insert((number, at));
