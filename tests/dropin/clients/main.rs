@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use quorate_testkit::{CProgram, Suite};
 
 mod daemon_end;
+mod differential;
 mod limits;
 mod requests;
 mod system_calls;
@@ -14,6 +15,7 @@ mod user_namespace;
 fn main() -> ExitCode {
     let mut suite = Suite::from_arguments();
     daemon_end::run_all(&mut suite);
+    differential::run_all(&mut suite);
     limits::run_all(&mut suite);
     requests::run_all(&mut suite);
     system_calls::run_all(&mut suite);

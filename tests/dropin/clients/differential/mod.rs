@@ -1,0 +1,224 @@
+//! The same seeded random calls give the same results, callbacks and readiness with the original
+//! libraries and with ours, on real daemons. `main.c` describes the program that makes the calls.
+
+use std::io::{BufRead, BufReader, Lines, Write};
+use std::path::PathBuf;
+use std::process::{Child, ChildStdout, Command, Stdio};
+use std::thread;
+
+use quorate_testkit::compile::c_files;
+use quorate_testkit::random::is_long;
+use quorate_testkit::{
+    Builder, CProgram, Cluster, Library, Load, Requirements, Suite, Transport, add_tests,
+};
+
+/// How many lines before a difference or a failure are shown.
+const CONTEXT: usize = 30;
+
+pub(crate) fn run_all(suite: &mut Suite) {
+    let needs = Requirements::cluster().ours().header("corosync/cpg.h");
+    add_tests!(
+        suite,
+        &needs,
+        [
+            random_calls_give_same_transcript,
+            membership_changes_give_same_transcript,
+        ]
+    );
+}
+
+/// Each side has its own cluster, because its calls change the votes.
+fn random_calls_give_same_transcript() {
+    let sequences = if is_long() { 3000 } else { 60 };
+    let run = |library| {
+        // No timer of the daemons may expire, however busy the machine is.
+        let device = "device {\nvotes: 0\ntimeout: 100000000\n}";
+        let cluster = two_nodes().token(30_000).quorum(device).start();
+        Side::start(&cluster, library, "alone", sequences).read_until("end")
+    };
+    let [original, ours] = thread::scope(|scope| {
+        let sides = Library::BOTH.map(|library| scope.spawn(move || run(library)));
+        sides.map(|side| side.join().expect("the side runs to its end"))
+    });
+    assert_same_lines(&original, &ours);
+    assert_reached(
+        &ours,
+        &[
+            "on_quorum",
+            "on_notification",
+            "on_message",
+            "on_key",
+            "on_shutdown",
+            "poll after the flood",
+            "dispatch CS_ERR_BAD_HANDLE",
+        ],
+    );
+}
+
+/// Two clusters can go through different rings in one change, so both sides share a cluster. They
+/// take turns, so that neither side meets the flow control that the other one causes.
+fn membership_changes_give_same_transcript() {
+    let sequences = if is_long() { 40 } else { 4 };
+    let cluster = two_nodes().token(3000).start();
+    let mut transcripts = [Vec::new(), Vec::new()];
+    let mut sides = Vec::new();
+    for (library, transcript) in Library::BOTH.into_iter().zip(&mut transcripts) {
+        let mut side = Side::start(&cluster, library, "shared", sequences);
+        transcript.extend(side.read_until("waiting for a change"));
+        sides.push(side);
+    }
+    for sequence in 1..=sequences {
+        let running_nodes = change_membership(&cluster, sequence);
+        let last_line = if sequence < sequences {
+            "waiting for a change"
+        } else {
+            "end"
+        };
+        for (side, transcript) in sides.iter_mut().zip(&mut transcripts) {
+            side.resume(running_nodes);
+            transcript.extend(side.read_until(last_line));
+        }
+    }
+    let [original, ours] = transcripts;
+    assert_same_lines(&original, &ours);
+    assert_reached(
+        &ours,
+        &[
+            "on_quorum 0",
+            "on_nodelist of 1",
+            "reason 3",
+            "dispatch CS_ERR_LIBRARY",
+        ],
+    );
+}
+
+/// Node 2 is cut off, returns, crashes and restarts, in turn. Returns how many nodes run then.
+fn change_membership(cluster: &Cluster, sequence: usize) -> usize {
+    match sequence % 4 {
+        1 => {
+            cluster.partition(&[&[1], &[2]]);
+            cluster.wait_members(&[1], false);
+            cluster.wait_members(&[2], false);
+        }
+        2 => {
+            cluster.heal();
+            cluster.wait_all_members();
+        }
+        3 => {
+            cluster.node(2).kill();
+            cluster.wait_members(&[1], false);
+            return 1;
+        }
+        _ => {
+            cluster.node(2).start();
+            cluster.wait_all_members();
+        }
+    }
+    2
+}
+
+/// The token rests after three idle rounds in place of thirty, which makes each barrier cheaper.
+fn two_nodes() -> Builder {
+    let cluster = Cluster::builder().nodes(2).transport(Transport::Udpu);
+    cluster.totem("seqno_unchanged_const: 3")
+}
+
+fn program() -> PathBuf {
+    const DIRECTORY: &str = "tests/dropin/clients/differential";
+    let mut program = CProgram::new("differential").flag("-Wno-unused-parameter");
+    for name in c_files(DIRECTORY).keys() {
+        program = program.source(&format!("{DIRECTORY}/{name}.c"));
+    }
+    let libraries = ["votequorum", "quorum", "cmap", "cfg", "cpg"];
+    libraries.into_iter().fold(program, CProgram::link).build()
+}
+
+/// The running program, with one set of libraries.
+struct Side {
+    library: Library,
+    child: Child,
+    lines: Lines<BufReader<ChildStdout>>,
+}
+
+impl Side {
+    fn start(cluster: &Cluster, library: Library, sharing: &str, sequences: usize) -> Self {
+        let name_prefix = if library == Library::Ours { "x" } else { "y" };
+        let daemons = cluster.nodes().iter().map(|node| node.daemon_pid());
+        let mut command = Command::new(program());
+        library.apply(&mut command, Load::Path);
+        let mut child = command
+            .args([sharing, name_prefix, &sequences.to_string()])
+            .args(daemons.map(|pid| pid.to_string()))
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .expect("the program starts");
+        let lines = BufReader::new(child.stdout.take().expect("a pipe")).lines();
+        let mut side = Self {
+            library,
+            child,
+            lines,
+        };
+        let errors = BufReader::new(side.child.stderr.as_mut().expect("a pipe"));
+        let first_line = errors.lines().next().expect("a line").expect("text");
+        assert_eq!(library.check_first_line(&first_line), "");
+        side
+    }
+
+    fn resume(&mut self, running_nodes: usize) {
+        let input = self.child.stdin.as_mut().expect("a pipe");
+        writeln!(input, "{running_nodes}").expect("the program reads");
+    }
+
+    fn read_until(&mut self, last_line: &str) -> Vec<String> {
+        let mut lines = Vec::new();
+        for line in &mut self.lines {
+            let line = line.expect("the program prints text");
+            if line == last_line {
+                return lines;
+            }
+            lines.push(line);
+        }
+        let status = self.child.wait().expect("the program is a child");
+        panic!("{:?} ended with {status} in {}", self.library, tail(&lines));
+    }
+}
+
+impl Drop for Side {
+    fn drop(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
+/// The current seed and the last lines.
+fn tail(lines: &[String]) -> String {
+    let seed = lines.iter().rfind(|line| line.starts_with("seed "));
+    let last = &lines[lines.len().saturating_sub(CONTEXT)..];
+    format!("{}:\n{}", seed.map_or("", String::as_str), last.join("\n"))
+}
+
+fn assert_same_lines(original: &[String], ours: &[String]) {
+    let equal = original
+        .iter()
+        .zip(ours)
+        .take_while(|(a, b)| a == b)
+        .count();
+    assert!(
+        original == ours,
+        "the libraries differ in {}\noriginal: {:?}\nours:     {:?}",
+        tail(&ours[..equal]),
+        original.get(equal),
+        ours.get(equal)
+    );
+    println!("{equal} equal lines");
+}
+
+/// Equal transcripts prove nothing about what neither of them contains.
+fn assert_reached(lines: &[String], texts: &[&str]) {
+    for text in texts {
+        let is_reached = lines.iter().any(|line| line.contains(text));
+        assert!(is_reached, "no sequence has reached {text:?}");
+    }
+}
