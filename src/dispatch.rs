@@ -1,223 +1,247 @@
-//! The dispatch functions of corosync's client libraries: deliver events to the program's callbacks.
+//! `votequorum_dispatch`, and the dispatch functions of the other four libraries.
+//!
+//! A dispatch is a loop: take an event, run its callback, and then wait or return. The library's
+//! [`Service`] decodes the event and calls the program: see `votequorum/service.rs`.
+//!
+//! # Inside and outside of the guard
+//!
+//! A thread may never come back from a callback or a wait: it can be cancelled, call `longjmp`, or
+//! throw a C++ exception. Meanwhile the callback or another thread can finalize the handle. So only
+//! the closures that are passed to [`guarded`] use the session, with signals and cancellation
+//! blocked. The rest of this file holds no lock, no reference to the session and nothing that has a
+//! destructor. It knows only the handle's number, and a copy of the event.
+//!
+//! # Two shortcuts
+//!
+//! The guard costs two system calls, which take several times as long as a small event. Two common
+//! cases therefore avoid it:
+//!
+//! * **Many events are queued.** One use of the guard decodes up to 63 further events into the
+//!   library's [`Batch`](crate::batch::Batch), from which [`deliver_from_batch`] takes them.
+//! * **No event is queued.** Many programs dispatch after each message that they send. If the last
+//!   attempt has found nothing, [`is_still_idle`] needs only one `poll` to see that nothing is new.
 
 use crate::arguments::DispatchFlags;
-use crate::corotypes::{CsError, cs_dispatch_flags};
+use crate::corotypes::CsError::{self, *};
+use crate::corotypes::cs_dispatch_flags::{self, *};
 use crate::guard::guarded;
-use crate::handles::User;
-use crate::session::{Delivery, Service, Session};
-use quorate_client::raw::{Call, Connection, EventPause, Resumable, Signal, Taken};
+use crate::session::{Batched, Service, Session};
+use quorate_client::raw::{PollResult, Taken};
 use quorate_client::wait;
 use quorate_ffi::cancellation_point;
 use std::mem::needs_drop;
-use std::ptr;
-use std::sync::atomic::{Ordering, fence};
 use std::time::Duration;
 
-/// Limit of events of one CS_DISPATCH_ALL, so that a daemon that sends them faster than they are delivered
-/// cannot block the caller. The descriptor stays readable.
-const ALL: usize = 1 << 14;
+/// Ends a `CS_DISPATCH_ALL` even if the daemon sends events faster than the callbacks consume them.
+/// The descriptor then stays readable.
+const MAX_EVENTS_PER_DISPATCH: u64 = 1 << 14;
 
-/// The longest single wait for events. In a forked child, finalize in another thread cannot end the wait.
-const LOOK_AGAIN: Duration = Duration::from_secs(1);
+/// How often a blocking dispatch checks whether another thread has finalized its handle. Usually
+/// `finalize` ends the wait by shutting down the socket, but a forked child must not do that.
+const FINALIZE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How long a blocking dispatch stays after another thread has finalized its handle. The original's
-/// never returns, so programs do not expect it to overtake that thread's own clean-up.
-const AFTER_FINALIZE: Duration = Duration::from_millis(100);
+/// Lets a thread that has finalized the handle clean up before the blocking dispatch returns.
+/// Programs rely on that order, because the original's dispatch never returns in this case.
+const DELAY_AFTER_FINALIZE: Duration = Duration::from_millis(100);
 
-/// Runs callbacks for queued events, or for all until the handle is finalized.
+/// The result of one attempt to deliver an event.
+enum Attempt {
+    /// A callback has run, unless the program has set it to NULL.
+    Delivered { is_more_queued: bool },
+    /// Only events of unknown types were queued, and they have been discarded.
+    Skipped,
+    /// No event was queued.
+    Empty,
+}
+
+/// Runs the callbacks for as many events as `flags` asks for.
 #[inline(always)]
-pub(crate) fn dispatch<S: Service>(handle: u64, dispatch_types: DispatchFlags) -> CsError {
-    let mode = match cs_dispatch_flags::try_from(dispatch_types) {
-        Ok(mode) => mode,
-        Err(error) => return error,
+pub(crate) fn dispatch<S: Service>(handle: u64, flags: DispatchFlags) -> CsError {
+    let Ok(mode) = Mode::try_from(flags) else {
+        return CS_ERR_INVALID_PARAM;
     };
+    cancellation_point();
+    if !Session::<S>::exists(handle) {
+        return CS_ERR_BAD_HANDLE;
+    }
+    if !mode.blocks() && is_still_idle::<S>(handle) {
+        return mode.result_when_empty();
+    }
+    deliver_events::<S>(handle, mode)
+}
+
+fn deliver_events<S: Service>(handle: u64, mode: Mode) -> CsError {
+    let mut delivered = 0;
+    let mut polled = None;
+    loop {
+        // Take an event, and run its callback.
+        match deliver_next::<S>(handle, polled) {
+            Ok(Attempt::Delivered { is_more_queued }) => {
+                delivered += 1;
+                // The callback may have finalized the handle.
+                if !Session::<S>::exists(handle) {
+                    return CS_ERR_BAD_HANDLE;
+                }
+                if mode.max_events() == Some(delivered) {
+                    return CS_OK;
+                }
+                if is_more_queued {
+                    cancellation_point();
+                    polled = None;
+                    continue;
+                }
+            }
+            // These events have made the descriptor readable, so the program expects no wait.
+            Ok(Attempt::Skipped) if mode.max_events().is_some() => return CS_OK,
+            // Polling again could go on for ever, if the daemon sends wake-ups without events.
+            Ok(Attempt::Empty) if polled.is_some() && !mode.blocks() => break,
+            Ok(Attempt::Skipped | Attempt::Empty) => {}
+            Err(error) => return fail(error, mode),
+        }
+        // Wait or return. Every mode polls, because only a poll shows that the daemon has ended.
+        polled = Session::<S>::poll(handle, mode.poll_timeout());
+        if polled.is_none() && !mode.blocks() {
+            break;
+        }
+    }
+    mode.result_when_empty()
+}
+
+/// Takes the next event, and runs its callback. `polled` is what a poll has just reported.
+#[inline(always)]
+fn deliver_next<S: Service>(handle: u64, polled: Option<PollResult>) -> Result<Attempt, CsError> {
+    match deliver_from_batch::<S>(handle) {
+        Some(attempt) => Ok(attempt),
+        None => deliver_from_connection::<S>(handle, polled),
+    }
+}
+
+/// The ordinary way: copies an event to the stack inside the guard, and calls back outside of it.
+#[inline(always)]
+fn deliver_from_connection<S: Service>(
+    handle: u64,
+    polled: Option<PollResult>,
+) -> Result<Attempt, CsError> {
     const { assert!(!needs_drop::<S::Buffer>()) };
     let mut buffer = S::Buffer::default();
-    S::prepare(handle, &mut buffer);
-    let delivered = deliver::<S>(handle, mode, &mut buffer);
-    S::release(handle, &mut buffer);
-    match delivered {
-        Ok(()) => CsError::CS_OK,
-        Err(error) => error,
-    }
-}
-
-/// The result of a step of the dispatch.
-struct Next<E> {
-    event: Taken<E>,
-    /// The next wait, unless an event is queued or expected soon.
-    pause: Option<EventPause>,
-}
-
-/// Callbacks and waits run outside of the guard, without locks or references.
-fn deliver<S: Service>(
-    handle: u64,
-    mode: cs_dispatch_flags,
-    buffer: &mut S::Buffer,
-) -> Result<(), CsError> {
-    use cs_dispatch_flags::*;
-    cancellation_point();
-    let one = matches!(mode, CS_DISPATCH_ONE | CS_DISPATCH_ONE_NONBLOCKING);
-    let limit = match mode {
-        CS_DISPATCH_ONE | CS_DISPATCH_BLOCKING => LOOK_AGAIN,
-        CS_DISPATCH_ALL | CS_DISPATCH_ONE_NONBLOCKING => Duration::ZERO,
-    };
-    if limit.is_zero() && is_still_idle::<S>(handle) {
-        S::sessions().last_idle.store(handle, Ordering::Relaxed);
-        return if one {
-            Err(CsError::CS_ERR_TRY_AGAIN)
-        } else {
-            Ok(())
-        };
-    }
-    if !Session::<S>::exists(handle) {
-        return Err(CsError::CS_ERR_BAD_HANDLE);
-    }
-    let mut delivered = 0;
-    let mut signal = None;
-    loop {
-        let waited = signal.take();
-        let Next { event, pause } =
-            match deliver_next::<S>(handle, buffer, waited, !limit.is_zero()) {
-                Err(CsError::CS_ERR_BAD_HANDLE) if !limit.is_zero() => {
-                    wait::sleep(AFTER_FINALIZE);
-                    return Err(CsError::CS_ERR_BAD_HANDLE);
-                }
-                next => next?,
-            };
-        // As for an event without a callback: a program that has polled the descriptor must not block.
-        if one && matches!(event, Taken::Skipped) {
-            return Ok(());
-        }
-        let is_skipped = waited.is_some() && !matches!(event, Taken::Event(_));
-        if matches!(event, Taken::Event(())) {
-            // The callback may have finalized the handle.
-            if !Session::<S>::exists(handle) {
-                return Err(CsError::CS_ERR_BAD_HANDLE);
-            }
-            delivered += 1;
-            if one || (matches!(mode, CS_DISPATCH_ALL) && delivered == ALL) {
-                return Ok(());
-            }
-        }
-        // The thread may be cancelled between any two events, as in the original.
-        S::release(handle, buffer);
-        let Some(pause) = pause else {
-            cancellation_point();
-            continue;
-        };
-        signal = Some(pause.wait(limit)).filter(|signal| !signal.is_nothing());
-        // A daemon could send nothing but events that are skipped.
-        match (signal.is_none() || is_skipped, mode) {
-            (false, _) | (true, CS_DISPATCH_ONE | CS_DISPATCH_BLOCKING) => {}
-            (true, CS_DISPATCH_ALL) => return Ok(()),
-            (true, CS_DISPATCH_ONE_NONBLOCKING) => return Err(CsError::CS_ERR_TRY_AGAIN),
-        }
-    }
-}
-
-/// Whether the last step expected no event, and the descriptor has none now. Programs that dispatch after each message
-/// they send mostly find nothing: this saves them the guard. Those that poll the descriptor themselves never pay for it.
-fn is_still_idle<S: Service>(handle: u64) -> bool {
-    let pause = Session::<S>::hint(handle).and_then(EventPause::from_bits);
-    pause.is_some_and(|pause| pause.wait(Duration::ZERO).is_nothing())
-}
-
-/// Lets [`is_still_idle`] poll the connection's descriptor.
-fn expect_idle<S: Service>(session: &User<Session<S>>, connection: &Connection) {
-    session.set_hint(connection.event_pause().to_bits());
-    // Another thread may have replaced the connection meanwhile.
-    fence(Ordering::SeqCst);
-    if !ptr::eq(connection, session.event_connection()) {
-        session.set_hint(0);
-    }
-}
-
-/// Runs the callback for the handle's next event, if one is queued.
-#[inline(always)]
-fn deliver_next<S: Service>(
-    handle: u64,
-    buffer: &mut S::Buffer,
-    signal: Option<Signal>,
-    blocks: bool,
-) -> Result<Next<()>, CsError> {
-    let call_back = |(event, callbacks)| S::call_back(handle, &callbacks, event);
-    // SAFETY: the event is used only while the callback runs.
-    if unsafe { S::sessions().batch.deliver(handle, call_back) } {
-        // Another event always follows those of a batch.
-        return Ok(Next {
-            event: Taken::Event(()),
-            pause: None,
-        });
-    }
-    let Next { event, pause } = take::<S>(handle, buffer, signal, blocks)?;
-    let event = event.map(|(event, callbacks)| S::call_back(handle, &callbacks, event));
-    Ok(Next { event, pause })
-}
-
-/// Takes an event, after a wait that ended with `signal`, and fills the batch with those behind it.
-fn take<'a, S: Service>(
-    handle: u64,
-    buffer: &'a mut S::Buffer,
-    mut signal: Option<Signal>,
-    blocks: bool,
-) -> Result<Next<Delivery<'a, S>>, CsError> {
-    // A closure that can run again cannot return a borrow of what it has captured.
-    let buffer = ptr::from_mut(buffer);
-    guarded(|| {
+    // The event borrows the buffer. A closure that can run twice may not return such a borrow.
+    let buffer = &raw mut buffer;
+    let (taken, callbacks, is_more_queued) = guarded(|| {
         let session = Session::<S>::of(handle)?;
-        let connection = session.event_connection();
-        session.set_hint(0);
-        if let Some(signal) = signal {
-            connection.examine(signal)?;
+        let connection = S::event_connection(&session);
+        session.set_idle(false);
+        if let Some(polled) = polled {
+            // Fails if the daemon has ended, once its last events have been delivered.
+            connection.examine(polled)?;
         }
-        signal = None;
-        if blocks {
-            connection.poll_event();
+        // SAFETY: the buffer outlives the event. The closure runs again only after an error, which
+        // borrows nothing.
+        let taken = S::take_event(handle, &session, unsafe { &mut *buffer })?;
+        match taken {
+            Taken::Event(_) => fill_batch(handle, &session),
+            Taken::Skipped | Taken::Nothing => session.set_idle(true),
         }
-        // SAFETY: this function has borrowed the buffer for `'a`. A step runs again only after an error, which borrows nothing.
-        let buffer = unsafe { &mut *buffer };
-        let event = S::next_event(
-            Resumable::new(connection, &Call::new()),
-            &session.state,
-            buffer,
-        )?;
-        let has_event = matches!(event, Taken::Event(_));
-        if S::HAS_BATCHES && has_event && connection.has_backlog() {
-            let decode = |bytes| Some((S::decode_ahead(bytes)?, session.callbacks));
-            // SAFETY: `decode_ahead` accepts any lifetime, so it cannot keep the bytes elsewhere.
-            unsafe { S::sessions().batch.fill(handle, connection, decode) };
+        Ok((taken, session.callbacks, connection.has_event()))
+    })?;
+    Ok(match taken {
+        Taken::Event(event) => {
+            S::call_back(handle, &callbacks, event);
+            Attempt::Delivered { is_more_queued }
         }
-        let more = || connection.has_event() || (blocks && connection.expects_event());
-        let again = has_event && more();
-        if !has_event {
-            expect_idle(&session, connection);
-        } else if !again {
-            // A program that dispatched in vain before these events will do so after them too.
-            let last_idle = S::sessions().last_idle.swap(0, Ordering::Relaxed);
-            if last_idle == handle {
-                expect_idle(&session, connection);
-            }
-        }
-        Ok(Next {
-            event: event.map(|event| (event, session.callbacks)),
-            pause: (!again).then(|| connection.event_pause()),
-        })
+        Taken::Skipped => Attempt::Skipped,
+        Taken::Nothing => Attempt::Empty,
     })
 }
 
-impl TryFrom<DispatchFlags> for cs_dispatch_flags {
-    type Error = CsError;
+/// Decodes the events that are queued behind the one that was just taken. Needs the guard.
+#[inline(always)]
+fn fill_batch<S: Service>(handle: u64, session: &Session<S>) {
+    let connection = S::event_connection(session);
+    if !S::HAS_BATCHES || !connection.has_backlog() {
+        return;
+    }
+    let decode = |bytes| {
+        Some(Batched {
+            event: S::decode_ahead(bytes)?,
+            callbacks: session.callbacks,
+        })
+    };
+    // SAFETY: `decode_ahead` accepts any lifetime, so it cannot keep the bytes elsewhere.
+    unsafe { S::sessions().batch.fill(handle, connection, decode) };
+}
 
-    fn try_from(number: DispatchFlags) -> Result<Self, CsError> {
-        [
-            Self::CS_DISPATCH_ONE,
-            Self::CS_DISPATCH_ALL,
-            Self::CS_DISPATCH_BLOCKING,
-            Self::CS_DISPATCH_ONE_NONBLOCKING,
-        ]
-        .into_iter()
-        .find(|flag| *flag as u32 == number)
-        .ok_or(CsError::CS_ERR_INVALID_PARAM)
+/// The first shortcut. Returns `None` if the batch does not contain the handle's next event.
+#[inline(always)]
+fn deliver_from_batch<S: Service>(handle: u64) -> Option<Attempt> {
+    let call_back = |batched: Batched<S>| {
+        S::call_back(handle, &batched.callbacks, batched.event);
+    };
+    // SAFETY: the event is used only while the callback runs.
+    let was_delivered = unsafe { S::sessions().batch.deliver(handle, call_back) };
+    // A batch never contains the last queued event.
+    was_delivered.then_some(Attempt::Delivered {
+        is_more_queued: true,
+    })
+}
+
+/// The second shortcut. A program that dispatches only after its own poll has reported an event
+/// rarely makes the handle idle, and so rarely pays for this additional poll.
+fn is_still_idle<S: Service>(handle: u64) -> bool {
+    Session::<S>::is_idle(handle) && Session::<S>::poll(handle, Duration::ZERO).is_none()
+}
+
+/// Returns `error`. `CS_ERR_BAD_HANDLE` means here that another thread has finalized the handle.
+fn fail(error: CsError, mode: Mode) -> CsError {
+    if error == CS_ERR_BAD_HANDLE && mode.blocks() {
+        wait::sleep(DELAY_AFTER_FINALIZE);
+    }
+    error
+}
+
+/// What the program's `dispatch_types` asks for.
+#[derive(Clone, Copy)]
+struct Mode(cs_dispatch_flags);
+
+impl TryFrom<DispatchFlags> for Mode {
+    type Error = ();
+
+    fn try_from(flags: DispatchFlags) -> Result<Self, ()> {
+        let modes = [
+            CS_DISPATCH_ONE,
+            CS_DISPATCH_ALL,
+            CS_DISPATCH_BLOCKING,
+            CS_DISPATCH_ONE_NONBLOCKING,
+        ];
+        let mode = modes.into_iter().find(|mode| *mode as u32 == flags);
+        mode.map(Self).ok_or(())
+    }
+}
+
+impl Mode {
+    fn blocks(self) -> bool {
+        matches!(self.0, CS_DISPATCH_ONE | CS_DISPATCH_BLOCKING)
+    }
+
+    fn poll_timeout(self) -> Duration {
+        if self.blocks() {
+            FINALIZE_POLL_INTERVAL
+        } else {
+            Duration::ZERO
+        }
+    }
+
+    fn max_events(self) -> Option<u64> {
+        match self.0 {
+            CS_DISPATCH_ONE | CS_DISPATCH_ONE_NONBLOCKING => Some(1),
+            CS_DISPATCH_ALL => Some(MAX_EVENTS_PER_DISPATCH),
+            CS_DISPATCH_BLOCKING => None,
+        }
+    }
+
+    fn result_when_empty(self) -> CsError {
+        match self.0 {
+            CS_DISPATCH_ONE_NONBLOCKING => CS_ERR_TRY_AGAIN,
+            _ => CS_OK,
+        }
     }
 }

@@ -8,7 +8,7 @@
 //! lock.
 
 use crate::error::Failure;
-use crate::sync::{AtomicPtr, AtomicU64, Ordering, array, const_fn};
+use crate::sync::{AtomicBool, AtomicPtr, AtomicU64, Ordering, array, const_fn};
 use quorate_client::process;
 use std::alloc::{Layout, alloc};
 use std::ffi::c_void;
@@ -31,10 +31,12 @@ struct Slot<T> {
     /// Upper half: the handle's check, or one of the states below; lower half: the number of [`User`]s.
     word: AtomicU64,
     value: AtomicPtr<T>,
-    /// See [`Handles::hint`].
-    hint: AtomicU64,
-    /// See [`Handles::context`].
+    /// The program's private pointer. Callbacks often ask for it.
     context: AtomicPtr<c_void>,
+    /// The descriptors that a dispatch polls, packed by `EventWait::to_bits`.
+    event_fds: AtomicU64,
+    /// Whether the last attempt to take an event has found none.
+    is_idle: AtomicBool,
 }
 
 const FREE: u64 = 0;
@@ -64,7 +66,7 @@ impl<T> Handles<T> {
         let check = random_check();
         let value = Box::into_raw(value);
         slot.value.store(value, Ordering::Relaxed);
-        slot.hint.store(0, Ordering::Relaxed);
+        slot.is_idle.store(false, Ordering::Relaxed);
         slot.word.store(u64::from(check) << 32, Ordering::Release);
         Ok(u64::from(check) << 32 | u64::from(index))
     }
@@ -80,25 +82,30 @@ impl<T> Handles<T> {
         self.change(handle, |word| CLOSING | (word as u32 + 1) as u64)
     }
 
-    /// Whether the handle is in use. A thread can leave this function, [`Self::hint`] and
-    /// [`Self::context`] by a jump, unlike the others.
     pub(crate) fn contains(&'static self, handle: u64) -> bool {
-        self.hint(handle).is_some()
+        self.read_slot(handle, |_| ()).is_some()
     }
 
-    /// The last number of [`User::set_hint`], or 0, for code outside of the guard, which can't be a user.
-    pub(crate) fn hint(&'static self, handle: u64) -> Option<u64> {
-        let slot = self.find(handle)?;
-        let is_current = slot.word.load(Ordering::Acquire) >> 32 == handle >> 32;
-        is_current.then(|| slot.hint.load(Ordering::Relaxed))
-    }
-
-    /// The last pointer of [`User::set_context`]. Callbacks often ask for their context, so it is
-    /// in the slot, where it can be read without the guard.
     pub(crate) fn context(&'static self, handle: u64) -> Option<*mut c_void> {
-        let context = self.find(handle)?.context.load(Ordering::Acquire);
-        // Checked afterwards, because the pointer may be that of the slot's next handle.
-        self.contains(handle).then_some(context)
+        self.read_slot(handle, |slot| slot.context.load(Ordering::Acquire))
+    }
+
+    pub(crate) fn event_fds(&'static self, handle: u64) -> Option<u64> {
+        self.read_slot(handle, |slot| slot.event_fds.load(Ordering::Acquire))
+    }
+
+    pub(crate) fn is_idle(&'static self, handle: u64) -> bool {
+        self.read_slot(handle, |slot| slot.is_idle.load(Ordering::Relaxed)) == Some(true)
+    }
+
+    /// Reads the slot of an open handle. This takes no reference, so it needs no guard.
+    #[inline(always)]
+    fn read_slot<V>(&'static self, handle: u64, read: fn(&Slot<T>) -> V) -> Option<V> {
+        let slot = self.find(handle)?;
+        let value = read(slot);
+        // Checked afterwards, because the value may belong to the slot's next handle.
+        let is_open = slot.word.load(Ordering::Acquire) >> 32 == handle >> 32;
+        is_open.then_some(value)
     }
 
     /// [`Self::remove`] for all values that meet a condition.
@@ -220,8 +227,9 @@ impl<T> Slot<T> {
             Self {
                 word: AtomicU64::new(FREE),
                 value: AtomicPtr::new(ptr::null_mut()),
-                hint: AtomicU64::new(0),
                 context: AtomicPtr::new(ptr::null_mut()),
+                event_fds: AtomicU64::new(0),
+                is_idle: AtomicBool::new(false),
             }
         }
     }
@@ -241,8 +249,12 @@ impl<T> User<T> {
         self.slot.context.store(context, Ordering::Release);
     }
 
-    pub(crate) fn set_hint(&self, hint: u64) {
-        self.slot.hint.store(hint, Ordering::Relaxed);
+    pub(crate) fn set_event_fds(&self, fds: u64) {
+        self.slot.event_fds.store(fds, Ordering::Release);
+    }
+
+    pub(crate) fn set_idle(&self, is_idle: bool) {
+        self.slot.is_idle.store(is_idle, Ordering::Relaxed);
     }
 }
 
@@ -326,14 +338,16 @@ mod tests {
     }
 
     #[test]
-    fn hint_ends_with_its_handle() {
+    fn descriptors_and_idleness_end_with_their_handle() {
         static HANDLES: Handles<u8> = Handles::new();
         let handle = insert(&HANDLES, 0);
-        HANDLES.get(handle).ok().unwrap().set_hint(7);
-        assert_eq!(HANDLES.hint(handle), Some(7));
+        HANDLES.get(handle).ok().unwrap().set_event_fds(7);
+        HANDLES.get(handle).ok().unwrap().set_idle(true);
+        assert_eq!(HANDLES.event_fds(handle), Some(7));
+        assert!(HANDLES.is_idle(handle));
         drop(HANDLES.remove(handle));
-        assert_eq!(HANDLES.hint(handle), None);
-        assert_eq!(HANDLES.hint(insert(&HANDLES, 0)), Some(0));
+        assert_eq!(HANDLES.event_fds(handle), None);
+        assert!(!HANDLES.is_idle(handle) && !HANDLES.is_idle(insert(&HANDLES, 0)));
     }
 
     #[test]

@@ -10,12 +10,14 @@ use crate::guard::{guarded, status};
 use crate::handles::{Handles, User, try_box};
 use libc::{c_int, c_void};
 use quorate_client::raw::{
-    Call, CallbackSet, Connecting, Connection, DaemonService, Link, Resumable, Taken,
+    Call, CallbackSet, Connecting, Connection, DaemonService, EventWait, Link, PollResult,
+    Resumable, Taken,
 };
 use quorate_client::{Error, process};
 use quorate_ffi::{Kept, cancellation_point};
 use std::os::fd::AsRawFd;
-use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
 
 /// What a client library adds to this layer.
 pub(crate) trait Service: Sized + 'static {
@@ -42,46 +44,40 @@ pub(crate) trait Service: Sized + 'static {
     /// Which of the callbacks are not NULL.
     fn callback_set(callbacks: &Self::Callbacks) -> CallbackSet;
 
-    /// A connection that receives events in place of the session's first connection.
+    /// The connection on which the session's events arrive. Only libcpg can have a second one.
     #[inline(always)]
-    fn replacement(_state: &Self::State) -> Option<&Connection> {
-        None
+    fn event_connection(session: &Session<Self>) -> &Connection {
+        &session.connection
     }
 
-    /// Returns the next queued event, without blocking.
-    fn next_event<'a>(
-        link: Resumable<'_>,
-        state: &Self::State,
+    /// Copies the next queued event into `buffer` and decodes it, without blocking. Runs inside
+    /// the guard. The buffer stays in its place until the event's [`Self::call_back`] has returned.
+    fn take_event<'a>(
+        handle: u64,
+        session: &Session<Self>,
         buffer: &'a mut Self::Buffer,
     ) -> Result<Taken<Self::Event<'a>>, Error>;
 
     /// Decodes an event before its turn, for a [`Batch`]. Returns `None` for an event that must go
-    /// through [`Self::next_event`], because it is unknown or malformed, or involves other state.
+    /// through [`Self::take_event`], because it is unknown or malformed, or involves other state.
     fn decode_ahead(_bytes: &mut [u8]) -> Option<Self::Event<'_>> {
         None
     }
 
-    /// Tells a new buffer for which handle it is.
-    #[inline(always)]
-    fn prepare(_handle: u64, _buffer: &mut Self::Buffer) {}
-
-    /// Gives back what the buffer has borrowed on the heap.
-    #[inline(always)]
-    fn release(_handle: u64, _buffer: &mut Self::Buffer) {}
-
-    /// Runs the callback for an event.
+    /// Runs the program's callback for an event. Runs outside of the guard.
     fn call_back(handle: u64, callbacks: &Self::Callbacks, event: Self::Event<'_>);
 }
 
-/// An event, and the callbacks of its session.
-pub(crate) type Delivery<'a, S> = (<S as Service>::Event<'a>, <S as Service>::Callbacks);
+/// An event in the [`Batch`], with all that is needed to deliver it without its session.
+pub(crate) struct Batched<S: Service> {
+    pub(crate) event: S::Event<'static>,
+    pub(crate) callbacks: S::Callbacks,
+}
 
 /// The sessions of one library, by handle.
 pub(crate) struct Sessions<S: Service> {
     handles: Handles<Session<S>>,
-    pub(crate) batch: Batch<Delivery<'static, S>>,
-    /// The handle whose dispatch has last found nothing, until that handle gets events; or 0.
-    pub(crate) last_idle: AtomicU64,
+    pub(crate) batch: Batch<Batched<S>>,
     /// Whether [`forget_users`] runs in forked children.
     handles_forks: AtomicBool,
 }
@@ -91,7 +87,6 @@ impl<S: Service> Sessions<S> {
         Self {
             handles: Handles::new(),
             batch: Batch::new(),
-            last_idle: AtomicU64::new(0),
             handles_forks: AtomicBool::new(false),
         }
     }
@@ -170,7 +165,9 @@ impl<S: Service> Session<S> {
                 state: S::State::default(),
             })?;
             let new = S::sessions().handles.insert(session)?;
-            Self::of(new)?.set_context(context);
+            let session = Self::of(new)?;
+            session.set_context(context);
+            session.set_event_fds(session.connection.event_pause().to_bits());
             // SAFETY: not NULL, and otherwise valid by this function's contract. Written here, because
             // the thread may exit right after the step.
             unsafe { handle.write(new) };
@@ -198,12 +195,6 @@ impl<S: Service> Session<S> {
         })
     }
 
-    /// The connection that receives the session's events.
-    #[inline(always)]
-    pub(crate) fn event_connection(&self) -> &Connection {
-        S::replacement(&self.state).unwrap_or(&self.connection)
-    }
-
     /// Invalidates the handle and closes its connection. Other threads in a call return; the last one frees
     /// the session.
     #[inline(always)]
@@ -211,22 +202,28 @@ impl<S: Service> Session<S> {
         status(|| {
             let session = S::sessions().handles.remove(handle)?;
             session.connection.close();
-            if let Some(replacement) = S::replacement(&session.state) {
-                replacement.close();
-            }
+            S::event_connection(&session).close();
             S::sessions().batch.clear();
             Ok(())
         })
     }
 
-    /// Whether the handle is in use. A thread can leave this function by a jump.
+    /// Whether the handle is open. Needs no guard.
     pub(crate) fn exists(handle: u64) -> bool {
         S::sessions().handles.contains(handle)
     }
 
-    /// See [`Handles::hint`].
-    pub(crate) fn hint(handle: u64) -> Option<u64> {
-        S::sessions().handles.hint(handle)
+    /// Whether the last attempt to take an event has found none. Needs no guard.
+    pub(crate) fn is_idle(handle: u64) -> bool {
+        S::sessions().handles.is_idle(handle)
+    }
+
+    /// Waits until the daemon announces an event or ends. Returns `None` after the timeout or a
+    /// signal, and for a finalized handle. Needs no guard, and is a cancellation point.
+    pub(crate) fn poll(handle: u64, timeout: Duration) -> Option<PollResult> {
+        let fds = S::sessions().handles.event_fds(handle)?;
+        let polled = EventWait::from_bits(fds)?.wait(timeout);
+        (!polled.is_nothing()).then_some(polled)
     }
 
     /// The session of a handle, for one step of a function.
@@ -264,7 +261,7 @@ impl<S: Service> Session<S> {
     /// The descriptor that is readable when an event is queued.
     #[inline(always)]
     pub(crate) fn fd(handle: u64) -> Result<c_int, CsError> {
-        guarded(|| Ok(Self::of(handle)?.event_connection().fd().as_raw_fd()))
+        guarded(|| Ok(S::event_connection(&*Self::of(handle)?).fd().as_raw_fd()))
     }
 
     /// The program's private pointer, or NULL.

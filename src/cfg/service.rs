@@ -3,7 +3,7 @@
 use super::types::corosync_cfg_shutdown_callback_t;
 use crate::session::{self, Service, Sessions};
 use quorate_client::raw::{
-    CallbackSet, CfgBuffer, CfgEvent, DaemonService, Link, Resumable, Taken,
+    Call, CallbackSet, CfgBuffer, CfgEvent, DaemonService, Link, Resumable, Taken,
 };
 use quorate_client::{Cfg, Error};
 
@@ -32,12 +32,12 @@ impl Service for LibCfg {
         CallbackSet::new(&[callback.is_some()])
     }
 
-    fn next_event(
-        link: Resumable<'_>,
-        (): &(),
+    fn take_event(
+        _handle: u64,
+        session: &Session,
         buffer: &mut CfgBuffer,
     ) -> Result<Taken<CfgEvent>, Error> {
-        Cfg::from(link).try_next_event(buffer)
+        Cfg::from(Resumable::new(&session.connection, &Call::new())).try_next_event(buffer)
     }
 
     fn call_back(handle: u64, callback: &Self::Callbacks, event: CfgEvent) {

@@ -4,7 +4,7 @@ use super::trackers::{Callback, TRACKERS};
 use super::types::{CMAP_KEYNAME_MAXLEN, cmap_notify_value};
 use crate::session::{self, Service, Sessions};
 use quorate_client::raw::{
-    CallbackSet, CmapBuffer, CmapEvent, DaemonService, Link, Resumable, Taken,
+    Call, CallbackSet, CmapBuffer, CmapEvent, DaemonService, Link, Resumable, Taken,
 };
 use quorate_client::{Cmap, Error};
 
@@ -36,12 +36,13 @@ impl Service for LibCmap {
         CallbackSet::new(&[true])
     }
 
-    fn next_event<'a>(
-        link: Resumable<'_>,
-        (): &(),
+    fn take_event<'a>(
+        _handle: u64,
+        session: &Session,
         buffer: &'a mut CmapBuffer,
     ) -> Result<Taken<Self::Event<'a>>, Error> {
-        let event = Cmap::from(link).try_next_event(buffer)?;
+        let event =
+            Cmap::from(Resumable::new(&session.connection, &Call::new())).try_next_event(buffer)?;
         Ok(event.map(|event| {
             let tracker = TRACKERS.get(event.cookie);
             (event, tracker.ok().map(|tracker| tracker.callback))

@@ -14,7 +14,7 @@ use quorate_client::Cpg;
 use quorate_client::raw::{Call, Connection, Resumable};
 use std::cell::OnceCell;
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicBool, Ordering, fence};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The second connection of a handle, if it has one.
 #[derive(Default)]
@@ -57,11 +57,9 @@ pub(super) fn replace_if_retired(handle: u64) -> Result<(), CsError> {
             let replacement = &session.state.replacement;
             let was_final = replacement.is_final.swap(true, Ordering::Relaxed);
             if !was_final {
-                replacement.connection.get_or_init(|| connection);
+                let connection = replacement.connection.get_or_init(|| connection);
+                session.set_event_fds(connection.event_pause().to_bits());
                 session.connection.withdraw_offer();
-                // The hint names the first descriptor. The fence pairs with the one in `dispatch`.
-                fence(Ordering::SeqCst);
-                session.set_hint(0);
             }
             Ok(())
         },

@@ -1,16 +1,17 @@
 //! What libcpg adds to the layer of all client libraries: its callbacks, events and large messages.
 
-use super::loans::{self, Borrowed, place_of};
+use super::loans::{self, Borrower};
 use super::replacement::Replacement;
 use super::types::{CPG_MAX_NAME_LENGTH, cpg_address, cpg_model_v1_data, cpg_name, cpg_ring_id};
 use crate::session::{self, Service, Sessions};
 use libc::c_char;
 use quorate_client::raw::{
-    CallbackSet, Connection, CpgAddress, CpgBuffer, CpgEvent, CpgFragments, CpgSmallBuffer,
+    Call, CallbackSet, Connection, CpgAddress, CpgBuffer, CpgEvent, CpgFragments, CpgSmallBuffer,
     DaemonService, Link, Resumable, Taken,
 };
-use quorate_client::{CPG_ATOMIC_MAX, Cpg, Error, process};
+use quorate_client::{Cpg, Error, process};
 use quorate_ffi::catch_panic;
+use std::mem::MaybeUninit;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -80,16 +81,6 @@ impl Sender {
 /// The bit where the process's generation starts. Addresses of threads have 47 bits.
 const GENERATION: u32 = 48;
 
-/// The buffers of a dispatch.
-#[derive(Default)]
-pub(super) struct Buffer {
-    handle: u64,
-    small: CpgSmallBuffer,
-    large: Borrowed,
-    /// Whether `large` holds a message of fragments, which is too long to be kept.
-    is_oversized: bool,
-}
-
 impl State {
     /// `None` in a forked child that may have inherited the locked mutex.
     fn lock<'a, T>(&self, mutex: &'a Mutex<T>) -> Option<MutexGuard<'a, T>> {
@@ -111,17 +102,14 @@ impl State {
     }
 }
 
-impl Drop for State {
-    fn drop(&mut self) {
-        loans::free_unused();
-    }
-}
-
 impl Service for LibCpg {
     type Client<L: Link> = Cpg<L>;
     type Callbacks = cpg_model_v1_data;
-    type Event<'a> = CpgEvent<'a>;
-    type Buffer = Buffer;
+    /// A large event is in a borrowed buffer, which must be given back after the callback.
+    /// The event is always initialized. `MaybeUninit` only permits [`Self::call_back`] to free the
+    /// memory to which its own argument refers.
+    type Event<'a> = (MaybeUninit<CpgEvent<'a>>, Option<Borrower>);
+    type Buffer = CpgSmallBuffer;
     type State = State;
 
     const SERVICE: DaemonService = DaemonService::Cpg;
@@ -141,124 +129,112 @@ impl Service for LibCpg {
     }
 
     #[inline(always)]
-    fn replacement(state: &State) -> Option<&Connection> {
-        state.replacement.get()
+    fn event_connection(session: &Session) -> &Connection {
+        let replacement = session.state.replacement.get();
+        replacement.unwrap_or(&session.connection)
     }
 
-    fn next_event<'a>(
-        link: Resumable<'_>,
-        state: &State,
-        buffer: &'a mut Buffer,
-    ) -> Result<Taken<CpgEvent<'a>>, Error> {
-        // A forked child gets the events that its parent does not take, so it can't rely on complete messages anyway.
-        let mut locked = state.lock(&state.fragments);
+    fn take_event<'a>(
+        handle: u64,
+        session: &Session,
+        buffer: &'a mut CpgSmallBuffer,
+    ) -> Result<Taken<Self::Event<'a>>, Error> {
+        // A forked child can do without the fragments: it misses those that its parent takes anyway.
+        let mut locked = session.state.lock(&session.state.fragments);
         let mut none = CpgFragments::new();
         let fragments = locked.as_deref_mut().unwrap_or(&mut none);
-        let place = place_of(buffer);
-        let Buffer {
-            handle,
-            small,
-            large,
-            is_oversized,
-        } = buffer;
-        // SAFETY: a dispatch does not move its buffer, and releases it before it returns.
-        let large = || unsafe { large.borrow(*handle, place) };
-        let taken = Cpg::from(link).try_next_small_event(small, large, fragments)?;
-        if let Taken::Event(CpgEvent::Deliver(message)) = &taken {
-            *is_oversized = message.data.len() > CPG_ATOMIC_MAX;
+        let borrower = Borrower::new(handle, buffer);
+        let mut loan = None;
+        let large_buffer = || {
+            loan = Some(borrower);
+            // SAFETY: the small buffer stays in its place while the event is in use.
+            unsafe { loans::borrow(borrower, Session::exists) }
+        };
+        let call = Call::new();
+        let cpg = Cpg::from(Resumable::new(Self::event_connection(session), &call));
+        let taken = cpg.try_next_small_event(buffer, large_buffer, fragments);
+        if loan.is_some() && !matches!(taken, Ok(Taken::Event(_))) {
+            // SAFETY: no event refers to the buffer.
+            unsafe { loans::give_back(borrower) };
         }
-        Ok(taken)
+        Ok(taken?.map(|event| (MaybeUninit::new(event), loan)))
     }
 
-    #[inline(always)]
-    fn prepare(handle: u64, buffer: &mut Buffer) {
-        buffer.handle = handle;
+    fn decode_ahead(bytes: &mut [u8]) -> Option<Self::Event<'_>> {
+        Some((MaybeUninit::new(CpgBuffer::decode_ahead(bytes)?), None))
     }
 
-    #[inline(always)]
-    fn release(handle: u64, buffer: &mut Buffer) {
-        if buffer.large.is_empty() {
-            return;
+    fn call_back(handle: u64, callbacks: &cpg_model_v1_data, (event, loan): Self::Event<'_>) {
+        // SAFETY: both functions above initialize the event.
+        run_callback(handle, callbacks, unsafe { event.assume_init() });
+        if let Some(borrower) = loan {
+            // SAFETY: the callback has returned, so the event is no longer in use.
+            let _ = catch_panic(|| unsafe { loans::give_back(borrower) });
         }
-        if !buffer.is_oversized {
-            buffer.large.try_give_back();
-        }
-        if buffer.large.is_empty() && Session::exists(handle) {
-            return;
-        }
-        let _ = catch_panic(|| {
-            buffer.large.give_back();
-            if !Session::exists(handle) {
-                loans::free_unused();
+    }
+}
+
+#[inline(always)]
+fn run_callback(handle: u64, callbacks: &cpg_model_v1_data, event: CpgEvent<'_>) {
+    match event {
+        CpgEvent::Deliver(message) => {
+            if let Some(deliver) = callbacks.cpg_deliver_fn {
+                let group = name(message.group);
+                let (data, len) = (message.data.as_mut_ptr(), message.data.len());
+                // SAFETY: the program registered this function; name and message are valid while it runs.
+                unsafe {
+                    deliver(
+                        handle,
+                        &group,
+                        message.nodeid,
+                        message.pid,
+                        data.cast(),
+                        len,
+                    )
+                };
             }
-        });
-    }
-
-    fn decode_ahead(bytes: &mut [u8]) -> Option<CpgEvent<'_>> {
-        CpgBuffer::decode_ahead(bytes)
-    }
-
-    fn call_back(handle: u64, callbacks: &cpg_model_v1_data, event: CpgEvent<'_>) {
-        match event {
-            CpgEvent::Deliver(message) => {
-                if let Some(deliver) = callbacks.cpg_deliver_fn {
-                    let group = name(message.group);
-                    let (data, len) = (message.data.as_mut_ptr(), message.data.len());
-                    // SAFETY: the program registered this function; name and message are valid while it runs.
-                    unsafe {
-                        deliver(
-                            handle,
-                            &group,
-                            message.nodeid,
-                            message.pid,
-                            data.cast(),
-                            len,
-                        )
-                    };
-                }
-            }
-            CpgEvent::Confchg {
-                group,
-                members,
-                left,
-                joined,
-            } => {
-                if let Some(change) = callbacks.cpg_confchg_fn {
-                    let group = name(group);
-                    let mut lists = [[NOBODY; MEMBERS_MAX]; 3];
-                    for (to, from) in lists.iter_mut().zip([members, left, joined]) {
-                        for (to, from) in to.iter_mut().zip(from) {
-                            *to = address(from);
-                        }
+        }
+        CpgEvent::Confchg {
+            group,
+            members,
+            left,
+            joined,
+        } => {
+            if let Some(change) = callbacks.cpg_confchg_fn {
+                let group = name(group);
+                let mut lists = [[NOBODY; MEMBERS_MAX]; 3];
+                for (to, from) in lists.iter_mut().zip([members, left, joined]) {
+                    for (to, from) in to.iter_mut().zip(from) {
+                        *to = address(from);
                     }
-                    let len = |list: &[CpgAddress]| list.len().min(MEMBERS_MAX);
-                    // SAFETY: as above.
-                    unsafe {
-                        change(
-                            handle,
-                            &group,
-                            lists[0].as_ptr(),
-                            len(members),
-                            lists[1].as_ptr(),
-                            len(left),
-                            lists[2].as_ptr(),
-                            len(joined),
-                        )
-                    };
                 }
+                let len = |list: &[CpgAddress]| list.len().min(MEMBERS_MAX);
+                // SAFETY: as above.
+                unsafe {
+                    change(
+                        handle,
+                        &group,
+                        lists[0].as_ptr(),
+                        len(members),
+                        lists[1].as_ptr(),
+                        len(left),
+                        lists[2].as_ptr(),
+                        len(joined),
+                    )
+                };
             }
-            CpgEvent::TotemConfchg { ring, nodes } => {
-                if let Some(change) = callbacks.cpg_totem_confchg_fn {
-                    let ring = cpg_ring_id {
-                        nodeid: ring.nodeid,
-                        seq: ring.seq,
-                    };
-                    // SAFETY: as above.
-                    unsafe { change(handle, ring, nodes.len() as u32, nodes.as_ptr()) };
-                }
-            }
-            CpgEvent::Fragment => {}
         }
+        CpgEvent::TotemConfchg { ring, nodes } => {
+            if let Some(change) = callbacks.cpg_totem_confchg_fn {
+                let ring = cpg_ring_id {
+                    nodeid: ring.nodeid,
+                    seq: ring.seq,
+                };
+                // SAFETY: as above.
+                unsafe { change(handle, ring, nodes.len() as u32, nodes.as_ptr()) };
+            }
+        }
+        CpgEvent::Fragment => {}
     }
 }
 

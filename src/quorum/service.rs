@@ -6,7 +6,7 @@ use super::types::{
 };
 use crate::session::{self, Service, Sessions};
 use quorate_client::raw::{
-    CallbackSet, DaemonService, Link, QuorumBuffer, QuorumEvent, Resumable, RingId, Taken,
+    Call, CallbackSet, DaemonService, Link, QuorumBuffer, QuorumEvent, Resumable, RingId, Taken,
 };
 use quorate_client::{Error, Quorum};
 
@@ -45,12 +45,12 @@ impl Service for LibQuorum {
         ])
     }
 
-    fn next_event<'a>(
-        link: Resumable<'_>,
-        (): &(),
+    fn take_event<'a>(
+        _handle: u64,
+        session: &Session,
         buffer: &'a mut QuorumBuffer,
     ) -> Result<Taken<QuorumEvent<'a>>, Error> {
-        Quorum::from(link).try_next_event(buffer)
+        Quorum::from(Resumable::new(&session.connection, &Call::new())).try_next_event(buffer)
     }
 
     fn decode_ahead(bytes: &mut [u8]) -> Option<QuorumEvent<'_>> {

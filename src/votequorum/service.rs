@@ -6,7 +6,7 @@ use super::types::{
 };
 use crate::session::{self, Service, Sessions};
 use quorate_client::raw::{
-    CallbackSet, DaemonService, Event, EventBuffer, Link, Node, Resumable, Taken,
+    Call, CallbackSet, DaemonService, Event, EventBuffer, Link, Node, Resumable, Taken,
 };
 use quorate_client::{Error, VoteQuorum};
 
@@ -39,12 +39,12 @@ impl Service for LibVoteQuorum {
         ])
     }
 
-    fn next_event<'a>(
-        link: Resumable<'_>,
-        (): &(),
+    fn take_event<'a>(
+        _handle: u64,
+        session: &Session,
         buffer: &'a mut EventBuffer,
     ) -> Result<Taken<Event<'a>>, Error> {
-        VoteQuorum::from(link).try_next_event(buffer)
+        VoteQuorum::from(Resumable::new(&session.connection, &Call::new())).try_next_event(buffer)
     }
 
     fn decode_ahead(bytes: &mut [u8]) -> Option<Event<'_>> {

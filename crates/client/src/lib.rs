@@ -64,7 +64,8 @@ pub mod raw {
     pub use crate::session::{Link, Resumable, Taken};
     pub use crate::votequorum::EventBuffer;
     pub use quorate_ipc::Connection;
-    pub use quorate_ipc::client::{Call, Connecting, EventPause, Pause, Signal};
+    pub use quorate_ipc::client::{Call, Connecting, EventWait, Pause, PollResult};
+    // The names of these two types in version 0.1.2.
     #[doc(hidden)]
     pub use quorate_ipc::{Service as DaemonService, client::Offer, handshake::CallbackSet};
     pub use quorate_proto::cfg::{
@@ -75,4 +76,5 @@ pub mod raw {
     pub use quorate_proto::quorum::Event as QuorumEvent;
     pub use quorate_proto::votequorum::{Event, InfoReply, Node, RingId};
     pub use quorate_proto::{CS_TRACK_CHANGES, CS_TRACK_CHANGES_ONLY, CS_TRACK_CURRENT};
+    pub use {EventWait as EventPause, PollResult as Signal};
 }

@@ -36,7 +36,7 @@ macro_rules! waiting_methods {
         /// Returns a wait for events that a thread may leave by cancellation or a jump. Afterwards call
         /// [`Self::examine`].
         #[doc(hidden)]
-        pub fn event_pause(&self) -> quorate_ipc::client::EventPause {
+        pub fn event_pause(&self) -> quorate_ipc::client::EventWait {
             self.session.link.event_pause()
         }
 
@@ -49,9 +49,9 @@ macro_rules! waiting_methods {
         #[doc(hidden)]
         pub fn examine(
             &self,
-            signal: quorate_ipc::client::Signal,
+            polled: quorate_ipc::client::PollResult,
         ) -> Result<quorate_ipc::client::Wait, $crate::Error> {
-            Ok(self.session.link.examine(signal)?)
+            Ok(self.session.link.examine(polled)?)
         }
 
         /// The descriptors to poll together with others: see

@@ -1,7 +1,7 @@
 //! Names of earlier releases, which `quorate-client` exports.
 
 use crate::process::Signals;
-use crate::{Endpoint, Error, sys};
+use crate::{Connection, Endpoint, Error, sys};
 use std::ffi::OsString;
 use std::os::fd::BorrowedFd;
 use std::time::Duration;
@@ -12,6 +12,16 @@ impl Endpoint {
     pub fn asked_for(run_dir: Option<OsString>) -> Self {
         Self::with_run_dir(run_dir)
     }
+}
+
+/// A wait for events never spins, so these two methods have nothing to do.
+#[doc(hidden)]
+impl Connection {
+    pub fn expects_event(&self) -> bool {
+        false
+    }
+
+    pub fn poll_event(&self) {}
 }
 
 #[doc(hidden)]

@@ -21,13 +21,12 @@ use crate::process::{self, Forks};
 use crate::ring::parts_len;
 use crate::sys;
 use crate::sys::lock::{ForkShared, Lock, Locked};
-pub use crate::sys::{EventPause, MAX_PARTS, Pause, RecvArray, RecvBuf, Signal};
+pub use crate::sys::{EventWait, MAX_PARTS, Pause, PollResult, RecvArray, RecvBuf};
 pub use call::Call;
 use call::{Exchange, SHORTAGE, SLICE};
 pub use connect::Connecting;
 pub use offer::Offer;
 use state::State;
-use std::convert::Infallible;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::{Duration, Instant};
@@ -347,8 +346,8 @@ impl Connection {
     /// failed.
     pub fn wait_event(&self, limit: Option<Duration>) -> Result<Wait, Error> {
         self.readable()?;
-        let signal = self.event_pause().wait(limit.unwrap_or(Duration::MAX));
-        complete(|| self.examine(signal))
+        let polled = self.event_pause().wait(limit.unwrap_or(Duration::MAX));
+        complete(|| self.examine(polled))
     }
 
     /// Whether an event is known to be queued, without a system call. It can be taken once the daemon has announced it.
@@ -356,25 +355,10 @@ impl Connection {
         through!(&self.channel, way => way.has_event())
     }
 
-    /// Whether [`Self::poll_event`] would spin now, because the last events followed each other closely.
-    pub fn expects_event(&self) -> bool {
-        let busy_poll = &self.state.get().event_poll;
-        self.busy_poll && busy_poll.change(|busy_poll| busy_poll.is_worthwhile())
-    }
-
-    /// Spins until an event is queued, if one is expected. Holds no lock.
-    pub fn poll_event(&self) {
-        let look = || Ok::<_, Infallible>(self.has_event().then_some(()));
-        if self.expects_event() {
-            let busy_poll = &self.state.get().event_poll;
-            let Ok(_) = busy_poll.change(|busy_poll| busy_poll.spin(SLICE, look));
-        }
-    }
-
     /// A wait for events that a thread can leave by cancellation or a jump; call [`Self::examine`]
     /// afterwards.
-    pub fn event_pause(&self) -> EventPause {
-        EventPause::new(self.fd(), self.setup.as_fd())
+    pub fn event_pause(&self) -> EventWait {
+        EventWait::new(self.fd(), self.setup.as_fd())
     }
 
     /// Evaluates the end of a wait for events.
@@ -384,12 +368,8 @@ impl Connection {
     /// [`Error::Closed`], [`Error::Disconnected`]; [`Error::Protocol`],
     /// [`Error::System`]: the connection is unusable. [`Error::Pending`]: as for
     /// [`Self::try_take_event`].
-    pub fn examine(&self, signal: Signal) -> Result<Wait, Error> {
-        let Signal {
-            ready,
-            errno,
-            waited,
-        } = signal;
+    pub fn examine(&self, polled: PollResult) -> Result<Wait, Error> {
+        let PollResult { ready, errno } = polled;
         if errno != 0 {
             let error = std::io::Error::from_raw_os_error(errno);
             return Err(Error::system("poll", error));
@@ -403,10 +383,6 @@ impl Connection {
             false
         };
         self.readable()?;
-        if let Some(waited) = waited {
-            let busy_poll = &self.state.get().event_poll;
-            busy_poll.change(|busy_poll| busy_poll.blocked(waited, queued));
-        }
         if queued {
             return Ok(Wait::Ready);
         }

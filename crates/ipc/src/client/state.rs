@@ -46,9 +46,7 @@ pub(crate) struct State {
     /// The new values of the index and of the counters that `step` changes.
     next: AtomicU32,
     counters: [AtomicU32; 2],
-    /// For waits for replies and for events.
     pub(super) reply_poll: SharedBusyPoll,
-    pub(super) event_poll: SharedBusyPoll,
     /// When a call last had to wait for its reply, in microseconds since the connection was made.
     pub(super) last_wait: AtomicU32,
     /// See [`super::Connection::shared_word`].

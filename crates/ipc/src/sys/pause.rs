@@ -98,29 +98,27 @@ impl Pause {
 
 /// A wait for events of a connection.
 #[derive(Clone, Copy, Debug)]
-pub struct EventPause {
+pub struct EventWait {
     event: RawFd,
     setup: RawFd,
 }
 
 /// The result of a wait for events, for [`Connection::examine`](crate::Connection::examine).
 #[derive(Clone, Copy, Debug)]
-pub struct Signal {
+pub struct PollResult {
     pub(crate) ready: Ready,
     /// The errno of the system call; 0 for success.
     pub(crate) errno: i32,
-    /// The duration of a wait that could block.
-    pub(crate) waited: Option<Duration>,
 }
 
-impl Signal {
+impl PollResult {
     /// Whether the timeout expired or a signal arrived.
     pub fn is_nothing(&self) -> bool {
         !self.ready.readable && !self.ready.hung_up && self.errno == 0
     }
 }
 
-impl EventPause {
+impl EventWait {
     pub(crate) fn new(event: BorrowedFd<'_>, setup: BorrowedFd<'_>) -> Self {
         Self {
             event: event.as_raw_fd(),
@@ -143,28 +141,17 @@ impl EventPause {
 
     /// Waits for an event or the end of the connection, at most for `limit`. A thread can leave this like
     /// [`Pause::wait`].
-    pub fn wait(self, limit: Duration) -> Signal {
-        let start = (!limit.is_zero()).then(now);
+    pub fn wait(self, limit: Duration) -> PollResult {
         let limit = Some(limit);
-        let (mut ready, mut errno) = (Ready::default(), 0);
-        let both = || wait_descriptors([(self.event, READ), (self.setup, END)], limit);
-        let one = || wait_descriptors([(self.event, READ)], limit).map(|[event]| [event; 2]);
-        match if self.event == self.setup {
-            one()
+        let result = if self.event == self.setup {
+            wait_descriptors([(self.event, READ)], limit).map(|[event]| [event; 2])
         } else {
-            both()
-        } {
-            Ok([event, setup]) => {
-                ready = event;
-                ready.hung_up |= setup.hung_up;
-            }
-            Err(error) => errno = error,
-        }
-        Signal {
-            ready,
-            errno,
-            waited: start.map(|start| now().saturating_sub(start)),
-        }
+            wait_descriptors([(self.event, READ), (self.setup, END)], limit)
+        };
+        let [mut ready, setup] = result.unwrap_or_default();
+        ready.hung_up |= setup.hung_up;
+        let errno = result.err().unwrap_or(0);
+        PollResult { ready, errno }
     }
 }
 
