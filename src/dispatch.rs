@@ -164,6 +164,7 @@ fn fill_batch<S: Service>(handle: u64, session: &Session<S>) {
         Some(Batched {
             event: S::decode_ahead(bytes)?,
             callbacks: session.callbacks,
+            is_simulated: connection.is_simulated(),
         })
     };
     // SAFETY: `decode_ahead` accepts any lifetime, so it cannot keep the bytes elsewhere.
@@ -174,6 +175,9 @@ fn fill_batch<S: Service>(handle: u64, session: &Session<S>) {
 #[inline(always)]
 fn deliver_from_batch<S: Service>(handle: u64) -> Option<Attempt> {
     let call_back = |batched: Batched<S>| {
+        if batched.is_simulated {
+            acknowledge::<S>(handle);
+        }
         S::call_back(handle, &batched.callbacks, batched.event);
     };
     // SAFETY: the event is used only while the callback runs.
@@ -182,6 +186,13 @@ fn deliver_from_batch<S: Service>(handle: u64) -> Option<Attempt> {
     was_delivered.then_some(Attempt::Delivered {
         is_more_queued: true,
     })
+}
+
+/// Tells a simulated node that a callback begins, which a scenario may expect. The node sees only
+/// its ring of events, and the events of a batch would otherwise stay there until the batch ends.
+fn acknowledge<S: Service>(handle: u64) {
+    // The event is delivered in any case. The next attempt meets the same error.
+    let _ = guarded(|| Ok(S::event_connection(&*Session::of(handle)?).remove_claimed_events()?));
 }
 
 /// The second shortcut. A program that dispatches only after its own poll has reported an event

@@ -72,6 +72,7 @@ pub(crate) trait Service: Sized + 'static {
 pub(crate) struct Batched<S: Service> {
     pub(crate) event: S::Event<'static>,
     pub(crate) callbacks: S::Callbacks,
+    pub(crate) is_simulated: bool,
 }
 
 /// The sessions of one library, by handle.

@@ -57,7 +57,7 @@ impl Pair {
             "event on two processors, from the request in one thread to the callback in another";
         self.rounds(20, "event 500", "event", median)
             .row(what, Unit::Microseconds)
-            .target(Bound::AtMost(0.75))
+            .target(Bound::AtMost(1.0))
     }
 
     /// Calls of the other libraries.

@@ -9,7 +9,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use quorate_client::{Options, VoteQuorum};
-use quorate_testkit::{CProgram, Cluster};
+use quorate_testkit::{CProgram, Cluster, Library, Load};
 
 use crate::figures::{Ratio, median, percentile};
 use crate::report::{Row, Unit};
@@ -198,30 +198,31 @@ pub(crate) fn measure() -> Vec<Row> {
             rows.extend(compare(count, *class, &theirs, ours));
         }
         if count == 1 {
-            rows.push(bare_call(&cluster));
+            rows.push(call_with_each_library());
         }
     }
     rows
 }
 
-/// The lower bound of a simulated call: its system calls alone, beside a whole call of corosync.
-fn bare_call(cluster: &Cluster) -> Row {
-    let program = CProgram::new("bare_call")
-        .source("benches/simulation/bare_call.c")
-        .build();
-    let round = |_| {
-        let output = Command::new(&program).output().expect("bare_call starts");
-        let time = String::from_utf8_lossy(&output.stdout)
+/// A call of a C program on a simulated node, with the original library and with ours.
+fn call_with_each_library() -> Row {
+    let program = CProgram::new("call").source("benches/simulation/call.c");
+    let program = program.link("votequorum").build();
+    let time = |library: Library| {
+        let mut command = quorate();
+        library.apply(&mut command, Load::Path);
+        command.args(["run", "--quiet", "--pace", "real", "--"]);
+        let output = command.arg(&program).output().expect("quorate can be run");
+        let printed = String::from_utf8_lossy(&output.stdout);
+        printed
             .trim()
-            .parse::<f64>();
-        (
-            real(cluster, 1).median,
-            time.expect("bare_call prints a number"),
-        )
+            .parse::<f64>()
+            .expect("the program prints a number")
     };
-    let (theirs, ours): (Vec<_>, Vec<_>) = (0..ROUNDS).map(round).unzip();
+    let round = |_| (time(Library::Original), time(Library::Ours));
+    let (theirs, ours): (Vec<_>, Vec<_>) = (0..8 * ROUNDS).map(round).unzip();
     Row::new(
-        "1 client: system calls alone",
+        "1 client: each library on a simulated node",
         Unit::Microseconds,
         median(&theirs),
         median(&ours),

@@ -8,8 +8,7 @@
 //! * **Growth:** the time of a membership change. Every member sends its table of members to all
 //!   others, so the work grows with the square of the cluster's size.
 //! * **Programs:** calls on three real daemons and under `quorate run`. Corosync has real-time
-//!   priority; Quorate has it only in the rows that say so. "System calls alone" is a C program
-//!   that makes only the necessary system calls of a simulated call.
+//!   priority; Quorate has it only in the rows that say so.
 //! * **Virtual time:** the real time that programs need for one virtual minute.
 //! * **Histories:** the rate of `quorate search` on two CPUs.
 //! * **Turns:** the CPU time of seeded runs with all their processes, with and without
@@ -121,9 +120,9 @@ fn for_users(rows: &[Row], cpg: &[Row]) -> String {
         ),
         ("a call of one client", rows, "1 client: getinfo, median"),
         (
-            "the same, counting only Quorate's system calls",
+            "a call on a simulated node, with each client library",
             rows,
-            "1 client: system calls alone",
+            "1 client: each library on a simulated node",
         ),
         (
             "calls of 1,000 clients",

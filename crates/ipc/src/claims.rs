@@ -49,9 +49,14 @@ fn has_unclaimed(word: u64, offer: OfferNumber) -> bool {
     word >> NUMBER_SHIFT == offer.0 && word & CLAIMED < (word & OFFERED) >> OFFERED_SHIFT
 }
 
-/// Makes further claims fail, and returns how many events of the current offer were claimed.
-pub(crate) fn withdraw(word: &AtomicU64) -> u32 {
-    (word.fetch_and(!OFFERED, Ordering::Release) & CLAIMED) as u32
+/// Makes further claims fail.
+pub(crate) fn withdraw(word: &AtomicU64) {
+    word.fetch_and(!OFFERED, Ordering::Release);
+}
+
+/// How many events of the current offer have been claimed.
+pub(crate) fn claimed(word: &AtomicU64) -> u32 {
+    (word.load(Ordering::Relaxed) & CLAIMED) as u32
 }
 
 /// Records that the claimed events of a withdrawn offer have left the ring.

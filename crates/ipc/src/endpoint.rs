@@ -1,10 +1,4 @@
 //! Addresses of the daemon's services.
-//!
-//! Any process that has a ring's file open can truncate it, and access to a mapping of it then raises
-//! SIGBUS. Mappings are faster than system calls. The rings of the system's corosync, which keeps no
-//! descriptor and runs as root, are therefore mapped; those of any other daemon are accessed by system
-//! calls (`shared_file.rs`). That includes corosync in a user namespace that does not map the machine's root,
-//! where the kernel reports the same id for root and for every other user outside of the namespace.
 
 use crate::error::Error;
 use crate::sys::{self, Address};
@@ -53,13 +47,19 @@ impl Service {
     }
 }
 
-/// Whether a daemon may truncate files that it shares.
+/// What the client knows about its daemon.
+///
+/// A daemon can truncate the files of a ring, and an access to their mapping then raises SIGBUS.
+/// Root and the program's own user could end the program anyway, so their rings are mapped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Daemon {
-    /// The system's corosync, which runs as root and keeps no descriptor of shared files.
+    /// The system's corosync, which runs as root.
     System,
-    /// Any other, such as a simulated node or one whose user has no id here: it may truncate them.
-    Other,
+    /// Another daemon of root or of the program's user. It is treated as a simulated node.
+    Simulated,
+    /// A daemon of an unknown user, whose files are accessed by system calls. In a rootless
+    /// container, the kernel reports the same id for the machine's root and for all other users.
+    UnknownUser,
 }
 
 /// The address of a daemon.
@@ -106,8 +106,10 @@ impl Endpoint {
     pub(crate) fn daemon(is_system: bool, uid: Option<u32>) -> Result<Daemon, Error> {
         match (is_system, uid) {
             (true, None | Some(0)) => Ok(Daemon::System),
-            (_, None) => Ok(Daemon::Other),
-            (_, Some(uid)) if trusted_owner(uid) || may_be_root(uid) => Ok(Daemon::Other),
+            (false, None) => Ok(Daemon::UnknownUser),
+            // This comes first, because the program itself can have the id of all unmapped users.
+            (_, Some(uid @ 1..)) if may_be_root(uid) => Ok(Daemon::UnknownUser),
+            (_, Some(uid)) if trusted_owner(uid) => Ok(Daemon::Simulated),
             _ => Err(Error::Untrusted("the socket is served by another user")),
         }
     }
@@ -234,9 +236,10 @@ mod tests {
                 .map(|place| Endpoint::daemon(place.is_system(), uid));
             daemons.map(Result::ok)
         };
-        let [system, other] = [Daemon::System, Daemon::Other].map(Some);
-        assert_eq!(by(Some(0)), [system, system, other]);
-        assert_eq!(by(None), [system, system, other]);
+        let [system, simulated, unknown] =
+            [Daemon::System, Daemon::Simulated, Daemon::UnknownUser].map(Some);
+        assert_eq!(by(Some(0)), [system, system, simulated]);
+        assert_eq!(by(None), [system, system, unknown]);
         assert_eq!(by(Some(sys::effective_uid() + 1)), [None; 3]);
     }
 

@@ -33,6 +33,7 @@ pub(super) fn all() -> Vec<Case> {
         cmap,
         cfg,
         cpg,
+        batches,
         corosync_common,
         ncssdk_tests,
         ncssdk_timeouts,
@@ -191,6 +192,18 @@ fn cpg() -> Vec<Case> {
         cases.push(recorded(&format!("cpg/{section}"), calls, section));
     }
     cases
+}
+
+fn batches() -> Vec<Case> {
+    let program = Program {
+        source: "dropin/host_programs/batches.c",
+        start: InRealTime("one-node"),
+        originals: &[],
+    };
+    let text = read(program.source.as_ref());
+    tests_in(&text)
+        .map(|test| program.case(&format!("batches/{test}"), test, Declared))
+        .collect()
 }
 
 fn corosync_common() -> Vec<Case> {

@@ -107,7 +107,7 @@ macro_rules! sessions {
                     Ok(it.wait(None)? == Wait::Ready && it.next_event(&mut buffer)?.is_some())
                 });
             };
-            $suite.test_with(&name, &ipc_type.needs(), move || ipc_type.run_in_network(test));
+            $suite.test_with(&name, &ipc_type.needs(), move || ipc_type.run_isolated(test));
         }
     )*};
 }

@@ -25,6 +25,7 @@ struct member {
 };
 
 static void (*in_callback)(struct member *member, int number);
+static void *_Atomic last_message;
 
 static size_t length_of(int number)
 {
@@ -48,6 +49,7 @@ static void on_message(cpg_handle_t handle, const struct cpg_name *group, uint32
 
 	(void)node, (void)pid;
 	member->times[number]++;
+	last_message = message;
 	member->misplaced += member->received++ != number;
 	/* The original's buffer has room for this, and some programs rely on that. */
 	bytes[length] = 0;
@@ -162,6 +164,26 @@ TEST(descriptor_is_readable_until_last_message_of_backlog, .both = IN_ORDER)
 		cpg_dispatch(member->handle, CS_DISPATCH_ONE_NONBLOCKING);
 		member->misplaced += member->received != number + 1;
 	}
+	check_in_order(member);
+}
+
+static int batched;
+
+/* Only the messages of a batch are in the library's static memory. */
+static void count_batched(struct member *member, int number)
+{
+	(void)member, (void)number;
+	batched += dladdr(last_message, &(Dl_info){0}) != 0;
+}
+
+/* The other tests of this file would also pass without batches. */
+TEST(backlog_comes_in_batches, .ours = "ok most messages were in a batch\n" IN_ORDER)
+{
+	struct member *member = with_backlog();
+
+	in_callback = count_batched;
+	drain(member);
+	check(batched > BACKLOG / 2, "most messages were in a batch");
 	check_in_order(member);
 }
 

@@ -110,8 +110,8 @@ fn compare(script: &str) {
 fn outputs(script: &str) -> Vec<(String, String)> {
     let program = super::program("descriptor").link("votequorum").build();
     let mut outputs = Vec::new();
-    for ipc_type in [IpcType::SystemRings, IpcType::Rings] {
-        ipc_type.run_in_network(|| {
+    for ipc_type in [IpcType::SystemRings, IpcType::UnknownUserRings] {
+        ipc_type.run_isolated(|| {
             let daemon = start_daemon(ipc_type);
             let printed = Library::BOTH.map(|library| {
                 let mut command = Command::new(&program);

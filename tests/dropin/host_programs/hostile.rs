@@ -27,7 +27,7 @@ pub(super) fn run_all(suite: &mut Suite) {
     for (ipc_type, name) in IpcType::ALL {
         let mut test = |what, of: &'static str, library: &'static str, all: usize| {
             suite.test_with(&format!("{what}{name}"), &needs(ipc_type), move || {
-                ipc_type.run_in_network(|| by_chance(ipc_type, program(of, library), all));
+                ipc_type.run_isolated(|| by_chance(ipc_type, program(of, library), all));
             });
         };
         test("hostile_daemon_with_", "hostile", "votequorum", 1500);
@@ -35,13 +35,15 @@ pub(super) fn run_all(suite: &mut Suite) {
     }
     let needs = needs(IpcType::Rings);
     suite.test_with("ring_truncated_by_daemon_does_no_harm", &needs, move || {
-        cut_short(IpcType::Rings, 150, program("hostile", "votequorum"), 500);
+        let rings = IpcType::UnknownUserRings;
+        rings.run_isolated(|| cut_short(rings, 150, program("hostile", "votequorum"), 500));
     });
     suite.test_with(
         "ring_truncated_by_daemon_does_ncssdk_no_harm",
         &needs,
         move || {
-            cut_short(IpcType::Rings, 1500, program("hostile_ncs", "ncssdk"), 200);
+            let rings = IpcType::UnknownUserRings;
+            rings.run_isolated(|| cut_short(rings, 1500, program("hostile_ncs", "ncssdk"), 200));
         },
     );
     suite.test_with(

@@ -16,6 +16,7 @@ pub(super) fn run_all(suite: &mut Suite) {
             each_callback_counts_only_if_it_has_printed,
             lost_callback_fails_and_received_warns,
             callback_counts_once_in_the_step_in_which_it_runs,
+            backlog_counts_up_to_the_callback_that_hangs,
             each_named_node_needs_its_own_callback,
             key_is_refused_where_run_cannot_know
         ]
@@ -58,6 +59,17 @@ fn each_callback_counts_only_if_it_has_printed() {
             assert_ne!(has_printed, has_failed, "{output}");
         }
     }
+}
+
+/// The library has copied all events into its batch before the callback hangs.
+fn backlog_counts_up_to_the_callback_that_hangs() {
+    let shell = inputs("cc backlog.c -lvotequorum -o backlog; sed s/6/7/ backlog.toml > next.toml");
+    shell.expect(&format!("{RUN} backlog.toml -- ./backlog"), 0, &[]);
+    shell.expect(
+        &format!("{RUN} next.toml -- ./backlog"),
+        123,
+        &["did not run"],
+    );
 }
 
 fn lost_callback_fails_and_received_warns() {

@@ -23,7 +23,7 @@ pub(crate) fn run(suite: &mut Suite) {
     for (ipc_type, name) in IpcType::ALL {
         let mut test = |what: &str, act: fn(IpcType)| {
             suite.test_with(&format!("{what}{name}"), &ipc_type.needs(), move || {
-                ipc_type.run_in_network(|| assert_no_leaks(|| act(ipc_type)));
+                ipc_type.run_isolated(|| assert_no_leaks(|| act(ipc_type)));
             });
         };
         test("each_fault_through_", each_fault);

@@ -25,11 +25,14 @@ pub(crate) fn run(suite: &mut Suite) {
         if ipc_type.has_rings() {
             let mut test = |what: &str, act: fn(IpcType)| {
                 suite.test_with(&format!("{name}/{what}"), &ipc_type.needs(), move || {
-                    ipc_type.run_in_network(|| assert_no_leaks(|| act(ipc_type)));
+                    ipc_type.run_isolated(|| assert_no_leaks(|| act(ipc_type)));
                 });
             };
             test("rings_rewritten_while_in_use", rewritten);
-            test("truncation_by_name_is_impossible", truncate_by_name);
+            // A seccomp filter hides that daemon's user, and under a filter the names stay.
+            if ipc_type != IpcType::UnknownUserRings {
+                test("truncation_by_name_is_impossible", truncate_by_name);
+            }
         }
     }
 }

@@ -21,20 +21,20 @@ pub(crate) fn run(suite: &mut Suite) {
     for (ipc_type, name) in IpcType::ALL {
         if ipc_type.allows_truncation() {
             suite.test(&format!("{name}/truncated_between_calls"), move || {
-                assert_no_leaks(|| between_calls(ipc_type));
+                ipc_type.run_isolated(|| assert_no_leaks(|| between_calls(ipc_type)));
             });
             suite.test(&format!("{name}/truncated_while_waiting"), move || {
-                assert_no_leaks(|| while_waiting(ipc_type));
+                ipc_type.run_isolated(|| assert_no_leaks(|| while_waiting(ipc_type)));
             });
             suite.test(&format!("{name}/truncated_continuously"), move || {
-                assert_no_leaks(|| all_the_time(ipc_type));
+                ipc_type.run_isolated(|| assert_no_leaks(|| all_the_time(ipc_type)));
             });
         }
         suite.test_with(
-            &format!("{name}/only_rings_of_system_daemon_are_mapped"),
+            &format!("{name}/only_rings_of_known_user_are_mapped"),
             &ipc_type.needs(),
             move || {
-                ipc_type.run_in_network(|| assert_no_leaks(|| mapped(ipc_type)));
+                ipc_type.run_isolated(|| assert_no_leaks(|| mapped(ipc_type)));
             },
         );
     }
@@ -227,7 +227,7 @@ fn mapped(ipc_type: IpcType) {
     let data = maps.matches("-votequorum-data").count();
     assert_eq!(
         data,
-        if ipc_type == IpcType::SystemRings {
+        if matches!(ipc_type, IpcType::SystemRings | IpcType::Rings) {
             3
         } else {
             0

@@ -2,6 +2,7 @@
 
 use super::transport::Transport;
 use super::{Connection, State};
+use crate::endpoint::Daemon;
 use crate::error::Error;
 use crate::process;
 use crate::ring::Parts;
@@ -234,7 +235,10 @@ impl<T: Transport> Exchange<'_, T> {
 
     #[inline(never)]
     fn wait_or_receive(&mut self, reply: &mut RecvBuf<'_>) -> Result<usize, Error> {
-        if T::SPINS && self.connection.busy_poll && !self.call.waits.get() && !self.call.spins.get()
+        if T::HAS_RINGS
+            && self.connection.busy_poll
+            && !self.call.waits.get()
+            && !self.call.spins.get()
         {
             let is_rare = self.is_rare();
             let spins = self.state.reply_poll.change(|busy_poll| {
@@ -289,10 +293,10 @@ impl<T: Transport> Exchange<'_, T> {
             }
             Some(until) => {
                 self.call.waits.set(true);
+                // On a simulated node, five virtual milliseconds can last for any real time.
+                let is_brief = is_first && T::HAS_RINGS && self.connection.daemon == Daemon::System;
                 Ok(Some(match self.call.pause_longer(until) {
-                    Error::Pending(pause) if is_first && T::IS_REAL => {
-                        Error::Pending(pause.brief())
-                    }
+                    Error::Pending(pause) if is_brief => Error::Pending(pause.brief()),
                     other => other,
                 }))
             }

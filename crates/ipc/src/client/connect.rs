@@ -119,6 +119,7 @@ impl Connecting {
         Ok(Connection {
             state: ForkShared::new(kept_replies::buffer_len(max_msg_size))?,
             channel: Channel::attach(response, daemon, removal)?,
+            daemon,
             setup,
             max_msg_size,
             timeout: self.options.timeout,

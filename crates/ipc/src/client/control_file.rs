@@ -19,7 +19,7 @@ pub(super) enum Count {
     Events = 16,
 }
 
-/// Mapped or accessed by system calls, like the rings: see [`super::transport::Channel`].
+/// Only the file of the system's corosync is mapped. A simulated node never uses datagrams.
 #[derive(Debug)]
 pub(super) enum Control {
     Mapped(FixedMapping<LEN>),
@@ -42,7 +42,7 @@ impl Control {
                 sys::reserve(&file, LEN)?;
                 FixedMapping::new(&file).map(Self::Mapped)
             }
-            Daemon::Other => Header::new(file, LEN).map(Self::Called),
+            Daemon::Simulated | Daemon::UnknownUser => Header::new(file, LEN).map(Self::Called),
         }
     }
 

@@ -73,8 +73,7 @@ impl Datagrams {
 }
 
 impl Transport for Datagrams {
-    const SPINS: bool = false;
-    const IS_REAL: bool = false;
+    const HAS_RINGS: bool = false;
 
     fn event_fd<'a>(&'a self, _: BorrowedFd<'a>) -> BorrowedFd<'a> {
         self.events.as_fd()
@@ -114,7 +113,7 @@ impl Transport for Datagrams {
 
     fn is_beyond_withdrawal(&self) -> Result<bool, Error> {
         // Corosync reads queued datagrams before it notices that their sender has left.
-        Ok(matches!(self.control, Control::Mapped(_)))
+        Ok(true)
     }
 
     fn has_reply(&self) -> Result<bool, Error> {

@@ -1,7 +1,8 @@
-//! A ring in two files that are accessed by system calls, because the daemon may truncate them: see
-//! `shared_file.rs`.
+//! The ring of a daemon whose user is unknown. Such a daemon might truncate the ring's two files,
+//! so they are accessed by system calls: see `shared_file.rs`.
 
 use super::shm::{Ring, Status, check_words};
+use crate::endpoint::Daemon;
 use crate::error::Error;
 use crate::ring::{
     CHUNK_HEADER, COMMITTED, COUNT, Chunk, FLOW_CONTROL, HEADER_LEN, Parts, READ_INDEX, REFERENCES,
@@ -32,7 +33,7 @@ pub(crate) struct FileRing {
 impl Ring for FileRing {
     const IS_MAPPED: bool = false;
 
-    fn attach(header: File, data: File, max_msg_size: usize) -> Result<Self, Error> {
+    fn attach(header: File, data: File, max_msg_size: usize, _: Daemon) -> Result<Self, Error> {
         let data_len = data_len(max_msg_size);
         if sys::status(&data)?.st_size < data_len as i64 {
             return Err(CUT_SHORT);

@@ -24,7 +24,7 @@ pub(super) fn open(field: &[u8], suffix: &str, daemon: Daemon) -> Result<(File, 
         .custom_flags(libc::O_NOFOLLOW)
         .open(&path)
         .map_err(|e| Error::system("open", e))?;
-    if daemon == Daemon::Other {
+    if daemon != Daemon::System {
         let meta = sys::status(&file)?;
         let is_file = meta.st_mode & libc::S_IFMT == libc::S_IFREG;
         if !is_file || !trusted_owner(meta.st_uid) {

@@ -1,6 +1,7 @@
-//! A ring of the system's corosync: two mapped files.
+//! A ring in two mapped files, which is the usual kind.
 
 use super::shm::{Ring, Status};
+use crate::endpoint::Daemon;
 use crate::error::Error;
 use crate::ring::{
     COUNT, FLOW_CONTROL, HEADER_LEN, READ_INDEX, REFERENCES, SEMAPHORE, WORD_SIZE, WRITE_INDEX,
@@ -27,15 +28,23 @@ impl MmapRing {
 impl Ring for MmapRing {
     const IS_MAPPED: bool = true;
 
-    fn attach(header: File, data: File, max_msg_size: usize) -> Result<Self, Error> {
+    fn attach(
+        header: File,
+        data: File,
+        max_msg_size: usize,
+        daemon: Daemon,
+    ) -> Result<Self, Error> {
         let data_len = data_len(max_msg_size);
         let ring = Self {
             header: FixedMapping::new(&header)?,
             data: Mapping::new(&data, data_len)?,
         };
-        // Only now: it would extend a file that is too short.
-        sys::reserve(&header, HEADER_LEN)?;
-        sys::reserve(&data, data_len)?;
+        // The rings of a simulated node stay sparse, so that many fit into a small /dev/shm.
+        // Reserving comes after mapping, because it would extend a file that is too short.
+        if daemon == Daemon::System {
+            sys::reserve(&header, HEADER_LEN)?;
+            sys::reserve(&data, data_len)?;
+        }
         let words = ring.header.u32_at(WORD_SIZE).load(Ordering::Relaxed);
         super::shm::check_words(words, data_len)?;
         ring.references().fetch_add(1, Ordering::AcqRel);

@@ -16,6 +16,7 @@ pub(crate) mod shm;
 mod state;
 mod transport;
 
+use crate::endpoint::Daemon;
 use crate::error::Error;
 use crate::process::{self, Forks};
 use crate::ring::parts_len;
@@ -56,6 +57,7 @@ pub struct Options {
 pub struct Connection {
     setup: OwnedFd,
     channel: Channel,
+    daemon: Daemon,
     state: ForkShared<State>,
     max_msg_size: usize,
     timeout: Option<Duration>,
@@ -172,7 +174,9 @@ impl Connection {
     ) -> Result<usize, Error> {
         let result = self.advance(call, request, reply);
         let is_overdue = matches!(result, Err(Error::TimedOut)) && call.ticket().is_some();
-        if is_overdue && through!(&self.channel, way => way.is_beyond_withdrawal())? {
+        let is_corosync = self.daemon == Daemon::System;
+        if is_overdue && is_corosync && through!(&self.channel, way => way.is_beyond_withdrawal())?
+        {
             call.remove_timeout();
             return self.advance(call, request, reply);
         }

@@ -13,6 +13,8 @@ use super::state::State;
 use super::transport::Channel;
 use super::{Call, Connection, shm};
 use crate::claims::{self, OfferNumber};
+use crate::endpoint::Daemon;
+use crate::error::Error;
 use crate::sys::lock::ForkShared;
 
 /// The right to claim events that were copied. It may outlive its connection. Internal to Quorate.
@@ -40,8 +42,7 @@ impl Offer {
 }
 
 impl Connection {
-    /// Whether [`Self::offer_events`] is likely to find events. Only the system's corosync has such
-    /// a backlog, because a simulated node watches its ring to learn what a program has received.
+    /// Whether [`Self::offer_events`] is likely to find events.
     #[doc(hidden)]
     #[inline(always)]
     pub fn has_backlog(&self) -> bool {
@@ -70,6 +71,22 @@ impl Connection {
         }
         let state = self.state.clone();
         Some(Offer { state, number })
+    }
+
+    /// Whether the daemon may be a simulated node, which takes the events that are left in the ring
+    /// for unread. [`Self::remove_claimed_events`] must then follow each claim.
+    #[doc(hidden)]
+    pub fn is_simulated(&self) -> bool {
+        self.daemon == Daemon::Simulated
+    }
+
+    /// Removes claimed events from the ring now, and leaves the offer open.
+    #[doc(hidden)]
+    pub fn remove_claimed_events(&self) -> Result<(), Error> {
+        let Channel::Mmap(rings) = &self.channel else {
+            return Ok(());
+        };
+        rings.remove_claimed(&*self.lock(&Call::new())?)
     }
 
     /// Makes further claims fail. Events that were not claimed stay queued.

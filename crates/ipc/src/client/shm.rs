@@ -44,7 +44,8 @@ pub(crate) trait Ring: SharedRing + Sized {
     const IS_MAPPED: bool;
 
     /// Opens a ring that carries messages of up to `max_msg_size` bytes, and adds a reference.
-    fn attach(header: File, data: File, max_msg_size: usize) -> Result<Self, Error>;
+    fn attach(header: File, data: File, max_msg_size: usize, daemon: Daemon)
+    -> Result<Self, Error>;
 
     /// Removes the reference. Not in the destructor: other processes may use the ring.
     fn detach(&self);
@@ -121,7 +122,7 @@ impl<R: Ring> Rings<R> {
             let (data, data_path) = files::open(field, "-data", daemon)?;
             remains.add(&header, header_path)?;
             remains.add(&data, data_path)?;
-            R::attach(header, data, max)
+            R::attach(header, data, max, daemon)
         };
         Ok(Self {
             request: attach(&response.request)?,
@@ -155,7 +156,7 @@ impl<R: Ring> Rings<R> {
         mut room: &'a mut [u8],
         mut accept: impl FnMut(&'a mut [u8]) -> bool,
     ) -> Option<OfferNumber> {
-        self.remove_claimed(state).ok()?;
+        self.end_offer(state).ok()?;
         let announced = state.announced_events().min(self.event.count().ok()?);
         let mut at = get(&state.event_read) as usize;
         let mut count = 0;
@@ -184,19 +185,25 @@ impl<R: Ring> Rings<R> {
         Some(claims::offer(&state.claims, count))
     }
 
-    /// Withdraws the current offer, and removes its claimed events from the ring. If the process is
-    /// killed meanwhile, the next call continues the work.
+    /// Withdraws the current offer, and removes its claimed events from the ring.
     #[inline(always)]
-    fn remove_claimed(&self, state: &State) -> Result<(), Error> {
-        if claims::is_settled(&state.claims) {
-            return Ok(());
+    fn end_offer(&self, state: &State) -> Result<(), Error> {
+        if !claims::is_settled(&state.claims) {
+            claims::withdraw(&state.claims);
+            self.remove_claimed(state)?;
+            claims::settle(&state.claims);
         }
-        let claimed = claims::withdraw(&state.claims);
+        Ok(())
+    }
+
+    /// Removes the events that have been claimed so far from the ring. If the process is killed
+    /// meanwhile, the next call continues the work.
+    #[inline(always)]
+    pub(super) fn remove_claimed(&self, state: &State) -> Result<(), Error> {
         let removed = get(&state.removed_events).wrapping_sub(get(&state.removed_before_offer));
-        for _ in removed..claimed {
+        for _ in removed..claims::claimed(&state.claims) {
             self.take(state, &mut RecvBuf::none())?;
         }
-        claims::settle(&state.claims);
         Ok(())
     }
 
@@ -269,8 +276,7 @@ fn send_notifications(socket: BorrowedFd<'_>, count: usize) -> Result<Transfer, 
 }
 
 impl<R: Ring> Transport for Rings<R> {
-    const SPINS: bool = true;
-    const IS_REAL: bool = R::IS_MAPPED;
+    const HAS_RINGS: bool = true;
 
     fn event_fd<'a>(&'a self, setup: BorrowedFd<'a>) -> BorrowedFd<'a> {
         setup
@@ -350,7 +356,7 @@ impl<R: Ring> Transport for Rings<R> {
     }
 
     fn is_beyond_withdrawal(&self) -> Result<bool, Error> {
-        Ok(Self::IS_REAL && !self.request.counted()?)
+        Ok(!self.request.counted()?)
     }
 
     fn has_reply(&self) -> Result<bool, Error> {
@@ -393,7 +399,7 @@ impl<R: Ring> Transport for Rings<R> {
         socket: BorrowedFd<'_>,
         event: &mut RecvBuf<'_>,
     ) -> Result<Option<usize>, Error> {
-        self.remove_claimed(state)?;
+        self.end_offer(state)?;
         // A daemon that has ended sends no more bytes: its events are delivered without.
         if !self.event.counted()? || peek_notifications(state, socket)? == Some(false) {
             return Ok(None);

@@ -15,9 +15,7 @@ use std::os::fd::BorrowedFd;
 
 #[derive(Debug)]
 pub(super) enum Channel {
-    /// Mapped rings, of the system's corosync: it never truncates them.
     Mmap(Rings<MmapRing>),
-    /// Rings of any other daemon.
     File(Rings<FileRing>),
     Datagrams(Datagrams),
 }
@@ -30,8 +28,10 @@ impl Channel {
         removal: Removal,
     ) -> Result<Self, Error> {
         match (response.connection_type, daemon) {
-            (TYPE_SHM, Daemon::System) => Rings::attach(response, daemon, removal).map(Self::Mmap),
-            (TYPE_SHM, Daemon::Other) => Rings::attach(response, daemon, removal).map(Self::File),
+            (TYPE_SHM, Daemon::UnknownUser) => {
+                Rings::attach(response, daemon, removal).map(Self::File)
+            }
+            (TYPE_SHM, _) => Rings::attach(response, daemon, removal).map(Self::Mmap),
             (TYPE_SOCKET, _) => Datagrams::attach(response, daemon, removal).map(Self::Datagrams),
             (other, _) => Err(Error::UnknownTransport(other)),
         }
@@ -53,11 +53,8 @@ pub(super) use through;
 /// Transfers messages without blocking. `setup` is the connection's stream socket; functions with
 /// `state` require its lock.
 pub(super) trait Transport {
-    /// Whether to spin before blocking in a wait for a reply.
-    const SPINS: bool;
-
-    /// Whether the daemon is certain to be corosync. Beside a simulated one, a timeout may never expire.
-    const IS_REAL: bool;
+    /// Whether messages pass through shared memory, where a reply often arrives within microseconds.
+    const HAS_RINGS: bool;
 
     /// The descriptor that reports events.
     fn event_fd<'a>(&'a self, setup: BorrowedFd<'a>) -> BorrowedFd<'a>;
@@ -85,8 +82,7 @@ pub(super) trait Transport {
         false
     }
 
-    /// Whether the daemon is the system's corosync, and would execute the last request even if the client
-    /// disconnected now.
+    /// Whether corosync would execute the last request even if the client disconnected now.
     fn is_beyond_withdrawal(&self) -> Result<bool, Error>;
 
     /// Whether a reply has arrived.

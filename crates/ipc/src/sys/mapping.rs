@@ -8,9 +8,8 @@ use std::ptr::NonNull;
 
 /// A file shared with another process, mapped readable and writable.
 ///
-/// All access is atomic, so that concurrent writes by the peer are not undefined behaviour. Only for
-/// files of the system's corosync, which keeps no descriptor of them: access to a truncated file raises
-/// SIGBUS. See [`super::SharedFutex`].
+/// All access is atomic, so that concurrent writes by the peer are not undefined behaviour. An
+/// access to a truncated file raises SIGBUS, so [`super::SharedFutex`] serves untrusted peers.
 #[derive(Debug)]
 pub(crate) struct Mapping {
     start: NonNull<u8>,

@@ -94,9 +94,9 @@ static void call(struct client *client)
 		query_node(client);
 		break;
 	case 1:
-		/* Difference: without its daemon, the original uses uninitialized memory. */
+		query_links(client);
+		/* Difference: without its daemon, the original returns uninitialized memory. */
 		if (!client->has_lost_daemon) {
-			query_links(client);
 			CALL(client, corosync_cfg_kill_node, UNKNOWN_NODE, "a reason");
 		}
 		break;

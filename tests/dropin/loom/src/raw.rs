@@ -22,7 +22,8 @@ impl Connection {
     fn without_claimed(&self) -> MutexGuard<'_, VecDeque<u8>> {
         let mut ring = self.ring.lock().unwrap();
         if !claims::is_settled(self.claims) {
-            ring.drain(..claims::withdraw(self.claims) as usize);
+            claims::withdraw(self.claims);
+            ring.drain(..claims::claimed(self.claims) as usize);
             claims::settle(self.claims);
         }
         ring

@@ -62,7 +62,7 @@ impl FakeConnection {
         response.header = ResponseHeader::new(AUTHENTICATE, size_of::<ConnectionResponse>(), 0);
         response.max_msg_size = request.max_msg_size;
         let channel = match ipc_type {
-            IpcType::SystemRings | IpcType::Rings => {
+            IpcType::SystemRings | IpcType::Rings | IpcType::UnknownUserRings => {
                 let rings = Rings::create(&directory, name, request.max_msg_size);
                 response.connection_type = TYPE_SHM;
                 put(&mut response.request, &rings.bases[0]);

@@ -15,6 +15,7 @@ use quorate_proto::votequorum::Request;
 
 use super::connection::{FakeConnection, abstract_name};
 use super::correct_replies::CorrectReplies;
+use super::credentials::without_peer_credentials;
 use super::fault::SelectFault;
 use crate::namespace::in_own_network;
 use crate::requirements::Requirements;
@@ -28,6 +29,8 @@ pub enum IpcType {
     SystemRings,
     /// Shared memory, in a run directory.
     Rings,
+    /// Like `Rings`, but the client cannot find out the daemon's user, and so maps nothing.
+    UnknownUserRings,
     /// Datagram sockets.
     Sockets,
     /// None: the handshake never succeeds.
@@ -36,9 +39,10 @@ pub enum IpcType {
 
 impl IpcType {
     /// The transports that clients distinguish, with their names.
-    pub const ALL: [(Self, &'static str); 3] = [
+    pub const ALL: [(Self, &'static str); 4] = [
         (Self::SystemRings, "system_rings"),
         (Self::Rings, "rings"),
+        (Self::UnknownUserRings, "unknown_user_rings"),
         (Self::Sockets, "sockets"),
     ];
 
@@ -51,9 +55,10 @@ impl IpcType {
     }
 
     /// Runs `act` where such a daemon can be started.
-    pub fn run_in_network(self, act: impl FnOnce() + Send) {
+    pub fn run_isolated(self, act: impl FnOnce() + Send) {
         match self {
             Self::SystemRings => in_own_network(act),
+            Self::UnknownUserRings => without_peer_credentials(act),
             _ => act(),
         }
     }
@@ -61,13 +66,16 @@ impl IpcType {
     /// Whether messages use rings.
     #[must_use]
     pub fn has_rings(self) -> bool {
-        matches!(self, Self::SystemRings | Self::Rings)
+        matches!(
+            self,
+            Self::SystemRings | Self::Rings | Self::UnknownUserRings
+        )
     }
 
     /// Whether a client survives truncated files.
     #[must_use]
     pub fn allows_truncation(self) -> bool {
-        matches!(self, Self::Rings | Self::Sockets)
+        matches!(self, Self::UnknownUserRings | Self::Sockets)
     }
 }
 

@@ -5,6 +5,7 @@
 
 mod connection;
 mod correct_replies;
+mod credentials;
 mod fake_daemon;
 mod fault;
 mod older_daemon;
