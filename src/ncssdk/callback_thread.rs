@@ -14,9 +14,9 @@ use super::program_threads;
 use super::session::{EpochChange, guarded, run};
 use super::thread_mark::ThreadMark;
 use crate::per_process::PerProcess;
-use libc::{c_long, c_void};
+use libc::c_void;
 use quorate_client::process::{Signals, Thread};
-use quorate_ffi::{Step, catch_panic};
+use quorate_ffi::{Step, catch_panic, signal_mask};
 use quorate_ncs::{Callback, Code, Dispatch, Sdk, Wait};
 use std::ptr;
 use std::sync::OnceLock;
@@ -24,39 +24,10 @@ use std::sync::OnceLock;
 /// What a program may expect in its callbacks: as much as in its first thread.
 const STACK: usize = 8 << 20;
 
-// Declared here because a thread may end in it, which the libc crate's declaration rules out.
-unsafe extern "C-unwind" {
-    fn syscall(number: c_long, ...) -> c_long;
-}
-
 /// The signal mask with which a callback thread begins its first callback.
 static CALLBACK_MASK: PerProcess<OnceLock<u64>> = PerProcess::new(OnceLock::new(), OnceLock::new);
 
 static MARK: ThreadMark = ThreadMark::new(ended);
-
-/// The calling thread's signal mask.
-#[inline(always)]
-pub(super) fn signal_mask() -> u64 {
-    replace_mask(None)
-}
-
-/// Returns the previous mask.
-#[inline(always)]
-fn replace_mask(new: Option<&u64>) -> u64 {
-    let new = new.map_or(ptr::null(), ptr::from_ref);
-    let mut old = 0;
-    // SAFETY: both are NULL or the address of a mask of the size that is passed.
-    unsafe {
-        syscall(
-            libc::SYS_rt_sigprocmask,
-            libc::SIG_SETMASK,
-            new,
-            &raw mut old,
-            size_of::<u64>(),
-        )
-    };
-    old
-}
 
 /// Records that the calling thread registers. The first one's mask becomes that of the callbacks.
 pub(super) fn add_caller(mask: u64) -> Result<(), Code> {
@@ -88,23 +59,23 @@ extern "C-unwind" fn main(_: *mut c_void) -> *mut c_void {
         return ptr::null_mut();
     };
     // This mask leaves out the signals that the C library needs in every thread.
-    let all_signals = signal_mask();
+    let all_signals = signal_mask::current();
     let mut reserved = u64::MAX;
     while let Ok(task) = guarded(|sdk| next_task(sdk, reserved)) {
         let callback = match task {
             Task::Run(callback) => callback,
             Task::Reserve(signals) => {
                 reserved = signals;
-                replace_mask(Some(&(all_signals & (reserved | callback_mask))));
+                signal_mask::replace(all_signals & (reserved | callback_mask));
                 continue;
             }
         };
-        let idle_mask = replace_mask(Some(&callback_mask));
+        let idle_mask = signal_mask::replace(callback_mask).unwrap_or(0);
         // A child that was forked in the callback ends with it.
         if !run(callback) {
             break;
         }
-        callback_mask = replace_mask(Some(&idle_mask));
+        callback_mask = signal_mask::replace(idle_mask).unwrap_or(0);
         let ended = |sdk: &'static Sdk<EpochChange>| {
             sdk.callback_ended();
             Ok::<_, Code>(Step::Done(()))

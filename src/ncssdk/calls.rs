@@ -1,6 +1,6 @@
 //! The SDK's functions, without those for event loops.
 
-use super::callback_thread::{self, signal_mask};
+use super::callback_thread;
 use super::codes::{NCS_BAD_PARAMETER, NCS_SUCCESS, NCS_TRYLOCK_HELD, number};
 use super::scalars::{EpochChangeCallback, NCS_HANDLE, NCS_KEY, NCS_POOL_INFO, NCS_RETURN, UINT32};
 use super::session::{guarded, status};
@@ -46,7 +46,7 @@ pub unsafe extern "C-unwind" fn NCS_Register(
     let (true, Some(callback), false) = (is_named, EpochChange, Handle.is_null()) else {
         return NCS_BAD_PARAMETER;
     };
-    let mask = signal_mask();
+    let mask = quorate_ffi::signal_mask::current();
     let mut handle = None;
     status(|sdk| {
         if handle.is_none() {

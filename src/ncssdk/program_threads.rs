@@ -3,12 +3,11 @@
 //! The library's threads keep such a process alive, so one of them has to take its signals. The
 //! library knows the thread that has loaded it, and those that have called `NCS_Register`.
 
-use super::callback_thread::signal_mask;
 use super::session::sdk;
 use super::thread_mark::ThreadMark;
 use crate::per_process::PerProcess;
 use libc::c_void;
-use quorate_ffi::catch_panic;
+use quorate_ffi::{catch_panic, signal_mask};
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::SeqCst};
 
 struct Threads {
@@ -57,7 +56,7 @@ pub(super) fn reserved_signals() -> u64 {
 
 extern "C" fn ended(mark: *mut c_void) {
     // The guard blocks signals, so the mask is read outside of it.
-    let mask = signal_mask();
+    let mask = signal_mask::current();
     let _ = catch_panic(|| {
         if ThreadMark::is_of_this_process(mark) {
             let threads = THREADS.get().ok()?;

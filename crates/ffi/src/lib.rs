@@ -46,6 +46,7 @@
 
 mod cleanup;
 mod mutex;
+pub mod signal_mask;
 mod signals;
 
 pub use cleanup::Kept;

@@ -1,13 +1,12 @@
 //! Blocks signals and defers cancellation during a call.
 
-use libc::{c_int, c_long};
-use std::ptr;
+use crate::signal_mask::{self, Mask};
+use libc::c_int;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 // Declared here because a signal handler may unwind out of any of them, which the libc crate's
 // declarations rule out.
 unsafe extern "C-unwind" {
-    fn syscall(number: c_long, ...) -> c_long;
     fn pthread_setcancelstate(state: c_int, old: *mut c_int) -> c_int;
     fn pthread_testcancel();
 }
@@ -19,9 +18,6 @@ pub fn cancellation_point() {
     // SAFETY: it takes nothing; only plain frames are below, as for `catch_panic`.
     unsafe { pthread_testcancel() };
 }
-
-/// The kernel's set of signals: a bit for each, the lowest for signal 1.
-type Mask = u64;
 
 /// Signals that are never blocked: those that an instruction raises, and the one by which glibc
 /// changes the user id of all threads (`SIGSETXID`), which waits for every thread's answer.
@@ -44,6 +40,8 @@ const LET_THROUGH: Mask = {
     }
     mask
 };
+
+const PTHREAD_CANCEL_DISABLE: c_int = 1;
 
 /// Each library has its own, like all statics.
 static BLOCKS_SIGNALS: AtomicBool = AtomicBool::new(true);
@@ -70,49 +68,21 @@ pub(crate) struct Before {
 #[inline(always)]
 pub(crate) fn hold_back() -> Before {
     let mask = if BLOCKS_SIGNALS.load(Ordering::Relaxed) {
-        set_mask(!LET_THROUGH)
+        signal_mask::replace(!LET_THROUGH)
     } else {
         None
     };
-    let cancellation = disable_cancellation();
+    let cancellation = set_cancellation(PTHREAD_CANCEL_DISABLE);
     Before { mask, cancellation }
 }
 
 /// Ends [`hold_back`]. What has arrived since takes effect here: this may not return.
 #[inline(always)]
 pub(crate) fn let_through(before: Before) {
-    restore_cancellation(before.cancellation);
+    set_cancellation(before.cancellation);
     if let Some(mask) = before.mask {
-        set_mask(mask);
+        signal_mask::replace(mask);
     }
-}
-
-/// The system call itself: glibc's functions never block the signal that cancels a thread.
-#[inline(always)]
-fn set_mask(mask: Mask) -> Option<Mask> {
-    let mut before: Mask = 0;
-    // SAFETY: both masks are of the size that is passed, and live.
-    let done = unsafe {
-        syscall(
-            libc::SYS_rt_sigprocmask,
-            libc::SIG_SETMASK,
-            ptr::from_ref(&mask),
-            ptr::from_mut(&mut before),
-            size_of::<Mask>(),
-        )
-    };
-    (done == 0).then_some(before)
-}
-
-#[inline(always)]
-fn disable_cancellation() -> c_int {
-    const PTHREAD_CANCEL_DISABLE: c_int = 1;
-    set_cancellation(PTHREAD_CANCEL_DISABLE)
-}
-
-#[inline(always)]
-fn restore_cancellation(state: c_int) {
-    set_cancellation(state);
 }
 
 #[inline(always)]

@@ -1,6 +1,6 @@
 //! Errors of the transport.
 
-use crate::sys::Pause;
+use crate::sys::pause::Pause;
 use std::io;
 
 /// An error of the transport. A `cs_error_t` from the daemon is part of the reply.

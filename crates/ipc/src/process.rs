@@ -2,6 +2,7 @@
 
 use crate::error::Error;
 use crate::sys::thread;
+pub use crate::sys::thread::Signals;
 #[doc(hidden)]
 pub use crate::sys::thread::Thread;
 use crate::sys::{self, close_on_fork};
@@ -189,16 +190,6 @@ pub fn random<const N: usize>() -> [u8; N] {
 /// `std::thread::current`.
 pub fn this_thread() -> usize {
     thread::this_thread()
-}
-
-/// The signal mask of a new thread.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Signals {
-    /// Inherited from the calling thread, for threads that run the program's code, which may start other
-    /// programs.
-    Inherited,
-    /// All signals are blocked, so that they interrupt the program's own threads.
-    Blocked,
 }
 
 /// Starts a detached thread; `stack` is the size of its stack in bytes.

@@ -6,7 +6,7 @@ mod credentials;
 pub(crate) mod lock;
 mod mapping;
 mod notifier;
-mod pause;
+pub(crate) mod pause;
 mod recv_buf;
 mod shared_futex;
 pub(crate) mod thread;
@@ -15,7 +15,7 @@ pub use credentials::Credentials;
 pub(crate) use credentials::recv_with_credentials;
 pub(crate) use mapping::{FixedMapping, Mapping};
 pub use notifier::Notifier;
-pub(crate) use pause::Until;
+pub(crate) use pause::{END, READ, Ready, Until, WRITE};
 pub use pause::{EventWait, Hint, Pause, PollResult, sleep};
 pub use recv_buf::{RecvArray, RecvBuf};
 pub(crate) use shared_futex::SharedFutex;
@@ -30,26 +30,6 @@ use std::os::fd::{AsFd, AsRawFd, BorrowedFd, FromRawFd, OwnedFd};
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 use std::time::Duration;
-
-/// What a descriptor reported.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Ready {
-    pub(crate) readable: bool,
-    pub(crate) writable: bool,
-    /// The peer has closed the connection or its sending direction, or this process shut the socket down.
-    pub(crate) hung_up: bool,
-}
-
-impl Ready {
-    fn of(events: libc::c_short) -> Self {
-        const END: libc::c_short = libc::POLLHUP | libc::POLLRDHUP | libc::POLLERR | libc::POLLNVAL;
-        Self {
-            readable: events & libc::POLLIN != 0,
-            writable: events & libc::POLLOUT != 0,
-            hung_up: events & END != 0,
-        }
-    }
-}
 
 /// Waits until a descriptor is ready or the timeout expires. A signal ends the wait early with nothing
 /// ready.
@@ -67,13 +47,6 @@ pub(crate) fn is_writable(fd: BorrowedFd<'_>) -> Result<bool, Error> {
     let [socket] = wait_ready([(fd, WRITE)], Some(Duration::ZERO))?;
     Ok(socket.writable || socket.hung_up)
 }
-
-/// Wait for a message.
-pub(crate) const READ: i16 = libc::POLLIN | libc::POLLRDHUP;
-/// Wait only for the peer's end.
-pub(crate) const END: i16 = libc::POLLRDHUP;
-/// Wait until the socket is writable.
-pub(crate) const WRITE: i16 = libc::POLLOUT;
 
 /// A new non-blocking close-on-exec Unix socket of a type such as `SOCK_STREAM`.
 pub(crate) fn unix_socket(kind: libc::c_int) -> Result<OwnedFd, Error> {

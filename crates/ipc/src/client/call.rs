@@ -1,5 +1,6 @@
 //! A request, from its first step to its reply.
 
+use super::relaxed::{get, set};
 use super::transport::Transport;
 use super::{Connection, State};
 use crate::endpoint::Daemon;
@@ -12,8 +13,6 @@ use std::cell::Cell;
 use std::os::fd::AsFd;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
-
-use super::state::{get, set};
 
 /// The interval between checks of the connection during a wait, because the daemon's death does not wake
 /// waiters of a semaphore.

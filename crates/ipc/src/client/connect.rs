@@ -1,9 +1,9 @@
 //! Connecting: the socket, the handshake and the shared files.
 
 use super::call::{Call, SLICE};
+use super::channel::Channel;
 use super::files::Removal;
 use super::kept_replies;
-use super::transport::Channel;
 use super::{Connection, Options, complete};
 use crate::endpoint::{Endpoint, Service};
 use crate::error::Error;

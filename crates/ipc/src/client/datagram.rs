@@ -3,7 +3,8 @@
 use super::check_size;
 use super::control_file::{Control, Count};
 use super::files::{self, Remains, Removal};
-use super::state::{State, add};
+use super::relaxed::add;
+use super::state::State;
 use super::transport::Transport;
 use crate::endpoint::{Daemon, joined};
 use crate::error::Error;

@@ -3,7 +3,7 @@
 //! A caller that does not take its reply may be gone, or only wait for a processor. Later calls can't tell, so
 //! they move the reply here. Those of callers that are gone stay until their room is needed.
 
-use super::state::{get, set};
+use super::relaxed::{get, set};
 use std::ops::Range;
 use std::sync::atomic::{AtomicU32, Ordering, compiler_fence};
 use zerocopy::FromZeros;

@@ -4,6 +4,7 @@
 //! next one's, so the connection counts late replies, and discards them before it sends another request.
 
 mod call;
+mod channel;
 mod connect;
 mod control_file;
 mod datagram;
@@ -12,6 +13,7 @@ mod files;
 mod kept_replies;
 pub(crate) mod mmap_ring;
 mod offer;
+mod relaxed;
 pub(crate) mod shm;
 mod state;
 mod transport;
@@ -25,6 +27,7 @@ use crate::sys::lock::{ForkShared, Lock, Locked};
 pub use crate::sys::{EventWait, MAX_PARTS, Pause, PollResult, RecvArray, RecvBuf};
 pub use call::Call;
 use call::{Exchange, SHORTAGE, SLICE};
+use channel::{Channel, through};
 pub use connect::Connecting;
 pub use offer::Offer;
 use state::State;
@@ -32,7 +35,7 @@ use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 use sys::Until;
-use transport::{Channel, Transport, through};
+use transport::Transport;
 
 /// Options of a connection.
 #[derive(Clone, Copy, Debug)]

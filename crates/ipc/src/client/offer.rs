@@ -9,8 +9,8 @@
 //!
 //! [claim]: Offer::claim
 
+use super::channel::Channel;
 use super::state::State;
-use super::transport::Channel;
 use super::{Call, Connection, shm};
 use crate::claims::{self, OfferNumber};
 use crate::endpoint::Daemon;

@@ -13,7 +13,8 @@
 
 use super::check_size;
 use super::files::{self, Remains, Removal};
-use super::state::{State, Step, add, get, set};
+use super::relaxed::{add, get, set};
+use super::state::{State, Step};
 use super::transport::Transport;
 use crate::claims::{self, OfferNumber};
 use crate::endpoint::Daemon;

@@ -10,6 +10,7 @@
 //! [`super::transport::Transport::recover`].
 
 use super::kept_replies::KeptReplies;
+use super::relaxed::{get, set};
 use crate::busy_poll::BusyPoll;
 use std::sync::atomic::{AtomicU32, AtomicU64, AtomicUsize, Ordering, compiler_fence};
 use zerocopy::FromZeros;
@@ -190,23 +191,6 @@ impl State {
     pub(super) fn is_busy(&self) -> bool {
         get(&self.sent) != get(&self.received)
     }
-}
-
-// Relaxed, because the lock orders them.
-
-#[inline(always)]
-pub(super) fn get(word: &AtomicU32) -> u32 {
-    word.load(Ordering::Relaxed)
-}
-
-#[inline(always)]
-pub(super) fn set(word: &AtomicU32, value: u32) {
-    word.store(value, Ordering::Relaxed);
-}
-
-#[inline(always)]
-pub(super) fn add(word: &AtomicU32, value: u32) {
-    set(word, get(word).wrapping_add(value));
 }
 
 #[cfg(test)]

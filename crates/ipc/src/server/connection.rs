@@ -1,6 +1,5 @@
 //! An established connection: requests, replies, events, flow control.
 
-use super::lockstep::Output;
 use super::ring::Producer;
 use super::runtime_dir::Rings;
 use super::sys;
@@ -39,6 +38,16 @@ pub(super) struct Connection {
     flow_control: bool,
     replies_held: bool,
     events_held: bool,
+}
+
+/// An action on a connection that can wake its client.
+#[derive(Debug)]
+pub(super) enum Output {
+    Reply(Vec<u8>),
+    Event(Vec<u8>),
+    HoldReplies(bool),
+    HoldEvents(bool),
+    Close,
 }
 
 /// Requests taken from a connection's ring.

@@ -8,7 +8,7 @@ use std::os::fd::AsFd as _;
 use std::os::unix::net::UnixStream;
 use std::time::Duration;
 
-use super::connection::Connection;
+use super::connection::{Connection, Output};
 use super::{ClientInfo, ConnId, SIDE_CHANNEL, Server, ServerEvent, UNREPORTED, WATCHED};
 use crate::error::Error;
 
@@ -24,16 +24,6 @@ pub(super) struct Lockstep {
     new: Vec<Held>,
     /// The process that [`Server::poll`] has woken.
     woken: Option<u32>,
-}
-
-/// An action on a connection that can wake its client.
-#[derive(Debug)]
-pub(super) enum Output {
-    Reply(Vec<u8>),
-    Event(Vec<u8>),
-    HoldReplies(bool),
-    HoldEvents(bool),
-    Close,
 }
 
 /// An output that waits for [`Server::release`].

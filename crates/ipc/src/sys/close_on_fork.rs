@@ -18,7 +18,7 @@ use std::os::fd::{AsRawFd, OwnedFd, RawFd};
 use std::ptr;
 use std::sync::atomic::{AtomicPtr, AtomicU64, Ordering::SeqCst};
 
-use super::mapping::map_shared_zeros;
+use super::lock::map_shared_zeros;
 use crate::error::Error;
 
 /// libncssdk has at most five connections at a time, with up to three sockets each.

@@ -1,6 +1,5 @@
 //! Memory that a process shares with its forked children, and the lock in it.
 
-use super::mapping::map_shared_zeros;
 use crate::error::Error;
 use std::alloc::{Layout, alloc_zeroed};
 use std::marker::PhantomData;
@@ -200,6 +199,18 @@ impl<T> Drop for Locked<'_, T> {
         // SAFETY: this thread holds the mutex.
         unsafe { libc::pthread_mutex_unlock(self.shared.mutex()) };
     }
+}
+
+/// Maps `len` bytes of zeros that the process shares with its forked children.
+pub(super) fn map_shared_zeros(len: usize) -> Result<NonNull<libc::c_void>, Error> {
+    let access = libc::PROT_READ | libc::PROT_WRITE;
+    let flags = libc::MAP_SHARED | libc::MAP_ANONYMOUS;
+    // SAFETY: a new mapping at an address of the kernel's choice touches no existing memory.
+    let start = unsafe { libc::mmap(std::ptr::null_mut(), len, access, flags, -1, 0) };
+    if start == libc::MAP_FAILED {
+        return Err(Error::last_os("mmap"));
+    }
+    NonNull::new(start).ok_or(Error::NoMemory)
 }
 
 #[cfg(all(test, not(loom)))]

@@ -99,15 +99,3 @@ impl Drop for Mapping {
         unsafe { libc::munmap(self.start.as_ptr().cast(), self.len) };
     }
 }
-
-/// Maps `len` bytes of zeros that the process shares with its forked children.
-pub(super) fn map_shared_zeros(len: usize) -> Result<NonNull<libc::c_void>, Error> {
-    let access = libc::PROT_READ | libc::PROT_WRITE;
-    let flags = libc::MAP_SHARED | libc::MAP_ANONYMOUS;
-    // SAFETY: a new mapping at an address of the kernel's choice touches no existing memory.
-    let start = unsafe { libc::mmap(std::ptr::null_mut(), len, access, flags, -1, 0) };
-    if start == libc::MAP_FAILED {
-        return Err(Error::last_os("mmap"));
-    }
-    NonNull::new(start).ok_or(Error::NoMemory)
-}

@@ -1,6 +1,5 @@
 //! Waiting between the steps of a call.
 
-use super::{END, READ, Ready, WRITE};
 use std::os::fd::{AsRawFd, BorrowedFd, RawFd};
 use std::ptr;
 use std::sync::atomic::AtomicU32;
@@ -14,6 +13,33 @@ unsafe extern "C-unwind" {
     fn pthread_testcancel();
     fn clock_gettime(clock: libc::clockid_t, time: *mut libc::timespec) -> libc::c_int;
 }
+
+/// What a descriptor reported.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Ready {
+    pub(crate) readable: bool,
+    pub(crate) writable: bool,
+    /// The peer has closed the connection or its sending direction, or this process shut the socket down.
+    pub(crate) hung_up: bool,
+}
+
+impl Ready {
+    fn of(events: libc::c_short) -> Self {
+        const END: libc::c_short = libc::POLLHUP | libc::POLLRDHUP | libc::POLLERR | libc::POLLNVAL;
+        Self {
+            readable: events & libc::POLLIN != 0,
+            writable: events & libc::POLLOUT != 0,
+            hung_up: events & END != 0,
+        }
+    }
+}
+
+/// Wait for a message.
+pub(crate) const READ: i16 = libc::POLLIN | libc::POLLRDHUP;
+/// Wait only for the peer's end.
+pub(crate) const END: i16 = libc::POLLRDHUP;
+/// Wait until the socket is writable.
+pub(crate) const WRITE: i16 = libc::POLLOUT;
 
 /// The longest brief wait. Longer than a tick of the kernel, which would otherwise have to program the processor's timer.
 const BRIEF: Duration = Duration::from_millis(5);

@@ -1,7 +1,7 @@
 //! Threads of a library in a host program.
 
 use crate::error::Error;
-use crate::process::Signals;
+use quorate_ffi::signal_mask;
 use std::ffi::{CStr, c_void};
 use std::io;
 use std::mem::MaybeUninit;
@@ -9,6 +9,9 @@ use std::os::fd::{FromRawFd, OwnedFd};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::ptr;
 use std::time::{Duration, SystemTime};
+
+/// Signals 32 and 33, with which glibc cancels a thread and changes the user id of all threads.
+const GLIBC_SIGNALS: signal_mask::Mask = 0b11 << 31;
 
 /// A thread's function, which `pthread_exit` or a cancellation may leave.
 type Main = extern "C-unwind" fn(*mut c_void) -> *mut c_void;
@@ -48,6 +51,16 @@ pub(crate) fn kernel_id() -> u32 {
     // SAFETY: the thread exists, and `clock` is writable.
     unsafe { libc::pthread_getcpuclockid(libc::pthread_self(), &mut clock) };
     !(clock >> FLAG_BITS) as u32
+}
+
+/// The signal mask of a new thread.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Signals {
+    /// Inherited from the calling thread, for threads that run the program's code, which may start other
+    /// programs.
+    Inherited,
+    /// All signals are blocked, so that they interrupt the program's own threads.
+    Blocked,
 }
 
 /// A new thread's function and name.
@@ -92,7 +105,11 @@ impl Thread {
         main: Main,
         argument: *mut c_void,
     ) -> io::Result<Self> {
-        let _inherited = (signals == Signals::Blocked).then(SignalsBlocked::new);
+        // A new thread inherits the mask of its creator.
+        let own_mask = match signals {
+            Signals::Blocked => signal_mask::block(!GLIBC_SIGNALS),
+            Signals::Inherited => None,
+        };
         let mut attributes = MaybeUninit::uninit();
         let mut thread = 0;
         // SAFETY: the attributes are initialized before they are used, and destroyed.
@@ -108,6 +125,9 @@ impl Thread {
                 error => error,
             }
         };
+        if let Some(own_mask) = own_mask {
+            signal_mask::replace(own_mask);
+        }
         match error {
             0 => Ok(Self(thread)),
             error => Err(io::Error::from_raw_os_error(error)),
@@ -148,50 +168,4 @@ extern "C-unwind" fn run(start: *mut c_void) -> *mut c_void {
     // A panic is not reported: the thread's function must handle it.
     let _ = catch_unwind(AssertUnwindSafe(code));
     ptr::null_mut()
-}
-
-/// Blocks all signals for the calling thread while this lives. New threads inherit the mask.
-struct SignalsBlocked {
-    /// `None` if a sandbox has refused the system call.
-    before: Option<Mask>,
-}
-
-/// The kernel's set of signals: a bit for each, the lowest for signal 1.
-type Mask = u64;
-
-/// Signals 32 and 33, with which glibc cancels a thread and changes the user id of all threads.
-const GLIBC_SIGNALS: Mask = 0b11 << 31;
-
-impl SignalsBlocked {
-    fn new() -> Self {
-        let before = change_mask(libc::SIG_BLOCK, !GLIBC_SIGNALS);
-        Self { before }
-    }
-}
-
-impl Drop for SignalsBlocked {
-    fn drop(&mut self) {
-        if let Some(before) = self.before {
-            change_mask(libc::SIG_SETMASK, before);
-        }
-    }
-}
-
-/// Changes the calling thread's signal mask, and returns the previous one.
-///
-/// `pthread_sigmask` would unblock the signal that cancels a thread. The guard of a C function
-/// blocks that signal, because a cancellation within the guard aborts the process.
-fn change_mask(how: libc::c_int, mask: Mask) -> Option<Mask> {
-    let mut before: Mask = 0;
-    // SAFETY: both masks live, and have the size that is passed.
-    let result = unsafe {
-        libc::syscall(
-            libc::SYS_rt_sigprocmask,
-            how,
-            &raw const mask,
-            &raw mut before,
-            size_of::<Mask>(),
-        )
-    };
-    (result == 0).then_some(before)
 }

@@ -1,0 +1,47 @@
+//! Selects the transport of a connection.
+
+use super::datagram::Datagrams;
+use super::file_ring::FileRing;
+use super::files::Removal;
+use super::mmap_ring::MmapRing;
+use super::shm::Rings;
+use crate::endpoint::Daemon;
+use crate::error::Error;
+use crate::handshake::{ConnectionResponse, TYPE_SHM, TYPE_SOCKET};
+
+#[derive(Debug)]
+pub(super) enum Channel {
+    Mmap(Rings<MmapRing>),
+    File(Rings<FileRing>),
+    Datagrams(Datagrams),
+}
+
+impl Channel {
+    /// Opens the files or sockets that the daemon has created.
+    pub(super) fn attach(
+        response: &ConnectionResponse,
+        daemon: Daemon,
+        removal: Removal,
+    ) -> Result<Self, Error> {
+        match (response.connection_type, daemon) {
+            (TYPE_SHM, Daemon::UnknownUser) => {
+                Rings::attach(response, daemon, removal).map(Self::File)
+            }
+            (TYPE_SHM, _) => Rings::attach(response, daemon, removal).map(Self::Mmap),
+            (TYPE_SOCKET, _) => Datagrams::attach(response, daemon, removal).map(Self::Datagrams),
+            (other, _) => Err(Error::UnknownTransport(other)),
+        }
+    }
+}
+
+/// Evaluates an expression for the channel's transport, with static dispatch.
+macro_rules! through {
+    ($channel:expr, $transport:ident => $does:expr) => {
+        match $channel {
+            Channel::Mmap($transport) => $does,
+            Channel::File($transport) => $does,
+            Channel::Datagrams($transport) => $does,
+        }
+    };
+}
+pub(super) use through;
