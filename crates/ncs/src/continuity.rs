@@ -2,24 +2,26 @@
 //!
 //! # The argument
 //!
-//! Take two successive rings for which this node was told of quorum; the way from one to the other is a [`Leg`]. The node
-//! was dropped on that leg if a ring without it had quorum meanwhile. Such a ring consists of nodes, and a node cannot have
-//! been part of it if the node has an *alibi*:
+//! Take two successive rings for which this node was told of quorum; the way from one to the other
+//! is a [`Leg`]. The node was dropped on that leg if a ring without it had quorum meanwhile. Such a
+//! ring consists of nodes, and a node cannot have been part of it if the node has an *alibi*:
 //!
 //! * it stayed together with this node in every ring of the leg; or
-//! * the new ring's number, which exceeds every number that its nodes have seen, leaves no room for another ring; or
+//! * the new ring's number, which exceeds every number that its nodes have seen, leaves no room for
+//!   another ring; or
 //! * a process reports that the node comes from the same quorate ring, and has had no quorum since.
 //!
-//! Any two quorums have a node in common. So if the nodes with an alibi include a quorum (most of the votes, or all nodes
-//! of one of the two rings), no other quorum existed. The same is true if the remaining nodes have too few votes. Without
-//! such a proof the membership ends.
+//! Any two quorums have a node in common. So if the nodes with an alibi include a quorum (most of
+//! the votes, or all nodes of one of the two rings), no other quorum existed. The same is true if
+//! the remaining nodes have too few votes. Without such a proof the membership ends.
 //!
 //! # Who stayed together
 //!
-//! Corosync reports a ring only after it has synchronized, and compares it only with the ring directly before. If a frozen
-//! node rejoins in a ring that breaks while it synchronizes, the next report therefore says that nobody has joined. But
-//! totem counts every join in cmap, also in rings that are never reported. A node that has more joins than the reports
-//! explain gets no alibi from a report that can hide a ring.
+//! Corosync reports a ring only after it has synchronized, and compares it only with the ring
+//! directly before. If a frozen node rejoins in a ring that breaks while it synchronizes, the next
+//! report therefore says that nobody has joined. But totem counts every join in cmap, also in rings
+//! that are never reported. A node that has more joins than the reports explain gets no alibi from
+//! a report that can hide a ring.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -27,22 +29,22 @@ use std::collections::BTreeMap;
 use crate::state::{RING_STEP, first_epoch};
 use crate::types::{node_bit, nodes_of};
 
-/// A starting corosync adds this to its stored ring number.
+/// What corosync adds to its stored ring number when it starts.
 const RESTART_STEP: u64 = 1;
 
 /// \[OURS\] How often each node has joined this node's ring.
 pub type JoinCounts = BTreeMap<u32, u32>;
 
-/// \[OURS\] What the local corosync answers once a ring has quorum.
+/// \[OURS\] The join counts and votes that are read from the local corosync once a ring has quorum.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Survey {
-    /// The sequence number of that ring.
+    /// The sequence number of the quorate ring.
     pub ring: u64,
     /// The values of `runtime.members.N.join_count`.
     pub joins: JoinCounts,
     /// The votes of each node.
     pub votes: BTreeMap<u32, u32>,
-    /// The expected votes, with those of a quorum device.
+    /// The expected votes, including the votes of a quorum device.
     pub expected_votes: u32,
     /// Whether exactly half of the votes can be a quorum.
     pub half: Half,
@@ -51,11 +53,12 @@ pub struct Survey {
 /// \[OURS\] Whether nodes with exactly half of the votes can have quorum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Half {
-    /// They cannot, which is corosync's default.
+    /// Half of the votes are never a quorum. This is corosync's default.
     Inquorate,
-    /// They can, as with `auto_tie_breaker`.
+    /// Half of the votes can be a quorum, as with `auto_tie_breaker`.
     Quorate,
-    /// One of two nodes can, but not after its start: `two_node` with `wait_for_all`.
+    /// One of two nodes can keep quorum alone, but cannot gain quorum alone after a restart:
+    /// `two_node` with `wait_for_all`.
     QuorateUnlessRestarted,
 }
 
@@ -84,11 +87,12 @@ pub(crate) struct Ring {
 
 /// What corosync has reported about a ring.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Reported {
+pub(crate) struct ReportedRing {
     pub(crate) ring: Ring,
-    /// Nodes that were reported as leaving and are in the ring nevertheless.
+    /// Nodes that were reported as having left, but are in the ring again.
     pub(crate) returned: u32,
-    /// Whether the quorum service has listed the nodes that left. Before corosync 3.1 it never does.
+    /// Whether the quorum service has listed the nodes that left. Before corosync 3.1 it never
+    /// does.
     pub(crate) has_node_list: bool,
     /// False if the ring broke before its quorum result.
     pub(crate) is_quorate: bool,
@@ -96,7 +100,7 @@ pub(crate) struct Reported {
 
 /// How the members apply one ring.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) struct Step {
+pub(crate) struct RingStep {
     pub(crate) ring: u64,
     /// Nodes that have left and joined since the ring before.
     pub(crate) returned: u32,
@@ -104,14 +108,15 @@ pub(crate) struct Step {
     pub(crate) has_callback: bool,
 }
 
-/// A node's way from a quorate ring to the next, through rings without a quorum result.
+/// A node's path from a quorate ring to the next, through rings without a quorum result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct Leg {
     pub(crate) from: Ring,
     pub(crate) to: Ring,
     /// The nodes that stayed together with this node.
     pub(crate) together: u32,
-    /// The nodes of the rings in between. They may have got a quorum result there that this node has not.
+    /// The nodes of the rings between `from` and `to`. These nodes may have received a quorum
+    /// result there that this node missed.
     pub(crate) met: u32,
     /// Whether the only change on the way was that the new nodes of `to` joined, all at once.
     pub(crate) is_single_join: bool,
@@ -128,7 +133,8 @@ impl Leg {
         }
     }
 
-    /// Continues to `ring`, into which the nodes `stayed` have come together with this node.
+    /// Extends the leg to `ring`. `stayed` are the nodes that entered `ring` together with this
+    /// node.
     fn extend(&mut self, ring: Ring, stayed: u32) {
         self.is_single_join &= stayed == self.to.nodes;
         if self.to != self.from {
@@ -143,7 +149,8 @@ impl Leg {
     fn alibis(&self, survey: &Survey) -> u32 {
         let rise = self.to.number.saturating_sub(self.from.number);
         if rise == RING_STEP {
-            // A node that restarts without raising the number has lost its ring file, and may have been in any ring.
+            // A node that restarts without raising the number has lost its ring file, and may have
+            // been in any ring.
             return self.together | (self.to.nodes & !self.from.nodes);
         }
         let has_room_for_ring = rise >= 2 * RING_STEP;
@@ -159,7 +166,8 @@ impl Leg {
 
     /// Whether the nodes `alibis` include a quorum.
     fn includes_quorum(&self, alibis: u32, survey: &Survey) -> bool {
-        // A quorum device votes anew at each change, so the first ring is a quorum only until the second change.
+        // A quorum device votes anew at each change, so the first ring is a quorum only until the
+        // second change.
         survey.is_majority(alibis) || includes(alibis, self.to.nodes) || self.is_single_join
     }
 
@@ -168,15 +176,16 @@ impl Leg {
         self.includes_quorum(self.alibis(survey), survey)
     }
 
-    /// Whether the legs of other nodes, or the other half's lack of votes, prove that no other quorum existed.
+    /// Whether the legs of other nodes, or the other half's lack of votes, prove that no other
+    /// quorum existed.
     ///
-    /// Several sides can have this proof, and only the first verdict continues. So the proof is of no use after a ring in
-    /// which this node may have missed a verdict.
+    /// Several sides can have this proof, and only the first verdict continues. So the proof is of
+    /// no use after a ring in which this node may have missed a verdict.
     fn is_proven_with(&self, others: impl Iterator<Item = Self>, survey: &Survey) -> bool {
         let mut alibis = self.together;
         let mut met = self.met;
         for other in others {
-            // A majority must not help another side to evict it.
+            // Ignore a majority's leg: completing this side's proof could evict that majority.
             if other.from == self.from && !survey.is_majority(other.together) {
                 alibis |= other.together;
                 met |= other.met;
@@ -191,9 +200,9 @@ fn includes(all: u32, part: u32) -> bool {
     part & !all == 0
 }
 
-/// What a member without a majority tells the other sides.
+/// A side's claim to continue, which a member without a majority sends to the other sides.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) struct Testimony {
+pub(crate) struct Claim {
     /// The leg that ends in the current ring.
     pub(crate) leg: Leg,
     pub(crate) epoch: u32,
@@ -201,11 +210,12 @@ pub(crate) struct Testimony {
     pub(crate) locks: u32,
 }
 
-impl Testimony {
+impl Claim {
     /// Of several sides with a proof, the side with the highest rank continues.
     pub(crate) fn rank(&self) -> impl Ord + use<> {
         let leg = self.leg;
-        // Every epoch is below the first epoch of the new ring, so this order survives a wrap-around.
+        // Every epoch is below the first epoch of the new ring, so this order survives a
+        // wrap-around.
         let epoch = self.epoch.wrapping_sub(first_epoch(leg.to.number));
         // A side that has formed a ring meanwhile was not frozen.
         let was_running = leg.met != 0;
@@ -217,40 +227,44 @@ impl Testimony {
 
 /// Whether a member may continue.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Standing {
-    /// Its side has most of the votes, so no other side has a better claim.
+pub(crate) enum Continuity {
+    /// The member's side has a majority of the votes, so no other side has a better claim.
     Majority,
     /// No other quorum existed, but another side may have a proof too.
     Proven,
-    /// Its node may have been dropped.
+    /// The member's node may have been dropped from the cluster.
     Unproven,
 }
 
-/// A node's way from the last ring that its member has applied to the current ring.
+/// A node's path through the rings, from the last ring that the member has applied to the current
+/// ring.
 #[derive(Debug)]
-pub(crate) struct Journey {
-    pub(crate) steps: Vec<Step>,
-    /// The nodes that stayed together with this node all the way. Their members have the same state.
+pub(crate) struct RingPath {
+    pub(crate) steps: Vec<RingStep>,
+    /// The nodes that stayed together with this node all the way. Their members have the same
+    /// state.
     pub(crate) together: u32,
     pub(crate) last_leg: Leg,
     earlier_legs: Vec<Leg>,
 }
 
-impl Journey {
-    /// Traces the way from `start` through `rings`, on which totem has counted `joins`. `None` if no ring has quorum.
+impl RingPath {
+    /// Reconstructs the path from `start` through `rings`. `joins` are the joins that totem has
+    /// counted since `start`. Returns `None` if none of `rings` has quorum.
     pub(crate) fn trace(
         start: Ring,
-        rings: &[Reported],
+        rings: &[ReportedRing],
         joins: &JoinCounts,
         survey: &Survey,
     ) -> Option<Self> {
         let mut unreported = unreported_joins(start, rings, joins);
-        let suspects = with_joins(&unreported);
+        let suspects = nodes_with_joins(&unreported);
         let mut steps = Vec::new();
         let mut legs = Vec::new();
         let mut leg = Leg::starting_at(start);
         let mut had_node_list = true;
-        // Once a return is assigned to a ring by guess, only the last epoch is sure to mean the same on all nodes.
+        // Join counts do not say in which ring a node returned. Once that ring is guessed, only the
+        // last epoch is sure to describe the same view on all nodes.
         let mut is_guessed = false;
         for reported in rings {
             let ring = reported.ring;
@@ -260,11 +274,11 @@ impl Journey {
             had_node_list = reported.has_node_list;
             let doubtful = if is_complete { 0 } else { suspects };
             let seem_to_stay = leg.to.nodes & ring.nodes & !reported.returned;
-            let guessed = seem_to_stay & doubtful & with_joins(&unreported);
-            take_joins(&mut unreported, guessed);
+            let guessed = seem_to_stay & doubtful & nodes_with_joins(&unreported);
+            subtract_joins(&mut unreported, guessed);
             is_guessed |= guessed != 0;
             let has_quorum = reported.is_quorate || survey.is_majority(ring.nodes);
-            steps.push(Step {
+            steps.push(RingStep {
                 ring: ring.number,
                 returned: reported.returned | guessed,
                 has_callback: has_quorum && !is_guessed,
@@ -285,34 +299,35 @@ impl Journey {
         })
     }
 
-    /// Judges the journey. `others` are the last legs of which other sides have testified.
-    pub(crate) fn standing(&self, others: impl Iterator<Item = Leg>, survey: &Survey) -> Standing {
+    /// Decides whether this path lets the member continue. `others` are the legs in the claims of
+    /// other members.
+    pub(crate) fn prove(&self, others: impl Iterator<Item = Leg>, survey: &Survey) -> Continuity {
         if !self.earlier_legs.iter().all(|leg| leg.is_proven(survey)) {
-            Standing::Unproven
+            Continuity::Unproven
         } else if survey.is_majority(self.last_leg.together) {
-            Standing::Majority
+            Continuity::Majority
         } else if self.last_leg.is_proven(survey) || self.last_leg.is_proven_with(others, survey) {
-            Standing::Proven
+            Continuity::Proven
         } else {
-            Standing::Unproven
+            Continuity::Unproven
         }
     }
 }
 
 /// The part of `joins` that the reports do not explain.
-fn unreported_joins(start: Ring, rings: &[Reported], joins: &JoinCounts) -> JoinCounts {
+fn unreported_joins(start: Ring, rings: &[ReportedRing], joins: &JoinCounts) -> JoinCounts {
     let mut unreported = joins.clone();
     let mut before = start.nodes;
     for reported in rings {
         let nodes = reported.ring.nodes;
-        take_joins(&mut unreported, (nodes & !before) | reported.returned);
+        subtract_joins(&mut unreported, (nodes & !before) | reported.returned);
         before = nodes;
     }
     unreported
 }
 
 /// Subtracts one join for each of `nodes`.
-fn take_joins(joins: &mut JoinCounts, nodes: u32) {
+fn subtract_joins(joins: &mut JoinCounts, nodes: u32) {
     for node in nodes_of(nodes) {
         if let Some(count) = joins.get_mut(&node) {
             *count = count.saturating_sub(1);
@@ -320,8 +335,8 @@ fn take_joins(joins: &mut JoinCounts, nodes: u32) {
     }
 }
 
-/// The bits of the nodes that have a join.
-fn with_joins(joins: &JoinCounts) -> u32 {
+/// The bits of the nodes whose join count is above zero.
+fn nodes_with_joins(joins: &JoinCounts) -> u32 {
     let nodes = joins.iter().filter(|(_, count)| **count > 0);
     nodes.fold(0, |mask, (node, _)| mask | node_bit(*node))
 }

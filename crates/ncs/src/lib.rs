@@ -2,98 +2,107 @@
 //!
 //! Internal to Quorate: any release may change its interface.
 //!
-//! [`Machine`] has the rules: a pure state machine that turns corosync's events into epoch callbacks,
-//! registrations and locks. It has no I/O, no clock and no threads. [`Sdk`] drives it with a corosync
-//! daemon. Items marked \[DOC\] follow Novell's guide, items marked \[OURS\] are decisions of this
-//! implementation. `docs/reference/guarantees-ncssdk.md` says what the rules must achieve.
+//! [`Machine`] implements the rules as a pure state machine that turns corosync's events into epoch
+//! callbacks, registrations and locks. The machine has no I/O, no clock and no threads. [`Sdk`]
+//! drives the machine with a corosync daemon. Items marked \[DOC\] follow Novell's guide, items
+//! marked \[OURS\] are decisions of this implementation. `docs/reference/guarantees-ncssdk.md` says
+//! what the rules must achieve.
 //!
 //! # Driving a machine
 //!
-//! * There is one machine per membership of a process, for all its handles. Create it only while the ring
-//!   is quorate, and feed it that result first.
-//! * Join CPG with the flag for the initial totem configuration change. Feed deliveries, configuration
-//!   changes and totem configuration changes ([`Input::Ring`]) in the order of that connection.
-//! * Feed every quorum notification as [`Input::NodeList`] or [`Input::Quorum`], in its own order. The order between the two
-//!   connections is irrelevant.
-//! * When [`Machine::due_survey`] names a ring, ask corosync, and feed new node addresses and the [`Survey`].
+//! * There is one machine per membership of a process, shared by all handles. Create the machine
+//!   only while the ring is quorate, and feed that quorum result first.
+//! * Join CPG with the flag for the initial totem configuration change. Feed deliveries,
+//!   configuration changes and totem configuration changes ([`Input::Ring`]) in the order of that
+//!   connection.
+//! * Feed every quorum notification as [`Input::NodeList`] or [`Input::Quorum`], in the order of
+//!   the quorum connection. The order between the two connections is irrelevant.
+//! * When [`Machine::due_survey`] names a ring, ask corosync, and feed new node addresses and the
+//!   [`Survey`].
 //! * When [`Machine::awaits_peers`] has named one ring for a while, feed [`Input::Silence`].
-//! * Carry out the effects in their order. After [`Effect::Leave`] the machine is done: close the CPG
-//!   connection at once. A new registration requires a new machine and a new connection.
+//! * Carry out the effects in their order. After [`Effect::Leave`] the machine is done: close the
+//!   CPG connection at once. A new registration requires a new machine and a new connection.
 //!
 //! # Shared and local information
 //!
-//! All members that stay together receive the same messages, group changes and rings in the same order from
-//! CPG. Only these change the shared state. What a member learns from its own corosync reaches the state only
-//! through a message. *Not quorate*, for any ring, ends the membership with `Members == 0`.
+//! All members that stay together receive the same messages, group changes and rings in the same
+//! order from CPG. Only these deliveries change the shared state. What a member learns from its own
+//! corosync reaches the state only through a message. A report that any ring is *not quorate* ends
+//! the membership with `Members == 0`.
 //!
 //! # New rings
 //!
-//! A node can be dropped and return without ever hearing "not quorate", for example if it was frozen. So members stop at
-//! each new ring. `continuity.rs` decides whether a member may continue, and `machine/verdict.rs` makes that decision the
-//! group's. While the group contains a released library, the rules of `released.rs` replace both.
+//! A node can be dropped and return without ever hearing "not quorate", for example if it was
+//! frozen. So members stop applying deliveries at each new ring. Members whose nodes came into the
+//! ring together form a *side*. `continuity.rs` decides whether a member may continue, and
+//! `machine/verdict.rs` makes the group agree on the side that continues. While any process of the
+//! group runs version 0.1.0 of this library, the rules in `v0_1_0.rs` replace both modules.
 //!
 //! # Nodes, epoch, master
 //!
-//! The nodes in the cluster are those of the totem ring, whether or not programs on them use the SDK. A new
-//! ring causes one callback and raises the epoch by the number of nodes that joined or left. A node that
-//! failed and came back within one ring change counts twice.
+//! The nodes in the cluster are those of the totem ring, whether or not programs on them use the
+//! SDK. A new ring causes one callback and raises the epoch by the number of nodes that joined or
+//! left. A node that failed and came back within one ring change counts twice.
 //!
-//! A node that announced its leaving is not in the failed mask. The announcement is a message, and may come
-//! too late; then the node has failed for all members.
+//! A node that announced its leaving is not in the failed mask. The announcement is a message, and
+//! may come too late; then the node has failed for all members.
 //!
-//! The master stays until its node leaves. Then the one with the highest IP address (IPv6 above IPv4) of the
-//! nodes that stayed becomes master. Addresses are shared by messages, so that nodes with different
-//! configurations elect the same.
+//! The master stays until its node leaves. Then, of the nodes that stayed, the node with the
+//! highest IP address (IPv6 above IPv4) becomes master. Addresses are shared by messages, so that
+//! nodes with different configurations elect the same master.
 //!
 //! # New groups
 //!
-//! corosync keeps nothing about the group when its last process leaves. A new group must continue its epochs
-//! nevertheless, also if the first program starts on a node that has never run one. So its first view depends
-//! on the ring alone: the epoch is 16 times the ring's sequence number, which is above every earlier epoch, and
-//! the node with the highest IP address is master. A record in cmap, which is local, would make the master
-//! depend on the node where the program starts.
+//! corosync keeps nothing about the group when its last process leaves. A new group must still
+//! continue the sequence of epochs, even if the first program starts on a node that has never used
+//! the SDK. So a group's first view depends on the ring alone: the epoch is 16 times the ring's
+//! sequence number, which is above every earlier epoch, and the node with the highest IP address is
+//! master. A record in cmap, which is local, would make the master depend on the node where the
+//! program starts.
 //!
 //! # Joining
 //!
-//! A joining process *requests* the state. The oldest member sends it as of the position of the request;
-//! the joining process has kept all deliveries since, applies them, and announces that it is *ready*. With
-//! the delivery of that message it is a member. It repeats the request when a process leaves, which may have
-//! been the oldest member, and discards requests made before a new ring, as it may have been separated from
-//! the sender. [`Input::RetryTransfer`] asks another member, in case the oldest is stopped. If a new ring comes
-//! between the request and *ready*, the process starts over ([`Effect::Rejoin`]). `machine/state_transfer.rs` explains
-//! why repeated requests cost no further copy of the state.
+//! A joining process *requests* the state. The oldest member sends the state as of the position of
+//! the request; the joining process has kept all deliveries since, applies them, and announces that
+//! it is *ready*. With the delivery of that message the process is a member. A joining process
+//! repeats the request when another process leaves, which may have been the oldest member, and
+//! discards requests made before a new ring, as it may have been separated from the sender.
+//! [`Input::RetryTransfer`] asks another member, in case the oldest is stopped. If a new ring comes
+//! between the request and *ready*, the process starts over ([`Effect::Rejoin`]).
+//! `machine/state_transfer.rs` explains why repeated requests cost no further copy of the state.
 //!
-//! Without members there is no reply. So after every *view change* (of the group or the ring) each joining
-//! process also announces itself. Once all processes of the group have done so, there is no member, and all
-//! of them bootstrap a new group at that position. A process has one announcement on its way at most, and
-//! *ready* revokes it; otherwise the announcement of a process that has become a member could be counted.
+//! Without members there is no reply. So after every *view change* (of the group or the ring) each
+//! joining process also announces itself. Once all processes of the group have done so, there is no
+//! member, and all of them bootstrap a new group at that position. A process has at most one
+//! announcement in flight, and *ready* revokes that announcement; otherwise the announcement of a
+//! process that has become a member could be counted.
 //!
-//! An announcement names the ring and is sent only when that is quorate, so nothing is bootstrapped without
-//! quorum.
+//! An announcement names the ring and is sent only when that ring is quorate, so nothing is
+//! bootstrapped without quorum.
 //!
 //! # Locks
 //!
-//! Waiters are served in the order in which the group received their requests. A handle has one place in a
-//! key's queue: a second request is refused with [`Code::BadParameter`], [`Input::TryLock`] with
-//! [`Code::TryLockHeld`] and the holder's bit.
+//! Waiters are served in the order in which the group received their requests. A handle has one
+//! place in a key's queue: a second request is refused with [`Code::BadParameter`],
+//! [`Input::TryLock`] with [`Code::TryLockHeld`] and the holder's bit.
 
 #![forbid(unsafe_code)]
 
 mod continuity;
 mod locks;
 mod machine;
-mod released;
 mod session;
 mod snapshot;
 mod state;
 mod types;
+mod v0_1_0;
 mod wire;
 
 pub use continuity::{Half, JoinCounts, Survey};
 pub use machine::{Config, Effect, Input, Machine, Position, Request};
-pub use released::{Votes, marked_instance, process_number};
 pub use session::{Callback, Deregistration, Dispatch, Refused, Sdk, Wait};
 pub use types::{
     Address, Code, LockCall, MAX_KEY, MAX_LOCK_REQUESTS, MAX_NODES, Reason, UnknownReason, View,
     node_bit,
 };
+pub use v0_1_0::{Votes, marked_instance, process_number};

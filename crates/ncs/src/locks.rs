@@ -9,7 +9,7 @@ use crate::wire::{Reader, Wire, WireError};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct LockRequest {
     pub(crate) owner: Owner,
-    /// The caller's number for it.
+    /// The number that the calling process gave to the request.
     pub(crate) request: u64,
 }
 
@@ -26,7 +26,7 @@ pub(crate) enum LockResult {
     Full,
 }
 
-/// A queue for each held key, never empty; its front is the holder.
+/// A queue for each held key. No queue is empty, and the first request of a queue holds the key.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(crate) struct LockTable {
     queues: BTreeMap<Key, VecDeque<LockRequest>>,
@@ -61,14 +61,15 @@ impl LockTable {
         }
     }
 
-    /// Releases a key and returns its next holder, if there is one. The outer `None`: `owner` does not hold
-    /// the key.
+    /// Releases a key. Returns `None` if `owner` does not hold the key, and otherwise `Some` with
+    /// the next holder, if any.
     pub(crate) fn unlock(&mut self, key: &Key, owner: Owner) -> Option<Option<LockRequest>> {
         let holder = *self.queues.get(key)?.front()?;
         (holder.owner == owner).then(|| self.withdraw(key, holder))
     }
 
-    /// Removes one request, holder or waiter. Returns the request that holds the key now, if that is new.
+    /// Removes one request, whether it holds the key or waits. Returns the waiter that becomes the
+    /// holder as a result.
     pub(crate) fn withdraw(&mut self, key: &Key, request: LockRequest) -> Option<LockRequest> {
         let queue = self.queues.get_mut(key)?;
         let at = queue.iter().position(|other| *other == request)?;
@@ -103,7 +104,7 @@ impl LockTable {
         self.queues.get(key)?.front().map(|request| request.owner)
     }
 
-    /// The number of keys whose holder `is_counted`.
+    /// Counts the keys whose holder satisfies `is_counted`.
     pub(crate) fn count_held(&self, is_counted: impl Fn(&Owner) -> bool) -> u32 {
         let holders = self.queues.values().filter_map(VecDeque::front);
         holders
@@ -116,7 +117,7 @@ impl LockTable {
         self.queues.iter()
     }
 
-    /// Appends a request to the key's queue, if the table has room.
+    /// Appends a request to the key's queue. Returns false if the table is full.
     pub(crate) fn push(&mut self, key: Key, request: LockRequest) -> bool {
         let room = self.requests < MAX_LOCK_REQUESTS;
         if room {

@@ -1,17 +1,18 @@
-//! The state as bytes, for a joining process.
+//! Serializes the shared state for the transfer to a joining process.
 
 use crate::locks::LockRequest;
-use crate::released::ReleasedState;
 use crate::state::{Branch, State};
 use crate::types::Address;
-use crate::wire::{FRAGMENT, Fragment, Reader, Wire, WireError, structs};
+use crate::v0_1_0::CompatState;
+use crate::wire::{Fragment, MAX_FRAGMENT_LEN, Reader, Wire, WireError, structs};
 
 structs! {
     Branch { ring, head }
     LockRequest { owner, request }
 }
 
-/// The state, and its [`ReleasedState`] unless `receiver` is a legacy process, which would refuse it.
+/// Serializes the state. Omits the [`CompatState`] for an unmarked `receiver`, which may reject the
+/// extra bytes.
 pub(crate) fn encode(state: &State, receiver: Address) -> Vec<u8> {
     let mut out = Vec::new();
     (state.incarnation, state.branch).write(&mut out);
@@ -29,8 +30,8 @@ pub(crate) fn encode(state: &State, receiver: Address) -> Vec<u8> {
     state.members.write(&mut out);
     state.joining.write(&mut out);
     state.locks.write(&mut out);
-    if !state.released.legacy.contains(&receiver) {
-        state.released.write(&mut out);
+    if !state.compat.unmarked.contains(&receiver) {
+        state.compat.write(&mut out);
     }
     out
 }
@@ -50,10 +51,10 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<State, WireError> {
         members: from.get()?,
         joining: from.get()?,
         locks: from.get()?,
-        released: ReleasedState::default(),
+        compat: CompatState::default(),
     };
-    state.released = if from.is_empty() {
-        ReleasedState::unknown(state.processes())
+    state.compat = if from.is_empty() {
+        CompatState::unknown(state.processes())
     } else {
         from.get()?
     };
@@ -64,8 +65,8 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<State, WireError> {
 
 /// Splits a snapshot into fragments that fit into messages.
 pub(crate) fn fragments(bytes: &[u8]) -> impl Iterator<Item = Fragment> + '_ {
-    let count = u32::try_from(bytes.len().div_ceil(FRAGMENT)).unwrap_or(u32::MAX);
-    let chunks = (0..count).zip(bytes.chunks(FRAGMENT));
+    let count = u32::try_from(bytes.len().div_ceil(MAX_FRAGMENT_LEN)).unwrap_or(u32::MAX);
+    let chunks = (0..count).zip(bytes.chunks(MAX_FRAGMENT_LEN));
     chunks.map(move |(index, bytes)| Fragment {
         index,
         count,
@@ -81,8 +82,9 @@ pub(crate) struct Assembly {
 }
 
 impl Assembly {
-    /// Adds the next fragment; returns the whole with the last one. A sender's fragments arrive in order, so
-    /// any other one belongs to a reply that can't be completed.
+    /// Adds a fragment, and returns the whole snapshot after the last fragment. A sender's
+    /// fragments arrive in order, so a fragment out of sequence belongs to a reply that can't be
+    /// completed, and is ignored.
     pub(crate) fn add(&mut self, fragment: &Fragment) -> Option<Vec<u8>> {
         if fragment.index != self.next {
             return None;
@@ -104,7 +106,7 @@ mod tests {
 
     const JOINING: Address = Address { node: 2, pid: 8 };
 
-    /// A state of the largest size.
+    /// A state with `entries` lock requests, whose keys have the maximum length.
     fn full(entries: usize) -> State {
         let process = Address { node: 1, pid: 7 };
         let bootstrap = Bootstrap {
@@ -114,7 +116,7 @@ mod tests {
                 instance: 6,
             },
             members: vec![process],
-            legacy: [process].into(),
+            unmarked: [process].into(),
             addresses: [(1, [10, 0, 0, 1].into()), (2, [9; 16].into())].into(),
         };
         let mut state = State::bootstrap(bootstrap, 0b11);
@@ -148,24 +150,24 @@ mod tests {
     #[test]
     fn fragment_out_of_order_is_ignored() {
         let mut assembly = Assembly::default();
-        let all: Vec<_> = fragments(&[1; FRAGMENT + 1]).collect();
+        let all: Vec<_> = fragments(&[1; MAX_FRAGMENT_LEN + 1]).collect();
         assert_eq!(all.len(), 2);
         assert_eq!(assembly.add(&all[1]), None);
         assert_eq!(assembly.add(&all[0]), None);
         assert_eq!(assembly.add(&all[0]), None);
-        assert_eq!(assembly.add(&all[1]), Some(vec![1; FRAGMENT + 1]));
+        assert_eq!(assembly.add(&all[1]), Some(vec![1; MAX_FRAGMENT_LEN + 1]));
     }
 
     #[test]
     fn truncated_state_is_refused() {
         let mut state = full(4);
         let bytes = encode(&state, JOINING);
-        // A legacy process receives and sends the first part only.
-        state.released = ReleasedState::unknown(state.processes());
-        let legacy = encode(&state, JOINING);
-        assert!(legacy.len() < bytes.len() && bytes.starts_with(&legacy));
-        assert_eq!(decode(&legacy), Ok(state));
-        for len in (0..bytes.len()).filter(|len| *len != legacy.len()) {
+        // An unmarked process receives and sends the first part only.
+        state.compat = CompatState::unknown(state.processes());
+        let unmarked = encode(&state, JOINING);
+        assert!(unmarked.len() < bytes.len() && bytes.starts_with(&unmarked));
+        assert_eq!(decode(&unmarked), Ok(state));
+        for len in (0..bytes.len()).filter(|len| *len != unmarked.len()) {
             assert_eq!(decode(&bytes[..len]), Err(WireError::Truncated));
         }
         assert_eq!(

@@ -1,13 +1,14 @@
 //! The state that all members share: epoch, nodes, master, members and locks.
 //!
-//! Only totally ordered deliveries change it. It must not depend on clocks, local information or hash order.
+//! Only totally ordered deliveries change the state, which must not depend on clocks, local
+//! information or hash order.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use crate::locks::{LockRequest, LockTable};
-use crate::released::{ReleasedState, Votes, is_marked};
 use crate::types::{Address, View, node_bit, nodes_of};
+use crate::v0_1_0::{CompatState, Votes, is_marked};
 use crate::wire::{Incarnation, JoinAnnounce, StateRequest};
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -22,16 +23,17 @@ pub(crate) struct State {
     pub(crate) master: u32,
     /// Nodes that have announced that they leave.
     pub(crate) leaving: u32,
-    /// Nodes that failed with processes of the group, until the next ring is applied. This shows that a node
-    /// of that ring has failed and come back.
+    /// Nodes that CPG has reported as down since the last applied ring, which CPG does only for
+    /// nodes with processes in the group. If such a node is in the next ring, the node has failed
+    /// and come back.
     pub(crate) lost: u32,
     pub(crate) addresses: BTreeMap<u32, IpAddr>,
-    /// Oldest first.
+    /// The admitted processes, oldest first.
     pub(crate) members: Vec<Address>,
     /// Processes that have requested the state and are not members yet, with their instances.
     pub(crate) joining: BTreeMap<Address, u64>,
     pub(crate) locks: LockTable,
-    pub(crate) released: ReleasedState,
+    pub(crate) compat: CompatState,
 }
 
 /// A part of the group that a ring merged with others, identified by its lowest process.
@@ -41,23 +43,24 @@ pub(crate) struct Branch {
     pub(crate) head: Address,
 }
 
-/// The start of a new group.
+/// The initial values of a new group.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Bootstrap {
     pub(crate) incarnation: Incarnation,
     pub(crate) members: Vec<Address>,
-    /// Those of them whose instance is not marked.
-    pub(crate) legacy: BTreeSet<Address>,
+    /// The members whose instance is not marked.
+    pub(crate) unmarked: BTreeSet<Address>,
     pub(crate) addresses: BTreeMap<u32, IpAddr>,
 }
 
-/// corosync raises the ring's sequence number by at least this with every ring, and keeps it on disk.
+/// The minimum increase of the sequence number from one ring to the next. corosync keeps the
+/// sequence number on disk.
 pub(crate) const RING_STEP: u64 = 4;
 
 /// The first epoch of a group that is bootstrapped in the ring `ring`.
 ///
-/// At most 62 nodes leave or join with a ring: 31 others leave, and come back. So this is above every epoch
-/// in an earlier ring that any node of this one was in.
+/// At most 62 nodes leave or join with a ring: 31 others leave, and come back. So the result is
+/// above every epoch of every earlier ring that contained a node of `ring`.
 pub(crate) fn first_epoch(ring: u64) -> u32 {
     const EPOCHS: u64 = 64 / RING_STEP;
     // An epoch has 32 bits: it wraps around after 67 million rings.
@@ -67,12 +70,12 @@ pub(crate) fn first_epoch(ring: u64) -> u32 {
 impl State {
     /// The state of a new group.
     ///
-    /// Its view depends on the ring alone, so it is the same on whichever node a program starts.
+    /// The first view depends on the ring alone, and not on the node where a program starts.
     pub(crate) fn bootstrap(bootstrap: Bootstrap, nodes: u32) -> Self {
         let Bootstrap {
             incarnation,
             members,
-            legacy,
+            unmarked,
             addresses,
         } = bootstrap;
         let mut state = Self {
@@ -91,17 +94,18 @@ impl State {
             members,
             joining: BTreeMap::new(),
             locks: LockTable::default(),
-            released: ReleasedState {
-                legacy,
+            compat: CompatState {
+                unmarked,
                 votes: Votes::default(),
             },
         };
-        state.master = state.highest(nodes);
+        state.master = state.elect_master(nodes);
         state
     }
 
-    /// The bit of the node with the highest IP address. Nodes without a known address come last, by id.
-    fn highest(&self, candidates: u32) -> u32 {
+    /// The bit of the node with the highest IP address. Nodes without a known address come last, by
+    /// id.
+    fn elect_master(&self, candidates: u32) -> u32 {
         let by_address = |node: &u32| (self.addresses.get(node), *node);
         nodes_of(candidates)
             .max_by_key(by_address)
@@ -126,29 +130,32 @@ impl State {
         self.members.iter().chain(self.joining.keys()).copied()
     }
 
-    /// Records a joining process's request for the state. Returns the member that sends it.
+    /// Records a joining process's request for the state. Returns the member that must send the
+    /// state.
     pub(crate) fn request(&mut self, from: Address, request: StateRequest) -> Option<Address> {
         self.joining.insert(from, request.instance);
         let sender = self.transfer_sender(request.attempt);
-        let legacy = &mut self.released.legacy;
+        let unmarked = &mut self.compat.unmarked;
         if !is_marked(request.instance) {
-            legacy.insert(from);
-        } else if sender.is_some_and(|sender| legacy.contains(&sender)) {
-            // The joining process will not know more.
-            self.released = ReleasedState::unknown(self.processes());
+            unmarked.insert(from);
+        } else if sender.is_some_and(|sender| unmarked.contains(&sender)) {
+            // An unmarked sender can't tell the joining process who is marked. All members forget
+            // the marks and votes too, so that their states stay equal.
+            self.compat = CompatState::unknown(self.processes());
         } else {
-            legacy.remove(&from);
+            unmarked.remove(&from);
         }
         sender
     }
 
-    /// The member that sends the state for the n-th request.
+    /// The member that sends the state for a joining process's attempt number `attempt`.
     pub(crate) fn transfer_sender(&self, attempt: u32) -> Option<Address> {
         let at = (attempt as usize).checked_rem(self.members.len())?;
         Some(self.members[at])
     }
 
-    /// Adds a joining process's addresses of nodes whose addresses are unknown.
+    /// Copies node addresses from a joining process's announcement, without replacing known
+    /// addresses.
     pub(crate) fn add_addresses(&mut self, announce: &JoinAnnounce) {
         for (node, ip) in &announce.addresses {
             if !self.addresses.contains_key(node) {
@@ -173,25 +180,25 @@ impl State {
         known
     }
 
-    /// Removes processes. Returns the requests whose locks that has granted.
+    /// Removes processes and their lock requests. Returns the waiters that become holders.
     pub(crate) fn remove(&mut self, gone: &[Address]) -> Vec<LockRequest> {
         self.members.retain(|member| !gone.contains(member));
         self.joining.retain(|newcomer, _| !gone.contains(newcomer));
-        self.released
-            .legacy
+        self.compat
+            .unmarked
             .retain(|process| !gone.contains(process));
         self.locks.release(|owner| gone.contains(&owner.process))
     }
 
-    /// Removes the processes on some nodes. Returns the requests whose locks that has granted.
+    /// Removes all processes on `nodes`. Returns the waiters that become holders.
     pub(crate) fn remove_nodes(&mut self, nodes: u32) -> Vec<LockRequest> {
         let is_gone = |process: &Address| node_bit(process.node) & nodes != 0;
         let gone: Vec<_> = self.processes().filter(is_gone).collect();
         self.remove(&gone)
     }
 
-    /// Applies a new ring, with which the nodes `returned` have left and joined. Returns the new view if a node joined or
-    /// left.
+    /// Applies a new ring, with which the nodes `returned` have left and joined. Returns the new
+    /// view if a node joined or left.
     pub(crate) fn enter_ring(&mut self, ring: u64, nodes: u32, returned: u32) -> Option<View> {
         let lost = std::mem::take(&mut self.lost) | returned;
         let left = self.nodes & (!nodes | lost);
@@ -207,8 +214,8 @@ impl State {
         let changes = left.count_ones() + joined.count_ones();
         self.epoch = self.epoch.wrapping_add(changes);
         if self.master & stayed == 0 {
-            // A node that has just joined is a candidate only if there is no other.
-            self.master = self.highest(if stayed == 0 { nodes } else { stayed });
+            // A node that has just joined can become master only if no node has stayed.
+            self.master = self.elect_master(if stayed == 0 { nodes } else { stayed });
         }
         Some(View {
             failed,
@@ -216,7 +223,8 @@ impl State {
         })
     }
 
-    /// The lowest process of this branch without those that have left. Branches have no process in common.
+    /// The lowest process that is not in `gone`. That process identifies this branch, because
+    /// branches have no process in common.
     pub(crate) fn head(&self, gone: &[Address]) -> Option<Address> {
         self.processes()
             .filter(|process| !gone.contains(process))

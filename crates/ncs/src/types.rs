@@ -10,8 +10,8 @@ pub enum Code {
     Success,
     /// \[DOC\] `NCS_FAILURE`.
     Failure,
-    /// \[DOC\] `NCS_BAD_PARAMETER`: a key of a wrong length, a lock that the handle holds already, or one to
-    /// release that it does not hold.
+    /// \[DOC\] `NCS_BAD_PARAMETER`: the key has a wrong length, or the handle locks a key that it
+    /// already holds, or unlocks a key that it does not hold.
     BadParameter,
     /// \[DOC\] `NCS_NOT_SUPPORTED`, for example a node id above 32.
     NotSupported,
@@ -35,8 +35,8 @@ pub const MAX_NODES: u32 = 32;
 /// \[DOC\] The longest lock key, in bytes.
 pub const MAX_KEY: usize = 32;
 
-/// \[OURS\] The most requests in the lock table, holders and waiters together. It limits the size of a
-/// snapshot; further requests fail with [`Code::NoResources`](crate::Code).
+/// \[OURS\] The most requests in the lock table, holders and waiters together. It limits the size
+/// of a snapshot; further requests fail with [`Code::NoResources`](crate::Code).
 pub const MAX_LOCK_REQUESTS: usize = 65_536;
 
 /// \[OURS\] The bit of corosync's node `node`: `1 << (node - 1)`, or 0 if the id is above 32.
@@ -66,15 +66,15 @@ pub struct Address {
 /// \[OURS\] Why a process joined or left the group: CPG's reasons.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Reason {
-    /// It joined.
+    /// The process joined the group.
     Join,
-    /// It left the group.
+    /// The process left the group.
     Leave,
-    /// Its node left the ring.
+    /// The process's node left the ring.
     NodeDown,
-    /// Its node joined the ring, and it was in the group already.
+    /// The process's node joined the ring, and the process was in the group already.
     NodeUp,
-    /// It ended, or its connection did.
+    /// The process ended, or its connection was closed.
     ProcDown,
 }
 
@@ -114,7 +114,7 @@ pub(crate) struct Key {
 }
 
 impl Key {
-    /// A key of these bytes; `None` when there are none or too many.
+    /// Returns `None` if `name` is empty or longer than [`MAX_KEY`].
     pub(crate) fn new(name: &[u8]) -> Option<Self> {
         let len = u8::try_from(name.len()).ok()?;
         let mut bytes = [0; MAX_KEY];
@@ -122,7 +122,6 @@ impl Key {
         (len > 0).then_some(Self { bytes, len })
     }
 
-    /// The bytes.
     pub(crate) fn as_bytes(&self) -> &[u8] {
         &self.bytes[..usize::from(self.len)]
     }
@@ -137,20 +136,18 @@ impl std::fmt::Debug for Key {
 /// The owner of a lock or request: one handle of one process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) struct Owner {
-    /// The process.
     pub(crate) process: Address,
-    /// Its handle.
     pub(crate) handle: u32,
 }
 
-/// A call about a lock.
+/// An operation on a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum LockCall {
-    /// Wait for it and take it.
+    /// Wait until the lock is free, and take it.
     Lock,
-    /// Take it if it is free.
+    /// Take the lock if it is free.
     TryLock,
-    /// Release it.
+    /// Release the lock.
     Unlock,
 }
 
@@ -159,7 +156,7 @@ pub enum LockCall {
 pub struct View {
     /// \[DOC\] Rises by one for each node that joins or leaves.
     pub epoch: u32,
-    /// \[DOC\] The nodes in the cluster; 0 if this node is leaving it.
+    /// \[DOC\] The nodes in the cluster; 0 if this node is leaving the cluster.
     pub members: u32,
     /// \[DOC\] The nodes that failed since the last callback.
     pub failed: u32,

@@ -1,11 +1,12 @@
-//! Applies deliveries to the shared state. `verdict.rs` applies rings, unless the released rules hold.
+//! Applies deliveries to the shared state. Rings are applied here only under the 0.1.0 rules, and
+//! otherwise in `verdict.rs`.
 
 use super::state_transfer::multicast;
 use super::{Delivery, Effect, Machine, Phase, Progress, mask, nodes_down};
 use crate::locks::{LockRequest, LockResult};
-use crate::released::{self, is_marked};
 use crate::state::State;
 use crate::types::{Address, Code, Key, LockCall, Owner, View, node_bit, nodes_of};
+use crate::v0_1_0::{self, is_marked};
 use crate::wire::Message;
 
 impl Machine {
@@ -20,14 +21,14 @@ impl Machine {
                 state.lost |= nodes_down(&left);
                 let gone: Vec<_> = left.iter().map(|(process, _)| *process).collect();
                 let granted = state.remove(&gone);
-                synced.forget_used_answers();
-                self.granted(&granted, out);
+                synced.prune_sent_snapshots();
+                self.complete_granted(&granted, out);
             }
             Delivery::Ring { ring, nodes } => {
                 let arrived = self.reports.node_lists.get(&ring).map(|list| list.joined);
-                let view = released::enter_ring(state, ring, mask(&nodes), arrived);
+                let view = v0_1_0::enter_ring(state, ring, mask(&nodes), arrived);
                 synced.joins = None;
-                synced.answers.clear();
+                synced.sent_snapshots.clear();
                 self.reports.forget_before(ring);
                 self.report_view(view, out);
             }
@@ -56,7 +57,7 @@ impl Machine {
                     },
             } => {
                 let admitted = state.admit(from, instance, incarnation);
-                synced.forget_used_answers();
+                synced.prune_sent_snapshots();
                 if from == me && synced.progress != Progress::Member {
                     if admitted {
                         synced.progress = Progress::Member;
@@ -81,13 +82,13 @@ impl Machine {
         match message {
             Message::NodeAddress { node, ip } => state.set_address(node, ip),
             Message::Votes(votes) => {
-                state.released.legacy.remove(&from);
-                state.released.votes = votes;
+                state.compat.unmarked.remove(&from);
+                state.compat.votes = votes;
                 self.is_sending_votes &= from != self.config.process;
             }
             Message::Leaving { node } => state.leaving |= node_bit(node) & state.nodes,
             Message::Lock {
-                verb,
+                op,
                 handle,
                 request,
                 key,
@@ -99,14 +100,14 @@ impl Machine {
                     },
                     request,
                 };
-                let (code, holder, next) = decide(state, verb, key, entry);
+                let (code, holder, next) = apply_lock_call(state, op, key, entry);
                 if from == self.config.process {
                     match code {
                         Some(code) => self.complete(request, code, holder, out),
-                        None => self.queued(request, out),
+                        None => self.report_queued(request, out),
                     }
                 }
-                self.granted(next.as_slice(), out);
+                self.complete_granted(next.as_slice(), out);
             }
             Message::Release { handle } => {
                 let owner = Owner {
@@ -114,7 +115,7 @@ impl Machine {
                     handle,
                 };
                 let granted = state.locks.release(|other| *other == owner);
-                self.granted(&granted, out);
+                self.complete_granted(&granted, out);
             }
             Message::Withdraw {
                 handle,
@@ -126,20 +127,20 @@ impl Machine {
                     handle,
                 };
                 let next = state.locks.withdraw(&key, LockRequest { owner, request });
-                self.granted(next.as_slice(), out);
+                self.complete_granted(next.as_slice(), out);
             }
             Message::JoinAnnounce(_)
             | Message::StateRequest(_)
             | Message::Ready { .. }
             | Message::MemberState { .. }
-            | Message::Testimony(_)
+            | Message::Claim(_)
             | Message::Verdict(_)
             | Message::Snapshot { .. } => {}
         }
     }
 
-    /// Answers this process's own requests among those that got their locks.
-    pub(super) fn granted(&mut self, entries: &[LockRequest], out: &mut Vec<Effect>) {
+    /// Completes this process's calls among `entries`, the requests that have just been granted.
+    pub(super) fn complete_granted(&mut self, entries: &[LockRequest], out: &mut Vec<Effect>) {
         for entry in entries {
             if entry.owner.process == self.config.process {
                 self.complete(entry.request, Code::Success, 0, out);
@@ -157,7 +158,8 @@ impl Machine {
         }
     }
 
-    /// This process is a member now: accepts its registrations.
+    /// Accepts the waiting registrations once this process has become a member, and sends the node
+    /// addresses that the group lacks.
     pub(super) fn admitted(&mut self, out: &mut Vec<Effect>) {
         let Some(state) = self.member() else { return };
         let view = state.view();
@@ -185,8 +187,8 @@ impl Machine {
     /// Sends the votes if the group lacks them, or does not know that this process is marked.
     pub(super) fn announce_votes(&mut self, out: &mut Vec<Effect>) {
         let Some(state) = self.member() else { return };
-        let known = &state.released;
-        let is_due = known.legacy.contains(&self.config.process)
+        let known = &state.compat;
+        let is_due = known.unmarked.contains(&self.config.process)
             || (known.votes.expected == 0 && self.votes.expected != 0);
         if is_due && is_marked(self.config.instance) && !self.is_sending_votes {
             self.is_sending_votes = true;
@@ -194,7 +196,7 @@ impl Machine {
         }
     }
 
-    /// Informs the group of leaving nodes that it does not know of.
+    /// Announces the leaving nodes that the group does not know of yet.
     pub(super) fn announce_leaving(&mut self, out: &mut Vec<Effect>) {
         let Some(state) = self.member() else { return };
         let news = self.leaving & state.nodes & !state.leaving & !self.announced_leaving;
@@ -203,14 +205,15 @@ impl Machine {
     }
 }
 
-/// The result of a request if there is one yet, the lock's holder, and the waiter that got the lock.
-fn decide(
+/// Applies a request to the lock table. Returns the result (`None` while the request waits), the
+/// holder's node bit for [`Code::TryLockHeld`], and the waiter that an unlock has made the holder.
+fn apply_lock_call(
     state: &mut State,
-    verb: LockCall,
+    op: LockCall,
     key: Key,
     entry: LockRequest,
 ) -> (Option<Code>, u32, Option<LockRequest>) {
-    let result = match verb {
+    let result = match op {
         LockCall::Lock => state.locks.lock(key, entry),
         LockCall::TryLock => state.locks.try_lock(key, entry),
         LockCall::Unlock => {

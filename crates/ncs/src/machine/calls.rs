@@ -1,4 +1,4 @@
-//! The program's calls, and this node's own information.
+//! Handles the program's calls, local reports about nodes, and the end of the membership.
 
 use std::net::IpAddr;
 
@@ -11,7 +11,7 @@ impl Machine {
     pub(super) fn register(&mut self, handle: u32, out: &mut Vec<Effect>) {
         let refusal = if matches!(self.phase, Phase::Lost) {
             Some(Code::NotMember)
-        } else if self.is_unsupported() {
+        } else if self.has_unsupported_node() {
             Some(Code::NotSupported)
         } else if self.handles.contains_key(&handle) {
             Some(Code::BadParameter)
@@ -58,13 +58,14 @@ impl Machine {
             stays
         });
         if self.member().is_some() {
-            // Ordered after all requests of this handle, so that none remains.
+            // CPG delivers this message after all requests of the handle, so no request remains.
             out.push(multicast(&Message::Release { handle }));
         }
     }
 
-    /// A lock or unlock call. Even `NCS_TryLock` is ordered by the group, which alone knows the holders.
-    pub(super) fn call(&mut self, verb: LockCall, call: Request<'_>, out: &mut Vec<Effect>) {
+    /// Sends a lock or unlock call to the group. Even `NCS_TryLock` is ordered by the group, which
+    /// alone knows the holders.
+    pub(super) fn call(&mut self, op: LockCall, call: Request<'_>, out: &mut Vec<Effect>) {
         let Request {
             handle,
             request,
@@ -75,9 +76,9 @@ impl Machine {
             (_, Some(true)) if matches!(self.phase, Phase::Lost) => Code::NotMember,
             (None, Some(true)) => Code::BadParameter,
             (Some(key), Some(true)) => {
-                self.calls.insert(request, Call { verb, handle, key });
+                self.calls.insert(request, Call { op, handle, key });
                 out.push(multicast(&Message::Lock {
-                    verb,
+                    op,
                     handle,
                     request,
                     key,
@@ -88,11 +89,11 @@ impl Machine {
         out.push(failed(request, refusal));
     }
 
-    /// Withdraws a request whose caller has gone. The group receives this after the request itself. A
-    /// request to release a lock stands.
+    /// Withdraws a request whose caller no longer waits. The group receives the withdrawal after
+    /// the request. An unlock request is never withdrawn.
     pub(super) fn withdraw(&mut self, request: u64, out: &mut Vec<Effect>) {
         let call = self.calls.remove(&request);
-        if let Some(Call { handle, key, .. }) = call.filter(|call| call.verb != LockCall::Unlock) {
+        if let Some(Call { handle, key, .. }) = call.filter(|call| call.op != LockCall::Unlock) {
             out.push(multicast(&Message::Withdraw {
                 handle,
                 request,
@@ -101,8 +102,8 @@ impl Machine {
         }
     }
 
-    /// A call waits for the lock's holder, unless its caller has gone.
-    pub(super) fn queued(&self, request: u64, out: &mut Vec<Effect>) {
+    /// Reports that a call waits for the lock's holder, unless the caller has abandoned the call.
+    pub(super) fn report_queued(&self, request: u64, out: &mut Vec<Effect>) {
         if self.calls.contains_key(&request) {
             out.push(Effect::Queued { request });
         }
@@ -130,7 +131,7 @@ impl Machine {
             return;
         }
         self.addresses.insert(node, ip);
-        // The group's copy counts, so that all members elect the same master.
+        // Only addresses in the shared state are used, so that all members elect the same master.
         if self
             .member()
             .is_some_and(|state| state.addresses.get(&node) != Some(&ip))
@@ -140,11 +141,12 @@ impl Machine {
     }
 
     pub(super) fn node_leaving(&mut self, node: u32) {
-        // Ignored if the node has left already, so that it does not apply to its return.
+        // Ignore a node that has left already, or the node would count as leaving after it returns.
         self.leaving |= node_bit(node) & mask(self.view_change.nodes());
     }
 
-    /// Ends a machine that was never admitted, without a result for its registrations.
+    /// Ends a machine that was never admitted. The registrations get no result, because the next
+    /// machine takes them over.
     pub(super) fn start_over(&mut self, out: &mut Vec<Effect>) {
         self.phase = Phase::Lost;
         self.handles.clear();

@@ -21,14 +21,14 @@ pub(crate) enum Delivery {
     },
 }
 
-/// A new ring with the group changes that belong to it, which CPG reports first.
+/// A new ring and the group changes that it caused. CPG reports the group changes first.
 #[derive(Debug)]
 pub(crate) struct RingChange {
     /// The position after the change.
     pub(crate) end: u64,
     pub(crate) ring: u64,
     pub(crate) nodes: Vec<u32>,
-    /// Whether processes of other rings joined with it.
+    /// Whether the ring brought in processes from other rings.
     pub(crate) merge: bool,
 }
 
@@ -43,8 +43,9 @@ pub(crate) enum Front {
     Ring(RingChange),
 }
 
-/// The maximum number of queued deliveries. Members wait for results, so this is only exceeded if one floods
-/// the group while a ring's quorum result or a merge is missing; then this process leaves.
+/// The maximum number of queued deliveries, beyond which this process leaves the group. Members
+/// wait for the results of their calls, so the limit is exceeded only if a member floods the group
+/// while a ring waits for its quorum result or for a merge.
 const MAX_DELIVERIES: usize = 1 << 17;
 
 /// A queue whose positions are numbered since the machine's start.

@@ -3,8 +3,8 @@
 use std::net::IpAddr;
 
 use crate::continuity::Survey;
-use crate::released::Votes;
 use crate::types::{Address, Code, Reason, View};
+use crate::v0_1_0::Votes;
 
 /// \[OURS\] An event. The crate's documentation says in which order events must arrive.
 #[derive(Debug, Clone, Copy)]
@@ -18,34 +18,34 @@ pub enum Input<'a> {
     },
     /// CPG reported a change of the group.
     Configuration {
-        /// Its members.
+        /// The processes that are in the group now.
         members: &'a [Address],
         /// Processes that left, with reasons.
         left: &'a [(Address, Reason)],
         /// Processes that joined, with reasons.
         joined: &'a [(Address, Reason)],
     },
-    /// CPG reported a ring (its totem configuration change), the one at the start included.
+    /// CPG reported a ring (a totem configuration change), which may be the initial ring.
     Ring {
         /// The ring's sequence number.
         ring: u64,
-        /// Its nodes.
+        /// The ring's nodes.
         nodes: &'a [u32],
     },
     /// The quorum service reported whether a ring is quorate.
     Quorum {
         /// The ring's sequence number.
         ring: u64,
-        /// Whether it has quorum.
+        /// Whether the ring has quorum.
         quorate: bool,
-        /// Its nodes.
+        /// The ring's nodes.
         nodes: &'a [u32],
     },
-    /// The quorum service reported a new ring, before its [`Self::Quorum`].
+    /// The quorum service reported a new ring. This precedes the ring's [`Self::Quorum`].
     NodeList {
         /// The ring's sequence number.
         ring: u64,
-        /// Its nodes that do not come from this node's last ring.
+        /// The nodes of the new ring that do not come from this node's last ring.
         joined: &'a [u32],
         /// The nodes of the last list that have not come into this ring together with this node.
         left: &'a [u32],
@@ -54,13 +54,13 @@ pub enum Input<'a> {
     Survey(&'a Survey),
     /// The machine has [waited for other sides](super::Machine::awaits_peers) long enough.
     Silence,
-    /// The votes in this node's configuration, which released libraries in the group need.
+    /// The votes in this node's configuration, which the rules of version 0.1.0 need.
     Votes(&'a Votes),
     /// A node's address in this node's configuration.
     NodeAddress {
         /// The node.
         node: u32,
-        /// Its address.
+        /// The node's address.
         ip: IpAddr,
     },
     /// votequorum reports that a node is leaving (`NODESTATE_LEAVING`).
@@ -70,7 +70,7 @@ pub enum Input<'a> {
     },
     /// The program registers.
     Register {
-        /// The handle that it will have.
+        /// The handle that the program gets if the registration succeeds.
         handle: u32,
     },
     /// The program deregisters a handle.
@@ -84,20 +84,21 @@ pub enum Input<'a> {
     TryLock(Request<'a>),
     /// `NCS_UnLock`.
     Unlock(Request<'a>),
-    /// The caller of a call about a key no longer waits, so there will be no [`Effect::Completed`]. A lock
-    /// that is granted nevertheless is released; a request to release one stands.
+    /// The caller of a lock or unlock call no longer waits, so there will be no
+    /// [`Effect::Completed`]. A lock that is granted nevertheless is released. An unlock request
+    /// still takes effect.
     Withdraw {
         /// The request's number.
         request: u64,
     },
     /// The [transfer's progress](super::Machine::transfer_progress) has not changed for a while:
-    /// request the state from another member, because the first one may be stopped.
+    /// request the state from another member, because the member that was asked may be stopped.
     RetryTransfer,
     /// The connection to the daemon broke.
     DaemonLost,
 }
 
-/// \[OURS\] A call about one key.
+/// \[OURS\] The arguments of a lock or unlock call.
 #[derive(Debug, Clone, Copy)]
 pub struct Request<'a> {
     /// The caller's handle.
@@ -127,12 +128,12 @@ pub enum Effect {
         /// [`Code::Success`], or an error that ends the handle.
         code: Code,
     },
-    /// The group has ordered a call about a key, which waits for the lock's holder from now on.
+    /// The group has received a lock request, which now waits for the holder to release the lock.
     Queued {
         /// The request's number.
         request: u64,
     },
-    /// The result of a call about a key.
+    /// The result of a lock or unlock call.
     Completed {
         /// The request's number.
         request: u64,
@@ -143,6 +144,7 @@ pub enum Effect {
     },
     /// The membership is over: close the CPG connection, without waiting for callbacks.
     Leave,
-    /// Joining has to start over: close the CPG connection, and pass the waiting registrations to a new machine.
+    /// Joining has to start over: close the CPG connection, and pass the waiting registrations to a
+    /// new machine.
     Rejoin,
 }

@@ -19,14 +19,14 @@ use delivery_queue::{Delivery, DeliveryQueue};
 pub use io::{Effect, Input, Request};
 use readiness::{Decision, Readiness};
 use ring_reports::{NodeList, RingReports};
-use state_transfer::{Answer, Joining};
-use verdict::Hearing;
+use state_transfer::{Joining, SentSnapshot};
+use verdict::Arbitration;
 use view_change::{Announcement, Outcome, ViewChange};
 
 use crate::continuity::{JoinCounts, Survey};
-use crate::released::Votes;
 use crate::state::State;
 use crate::types::{Address, Code, Key, LockCall, Reason, View, node_bit};
+use crate::v0_1_0::Votes;
 use crate::wire::Message;
 
 /// \[OURS\] A machine's configuration.
@@ -34,8 +34,8 @@ use crate::wire::Message;
 pub struct Config {
     /// This process, as CPG will name it.
     pub process: Address,
-    /// A random number that tells this machine from earlier ones of the same process. See also
-    /// [`marked_instance`](crate::marked_instance).
+    /// A random number that distinguishes this machine from earlier machines of the same process.
+    /// See also [`marked_instance`](crate::marked_instance).
     pub instance: u64,
 }
 
@@ -44,11 +44,12 @@ pub struct Config {
 pub struct Position {
     /// The ring in which the group was bootstrapped.
     pub bootstrap: u64,
-    /// The lowest of the processes that bootstrapped it.
+    /// The lowest of the processes that bootstrapped the group.
     pub initiator: Address,
-    /// That process's [`Config::instance`]: it may bootstrap twice in one ring.
+    /// The initiator's [`Config::instance`], because one process may bootstrap twice in one ring.
     pub instance: u64,
-    /// The ring of the last merge and the head of the branch that won; initially those of the bootstrap.
+    /// The ring of the last merge and the head of the branch that won; initially the ring and
+    /// initiator of the bootstrap.
     pub branch: (u64, Address),
     /// The last ring that was applied.
     pub ring: u64,
@@ -56,8 +57,9 @@ pub struct Position {
 
 /// \[OURS\] The rules of the SDK for one process: feed it [`Input`]s, carry out its [`Effect`]s.
 ///
-/// A machine lasts for one membership of the CPG group. Once that is over it answers
-/// [`Code::NotMember`]; the next registration requires a new machine and a new CPG connection.
+/// A machine lasts for one membership of the CPG group. Once the membership is over, the machine
+/// answers [`Code::NotMember`]; the next registration requires a new machine and a new CPG
+/// connection.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Machine {
     config: Config,
@@ -65,38 +67,39 @@ pub struct Machine {
     queue: DeliveryQueue,
     reports: RingReports,
     survey: Option<Survey>,
-    hearing: Hearing,
+    arbitration: Arbitration,
     votes: Votes,
-    /// Whether a message with these votes is on its way.
+    /// Whether this process has sent `votes` in a message that is not applied yet.
     is_sending_votes: bool,
     /// The decisions about queued rings, with the positions at which they were delivered.
     decisions: Vec<(u64, Decision)>,
     phase: Phase,
-    /// Whether an announcement of this process is on its way. There is never more than one: a second one
-    /// could be delivered after the next view change and be counted there.
+    /// Whether an announcement of this process is in flight. A second announcement must wait,
+    /// because it could be delivered after the next view change and be counted there.
     is_announcing: bool,
     /// Handles, and whether they are registered.
     handles: BTreeMap<u32, bool>,
     calls: BTreeMap<u64, Call>,
     addresses: BTreeMap<u32, IpAddr>,
-    /// Nodes that votequorum reports as leaving, and those of them announced to the group.
+    /// The nodes that votequorum reports as leaving. `announced_leaving` is the subset that this
+    /// process has announced to the group.
     leaving: u32,
     announced_leaving: u32,
 }
 
-/// A call without a result.
+/// A lock or unlock call that waits for its result.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 struct Call {
-    verb: LockCall,
+    op: LockCall,
     handle: u32,
     key: Key,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 enum Phase {
-    /// Without the group's state.
+    /// The process does not have the group's state yet.
     Joining(Joining),
-    /// With the group's state.
+    /// The process has the group's state.
     Synced(Box<Synced>),
     Lost,
 }
@@ -105,10 +108,12 @@ enum Phase {
 struct Synced {
     state: State,
     progress: Progress,
-    /// This node's join counts in the state's ring. They are unknown after a ring by the released rules, until its survey.
+    /// This node's join counts in the last applied ring. If the 0.1.0 rules applied that ring, the
+    /// counts are unknown until the ring's survey arrives.
     joins: Option<JoinCounts>,
-    /// What this member has sent in the state's ring to processes that are still joining.
-    answers: Vec<Answer>,
+    /// The snapshots that this member has sent in the last applied ring to processes that are still
+    /// joining.
+    sent_snapshots: Vec<SentSnapshot>,
 }
 
 impl Synced {
@@ -117,7 +122,7 @@ impl Synced {
             state,
             progress,
             joins: None,
-            answers: Vec::new(),
+            sent_snapshots: Vec::new(),
         })
     }
 }
@@ -125,9 +130,9 @@ impl Synced {
 /// Progress of a process that has the group's state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 enum Progress {
-    /// Applies the deliveries since the state was sent.
+    /// The process applies the deliveries that followed its snapshot.
     CatchingUp,
-    /// The group has been informed; announcements are a member's from here on.
+    /// The process has sent [`Message::Ready`], and announces itself as a member from now on.
     Announced,
     Member,
 }
@@ -142,7 +147,7 @@ impl Machine {
             queue: DeliveryQueue::default(),
             reports: RingReports::default(),
             survey: None,
-            hearing: Hearing::default(),
+            arbitration: Arbitration::default(),
             votes: Votes::default(),
             is_sending_votes: false,
             decisions: Vec::new(),
@@ -230,8 +235,8 @@ impl Machine {
         matches!(self.phase, Phase::Lost)
     }
 
-    /// This member's position in the group's history, for logs. Members at the same position have the same
-    /// state.
+    /// This member's position in the group's history, for logs. Members at the same position have
+    /// the same state.
     #[must_use]
     pub fn position(&self) -> Option<Position> {
         self.member().map(|state| Position {
@@ -281,11 +286,11 @@ impl Machine {
             left: left.to_vec(),
             joined: joined.to_vec(),
         });
-        self.note_released_library();
+        self.select_compat_rules();
     }
 
-    /// Whether this process is not admitted yet, and has come into a group without room for it:
-    /// together with other processes that also saw room, or through a merge.
+    /// Whether this process must leave because it has entered a full group and is not admitted yet.
+    /// That happens when several processes see room and join at once, or through a merge.
     fn overfills_group(&self, members: &[Address], joined: &[(Address, Reason)]) -> bool {
         let has_arrived = joined
             .iter()
@@ -295,28 +300,29 @@ impl Machine {
 
     fn ring(&mut self, ring: u64, nodes: &[u32], out: &mut Vec<Effect>) {
         self.view_change.set_ring(ring, nodes);
-        self.hearing = Hearing::default();
+        self.arbitration = Arbitration::default();
         if let Phase::Joining(joining) = &mut self.phase {
-            // This process may have been separated from the members, even if CPG reports no change of the group.
+            // This process may have been separated from the members, even if CPG reports no change
+            // of the group.
             joining.request_due = true;
             joining.forget_requests();
             self.queue.skip_to(self.queue.end());
         }
         self.leaving &= mask(nodes);
         self.announced_leaving &= self.leaving;
-        if self.is_unsupported() {
+        if self.has_unsupported_node() {
             self.refuse_registrations(Code::NotSupported, out);
         }
         self.enqueue(Delivery::Ring {
             ring,
             nodes: nodes.to_vec(),
         });
-        self.note_released_library();
+        self.select_compat_rules();
     }
 
-    fn note_released_library(&mut self) {
-        if self.view_change.known_ring().is_some() && self.view_change.has_released_library() {
-            self.decide(Decision::ReleasedRules);
+    fn select_compat_rules(&mut self) {
+        if self.view_change.known_ring().is_some() && self.view_change.has_v0_1_0_process() {
+            self.decide(Decision::CompatRules);
         }
     }
 
@@ -345,11 +351,11 @@ impl Machine {
             } => {
                 self.fragment_delivered(*target, *serial);
                 if (*target, *instance) == (self.config.process, self.config.instance) {
-                    self.snapshot(from, *serial, fragment);
+                    self.receive_fragment(from, *serial, fragment);
                 }
                 return;
             }
-            Message::Testimony(testimony) => return self.testimony_delivered(from, *testimony),
+            Message::Claim(claim) => return self.claim_delivered(from, *claim),
             Message::Verdict(verdict) => return self.verdict_delivered(from, verdict.clone()),
             Message::StateRequest(request) => {
                 self.request_delivered(from, *request);
@@ -386,27 +392,28 @@ impl Machine {
         }
     }
 
-    /// Whether a node of the ring has no bit.
-    fn is_unsupported(&self) -> bool {
+    /// Whether the ring contains a node whose id does not fit into the SDK's 32-bit node masks.
+    fn has_unsupported_node(&self) -> bool {
         self.view_change
             .nodes()
             .iter()
             .any(|node| node_bit(*node) == 0)
     }
 
-    /// Applies deliveries until one is not ready.
+    /// Applies queued deliveries until a delivery has to wait, and then sends the messages that are
+    /// due.
     fn advance(&mut self, out: &mut Vec<Effect>) {
         loop {
             match self.readiness() {
                 Readiness::Ready => {}
                 Readiness::MergeWon(branch) => self.set_branch(branch),
                 Readiness::Lost => return self.lose_membership(out),
-                Readiness::Overtaken => return self.start_over(out),
-                Readiness::Upheld(verdict) => {
+                Readiness::MustRejoin => return self.start_over(out),
+                Readiness::VerdictWon(verdict) => {
                     self.apply_verdict(&verdict, out);
                     continue;
                 }
-                Readiness::Blocked | Readiness::Hearing | Readiness::Merging => break,
+                Readiness::Blocked | Readiness::AwaitingVerdict | Readiness::Merging => break,
             }
             let Some(entry) = self.queue.pop() else { break };
             self.apply(entry, out);
@@ -414,14 +421,14 @@ impl Machine {
         let applied = self.queue.first();
         self.decisions.retain(|(position, _)| *position > applied);
         self.note_join_counts();
-        self.take_part_in_hearing(out);
+        self.arbitrate(out);
         self.announce_ready(out);
         self.announce_leaving(out);
         self.announce_votes(out);
     }
 }
 
-/// The bits of the nodes that have left the ring with some of the processes `left`.
+/// The bits of the nodes whose processes are listed in `left` because the node left the ring.
 fn nodes_down(left: &[(Address, Reason)]) -> u32 {
     let down = left
         .iter()
@@ -429,7 +436,7 @@ fn nodes_down(left: &[(Address, Reason)]) -> u32 {
     down.fold(0, |nodes, (process, _)| nodes | node_bit(process.node))
 }
 
-/// The bits of these nodes, as far as they have any.
+/// Converts node ids to a bit mask. Ids outside 1 to 32 are ignored.
 fn mask(nodes: &[u32]) -> u32 {
     nodes.iter().fold(0, |mask, node| mask | node_bit(*node))
 }

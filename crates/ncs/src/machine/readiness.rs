@@ -1,13 +1,14 @@
 //! Whether the next delivery may be applied.
 //!
-//! A new ring waits for the first [`Decision`] that CPG delivers after it. Members that stay together see the same order, so
-//! they apply each ring by the same rules, even if a released library joins or leaves meanwhile.
+//! A new ring waits for the first [`Decision`] that CPG delivers after the ring. Members that stay
+//! together see the same order, so they apply each ring by the same rules, even if a process with
+//! version 0.1.0 joins or leaves meanwhile.
 
 use super::delivery_queue::{Front, RingChange};
 use super::{Machine, Phase};
-use crate::released;
 use crate::state::{Branch, State};
 use crate::types::{Address, node_bit};
+use crate::v0_1_0;
 use crate::wire::Verdict;
 
 /// A delivery that decides how the rings before it are applied.
@@ -15,9 +16,10 @@ use crate::wire::Verdict;
 pub(super) enum Decision {
     /// A member's verdict.
     Verdict(Address, Verdict),
-    /// The group contains a released library, whose rules apply. A merge also needs its winner.
-    ReleasedRules,
-    /// This branch has won a merge by the released rules.
+    /// A process of the group runs version 0.1.0, so the 0.1.0 rules apply. A merge must also wait
+    /// for [`Self::Winner`].
+    CompatRules,
+    /// The given branch has won a merge by the 0.1.0 rules.
     Winner(Branch),
 }
 
@@ -28,14 +30,15 @@ pub(super) enum Readiness {
     /// Information from corosync is missing.
     Blocked,
     /// A new ring waits for a verdict.
-    Hearing,
+    AwaitingVerdict,
     /// This member's side continues.
-    Upheld(Verdict),
-    /// A new ring has come before this process was admitted, so it cannot vouch for the state that it has received.
-    Overtaken,
-    /// Branches merge by the released rules; the members' states will decide.
+    VerdictWon(Verdict),
+    /// A new ring formed before this process was admitted, so the process cannot prove that the
+    /// state it has received is still valid.
+    MustRejoin,
+    /// Branches merge by the 0.1.0 rules; the members' states will decide.
     Merging,
-    /// Branches have merged by the released rules, and this branch has won.
+    /// Branches have merged by the 0.1.0 rules, and this branch has won.
     MergeWon(Branch),
     /// This membership is over.
     Lost,
@@ -64,16 +67,16 @@ impl Machine {
             .iter()
             .filter(|(position, _)| *position >= change.end)
             .map(|(_, decision)| decision)
-            .find(|decision| !change.merge || **decision != Decision::ReleasedRules);
+            .find(|decision| !change.merge || **decision != Decision::CompatRules);
         match decision {
-            Some(Decision::ReleasedRules) => self.released_readiness(state, change, None),
-            Some(Decision::Winner(winner)) => self.released_readiness(state, change, Some(*winner)),
+            Some(Decision::CompatRules) => self.compat_readiness(state, change, None),
+            Some(Decision::Winner(winner)) => self.compat_readiness(state, change, Some(*winner)),
             None if self.view_change.known_ring().is_none() => Readiness::Blocked,
-            None if self.view_change.has_released_library() => {
-                self.released_readiness(state, change, None)
+            None if self.view_change.has_v0_1_0_process() => {
+                self.compat_readiness(state, change, None)
             }
-            _ if self.member().is_none() => Readiness::Overtaken,
-            None => Readiness::Hearing,
+            _ if self.member().is_none() => Readiness::MustRejoin,
+            None => Readiness::AwaitingVerdict,
             Some(Decision::Verdict(from, verdict)) => self.verdict_readiness(state, *from, verdict),
         }
     }
@@ -86,13 +89,13 @@ impl Machine {
             // With a quorum device, the nodes of one ring can get different results.
             Readiness::Blocked
         } else {
-            Readiness::Upheld(verdict.clone())
+            Readiness::VerdictWon(verdict.clone())
         }
     }
 
-    /// By the released rules, a ring is applied once it counts as quorate and, if branches merge in it, once this branch
-    /// has won.
-    fn released_readiness(
+    /// By the 0.1.0 rules, a ring is applied once it counts as quorate. If branches merge in the
+    /// ring, this process's branch must also have won.
+    fn compat_readiness(
         &self,
         state: &State,
         change: &RingChange,
@@ -102,7 +105,7 @@ impl Machine {
             return Readiness::Blocked;
         };
         if !self.reports.is_quorate(change.ring)
-            && !released::counts_as_quorate(&change.nodes, next_quorate)
+            && !v0_1_0::counts_as_quorate(&change.nodes, next_quorate)
         {
             return Readiness::Lost;
         }
@@ -119,8 +122,9 @@ impl Machine {
         }
     }
 
-    /// The branch of this process when others merge with it in the ring `ring`: the processes that moved
-    /// together until then. An earlier ring is not sufficient, because processes may have changed sides since.
+    /// The branch of this process when others merge with it in the ring `ring`: the processes that
+    /// moved together until then. An earlier ring is not sufficient, because processes may have
+    /// changed sides since.
     pub(super) fn branch(&self, state: &State, ring: u64) -> Option<Branch> {
         let head = state.head(&self.queue.gone_until(ring))?;
         Some(Branch { ring, head })

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use super::delivery_queue::{Delivery, DeliveryQueue};
 use super::{mask, nodes_down};
-use crate::continuity::{Reported, Ring};
+use crate::continuity::{ReportedRing, Ring};
 
-/// The bits of the nodes that joined and left with a ring. A node that has returned is in both.
+/// The bits of the nodes that joined and left with a ring. A node that has returned is in both
+/// masks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) struct NodeList {
     pub(super) joined: u32,
@@ -15,7 +16,8 @@ pub(super) struct NodeList {
 
 #[derive(Debug, Default, Clone, PartialEq, Eq, Hash)]
 pub(super) struct RingReports {
-    /// The nodes of each quorate ring. A ring without quorum ends the machine, so it is not recorded.
+    /// The nodes of each quorate ring. A ring without quorum ends the machine, so it is not
+    /// recorded.
     pub(super) quorate: BTreeMap<u64, Vec<u32>>,
     pub(super) node_lists: BTreeMap<u64, NodeList>,
 }
@@ -37,7 +39,7 @@ impl RingReports {
     }
 
     /// Combines the reports of CPG and the quorum service for each ring in the queue.
-    pub(super) fn describe(&self, queue: &DeliveryQueue) -> Vec<Reported> {
+    pub(super) fn describe(&self, queue: &DeliveryQueue) -> Vec<ReportedRing> {
         let mut rings = Vec::new();
         let mut down = 0;
         for delivery in queue.iter() {
@@ -48,7 +50,7 @@ impl RingReports {
                     let nodes = mask(nodes);
                     let list = self.node_lists.get(ring);
                     let left = std::mem::take(&mut down) | list.map_or(0, |list| list.left);
-                    rings.push(Reported {
+                    rings.push(ReportedRing {
                         ring: Ring {
                             number: *ring,
                             nodes,

@@ -1,12 +1,13 @@
 //! Joining the group: announcements, and the transfer of its state.
 //!
-//! The state can have megabytes, and CPG delivers every copy to all processes. Two rules keep a
-//! crowd of joining processes at one copy each:
+//! The state can be megabytes in size, and CPG delivers every copy to all processes. Two rules
+//! limit the cost to one copy per process, even if many processes join at once:
 //!
 //! * A process repeats its request when the member that it has asked may be gone, but accepts the
 //!   answer to any of its requests in this ring. So a member answers each process once in a ring.
-//! * A process asks another member only after a time without [progress](Machine::transfer_progress).
-//!   A member that is still answering earlier requests is not stopped.
+//! * A process asks another member only after a time without
+//!   [progress](Machine::transfer_progress). A member that is still answering earlier requests is
+//!   not stopped.
 
 use std::collections::BTreeMap;
 
@@ -24,13 +25,15 @@ pub(super) struct Joining {
     /// Whether to send a request.
     pub(super) request_due: bool,
     attempt: u32,
-    /// The attempt of the last own request that was delivered in this ring.
+    /// The attempt number of this process's last request that was delivered in this ring.
     delivered_attempt: Option<u32>,
-    /// Whether a member has been heard since a process last left, so that requests get an answer.
+    /// Whether a member is known to exist and answer requests. Reset whenever a process leaves or a
+    /// ring forms.
     knows_member: bool,
     /// See [`Machine::transfer_progress`].
     progress: u32,
-    /// The position at which each own request was delivered. The state in the reply is that of the position.
+    /// The queue position at which each request of this process was delivered, by serial number. A
+    /// reply contains the state as of that position.
     pub(super) requested_at: BTreeMap<u32, u64>,
     assemblies: BTreeMap<(Address, u32), Assembly>,
 }
@@ -58,7 +61,8 @@ impl Joining {
         self.knows_member = false;
     }
 
-    /// A process has left, which may be the member that was asked.
+    /// Repeats the request after a process has left, because that process may be the member that
+    /// was asked.
     pub(super) fn process_left(&mut self) {
         self.knows_member = false;
         self.repeat_request();
@@ -130,7 +134,7 @@ impl Machine {
 
     /// A joining process announces itself only in a quorate ring whose join counts it knows.
     fn may_announce(&self) -> bool {
-        self.current_survey().is_some() && !self.is_unsupported()
+        self.current_survey().is_some() && !self.has_unsupported_node()
     }
 
     fn join_announcement(&self, ring: u64) -> Option<Message> {
@@ -168,9 +172,9 @@ impl Machine {
         }
     }
 
-    /// Notes a fragment that answers the request `serial` of any process. A member answers in the
-    /// order of the requests, so the answer to a later request comes from another member than the
-    /// one for which this process waits.
+    /// Counts a snapshot fragment for any process as progress, unless the fragment answers a
+    /// request made after this process's request. A member answers requests in order, so such a
+    /// fragment does not come from the member for which this process waits.
     pub(super) fn fragment_delivered(&mut self, target: Address, serial: u32) {
         let Phase::Joining(joining) = &mut self.phase else {
             return;
@@ -192,7 +196,7 @@ impl Machine {
     }
 
     /// Receives a fragment of the state at the position of the request `serial`.
-    pub(super) fn snapshot(&mut self, from: Address, serial: u32, fragment: &Fragment) {
+    pub(super) fn receive_fragment(&mut self, from: Address, serial: u32, fragment: &Fragment) {
         let Phase::Joining(joining) = &mut self.phase else {
             return;
         };
@@ -222,7 +226,8 @@ impl Machine {
         }
     }
 
-    /// There is a new member: requests made while there was none have to be repeated.
+    /// Repeats the request when a process becomes a member, if there may have been no member to
+    /// answer before.
     pub(super) fn member_added(&mut self) {
         let Phase::Joining(joining) = &mut self.phase else {
             return;
@@ -233,7 +238,8 @@ impl Machine {
         }
     }
 
-    /// Asks the next member, unless the last one has not even received the request.
+    /// Requests the state from the next member, unless the previous attempt has not been delivered
+    /// yet.
     pub(super) fn retry_transfer(&mut self) {
         let Phase::Joining(joining) = &mut self.phase else {
             return;
@@ -244,7 +250,7 @@ impl Machine {
         }
     }
 
-    /// There is no member: starts a new group.
+    /// Starts a new group, after the announcements have shown that there is no member.
     pub(super) fn bootstrap(&mut self, bootstrap: Bootstrap, out: &mut Vec<Effect>) {
         let ring = bootstrap.incarnation.ring;
         let state = State::bootstrap(bootstrap, mask(self.view_change.nodes()));
@@ -255,9 +261,9 @@ impl Machine {
     }
 }
 
-/// A copy of the state that this member has sent.
+/// Records that this member has sent the state to a joining process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(super) struct Answer {
+pub(super) struct SentSnapshot {
     target: Address,
     instance: u64,
 }
@@ -273,11 +279,11 @@ impl Synced {
         let StateRequest {
             instance, serial, ..
         } = request;
-        let answer = Answer { target, instance };
-        if self.answers.contains(&answer) {
+        let sent = SentSnapshot { target, instance };
+        if self.sent_snapshots.contains(&sent) {
             return;
         }
-        self.answers.push(answer);
+        self.sent_snapshots.push(sent);
         let bytes = snapshot::encode(&self.state, target);
         out.extend(snapshot::fragments(&bytes).map(|fragment| {
             multicast(&Message::Snapshot {
@@ -289,10 +295,10 @@ impl Synced {
         }));
     }
 
-    /// Forgets the answers to processes that have been admitted or have left.
-    pub(super) fn forget_used_answers(&mut self) {
-        self.answers
-            .retain(|answer| self.state.joining.contains_key(&answer.target));
+    /// Forgets the snapshots sent to processes that have been admitted or have left.
+    pub(super) fn prune_sent_snapshots(&mut self) {
+        self.sent_snapshots
+            .retain(|sent| self.state.joining.contains_key(&sent.target));
     }
 }
 

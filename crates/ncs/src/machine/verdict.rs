@@ -1,49 +1,50 @@
 //! Agrees on the side that continues in a new ring.
 //!
-//! Every member stops applying deliveries at a new ring. Once the current ring has quorum, the member asks `continuity.rs`
-//! whether it may continue, and if so sends a [`Verdict`]. The first verdict that CPG delivers in that ring counts: members
-//! that stayed together with its sender apply the rings as it says, and all other members leave. So at most one side
-//! continues whatever the votes are, and one running member is enough to decide for its side.
+//! Every member stops applying deliveries at a new ring. Once the current ring has quorum, the
+//! member asks `continuity.rs` whether it may continue, and if so sends a [`Verdict`]. The first
+//! verdict that CPG delivers in that ring counts: members that stayed together with the sender
+//! apply the rings as the verdict says, and all other members leave. So at most one side continues
+//! whatever the votes are, and one running member is enough to decide for its side.
 //!
-//! A majority sends its verdict at once. Any other side sends a [`Testimony`] and first hears the other sides, which may
-//! complete its proof or have a better claim. A stopped process says nothing, so [`Input::Silence`](super::Input::Silence)
-//! ends that wait.
+//! A majority sends its verdict at once. Any other side sends a [`Claim`] and first waits for the
+//! claims of the other sides, which may complete its proof or rank higher. A stopped process sends
+//! nothing, so [`Input::Silence`](super::Input::Silence) ends that wait.
 
 use std::collections::BTreeMap;
 
 use super::readiness::{Decision, Readiness};
 use super::state_transfer::multicast;
 use super::{Delivery, Effect, Machine, Phase, mask};
-use crate::continuity::{JoinCounts, Journey, Ring, Standing, Survey, Testimony};
+use crate::continuity::{Claim, Continuity, JoinCounts, Ring, RingPath, Survey};
 use crate::state::State;
 use crate::types::{Address, View, node_bit};
 use crate::wire::{Message, Verdict};
 
-/// What has been said in the current ring.
+/// The exchange of claims and verdicts that selects the side that continues in the current ring.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-pub(super) struct Hearing {
+pub(super) struct Arbitration {
     stage: Stage,
-    testimonies: BTreeMap<Address, Testimony>,
+    claims: BTreeMap<Address, Claim>,
 }
 
-/// This member's progress in a hearing.
+/// This member's progress in an arbitration.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
 enum Stage {
     #[default]
     NothingSent,
-    /// The member does not give up before its testimony is delivered: other sides may need it, and only the delivery
-    /// shows that the survey was not taken in a later ring.
-    TestimonySent,
-    Listening,
-    TimeIsUp,
+    /// The member must not leave before its claim is delivered: other sides may need the claim, and
+    /// only the delivery shows that the survey was not taken in a later ring.
+    ClaimSent,
+    AwaitingClaims,
+    TimedOut,
     VerdictSent,
-    /// The ring has its verdict.
+    /// A verdict has been delivered in this ring.
     Closed,
 }
 
-/// A member's next move in a hearing.
-enum Move {
-    Testify(Testimony),
+/// A member's next action in an arbitration.
+enum Action {
+    SendClaim(Claim),
     Continue(Verdict),
     Leave,
 }
@@ -58,10 +59,11 @@ impl Machine {
         is_due.then_some(ring)
     }
 
-    /// The ring in which the machine waits for other sides, until [`Input::Silence`](super::Input::Silence).
+    /// The ring in which the machine waits for other sides, until
+    /// [`Input::Silence`](super::Input::Silence).
     #[must_use]
     pub fn awaits_peers(&self) -> Option<u64> {
-        if self.hearing.stage == Stage::Listening && !self.is_lost() {
+        if self.arbitration.stage == Stage::AwaitingClaims && !self.is_lost() {
             self.view_change.known_ring()
         } else {
             None
@@ -73,7 +75,8 @@ impl Machine {
         self.survey.as_ref().filter(|survey| survey.ring == ring)
     }
 
-    /// Takes the join counts of the applied ring from its survey, unless a verdict has supplied them.
+    /// Takes the join counts of the applied ring from its survey, unless a verdict has supplied
+    /// them.
     pub(super) fn note_join_counts(&mut self) {
         if let (Phase::Synced(synced), Some(survey)) = (&mut self.phase, &self.survey) {
             if synced.joins.is_none() && survey.ring == synced.state.ring {
@@ -83,61 +86,62 @@ impl Machine {
     }
 
     pub(super) fn end_wait_for_peers(&mut self) {
-        if self.hearing.stage == Stage::Listening {
-            self.hearing.stage = Stage::TimeIsUp;
+        if self.arbitration.stage == Stage::AwaitingClaims {
+            self.arbitration.stage = Stage::TimedOut;
         }
     }
 
-    fn has_open_hearing(&self, ring: u64) -> bool {
-        self.view_change.known_ring() == Some(ring) && self.hearing.stage != Stage::Closed
+    fn has_open_arbitration(&self, ring: u64) -> bool {
+        self.view_change.known_ring() == Some(ring) && self.arbitration.stage != Stage::Closed
     }
 
-    pub(super) fn testimony_delivered(&mut self, from: Address, testimony: Testimony) {
-        if !self.has_open_hearing(testimony.leg.to.number) {
+    pub(super) fn claim_delivered(&mut self, from: Address, claim: Claim) {
+        if !self.has_open_arbitration(claim.leg.to.number) {
             return;
         }
         if from != self.config.process {
-            self.hearing.testimonies.insert(from, testimony);
-        } else if self.hearing.stage == Stage::TestimonySent {
-            self.hearing.stage = Stage::Listening;
+            self.arbitration.claims.insert(from, claim);
+        } else if self.arbitration.stage == Stage::ClaimSent {
+            self.arbitration.stage = Stage::AwaitingClaims;
         }
     }
 
     pub(super) fn verdict_delivered(&mut self, from: Address, verdict: Verdict) {
-        if !self.has_open_hearing(verdict.ring) {
+        if !self.has_open_arbitration(verdict.ring) {
             return;
         }
-        if self.view_change.has_released_library() {
-            // The verdict is void, and is needed again if that library leaves before its rules have decided.
+        if self.view_change.has_v0_1_0_process() {
+            // The verdict is void under the 0.1.0 rules. It must be sent again if the last 0.1.0
+            // process leaves before these rules have decided.
             if from == self.config.process {
-                self.hearing.stage = Stage::NothingSent;
+                self.arbitration.stage = Stage::NothingSent;
             }
             return;
         }
-        self.hearing.stage = Stage::Closed;
-        self.hearing.testimonies.clear();
+        self.arbitration.stage = Stage::Closed;
+        self.arbitration.claims.clear();
         self.decide(Decision::Verdict(from, verdict));
     }
 
-    /// Sends a testimony or a verdict, or leaves, when the time for that has come.
-    pub(super) fn take_part_in_hearing(&mut self, out: &mut Vec<Effect>) {
-        match self.next_move() {
+    /// Sends a claim, sends a verdict or leaves the group, if any of these actions is due.
+    pub(super) fn arbitrate(&mut self, out: &mut Vec<Effect>) {
+        match self.next_action() {
             None => {}
-            Some(Move::Testify(testimony)) => {
-                self.hearing.stage = Stage::TestimonySent;
-                out.push(multicast(&Message::Testimony(testimony)));
+            Some(Action::SendClaim(claim)) => {
+                self.arbitration.stage = Stage::ClaimSent;
+                out.push(multicast(&Message::Claim(claim)));
             }
-            Some(Move::Continue(verdict)) => {
-                self.hearing.stage = Stage::VerdictSent;
+            Some(Action::Continue(verdict)) => {
+                self.arbitration.stage = Stage::VerdictSent;
                 out.push(multicast(&Message::Verdict(verdict)));
             }
-            Some(Move::Leave) => self.lose_membership(out),
+            Some(Action::Leave) => self.lose_membership(out),
         }
     }
 
-    fn next_move(&self) -> Option<Move> {
-        let stage = self.hearing.stage;
-        if stage == Stage::VerdictSent || !matches!(self.readiness(), Readiness::Hearing) {
+    fn next_action(&self) -> Option<Action> {
+        let stage = self.arbitration.stage;
+        if stage == Stage::VerdictSent || !matches!(self.readiness(), Readiness::AwaitingVerdict) {
             return None;
         }
         let state = self.member()?;
@@ -148,40 +152,40 @@ impl Machine {
             nodes: state.nodes,
         };
         let rings = self.reports.describe(&self.queue);
-        let journey = Journey::trace(start, &rings, &joins.clone().unwrap_or_default(), survey)?;
-        let is_own_side = |process: Address| node_bit(process.node) & journey.together != 0;
-        let own = Testimony {
-            leg: journey.last_leg,
+        let path = RingPath::trace(start, &rings, &joins.clone().unwrap_or_default(), survey)?;
+        let is_own_side = |process: Address| node_bit(process.node) & path.together != 0;
+        let own = Claim {
+            leg: path.last_leg,
             epoch: state.epoch,
             locks: state.locks.count_held(|owner| is_own_side(owner.process)),
         };
 
-        let heard = &self.hearing.testimonies;
+        let heard = &self.arbitration.claims;
         let rivals = || {
             let processes = self.view_change.processes();
             processes.filter(|it| !is_own_side(*it) && !self.view_change.is_joining(*it))
         };
         let has_heard_all = rivals().all(|rival| heard.contains_key(&rival));
         let is_best = rivals().all(|rival| {
-            let testimony = heard.get(&rival);
-            testimony.is_some_and(|other| other.rank() <= own.rank())
+            let claim = heard.get(&rival);
+            claim.is_some_and(|other| other.rank() <= own.rank())
         });
-        let standing = journey.standing(heard.values().map(|other| other.leg), survey);
-        let may_continue = match standing {
-            Standing::Majority => true,
-            Standing::Proven => is_best || stage == Stage::TimeIsUp,
-            Standing::Unproven => false,
+        let continuity = path.prove(heard.values().map(|other| other.leg), survey);
+        let may_continue = match continuity {
+            Continuity::Majority => true,
+            Continuity::Proven => is_best || stage == Stage::TimedOut,
+            Continuity::Unproven => false,
         };
         if may_continue {
-            return Some(Move::Continue(self.verdict(state, journey, joins)));
+            return Some(Action::Continue(self.verdict(state, path, joins)));
         }
         match stage {
-            Stage::NothingSent => Some(Move::Testify(own)),
-            Stage::Listening if standing == Standing::Unproven && has_heard_all => {
-                Some(Move::Leave)
+            Stage::NothingSent => Some(Action::SendClaim(own)),
+            Stage::AwaitingClaims if continuity == Continuity::Unproven && has_heard_all => {
+                Some(Action::Leave)
             }
-            Stage::TimeIsUp => Some(Move::Leave),
-            Stage::TestimonySent | Stage::Listening | Stage::VerdictSent | Stage::Closed => None,
+            Stage::TimedOut => Some(Action::Leave),
+            Stage::ClaimSent | Stage::AwaitingClaims | Stage::VerdictSent | Stage::Closed => None,
         }
     }
 
@@ -198,15 +202,15 @@ impl Machine {
         Some(joins)
     }
 
-    fn verdict(&self, state: &State, journey: Journey, joins: Option<JoinCounts>) -> Verdict {
+    fn verdict(&self, state: &State, path: RingPath, joins: Option<JoinCounts>) -> Verdict {
         let mut addresses = self.addresses.clone();
         addresses.retain(|node, ip| {
-            node_bit(*node) & journey.together == 0 && state.addresses.get(node) != Some(ip)
+            node_bit(*node) & path.together == 0 && state.addresses.get(node) != Some(ip)
         });
         Verdict {
-            ring: journey.last_leg.to.number,
-            together: journey.together,
-            steps: journey.steps,
+            ring: path.last_leg.to.number,
+            together: path.together,
+            steps: path.steps,
             joins,
             addresses,
         }
@@ -214,7 +218,7 @@ impl Machine {
 
     /// Applies all deliveries up to the verdict's ring.
     pub(super) fn apply_verdict(&mut self, verdict: &Verdict, out: &mut Vec<Effect>) {
-        self.adopt_findings(verdict);
+        self.copy_addresses_and_joins(verdict);
         let mut due: Option<View> = None;
         while let Some(delivery) = self.queue.pop() {
             let Delivery::Ring { ring, nodes } = delivery else {
@@ -225,14 +229,14 @@ impl Machine {
             let (Some(step), Phase::Synced(synced)) = (step, &mut self.phase) else {
                 return self.lose_membership(out);
             };
-            synced.answers.clear();
+            synced.sent_snapshots.clear();
             // CPG does not remove the processes of a node whose return it has not noticed.
             let granted = synced.state.remove_nodes(step.returned);
             if let Some(mut view) = synced.state.enter_ring(ring, mask(&nodes), step.returned) {
                 view.failed |= due.map_or(0, |earlier| earlier.failed);
                 due = Some(view);
             }
-            self.granted(&granted, out);
+            self.complete_granted(&granted, out);
             if step.has_callback {
                 self.report_view(due.take(), out);
             }
@@ -243,15 +247,16 @@ impl Machine {
         self.reports.forget_before(verdict.ring);
     }
 
-    /// Takes over the addresses and join counts that the verdict's sender has read.
-    fn adopt_findings(&mut self, verdict: &Verdict) {
+    /// Copies the addresses and join counts that the verdict's sender has read from corosync.
+    fn copy_addresses_and_joins(&mut self, verdict: &Verdict) {
         let Phase::Synced(synced) = &mut self.phase else {
             return;
         };
         for (node, ip) in &verdict.addresses {
             synced.state.set_address(*node, *ip);
         }
-        // Nodes that stay together count the same joins, so a stopped member needs no survey of a past ring.
+        // Nodes that stay together count the same joins, so a stopped member needs no survey of a
+        // past ring.
         match (&mut synced.joins, &verdict.joins) {
             (Some(counts), Some(joins)) => {
                 for (node, more) in joins {

@@ -1,14 +1,14 @@
 //! Collects the announcements of all processes after a view change.
 //!
-//! It follows the order as delivered, not as applied, so every process of the group comes to the same
-//! outcome at the same position.
+//! Announcements count when they are delivered, not when they are applied, so every process of the
+//! group comes to the same outcome at the same position.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::released::{is_marked, is_released};
 use crate::state::{Bootstrap, Branch, first_epoch};
 use crate::types::{Address, node_bit};
+use crate::v0_1_0::{is_marked, runs_v0_1_0};
 use crate::wire::{Incarnation, JoinAnnounce};
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -22,7 +22,7 @@ pub(crate) enum Announcement {
 pub(crate) enum Outcome {
     /// There is no member: the processes bootstrap a new group.
     Bootstrap(Bootstrap),
-    /// Branches merge by the released rules, and this branch wins.
+    /// Branches merge by the 0.1.0 rules, and the given branch wins.
     Winner(Branch),
 }
 
@@ -50,12 +50,13 @@ impl ViewChange {
         self.announced.clear();
     }
 
-    /// Whether this process has announced itself since the last change.
+    /// Whether `process` has announced itself since the last change.
     pub(crate) fn has_announced(&self, process: Address) -> bool {
         self.announced.contains_key(&process)
     }
 
-    /// The ring, once the group's processes in it are known.
+    /// The current ring; `None` before the first ring, and between a ring's group changes and the
+    /// ring itself.
     pub(crate) fn known_ring(&self) -> Option<u64> {
         if self.awaits_ring { None } else { self.ring }
     }
@@ -72,8 +73,8 @@ impl ViewChange {
         self.group.iter().copied()
     }
 
-    pub(crate) fn has_released_library(&self) -> bool {
-        self.processes().any(is_released)
+    pub(crate) fn has_v0_1_0_process(&self) -> bool {
+        self.processes().any(runs_v0_1_0)
     }
 
     /// Whether a process has announced since the last change that it is no member.
@@ -81,19 +82,20 @@ impl ViewChange {
         matches!(self.announced.get(&process), Some(Announcement::Joining(_)))
     }
 
-    /// A joining process becomes a member: its earlier announcement is void.
+    /// Discards the announcement of a joining process that becomes a member.
     pub(crate) fn ready(&mut self, from: Address) {
         self.announced.remove(&from);
     }
 
-    /// Records an announcement in the ring `ring`. Returns the outcome if it was the last one missing.
+    /// Records an announcement in the ring `ring`. Returns the outcome once every process has
+    /// announced itself.
     pub(crate) fn announced(
         &mut self,
         from: Address,
         ring: u64,
         announcement: Announcement,
     ) -> Option<Outcome> {
-        // An announcement for an earlier ring says nothing about the quorum of this one.
+        // An announcement for an earlier ring says nothing about the quorum of the current ring.
         if self.known_ring() != Some(ring) || !self.has(from) {
             return None;
         }
@@ -114,8 +116,9 @@ impl ViewChange {
                 nodes.insert(from.node);
             }
         }
-        // The highest epoch wins, as that branch had quorum longest; then the most nodes; then the lowest
-        // process. Every epoch here is below the first one of this ring, also after a wrap-around.
+        // The highest epoch wins, as that branch had quorum longest; then the most nodes; then the
+        // lowest process. Every epoch here is below the first epoch of this ring, so the order
+        // survives a wrap-around.
         let rank = |(head, (epoch, nodes)): &(&Address, &(u32, BTreeSet<u32>))| {
             (
                 epoch.wrapping_sub(first_epoch(ring)),
@@ -145,12 +148,12 @@ impl ViewChange {
                 instance: first.instance,
             },
             members: self.group.iter().copied().collect(),
-            legacy: BTreeSet::new(),
+            unmarked: BTreeSet::new(),
             addresses: BTreeMap::new(),
         };
         for (from, announcement) in joining {
             if !is_marked(announcement.instance) {
-                bootstrap.legacy.insert(from);
+                bootstrap.unmarked.insert(from);
             }
             for (node, ip) in &announcement.addresses {
                 if node_bit(*node) != 0 {

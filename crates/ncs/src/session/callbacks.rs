@@ -1,4 +1,4 @@
-//! Epoch callbacks: which is next, and in which thread it runs.
+//! Selects the next epoch callback, and the thread that runs it.
 
 use super::core::Core;
 use super::{Sdk, Step, Wait, wait};
@@ -21,17 +21,18 @@ pub enum Dispatch {
 /// A callback to be run now.
 #[derive(Clone, Copy, Debug)]
 pub struct Callback<C> {
-    /// The handle it belongs to.
+    /// The handle that the callback belongs to.
     pub handle: u32,
-    /// Its parameters.
+    /// The callback's parameters.
     pub view: View,
     /// The function to call.
     pub function: C,
 }
 
 impl<C: Copy + Send + 'static> Sdk<C> {
-    /// Has a handle's callbacks run by the program from now on, with [`Self::next_callback`]; with
-    /// handle 0, those of all handles registered later. The descriptor is readable while one is due.
+    /// Lets the program run a handle's callbacks from now on, with [`Self::next_callback`]. Handle
+    /// 0 stands for all handles that are registered later. Returns a descriptor that is readable
+    /// while a callback is due.
     ///
     /// # Errors
     ///
@@ -39,29 +40,29 @@ impl<C: Copy + Send + 'static> Sdk<C> {
     pub fn dispatch_by_program(&'static self, handle: u32) -> Result<Step<RawFd, Wait>, Code> {
         let mut core = self.lock_core();
         if handle != 0 {
-            core.known(handle)?;
+            core.registered(handle)?;
         }
-        let ready = match &core.ready {
+        let ready = match &core.ready_fd {
             Some(ready) => Arc::clone(ready),
             None => Arc::new(Wakeup::new().map_err(|_| Code::NoResources)?),
         };
         let fd = ready.as_fd().as_raw_fd();
-        core.ready = Some(ready);
+        core.ready_fd = Some(ready);
         match core.handles.get_mut(&handle) {
             Some(known) => known.dispatch = Dispatch::Program,
             None => core.default_dispatch = Dispatch::Program,
         }
-        core.update_ready();
+        core.update_ready_fd();
         Ok(self.after_callback(&core, handle, fd))
     }
 
-    /// The next callback to be run, of one handle or, with 0, of any. While there is none it says what
-    /// to wait for.
+    /// Takes the next callback of `handle`, or of any handle if `handle` is 0. Returns
+    /// [`Step::Wait`] while no callback is due.
     ///
     /// # Errors
     ///
-    /// [`Code::BadHandle`], also when the handle is deregistered meanwhile; [`Code::BadParameter`]: the
-    /// program asks for a handle whose callbacks the library runs. The callback thread gets
+    /// [`Code::BadHandle`], also when the handle is deregistered meanwhile; [`Code::BadParameter`]:
+    /// the program asks for a handle whose callbacks the library runs. The callback thread gets
     /// [`Code::BadHandle`] once no handle is left, and must exit then.
     pub fn next_callback(
         &'static self,
@@ -71,8 +72,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         let mut core = self.lock_core();
         if dispatch == Dispatch::Program {
             let is_dispatched = match handle {
-                0 => core.ready.is_some(),
-                _ => core.known(handle)?.dispatch == Dispatch::Program,
+                0 => core.ready_fd.is_some(),
+                _ => core.registered(handle)?.dispatch == Dispatch::Program,
             };
             if !is_dispatched {
                 return Err(Code::BadParameter);
@@ -92,7 +93,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         let Some(next) = next else {
             return Ok(Step::Wait(wait(&self.changed)));
         };
-        core.update_ready();
+        core.update_ready_fd();
         if dispatch == Dispatch::Library {
             core.running = Some((process::this_thread(), next.handle));
             core.reporter.send(|| News::Busy);
@@ -100,7 +101,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         let view = next.view;
         core.reporter
             .send(|| News::Epoch([view.epoch, view.members, view.failed, view.master]));
-        let function = core.known(next.handle)?.callback;
+        let function = core.registered(next.handle)?.callback;
         Ok(Step::Done(Callback {
             handle: next.handle,
             view,
@@ -113,7 +114,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         self.changed.notify();
     }
 
-    /// The calling callback thread exits. If the program has ended it, `restart` starts another one.
+    /// Records that the calling callback thread exits. If the program has ended the thread,
+    /// `restart` starts a new callback thread.
     pub fn callback_thread_ended(&self, restart: impl FnOnce() -> Option<Thread>) {
         let mut core = self.lock_core();
         if !core
@@ -130,7 +132,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         self.changed.notify();
     }
 
-    /// The callback thread's callback has returned.
+    /// Records that a callback in the callback thread has returned.
     pub fn callback_ended(&self) {
         let mut core = self.lock_core();
         core.running = None;
@@ -139,7 +141,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         self.changed.notify();
     }
 
-    /// Done once the callback thread runs no callback of this handle, unless this is that thread.
+    /// Holds back `result` while the callback thread runs a callback of `handle`. A call from the
+    /// callback thread itself does not wait.
     pub(super) fn after_callback<T>(
         &'static self,
         core: &Core<C>,

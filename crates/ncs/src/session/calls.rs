@@ -36,9 +36,10 @@ impl From<Code> for Refused {
 }
 
 impl<C: Copy + Send + 'static> Sdk<C> {
-    /// Deregisters a handle and releases its locks. Waits until its callback has returned, unless called
-    /// in it; not for callbacks that the program runs itself. No other one will begin. For the last
-    /// handle it also waits briefly for the end of the library's threads.
+    /// Deregisters a handle and releases its locks. No further callback of the handle will begin.
+    /// Waits for the handle's running callback, unless the call comes from that callback or the
+    /// program dispatches the callback itself. For the last handle, also waits briefly for the
+    /// library's threads to exit.
     ///
     /// # Errors
     ///
@@ -50,7 +51,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
     ) -> Result<Step<(), Wait>, Code> {
         let mut core = self.lock_core();
         if *progress == Deregistration::New {
-            core.known(handle)?;
+            core.registered(handle)?;
             let fault = core.reporter.called("NCS_Deregister", b"");
             fault.inspect_err(|code| core.reporter.returned(*code))?;
             core.reporter.returned(Code::Success);
@@ -76,16 +77,16 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         }
     }
 
-    /// Removes a handle, here and in the group.
+    /// Removes a handle from this process, and the handle's lock requests from the group.
     pub(super) fn remove(&self, core: &mut Core<C>, handle: u32) {
         let membership = core.handles.remove(&handle).and_then(|it| it.membership);
         core.due.retain(|due| due.handle != handle);
-        core.update_ready();
+        core.update_ready_fd();
         if membership.is_some() && membership == core.membership.as_ref().map(|member| member.id) {
             self.feed(core, Input::Deregister { handle });
         }
         if let Some(membership) = &core.membership {
-            // It may have been the last handle.
+            // Wake the reader, which leaves the group if this was the last handle.
             membership.connections.wakeup.wake();
         }
         self.changed.notify();
@@ -95,18 +96,19 @@ impl<C: Copy + Send + 'static> Sdk<C> {
     pub fn unsupported(&self, function: &str, handle: u32) -> Code {
         let core = self.lock_core();
         let checked = core
-            .known(handle)
+            .registered(handle)
             .and_then(|_| core.reporter.apply_fault(function));
         checked.err().unwrap_or(Code::NotSupported)
     }
 
-    /// The bit of the node on which the handle was registered, in the cluster or not.
+    /// The bit of the node on which the handle was registered, even if that node has left the
+    /// cluster.
     ///
     /// # Errors
     ///
     /// [`Code::BadHandle`].
     pub fn local_node(&self, handle: u32) -> Result<u32, Code> {
-        Ok(node_bit(self.lock_core().known(handle)?.node))
+        Ok(node_bit(self.lock_core().registered(handle)?.node))
     }
 
     /// The current view. It can be ahead of the callbacks.
@@ -116,23 +118,25 @@ impl<C: Copy + Send + 'static> Sdk<C> {
     /// [`Code::BadHandle`]; [`Code::NotMember`] once the node has left the cluster.
     pub fn view(&self, handle: u32) -> Result<View, Code> {
         let mut core = self.lock_core();
-        if core.reporter.is_on() {
+        if core.reporter.is_simulated() {
             // The preload library may let time pass, during which the reader needs the lock.
             drop(core);
             Hint::SdkQuery.give();
             core = self.lock_core();
         }
         core.reporter.apply_fault("NCS_Query_Epoch")?;
-        core.member(handle)?.machine.view(handle)
+        core.membership_of(handle)?.machine.view(handle)
     }
 
-    /// Calls the group about a key. `request` is `None` in the first step and kept for the next.
+    /// Runs one step of a lock or unlock call. Pass `None` as `request` in the first step, and keep
+    /// the updated value for later steps.
     ///
     /// # Errors
     ///
-    /// Those of the rules; [`Code::Failure`]: the group did not order the request in time, or the same
-    /// thread has made another call since. A request for a lock is withdrawn then; a lock that was to be
-    /// released is released when the group orders it. There is no limit for waiting for a holder.
+    /// The errors of the [`Machine`](crate::Machine); [`Code::Failure`]: the group did not order
+    /// the request in time, or the same thread has made another call since. A request for a lock is
+    /// withdrawn then; a lock that was to be released is released when the group orders the
+    /// request. The wait for a lock's holder has no timeout.
     pub fn call(
         &'static self,
         call: LockCall,
@@ -147,7 +151,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             Ok(Step::Done(())) => core.reporter.returned(Code::Success),
             Err(refused) => core.reporter.returned(refused.code),
         }
-        if result.is_err() && core.reporter.is_on() {
+        if result.is_err() && core.reporter.is_simulated() {
             drop(core);
             Hint::SdkQuery.give();
         }
@@ -205,10 +209,10 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             }
             other => other?,
         }
-        let deadline = after(core.member(handle)?.connections.limit);
+        let deadline = after(core.membership_of(handle)?.connections.limit);
         let key = Key::new(name).ok_or(Code::BadParameter)?;
         let thread = process::this_thread();
-        self.withdraw_all(core, |call| call.caller.thread == thread);
+        self.withdraw_if(core, |call| call.caller.thread == thread);
         let request = core.new_request();
         core.calls.insert(
             request,
@@ -221,7 +225,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
                 caller: CallingThread {
                     thread,
                     deadline,
-                    missed: 0,
+                    missed_checks: 0,
                 },
             },
         );
@@ -239,9 +243,9 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         Ok(request)
     }
 
-    /// Undoes calls whose threads have left them.
-    pub(super) fn withdraw_all(&self, core: &mut Core<C>, is_left: impl Fn(&Call) -> bool) {
-        let left = core.calls.iter().filter(|(_, call)| is_left(call));
+    /// Undoes the calls that their threads have abandoned.
+    pub(super) fn withdraw_if(&self, core: &mut Core<C>, is_abandoned: impl Fn(&Call) -> bool) {
+        let left = core.calls.iter().filter(|(_, call)| is_abandoned(call));
         for request in left.map(|(request, _)| *request).collect::<Vec<_>>() {
             self.withdraw(core, request);
         }
@@ -266,9 +270,10 @@ impl<C: Copy + Send + 'static> Sdk<C> {
     }
 }
 
-/// The holder that an injected `NCS_TRYLOCK_HELD` names: the lowest other member, or else this node.
+/// The holder that an injected `NCS_TRYLOCK_HELD` names: the lowest other member, or else this
+/// node.
 fn holder_for_fault<C>(core: &Core<C>, handle: u32) -> Result<u32, Code> {
-    let membership = core.member(handle)?;
+    let membership = core.membership_of(handle)?;
     let own = node_bit(membership.node);
     Ok(match membership.machine.view(handle)?.members & !own {
         0 => own,

@@ -6,15 +6,16 @@ use quorate_client::{Cmap, Error, Value};
 
 /// An entry of corosync's node list.
 #[derive(PartialEq, Eq)]
-pub(super) struct Configured {
+pub(super) struct ConfiguredNode {
     pub(super) node: u32,
-    /// That of its first link.
+    /// The IP address or host name of the node's first link.
     address: Option<String>,
     pub(super) votes: u32,
 }
 
-impl Configured {
-    /// The node's IP address, for which a host name is resolved. A node without one is the last candidate for master.
+impl ConfiguredNode {
+    /// Returns the node's IP address, resolving a host name if necessary. A node without an address
+    /// is the last candidate for master.
     pub(super) fn resolve(&self) -> Option<IpAddr> {
         let text = self.address.as_deref()?;
         let parsed = text.parse().ok();
@@ -22,42 +23,43 @@ impl Configured {
     }
 }
 
-pub(super) fn number(cmap: &Cmap, key: &str) -> Result<Option<u32>, Error> {
+pub(super) fn get_u32(cmap: &Cmap, key: &str) -> Result<Option<u32>, Error> {
     Ok(match cmap.get(key)? {
         Some(Value::U32(number)) => Some(number),
         _ => None,
     })
 }
 
-/// The votes of the complete cluster. A quorum device without a number of votes has at most one less than there are nodes.
-pub(super) fn expected_votes(cmap: &Cmap, nodes: &[Configured]) -> Result<u32, Error> {
+/// The votes of the complete cluster. A quorum device without configured votes counts with its
+/// maximum, the number of nodes minus one.
+pub(super) fn expected_votes(cmap: &Cmap, nodes: &[ConfiguredNode]) -> Result<u32, Error> {
     let device = match cmap.get("quorum.device.model")? {
         Some(_) => {
-            number(cmap, "quorum.device.votes")?.unwrap_or(nodes.len().saturating_sub(1) as u32)
+            get_u32(cmap, "quorum.device.votes")?.unwrap_or(nodes.len().saturating_sub(1) as u32)
         }
         None => 0,
     };
     let sum = nodes
         .iter()
         .fold(device, |sum, it| sum.saturating_add(it.votes));
-    Ok(sum.max(number(cmap, "quorum.expected_votes")?.unwrap_or(0)))
+    Ok(sum.max(get_u32(cmap, "quorum.expected_votes")?.unwrap_or(0)))
 }
 
-pub(super) fn configured_nodes(cmap: &Cmap) -> Result<Vec<Configured>, Error> {
+pub(super) fn configured_nodes(cmap: &Cmap) -> Result<Vec<ConfiguredNode>, Error> {
     let mut nodes = Vec::new();
     for key in cmap.keys("nodelist.node.")? {
         let Some(prefix) = key.strip_suffix(".nodeid") else {
             continue;
         };
-        let Some(node) = number(cmap, &key)? else {
+        let Some(node) = get_u32(cmap, &key)? else {
             continue;
         };
         let address = match cmap.get(format!("{prefix}.ring0_addr"))? {
             Some(Value::Text(text)) => Some(text),
             _ => None,
         };
-        let votes = number(cmap, &format!("{prefix}.quorum_votes"))?.unwrap_or(1);
-        nodes.push(Configured {
+        let votes = get_u32(cmap, &format!("{prefix}.quorum_votes"))?.unwrap_or(1);
+        nodes.push(ConfiguredNode {
             node,
             address,
             votes,

@@ -19,12 +19,13 @@ use std::time::{Duration, Instant};
 pub(super) const GROUP: &[u8] = b"quorate.ncs";
 
 /// Interval and limit for repeating a connection or a join that corosync refuses for the moment.
-const JOIN_EVERY: Duration = Duration::from_millis(10);
-const JOIN_FOR: Duration = Duration::from_secs(10);
+const RETRY_INTERVAL: Duration = Duration::from_millis(10);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// corosync may report this process as a member so often because of a connection that it has not cleaned
-/// up yet. After that it is another process with the same id, as in another container.
-const MAX_STALE: u32 = 10;
+/// How often a join may fail with `CS_ERR_EXIST` because corosync has not cleaned up an earlier
+/// connection of this process. After that, the cause is assumed to be another process with the same
+/// id, for example in another container.
+const MAX_STALE_JOINS: u32 = 10;
 
 /// votequorum's state of a node that has announced that it leaves.
 const LEAVING: u32 = 3;
@@ -41,7 +42,7 @@ pub(super) struct Connections {
     pub(super) limit: Option<Duration>,
 }
 
-/// What a machine begins with.
+/// The configuration and first inputs of a new machine.
 pub(super) struct Start {
     pub(super) config: Config,
     pub(super) ring: u64,
@@ -63,21 +64,21 @@ impl Connections {
     fn connect(options: &Options) -> Result<(Self, Start), Code> {
         let refused = |error: Error| refusal(&error);
         process::keep_connections_from_children().map_err(|error| refusal(&error.into()))?;
-        let quorum = connect_in_turn(options, Quorum::connect).map_err(refused)?;
+        let quorum = connect_with_retry(options, Quorum::connect).map_err(refused)?;
         quorum.track(TrackFlags::CHANGES).map_err(refused)?;
         let (ring, quorate, nodes) = current_quorum(&quorum, options.timeout).map_err(refused)?;
         if !quorate {
             return Err(Code::NotMember);
         }
-        let cmap = connect_in_turn(options, Cmap::connect).map_err(refused)?;
+        let cmap = connect_with_retry(options, Cmap::connect).map_err(refused)?;
         let configured = configured_nodes(&cmap).map_err(refused)?;
         let has_no_bit = |node: &u32| node_bit(*node) == 0;
         if nodes.iter().any(has_no_bit) || configured.iter().any(|it| has_no_bit(&it.node)) {
             return Err(Code::NotSupported);
         }
-        let votes = connect_in_turn(options, VoteQuorum::connect).map_err(refused)?;
+        let votes = connect_with_retry(options, VoteQuorum::connect).map_err(refused)?;
         let leaving = track_leaving_nodes(&votes).map_err(refused)?;
-        let cpg = connect_in_turn(options, Cpg::connect).map_err(refused)?;
+        let cpg = connect_with_retry(options, Cpg::connect).map_err(refused)?;
         let node = cpg.local_nodeid().map_err(refused)?.0;
         let process = Address {
             node,
@@ -110,11 +111,11 @@ impl Connections {
         Ok((connections, start))
     }
 
-    /// Joins the group. corosync refuses that while nodes join or leave, and until it has cleaned up an
-    /// earlier connection of this process. Returns the process's number in the group, which is random if another
-    /// process of this node has the same id.
+    /// Joins the group. corosync refuses that while nodes join or leave, and until it has cleaned
+    /// up an earlier connection of this process. Returns the process's number in the group, which
+    /// is random if another process of this node has the same id.
     fn join_group(&mut self, node: u32, end: Option<Instant>) -> Result<u32, Code> {
-        let longest = Instant::now() + JOIN_FOR;
+        let longest = Instant::now() + RETRY_TIMEOUT;
         let end = end.map_or(longest, |end| end.min(longest));
         let mut number = process_number(std::process::id());
         let mut taken = 0;
@@ -131,21 +132,22 @@ impl Connections {
                     if Instant::now() < end => {}
                 Err(Error::Reply(ReplyError::Rejected(CS_ERR_EXIST))) if Instant::now() < end => {
                     taken += 1;
-                    if taken > MAX_STALE {
+                    if taken > MAX_STALE_JOINS {
                         number = process_number(u32::from_ne_bytes(process::random()));
                     }
                 }
                 Err(error) => return Err(refusal(&error)),
             }
-            // Not on the connection: an unread event of a new ring would end every pause at once.
-            wait::readable([], Some(JOIN_EVERY)).map_err(|error| refusal(&error.into()))?;
+            // Do not wait on the connection: an unread event of a new ring would end every wait at
+            // once.
+            wait::readable([], Some(RETRY_INTERVAL)).map_err(|error| refusal(&error.into()))?;
         }
     }
 
-    /// Whether the group is full without an earlier membership of the process `own`.
+    /// Whether the group is full, not counting a stale membership of the process `own`.
     ///
-    /// This iterates, because a request for all members overflows corosync's stack if a crowd has
-    /// brought the group beyond 384 for a moment.
+    /// This iterates, because a request for all members overflows corosync's stack if simultaneous
+    /// joins have brought the group beyond 384 processes for a moment.
     fn is_group_full(&self, own: Address) -> Result<bool, Error> {
         let iteration = self.cpg.iteration_start(iter_kind::ONE_GROUP, GROUP)?;
         let mut others = 0;
@@ -180,8 +182,9 @@ impl Connections {
     pub(super) fn close(&self) {
         // Closing leaves the group as well, but may overtake sent messages.
         if let Err(Error::Ipc(IpcError::Disconnected)) = self.cpg.leave(GROUP) {
-            // A dying corosync's sockets close one by one, and only a connection that has seen its
-            // end removes its files from /dev/shm. A request waits for that end.
+            // A dying corosync's sockets close one by one, and a connection removes its files from
+            // /dev/shm only if it has seen the disconnect. Each request below waits for that
+            // disconnect.
             let _ = self.quorum.quorate();
             let _ = self.votes.info(LOCAL_NODE);
             let _ = self.cmap.get("totem.version");
@@ -193,16 +196,15 @@ impl Connections {
     }
 }
 
-/// Connects, and tries again for a while if a crowd of processes has filled corosync's backlog of
-/// connections.
-fn connect_in_turn<S>(
+/// Connects, and tries again for a while if other processes have filled corosync's listen backlog.
+fn connect_with_retry<S>(
     options: &Options,
     connect: fn(&Options) -> Result<S, Error>,
 ) -> Result<S, Error> {
     let end = Instant::now()
         + options
             .timeout
-            .map_or(JOIN_FOR, |limit| limit.min(JOIN_FOR));
+            .map_or(RETRY_TIMEOUT, |limit| limit.min(RETRY_TIMEOUT));
     loop {
         match connect(options) {
             Err(Error::Ipc(error))
@@ -210,14 +212,14 @@ fn connect_in_turn<S>(
                     && error.errno() == Some(libc::EAGAIN)
                     && Instant::now() < end =>
             {
-                wait::sleep(JOIN_EVERY)
+                wait::sleep(RETRY_INTERVAL)
             }
             result => return result,
         }
     }
 }
 
-/// An event of the quorum service, of either model.
+/// Converts an event of the quorum service, in model 0 or 1, to an input of the machine.
 pub(super) fn quorum_input(event: QuorumEvent<'_>) -> Input<'_> {
     match event {
         QuorumEvent::Notification {
@@ -292,7 +294,8 @@ fn current_quorum(
     }
 }
 
-/// The result of `NCS_Register` for an error. While corosync does not run, the node is not in the cluster.
+/// The result of `NCS_Register` for an error. While corosync does not run, the node is not in the
+/// cluster.
 fn refusal(error: &Error) -> Code {
     match error {
         Error::Reply(ReplyError::Rejected(CS_ERR_TRY_AGAIN)) => Code::NotMember,

@@ -18,17 +18,17 @@ pub(super) struct Core<C> {
     pub(super) handles: BTreeMap<u32, Handle<C>>,
     last_handle: Option<u32>,
     last_membership: u64,
-    /// Calls about keys, by request number.
+    /// Lock and unlock calls in progress, by request number.
     pub(super) calls: BTreeMap<u64, Call>,
     last_request: u64,
     /// Callbacks that have not begun, in order.
-    pub(super) due: VecDeque<Due>,
+    pub(super) due: VecDeque<DueCallback>,
     /// The callback thread and the handle whose callback it runs.
     pub(super) running: Option<(usize, u32)>,
-    /// For handles that are registered from now on.
+    /// Where the callbacks of newly registered handles run.
     pub(super) default_dispatch: Dispatch,
     /// Readable while a callback waits for `ncs_dispatch`.
-    pub(super) ready: Option<Arc<Wakeup>>,
+    pub(super) ready_fd: Option<Arc<Wakeup>>,
     is_ready: bool,
     /// The options for the next membership, if they have changed while the reader runs.
     pub(super) next_options: Option<Options>,
@@ -44,22 +44,24 @@ pub(super) struct Membership {
     pub(super) connections: Arc<Connections>,
     /// Messages for which corosync had no room.
     pub(super) outbox: VecDeque<Vec<u8>>,
-    /// Whether the reader sends them.
-    pub(super) is_retried: bool,
+    /// Whether corosync had no room for the outbox, so that only the reader retries sending.
+    pub(super) is_backlogged: bool,
     /// Whether the reader is about to leave the group.
     pub(super) is_closing: bool,
 }
 
 pub(super) struct Handle<C> {
-    /// The membership that it was registered with; `None` until there is one.
+    /// The id of the membership that the handle was registered with; `None` while the handle waits
+    /// for a membership.
     pub(super) membership: Option<u64>,
-    /// The id of that membership's node, or 0. The handle keeps it after the membership.
+    /// The id of the node on which the handle was registered, or 0 before that. The id stays after
+    /// the membership ends.
     pub(super) node: u32,
     pub(super) callback: C,
     pub(super) registration: Registration,
     pub(super) dispatch: Dispatch,
-    /// Whether its last callback, run or due, has `Members == 0`.
-    pub(super) is_out: bool,
+    /// Whether the handle's latest callback, run or still queued, has `Members == 0`.
+    pub(super) has_left_cluster: bool,
     pub(super) caller: CallingThread,
 }
 
@@ -67,7 +69,8 @@ pub(super) struct Handle<C> {
 pub(super) enum Registration {
     Requested,
     Refused(Code),
-    /// The program does not know its handle yet: no callback before that.
+    /// The registration has succeeded, but the program does not know the handle yet, so no callback
+    /// may run.
     Accepted,
     Registered,
 }
@@ -77,11 +80,11 @@ pub(super) struct CallingThread {
     pub(super) thread: usize,
     pub(super) deadline: Option<Instant>,
     /// How often the reader has found that the thread has not collected the result.
-    pub(super) missed: u32,
+    pub(super) missed_checks: u32,
 }
 
 #[derive(Clone, Copy)]
-pub(super) struct Due {
+pub(super) struct DueCallback {
     pub(super) handle: u32,
     pub(super) view: View,
 }
@@ -93,7 +96,7 @@ pub(super) struct Call {
     /// Whether success means that the handle has the lock.
     pub(super) acquires: bool,
     pub(super) result: Option<(Code, u32)>,
-    /// Whether the group has ordered it, and it waits for the lock's holder.
+    /// Whether the group has received the request, and the call waits for the lock's holder.
     pub(super) is_queued: bool,
     pub(super) caller: CallingThread,
 }
@@ -111,7 +114,7 @@ impl<C> Core<C> {
             due: VecDeque::new(),
             running: None,
             default_dispatch: Dispatch::Library,
-            ready: None,
+            ready_fd: None,
             is_ready: false,
             next_options: None,
             reporter: Reporter::SILENT,
@@ -120,7 +123,7 @@ impl<C> Core<C> {
 
     /// A handle that is not 0 and was not used for the last four billion registrations.
     pub(super) fn new_handle(&mut self) -> u32 {
-        // Starts at random, so that a handle of another process is hardly valid here.
+        // Starts at random, so that a handle of another process is unlikely to be valid here.
         let random = || u32::from_ne_bytes(quorate_client::process::random());
         let mut handle = self.last_handle.unwrap_or_else(random);
         loop {
@@ -142,17 +145,18 @@ impl<C> Core<C> {
         self.last_request
     }
 
-    /// A handle that `NCS_Register` has returned to the program.
-    pub(super) fn known(&self, handle: u32) -> Result<&Handle<C>, Code> {
+    /// Looks up a handle that `NCS_Register` has returned to the program.
+    pub(super) fn registered(&self, handle: u32) -> Result<&Handle<C>, Code> {
         self.handles
             .get(&handle)
             .filter(|found| found.registration == Registration::Registered)
             .ok_or(Code::BadHandle)
     }
 
-    /// The membership that a handle was registered with, while it lasts.
-    pub(super) fn member(&self, handle: u32) -> Result<&Membership, Code> {
-        let id = self.known(handle)?.membership;
+    /// The membership that a handle was registered with; [`Code::NotMember`] once that membership
+    /// has ended.
+    pub(super) fn membership_of(&self, handle: u32) -> Result<&Membership, Code> {
+        let id = self.registered(handle)?.membership;
         self.membership
             .as_ref()
             .filter(|membership| Some(membership.id) == id)
@@ -168,9 +172,9 @@ impl<C> Core<C> {
         }
     }
 
-    /// Keeps the program's descriptor readable while it has callbacks to run.
-    pub(super) fn update_ready(&mut self) {
-        let Some(ready) = &self.ready else { return };
+    /// Keeps the dispatch descriptor readable exactly while the program has callbacks to run.
+    pub(super) fn update_ready_fd(&mut self) {
+        let Some(fd) = &self.ready_fd else { return };
         let is_due = self.due.iter().any(|due| {
             let handle = self.handles.get(&due.handle);
             handle.is_some_and(|handle| handle.may_run(Dispatch::Program))
@@ -178,16 +182,16 @@ impl<C> Core<C> {
         if is_due != self.is_ready {
             self.is_ready = is_due;
             if is_due {
-                ready.wake();
+                fd.wake();
             } else {
-                ready.clear();
+                fd.clear();
             }
         }
     }
 }
 
 impl<C> Handle<C> {
-    /// Whether its callbacks may be run there.
+    /// Whether the handle's callbacks may run now in the thread that `dispatch` names.
     pub(super) fn may_run(&self, dispatch: Dispatch) -> bool {
         self.registration == Registration::Registered && self.dispatch == dispatch
     }

@@ -1,12 +1,13 @@
 //! Passes inputs to the machine and applies its effects.
 
 use super::Sdk;
-use super::core::{Core, Due, Membership, Registration};
+use super::core::{Core, DueCallback, Membership, Registration};
 use crate::{Code, Effect, Input, View};
 use quorate_client::{Error, IpcError};
 
-/// The view of a handle whose node has left the cluster, if the machine did not report it.
-const OUT: View = View {
+/// The view that tells a handle that its node has left the cluster, if the machine has not reported
+/// the loss.
+const NOT_MEMBER_VIEW: View = View {
     epoch: 0,
     members: 0,
     failed: 0,
@@ -24,13 +25,14 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         }
         // While corosync has no room, only the reader sends messages again.
         let membership = core.membership.as_mut();
-        if let Some(membership) = membership.filter(|membership| !membership.is_retried) {
+        if let Some(membership) = membership.filter(|membership| !membership.is_backlogged) {
             membership.flush();
         }
     }
 
-    /// Ends the membership, or the attempt to begin one. `refusal` fails all registrations that wait for
-    /// one. Notifies the callers and handles that the machine has not.
+    /// Ends the membership, or the attempt to join. With a `refusal`, all registrations that wait
+    /// for a membership fail with that code. Notifies the callers and handles that the machine has
+    /// not notified.
     pub(super) fn end_membership(&self, core: &mut Core<C>, refusal: Option<Code>) {
         let ended = core.membership.take().map(|membership| membership.id);
         for (handle, found) in &mut core.handles {
@@ -42,11 +44,11 @@ impl<C: Copy + Send + 'static> Sdk<C> {
                     }
                 }
                 Registration::Accepted | Registration::Registered
-                    if was_member && !found.is_out =>
+                    if was_member && !found.has_left_cluster =>
                 {
-                    found.is_out = true;
-                    let (handle, view) = (*handle, OUT);
-                    core.due.push_back(Due { handle, view });
+                    found.has_left_cluster = true;
+                    let (handle, view) = (*handle, NOT_MEMBER_VIEW);
+                    core.due.push_back(DueCallback { handle, view });
                 }
                 _ => {}
             }
@@ -55,7 +57,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             call.result.get_or_insert((Code::NotMember, 0));
             self.completions(*request).notify();
         }
-        core.update_ready();
+        core.update_ready_fd();
         self.changed.notify();
     }
 
@@ -67,10 +69,10 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             Effect::Multicast(message) => membership.outbox.push_back(message),
             Effect::Callback { handle, view } => {
                 if let Some(found) = core.handles.get_mut(&handle) {
-                    found.is_out = view.members == 0;
+                    found.has_left_cluster = view.members == 0;
                 }
-                core.due.push_back(Due { handle, view });
-                core.update_ready();
+                core.due.push_back(DueCallback { handle, view });
+                core.update_ready_fd();
                 self.changed.notify();
             }
             Effect::Registered { handle, code } => {
@@ -101,7 +103,8 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             Effect::Leave => membership.begin_closing(),
             Effect::Rejoin => {
                 membership.begin_closing();
-                // The reader begins a membership for the registrations that have none.
+                // Detach the waiting registrations, so that the reader begins a new membership for
+                // them.
                 for handle in core.handles.values_mut() {
                     if handle.registration == Registration::Requested {
                         handle.membership = None;
@@ -125,7 +128,7 @@ impl Membership {
             match self.send(message) {
                 Ok(()) => drop(self.outbox.pop_front()),
                 Err(Error::Ipc(IpcError::FlowControl)) => {
-                    if !std::mem::replace(&mut self.is_retried, true) {
+                    if !std::mem::replace(&mut self.is_backlogged, true) {
                         self.connections.wakeup.wake();
                     }
                     return;
@@ -140,10 +143,11 @@ impl Membership {
                 }
             }
         }
-        self.is_retried = false;
+        self.is_backlogged = false;
     }
 
-    /// Does not block if a stopped daemon's socket is full, because the caller holds the lock of all threads.
+    /// Multicasts a message. Must not block on a stopped daemon's full socket, because the caller
+    /// holds the lock that all threads share.
     fn send(&self, message: &[u8]) -> Result<(), Error> {
         // If `poll` fails, the socket most likely has room.
         if !self.connections.cpg.has_room().unwrap_or(true) {
@@ -171,7 +175,7 @@ mod tests {
             let caller = CallingThread {
                 thread: 0,
                 deadline: None,
-                missed: 0,
+                missed_checks: 0,
             };
             let found = Handle {
                 membership,
@@ -179,7 +183,7 @@ mod tests {
                 callback: (),
                 registration,
                 dispatch: Dispatch::Library,
-                is_out: false,
+                has_left_cluster: false,
                 caller,
             };
             core.handles.insert(handle, found);

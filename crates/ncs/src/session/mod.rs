@@ -1,29 +1,30 @@
 //! The SDK of one process: drives a [`Machine`](crate::Machine) with a corosync daemon.
 //!
-//! Two threads belong to it:
+//! The SDK runs two threads:
 //!
-//! * the *reader* has the connections to corosync (cpg, quorum, votequorum, cmap) and feeds the machine. It
-//!   starts with a registration and ends when the last handle is deregistered or the node has left the
-//!   cluster. It runs no code of the program.
+//! * the *reader* owns the connections to corosync (cpg, quorum, votequorum, cmap) and feeds the
+//!   machine. It starts with a registration and ends when the last handle is deregistered or the
+//!   node has left the cluster. It runs no code of the program.
 //! * the *callback thread* runs the program's epoch callbacks, one at a time and in order. Nothing
 //!   waits for a callback but [`Sdk::deregister`]. The thread ends with the last handle.
 //!
 //! # Calls are steps
 //!
 //! A program's thread can leave a call at any time: it exits in a signal handler, is cancelled, or
-//! jumps. Methods that may have to wait therefore return [`Step::Wait`] and are called again
-//! afterwards; no lock is held between two steps. An abandoned call is cleaned up
+//! calls `longjmp`. Methods that may have to wait therefore return [`Step::Wait`] and are called
+//! again afterwards; no lock is held between two steps. An abandoned call is cleaned up
 //!
 //! * by the thread's next call, because a thread waits in one call at a time;
-//! * by the reader, which releases a lock or handle that has not been collected for ten seconds. It
-//!   counts checks instead of time, so that a stopped process loses nothing.
+//! * by the reader, which releases a lock or handle that has not been collected for ten seconds.
+//!   The reader counts checks instead of time, so that a stopped process loses nothing.
 //!
 //! # What protects locks while a callback runs
 //!
-//! The process leaves the group as soon as corosync reports that its node has left the cluster, even while
-//! a callback runs: other nodes must not wait for the program's code. They can then get its locks before
-//! the program is notified. From that moment calls fail with [`Code::NotMember`](crate::Code). Only fencing,
-//! or storage that checks the epoch, stops a write that the program has begun.
+//! The process leaves the group as soon as corosync reports that its node has left the cluster,
+//! even while a callback runs: other nodes must not wait for the program's code. Other nodes can
+//! then get the process's locks before the program is notified. From that moment calls fail with
+//! [`Code::NotMember`](crate::Code). Only fencing, or storage that checks the epoch, stops a write
+//! that the program has begun.
 
 mod callbacks;
 mod calls;
@@ -63,7 +64,8 @@ pub struct Wait {
 }
 
 impl Wait {
-    /// Waits; may return at any time. A thread may exit, be cancelled or jump meanwhile.
+    /// Blocks until a change or the timeout, and may wake spuriously. The thread may exit, be
+    /// cancelled or call `longjmp` meanwhile.
     #[inline(always)]
     pub fn wait(self) {
         self.notifier.wait(self.seen, self.limit);
@@ -81,7 +83,7 @@ impl<C> Sdk<C> {
     }
 
     fn lock_core(&self) -> MutexGuard<'_, Core<C>> {
-        // A panic under the lock has ended in an error of that call.
+        // A panic under the lock only fails the call that panicked, so the lock stays usable.
         self.core.lock()
     }
 
@@ -96,12 +98,13 @@ impl<C> Default for Sdk<C> {
     }
 }
 
-/// A deadline from now; none if it is too far away for the clock.
+/// The deadline `limit` from now; `None` if there is no limit or the clock would overflow.
 fn after(limit: Option<Duration>) -> Option<Instant> {
     limit.and_then(|limit| Instant::now().checked_add(limit))
 }
 
-/// A wait for a change. The caller holds the lock.
+/// Prepares a wait for the next notification. The caller must hold the lock of [`Core`], so that no
+/// change is missed.
 fn wait(notifier: &'static Notifier) -> Wait {
     let (seen, limit) = (notifier.count(), None);
     Wait {
@@ -111,7 +114,8 @@ fn wait(notifier: &'static Notifier) -> Wait {
     }
 }
 
-/// The same until a deadline; `None` once it has passed.
+/// Prepares a wait for the next notification or `deadline`. Returns `None` if the deadline has
+/// passed.
 fn wait_until(notifier: &'static Notifier, deadline: Option<Instant>) -> Option<Wait> {
     let limit = deadline.map(|deadline| deadline.saturating_duration_since(Instant::now()));
     let wait = wait(notifier);

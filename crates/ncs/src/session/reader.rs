@@ -22,13 +22,13 @@ const WAIT_FOR_PEERS: Duration = Duration::from_secs(1);
 /// Interval for repeating messages and surveys that corosync has refused for the moment.
 const RESEND_AFTER: Duration = Duration::from_millis(5);
 
-/// A lock or handle is released if its thread has not collected it after `MAX_CHECKS` checks. On a busy machine, threads
-/// that still wait for it may need seconds.
+/// A lock or handle is released if its thread has not collected it after `MAX_CHECKS` checks. On a
+/// busy machine, threads that still wait for a result may need seconds to be scheduled.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 const MAX_CHECKS: u32 = 100;
 
 struct Reader<C: 'static> {
-    /// Whether the reader has reported that it will continue after a timeout.
+    /// Whether the reader has told a simulated cluster that it has work to do after a timeout.
     is_busy: bool,
     sdk: &'static Sdk<C>,
     connections: Arc<Connections>,
@@ -36,17 +36,18 @@ struct Reader<C: 'static> {
     cpg: CpgBuffer,
     quorum: QuorumBuffer,
     votes: EventBuffer,
-    /// The machine's [`Machine::transfer_progress`], and when it last changed or was retried.
+    /// The last value of [`Machine::transfer_progress`]. `progressed` is when that value last
+    /// changed or the transfer was retried.
     transfer_progress: Option<u32>,
     progressed: Instant,
     checked: Instant,
     addresses: Addresses,
     /// The ring in which the machine waits for other sides, and since when.
-    listening: Option<(u64, Instant)>,
+    peer_wait: Option<(u64, Instant)>,
 }
 
 impl<C: Copy + Send + 'static> Sdk<C> {
-    /// The reader: one membership after the other, as long as handles are requested.
+    /// The reader's main loop: runs one membership after the other, as long as registrations wait.
     pub(super) fn run_reader(&'static self, mut options: Options) {
         quorate_client::raw::mark_thread_as_ncssdk();
         loop {
@@ -88,7 +89,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             machine: Machine::new(start.config),
             connections: Arc::clone(connections),
             outbox: VecDeque::new(),
-            is_retried: false,
+            is_backlogged: false,
             is_closing: false,
         });
         let quorum = Input::Quorum {
@@ -121,14 +122,14 @@ impl<C: Copy + Send + 'static> Sdk<C> {
     /// Releases the locks and handles that threads have not collected.
     fn expire_results(&self, core: &mut Core<C>) {
         for call in core.calls.values_mut().filter(|it| it.result.is_some()) {
-            call.caller.missed += 1;
+            call.caller.missed_checks += 1;
         }
         for handle in core.handles.values_mut() {
             let is_over = handle.registration != Registration::Requested;
-            handle.caller.missed += u32::from(is_over);
+            handle.caller.missed_checks += u32::from(is_over);
         }
-        self.withdraw_all(core, |call| call.caller.missed > MAX_CHECKS);
-        self.remove_all(core, |caller| caller.missed > MAX_CHECKS);
+        self.withdraw_if(core, |call| call.caller.missed_checks > MAX_CHECKS);
+        self.remove_if(core, |caller| caller.missed_checks > MAX_CHECKS);
     }
 }
 
@@ -144,7 +145,7 @@ impl<C: Copy + Send + 'static> Reader<C> {
             progressed: Instant::now(),
             checked: Instant::now(),
             addresses: Addresses::default(),
-            listening: None,
+            peer_wait: None,
             is_busy: false,
             connections,
         }
@@ -155,7 +156,7 @@ impl<C: Copy + Send + 'static> Reader<C> {
             if self.serve().is_err() {
                 self.lose_daemon();
             }
-            let Some(limit) = self.next_timeout() else {
+            let Some(limit) = self.run_timers() else {
                 return;
             };
             if self.connections.wait(limit).is_err() {
@@ -164,11 +165,13 @@ impl<C: Copy + Send + 'static> Reader<C> {
         }
     }
 
-    /// Gives the machine all events that have arrived, and what it asks for.
+    /// Feeds the machine all events that have arrived, then an expired wait for peers and a due
+    /// survey.
     fn serve(&mut self) -> Result<(), Error> {
-        // The time is checked first, so that a process that was stopped reads the answers before it gives up on them.
+        // The time is checked first, so that a process that was stopped reads the answers before it
+        // gives up on them.
         let expired = self
-            .listening
+            .peer_wait
             .filter(|(_, since)| since.elapsed() >= WAIT_FOR_PEERS);
         self.read()?;
         let Some((due_survey, awaited)) = self.requests_of_machine() else {
@@ -201,7 +204,8 @@ impl<C: Copy + Send + 'static> Reader<C> {
         for (node, ip) in self.addresses.refresh(cmap, &survey.joins)? {
             self.sdk.receive(Input::NodeAddress { node, ip });
         }
-        // If another ring has formed meanwhile, the machine must know, because the survey may be of that ring.
+        // If another ring has formed meanwhile, the machine must know, because the survey may be of
+        // that ring.
         self.read()?;
         self.sdk.receive(Input::Survey(&survey));
         Ok(())
@@ -267,7 +271,7 @@ impl<C: Copy + Send + 'static> Reader<C> {
         Ok(true)
     }
 
-    /// The daemon has ended or violated the protocol.
+    /// Ends the membership because the daemon has exited or violated the protocol.
     fn lose_daemon(&self) {
         let mut core = self.sdk.lock_core();
         self.sdk.feed(&mut core, Input::DaemonLost);
@@ -276,8 +280,9 @@ impl<C: Copy + Send + 'static> Reader<C> {
         }
     }
 
-    /// Time until the next deadline; `None` once the membership is over.
-    fn next_timeout(&mut self) -> Option<Option<Duration>> {
+    /// Flushes the outbox, runs the timers that are due, and returns the timeout for the next wait.
+    /// Returns `Some(None)` for no timeout, and `None` once the membership is over.
+    fn run_timers(&mut self) -> Option<Option<Duration>> {
         let mut core = self.sdk.lock_core();
         core.membership.as_mut()?.flush();
         if self.checked.elapsed() >= CHECK_INTERVAL {
@@ -295,8 +300,8 @@ impl<C: Copy + Send + 'static> Reader<C> {
         let is_survey_due = membership.machine.due_survey().is_some();
         let awaited = membership.machine.awaits_peers();
         let progress = membership.machine.transfer_progress();
-        if self.listening.map(|(ring, _)| ring) != awaited {
-            self.listening = awaited.map(|ring| (ring, Instant::now()));
+        if self.peer_wait.map(|(ring, _)| ring) != awaited {
+            self.peer_wait = awaited.map(|ring| (ring, Instant::now()));
         }
         let is_requested = |registration| registration == Registration::Requested;
         let is_collected = |registration| registration == Registration::Registered;

@@ -7,20 +7,20 @@ use crate::{Code, Input};
 use quorate_client::process::{self, Signals, Thread};
 use quorate_client::{Options, OptionsError};
 
-/// The reader's stack.
-const STACK: usize = 2 << 20;
+/// The size of the reader's stack, in bytes.
+const STACK_SIZE: usize = 2 << 20;
 
 impl<C: Copy + Send + 'static> Sdk<C> {
-    /// Registers a callback. `handle` is `None` in the first step and kept for the next. `publish` gives
-    /// the handle to the program, before its first callback. `start_callback_thread` is called
-    /// if that thread does not run.
+    /// Registers a callback. Pass `None` as `handle` in the first step, and keep the updated value
+    /// for later steps. `publish` gives the handle to the program, before the handle's first
+    /// callback. `start_callback_thread` is called if the callback thread is not running.
     ///
     /// # Errors
     ///
-    /// [`Code::NotMember`]: this node is not in the cluster; [`Code::NoResources`]: no descriptor or
-    /// thread is left, or the group is full; [`Code::BadParameter`]: the environment is invalid; [`Code::Failure`]: the group
-    /// has not admitted this process in time, or the same thread has made another call since. Nothing
-    /// of the registration is left then.
+    /// [`Code::NotMember`]: this node is not in the cluster; [`Code::NoResources`]: no descriptor
+    /// or thread is left, or the group is full; [`Code::BadParameter`]: the environment is invalid;
+    /// [`Code::Failure`]: the group has not admitted this process in time, or the same thread has
+    /// made another call since. Nothing of the registration is left then.
     pub fn register(
         &'static self,
         callback: C,
@@ -74,7 +74,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
                 }
                 publish(handle);
                 registered.registration = Registration::Registered;
-                core.update_ready();
+                core.update_ready_fd();
                 self.changed.notify();
                 Ok(Step::Done(()))
             }
@@ -89,7 +89,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
     fn request(&'static self, core: &mut Core<C>, callback: C) -> Result<u32, Code> {
         let options = Options::from_environment().map_err(|_: OptionsError| Code::BadParameter)?;
         let thread = process::this_thread();
-        self.remove_all(core, |caller| caller.thread == thread);
+        self.remove_if(core, |caller| caller.thread == thread);
         let shares_membership = core.membership.as_ref().is_some_and(|membership| {
             let is_used = core
                 .handles
@@ -112,11 +112,11 @@ impl<C: Copy + Send + 'static> Sdk<C> {
                 callback,
                 registration: Registration::Requested,
                 dispatch: core.default_dispatch,
-                is_out: false,
+                has_left_cluster: false,
                 caller: CallingThread {
                     thread,
                     deadline: after(options.timeout),
-                    missed: 0,
+                    missed_checks: 0,
                 },
             },
         );
@@ -126,7 +126,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
             core.next_options = Some(options);
         } else {
             let run = move || self.run_reader(options);
-            let Ok(reader) = Thread::start(c"ncs-reader", STACK, Signals::Blocked, run) else {
+            let Ok(reader) = Thread::start(c"ncs-reader", STACK_SIZE, Signals::Blocked, run) else {
                 self.remove(core, handle);
                 return Err(Code::NoResources);
             };
@@ -151,9 +151,9 @@ impl<C: Copy + Send + 'static> Sdk<C> {
     }
 
     /// Removes handles whose threads have left `NCS_Register` early.
-    pub(super) fn remove_all(&self, core: &mut Core<C>, is_left: impl Fn(&CallingThread) -> bool) {
+    pub(super) fn remove_if(&self, core: &mut Core<C>, has_left: impl Fn(&CallingThread) -> bool) {
         let left = core.handles.iter().filter(|(_, handle)| {
-            handle.registration != Registration::Registered && is_left(&handle.caller)
+            handle.registration != Registration::Registered && has_left(&handle.caller)
         });
         for handle in left.map(|(handle, _)| *handle).collect::<Vec<_>>() {
             self.remove(core, handle);

@@ -13,7 +13,8 @@ use quorate_proto::ncs_report::{FIFO, News, Report};
 
 use crate::Code;
 
-/// The directory of the simulated node. On a real corosync it is `None`, and the methods do nothing.
+/// The directory of the simulated node. On a real corosync it is `None`, and the methods do
+/// nothing.
 pub(super) struct Reporter(Option<PathBuf>);
 
 impl Reporter {
@@ -27,7 +28,7 @@ impl Reporter {
     }
 
     /// Whether the node is simulated.
-    pub(super) fn is_on(&self) -> bool {
+    pub(super) fn is_simulated(&self) -> bool {
         self.0.is_some()
     }
 
@@ -60,7 +61,8 @@ impl Reporter {
 
     pub(super) fn send(&self, news: impl FnOnce() -> News) {
         if let Some(run_dir) = &self.0 {
-            // The cluster may have ended, or be of an earlier release. The program must work all the same.
+            // Ignore errors: the program must keep working if the simulator has ended or is an
+            // earlier version.
             let _ = write(run_dir, news());
         }
     }
@@ -81,7 +83,7 @@ fn write(run_dir: &Path, news: News) -> Option<()> {
         thread: number_in(&thread).unwrap_or_default(),
         news,
     };
-    // A writer that is also a reader never gets SIGPIPE.
+    // Open for reading too, so that the write never raises SIGPIPE.
     let mut fifo = File::options()
         .read(true)
         .write(true)
@@ -94,7 +96,8 @@ fn write(run_dir: &Path, news: News) -> Option<()> {
     fifo.write_all(format!("{report}\n").as_bytes()).ok()
 }
 
-/// The cluster's answer to a call. Fails if the scenario is not interested in the function.
+/// Asks the simulated cluster which error to inject into a call. Fails if the scenario does not
+/// intercept `function`.
 fn ask(run_dir: &Path, function: &str) -> io::Result<String> {
     let path = run_dir.join(function);
     path.metadata()?;

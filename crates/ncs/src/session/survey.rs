@@ -1,4 +1,5 @@
-//! Asks corosync for the join counts, votes and addresses that the machine needs in each quorate ring.
+//! Asks corosync for the join counts, votes and addresses that the machine needs in each quorate
+//! ring.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -6,7 +7,7 @@ use std::net::IpAddr;
 use quorate_client::votequorum::InfoFlags;
 use quorate_client::{Cmap, CsError, Error, ReplyError, VoteQuorum};
 
-use super::configuration::{Configured, configured_nodes, number};
+use super::configuration::{ConfiguredNode, configured_nodes, get_u32};
 use crate::{Half, JoinCounts, Survey, node_bit};
 
 /// Where corosync 3 and corosync 2 keep `N.join_count`.
@@ -17,7 +18,8 @@ pub(super) const LOCAL_NODE: u32 = 0;
 
 /// Takes the survey of the ring `ring`.
 pub(super) fn survey(ring: u64, cmap: &Cmap, votequorum: &VoteQuorum) -> Result<Survey, Error> {
-    // While the reader waits for a reply, it can report neither a verdict nor a loss of quorum.
+    // Give up early if corosync is busy: while the reader waits for a reply, it can report neither
+    // a verdict nor a loss of quorum.
     cmap.check_flow_control()?;
     let joins = join_counts(cmap)?;
     let mut votes = BTreeMap::new();
@@ -47,13 +49,13 @@ pub(super) fn survey(ring: u64, cmap: &Cmap, votequorum: &VoteQuorum) -> Result<
     })
 }
 
-/// The counts of all nodes that have been in a ring with this node since its corosync started.
+/// The join counts of all nodes that have been in a ring with this node since its corosync started.
 fn join_counts(cmap: &Cmap) -> Result<JoinCounts, Error> {
     let mut joins = JoinCounts::new();
     for prefix in MEMBER_KEYS {
         for key in cmap.keys(prefix)? {
             if let Some(node) = counted_node(&key, prefix) {
-                joins.insert(node, number(cmap, &key)?.unwrap_or(0));
+                joins.insert(node, get_u32(cmap, &key)?.unwrap_or(0));
             }
         }
         if !joins.is_empty() {
@@ -72,14 +74,14 @@ fn counted_node(key: &str, prefix: &str) -> Option<u32> {
 /// Follows the addresses in corosync's node list, which a reload can change.
 #[derive(Default)]
 pub(super) struct Addresses {
-    nodes: Vec<Configured>,
+    nodes: Vec<ConfiguredNode>,
     /// The join counts when `nodes` was read.
     joins: Option<JoinCounts>,
 }
 
 impl Addresses {
-    /// Returns the addresses that are new. A new address matters only once its node joins, and only new names are resolved,
-    /// so that a failover never waits for a name server.
+    /// Returns the addresses that are new. A new address matters only once its node joins, and only
+    /// new names are resolved, so that a failover never waits for a name server.
     pub(super) fn refresh(
         &mut self,
         cmap: &Cmap,

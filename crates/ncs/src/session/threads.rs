@@ -1,4 +1,4 @@
-//! The end of the library's two threads.
+//! Joins or detaches the reader and the callback thread when they exit.
 //!
 //! Both threads end when the last handle is gone. The call that has removed the handle joins them,
 //! so that a program which exits next is clean under a leak checker. A thread for which no call
@@ -37,7 +37,7 @@ impl Threads {
 }
 
 impl<C> Core<C> {
-    /// Whether a thread other than the calling one has no handle left to serve, but still runs.
+    /// Whether no handle is left, but a library thread other than the calling thread still runs.
     pub(super) fn has_ending_thread(&self) -> bool {
         let mut running = self.threads.reader.iter().chain(&self.threads.callbacks);
         self.handles.is_empty() && running.any(|thread| !thread.is_current())

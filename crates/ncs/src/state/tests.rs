@@ -22,7 +22,7 @@ fn new_group(nodes: u32) -> State {
         Bootstrap {
             incarnation,
             members,
-            legacy: BTreeSet::new(),
+            unmarked: BTreeSet::new(),
             addresses,
         },
         nodes,

@@ -19,7 +19,7 @@ impl<'a> Reader<'a> {
         Self(bytes)
     }
 
-    /// The next value.
+    /// Decodes the next value.
     pub(crate) fn get<T: Wire>(&mut self) -> Result<T, WireError> {
         T::read(self)
     }
@@ -34,8 +34,8 @@ impl<'a> Reader<'a> {
         self.raw(N)?.try_into().map_err(|_| WireError::Truncated)
     }
 
-    /// Length of a list. Each element has at least one byte, so that a false length is refused before memory
-    /// is allocated for it.
+    /// Reads the length of a list. Each element takes at least one byte, so a length beyond the
+    /// remaining bytes is refused before any memory is allocated.
     fn len(&mut self) -> Result<usize, WireError> {
         let len = usize::try_from(self.get::<u32>()?).map_err(|_| WireError::Invalid)?;
         (len <= self.0.len())
@@ -53,7 +53,8 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Every list here is far shorter than 2^32: the lock table, the group and a message are limited.
+/// Writes the length of a list. The length always fits into 32 bits, because the lock table, the
+/// group and a message are limited in size.
 fn write_len(len: usize, out: &mut Vec<u8>) {
     u32::try_from(len).unwrap_or(u32::MAX).write(out);
 }
@@ -74,7 +75,7 @@ macro_rules! integers {
 
 integers!(u16 u32 u64);
 
-/// Implements [`Wire`] for structs: their fields in this order.
+/// Implements [`Wire`] for structs. The fields are encoded in the order listed.
 macro_rules! structs {
     ($($Struct:ident { $($field:ident),* })*) => {$(
         impl $crate::wire::Wire for $Struct {
@@ -189,7 +190,7 @@ impl Wire for Key {
     }
 }
 
-/// The byte 4 or 6, and the octets.
+/// An address is encoded as the byte 4 or 6, followed by the octets.
 impl Wire for IpAddr {
     fn write(&self, out: &mut Vec<u8>) {
         match self {

@@ -1,4 +1,4 @@
-//! The messages of the group, and their bytes.
+//! The messages of the group, and their wire format.
 //!
 //! \[OURS\] Little-endian throughout. A message is a header of 8 bytes and a body:
 //!
@@ -9,10 +9,10 @@
 //! | 6 | 2 | kind |
 //! | 8 | | the fields of the kind, in the order of the table below, without padding |
 //!
-//! A list is preceded by its length, an IP address by a byte 4 or 6. A message with a wrong length or an
-//! invalid value is rejected; an unknown message is ignored. Processes of a later version can therefore use
-//! the same group, but a joining process whose announcement is unknown blocks bootstraps and merges until it
-//! leaves.
+//! A list is preceded by its length, an IP address by a byte 4 or 6. A message with a wrong length
+//! or an invalid value is rejected; an unknown message is ignored. Processes of a later version can
+//! therefore use the same group, but a joining process whose announcement is unknown blocks
+//! bootstraps and merges until it leaves.
 
 mod bytes;
 
@@ -21,16 +21,16 @@ use std::net::IpAddr;
 
 pub(crate) use bytes::{Reader, Wire, structs};
 
-use crate::continuity::{JoinCounts, Leg, Ring, Step, Testimony};
-use crate::released::Votes;
+use crate::continuity::{Claim, JoinCounts, Leg, Ring, RingStep};
 use crate::types::{Address, Key, LockCall, MAX_NODES, node_bit};
+use crate::v0_1_0::Votes;
 
 const MAGIC: u32 = u32::from_le_bytes(*b"NCSQ");
 const VERSION: u16 = 1;
 
-/// Bytes of a snapshot per message: far below CPG's limit of 1 MiB, so that other messages are sent in
-/// between.
-pub(crate) const FRAGMENT: usize = 64 * 1024;
+/// Bytes of a snapshot per message: far below CPG's limit of 1 MiB, so that other messages are sent
+/// in between.
+pub(crate) const MAX_FRAGMENT_LEN: usize = 64 * 1024;
 
 /// The maximum number of fragments of a snapshot. A full lock table needs fewer.
 pub(crate) const MAX_FRAGMENTS: u32 = 256;
@@ -51,7 +51,7 @@ pub(crate) enum WireError {
 pub(crate) struct Incarnation {
     pub(crate) ring: u64,
     pub(crate) initiator: Address,
-    /// The initiator's instance: it may bootstrap twice in one ring.
+    /// The initiator's instance, because one process may bootstrap twice in one ring.
     pub(crate) instance: u64,
 }
 
@@ -67,14 +67,14 @@ pub(crate) enum Message {
     },
     /// A joining process requests the state.
     StateRequest(StateRequest),
-    /// A fragment of the state at the delivery of the request `serial` of `target`.
+    /// A fragment of the state as it was when `target`'s request number `serial` was delivered.
     Snapshot {
         target: Address,
         instance: u64,
         serial: u32,
         fragment: Fragment,
     },
-    /// A joining process has the state, and is a member from the delivery of this on.
+    /// A joining process has the state, and becomes a member when this message is delivered.
     Ready {
         instance: u64,
         incarnation: Incarnation,
@@ -85,19 +85,19 @@ pub(crate) enum Message {
     Leaving { node: u32 },
     /// A request for one key.
     Lock {
-        verb: LockCall,
+        op: LockCall,
         handle: u32,
         request: u64,
         key: Key,
     },
     /// Releases all locks and withdraws all requests of a handle.
     Release { handle: u32 },
-    /// Withdraws a request, or releases the lock that it has got.
+    /// Withdraws a request, or releases the lock if the request has been granted.
     Withdraw { handle: u32, request: u64, key: Key },
     /// The cluster's votes, from a process with a marked instance.
     Votes(Votes),
     /// A member without a majority says how its node has come into the current ring.
-    Testimony(Testimony),
+    Claim(Claim),
     /// A member has proof that its side may continue.
     Verdict(Verdict),
 }
@@ -109,16 +109,18 @@ pub(crate) struct Verdict {
     pub(crate) ring: u64,
     /// The nodes whose members continue.
     pub(crate) together: u32,
-    pub(crate) steps: Vec<Step>,
-    /// The joins that totem has counted on the way, if the sender knows the counts at its start.
+    pub(crate) steps: Vec<RingStep>,
+    /// The joins that totem has counted since the last applied ring; `None` if the sender does not
+    /// know the counts in that ring.
     pub(crate) joins: Option<JoinCounts>,
-    /// New addresses of other nodes, such as those that a reload has added.
+    /// New addresses of nodes outside `together`, for example of nodes that a configuration reload
+    /// has added.
     pub(crate) addresses: BTreeMap<u32, IpAddr>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct JoinAnnounce {
-    /// Tells the process from earlier ones with the same address.
+    /// Distinguishes the process from earlier processes with the same address.
     pub(crate) instance: u64,
     pub(crate) ring: u64,
     pub(crate) addresses: Vec<(u32, IpAddr)>,
@@ -146,12 +148,13 @@ structs! {
     Fragment { index, count, bytes }
     Ring { number, nodes }
     Leg { from, to, together, met, is_single_join }
-    Testimony { leg, epoch, locks }
-    Step { ring, returned, has_callback }
+    Claim { leg, epoch, locks }
+    RingStep { ring, returned, has_callback }
     Verdict { ring, together, steps, joins, addresses }
 }
 
-/// The number of each message, and its fields in the order of their bytes.
+/// Generates the encoder and decoder from a table of each message's kind number and its fields in
+/// wire order.
 macro_rules! messages {
     ($(
         $kind:literal: $Name:ident
@@ -193,14 +196,14 @@ messages! {
     4: Ready { instance, incarnation },
     5: NodeAddress { node, ip },
     6: Leaving { node },
-    7: Lock { handle, request, key; verb: LockCall::Lock },
-    8: Lock { handle, request, key; verb: LockCall::TryLock },
-    9: Lock { handle, request, key; verb: LockCall::Unlock },
+    7: Lock { handle, request, key; op: LockCall::Lock },
+    8: Lock { handle, request, key; op: LockCall::TryLock },
+    9: Lock { handle, request, key; op: LockCall::Unlock },
     10: Release { handle },
     11: StateRequest(request),
     12: Withdraw { handle, request, key },
     13: Votes(votes),
-    14: Testimony(testimony),
+    14: Claim(claim),
     15: Verdict(verdict),
 }
 
@@ -224,7 +227,7 @@ impl Message {
             Self::Snapshot { fragment, .. } => {
                 fragment.index < fragment.count
                     && fragment.count <= MAX_FRAGMENTS
-                    && fragment.bytes.len() <= FRAGMENT
+                    && fragment.bytes.len() <= MAX_FRAGMENT_LEN
             }
             _ => true,
         };

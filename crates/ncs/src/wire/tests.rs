@@ -12,8 +12,8 @@ fn samples() -> Vec<Message> {
         ring: 40,
         addresses: vec![(1, [10, 0, 0, 1].into()), (2, [7; 16].into())],
     };
-    let lock = |verb| Message::Lock {
-        verb,
+    let lock = |op| Message::Lock {
+        op,
         handle: 5,
         request: 6,
         key,
@@ -66,7 +66,7 @@ fn samples() -> Vec<Message> {
             request: 6,
             key,
         },
-        Message::Testimony(Testimony {
+        Message::Claim(Claim {
             leg: Leg {
                 from: Ring {
                     number: 8,
@@ -86,7 +86,7 @@ fn samples() -> Vec<Message> {
         Message::Verdict(Verdict {
             ring: 16,
             together: 0b11,
-            steps: vec![Step {
+            steps: vec![RingStep {
                 ring: 16,
                 returned: 0b100,
                 has_callback: true,
@@ -176,11 +176,11 @@ fn fragment_beyond_limits_is_refused() {
         )
         .is_ok()
     };
-    assert!(fragment(0, 1, FRAGMENT));
+    assert!(fragment(0, 1, MAX_FRAGMENT_LEN));
     assert!(!fragment(1, 1, 1));
     assert!(!fragment(0, 0, 0));
     assert!(!fragment(0, MAX_FRAGMENTS + 1, 1));
-    assert!(!fragment(0, 1, FRAGMENT + 1));
+    assert!(!fragment(0, 1, MAX_FRAGMENT_LEN + 1));
 }
 
 proptest! {

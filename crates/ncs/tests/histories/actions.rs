@@ -21,7 +21,7 @@ impl World {
         }
         let quorum_result = node.quorum_result.clone();
         let (mut instance, connection) = (self.fresh(), self.fresh());
-        if !self.has_legacy || self.below(3) != 0 {
+        if !self.has_v0_1_0 || self.below(3) != 0 {
             instance = marked_instance(instance as u32);
         }
         let item = Item::Join {

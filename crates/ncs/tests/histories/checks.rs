@@ -142,9 +142,9 @@ impl World {
                 self.check_succession(before, view);
             }
         }
-        // If a ring breaks just when a released library comes or goes, its sides may apply it by different rules. Only
-        // one side continues, so such groups are compared at rest.
-        let (Some(position), false) = (self.programs[p].position, self.has_legacy) else {
+        // If a ring breaks just when a 0.1.0 process comes or goes, the sides may apply the ring by
+        // different rules. Only one side continues, so such groups are compared at rest.
+        let (Some(position), false) = (self.programs[p].position, self.has_v0_1_0) else {
             return;
         };
         for view in self.programs[p]

@@ -55,7 +55,7 @@ pub(crate) struct World {
     /// A node on which no program has ever run, if there is one.
     pub(crate) idle_node: Option<u32>,
     /// Whether some processes are of an earlier version, as in a rolling upgrade.
-    pub(crate) has_legacy: bool,
+    pub(crate) has_v0_1_0: bool,
 }
 
 impl World {
@@ -73,17 +73,17 @@ impl World {
             random: quorate_random::Rng::new(seed),
             serial: 0,
             idle_node: None,
-            has_legacy: false,
+            has_v0_1_0: false,
         };
         for node in 1..=nodes {
             let last = (world.below(40) * 6 + u64::from(node)) as u8;
             world.ips.insert(node, [10, 0, 0, last].into());
         }
         world.idle_node = (world.below(3) == 0).then_some(nodes);
-        world.has_legacy = world.below(2) == 0;
+        world.has_v0_1_0 = world.below(2) == 0;
         for p in 0..world.programs.len() {
             world.programs[p].registers_again = world.below(3) == 0;
-            if !world.has_legacy || world.below(3) != 0 {
+            if !world.has_v0_1_0 || world.below(3) != 0 {
                 let pid = &mut world.programs[p].address.pid;
                 *pid = process_number(*pid);
             }

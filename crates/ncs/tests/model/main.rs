@@ -40,7 +40,7 @@ const THREE_NODES: Setup = Setup {
     programs_per_node: 1,
     voting: Voting::Majority,
     has_node_lists: true,
-    has_released_rules: false,
+    has_v0_1_0_rules: false,
     rings: 2,
     actions: 0,
 };
@@ -202,12 +202,12 @@ fn larger_clusters_keep_guarantees_in_random_histories() {
     }
 }
 
-/// The rules of the released library have known defects, so this shows that the properties can
+/// The rules of version 0.1.0 have known defects, so this shows that the properties can
 /// fail.
 #[test]
-fn released_rules_break_guarantees() {
+fn v0_1_0_rules_break_guarantees() {
     let setup = Setup {
-        has_released_rules: true,
+        has_v0_1_0_rules: true,
         rings: 4,
         actions: 3,
         ..THREE_NODES

@@ -18,7 +18,7 @@ pub(crate) struct Setup {
     pub(crate) voting: Voting,
     /// False for corosync before 3.1.
     pub(crate) has_node_lists: bool,
-    pub(crate) has_released_rules: bool,
+    pub(crate) has_v0_1_0_rules: bool,
     /// How many more rings may form.
     pub(crate) rings: u8,
     /// How many more [`Action`]s may happen.
@@ -95,7 +95,7 @@ impl World {
     fn addresses_on(&self, node: u32) -> impl Iterator<Item = Address> {
         (1..=self.setup.programs_per_node).map(move |pid| Address {
             node,
-            pid: if self.setup.has_released_rules {
+            pid: if self.setup.has_v0_1_0_rules {
                 pid
             } else {
                 process_number(pid)

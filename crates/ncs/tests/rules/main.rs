@@ -276,7 +276,7 @@ fn retry_transfer_asks_the_next_member() {
     assert_eq!(second[second.len() - 8..], [2, 0, 0, 0, 1, 0, 0, 0]);
 }
 
-/// A released library that joins later needs them in the group's state.
+/// A 0.1.0 process that joins later needs the votes in the group's state.
 #[test]
 fn votes_are_sent_until_the_group_has_them() {
     let mut alone = Alone::with_instance(marked_instance(1), &[1]);
