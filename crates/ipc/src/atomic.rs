@@ -1,4 +1,5 @@
-//! The atomic types of memory that threads and processes share: loom's in `tests/dropin/loom`.
+//! The atomic types for memory that threads and processes share. `tests/dropin/loom` replaces them
+//! with loom's types.
 
 #[cfg(loom)]
 pub(crate) use loom::sync::atomic::{AtomicU32, AtomicU64, Ordering};

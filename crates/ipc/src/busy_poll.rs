@@ -1,35 +1,36 @@
-//! Adaptive busy polling: spinning before blocking, where the peer is quick.
+//! Adaptive busy polling: a wait spins before it blocks, if the peer has been answering quickly.
 
 use std::time::{Duration, Instant};
 
-/// Longest spin.
-const SPIN: Duration = Duration::from_micros(50);
-/// Spinning is worthwhile for shorter waits, which consist mostly of blocking and waking up.
-const QUICK: Duration = Duration::from_micros(100);
-/// Quick waits in a row before the next wait spins.
-const IN_A_ROW: u32 = 4;
-/// Each spin in vain multiplies that number, up to a limit; each successful one halves it.
+const MAX_SPIN: Duration = Duration::from_micros(50);
+/// A wait shorter than this consists mostly of blocking and waking up, so spinning is worthwhile.
+const QUICK_WAIT: Duration = Duration::from_micros(100);
+/// The minimum number of consecutive quick waits before the next wait spins.
+const MIN_STREAK: u32 = 4;
+/// A failed spin multiplies the required streak of quick waits by this factor, up to
+/// [`MAX_STREAK`]. A successful spin halves the required streak.
 const BACKOFF: u32 = 4;
-const MOST_IN_A_ROW: u32 = 4096;
+const MAX_STREAK: u32 = 4096;
 
-/// After so many looks in no time the clock is virtual, and the peer answers only when this thread blocks.
-const LOOKS_IN_NO_TIME: u64 = 32;
+/// If the clock has not advanced after this many polls, time is virtual, and the peer answers only
+/// when this thread blocks.
+const FROZEN_CLOCK_POLLS: u64 = 32;
 
-/// Decides whether the next wait spins. It does not while the peer is idle, or where both sides share a
-/// processor.
+/// Decides whether the next wait spins. Waits do not spin while the peer is idle, or while both
+/// sides share a CPU.
 #[derive(Debug)]
 pub(crate) struct BusyPoll {
-    quick: u32,
+    streak: u32,
     needed: u32,
-    /// The longest of the quick waits in a row: a spin takes no longer than the wait that it saves.
+    /// The longest wait of the current streak. A spin takes no longer than the wait that it saves.
     longest: Duration,
 }
 
 impl Default for BusyPoll {
     fn default() -> Self {
         Self {
-            quick: 0,
-            needed: IN_A_ROW,
+            streak: 0,
+            needed: MIN_STREAK,
             longest: Duration::ZERO,
         }
     }
@@ -37,20 +38,21 @@ impl Default for BusyPoll {
 
 impl BusyPoll {
     #[cfg(feature = "server")]
-    /// Spins on `look`, which does not block, if that is worthwhile, then blocks in `sleep`.
+    /// Spins on the non-blocking `poll` if that is worthwhile. Blocks in `sleep` unless the spin
+    /// has found a result.
     ///
     /// # Errors
     ///
-    /// Those of either.
+    /// Any error of `poll` or `sleep`.
     pub(crate) fn wait<T, E>(
         &mut self,
         limit: Option<Duration>,
-        look: impl FnMut() -> Result<Option<T>, E>,
+        poll: impl FnMut() -> Result<Option<T>, E>,
         sleep: impl FnOnce(Option<Duration>) -> Result<Option<T>, E>,
     ) -> Result<Option<T>, E> {
         let start = Instant::now();
         if self.is_worthwhile() {
-            return match self.spin(limit.unwrap_or(SPIN), look)? {
+            return match self.spin(limit.unwrap_or(MAX_SPIN), poll)? {
                 Some(found) => Ok(Some(found)),
                 None => sleep(limit.map(|limit| limit.saturating_sub(start.elapsed()))),
             };
@@ -60,28 +62,28 @@ impl BusyPoll {
         Ok(found)
     }
 
-    /// Repeats `look` for at most `limit`.
+    /// Repeats `poll` until it returns a value, for at most `limit`.
     ///
     /// # Errors
     ///
-    /// Those of `look`.
+    /// Any error of `poll`.
     pub(crate) fn spin<T, E>(
         &mut self,
         limit: Duration,
-        mut look: impl FnMut() -> Result<Option<T>, E>,
+        mut poll: impl FnMut() -> Result<Option<T>, E>,
     ) -> Result<Option<T>, E> {
-        let (start, limit) = (Instant::now(), limit.min(self.longest).min(SPIN));
-        let mut looks = 0;
+        let (start, limit) = (Instant::now(), limit.min(self.longest).min(MAX_SPIN));
+        let mut polls = 0;
         loop {
-            if let Some(found) = look()? {
-                self.needed = (self.needed / 2).max(IN_A_ROW);
+            if let Some(found) = poll()? {
+                self.needed = (self.needed / 2).max(MIN_STREAK);
                 return Ok(Some(found));
             }
-            looks += 1;
+            polls += 1;
             let spun = start.elapsed();
-            if spun >= limit || (spun.is_zero() && looks == LOOKS_IN_NO_TIME) {
-                self.pause();
-                self.needed = (self.needed * BACKOFF).min(MOST_IN_A_ROW);
+            if spun >= limit || (spun.is_zero() && polls == FROZEN_CLOCK_POLLS) {
+                self.end_streak();
+                self.needed = (self.needed * BACKOFF).min(MAX_STREAK);
                 return Ok(None);
             }
             std::hint::spin_loop();
@@ -90,35 +92,35 @@ impl BusyPoll {
 
     /// Whether the next wait should spin.
     pub(crate) fn is_worthwhile(&self) -> bool {
-        self.quick >= self.needed
+        self.streak >= self.needed
     }
 
     /// Records a wait that blocked.
     pub(crate) fn blocked(&mut self, time: Duration, found: bool) {
-        if found && time < QUICK {
-            self.quick += 1;
+        if found && time < QUICK_WAIT {
+            self.streak += 1;
             self.longest = self.longest.max(time);
         } else {
-            self.pause();
+            self.end_streak();
         }
     }
 
-    /// Ends the row of quick waits.
-    pub(crate) fn pause(&mut self) {
-        self.quick = 0;
+    /// Ends the streak of quick waits, so that the next wait blocks.
+    pub(crate) fn end_streak(&mut self) {
+        self.streak = 0;
         self.longest = Duration::ZERO;
     }
 
-    /// The numbers for [`Self::restore`].
+    /// Encodes the state as words for shared memory.
     pub(crate) fn save(&self) -> [u32; 3] {
-        [self.quick, self.needed, self.longest.subsec_nanos()]
+        [self.streak, self.needed, self.longest.subsec_nanos()]
     }
 
-    /// Restores saved numbers; zeros for the initial state.
-    pub(crate) fn restore([quick, needed, longest]: [u32; 3]) -> Self {
+    /// Decodes the result of [`Self::save`]. All zeros yield the initial state.
+    pub(crate) fn restore([streak, needed, longest]: [u32; 3]) -> Self {
         Self {
-            quick,
-            needed: needed.max(IN_A_ROW),
+            streak,
+            needed: needed.max(MIN_STREAK),
             longest: Duration::from_nanos(longest.into()),
         }
     }
@@ -130,28 +132,28 @@ mod tests {
     use std::convert::Infallible;
 
     fn block_quickly(busy_poll: &mut BusyPoll, times: u32) {
-        (0..times).for_each(|_| busy_poll.blocked(QUICK / 2, true));
+        (0..times).for_each(|_| busy_poll.blocked(QUICK_WAIT / 2, true));
     }
 
     #[test]
     fn quick_waits_in_a_row_start_spinning() {
         let mut busy_poll = BusyPoll::default();
-        for (time, found) in [(QUICK, true), (Duration::ZERO, false)] {
-            block_quickly(&mut busy_poll, IN_A_ROW - 1);
+        for (time, found) in [(QUICK_WAIT, true), (Duration::ZERO, false)] {
+            block_quickly(&mut busy_poll, MIN_STREAK - 1);
             assert!(!busy_poll.is_worthwhile());
             busy_poll.blocked(time, found);
             assert!(!busy_poll.is_worthwhile());
         }
-        block_quickly(&mut busy_poll, IN_A_ROW);
+        block_quickly(&mut busy_poll, MIN_STREAK);
         assert!(busy_poll.is_worthwhile());
     }
 
     #[test]
     fn successful_spin_does_not_block() {
         let mut busy_poll = BusyPoll::default();
-        block_quickly(&mut busy_poll, IN_A_ROW);
-        let look = || Ok::<_, Infallible>(Some(7));
-        let found = busy_poll.wait(None, look, |_| panic!("it blocks"));
+        block_quickly(&mut busy_poll, MIN_STREAK);
+        let poll = || Ok::<_, Infallible>(Some(7));
+        let found = busy_poll.wait(None, poll, |_| panic!("it blocks"));
         assert_eq!(found, Ok(Some(7)));
         assert!(busy_poll.is_worthwhile());
     }
@@ -159,32 +161,32 @@ mod tests {
     #[test]
     fn failed_spin_blocks_for_the_rest() {
         let mut busy_poll = BusyPoll::default();
-        block_quickly(&mut busy_poll, IN_A_ROW);
-        let mut looks = 0;
-        let look = || {
-            looks += 1;
+        block_quickly(&mut busy_poll, MIN_STREAK);
+        let mut polls = 0;
+        let poll = || {
+            polls += 1;
             Ok::<_, Infallible>(None::<()>)
         };
         let limit = Some(Duration::from_micros(20));
-        let found = busy_poll.wait(limit, look, |left| {
+        let found = busy_poll.wait(limit, poll, |left| {
             assert_eq!(left, Some(Duration::ZERO));
             Ok(None)
         });
         assert_eq!(found, Ok(None));
-        assert!(looks > 0 && !busy_poll.is_worthwhile());
+        assert!(polls > 0 && !busy_poll.is_worthwhile());
     }
 
     #[test]
     fn spin_takes_no_longer_than_the_waits_before() {
         let mut busy_poll = BusyPoll::default();
         busy_poll.blocked(Duration::ZERO, true);
-        let mut looks = 0;
-        let look = || {
-            looks += 1;
+        let mut polls = 0;
+        let poll = || {
+            polls += 1;
             Ok::<_, Infallible>(None::<()>)
         };
-        assert_eq!(busy_poll.spin(QUICK, look), Ok(None));
-        assert_eq!(looks, 1);
+        assert_eq!(busy_poll.spin(QUICK_WAIT, poll), Ok(None));
+        assert_eq!(polls, 1);
     }
 
     #[test]
@@ -206,6 +208,6 @@ mod tests {
             let found = || Ok::<_, Infallible>(Some(()));
             assert_eq!(busy_poll.spin(Duration::ZERO, found), Ok(Some(())));
         }
-        assert_eq!(busy_poll.needed, IN_A_ROW);
+        assert_eq!(busy_poll.needed, MIN_STREAK);
     }
 }

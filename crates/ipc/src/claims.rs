@@ -13,7 +13,7 @@ const OFFERED_SHIFT: u32 = 8;
 const OFFERED: u64 = 0xff << OFFERED_SHIFT;
 const NUMBER_SHIFT: u32 = 16;
 
-/// Tells an offer from the earlier and later ones of its connection.
+/// Distinguishes an offer from the connection's earlier and later offers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct OfferNumber(u64);
 

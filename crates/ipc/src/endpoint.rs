@@ -10,13 +10,13 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-/// The directory of a simulated node's sockets.
+/// The environment variable that names the directory of a simulated node's sockets.
 const RUN_DIR: &str = "QUORATE_RUN_DIR";
 
-/// libqb's switch from abstract sockets to ones in the file system.
+/// If this file exists, libqb uses sockets in the file system instead of abstract sockets.
 const FORCE_FILESYSTEM: &CStr = c"/etc/libqb/force-filesystem-sockets";
 
-/// libqb's directories for them: upstream's default, then Debian's.
+/// libqb's directories for sockets in the file system: upstream's default, then Debian's.
 const FILESYSTEM_DIRS: &[&str] = &["/var/run", "/tmp"];
 
 /// A library service of the corosync daemon.
@@ -67,16 +67,15 @@ pub(crate) enum Daemon {
 pub enum Endpoint {
     /// The abstract sockets of the corosync of this network namespace.
     Corosync,
-    /// The same daemon by sockets in the file system, in the first of these
-    /// directories that has one.
+    /// The system's corosync, with sockets in the file system. The directories are tried in order.
     Filesystem(&'static [&'static str]),
     /// A simulated cluster's node: the sockets in this directory.
     RunDir(PathBuf),
 }
 
 impl Endpoint {
-    /// The directory in `QUORATE_RUN_DIR` if it is set and this is not a set-user-ID program, otherwise the
-    /// system's corosync.
+    /// The directory in `QUORATE_RUN_DIR` if it is set and this is not a set-user-ID program,
+    /// otherwise the system's corosync.
     pub fn from_environment() -> Self {
         Self::with_run_dir(std::env::var_os(RUN_DIR))
     }
@@ -85,12 +84,12 @@ impl Endpoint {
     pub fn with_run_dir(run_dir: Option<OsString>) -> Self {
         let run_dir = run_dir.filter(|dir| !dir.is_empty());
         let filesystem = sys::status_at(FORCE_FILESYSTEM).is_some();
-        Self::choose(run_dir, sys::runs_with_raised_rights(), filesystem)
+        Self::choose(run_dir, sys::is_privileged(), filesystem)
     }
 
-    fn choose(run_dir: Option<OsString>, raised_rights: bool, filesystem: bool) -> Self {
+    fn choose(run_dir: Option<OsString>, is_privileged: bool, filesystem: bool) -> Self {
         match run_dir {
-            Some(dir) if !raised_rights => Self::RunDir(dir.into()),
+            Some(dir) if !is_privileged => Self::RunDir(dir.into()),
             _ if filesystem => Self::Filesystem(FILESYSTEM_DIRS),
             _ => Self::Corosync,
         }
@@ -101,8 +100,8 @@ impl Endpoint {
         matches!(self, Self::Corosync | Self::Filesystem(_))
     }
 
-    /// Classifies a daemon by its user and address. While corosync is down, any user can listen on its
-    /// abstract socket. The user is unknown if a sandbox refuses `getsockopt`.
+    /// Classifies a daemon by its user and address. While corosync is down, any user can listen on
+    /// its abstract socket. The user is unknown if a sandbox refuses `getsockopt`.
     pub(crate) fn daemon(is_system: bool, uid: Option<u32>) -> Result<Daemon, Error> {
         match (is_system, uid) {
             (true, None | Some(0)) => Ok(Daemon::System),
@@ -190,15 +189,17 @@ fn trusted_dir(dir: &Path) -> Result<(), Error> {
     Ok(())
 }
 
-/// Root, or the user that the program runs as.
+/// Whether `uid` is root or the program's effective user.
 pub(crate) fn trusted_owner(uid: u32) -> bool {
     uid == 0 || uid == sys::effective_uid()
 }
 
-/// Whether the kernel reports the machine's root with this id: the overflow id, in a user namespace that does not map root.
+/// Whether the kernel reports the machine's root as `uid`. In a user namespace that does not map
+/// root, root appears as the overflow id.
 ///
-/// The owner of a directory of root shows that. `/proc/self/uid_map` does not, because it describes only the innermost of
-/// nested namespaces. A sandbox may lack `/proc`, but it must have corosync's `/dev/shm`.
+/// The id is read from the owner of a directory that belongs to root. `/proc/self/uid_map` does not
+/// help, because it describes only the innermost of nested namespaces. A sandbox may lack `/proc`,
+/// but it must have corosync's `/dev/shm`.
 fn may_be_root(uid: u32) -> bool {
     let has_owner = |path| sys::status_at(path).is_some_and(|status| status.st_uid == uid);
     [c"/proc", c"/dev/shm"].into_iter().any(has_owner)

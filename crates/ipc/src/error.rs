@@ -46,11 +46,11 @@ pub enum Error {
     /// The daemon chose an unknown connection type.
     #[error("connection type {0} is not supported")]
     UnknownTransport(u32),
-    /// A directory or file named by the environment or the daemon is untrusted: wrong owner, writable by
-    /// others, or not a plain path.
+    /// A directory or file named by the environment or the daemon is untrusted: wrong owner,
+    /// writable by others, or not a plain path.
     #[error("untrusted path: {0}")]
     Untrusted(&'static str),
-    /// No memory.
+    /// An allocation failed.
     #[error("out of memory")]
     NoMemory,
 }

@@ -17,8 +17,8 @@ pub fn ring(data: &[u8]) {
     in_files(data);
 }
 
-/// Reads and appends chunks while the ring's words are overwritten. The input is the ring's size, followed
-/// by steps.
+/// Reads and appends chunks while the ring's words are overwritten. The input is the ring's size,
+/// followed by steps.
 fn in_memory(data: &[u8]) {
     let (size, mut steps) = data.split_first().unwrap_or((&0, &[]));
     let memory = Memory::new(4 + usize::from(*size));
@@ -34,17 +34,17 @@ fn in_memory(data: &[u8]) {
             1 => memory.semaphore().store(value.into(), Ordering::Relaxed),
             2..=4 => memory.words()[at % words].store(value, Ordering::Relaxed),
             5 => {
-                let room = usize::from(bytes[0]);
+                let capacity = usize::from(bytes[0]);
                 if let Ok(len) = consume(
                     &memory,
                     &mut read,
                     at,
-                    &mut RecvBuf::from(&mut buffer[..room]),
+                    &mut RecvBuf::from(&mut buffer[..capacity]),
                 ) {
                     assert!(len <= at);
                 }
                 // Bytes beyond the buffer are not overwritten.
-                assert!(buffer[room..].iter().all(|byte| *byte == 0xEE));
+                assert!(buffer[capacity..].iter().all(|byte| *byte == 0xEE));
                 buffer.fill(0xEE);
             }
             _ => drop(produce(&memory, &mut written, &vec![7; at])),
@@ -62,8 +62,8 @@ fn file(len: usize) -> File {
     file
 }
 
-/// Overwrites and truncates a ring's files through descriptors that the daemon has kept. A step whose
-/// kind has its highest bit set truncates.
+/// Overwrites and truncates a ring's files through descriptors that the daemon has kept. A step
+/// whose kind has its highest bit set truncates.
 fn in_files(data: &[u8]) {
     const MAX: usize = 200;
     let len = data_len(MAX);
@@ -96,16 +96,16 @@ fn in_files(data: &[u8]) {
             1 => word(&header, COUNT, value),
             2..=4 => word(&chunks, at * 4, value),
             5 => {
-                let room = usize::from(bytes[0]).min(MAX);
+                let capacity = usize::from(bytes[0]).min(MAX);
                 if let Ok(len) = consume(
                     &ring,
                     &mut read,
                     at.min(MAX),
-                    &mut RecvBuf::from(&mut buffer[..room]),
+                    &mut RecvBuf::from(&mut buffer[..capacity]),
                 ) {
                     assert!(len <= at);
                 }
-                assert!(buffer[room..].iter().all(|byte| *byte == 0xEE));
+                assert!(buffer[capacity..].iter().all(|byte| *byte == 0xEE));
                 buffer.fill(0xEE);
             }
             6 => {

@@ -11,7 +11,8 @@ pub const TYPE_SOCKET: u32 = 0;
 /// `connection_type`: shared-memory rings.
 pub const TYPE_SHM: u32 = 1;
 
-/// The message size that libncssdk requests of a simulated node. It marks a connection as not the program's own.
+/// The message size that libncssdk requests of a simulated node. By this size, the node tells
+/// libncssdk's connections from the program's own.
 pub const MARKED_MESSAGE_SIZE: u32 = (1 << 20) - 8;
 
 /// The callbacks that a C program has set for a connection. Only a simulated node is told them, so
@@ -23,7 +24,7 @@ pub const MARKED_MESSAGE_SIZE: u32 = (1 << 20) - 8;
 pub struct CallbackSet(u32);
 
 impl CallbackSet {
-    /// What every client sends that is not one of Quorate's C libraries.
+    /// Sent by every client other than Quorate's C libraries.
     pub const UNKNOWN: Self = Self(0);
 
     /// The upper bytes of a known set. The lowest byte has a bit for each callback.
@@ -51,7 +52,7 @@ pub struct ConnectionRequest {
     pub header: RequestHeader,
     /// Bytes of the largest message that the client will send or receive.
     pub max_msg_size: u32,
-    /// Padding to libqb, and zero in a request to corosync.
+    /// libqb treats this field as padding. It is zero in a request to corosync.
     pub callbacks: CallbackSet,
 }
 

@@ -1,7 +1,7 @@
 //! Message headers: every field is a 32-bit integer in an eight-byte slot.
 //!
-//! The four bytes after each field are garbage in messages from libqb. They are ignored when received
-//! and zero when sent.
+//! The four bytes after each field are garbage in messages from libqb. They are ignored when
+//! received and zero when sent.
 
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 

@@ -2,12 +2,12 @@
 //!
 //! Internal to Quorate: any release may change its interface.
 //!
-//! Corosync's daemon and its client libraries use a Unix stream socket for the handshake and one-byte
-//! notifications, and three rings in shared memory (requests, responses, events) or two datagram sockets for
-//! messages. `docs/internals/protocol.md` describes the protocol.
+//! Corosync's daemon and its client libraries use a Unix stream socket for the handshake and
+//! one-byte notifications, and three rings in shared memory (requests, responses, events) or two
+//! datagram sockets for messages. `docs/internals/protocol.md` describes the protocol.
 //!
-//! The peer is untrusted: lengths and indexes are loaded once, checked and kept privately. A peer can make a
-//! call fail, but cannot make it read out of bounds, loop forever or panic.
+//! The peer is untrusted: lengths and indexes are loaded once, checked and kept privately. A peer
+//! can make a call fail, but cannot make it read out of bounds, loop forever or panic.
 //!
 //! Unsafe code is confined to the modules `sys` and `server::sys` (system calls and mappings).
 

@@ -14,7 +14,7 @@ use std::io::{self, Read as _};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::SystemTime;
 
-/// The number of forks between the first process that counted and this one, plus one.
+/// This process's depth in the tree of forks. The process that registered the fork handlers has 1.
 static GENERATION: AtomicU32 = AtomicU32::new(1);
 /// The number of forks by this process and, before it was forked, by its ancestors.
 static FORKS: AtomicU32 = AtomicU32::new(0);
@@ -22,8 +22,8 @@ static FORKS: AtomicU32 = AtomicU32::new(0);
 /// The ids of this process and of its latest ancestors, by generation; 0 if unknown.
 static ANCESTORS: [AtomicU32; 16] = [const { AtomicU32::new(0) }; 16];
 
-/// Whether forks are counted.
-static COUNTED: OnceBool = OnceBool::new();
+/// Whether the fork handlers are registered.
+static HAS_HANDLERS: OnceBool = OnceBool::new();
 
 /// Registers the fork handlers once; false if memory is out. `_Fork` and the raw system call run no
 /// handlers. Internal to Quorate.
@@ -34,16 +34,16 @@ pub fn watch_forks() -> bool {
     }
     extern "C" fn in_child() {
         let generation = GENERATION.fetch_add(1, Ordering::Relaxed).wrapping_add(1);
-        // The id of a process is that of its first thread. A filter may forbid `getpid`.
+        // A process's id equals its first thread's id. A seccomp filter may forbid `getpid`.
         ancestor(generation).store(thread::kernel_id(), Ordering::Relaxed);
         close_on_fork::close_in_child();
     }
     // If two threads register at once, each fork counts twice, which is harmless.
-    COUNTED.get_or_init(|| sys::at_fork(Some(prepare), Some(in_child)))
+    HAS_HANDLERS.get_or_init(|| sys::at_fork(Some(prepare), Some(in_child)))
 }
 
-/// Lets no forked child keep a connection that the calling thread opens from now on. Internal to
-/// Quorate.
+/// Makes forked children close the connections that the calling thread opens from now on. Internal
+/// to Quorate.
 #[doc(hidden)]
 pub fn keep_connections_from_children() -> Result<(), Error> {
     if !watch_forks() {
@@ -61,7 +61,8 @@ pub(crate) fn record_own_id() {
     ancestor(generation()).store(std::process::id(), Ordering::Relaxed);
 }
 
-/// Registers a function that runs in every forked child, once per `done`. It must not allocate or lock.
+/// Registers a function to run in every forked child, unless `done` is set, and sets `done`. The
+/// function must not allocate or lock.
 pub fn run_in_children(function: unsafe extern "C" fn(), done: &AtomicBool) {
     if !done.swap(true, Ordering::Relaxed) {
         sys::at_fork(None, Some(function));
@@ -77,7 +78,7 @@ pub fn generation() -> u32 {
     }
 }
 
-/// Detects forks after a moment.
+/// A snapshot of the fork counters, which detects later forks.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Forks {
     forks: u32,
@@ -91,26 +92,27 @@ impl Forks {
         Self { forks, generation }
     }
 
-    /// Whether the process has not forked since.
+    /// Whether it is certain that no fork has happened since the snapshot.
     #[inline(always)]
-    pub(crate) fn is_alone(&self) -> bool {
-        FORKS.load(Ordering::Relaxed) == self.forks && COUNTED.get() == Some(true)
+    pub(crate) fn is_unforked(&self) -> bool {
+        FORKS.load(Ordering::Relaxed) == self.forks && HAS_HANDLERS.get() == Some(true)
     }
 
-    /// The process's [`generation`] at that moment.
+    /// The [`generation`] of the process that took the snapshot.
     pub(crate) fn generation(&self) -> u32 {
         self.generation
     }
 
-    /// Whether the process of that moment is known to have ended, and so is each process between
-    /// that one and this one.
+    /// Whether all ancestors of this process, back to the ancestor that took the snapshot, are
+    /// known to have ended.
     pub(crate) fn have_ancestors_ended(&self) -> bool {
         self.ancestors()
             .is_some_and(|mut ancestors| ancestors.all(has_ended))
     }
 
-    /// Whether `process` is known to have ended. If it is an ancestor, each process between that one
-    /// and this one must have ended too, because they have inherited its work first.
+    /// Whether this process takes over the work of `process`, which must be known to have ended. If
+    /// `process` is an ancestor, all nearer ancestors must have ended too, because they inherit the
+    /// work first.
     pub(crate) fn is_heir_of(&self, process: u32) -> bool {
         let ancestors = self.ancestors().into_iter().flatten();
         let mut heirs = ancestors
@@ -119,7 +121,8 @@ impl Forks {
         has_ended(process) && heirs.all(has_ended)
     }
 
-    /// The ids of the processes from that of the moment to this one's parent, if they are recorded.
+    /// The ids of this process's ancestors, from the ancestor that took the snapshot to the parent,
+    /// if the ids are recorded.
     fn ancestors(&self) -> Option<impl Iterator<Item = u32>> {
         let generations = self.generation..generation();
         let are_recorded = (1..ANCESTORS.len()).contains(&generations.len());
@@ -132,13 +135,14 @@ fn has_ended(process: u32) -> bool {
     process != 0 && sys::has_ended(process)
 }
 
-/// Whether the program is set-user-ID or set-group-ID, or has file capabilities. Such a program must ignore its
-/// environment, which a less privileged user has chosen.
+/// Whether the program is set-user-ID or set-group-ID, or has file capabilities. Such a program
+/// must ignore its environment, which a less privileged user has chosen.
 pub fn is_privileged() -> bool {
-    sys::runs_with_raised_rights()
+    sys::is_privileged()
 }
 
-/// Reads an environment variable; `None` if the program [is privileged](is_privileged), as with `secure_getenv(3)`.
+/// Reads an environment variable; `None` if the program [is privileged](is_privileged), as with
+/// `secure_getenv(3)`.
 pub fn secure_variable(name: &str) -> Option<OsString> {
     if is_privileged() {
         return None;
@@ -148,8 +152,9 @@ pub fn secure_variable(name: &str) -> Option<OsString> {
 
 /// Whether the thread runs under a system call filter (seccomp).
 ///
-/// A filter may kill the process for a call that corosync's own library does not make, so precautions
-/// that require one are left out under a filter. `rt_sigprocmask` remains, as in every program with threads.
+/// A filter may kill the process for a system call that corosync's own library does not make, so
+/// precautions that need such a call are skipped under a filter. `rt_sigprocmask` is still called,
+/// as in every program with threads.
 pub(crate) fn has_system_call_filter() -> bool {
     let mut text = [0; 2048];
     let read = File::open("/proc/thread-self/status").and_then(|mut file| file.read(&mut text));
@@ -157,8 +162,8 @@ pub(crate) fn has_system_call_filter() -> bool {
     read.is_err() || text.windows(filtered.len()).any(|line| line == filtered)
 }
 
-/// Reads a file in `/proc` with few system calls. `fs::read` would ask for the size, which is 0, and
-/// then begin with 32 bytes. Internal to Quorate.
+/// Reads a file in `/proc` with few system calls. `fs::read` would ask for the size, which is 0,
+/// and then begin with 32 bytes. Internal to Quorate.
 #[doc(hidden)]
 #[cfg(feature = "server")]
 pub fn read_proc_file(path: impl AsRef<std::path::Path>) -> Option<Vec<u8>> {
@@ -168,14 +173,14 @@ pub fn read_proc_file(path: impl AsRef<std::path::Path>) -> Option<Vec<u8>> {
     Some(bytes)
 }
 
-/// Unpredictable bytes. Uses no system call, which a sandbox could refuse, and not the `random()` of
-/// libc, whose state belongs to the program.
+/// Unpredictable bytes. Uses no system call, which a sandbox could refuse, and not the `random()`
+/// of libc, whose state belongs to the program.
 pub fn random<const N: usize>() -> [u8; N] {
     static COUNT: AtomicU32 = AtomicU32::new(0);
     let mut bytes = [0; N];
     for chunk in bytes.chunks_mut(size_of::<u64>()) {
         let mut hasher = DefaultHasher::new();
-        // 16 random bytes that the kernel passes to each program; forked children have the same.
+        // Forked children inherit the kernel's 16 random bytes, so more is mixed in.
         hasher.write(&sys::random_seed());
         hasher.write_u32(COUNT.fetch_add(1, Ordering::Relaxed));
         hasher.write_u32(GENERATION.load(Ordering::Relaxed));
@@ -196,7 +201,7 @@ pub fn this_thread() -> usize {
 ///
 /// # Errors
 ///
-/// The system's, if no thread can be started.
+/// The error from pthreads, if no thread can be started.
 pub fn start_thread(
     name: &'static CStr,
     stack: usize,

@@ -1,23 +1,24 @@
 //! libqb's ring of chunks: one producer, one consumer, and a semaphore that counts chunks.
 //!
-//! A chunk is two words, its length in bytes and a magic number, followed by the payload rounded up to
-//! whole words. Indexes count words and wrap.
+//! A chunk is two words, its length in bytes and a magic number, followed by the payload rounded up
+//! to whole words. Indexes count words and wrap.
 //!
 //! Each side keeps its own index privately; the shared copy is only published. An index or a length
 //! that the peer writes is loaded once and checked before use.
 //!
 //! # Order on weakly ordered processors
 //!
-//! The producer publishes a chunk by its magic number, then counts it in the semaphore; both are release
-//! operations, also in libqb. The consumer acquires the semaphore's value, then the magic number: without the
-//! first, it could find a chunk counted but not yet committed. It releases its index after it has copied the
-//! chunk, and the producer acquires the index before it reuses the space. libqb's consumer stores its index
-//! without a barrier, for which a producer cannot make up. `tests/dropin/loom` has models of all this.
+//! The producer publishes a chunk by its magic number, then posts the semaphore; both are release
+//! operations, also in libqb. The consumer acquires the semaphore's value, then the magic number.
+//! Without the first acquire, a chunk could appear posted but not yet committed. The consumer
+//! releases the read index after it has copied the chunk, and the producer acquires that index
+//! before it reuses the space. libqb's consumer stores the read index without a barrier, which a
+//! producer cannot compensate for. `tests/dropin/loom` has models of all this.
 //!
 //! # Access
 //!
-//! The algorithm accesses a ring through [`SharedRing`]. Mapped rings implement [`Words`]; rings whose
-//! files the peer can truncate are accessed by system calls.
+//! The algorithm accesses a ring through [`SharedRing`]. Mapped rings implement [`Words`]; rings
+//! whose files the peer can truncate are accessed by system calls.
 
 use crate::atomic::{AtomicU32, AtomicU64, Ordering};
 use crate::error::Error;
@@ -38,7 +39,7 @@ pub(crate) const WRITE_INDEX: usize = 0;
 pub(crate) const READ_INDEX: usize = 4;
 pub(crate) const WORD_SIZE: usize = 8;
 pub(crate) const REFERENCES: usize = 8204;
-/// glibc's semaphore, whose first word has two halves: the number of chunks is the lower one.
+/// The offset of glibc's semaphore. The lower half of its first 64-bit word counts the chunks.
 pub(crate) const SEMAPHORE: usize = 8208;
 pub(crate) const COUNT: usize = SEMAPHORE + if cfg!(target_endian = "big") { 4 } else { 0 };
 pub(crate) const WAITERS: usize = SEMAPHORE + if cfg!(target_endian = "big") { 0 } else { 4 };
@@ -51,11 +52,11 @@ pub(crate) trait SharedRing {
     fn size(&self) -> usize;
     /// Whether a payload of `len` bytes fits at `at`.
     fn has_room(&self, at: usize, len: usize) -> Result<bool, Error>;
-    /// Writes a chunk at `at`, publishes the producer's next index if that requires no system call, and
-    /// counts the chunk.
+    /// Writes a chunk at `at`, publishes the producer's next index if that requires no system call,
+    /// and posts the semaphore.
     fn append(&self, at: usize, payload: Parts<'_>, next: usize) -> Result<(), Error>;
-    /// Copies the payload of the chunk at `at`, truncated to the buffer, if [`payload_len`] accepts its
-    /// header.
+    /// Copies the payload of the chunk at `at`, truncated to the buffer, if [`payload_len`] accepts
+    /// its header.
     fn read(&self, at: usize, max: usize, room: &mut RecvBuf<'_>) -> Result<Chunk, Error>;
     /// Returns the space of the chunk at `at` to the producer; the next chunk is at `next`.
     fn release(&self, at: usize, next: usize) -> Result<(), Error>;
@@ -106,7 +107,7 @@ pub(crate) fn payload_len(len: u32, magic: u32, max: usize, words: usize) -> Res
 
 /// Reads the chunk at `at`, truncated to the buffer, and releases its space.
 ///
-/// Must be called once for each count taken from the semaphore. Returns the chunk's length.
+/// Must be called once for each decrement of the semaphore. Returns the chunk's length.
 #[cfg(any(test, fuzzing))]
 pub(crate) fn consume(
     ring: &impl SharedRing,
@@ -133,7 +134,8 @@ pub(crate) fn produce(ring: &impl SharedRing, at: &mut usize, payload: &[u8]) ->
     Ok(())
 }
 
-/// Whether a payload of `len` bytes fits at `at`, if the consumer is at `read` in a ring of `words` words.
+/// Whether a payload of `len` bytes fits at `at`, if the consumer is at `read` in a ring of `words`
+/// words.
 #[inline(always)]
 pub(crate) fn fits(
     len: usize,
@@ -251,8 +253,8 @@ impl<T: Words> SharedRing for T {
 
 /// Length in bytes of the data file of a ring for messages of `max_msg_size`.
 pub(crate) fn data_len(max_msg_size: usize) -> usize {
-    // libqb adds its margin and one byte before it rounds up to whole pages of the kernel, or on PowerPC to 16 KiB if
-    // they are smaller.
+    // libqb adds its margin and one byte, and rounds up to whole pages. On PowerPC it assumes pages
+    // of at least 16 KiB.
     let smallest = if cfg!(target_arch = "powerpc64") {
         16384
     } else {

@@ -1,5 +1,5 @@
-//! glibc's process-shared semaphore: the low half of a 64-bit word is the value, the high half the number of
-//! waiters.
+//! glibc's process-shared semaphore: the low half of a 64-bit word is the value, the high half the
+//! number of waiters.
 
 use crate::atomic::{AtomicU64, Ordering};
 
@@ -7,8 +7,8 @@ const WAITER: u64 = 1 << 32;
 const WAITERS: u64 = !ODD & !0 << 32;
 const ODD: u64 = 1 << 63;
 
-/// Limit of attempts to change the word, which a peer that rewrites it continuously could make fail
-/// forever. The semaphore then counts as empty.
+/// Limits the compare-and-swap loops, which a peer could keep failing forever by rewriting the
+/// word. At the limit, the semaphore counts as empty.
 const TRIES: usize = 1000;
 
 /// Decrements the semaphore if it is positive.
@@ -36,7 +36,7 @@ pub(crate) fn start_wait(word: &AtomicU64) -> bool {
     waits
 }
 
-/// Ends [`start_wait`], unless [`forget_waiters`] has.
+/// Unregisters a waiter after [`start_wait`], unless [`forget_waiters`] has already done so.
 pub(crate) fn end_wait(word: &AtomicU64) {
     change(word, |seen| (seen & WAITERS != 0).then(|| seen - WAITER));
 }
@@ -63,8 +63,8 @@ fn change(word: &AtomicU64, to: impl Fn(u64) -> Option<u64>) {
 
 /// Increments the semaphore; true if there is a waiter to wake.
 ///
-/// Toggles the highest bit, so that [`posts_are_odd`] tells after a crash whether this was done. The
-/// peer reads only the value.
+/// Also toggles the highest bit, so that [`posts_are_odd`] shows after a crash whether the post
+/// happened. The peer reads only the value.
 #[inline(always)]
 pub(crate) fn post(word: &AtomicU64) -> bool {
     word.fetch_add(ODD | 1, Ordering::Release) & WAITERS != 0
@@ -75,8 +75,8 @@ pub(crate) fn posts_are_odd(word: &AtomicU64) -> bool {
     word.load(Ordering::Relaxed) & ODD != 0
 }
 
-/// The value, which orders what follows after the posts that it counts: weakly ordered processors could
-/// otherwise load a chunk before the count that announces it.
+/// The semaphore's value. The load has acquire ordering, because a weakly ordered processor could
+/// otherwise load a chunk before the post that announces the chunk.
 #[inline(always)]
 pub(crate) fn count(word: &AtomicU64) -> u32 {
     value(word.load(Ordering::Acquire))

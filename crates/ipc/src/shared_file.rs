@@ -1,11 +1,12 @@
 //! Files shared with a peer that can truncate them at any moment.
 //!
-//! An access to a mapping beyond the end of its file raises SIGBUS, whose handler belongs to the host
-//! program. These files are therefore accessed with `pread` and `pwrite`; atomic changes are made by
-//! the kernel (`FUTEX_WAKE_OP`), which reports a missing page as an error.
+//! An access to a mapping beyond the end of its file raises SIGBUS, whose handler belongs to the
+//! host program. These files are therefore accessed with `pread` and `pwrite`; atomic changes are
+//! made by the kernel (`FUTEX_WAKE_OP`), which reports a missing page as an error.
 //!
-//! On weakly ordered processors, `pread` and `pwrite` have no order of their own. Fences give reads of the header
-//! the order of acquire loads, and writes to it that of release stores. `FUTEX_WAKE_OP` is a full barrier.
+//! On weakly ordered processors, `pread` and `pwrite` imply no memory ordering. Fences make reads
+//! of the header act as acquire loads, and writes to the header as release stores. `FUTEX_WAKE_OP`
+//! is a full barrier.
 
 use crate::error::Error;
 use crate::sys::{SharedFutex, Until};
@@ -14,8 +15,7 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::sync::atomic::{Ordering, fence};
 
-/// The error for a truncated file.
-pub(crate) const CUT_SHORT: Error = Error::Protocol("a shared file was cut short");
+pub(crate) const TRUNCATED: Error = Error::Protocol("a shared file was cut short");
 
 /// A file of words, some of which change atomically.
 #[derive(Debug)]
@@ -43,8 +43,9 @@ impl Header {
         Ok(bytes)
     }
 
-    /// Reads a word that the peer may be writing, without tearing.
-    pub(crate) fn get_whole(&self, offset: usize) -> Result<u32, Error> {
+    /// Reads a word that the peer may be writing. To avoid a torn value, reads up to four times,
+    /// until two successive reads agree.
+    pub(crate) fn get_untorn(&self, offset: usize) -> Result<u32, Error> {
         let mut seen = self.get(offset)?;
         for _ in 0..3 {
             let again = self.get(offset)?;
@@ -66,7 +67,7 @@ impl Header {
         if self.words.add_and_wake(offset, delta) {
             Ok(())
         } else {
-            Err(CUT_SHORT)
+            Err(TRUNCATED)
         }
     }
 
@@ -125,7 +126,7 @@ impl Data {
 fn read(file: &File, buffer: &mut [u8], offset: usize) -> Result<(), Error> {
     file.read_exact_at(buffer, offset as u64)
         .map_err(|error| match error.kind() {
-            io::ErrorKind::UnexpectedEof => CUT_SHORT,
+            io::ErrorKind::UnexpectedEof => TRUNCATED,
             _ => Error::system("pread", error),
         })
 }
@@ -133,8 +134,9 @@ fn read(file: &File, buffer: &mut [u8], offset: usize) -> Result<(), Error> {
 fn write(file: &File, bytes: &[u8], offset: usize) -> Result<(), Error> {
     file.write_all_at(bytes, offset as u64)
         .map_err(|error| match error.kind() {
-            // A hole, in a file that was truncated or in a simulated node's sparse ring.
-            io::ErrorKind::StorageFull => CUT_SHORT,
+            // The write hit a hole, in a file that was truncated or in a simulated node's sparse
+            // ring.
+            io::ErrorKind::StorageFull => TRUNCATED,
             _ => Error::system("pwrite", error),
         })
 }

@@ -1,4 +1,4 @@
-//! System calls and shared memory: the only unsafe code of this crate.
+//! System calls and shared memory: the only unsafe code of this crate outside `server::sys`.
 
 pub(crate) mod close_on_fork;
 pub(crate) mod copy;
@@ -31,8 +31,8 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 use std::time::Duration;
 
-/// Waits until a descriptor is ready or the timeout expires. A signal ends the wait early with nothing
-/// ready.
+/// Waits until a descriptor is ready or the timeout expires. A signal ends the wait early with
+/// nothing ready.
 pub(crate) fn wait_ready<const N: usize>(
     fds: [(BorrowedFd<'_>, i16); N],
     limit: Option<Duration>,
@@ -86,17 +86,17 @@ impl Address {
         }
     }
 
-    /// An abstract name, padded with NULs to the end of the structure: libqb binds all 107 bytes, and
-    /// the kernel compares all of them.
+    /// An abstract name, padded with NULs to the end of the structure: libqb binds all 107 bytes,
+    /// and the kernel compares all of them.
     pub(crate) fn abstract_name(name: &[u8]) -> Result<Self, Error> {
         let mut address = Self::empty();
-        let room = &mut address.raw.sun_path[1..];
-        if name.len() >= room.len() || name.contains(&0) {
+        let buf = &mut address.raw.sun_path[1..];
+        if name.len() >= buf.len() || name.contains(&0) {
             return Err(Error::Untrusted(
                 "the socket's name does not fit an address",
             ));
         }
-        for (slot, byte) in room.iter_mut().zip(name) {
+        for (slot, byte) in buf.iter_mut().zip(name) {
             *slot = *byte as libc::c_char;
         }
         Ok(address)
@@ -170,8 +170,8 @@ pub(crate) const SEND_BUFFER: libc::c_int = libc::SO_SNDBUF;
 /// Size of the receive buffer in bytes.
 pub(crate) const RECEIVE_BUFFER: libc::c_int = libc::SO_RCVBUF;
 
-/// The peer's process and effective ids when it connected or started to listen. The process id is 0 if the
-/// peer is in another pid namespace.
+/// The peer's process and effective ids when it connected or started to listen. The process id is 0
+/// if the peer is in another pid namespace.
 ///
 /// # Errors
 ///
@@ -228,7 +228,7 @@ pub(crate) fn send(fd: BorrowedFd<'_>, bytes: &[u8]) -> Result<Transfer, Error> 
     })
 }
 
-/// The most parts of a message, which are listed on the stack.
+/// The maximum number of parts in a message, limited because the parts are listed on the stack.
 pub const MAX_PARTS: usize = 16;
 
 /// Sends at most [`MAX_PARTS`] parts as one datagram without blocking.
@@ -237,7 +237,7 @@ pub(crate) fn send_datagram(fd: BorrowedFd<'_>, parts: &[&[u8]]) -> Result<Trans
     for (vector, part) in vectors[..parts.len()].iter_mut().zip(parts) {
         *vector = io::IoSlice::new(part);
     }
-    // SAFETY: all of its members can be zero.
+    // SAFETY: msghdr is plain data; all zeros is a valid value.
     let mut message: libc::msghdr = unsafe { std::mem::zeroed() };
     // An `IoSlice` has the layout of an `iovec`.
     message.msg_iov = vectors.as_mut_ptr().cast();
@@ -259,8 +259,8 @@ pub(crate) fn peek(fd: BorrowedFd<'_>, buffer: &mut [u8]) -> Result<Transfer, Er
     receive(fd, buffer, libc::MSG_DONTWAIT | libc::MSG_PEEK)
 }
 
-/// Receives a datagram without blocking and returns its length, also when the buffer was too small for
-/// all of it.
+/// Receives a datagram without blocking. Returns the datagram's full length, even if the buffer was
+/// too small.
 pub(crate) fn recv_datagram(fd: BorrowedFd<'_>, buffer: &mut [u8]) -> Result<Transfer, Error> {
     receive(fd, buffer, libc::MSG_DONTWAIT | libc::MSG_TRUNC)
 }
@@ -302,13 +302,12 @@ pub(crate) fn futex_wake(word: &AtomicU32, count: i32) {
     };
 }
 
-/// Whether no process with this id runs. One that has ended counts, even if its parent has not yet
-/// collected its exit status.
+/// Whether no process with this id runs. A zombie counts as ended.
 pub(crate) fn has_ended(process: u32) -> bool {
     // SAFETY: pidfd_open takes no pointers.
     let fd = unsafe { libc::syscall(libc::SYS_pidfd_open, process, 0) };
     if fd < 0 {
-        // Linux before 5.3 has only this.
+        // Linux before 5.3 has no pidfd_open.
         // SAFETY: kill takes no pointers, and signal 0 is not sent.
         let failed = unsafe { libc::kill(process as libc::pid_t, 0) } != 0;
         return failed && io::Error::last_os_error().raw_os_error() == Some(libc::ESRCH);
@@ -330,15 +329,15 @@ pub(crate) fn at_fork(
 
 /// The 16 random bytes that the kernel passes to each program (`AT_RANDOM`).
 pub(crate) fn random_seed() -> [u8; 16] {
-    // SAFETY: getauxval takes no pointers; the address that it returns is that of 16 bytes that stay.
+    // SAFETY: getauxval takes no pointers, and returns the address of 16 bytes that stay valid.
     unsafe {
         let seed = libc::getauxval(libc::AT_RANDOM) as *const [u8; 16];
         seed.as_ref().copied().unwrap_or_default()
     }
 }
 
-/// The effective user id by the system call, comparable to a peer's credentials. fakeroot replaces the C
-/// library's `geteuid`.
+/// The effective user id, for comparison with a peer's credentials. Makes the raw system call,
+/// because fakeroot replaces the C library's `geteuid`.
 pub(crate) fn effective_uid() -> u32 {
     // SAFETY: the system call takes nothing and cannot fail.
     let uid = unsafe { libc::syscall(libc::SYS_geteuid) };
@@ -362,8 +361,8 @@ pub(crate) fn page_size() -> usize {
     unsafe { libc::sysconf(libc::_SC_PAGESIZE) as usize }
 }
 
-/// Whether this is a set-user-ID or set-group-ID program.
-pub(crate) fn runs_with_raised_rights() -> bool {
+/// Whether the program is set-user-ID or set-group-ID, or has file capabilities.
+pub(crate) fn is_privileged() -> bool {
     // SAFETY: getauxval takes no pointers.
     unsafe { libc::getauxval(libc::AT_SECURE) != 0 }
 }
@@ -381,7 +380,7 @@ pub(crate) fn status(file: &File) -> Result<libc::stat, Error> {
 
 /// Passes the path of a connection's file to `call` as a C string; `None` if the path is too long.
 fn with_c_path<T>(path: &Path, call: impl FnOnce(&CStr) -> T) -> Option<T> {
-    // On the stack, because memory may be out.
+    // The buffer is on the stack, because an allocation could fail.
     let mut name = [0; libc::PATH_MAX as usize];
     let path = path.as_os_str().as_bytes();
     name.get_mut(..path.len())?.copy_from_slice(path);

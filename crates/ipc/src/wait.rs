@@ -14,8 +14,8 @@ use std::io::{Read, Write};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::time::Duration;
 
-/// Waits until a descriptor is readable or has hung up, and returns which. If none is, the timeout
-/// expired or a signal arrived.
+/// Waits until a descriptor is readable or has hung up, and returns a flag for each descriptor. If
+/// no flag is set, the timeout expired or a signal arrived.
 ///
 /// # Errors
 ///
@@ -35,7 +35,7 @@ pub struct Wakeup {
 }
 
 impl Wakeup {
-    /// Creates one that is not readable.
+    /// Creates a descriptor that is not readable yet.
     ///
     /// # Errors
     ///
@@ -45,15 +45,15 @@ impl Wakeup {
         Ok(Self { event })
     }
 
-    /// Makes it readable.
+    /// Makes the descriptor readable.
     pub fn wake(&self) {
-        // Fails only at the counter's maximum, and then it is readable.
+        // Fails only at the eventfd's maximum value, when the descriptor is already readable.
         let _ = (&self.event).write(&1u64.to_ne_bytes());
     }
 
-    /// Makes it unreadable.
+    /// Makes the descriptor unreadable.
     pub fn clear(&self) {
-        // Fails only if it is not readable.
+        // Fails only if the descriptor is already unreadable.
         let _ = (&self.event).read(&mut [0; 8]);
     }
 }

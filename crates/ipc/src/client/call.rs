@@ -14,41 +14,42 @@ use std::os::fd::AsFd;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-/// The interval between checks of the connection during a wait, because the daemon's death does not wake
-/// waiters of a semaphore.
-pub(super) const SLICE: Duration = Duration::from_millis(20);
+/// The initial interval between checks of the connection during a wait. The checks are needed
+/// because the daemon's death does not wake the waiters of a semaphore.
+pub(super) const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
-/// The longest interval, if a reply takes long: with short ones, the checks of a thousand clients would
-/// starve the daemon.
-const LONGEST_SLICE: Duration = Duration::from_millis(160);
+/// The limit up to which the interval doubles during a long wait. Frequent checks by a thousand
+/// clients would starve the daemon.
+const MAX_CHECK_INTERVAL: Duration = Duration::from_millis(160);
 
-/// The time after which the caller of an unread reply counts as gone.
-const UNCLAIMED: Duration = Duration::from_millis(10);
+/// How long a caller gets to take its reply, before another call moves the reply out of the way.
+const REPLY_GRACE: Duration = Duration::from_millis(10);
 
 /// The delay before a retry if the system has no memory for a message.
-pub(super) const SHORTAGE: Duration = Duration::from_millis(5);
+pub(super) const OOM_RETRY_DELAY: Duration = Duration::from_millis(5);
 
-/// Calls at longer intervals never spin.
-const RARE: Duration = Duration::from_millis(1);
+/// A call does not spin if the previous wait for a reply began longer ago than this.
+const MAX_SPIN_GAP: Duration = Duration::from_millis(1);
 
-/// The state of a request between its steps. It has no destructor, so that a thread can leave a call
-/// between two steps.
+/// The state of a request between its steps. It has no destructor, so that a thread can leave a
+/// call between two steps.
 #[derive(Debug)]
 pub struct Call {
     is_new: Cell<bool>,
     deadline: Cell<Option<Instant>>,
-    slice: Cell<Duration>,
+    interval: Cell<Duration>,
     /// The request's number after it was sent.
     ticket: Cell<Option<u32>>,
-    /// Whether it is registered as a waiter for the reply, and since when it blocks.
+    /// Whether the call is registered as a waiter for a reply.
     waits: Cell<bool>,
+    /// When the call began to block, so that busy polling can adapt to the length of the wait.
     blocked: Cell<Option<Instant>>,
     /// Whether [`Connection::advance`] is to spin for the reply, or has done so.
     spins: Cell<bool>,
-    /// Whether it has waited for its turn.
+    /// Whether the call has had to wait for an earlier call.
     contended: Cell<bool>,
-    /// Another call's unread reply.
-    unclaimed: Cell<Option<u32>>,
+    /// The ticket of another call's unread reply, for which this call has granted [`REPLY_GRACE`].
+    unread_ticket: Cell<Option<u32>>,
 }
 
 impl Call {
@@ -57,13 +58,13 @@ impl Call {
         Self {
             is_new: Cell::new(true),
             deadline: Cell::new(None),
-            slice: Cell::new(SLICE),
+            interval: Cell::new(CHECK_INTERVAL),
             ticket: Cell::new(None),
             waits: Cell::new(false),
             blocked: Cell::new(None),
             spins: Cell::new(false),
             contended: Cell::new(false),
-            unclaimed: Cell::new(None),
+            unread_ticket: Cell::new(None),
         }
     }
 
@@ -71,7 +72,7 @@ impl Call {
     #[inline(always)]
     pub(super) fn start(&self, timeout: Option<Duration>) {
         if self.is_new.replace(false) {
-            // A deadline beyond the clock's range is none.
+            // A deadline beyond the clock's range counts as no deadline.
             self.deadline
                 .set(timeout.and_then(|timeout| Instant::now().checked_add(timeout)));
         }
@@ -82,8 +83,8 @@ impl Call {
         self.deadline.set(None);
     }
 
-    /// Prepares the value for another request, within the same timeout. Fails with [`Error::Pending`] if that
-    /// is to be sent after a delay.
+    /// Prepares the call for another request, and keeps the deadline. Unless `delay` is zero, fails
+    /// with [`Error::Pending`] so that the caller waits before it sends the request.
     ///
     /// # Errors
     ///
@@ -92,7 +93,7 @@ impl Call {
         self.ticket.set(None);
         self.spins.set(false);
         self.contended.set(false);
-        self.unclaimed.set(None);
+        self.unread_ticket.set(None);
         match delay {
             Duration::ZERO => Ok(()),
             delay => Err(self.pause(Until::Elapsed, delay)),
@@ -104,12 +105,13 @@ impl Call {
         self.ticket.get()
     }
 
-    /// The ticket of a request without a reply is never read.
+    /// Marks a request that has no reply as sent. The value of such a ticket is never used.
     pub(super) fn sent_without_reply(&self) {
         self.ticket.set(Some(0));
     }
 
-    /// The error that makes the caller wait, or the timeout at its deadline.
+    /// Returns the [`Error::Pending`] that makes the caller wait for at most `longest`, or
+    /// [`Error::TimedOut`] if the deadline has passed.
     pub(super) fn pause(&self, until: Until, longest: Duration) -> Error {
         let limit = match self.deadline.get() {
             None => longest,
@@ -121,16 +123,16 @@ impl Call {
         Error::Pending(Pause::new(until, limit))
     }
 
-    /// Whether to spin now. Only once in a call.
+    /// Whether the call has decided to spin for its reply, which it does at most once per request.
     pub(super) fn spins(&self) -> bool {
         self.spins.get()
     }
 
     /// [`Self::pause`] with increasing intervals.
     fn pause_longer(&self, until: Until) -> Error {
-        let slice = self.slice.get();
-        self.slice.set((slice * 2).min(LONGEST_SLICE));
-        self.pause(until, slice)
+        let interval = self.interval.get();
+        self.interval.set((interval * 2).min(MAX_CHECK_INTERVAL));
+        self.pause(until, interval)
     }
 }
 
@@ -140,21 +142,21 @@ impl Default for Call {
     }
 }
 
-/// The context of a step.
+/// The context of one step of a call. Holds the connection's lock.
 pub(super) struct Exchange<'a, T> {
-    pub(super) connection: &'a Connection,
-    pub(super) way: &'a T,
+    pub(super) conn: &'a Connection,
+    pub(super) transport: &'a T,
     pub(super) state: Locked<'a, State>,
     pub(super) call: &'a Call,
 }
 
 impl<T: Transport> Exchange<'_, T> {
-    /// Sends a request, after the replies to all earlier ones.
+    /// Sends a request, once the replies to all earlier requests have been taken.
     #[inline(always)]
     pub(super) fn request(&mut self, request: &[u8]) -> Result<(), Error> {
         if self.state.is_busy() {
             // The daemon does not read requests that were not announced.
-            self.connection.notify(self.way, &self.state, self.call)?;
+            self.conn.notify(self.transport, &self.state, self.call)?;
             self.wait_for_turn()?;
         }
         self.send(&[request], true)?;
@@ -165,7 +167,8 @@ impl<T: Transport> Exchange<'_, T> {
         Ok(())
     }
 
-    /// Receives the reply to the request with this number, if it was `announced`.
+    /// Receives the reply for `ticket`, unless `announced`, the result of notifying the daemon, is
+    /// an error. After a timeout, lets the next call discard the late reply.
     #[inline(always)]
     pub(super) fn reply(
         &mut self,
@@ -182,37 +185,38 @@ impl<T: Transport> Exchange<'_, T> {
 
     #[inline(always)]
     pub(super) fn send(&self, request: Parts<'_>, has_reply: bool) -> Result<(), Error> {
-        let setup = self.connection.setup.as_fd();
-        match self.way.send(&self.state, setup, request, has_reply) {
-            Err(Error::FlowControl) => Err(self.connection.flow_control_error()),
+        let setup = self.conn.setup.as_fd();
+        match self.transport.send(&self.state, setup, request, has_reply) {
+            Err(Error::FlowControl) => Err(self.conn.flow_control_error()),
             Err(error @ Error::TooBig { .. }) => Err(error),
-            Err(error) => Err(self.connection.broken_by(error)),
+            Err(error) => Err(self.conn.mark_broken(error)),
             Ok(true) => Ok(()),
-            Ok(false) => Err(self.connection.wait_for_room(self.way, self.call)),
+            Ok(false) => Err(self.conn.wait_for_room(self.transport, self.call)),
         }
     }
 
-    /// Takes the reply to the request with this number.
+    /// Takes the reply for `ticket`, from the transport or from the kept replies.
     #[inline(always)]
     fn receive(&mut self, ticket: u32, reply: &mut RecvBuf<'_>) -> Result<usize, Error> {
         if get(&self.state.received) == ticket.wrapping_sub(1) {
             // The daemon has a higher priority than its clients: the reply has usually arrived.
-            let received = self.way.receive(&self.state, reply);
-            match received.map_err(|error| self.connection.broken_by(error))? {
+            let received = self.transport.receive(&self.state, reply);
+            match received.map_err(|error| self.conn.mark_broken(error))? {
                 Some(len) => {
-                    self.received(true);
+                    self.end_turn(true);
                     Ok(len)
                 }
                 None => self.wait_or_receive(reply),
             }
         } else {
-            self.kept_reply(ticket, reply)
+            self.take_kept_reply(ticket, reply)
         }
     }
 
-    /// The oldest reply was taken: wakes the next call.
+    /// Ends this call's wait and wakes the next call, after a reply was taken. `found` is false if
+    /// the reply belongs to another call.
     #[inline(always)]
-    fn received(&self, found: bool) {
+    fn end_turn(&self, found: bool) {
         if self.call.waits.get() {
             self.stop_waiting(found);
         }
@@ -224,7 +228,7 @@ impl<T: Transport> Exchange<'_, T> {
 
     #[cold]
     fn stop_waiting(&self, found: bool) {
-        self.way.end_wait();
+        self.transport.end_wait();
         self.call.waits.set(false);
         if let Some(start) = self.call.blocked.take() {
             let busy_poll = &self.state.reply_poll;
@@ -234,15 +238,11 @@ impl<T: Transport> Exchange<'_, T> {
 
     #[inline(never)]
     fn wait_or_receive(&mut self, reply: &mut RecvBuf<'_>) -> Result<usize, Error> {
-        if T::HAS_RINGS
-            && self.connection.busy_poll
-            && !self.call.waits.get()
-            && !self.call.spins.get()
-        {
-            let is_rare = self.is_rare();
+        if T::HAS_RINGS && self.conn.busy_poll && !self.call.waits.get() && !self.call.spins.get() {
+            let is_rare = self.record_wait();
             let spins = self.state.reply_poll.change(|busy_poll| {
                 if is_rare {
-                    busy_poll.pause();
+                    busy_poll.end_streak();
                 }
                 busy_poll.is_worthwhile()
             });
@@ -254,46 +254,47 @@ impl<T: Transport> Exchange<'_, T> {
         }
         match self.wait_for_reply()? {
             Some(pause) => Err(pause),
-            // It has arrived meanwhile.
-            None => match self.way.receive(&self.state, reply) {
+            // The reply has arrived meanwhile.
+            None => match self.transport.receive(&self.state, reply) {
                 Ok(Some(len)) => {
-                    self.received(true);
+                    self.end_turn(true);
                     Ok(len)
                 }
                 Ok(None) => Err(self.call.pause(Until::Elapsed, Duration::ZERO)),
-                Err(error) => Err(self.connection.broken_by(error)),
+                Err(error) => Err(self.conn.mark_broken(error)),
             },
         }
     }
 
-    /// Whether the last wait for a reply was long ago: for calls that are rare, spinning would cost more
-    /// processor time than it saves.
-    fn is_rare(&self) -> bool {
-        let now = self.connection.start.elapsed().as_micros() as u32;
+    /// Records that a wait for a reply begins, and returns whether the previous wait was long ago.
+    /// For infrequent calls, spinning would cost more CPU time than it saves.
+    fn record_wait(&self) -> bool {
+        let now = self.conn.start.elapsed().as_micros() as u32;
         let last = self.state.last_wait.swap(now, Ordering::Relaxed);
-        now.wrapping_sub(last) > RARE.as_micros() as u32
+        now.wrapping_sub(last) > MAX_SPIN_GAP.as_micros() as u32
     }
 
-    /// Starts or continues to wait for a reply; `None` if it has arrived.
+    /// Starts or continues to wait for a reply. Returns the result of [`Call::pause`], or `None` if
+    /// the reply has arrived.
     fn wait_for_reply(&self) -> Result<Option<Error>, Error> {
-        // The daemon has just accepted the request.
+        // The first wait does not check for the daemon's exit: it has just accepted the request.
         let is_first = self.call.ticket().is_some() && !self.call.waits.get();
         if self.call.waits.get() {
             self.stop_waiting(false);
         }
         // Checked before the ring, because the reply may have arrived just before the daemon ended.
-        let has_ended = !is_first && self.connection.has_daemon_ended()?;
-        let until = self.way.start_wait();
-        match until.map_err(|error| self.connection.broken_by(error))? {
+        let has_ended = !is_first && self.conn.has_daemon_ended()?;
+        let until = self.transport.start_wait();
+        match until.map_err(|error| self.conn.mark_broken(error))? {
             None => Ok(None),
             Some(_) if has_ended => {
-                self.way.end_wait();
-                Err(self.connection.broken_by(Error::Disconnected))
+                self.transport.end_wait();
+                Err(self.conn.mark_broken(Error::Disconnected))
             }
             Some(until) => {
                 self.call.waits.set(true);
                 // On a simulated node, five virtual milliseconds can last for any real time.
-                let is_brief = is_first && T::HAS_RINGS && self.connection.daemon == Daemon::System;
+                let is_brief = is_first && T::HAS_RINGS && self.conn.daemon == Daemon::System;
                 Ok(Some(match self.call.pause_longer(until) {
                     Error::Pending(pause) if is_brief => Error::Pending(pause.brief()),
                     other => other,
@@ -302,24 +303,25 @@ impl<T: Transport> Exchange<'_, T> {
         }
     }
 
-    /// Waits until all earlier requests have their replies. If the thread of an earlier call has left
-    /// it, or its process was killed, this call takes the reply.
+    /// Waits until the replies to all earlier requests have been taken. If a thread has abandoned
+    /// an earlier call, or was killed, this call takes that call's reply.
     #[cold]
     fn wait_for_turn(&mut self) -> Result<(), Error> {
         while self.state.is_busy() {
             let caller = self.state.caller.load(Ordering::Relaxed);
-            let has_reply = self.way.has_reply();
-            if has_reply.map_err(|error| self.connection.broken_by(error))? {
+            let has_reply = self.transport.has_reply();
+            if has_reply.map_err(|error| self.conn.mark_broken(error))? {
                 let ticket = get(&self.state.received).wrapping_add(1);
-                // The same thread calls again: it has left the earlier call, or is in a signal handler.
-                let is_left = caller == 0 || caller == process::this_thread();
-                if is_left || self.call.unclaimed.get() == Some(ticket) {
+                // Do not wait for a caller that has timed out (0) or that is this thread, which has
+                // then abandoned the earlier call or is in a signal handler.
+                let is_abandoned = caller == 0 || caller == process::this_thread();
+                if is_abandoned || self.call.unread_ticket.get() == Some(ticket) {
                     self.keep_reply(ticket, caller != 0)?;
                     continue;
                 }
-                self.call.unclaimed.set(Some(ticket));
+                self.call.unread_ticket.set(Some(ticket));
                 let until = Until::changed(&self.state.received, get(&self.state.received));
-                return Err(self.call.pause(until, UNCLAIMED));
+                return Err(self.call.pause(until, REPLY_GRACE));
             }
             if caller == 0 || caller == process::this_thread() {
                 if let Some(pause) = self.wait_for_reply()? {
@@ -327,8 +329,8 @@ impl<T: Transport> Exchange<'_, T> {
                 }
                 continue;
             }
-            if self.connection.has_daemon_ended()? {
-                return Err(self.connection.broken_by(Error::Disconnected));
+            if self.conn.has_daemon_ended()? {
+                return Err(self.conn.mark_broken(Error::Disconnected));
             }
             self.call.contended.set(true);
             set(&self.state.contended, 1);
@@ -340,27 +342,30 @@ impl<T: Transport> Exchange<'_, T> {
 
     /// Takes another call's reply, and keeps it if that call may still continue.
     fn keep_reply(&mut self, ticket: u32, for_caller: bool) -> Result<(), Error> {
-        let (way, connection) = (self.way, self.connection);
-        let broken = |error| connection.broken_by(error);
+        let (transport, conn) = (self.transport, self.conn);
+        let broken = |error| conn.mark_broken(error);
         let (state, buffer) = self.state.with_bytes();
-        // Copied before it is taken, so that it is not lost if this process is killed in between.
-        if let (true, Some(len)) = (for_caller, way.peek(state, &mut []).map_err(broken)?) {
-            let copy = |room: &mut [u8]| way.peek(state, room).map(drop);
+        // Copy the reply before dequeuing it, so that it survives if this process is killed.
+        if let (true, Some(len)) = (for_caller, transport.peek(state, &mut []).map_err(broken)?) {
+            let copy = |buf: &mut [u8]| transport.peek(state, buf).map(drop);
             state
                 .kept
                 .insert(ticket, len, buffer, copy)
                 .map_err(broken)?;
         }
-        let taken = way.receive(state, &mut RecvBuf::none()).map_err(broken)?;
+        let taken = transport
+            .receive(state, &mut RecvBuf::none())
+            .map_err(broken)?;
         if taken.is_some() {
-            self.received(false);
+            self.end_turn(false);
         }
         Ok(())
     }
 
-    /// Another call has taken this one's reply, and has kept it as long as there was room.
+    /// Takes this call's reply from the kept replies, where another call has put it. Fails with
+    /// [`Error::TimedOut`] if the reply was evicted for lack of space.
     #[cold]
-    fn kept_reply(&mut self, ticket: u32, reply: &mut RecvBuf<'_>) -> Result<usize, Error> {
+    fn take_kept_reply(&mut self, ticket: u32, reply: &mut RecvBuf<'_>) -> Result<usize, Error> {
         self.call.waits.set(false);
         let (state, buffer) = self.state.with_bytes();
         let kept = &buffer[state.kept.remove(ticket).ok_or(Error::TimedOut)?];

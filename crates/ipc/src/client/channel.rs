@@ -35,13 +35,13 @@ impl Channel {
 }
 
 /// Evaluates an expression for the channel's transport, with static dispatch.
-macro_rules! through {
-    ($channel:expr, $transport:ident => $does:expr) => {
+macro_rules! with_transport {
+    ($channel:expr, $transport:ident => $body:expr) => {
         match $channel {
-            Channel::Mmap($transport) => $does,
-            Channel::File($transport) => $does,
-            Channel::Datagrams($transport) => $does,
+            Channel::Mmap($transport) => $body,
+            Channel::File($transport) => $body,
+            Channel::Datagrams($transport) => $body,
         }
     };
 }
-pub(super) use through;
+pub(super) use with_transport;

@@ -1,6 +1,6 @@
 //! Connecting: the socket, the handshake and the shared files.
 
-use super::call::{Call, SLICE};
+use super::call::{CHECK_INTERVAL, Call};
 use super::channel::Channel;
 use super::files::Removal;
 use super::kept_replies;
@@ -18,8 +18,8 @@ use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 use zerocopy::{FromZeros, IntoBytes};
 
-/// The least size of messages that a daemon must grant for a service.
-fn least_size(service: Service) -> u32 {
+/// The smallest message size limit that a daemon may grant for a service.
+fn min_msg_size(service: Service) -> u32 {
     match service {
         // Every member must be able to receive the largest multicast.
         Service::Cpg => 1 << 20,
@@ -68,7 +68,7 @@ impl Connecting {
         let mut uid = None;
         if !is_filtered {
             process::record_own_id();
-            // Known at once, since an impostor may never answer.
+            // Check the daemon's user before the handshake, since an impostor may never answer.
             uid = sys::peer(setup.as_fd()).ok().map(|daemon| daemon.uid);
             Endpoint::daemon(endpoint.is_system(), uid)?;
         }
@@ -107,7 +107,7 @@ impl Connecting {
         let _ = sys::set_option(setup.as_fd(), sys::PASS_CREDENTIALS, 0);
         let response = &*self.response;
         check_header(&response.header)?;
-        if response.max_msg_size < self.options.max_msg_size.min(least_size(self.service)) {
+        if response.max_msg_size < self.options.max_msg_size.min(min_msg_size(self.service)) {
             return Err(Error::Protocol("less was granted than messages need"));
         }
         let max_msg_size = response.max_msg_size as usize;
@@ -127,7 +127,7 @@ impl Connecting {
             start: Instant::now(),
             forks: Forks::now(),
             is_filtered: self.is_filtered,
-            announces_refusals: !self.is_system && self.options.max_msg_size != MARKED_MESSAGE_SIZE,
+            reports_refusals: !self.is_system && self.options.max_msg_size != MARKED_MESSAGE_SIZE,
             closed: AtomicBool::new(false),
             broken: AtomicBool::new(false),
             daemon_gone: AtomicBool::new(false),
@@ -135,6 +135,7 @@ impl Connecting {
     }
 
     fn receive(&mut self, socket: BorrowedFd<'_>) -> Result<(), Error> {
+        let readable = Until::Readable(socket.as_raw_fd());
         while self.received < size_of::<ConnectionResponse>() {
             let rest = &mut self.response.as_mut_bytes()[self.received..];
             let (received, credentials) = sys::recv_with_credentials(socket, rest)?;
@@ -142,9 +143,7 @@ impl Connecting {
             match received {
                 Transfer::Done(0) => return Err(Error::Disconnected),
                 Transfer::Done(n) => self.received += n,
-                Transfer::WouldBlock => {
-                    return Err(self.call.pause(Until::Readable(socket.as_raw_fd()), SLICE));
-                }
+                Transfer::WouldBlock => return Err(self.call.pause(readable, CHECK_INTERVAL)),
             }
         }
         Ok(())
@@ -157,7 +156,8 @@ impl Connection {
     /// # Errors
     ///
     /// [`Error::System`] with `ECONNREFUSED` or `ENOENT` if the daemon is down,
-    /// [`Error::Refused`] with the daemon's errno, [`Error::TimedOut`] if it does not reply in time.
+    /// [`Error::Refused`] with the daemon's errno, [`Error::TimedOut`] if it does not reply in
+    /// time.
     pub fn connect(service: Service, endpoint: &Endpoint, options: Options) -> Result<Self, Error> {
         let mut connecting = Connecting::start(service, endpoint, options)?;
         complete(|| connecting.advance())
@@ -183,7 +183,7 @@ fn check_header(header: &ResponseHeader) -> Result<(), Error> {
 fn send_whole(socket: BorrowedFd<'_>, bytes: &[u8]) -> Result<(), Error> {
     match sys::send(socket, bytes)? {
         Transfer::Done(n) if n == bytes.len() => Ok(()),
-        // A new socket has room for 24 bytes.
+        // A new socket always has room for the request's 24 bytes.
         _ => Err(Error::Disconnected),
     }
 }

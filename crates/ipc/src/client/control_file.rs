@@ -1,5 +1,5 @@
-//! The shared file of a datagram connection: a count of messages in flight and a flow-control word for
-//! each of requests, responses and events.
+//! The shared file of a datagram connection: a count of messages in flight and a flow-control word
+//! for each of requests, responses and events.
 
 use crate::endpoint::Daemon;
 use crate::error::Error;
@@ -11,7 +11,7 @@ use std::sync::atomic::Ordering;
 const LEN: usize = 24;
 const FLOW_CONTROL: usize = 4;
 
-/// The messages of a count; the value is its offset.
+/// Selects a counter of messages in flight. The value is the counter's byte offset in the file.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Count {
     Requests = 0,
@@ -23,7 +23,7 @@ pub(super) enum Count {
 #[derive(Debug)]
 pub(super) enum Control {
     Mapped(FixedMapping<LEN>),
-    Called(Header),
+    Unmapped(Header),
 }
 
 impl Control {
@@ -42,14 +42,14 @@ impl Control {
                 sys::reserve(&file, LEN)?;
                 FixedMapping::new(&file).map(Self::Mapped)
             }
-            Daemon::Simulated | Daemon::UnknownUser => Header::new(file, LEN).map(Self::Called),
+            Daemon::Simulated | Daemon::UnknownUser => Header::new(file, LEN).map(Self::Unmapped),
         }
     }
 
     pub(super) fn flow_control(&self) -> Result<u32, Error> {
         match self {
             Self::Mapped(words) => Ok(words.u32_at(FLOW_CONTROL).load(Ordering::Relaxed)),
-            Self::Called(words) => words.get(FLOW_CONTROL),
+            Self::Unmapped(words) => words.get(FLOW_CONTROL),
         }
     }
 
@@ -61,7 +61,7 @@ impl Control {
                 words.u32_at(of as usize).fetch_add(by, Ordering::Relaxed);
                 Ok(())
             }
-            Self::Called(words) => words.add(of as usize, delta),
+            Self::Unmapped(words) => words.add(of as usize, delta),
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use super::check_size;
 use super::control_file::{Control, Count};
-use super::files::{self, Remains, Removal};
+use super::files::{self, Cleanup, Removal};
 use super::relaxed::add;
 use super::state::State;
 use super::transport::Transport;
@@ -22,9 +22,9 @@ pub(super) struct Datagrams {
     calls: OwnedFd,
     events: OwnedFd,
     control: Control,
-    /// Bytes of the longest message.
+    /// The size of the largest message in bytes.
     max: usize,
-    remains: Remains,
+    cleanup: Cleanup,
 }
 
 impl Datagrams {
@@ -34,10 +34,10 @@ impl Datagrams {
         removal: Removal,
     ) -> Result<Self, Error> {
         let (file, path) = files::open(&response.request, "", daemon)?;
-        // Before its name is removed: the daemon can name any file of the user.
+        // Check the file before unlinking it, because the daemon can name any file of the user.
         Control::check(&file)?;
-        let mut remains = Remains::new(removal);
-        remains.add(&file, path)?;
+        let mut cleanup = Cleanup::new(removal);
+        cleanup.add(&file, path)?;
         let control = Control::attach(file, daemon)?;
         let base = CStr::from_bytes_until_nul(&response.response)
             .map_err(|_| Error::Protocol("the sockets' name is not terminated"))?
@@ -48,7 +48,7 @@ impl Datagrams {
             events: pair(base, "-event", "-event-tx", max)?,
             control,
             max: response.max_msg_size as usize,
-            remains,
+            cleanup,
         })
     }
 
@@ -56,16 +56,16 @@ impl Datagrams {
         &self,
         socket: &OwnedFd,
         of: Count,
-        room: &mut RecvBuf<'_>,
+        buf: &mut RecvBuf<'_>,
     ) -> Result<Option<usize>, Error> {
-        let len = room.read(usize::MAX, |bytes| {
+        let len = buf.read(usize::MAX, |bytes| {
             Ok(match sys::recv_datagram(socket.as_fd(), bytes)? {
                 Transfer::Done(len) => len,
                 Transfer::WouldBlock => 0,
             })
         })?;
         if len == 0 {
-            // libqb sends no empty datagrams; a socket after shutdown reads as one.
+            // libqb sends no empty datagrams, so nothing is queued or the socket was shut down.
             return Ok(None);
         }
         self.control.count(of, -1)?;
@@ -80,7 +80,7 @@ impl Transport for Datagrams {
         self.events.as_fd()
     }
 
-    fn room_fd<'a>(&'a self, _: BorrowedFd<'a>) -> BorrowedFd<'a> {
+    fn send_fd<'a>(&'a self, _: BorrowedFd<'a>) -> BorrowedFd<'a> {
         self.calls.as_fd()
     }
 
@@ -112,7 +112,7 @@ impl Transport for Datagrams {
         Ok(true)
     }
 
-    fn is_beyond_withdrawal(&self) -> Result<bool, Error> {
+    fn is_irrevocable(&self) -> Result<bool, Error> {
         // Corosync reads queued datagrams before it notices that their sender has left.
         Ok(true)
     }
@@ -145,7 +145,8 @@ impl Transport for Datagrams {
         _: BorrowedFd<'_>,
         event: &mut RecvBuf<'_>,
     ) -> Result<Option<usize>, Error> {
-        // The length of the next datagram is not known.
+        // The next datagram's length is unknown, so a buffer that must not truncate has to hold the
+        // largest message.
         check_size(self.max, event.longest())?;
         self.take(&self.events, Count::Events, event)
     }
@@ -158,7 +159,7 @@ impl Transport for Datagrams {
         if !ready.readable || !ready.hung_up {
             return Ok(ready.readable);
         }
-        // A socket after shutdown is readable as well.
+        // A socket that was shut down is readable even when empty, so look for a datagram.
         let next = sys::peek_datagram(self.events.as_fd(), &mut []);
         Ok(matches!(next, Ok(Transfer::Done(1..))))
     }
@@ -171,7 +172,7 @@ impl Transport for Datagrams {
 
     /// With this connection type, the client cleans up even if the daemon lives.
     fn clean_up(&self) {
-        self.remains.remove_control_file();
+        self.cleanup.remove_control_file();
     }
 }
 

@@ -8,15 +8,15 @@ use crate::ring::{
     CHUNK_HEADER, COMMITTED, COUNT, Chunk, FLOW_CONTROL, HEADER_LEN, Parts, READ_INDEX, REFERENCES,
     SharedRing, WAITERS, WORD_SIZE, advance, chunk_words, data_len, fits, parts_len, payload_len,
 };
-use crate::shared_file::{CUT_SHORT, Data, Header};
+use crate::shared_file::{Data, Header, TRUNCATED};
 use crate::sys::{self, RecvBuf, Until};
 use std::fs::File;
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
-/// Bytes that are read of a chunk before its length is known, and written with one system call. Most
-/// chunks are shorter, and every ring is longer.
-const AT_ONCE: usize = 512;
+/// How many bytes at the start of a chunk are written with one system call, or read before the
+/// chunk's length is known. Most chunks are shorter, and every ring is longer.
+const HEAD_LEN: usize = 512;
 /// The part of the header that contains the words of a [`Status`].
 const STATUS_LEN: usize = FLOW_CONTROL + 4 - REFERENCES;
 
@@ -24,7 +24,7 @@ const STATUS_LEN: usize = FLOW_CONTROL + 4 - REFERENCES;
 pub(crate) struct FileRing {
     header: Header,
     data: Data,
-    /// The daemon's read index when it was last read.
+    /// A cached copy of the daemon's read index, refreshed when the ring seems full.
     read: AtomicUsize,
     /// Whether this side is registered as a waiter.
     waits: AtomicBool,
@@ -36,7 +36,7 @@ impl Ring for FileRing {
     fn attach(header: File, data: File, max_msg_size: usize, _: Daemon) -> Result<Self, Error> {
         let data_len = data_len(max_msg_size);
         if sys::status(&data)?.st_size < data_len as i64 {
-            return Err(CUT_SHORT);
+            return Err(TRUNCATED);
         }
         // Unlike a store to a mapping, a write beyond the file size limit raises SIGXFSZ.
         if sys::file_size_limit() < data_len.max(HEADER_LEN) as u64 {
@@ -75,33 +75,34 @@ impl Ring for FileRing {
         })
     }
 
-    /// Registers once, until the connection ends: this side mostly waits, and needless wake-ups by the
-    /// daemon cost less than registering for each wait.
+    /// Registers once, until the connection ends: this side mostly waits, and needless wake-ups by
+    /// the daemon cost less than registering for each wait.
     fn start_wait(&self) -> Result<Option<Until>, Error> {
         if !self.waits.swap(true, Ordering::Relaxed) {
             self.header.add(WAITERS, 1)?;
         }
-        Ok((!self.counted()?).then(|| self.header.until_changed(COUNT, 0)))
+        Ok((!self.has_chunk()?).then(|| self.header.until_changed(COUNT, 0)))
     }
 
     fn end_wait(&self) {}
 
     fn forget_waiters(&self) {}
 
-    /// Unknown, because the daemon takes counts late.
+    /// Always fails: the daemon decrements the semaphore at some later time, so the value does not
+    /// show whether the post happened.
     fn is_posted(&self, _: u32) -> Result<bool, Error> {
         Err(Error::Protocol(
             "a process was killed while it sent a request",
         ))
     }
 
-    /// Only this side takes counts, one thread at a time.
+    /// The check and the decrement cannot race: only the client decrements, one thread at a time.
     fn try_wait(&self) -> Result<bool, Error> {
-        let counted = self.counted()?;
-        if counted {
+        let has_chunk = self.has_chunk()?;
+        if has_chunk {
             self.header.add(COUNT, -1)?;
         }
-        Ok(counted)
+        Ok(has_chunk)
     }
 
     fn count(&self) -> Result<u32, Error> {
@@ -119,46 +120,46 @@ impl SharedRing for FileRing {
     }
 
     fn has_room(&self, at: usize, len: usize) -> Result<bool, Error> {
-        let pending = || Ok(self.header.get_whole(COUNT)? > 0);
-        let room = |read| fits(len, at, read, self.size(), pending);
-        if room(self.read.load(Ordering::Relaxed))? {
+        let pending = || Ok(self.header.get_untorn(COUNT)? > 0);
+        let fits_before = |read| fits(len, at, read, self.size(), pending);
+        if fits_before(self.read.load(Ordering::Relaxed))? {
             return Ok(true);
         }
-        let read = self.header.get_whole(READ_INDEX)? as usize;
-        let there_is = room(read)?;
+        let read = self.header.get_untorn(READ_INDEX)? as usize;
+        let has_room = fits_before(read)?;
         self.read.store(read, Ordering::Relaxed);
-        Ok(there_is)
+        Ok(has_room)
     }
 
-    /// Does not publish the index, which only the producer reads in libqb.
+    /// Does not publish the write index, which only the producer reads in libqb.
     fn append(&self, at: usize, payload: Parts<'_>, _: usize) -> Result<(), Error> {
-        let mut start = [0; AT_ONCE];
+        let mut start = [0; HEAD_LEN];
         start[..4].copy_from_slice(&(parts_len(payload) as u32).to_ne_bytes());
         start[4..CHUNK_HEADER].copy_from_slice(&COMMITTED.to_ne_bytes());
         let mut len = CHUNK_HEADER;
         for part in payload {
-            let vacant = &mut start[len.min(AT_ONCE)..];
+            let vacant = &mut start[len.min(HEAD_LEN)..];
             let (head, rest) = part.split_at(part.len().min(vacant.len()));
             vacant[..head.len()].copy_from_slice(head);
             self.data.write_at_byte(at * 4 + len + head.len(), rest)?;
             len += part.len();
         }
-        self.data.write(at, &start[..len.min(AT_ONCE)])?;
-        // The daemon reads nothing before it has taken this count.
+        self.data.write(at, &start[..len.min(HEAD_LEN)])?;
+        // Post last: the daemon reads the chunk only after it has decremented the semaphore.
         self.header.add(COUNT, 1)
     }
 
-    fn read(&self, at: usize, max: usize, room: &mut RecvBuf<'_>) -> Result<Chunk, Error> {
-        let mut start = [0; AT_ONCE];
+    fn read(&self, at: usize, max: usize, buf: &mut RecvBuf<'_>) -> Result<Chunk, Error> {
+        let mut start = [0; HEAD_LEN];
         self.data.read(at, &mut start)?;
         let [len, magic] = [0, 4]
             .map(|i| u32::from_ne_bytes([start[i], start[i + 1], start[i + 2], start[i + 3]]));
         let len = payload_len(len, magic, max, self.size())?;
-        let in_start = len.min(AT_ONCE - CHUNK_HEADER);
-        room.push(&start[CHUNK_HEADER..][..in_start]);
+        let in_start = len.min(HEAD_LEN - CHUNK_HEADER);
+        buf.push(&start[CHUNK_HEADER..][..in_start]);
         if len > in_start {
-            let after = advance(at, AT_ONCE / 4, self.size());
-            room.read(len - in_start, |rest| {
+            let after = advance(at, HEAD_LEN / 4, self.size());
+            buf.read(len - in_start, |rest| {
                 self.data.read(after, rest).map(|()| rest.len())
             })?;
         }
@@ -166,7 +167,8 @@ impl SharedRing for FileRing {
         Ok(Chunk { len, next })
     }
 
-    /// Publishes only the index, because the producer overwrites the chunk's header without reading it.
+    /// Publishes only the read index, because the producer overwrites the chunk's header without
+    /// reading it.
     fn release(&self, _: usize, next: usize) -> Result<(), Error> {
         self.header.set(READ_INDEX, next as u32)
     }

@@ -12,10 +12,11 @@ use std::path::{Component, Path, PathBuf};
 /// Where libqb creates its files: since 1.0.4 in a directory for each connection.
 const SHM: &str = "/dev/shm/";
 
-/// Opens a file that the daemon named, after checking its path and owner; returns its path as well.
+/// Opens a file that the daemon named, and checks its path and owner. Returns the file and its
+/// path.
 ///
-/// The owner of the system's daemon's files is not checked: it is the program's real user, which
-/// differs from the effective one in a set-user-ID program.
+/// The owner is not checked for the system's corosync, whose files belong to the program's real
+/// user. In a set-user-ID program, that is not the effective user.
 pub(super) fn open(field: &[u8], suffix: &str, daemon: Daemon) -> Result<(File, PathBuf), Error> {
     let path = shared_path(field, suffix)?;
     let file = OpenOptions::new()
@@ -38,20 +39,22 @@ pub(super) fn open(field: &[u8], suffix: &str, daemon: Daemon) -> Result<(File, 
 /// remove them, which it cannot do after a crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Removal {
-    /// No other process can then truncate a file, and no crash leaves a file behind.
+    /// Right after opening. No other process can then truncate a file, and no crash leaves a file
+    /// behind.
     AtOnce,
-    /// Under a seccomp filter, which may allow only what corosync's own libraries do.
+    /// When the connection closes. Used under a seccomp filter, which may allow only what
+    /// corosync's own libraries do.
     AtClose,
 }
 
-/// What remains of a connection in /dev/shm. A refusal to remove it is ignored.
+/// Removes a connection's files and directory from /dev/shm. Failures to remove them are ignored.
 #[derive(Debug)]
-pub(super) struct Remains {
+pub(super) struct Cleanup {
     removal: Removal,
     paths: Vec<PathBuf>,
 }
 
-impl Remains {
+impl Cleanup {
     pub(super) fn new(removal: Removal) -> Self {
         Self {
             removal,
@@ -59,7 +62,7 @@ impl Remains {
         }
     }
 
-    /// Takes charge of the name of a file that [`open`] has returned.
+    /// Unlinks a file that [`open`] has returned, now or at close according to the [`Removal`].
     pub(super) fn add(&mut self, file: &File, path: PathBuf) -> Result<(), Error> {
         if self.removal == Removal::AtOnce && sys::is_at(file, &path) {
             let _ = fs::remove_file(&path);
@@ -71,7 +74,8 @@ impl Remains {
 
     /// Removes the files of rings with `unlinkat`, as libqb does, and then their directory.
     pub(super) fn remove_rings(&self) {
-        // After a clean stop nothing is left, and a filter may expect no removal.
+        // A daemon that stops cleanly leaves no files, and a seccomp filter may not expect
+        // `unlinkat` in that case.
         if self
             .named_files()
             .last()
@@ -118,7 +122,7 @@ fn shared_path(field: &[u8], suffix: &str) -> Result<PathBuf, Error> {
     if base.is_empty() {
         return Err(Error::Protocol("a path in the handshake is empty"));
     }
-    // libqb before 1.0.4 sends names without a directory, and those of rings also without their prefix.
+    // libqb before 1.0.4 sends names without a directory, and omits "qb-" from the names of rings.
     let (directory, prefix) = if base.contains(&b'/') {
         ("", "")
     } else if base.starts_with(b"qb-") {

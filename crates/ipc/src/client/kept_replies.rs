@@ -1,7 +1,8 @@
-//! Replies that other calls have taken for their callers.
+//! Stores replies that were not taken in time, so that later calls can proceed.
 //!
-//! A caller that does not take its reply may be gone, or only wait for a processor. Later calls can't tell, so
-//! they move the reply here. Those of callers that are gone stay until their room is needed.
+//! A caller that does not take its reply may be gone, or may only be waiting for a CPU. A later
+//! call cannot tell which, so it moves the reply here. A reply whose caller is gone stays until its
+//! space is needed.
 
 use super::relaxed::{get, set};
 use std::ops::Range;
@@ -11,7 +12,8 @@ use zerocopy::FromZeros;
 /// The number of replies that can be kept.
 const CAPACITY: usize = 256;
 
-/// Bytes of a connection's buffer for these replies. Its pages take no memory until they are used or locked.
+/// The size in bytes of a connection's buffer for kept replies. The buffer's pages take no memory
+/// until they are used or locked.
 pub(super) fn buffer_len(max_msg_size: usize) -> usize {
     max_msg_size.max(128 << 10)
 }
@@ -27,7 +29,7 @@ struct Entry {
     /// The number of the request.
     ticket: AtomicU32,
     start: AtomicU32,
-    /// 0: the entry is free.
+    /// 0 if the entry is free.
     len: AtomicU32,
 }
 
@@ -39,8 +41,8 @@ impl Entry {
 }
 
 impl KeptReplies {
-    /// Keeps a reply of `len` bytes, which `write` copies into the buffer, unless it is longer than that. Discards the
-    /// oldest replies if there is no room.
+    /// Keeps a reply of `len` bytes, which `write` copies into the buffer. Evicts the oldest
+    /// replies to make space. A reply that is longer than the whole buffer is not kept.
     pub(super) fn insert<E>(
         &self,
         ticket: u32,
@@ -48,15 +50,16 @@ impl KeptReplies {
         buffer: &mut [u8],
         write: impl FnOnce(&mut [u8]) -> Result<(), E>,
     ) -> Result<(), E> {
-        // Tickets wrap around.
+        // Tickets wrap around, so a stale entry may have this ticket.
         self.remove(ticket);
         loop {
             let start = self.first_gap(len);
             let free = self.0.iter().find(|entry| get(&entry.len) == 0);
-            if let (Some(entry), Some(room)) = (free, buffer.get_mut(start..start + len)) {
-                // The entry is free while it changes, because the process can be killed at any instruction.
+            if let (Some(entry), Some(buf)) = (free, buffer.get_mut(start..start + len)) {
+                // The entry is free while it changes, because the process can be killed at any
+                // instruction.
                 compiler_fence(Ordering::SeqCst);
-                write(room)?;
+                write(buf)?;
                 set(&entry.ticket, ticket);
                 set(&entry.start, start as u32);
                 compiler_fence(Ordering::SeqCst);
@@ -106,8 +109,8 @@ mod tests {
 
     /// Each byte of the reply is its ticket.
     fn insert(kept: &KeptReplies, buffer: &mut [u8], ticket: u32, len: usize) {
-        let write = |room: &mut [u8]| {
-            room.fill(ticket as u8);
+        let write = |buf: &mut [u8]| {
+            buf.fill(ticket as u8);
             Ok::<_, ()>(())
         };
         kept.insert(ticket, len, buffer, write).unwrap();
@@ -130,7 +133,7 @@ mod tests {
 
     #[test]
     fn insert_without_room_discards_oldest_reply() {
-        // The entries run out, or the bytes.
+        // The first case runs out of entries, and the second out of buffer space.
         for (len, count) in [(1, CAPACITY as u32), (100, 10)] {
             let (kept, buffer) = (KeptReplies::new_zeroed(), &mut [0; 1000]);
             let mut tickets = (0..=count).map(|number| number.wrapping_sub(3));

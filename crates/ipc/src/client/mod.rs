@@ -1,7 +1,8 @@
 //! The client's half of a connection.
 //!
-//! Replies have no sequence number. A reply that arrives after its call has timed out would be taken for the
-//! next one's, so the connection counts late replies, and discards them before it sends another request.
+//! Replies have no sequence number. A reply that arrives after its call has timed out would be
+//! mistaken for the reply to the next call. So the connection counts late replies, and discards
+//! them before it sends another request.
 
 mod call;
 mod channel;
@@ -26,8 +27,8 @@ use crate::sys;
 use crate::sys::lock::{ForkShared, Lock, Locked};
 pub use crate::sys::{EventWait, MAX_PARTS, Pause, PollResult, RecvArray, RecvBuf};
 pub use call::Call;
-use call::{Exchange, SHORTAGE, SLICE};
-use channel::{Channel, through};
+use call::{CHECK_INTERVAL, Exchange, OOM_RETRY_DELAY};
+use channel::{Channel, with_transport};
 pub use connect::Connecting;
 pub use offer::Offer;
 use state::State;
@@ -40,9 +41,10 @@ use transport::Transport;
 /// Options of a connection.
 #[derive(Clone, Copy, Debug)]
 pub struct Options {
-    /// Bytes of the largest message. Corosync allocates three rings of this size; a simulated node may grant less.
+    /// The size of the largest message in bytes. Corosync allocates three rings of this size; a
+    /// simulated node may grant less.
     pub max_msg_size: u32,
-    /// The timeout for replies; `None`: until the daemon ends.
+    /// The timeout for replies. With `None`, a call waits as long as the daemon runs.
     pub timeout: Option<Duration>,
     /// Whether waits for quick replies may spin before they block.
     pub busy_poll: bool,
@@ -50,14 +52,15 @@ pub struct Options {
 
 /// A connection to one service of a daemon.
 ///
-/// Threads and forked children can share it: calls are processed one at a time, and each event is
-/// returned once.
+/// Threads and forked children can share a connection: calls are processed one at a time, and each
+/// event is returned once.
 ///
 /// Every blocking function has a non-blocking form: [`Self::advance`] fails with [`Error::Pending`]
-/// when it must wait, and is called again afterwards. It holds no lock or memory between two steps, so
-/// that a thread can leave a call there by exit, cancellation or a jump.
+/// when it must wait, and is called again after the wait. A call holds no lock or memory between
+/// two such steps, so a thread can leave the call there by exit, cancellation or `longjmp`.
 #[derive(Debug)]
 pub struct Connection {
+    /// The stream socket of the handshake, which also carries the notification bytes.
     setup: OwnedFd,
     channel: Channel,
     daemon: Daemon,
@@ -67,10 +70,12 @@ pub struct Connection {
     busy_poll: bool,
     start: Instant,
     forks: Forks,
-    /// Whether a system call filter may forbid asking about other processes.
+    /// Whether a seccomp filter may forbid the system calls that check if another process has
+    /// ended.
     is_filtered: bool,
-    /// Whether this is a program's own connection to a simulated node, whose log has refused calls.
-    announces_refusals: bool,
+    /// Whether to report multicasts that flow control refuses, so that a simulated node can log
+    /// them. Set only for a program's own connections to such a node, not for libncssdk's.
+    reports_refusals: bool,
     closed: AtomicBool,
     broken: AtomicBool,
     daemon_gone: AtomicBool,
@@ -88,15 +93,15 @@ pub enum Wait {
 impl Connection {
     /// The descriptor to poll for events. Do not read or close it.
     ///
-    /// If it is readable, [`Self::take_event`] returns an event or an error, unless another thread or process takes the
-    /// event first or was killed while it did so.
+    /// If the descriptor is readable, [`Self::take_event`] returns an event or an error, unless
+    /// another thread or process takes the event first or was killed while taking it.
     pub fn fd(&self) -> BorrowedFd<'_> {
         let setup = self.setup.as_fd();
-        through!(&self.channel, it => it.event_fd(setup))
+        with_transport!(&self.channel, t => t.event_fd(setup))
     }
 
-    /// The descriptors to poll for events and for the daemon's end. They are the same one in a
-    /// connection with shared memory.
+    /// The descriptors to poll for events and for the daemon's exit. A shared-memory connection
+    /// uses one descriptor for both.
     pub fn descriptors(&self) -> [BorrowedFd<'_>; 2] {
         [self.fd(), self.setup.as_fd()]
     }
@@ -108,9 +113,9 @@ impl Connection {
     ///
     /// # Errors
     ///
-    /// [`Error::TooBig`] and [`Error::FlowControl`]: nothing was sent; [`Error::TimedOut`]: the request
-    /// may have been carried out; [`Error::Closed`], [`Error::Disconnected`], [`Error::Protocol`],
-    /// [`Error::System`]: the connection is unusable.
+    /// [`Error::TooBig`] and [`Error::FlowControl`]: nothing was sent; [`Error::TimedOut`]: the
+    /// request may have been carried out; [`Error::Closed`], [`Error::Disconnected`],
+    /// [`Error::Protocol`], [`Error::System`]: the connection is unusable.
     pub fn call<'a>(&self, request: &[u8], reply: impl Into<RecvBuf<'a>>) -> Result<usize, Error> {
         self.call_into(request, &mut reply.into())
     }
@@ -138,23 +143,24 @@ impl Connection {
     ) -> Result<usize, Error> {
         check_size(request.len(), self.max_msg_size)?;
         call.start(self.timeout);
-        let room = reply.left();
+        let capacity = reply.left();
         let has_spun = call.spins();
         let mut received = self.step(call, request, reply);
         if call.spins() && !has_spun {
-            // Without the lock, which threads need that take events.
+            // Spin between two steps, without the lock, so that other threads can take events.
             self.poll_reply();
             received = self.step(call, request, reply);
         }
         let len = received?;
-        if len > room {
-            return Err(self.broken_by(Error::Protocol("a reply is longer than documented")));
+        if len > capacity {
+            return Err(self.mark_broken(Error::Protocol("a reply is longer than documented")));
         }
         Ok(len)
     }
 
-    /// [`Self::call_into`] for a request that corosync must answer before the client disconnects. The timeout no
-    /// longer applies once the system's corosync would execute the request in spite of a disconnection.
+    /// [`Self::call_into`] for a request that corosync must answer before the client disconnects.
+    /// The timeout no longer applies once the system's corosync would execute the request in spite
+    /// of a disconnection.
     ///
     /// # Errors
     ///
@@ -178,8 +184,7 @@ impl Connection {
         let result = self.advance(call, request, reply);
         let is_overdue = matches!(result, Err(Error::TimedOut)) && call.ticket().is_some();
         let is_corosync = self.daemon == Daemon::System;
-        if is_overdue && is_corosync && through!(&self.channel, way => way.is_beyond_withdrawal())?
-        {
+        if is_overdue && is_corosync && with_transport!(&self.channel, t => t.is_irrevocable())? {
             call.remove_timeout();
             return self.advance(call, request, reply);
         }
@@ -188,32 +193,32 @@ impl Connection {
 
     #[inline(always)]
     fn step(&self, call: &Call, request: &[u8], reply: &mut RecvBuf<'_>) -> Result<usize, Error> {
-        through!(&self.channel, way => {
+        with_transport!(&self.channel, transport => {
             let exchange = || {
                 let state = self.lock(call)?;
-                self.alive()?;
-                Ok::<_, Error>(Exchange { connection: self, way, state, call })
+                self.check_usable()?;
+                Ok::<_, Error>(Exchange { conn: self, transport, state, call })
             };
             if call.ticket().is_none() {
                 exchange()?.request(request)?;
             }
-            let announced = self.announce(way, call);
+            let announced = self.announce(transport, call);
             exchange()?.reply(call.ticket().unwrap_or_default(), announced, reply)
         })
     }
 
-    /// Spins until a reply has arrived, but not for long.
+    /// Busy-polls briefly for a reply.
     #[cold]
     fn poll_reply(&self) {
-        let look =
-            || Ok::<_, Error>(through!(&self.channel, way => way.has_reply())?.then_some(()));
+        let poll =
+            || Ok::<_, Error>(with_transport!(&self.channel, t => t.has_reply())?.then_some(()));
         let busy_poll = &self.state.get().reply_poll;
-        // The next step finds the same error.
-        let _ = busy_poll.change(|busy_poll| busy_poll.spin(SLICE, look));
+        // An error can be ignored here, because the next step runs into it again.
+        let _ = busy_poll.change(|busy_poll| busy_poll.spin(CHECK_INTERVAL, poll));
     }
 
-    /// Sends a request that has no reply: its header, and what follows. Unlike
-    /// [`Self::call`], it fails with [`Error::FlowControl`] at the daemon's lowest level of flow control.
+    /// Sends a request that has no reply, given as its header and its payload. Unlike
+    /// [`Self::call`], this fails with [`Error::FlowControl`] at every level of flow control.
     ///
     /// # Errors
     ///
@@ -223,16 +228,16 @@ impl Connection {
         complete(|| self.advance_send(&call, request))
     }
 
-    /// Checks that the daemon reads requests now. While corosync's queue is full or its ring synchronizes,
-    /// [`Self::call`] sends its request anyway, and waits until that is over.
+    /// Checks that the daemon reads requests now. While corosync's queue is full or its ring
+    /// synchronizes, [`Self::call`] sends its request anyway, and waits until that is over.
     ///
     /// # Errors
     ///
     /// [`Error::FlowControl`], at any level of flow control; otherwise as [`Self::call`].
     pub fn check_flow_control(&self) -> Result<(), Error> {
-        self.alive()?;
-        let level = through!(&self.channel, way => way.flow_control());
-        if level.map_err(|error| self.broken_by(error))? == 0 {
+        self.check_usable()?;
+        let level = with_transport!(&self.channel, t => t.flow_control());
+        if level.map_err(|error| self.mark_broken(error))? == 0 {
             return Ok(());
         }
         Err(self.flow_control_error())
@@ -243,7 +248,7 @@ impl Connection {
     #[cold]
     fn flow_control_error(&self) -> Error {
         match self.has_daemon_ended() {
-            Ok(true) => self.broken_by(Error::Disconnected),
+            Ok(true) => self.mark_broken(Error::Disconnected),
             Ok(false) | Err(_) => Error::FlowControl,
         }
     }
@@ -259,7 +264,7 @@ impl Connection {
     ///
     /// [`Error::System`]: the system call failed.
     pub fn has_room(&self) -> Result<bool, Error> {
-        let fd = through!(&self.channel, way => way.room_fd(self.setup.as_fd()));
+        let fd = with_transport!(&self.channel, t => t.send_fd(self.setup.as_fd()));
         sys::is_writable(fd)
     }
 
@@ -276,7 +281,7 @@ impl Connection {
     #[doc(hidden)]
     pub fn advance_send_parts(&self, call: &Call, request: &[&[u8]]) -> Result<(), Error> {
         let sent = self.try_send(call, request);
-        if matches!(sent, Err(Error::FlowControl)) && self.announces_refusals {
+        if matches!(sent, Err(Error::FlowControl)) && self.reports_refusals {
             sys::Hint::RefusedMulticast.give();
         }
         sent
@@ -286,33 +291,34 @@ impl Connection {
     fn try_send(&self, call: &Call, request: &[&[u8]]) -> Result<(), Error> {
         check_size(parts_len(request), self.max_msg_size)?;
         call.start(self.timeout);
-        through!(&self.channel, way => {
+        with_transport!(&self.channel, transport => {
             if call.ticket().is_none() {
                 let state = self.lock(call)?;
-                self.alive()?;
-                if way.flow_control().map_err(|error| self.broken_by(error))? != 0 {
+                self.check_usable()?;
+                if transport.flow_control().map_err(|error| self.mark_broken(error))? != 0 {
                     return Err(self.flow_control_error());
                 }
-                Exchange { connection: self, way, state, call }.send(request, false)?;
+                Exchange { conn: self, transport, state, call }.send(request, false)?;
                 call.sent_without_reply();
             }
-            self.announce(way, call)
+            self.announce(transport, call)
         })
     }
 
-    /// Takes the next queued event, truncated to the buffer; returns its length.
+    /// Takes the next queued event, truncated to the buffer, and returns the event's full length.
     ///
     /// # Errors
     ///
     /// [`Error::Closed`], [`Error::Disconnected`], [`Error::Protocol`],
-    /// [`Error::System`]: the connection is unusable. Events from before the daemon's end are returned first.
+    /// [`Error::System`]: the connection is unusable. Events from before the daemon's end are
+    /// returned first.
     pub fn take_event<'a>(&self, event: impl Into<RecvBuf<'a>>) -> Result<Option<usize>, Error> {
         let mut event = event.into();
         complete(|| self.try_take_event_or_end(&mut event))
     }
 
-    /// [`Self::take_event`], which fails with [`Error::Pending`] while another process is stopped in the
-    /// middle of a call.
+    /// The non-blocking form of [`Self::take_event`]. Fails with [`Error::Pending`] while another
+    /// process is stopped in the middle of a call.
     ///
     /// # Errors
     ///
@@ -327,21 +333,23 @@ impl Connection {
         }
     }
 
-    /// [`Self::try_take_event_or_end`] for a caller that polls: only [`Self::examine`] finds out that the daemon has ended.
+    /// Takes the next event for a caller that polls the descriptor itself. Unlike
+    /// [`Self::try_take_event_or_end`], this leaves it to [`Self::examine`] to detect that the
+    /// daemon has ended.
     ///
     /// # Errors
     ///
     /// As [`Self::take_event`]; [`Error::TooBig`]: see [`RecvBuf::without_truncation`].
     pub fn try_take_event(&self, event: &mut RecvBuf<'_>) -> Result<Option<usize>, Error> {
         let died = self.daemon_gone.load(Ordering::Acquire);
-        self.readable()?;
+        self.check_readable()?;
         let state = self.lock(&Call::new())?;
         let setup = self.setup.as_fd();
-        let taken = through!(&self.channel, way => way.take_event(&state, setup, event));
+        let taken = with_transport!(&self.channel, t => t.take_event(&state, setup, event));
         match taken {
-            Ok(None) if died => Err(self.alive().err().unwrap_or(Error::Disconnected)),
+            Ok(None) if died => Err(self.check_usable().err().unwrap_or(Error::Disconnected)),
             Err(error @ Error::TooBig { .. }) => Err(error),
-            taken => taken.map_err(|error| self.broken_by(error)),
+            taken => taken.map_err(|error| self.mark_broken(error)),
         }
     }
 
@@ -352,14 +360,15 @@ impl Connection {
     /// [`Error::Closed`], [`Error::Disconnected`]; [`Error::System`]: a system call
     /// failed.
     pub fn wait_event(&self, limit: Option<Duration>) -> Result<Wait, Error> {
-        self.readable()?;
+        self.check_readable()?;
         let polled = self.event_pause().wait(limit.unwrap_or(Duration::MAX));
         complete(|| self.examine(polled))
     }
 
-    /// Whether an event is known to be queued, without a system call. It can be taken once the daemon has announced it.
+    /// Whether an event is known to be queued, without a system call. The event can be taken once
+    /// its notification byte has arrived.
     pub fn has_event(&self) -> bool {
-        through!(&self.channel, way => way.has_event())
+        with_transport!(&self.channel, t => t.has_event())
     }
 
     /// A wait for events that a thread can leave by cancellation or a jump; call [`Self::examine`]
@@ -368,7 +377,8 @@ impl Connection {
         EventWait::new(self.fd(), self.setup.as_fd())
     }
 
-    /// Evaluates the end of a wait for events.
+    /// Finds out whether an event is queued or the connection has ended, after [`EventWait::wait`]
+    /// has returned `polled`.
     ///
     /// # Errors
     ///
@@ -384,62 +394,66 @@ impl Connection {
         let queued = if ready.readable || ready.hung_up {
             let state = self.lock(&Call::new())?;
             let setup = self.setup.as_fd();
-            through!(&self.channel, way => way.event_queued(&state, setup, ready))
-                .map_err(|error| self.broken_by(error))?
+            with_transport!(&self.channel, t => t.event_queued(&state, setup, ready))
+                .map_err(|error| self.mark_broken(error))?
         } else {
             false
         };
-        self.readable()?;
+        self.check_readable()?;
         if queued {
             return Ok(Wait::Ready);
         }
-        self.alive()?;
+        self.check_usable()?;
         if ready.hung_up {
-            return Err(self.broken_by(Error::Disconnected));
+            return Err(self.mark_broken(Error::Disconnected));
         }
         Ok(Wait::Nothing)
     }
 
-    /// Announces all requests that were sent, without the lock: the daemon preempts a client on its processor, and other
-    /// threads would wait. Processes that share the connection need the lock: see [`Transport::notify`].
+    /// Sends the notification bytes of all written requests.
+    ///
+    /// This avoids the lock, because the woken daemon preempts a client on the same CPU, and other
+    /// threads would then wait for the lock. Processes that share the connection do need the lock:
+    /// see [`Transport::notify`] in `shm.rs`.
     #[inline(always)]
-    fn announce<T: Transport>(&self, way: &T, call: &Call) -> Result<(), Error> {
-        let is_shared = !self.forks.is_alone();
+    fn announce<T: Transport>(&self, transport: &T, call: &Call) -> Result<(), Error> {
+        let is_shared = !self.forks.is_unforked();
         let _lock = is_shared.then(|| self.lock(call)).transpose()?;
-        self.notify(way, self.state.get(), call)
+        self.notify(transport, self.state.get(), call)
     }
 
     #[inline(always)]
-    fn notify<T: Transport>(&self, way: &T, state: &State, call: &Call) -> Result<(), Error> {
-        match way.notify(state, self.setup.as_fd()) {
+    fn notify<T: Transport>(&self, transport: &T, state: &State, call: &Call) -> Result<(), Error> {
+        match transport.notify(state, self.setup.as_fd()) {
             Ok(true) => Ok(()),
-            Ok(false) => Err(self.wait_to_notify(way, state, call)),
-            Err(error) => Err(self.broken_by(error)),
+            Ok(false) => Err(self.wait_to_notify(transport, state, call)),
+            Err(error) => Err(self.mark_broken(error)),
         }
     }
 
-    /// The kernel does not accept a request's byte, for lack of memory or because the socket cannot
-    /// be enlarged. If the call gives up, only the end of the connection frees a waiting daemon.
+    /// Returns the wait or the error for a notification byte that the kernel has refused, for lack
+    /// of memory or because the socket's buffer cannot be enlarged. If the call gives up, the
+    /// daemon may be blocked on that byte, and only shutting down the socket unblocks the daemon.
     #[cold]
-    fn wait_to_notify<T: Transport>(&self, way: &T, state: &State, call: &Call) -> Error {
-        let error = self.wait_for_room(way, call);
-        if matches!(error, Error::Pending(_)) || !way.can_block_daemon(state) {
+    fn wait_to_notify<T: Transport>(&self, transport: &T, state: &State, call: &Call) -> Error {
+        let error = self.wait_for_room(transport, call);
+        if matches!(error, Error::Pending(_)) || !transport.can_block_daemon(state) {
             return error;
         }
         sys::shutdown(self.setup.as_fd());
-        self.broken_by(error)
+        self.mark_broken(error)
     }
 
-    /// The daemon's socket is full.
+    /// Returns the wait that precedes a retry of a send that would have blocked, or else an error.
     #[cold]
-    fn wait_for_room<T: Transport>(&self, way: &T, call: &Call) -> Error {
-        let fd = way.room_fd(self.setup.as_fd());
+    fn wait_for_room<T: Transport>(&self, transport: &T, call: &Call) -> Error {
+        let fd = transport.send_fd(self.setup.as_fd());
         match sys::wait_ready([(fd, sys::WRITE)], Some(Duration::ZERO)) {
             Err(error) => error,
-            Ok([socket]) if socket.hung_up => self.broken_by(Error::Disconnected),
-            // The socket has room: the system is out of memory.
-            Ok([socket]) if socket.writable => call.pause(Until::Elapsed, SHORTAGE),
-            Ok(_) => call.pause(Until::Writable(fd.as_raw_fd()), SLICE),
+            Ok([socket]) if socket.hung_up => self.mark_broken(Error::Disconnected),
+            // The socket is writable, so the send failed because the system is out of memory.
+            Ok([socket]) if socket.writable => call.pause(Until::Elapsed, OOM_RETRY_DELAY),
+            Ok(_) => call.pause(Until::Writable(fd.as_raw_fd()), CHECK_INTERVAL),
         }
     }
 
@@ -449,18 +463,18 @@ impl Connection {
         match self.state.lock() {
             Lock::Taken(state) if !state.is_interrupted() => Ok(state),
             Lock::Taken(state) | Lock::Abandoned(state) => {
-                through!(&self.channel, way => way.recover(&state))
-                    .map_err(|error| self.broken_by(error))?;
+                with_transport!(&self.channel, t => t.recover(&state))
+                    .map_err(|error| self.mark_broken(error))?;
                 Ok(state)
             }
             Lock::Busy => Err(call.pause(Until::Elapsed, Duration::ZERO)),
         }
     }
 
-    /// Closes the connection for this process: waits in other threads fail with [`Error::Closed`]. The
-    /// descriptor is closed when the value is dropped.
+    /// Closes the connection for this process: waits in other threads fail with [`Error::Closed`].
+    /// The descriptor is closed when the value is dropped.
     ///
-    /// A forked child closes only its copy, as long as it has an ancestor with the connection.
+    /// A forked child closes only its own copy, as long as an ancestor with the connection runs.
     pub fn close(&self) {
         if self.closed.swap(true, Ordering::AcqRel) {
             return;
@@ -473,20 +487,21 @@ impl Connection {
         };
         if self.is_own() {
             sys::shutdown(self.setup.as_fd());
-            through!(&self.channel, way => way.close());
+            with_transport!(&self.channel, t => t.close());
             sys::futex_wake(&self.state.get().received, i32::MAX);
         }
         if daemon_gone {
-            through!(&self.channel, way => way.clean_up());
+            with_transport!(&self.channel, t => t.clean_up());
         }
     }
 
-    /// Closes the connection after a malformed message, because later ones cannot be trusted.
+    /// Closes the connection after a malformed message, because later messages cannot be trusted.
     pub fn distrust(&self, why: &'static str) -> Error {
-        self.broken_by(Error::Protocol(why))
+        self.mark_broken(Error::Protocol(why))
     }
 
-    fn alive(&self) -> Result<(), Error> {
+    /// Fails if the connection is closed or broken.
+    fn check_usable(&self) -> Result<(), Error> {
         if self.closed.load(Ordering::Acquire) {
             return Err(Error::Closed);
         }
@@ -496,18 +511,20 @@ impl Connection {
         Ok(())
     }
 
-    /// [`Self::alive`] for reading events: those from before the daemon's end are still delivered.
-    fn readable(&self) -> Result<(), Error> {
+    /// Checks that events may be read. Unlike [`Self::check_usable`], this succeeds after the
+    /// daemon has ended, because queued events are still delivered.
+    fn check_readable(&self) -> Result<(), Error> {
         let died = self.daemon_gone.load(Ordering::Acquire);
-        match self.alive() {
+        match self.check_usable() {
             Err(Error::Disconnected) if died => Ok(()),
-            alive => alive,
+            result => result,
         }
     }
 
-    /// Makes every later use fail, and wakes waiters.
+    /// Makes every later call fail, and wakes waiters. Returns the error to report, which is
+    /// [`Error::Closed`] if this process has closed the connection.
     #[cold]
-    fn broken_by(&self, error: Error) -> Error {
+    fn mark_broken(&self, error: Error) -> Error {
         if matches!(error, Error::Closed) || self.closed.load(Ordering::Acquire) {
             return Error::Closed;
         }
@@ -522,21 +539,23 @@ impl Connection {
         error
     }
 
-    /// Whether this process may end the connection for all processes that share it, which wakes the
-    /// program's polls: it has connected, or all its ancestors with the connection are gone, as
-    /// after `daemon(3)`.
+    /// Whether this process may shut the connection down for all processes that share it, which
+    /// wakes the program's polls. True in the process that connected, and in a descendant whose
+    /// ancestors with the connection have all ended, as after `daemon(3)`.
     pub fn is_own(&self) -> bool {
         process::generation() == self.forks.generation()
             || (!self.is_filtered && self.forks.have_ancestors_ended())
     }
 
-    /// Whether this process may undo what process `pid` did with the connection: it is that process, or that process
-    /// is known to have ended, and no ancestor has taken its place.
+    /// Whether this process may undo what process `pid` did with the connection. True if `pid` is
+    /// this process, or if `pid` is known to have ended and no living ancestor of this process has
+    /// taken over from `pid`.
     pub fn acts_for(&self, pid: u32) -> bool {
         pid == std::process::id() || (!self.is_filtered && self.forks.is_heir_of(pid))
     }
 
-    /// A word for the service's client, shared by all processes that have the connection. It starts as 0.
+    /// A word in which a service's client can keep state for all processes that share the
+    /// connection. The initial value is 0.
     pub fn shared_word(&self) -> &AtomicU32 {
         &self.state.get().service_word
     }
@@ -576,7 +595,7 @@ mod tests {
     use std::path::{Path, PathBuf};
     use zerocopy::IntoBytes;
 
-    /// A directory with a server's socket and rings, until the test ends.
+    /// A directory for a server's socket and rings, which is removed when the test ends.
     struct Directory(PathBuf);
 
     impl Drop for Directory {
@@ -624,7 +643,7 @@ mod tests {
             busy_poll.change(|busy_poll| busy_poll.is_worthwhile())
         };
         for _ in 0..20 {
-            // The replies to both are equally quick.
+            // Both connections get their replies equally fast.
             let [polls, blocks] = [connect(true), connect(false)];
             while !will_spin(&polls) {
                 assert!(!will_spin(&blocks));

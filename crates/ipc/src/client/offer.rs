@@ -25,8 +25,8 @@ pub struct Offer {
 }
 
 impl Offer {
-    /// The most events of an offer.
-    pub const MAX_EVENTS: usize = shm::BATCH - 1;
+    /// The maximum number of events in an offer.
+    pub const MAX_EVENTS: usize = shm::MAX_NOTIFY_BYTES - 1;
 
     /// Takes the next event, and returns its index in the offer. A thread can leave this function
     /// at any instruction.
@@ -49,23 +49,23 @@ impl Connection {
         matches!(self.channel, Channel::Mmap(_)) && self.state.get().announced_events() > 1
     }
 
-    /// Copies queued events into `room` and offers them, up to the first one that does not fit or
-    /// that `accept` rejects. Each copy starts at a multiple of eight bytes in `room`.
+    /// Copies queued events into `buf` and offers them, up to the first one that does not fit or
+    /// that `accept` rejects. Each copy starts at a multiple of eight bytes in `buf`.
     ///
     /// A damaged event is not offered, so that the call which takes it reports the error.
     #[doc(hidden)]
     pub fn offer_events<'a>(
         &self,
-        room: &'a mut [u8],
+        buf: &'a mut [u8],
         accept: impl FnMut(&'a mut [u8]) -> bool,
     ) -> Option<Offer> {
         let Channel::Mmap(rings) = &self.channel else {
             return None;
         };
         let state = self.lock(&Call::new()).ok()?;
-        let number = rings.offer(&state, room, accept)?;
+        let number = rings.offer(&state, buf, accept)?;
         // Checked afterwards, because a thread that closes the connection does not take the lock.
-        if self.readable().is_err() {
+        if self.check_readable().is_err() {
             self.withdraw_offer();
             return None;
         }
@@ -73,8 +73,8 @@ impl Connection {
         Some(Offer { state, number })
     }
 
-    /// Whether the daemon may be a simulated node, which takes the events that are left in the ring
-    /// for unread. [`Self::remove_claimed_events`] must then follow each claim.
+    /// Whether the daemon may be a simulated node, which regards all events in the ring as unread.
+    /// [`Self::remove_claimed_events`] must then follow each claim.
     #[doc(hidden)]
     pub fn is_simulated(&self) -> bool {
         self.daemon == Daemon::Simulated

@@ -1,4 +1,5 @@
-//! Accesses words of the shared state with relaxed order, because the connection's lock orders them.
+//! Accesses words of the shared state with relaxed order, because the connection's lock orders
+//! them.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 

@@ -1,10 +1,12 @@
 //! The three rings of a shared-memory connection.
 //!
-//! The daemon writes an event to its ring and then sends a notification byte on the socket that programs poll. If the
-//! event were taken before its byte arrived, that byte would wake an event loop whose blocking dispatch then finds
-//! nothing. So an event is taken only after its byte was seen. To save system calls, bytes are peeked at in batches, and a
-//! batch is removed when its last event is taken: the socket is readable exactly while an announced event is queued.
-//! A single byte is peeked at too: receiving it at once would leave stray bytes behind, or take those of later events.
+//! The daemon writes an event to its ring and then sends a notification byte on the socket that
+//! programs poll. If the event were taken before its byte arrived, that byte would wake an event
+//! loop whose blocking dispatch then finds nothing. So an event is taken only after its byte was
+//! seen. To save system calls, bytes are peeked at in batches, and a batch is removed when its last
+//! event is taken: the socket is readable exactly while an announced event is queued. A single byte
+//! is peeked at too: receiving it at once would leave stray bytes behind, or take those of later
+//! events.
 //!
 //! Each request needs a byte too. Corosync waits for the bytes of the requests that it has read,
 //! and serves nobody meanwhile. A call can time out or be left by a jump whenever it waits, so it
@@ -12,7 +14,7 @@
 //! unread requests shows without a system call that there is room: see [`MAX_BACKLOG`].
 
 use super::check_size;
-use super::files::{self, Remains, Removal};
+use super::files::{self, Cleanup, Removal};
 use super::relaxed::{add, get, set};
 use super::state::{State, Step};
 use super::transport::Transport;
@@ -30,10 +32,10 @@ use std::time::Duration;
 
 /// The ring's reference count while both sides use it.
 const CONNECTED: u32 = 2;
-/// The daemon accepts no requests now.
+/// The level of flow control at which the daemon accepts no requests.
 const FLOW_STOP: u32 = 1;
-/// Notification bytes taken from the socket with one system call.
-pub(super) const BATCH: usize = 64;
+/// The maximum number of notification bytes that one system call sends, peeks at or receives.
+pub(super) const MAX_NOTIFY_BYTES: usize = 64;
 /// From this number of unread requests on, the next request waits until the socket is writable.
 /// A socket of the default size holds 278 single bytes on x86-64, and corosync reads up to 50
 /// requests before it takes their bytes. [`send_notifications`] enlarges a smaller socket.
@@ -53,28 +55,30 @@ pub(crate) trait Ring: SharedRing + Sized {
 
     fn status(&self) -> Result<Status, Error>;
 
-    /// Takes one count of the semaphore if there is one.
+    /// Decrements the semaphore if it is positive, like `sem_trywait`, and returns whether it was.
     fn try_wait(&self) -> Result<bool, Error>;
 
     /// The semaphore's value.
     fn count(&self) -> Result<u32, Error>;
 
-    /// Whether it is positive.
+    /// Whether the semaphore is positive, which means that the ring contains an unread chunk.
     #[inline(always)]
-    fn counted(&self) -> Result<bool, Error> {
+    fn has_chunk(&self) -> Result<bool, Error> {
         Ok(self.count()? > 0)
     }
 
-    /// Starts to wait for a count; `None` if there is one.
+    /// Registers as a waiter of the semaphore and returns what to wait for, or `None` if the
+    /// semaphore is already positive.
     fn start_wait(&self) -> Result<Option<Until>, Error>;
 
-    /// Ends the wait.
+    /// Ends a wait after [`Self::start_wait`].
     fn end_wait(&self);
 
     /// Removes waiters that left without [`Self::end_wait`].
     fn forget_waiters(&self);
 
-    /// Whether a count was added after as many as `posts`.
+    /// Whether a process that was killed while appending a chunk had posted the semaphore. `posts`
+    /// is the number of posts before that chunk.
     fn is_posted(&self, posts: u32) -> Result<bool, Error>;
 
     /// Wakes all waiters without adding a chunk.
@@ -83,15 +87,15 @@ pub(crate) trait Ring: SharedRing + Sized {
 
 /// The daemon's status in the request ring.
 pub(crate) struct Status {
-    /// The daemon changes it when it ends.
+    /// The ring's reference count, which the daemon changes when it ends.
     pub(super) references: u32,
-    /// The daemon's level of flow control; 0: none.
+    /// The daemon's level of flow control, or 0 if flow control is off.
     pub(super) flow_control: u32,
     /// The number of requests that the daemon has not read.
     pub(super) backlog: u32,
 }
 
-/// Whether the ring has the size that both sides compute.
+/// Checks that the size in the ring's header, in words, matches the size that the client computed.
 pub(super) fn check_words(words: u32, data_len: usize) -> Result<(), Error> {
     if words as usize == data_len / 4 {
         Ok(())
@@ -107,7 +111,7 @@ pub(super) struct Rings<R> {
     event: R,
     max_msg_size: usize,
     forks: Forks,
-    remains: Remains,
+    cleanup: Cleanup,
 }
 
 impl<R: Ring> Rings<R> {
@@ -117,12 +121,12 @@ impl<R: Ring> Rings<R> {
         removal: Removal,
     ) -> Result<Self, Error> {
         let max = response.max_msg_size as usize;
-        let mut remains = Remains::new(removal);
+        let mut cleanup = Cleanup::new(removal);
         let mut attach = |field: &[u8]| -> Result<_, Error> {
             let (header, header_path) = files::open(field, "-header", daemon)?;
             let (data, data_path) = files::open(field, "-data", daemon)?;
-            remains.add(&header, header_path)?;
-            remains.add(&data, data_path)?;
+            cleanup.add(&header, header_path)?;
+            cleanup.add(&data, data_path)?;
             R::attach(header, data, max, daemon)
         };
         Ok(Self {
@@ -131,11 +135,11 @@ impl<R: Ring> Rings<R> {
             event: attach(&response.event)?,
             max_msg_size: max,
             forks: Forks::now(),
-            remains,
+            cleanup,
         })
     }
 
-    /// Takes a counted event out of the ring.
+    /// Takes the next event out of the ring. The ring's semaphore must be positive.
     #[inline(always)]
     fn take(&self, state: &State, event: &mut RecvBuf<'_>) -> Result<Option<usize>, Error> {
         let at = get(&state.event_read) as usize;
@@ -154,7 +158,7 @@ impl<R: Ring> Rings<R> {
     pub(super) fn offer<'a>(
         &self,
         state: &State,
-        mut room: &'a mut [u8],
+        mut buf: &'a mut [u8],
         mut accept: impl FnMut(&'a mut [u8]) -> bool,
     ) -> Option<OfferNumber> {
         self.end_offer(state).ok()?;
@@ -162,20 +166,21 @@ impl<R: Ring> Rings<R> {
         let mut at = get(&state.event_read) as usize;
         let mut count = 0;
         while u32::from(count) + 1 < announced {
-            let copy = &mut RecvBuf::from(&mut *room).without_truncation();
+            let copy = &mut RecvBuf::from(&mut *buf).without_truncation();
             let Ok(chunk) = self.event.read(at, self.max_msg_size, copy) else {
                 break;
             };
-            // Programs read or write a NUL behind a message, which the original's buffer forgives.
+            // Leave a spare byte: programs read or write a NUL after a message, which is harmless
+            // in the buffer of corosync's own library.
             let size = (chunk.len + 1).next_multiple_of(8);
-            let Some((event, rest)) = room.split_at_mut_checked(size) else {
+            let Some((event, rest)) = buf.split_at_mut_checked(size) else {
                 break;
             };
             event[chunk.len] = 0;
             if !accept(&mut event[..chunk.len]) {
                 break;
             }
-            room = rest;
+            buf = rest;
             at = chunk.next;
             count += 1;
         }
@@ -208,11 +213,13 @@ impl<R: Ring> Rings<R> {
         Ok(())
     }
 
-    /// Whether the semaphore's count for the chunk at `at` was taken, though the chunk may still be there.
+    /// Whether a killed process had already decremented the semaphore for the chunk at `at`, which
+    /// may still be in the ring. Compares the semaphore with the number of chunks.
     fn is_taken(&self, ring: &R, at: usize) -> Result<bool, Error> {
-        // The daemon adds the count just after the chunk.
+        // Retry after a mismatch, because the daemon posts just after it has written a chunk.
         for _ in 0..10 {
-            // Read first: the count of a chunk that is added meanwhile would make up for the one that was taken.
+            // Read the semaphore first. Otherwise the post for a chunk that is added meanwhile
+            // would hide the decrement.
             let count = ring.count()?;
             let (mut at, mut chunks) = (at, 0);
             while let Ok(chunk) = ring.read(at, self.max_msg_size, &mut RecvBuf::none()) {
@@ -230,14 +237,15 @@ impl<R: Ring> Rings<R> {
     }
 }
 
-/// Whether the socket has a notification byte whose event was not taken; `None` at the end of the stream.
+/// Whether the socket has a notification byte whose event was not taken; `None` at the end of the
+/// stream.
 fn peek_notifications(state: &State, socket: BorrowedFd<'_>) -> Result<Option<bool>, Error> {
     if state.announced_events() > 0 {
         return Ok(Some(true));
     }
-    // There are none, unless a process was killed before it removed them.
+    // Used bytes are still in the socket only if a process was killed before it removed them.
     remove_notifications(state, socket)?;
-    match sys::peek(socket, &mut [0; BATCH]) {
+    match sys::peek(socket, &mut [0; MAX_NOTIFY_BYTES]) {
         Ok(Transfer::Done(0)) | Err(Error::Disconnected) => Ok(None),
         Ok(Transfer::Done(count)) => {
             set(&state.peeked_bytes, count as u32);
@@ -250,14 +258,15 @@ fn peek_notifications(state: &State, socket: BorrowedFd<'_>) -> Result<Option<bo
 
 /// Removes the bytes that [`peek_notifications`] has seen.
 fn remove_notifications(state: &State, socket: BorrowedFd<'_>) -> Result<(), Error> {
-    let count = (get(&state.peeked_bytes) as usize).min(BATCH);
-    // Cleared first, because the process may be killed: an extra byte in the socket is detected, a missing one is not.
+    let count = (get(&state.peeked_bytes) as usize).min(MAX_NOTIFY_BYTES);
+    // Clear the counters first, because the process may be killed: an extra byte in the socket is
+    // detected later, but a missing byte is not.
     set(&state.peeked_bytes, 0);
     set(&state.used_bytes, 0);
     if count == 0 {
         return Ok(());
     }
-    match sys::recv(socket, &mut [0; BATCH][..count]) {
+    match sys::recv(socket, &mut [0; MAX_NOTIFY_BYTES][..count]) {
         // The next wait reports the end of the stream.
         Ok(_) | Err(Error::Disconnected) => Ok(()),
         Err(error) => Err(error),
@@ -267,7 +276,7 @@ fn remove_notifications(state: &State, socket: BorrowedFd<'_>) -> Result<(), Err
 /// Sends the bytes of requests that are in the ring, and enlarges the socket's buffer if necessary.
 #[inline(always)]
 fn send_notifications(socket: BorrowedFd<'_>, count: usize) -> Result<Transfer, Error> {
-    let bytes = &[0; BATCH][..count];
+    let bytes = &[0; MAX_NOTIFY_BYTES][..count];
     if let done @ Transfer::Done(_) = sys::send(socket, bytes)? {
         return Ok(done);
     }
@@ -283,7 +292,7 @@ impl<R: Ring> Transport for Rings<R> {
         setup
     }
 
-    fn room_fd<'a>(&'a self, setup: BorrowedFd<'a>) -> BorrowedFd<'a> {
+    fn send_fd<'a>(&'a self, setup: BorrowedFd<'a>) -> BorrowedFd<'a> {
         setup
     }
 
@@ -325,11 +334,12 @@ impl<R: Ring> Transport for Rings<R> {
 
     #[inline(always)]
     fn notify(&self, state: &State, socket: BorrowedFd<'_>) -> Result<bool, Error> {
-        // An extra byte is harmless, but the daemon blocks if one is missing. A thread counts before it sends, so that
-        // others need not wait for it. Among several processes it counts afterwards, because it could be killed.
-        let counts_first = self.forks.is_alone();
+        // An extra byte is harmless, but a missing byte blocks the daemon. In a single process, a
+        // thread counts the bytes before it sends them, so that other threads need not wait. After
+        // a fork it counts them afterwards, because its process could be killed in between.
+        let counts_first = self.forks.is_unforked();
         while let (announced, due @ 1..) = state.unannounced() {
-            let due = due.min(BATCH as u32);
+            let due = due.min(MAX_NOTIFY_BYTES as u32);
             if counts_first && !state.announce(announced, due) {
                 continue;
             }
@@ -351,21 +361,22 @@ impl<R: Ring> Transport for Rings<R> {
     }
 
     fn can_block_daemon(&self, state: &State) -> bool {
-        // If the ring contains exactly the unannounced requests, no byte makes the daemon read it.
+        // If the ring contains exactly the unannounced requests, no byte wakes the daemon to read
+        // them, so the daemon cannot block.
         let (_, owed) = state.unannounced();
         owed > 0 && self.request.count().is_ok_and(|unread| unread != owed)
     }
 
-    fn is_beyond_withdrawal(&self) -> Result<bool, Error> {
-        Ok(!self.request.counted()?)
+    fn is_irrevocable(&self) -> Result<bool, Error> {
+        Ok(!self.request.has_chunk()?)
     }
 
     fn has_reply(&self) -> Result<bool, Error> {
-        self.response.counted()
+        self.response.has_chunk()
     }
 
     fn peek(&self, state: &State, reply: &mut [u8]) -> Result<Option<usize>, Error> {
-        if !self.response.counted()? {
+        if !self.response.has_chunk()? {
             return Ok(None);
         }
         let (at, reply) = (get(&state.read) as usize, &mut reply.into());
@@ -374,7 +385,7 @@ impl<R: Ring> Transport for Rings<R> {
 
     #[inline(always)]
     fn receive(&self, state: &State, reply: &mut RecvBuf<'_>) -> Result<Option<usize>, Error> {
-        if !self.response.counted()? {
+        if !self.response.has_chunk()? {
             return Ok(None);
         }
         let at = get(&state.read) as usize;
@@ -401,19 +412,19 @@ impl<R: Ring> Transport for Rings<R> {
         event: &mut RecvBuf<'_>,
     ) -> Result<Option<usize>, Error> {
         self.end_offer(state)?;
-        // A daemon that has ended sends no more bytes: its events are delivered without.
-        if !self.event.counted()? || peek_notifications(state, socket)? == Some(false) {
+        // A daemon that has ended sends no more bytes, so its remaining events need no byte.
+        if !self.event.has_chunk()? || peek_notifications(state, socket)? == Some(false) {
             return Ok(None);
         }
         let taken = self.take(state, event)?;
-        if state.announced_events() == 0 || !self.event.counted()? {
+        if state.announced_events() == 0 || !self.event.has_chunk()? {
             remove_notifications(state, socket)?;
         }
         Ok(taken)
     }
 
     fn has_event(&self) -> bool {
-        R::IS_MAPPED && self.event.counted().unwrap_or(true)
+        R::IS_MAPPED && self.event.has_chunk().unwrap_or(true)
     }
 
     /// Removes notification bytes without an event, which would make the socket readable forever.
@@ -426,9 +437,9 @@ impl<R: Ring> Transport for Rings<R> {
         if !ready.readable && !ready.hung_up {
             return Ok(false);
         }
-        // Before the ring is checked: an event precedes its byte.
+        // Peek before checking the ring, because the daemon writes an event before its byte.
         let announced = peek_notifications(state, socket)?;
-        if self.event.counted()? {
+        if self.event.has_chunk()? {
             return Ok(announced != Some(false));
         }
         remove_notifications(state, socket)?;
@@ -451,7 +462,8 @@ impl<R: Ring> Transport for Rings<R> {
                     Step::Reply => (&self.response, get(&state.read) as usize),
                     _ => (&self.event, get(&state.event_read) as usize),
                 };
-                // Otherwise it was interrupted while it was applied.
+                // If the index has advanced, the ring is up to date and only `commit` was
+                // interrupted.
                 if at != next {
                     if !self.is_taken(ring, at)? {
                         ring.try_wait()?;
@@ -472,6 +484,6 @@ impl<R: Ring> Transport for Rings<R> {
     }
 
     fn clean_up(&self) {
-        self.remains.remove_rings();
+        self.cleanup.remove_rings();
     }
 }

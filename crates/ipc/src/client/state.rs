@@ -1,12 +1,12 @@
 //! The shared state of a connection.
 //!
-//! It is in memory that a process shares with its forked children, like the rings and the socket, so
-//! that all of them can use the connection. Changes require the lock, which a call holds for
-//! microseconds and never while it waits. A thread that leaves a call, or a process that is killed,
-//! therefore leaves at most an unread reply.
+//! A process shares the state with its forked children, like the rings and the socket, so that all
+//! of them can use the connection. Changes require the lock, which a call holds for microseconds
+//! and never while it waits. A thread that abandons a call, or a process that is killed, therefore
+//! leaves at most an unread reply.
 //!
-//! A process can be killed at any instruction. An operation with several steps is therefore recorded in
-//! `step` first, and finished or undone by the next holder of the lock: see
+//! A process can be killed at any instruction. An operation with several steps is therefore
+//! recorded in `step` first, and finished or undone by the next holder of the lock: see
 //! [`super::transport::Transport::recover`].
 
 use super::kept_replies::KeptReplies;
@@ -15,15 +15,15 @@ use crate::busy_poll::BusyPoll;
 use std::sync::atomic::{AtomicU32, AtomicU64, AtomicUsize, Ordering, compiler_fence};
 use zerocopy::FromZeros;
 
-/// Zeros are the state of a new connection.
+/// All fields are zero in a new connection.
 #[derive(Debug, FromZeros)]
 #[repr(C)]
 pub(crate) struct State {
-    /// Replies taken; the futex of calls that wait for earlier ones.
+    /// The number of replies taken. Also the futex on which calls wait for their turn.
     pub(super) received: AtomicU32,
-    /// Whether a call waits for an earlier one.
+    /// Whether a call waits for its turn, and must be woken.
     pub(super) contended: AtomicU32,
-    /// Requests sent that have a reply.
+    /// The number of sent requests that expect a reply.
     pub(super) sent: AtomicU32,
     /// The thread that waits for the reply; 0 if it has given up.
     pub(super) caller: AtomicUsize,
@@ -31,15 +31,18 @@ pub(crate) struct State {
     pub(super) write: AtomicU32,
     pub(super) read: AtomicU32,
     pub(super) event_read: AtomicU32,
-    /// Requests written.
+    /// The number of requests written to the ring.
     pub(super) posts: AtomicU32,
-    /// Requests for which the daemon has been sent its byte, or is about to be. Changed without the lock.
+    /// The number of requests whose notification byte was sent, or is about to be. Changed without
+    /// the lock.
     pub(super) announced: AtomicU32,
-    /// Notification bytes that were seen in the socket and are still there, and those of them whose event was taken.
+    /// The number of notification bytes that were peeked at and are still in the socket.
     pub(super) peeked_bytes: AtomicU32,
+    /// How many of the peeked bytes belong to events that were already taken.
     pub(super) used_bytes: AtomicU32,
-    /// Events that have left the ring: so far, and before the current offer.
+    /// The number of events removed from the ring.
     pub(super) removed_events: AtomicU32,
+    /// The value of `removed_events` when the current offer was made.
     pub(super) removed_before_offer: AtomicU32,
     /// See [`crate::claims`]. Changed without the lock.
     pub(super) claims: AtomicU64,
@@ -107,8 +110,8 @@ impl State {
         compiler_fence(Ordering::SeqCst);
     }
 
-    /// Applies the recorded operation after the ring was changed. Can be repeated, if the process was killed
-    /// in the middle of it.
+    /// Applies the recorded operation after the ring was changed. Idempotent, so that recovery can
+    /// repeat a commit during which a process was killed.
     #[inline(always)]
     pub(super) fn commit(&self, step: Step) {
         compiler_fence(Ordering::SeqCst);
@@ -119,7 +122,7 @@ impl State {
             Step::Send | Step::Call => {
                 set(&self.write, next);
                 set(&self.sent, second);
-                // `unannounced` reads it without the lock.
+                // `unannounced` reads `posts` without the lock.
                 self.posts.store(first, Ordering::Release);
             }
             Step::Reply => {
@@ -160,7 +163,7 @@ impl State {
         set(&self.step, Step::None as u32);
     }
 
-    /// The number of announced requests, and of those that are not.
+    /// Returns how many requests have been announced, and how many still need a notification byte.
     #[inline(always)]
     pub(super) fn unannounced(&self) -> (u32, u32) {
         let announced = self.announced.load(Ordering::Acquire);
@@ -168,7 +171,8 @@ impl State {
         (announced, posts.wrapping_sub(announced))
     }
 
-    /// Counts requests as announced, unless another thread has done so.
+    /// Counts `count` more requests as announced. Returns false, and changes nothing, if another
+    /// thread has changed the counter since `announced` was read.
     #[inline(always)]
     pub(super) fn announce(&self, announced: u32, count: u32) -> bool {
         let (next, ok, fail) = (

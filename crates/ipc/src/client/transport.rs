@@ -6,22 +6,24 @@ use crate::ring::Parts;
 use crate::sys::{Ready, RecvBuf, Until};
 use std::os::fd::BorrowedFd;
 
-/// Transfers messages without blocking. `setup` is the connection's stream socket; functions with
-/// `state` require its lock.
+/// Transfers messages without blocking. `setup` is the connection's stream socket. Functions that
+/// take `state` require the connection's lock, except that a process that has not forked may notify
+/// without the lock.
 pub(super) trait Transport {
-    /// Whether messages pass through shared memory, where a reply often arrives within microseconds.
+    /// Whether messages pass through shared memory, where a reply often arrives within
+    /// microseconds.
     const HAS_RINGS: bool;
 
-    /// The descriptor that reports events.
+    /// The descriptor that is readable while an event is queued.
     fn event_fd<'a>(&'a self, setup: BorrowedFd<'a>) -> BorrowedFd<'a>;
 
-    /// The descriptor that reports room for a request.
-    fn room_fd<'a>(&'a self, setup: BorrowedFd<'a>) -> BorrowedFd<'a>;
+    /// The descriptor that is writable when a request can be sent.
+    fn send_fd<'a>(&'a self, setup: BorrowedFd<'a>) -> BorrowedFd<'a>;
 
-    /// The daemon's level of flow control; 0: none.
+    /// The daemon's level of flow control, or 0 if flow control is off.
     fn flow_control(&self) -> Result<u32, Error>;
 
-    /// Sends a request, which may have a reply; false if the queue is full.
+    /// Sends a request. Returns false, and sends nothing, if the socket is full.
     fn send(
         &self,
         state: &State,
@@ -39,18 +41,20 @@ pub(super) trait Transport {
     }
 
     /// Whether corosync would execute the last request even if the client disconnected now.
-    fn is_beyond_withdrawal(&self) -> Result<bool, Error>;
+    fn is_irrevocable(&self) -> Result<bool, Error>;
 
     /// Whether a reply has arrived.
     fn has_reply(&self) -> Result<bool, Error>;
 
-    /// Copies the reply if it has arrived, and leaves it queued; returns its length.
+    /// Copies the reply, if it has arrived, without dequeuing it. Returns the reply's length.
     fn peek(&self, state: &State, reply: &mut [u8]) -> Result<Option<usize>, Error>;
 
-    /// Takes the reply if it has arrived, and counts it; returns its length.
+    /// Takes the reply, if it has arrived, and increments `state.received`. Returns the reply's
+    /// length.
     fn receive(&self, state: &State, reply: &mut RecvBuf<'_>) -> Result<Option<usize>, Error>;
 
-    /// Starts to wait for a reply; `None` if it has arrived.
+    /// Prepares a wait for a reply and returns what to wait for, or `None` if the reply has
+    /// arrived.
     fn start_wait(&self) -> Result<Option<Until>, Error>;
 
     /// Ends a wait after [`Self::start_wait`].

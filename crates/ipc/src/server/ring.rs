@@ -252,7 +252,7 @@ impl Producer {
 
     /// Reads the client's index, which must be unchanged or at the end of an untaken chunk.
     fn update_read_index(&mut self) -> Result<(), Error> {
-        let index = self.files.header.get_whole(READ_INDEX)?;
+        let index = self.files.header.get_untorn(READ_INDEX)?;
         if index as usize == self.read {
             return Ok(());
         }

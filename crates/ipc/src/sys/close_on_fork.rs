@@ -24,7 +24,7 @@ use crate::error::Error;
 /// libncssdk has at most five connections at a time, with up to three sockets each.
 const CAPACITY: usize = 64;
 
-/// Zeros are an empty table.
+/// The sockets that a child must close. A zeroed table is empty.
 struct Table {
     /// The number of children that have begun to read `sockets`.
     children: AtomicU64,
@@ -77,11 +77,11 @@ impl Table {
     }
 }
 
-/// Applies this module to the connections that the calling thread opens from now on.
+/// Enables close-on-fork for the connections that the calling thread opens from now on.
 pub(crate) fn enable_in_this_thread() -> Result<(), Error> {
     if TABLE.load(SeqCst).is_null() {
         let table = map_shared_zeros(size_of::<Table>())?.cast().as_ptr();
-        // Loses a page if another thread was faster.
+        // Leaks a page if another thread was faster.
         let _ = TABLE.compare_exchange(ptr::null_mut(), table, SeqCst, SeqCst);
     }
     IS_ENABLED.set(true);
@@ -89,13 +89,15 @@ pub(crate) fn enable_in_this_thread() -> Result<(), Error> {
 }
 
 fn table_of_this_thread() -> Option<&'static Table> {
-    // The other libraries stop here: the first use of a thread-local can abort if memory is out.
+    // Check `TABLE` first, so that only libncssdk reaches the thread-local, whose first use can
+    // abort for lack of memory.
     // SAFETY: the table stays mapped while `TABLE` points to it, and consists of atomics.
     let table = unsafe { TABLE.load(SeqCst).as_ref() }?;
     IS_ENABLED.get().then_some(table)
 }
 
-/// Returns a socket of `create` that no child keeps, if this module applies to the thread.
+/// Creates a socket with `create`. If the thread has enabled close-on-fork, no child keeps the
+/// socket.
 pub(super) fn socket(create: impl Fn() -> Result<OwnedFd, Error>) -> Result<OwnedFd, Error> {
     let Some(table) = table_of_this_thread() else {
         return create();
@@ -110,12 +112,12 @@ pub(super) fn socket(create: impl Fn() -> Result<OwnedFd, Error>) -> Result<Owne
     }
 }
 
-/// Whether this module applies to the calling thread.
+/// Whether the calling thread has enabled close-on-fork.
 pub(super) fn is_enabled() -> bool {
     table_of_this_thread().is_some()
 }
 
-/// The fork handler: closes the parent's sockets, and leaves the parent's table.
+/// The fork handler: closes the parent's sockets, and unmaps the parent's table.
 pub(crate) fn close_in_child() {
     let address = TABLE.swap(ptr::null_mut(), SeqCst);
     // SAFETY: the child has inherited the mapping.

@@ -1,8 +1,9 @@
 //! Copying to and from shared words that the peer may write at the same time.
 //!
-//! The compiler assumes that no one else writes to memory that it copies: it could read the source again instead of the
-//! copy that was checked. So the C library's `memcpy` is called through a pointer that the compiler cannot see through.
-//! Loom and Miri track accesses themselves; for them the words are copied one by one, as atomics.
+//! The compiler assumes that no one else writes to memory that it copies: it could read the source
+//! again instead of the copy that was checked. So the C library's `memcpy` is called through a
+//! pointer that the compiler cannot see through. Loom and Miri track accesses themselves; for them
+//! the words are copied one by one, as atomics.
 
 use crate::atomic::{AtomicU32, Ordering};
 use crate::sys::RecvBuf;
@@ -14,17 +15,17 @@ const BY_WORDS: bool = cfg!(any(loom, miri));
 /// Copies the first `len` bytes of the words, truncated to the buffer.
 #[inline(always)]
 pub(crate) fn load(from: &[AtomicU32], len: usize, room: &mut RecvBuf<'_>) {
-    // SAFETY: only written to, below.
+    // SAFETY: only initialized bytes are written to `to`.
     let to = unsafe { room.vacant(len) };
     let len = to.len();
     assert!(len.div_ceil(4) <= from.len());
     if BY_WORDS {
         load_words(from, to);
     } else {
-        // SAFETY: there are words for all of it, by the assertion.
+        // SAFETY: `from` contains at least `len` bytes, by the assertion.
         unsafe { opaque_memcpy()(to.as_mut_ptr().cast(), from.as_ptr().cast(), len) };
     }
-    // SAFETY: either way all of it was written to.
+    // SAFETY: both branches have written `len` bytes.
     unsafe { room.advance(len) };
 }
 
@@ -36,7 +37,8 @@ pub(crate) fn store(to: &[AtomicU32], offset: usize, bytes: &[u8]) {
     if BY_WORDS {
         store_words(to, offset, bytes);
     } else {
-        // SAFETY: there are words for all of it, by the assertion, and atomics are writable through a shared reference.
+        // SAFETY: the range is inside `to`, by the assertion, and atomics are writable through a
+        // shared reference.
         unsafe {
             opaque_memcpy()(
                 to.as_ptr().cast_mut().byte_add(offset).cast(),
@@ -114,7 +116,7 @@ mod tests {
                 );
                 let mut expected = [MaybeUninit::new(0xEE); LEN];
                 load_words(&words[first..], &mut expected[..len]);
-                // SAFETY: all of it was written to above.
+                // SAFETY: `expected` was fully initialized above.
                 assert_eq!(loaded, expected.map(|byte| unsafe { byte.assume_init() }));
                 assert_eq!(loaded[..len], bytes(&words[first..])[..len]);
             }

@@ -17,7 +17,8 @@ pub struct Credentials {
     pub gid: u32,
 }
 
-/// Room for one set of credentials only, so that the kernel drops descriptors that a client attaches.
+/// A buffer for ancillary data. It fits only one set of credentials, so that the kernel drops
+/// descriptors that a client attaches.
 #[repr(C, align(8))]
 struct Control([u8; CONTROL_LEN]);
 
@@ -51,8 +52,8 @@ pub(crate) fn recv_with_credentials(
             _ => Err(Error::system("recvmsg", error)),
         };
     };
-    // SAFETY: the kernel has set the control length to what it has written, and the header is checked
-    // before the data behind it is read.
+    // SAFETY: the kernel has set the control length to what it has written, and the header is
+    // checked before the data behind it is read.
     let credentials = unsafe {
         let header = libc::CMSG_FIRSTHDR(&message);
         let length = libc::CMSG_LEN(size_of::<Credentials>() as libc::c_uint) as usize;

@@ -8,19 +8,21 @@ use std::ptr::NonNull;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use zerocopy::FromZeros;
 
-/// The longest wait for the lock, because signals are blocked meanwhile. The lock is held for
+/// Limits a wait for the lock, because signals are blocked during the wait. The lock is held for
 /// microseconds, unless its holder is stopped.
 const LIMIT_NS: libc::c_long = 100_000_000;
 
 /// A value and `len` bytes, protected by a lock, in memory that is shared with forked children.
 ///
-/// The lock is a robust mutex, because a process may be killed while it holds the lock. A clone
-/// refers to the same memory, as with an `Arc`, whose allocation could abort the program.
+/// The lock is a robust mutex, because a process may be killed while it holds the lock. Clones
+/// refer to the same memory. `Arc` is not used, because it aborts the program if its allocation
+/// fails.
 #[derive(Debug)]
 pub(crate) struct ForkShared<T> {
     block: NonNull<Block<T>>,
     len: usize,
-    /// The number of other values in this process that refer to the block. From a box.
+    /// The number of other clones in this process that refer to the block. Points into a leaked
+    /// box.
     clones: NonNull<AtomicUsize>,
 }
 
@@ -30,30 +32,31 @@ struct Block<T> {
     value: T,
 }
 
-// SAFETY: the memory belongs to the process, not to a thread, and only shared references to the value exist.
+// SAFETY: the memory belongs to the process, not to a thread, and only shared references to the
+// value exist.
 unsafe impl<T: Send + Sync> Send for ForkShared<T> {}
 // SAFETY: as above.
 unsafe impl<T: Send + Sync> Sync for ForkShared<T> {}
 
-/// The right to change the value.
+/// A guard that holds the lock until it is dropped.
 pub(crate) struct Locked<'a, T> {
     shared: &'a ForkShared<T>,
-    /// A mutex is unlocked by the thread that locked it.
+    /// A mutex must be unlocked by the thread that locked it.
     not_send: PhantomData<*mut ()>,
 }
 
 /// The result of locking.
 pub(crate) enum Lock<'a, T> {
     Taken(Locked<'a, T>),
-    /// The last holder was killed, or left by a jump where a sandbox does not allow blocking signals.
-    /// Its changes may be incomplete.
+    /// The last holder was killed, or left by a jump where a sandbox does not allow blocking
+    /// signals. Its changes may be incomplete.
     Abandoned(Locked<'a, T>),
-    /// Another thread or process holds it.
+    /// Another thread or process still holds the lock after [`LIMIT_NS`].
     Busy,
 }
 
 impl<T: FromZeros + Sync> ForkShared<T> {
-    /// Creates a value of zeros.
+    /// Creates a zeroed value, followed by `len` zeroed bytes.
     pub(crate) fn new(len: usize) -> Result<Self, Error> {
         // SAFETY: the layout is that of a box and not empty, and zeros are a valid counter.
         let clones = unsafe {
@@ -65,8 +68,8 @@ impl<T: FromZeros + Sync> ForkShared<T> {
         let shared = Self { block, len, clones };
         let mut attributes = MaybeUninit::uninit();
         let attributes = attributes.as_mut_ptr();
-        // SAFETY: the attributes are initialized first, and the mutex is memory of this mapping. Each
-        // function fails only for values that pthreads does not define.
+        // SAFETY: the attributes are initialized first, and the mutex is memory of this mapping.
+        // Each function fails only for values that pthreads does not define.
         unsafe {
             libc::pthread_mutexattr_init(attributes);
             libc::pthread_mutexattr_settype(attributes, libc::PTHREAD_MUTEX_ERRORCHECK);
@@ -125,7 +128,7 @@ impl<T: FromZeros + Sync> ForkShared<T> {
                 unsafe { libc::pthread_mutex_consistent(self.mutex()) };
                 Lock::Abandoned(self.locked())
             }
-            // This thread holds it.
+            // This thread already holds the mutex.
             libc::EDEADLK => Lock::Abandoned(self.locked()),
             _ => Lock::Busy,
         }
@@ -138,12 +141,12 @@ impl<T> ForkShared<T> {
     }
 
     fn mutex(&self) -> *mut libc::pthread_mutex_t {
-        // SAFETY: inside the mapping.
+        // SAFETY: the field is inside the mapping.
         unsafe { &raw mut (*self.block.as_ptr()).lock }
     }
 
     fn clones(&self) -> &AtomicUsize {
-        // SAFETY: only the last value frees the counter.
+        // SAFETY: only the last clone frees the counter.
         unsafe { self.clones.as_ref() }
     }
 
@@ -178,7 +181,7 @@ impl<T> Locked<'_, T> {
     /// The value, and the bytes after it.
     pub(crate) fn with_bytes(&mut self) -> (&T, &mut [u8]) {
         let block = self.shared.block.as_ptr();
-        // SAFETY: the mapping has as many bytes after the value, and this thread holds the lock.
+        // SAFETY: the mapping has `len` bytes after the value, and this thread holds the lock.
         let bytes = unsafe { std::slice::from_raw_parts_mut(block.add(1).cast(), self.shared.len) };
         (self, bytes)
     }

@@ -22,7 +22,8 @@ unsafe impl Send for Mapping {}
 unsafe impl Sync for Mapping {}
 
 impl Mapping {
-    /// Maps the first `len` bytes, which must exist. A sandbox may refuse to tell.
+    /// Maps the first `len` bytes, which must exist. The file's size is not checked if a sandbox
+    /// refuses `fstat`.
     pub(crate) fn new(file: &File, len: usize) -> Result<Self, Error> {
         if len == 0 || super::status(file).is_ok_and(|file| file.st_size < len as i64) {
             return Err(Error::Protocol("a shared file is smaller than announced"));
@@ -51,7 +52,7 @@ impl Mapping {
         Ok(Self { start, len })
     }
 
-    /// The address of the 32-bit word at a byte offset, which must be aligned and inside.
+    /// The address of the 32-bit word at a byte offset, which must be aligned and in bounds.
     pub(super) fn address(&self, offset: usize) -> *mut u8 {
         assert!(offset % 4 == 0 && offset + 4 <= self.len);
         self.start.as_ptr().wrapping_add(offset)
@@ -75,16 +76,16 @@ impl<const LEN: usize> FixedMapping<LEN> {
         Mapping::new(file, LEN).map(Self)
     }
 
-    /// The 32-bit word at a byte offset, which must be aligned and inside.
+    /// The 32-bit word at a byte offset, which must be aligned and in bounds.
     #[inline(always)]
     pub(crate) fn u32_at(&self, offset: usize) -> &AtomicU32 {
         assert!(offset % 4 == 0 && offset + 4 <= LEN);
-        // SAFETY: inside the mapping, which `new` made so long, and aligned by the assertion and
-        // mmap's page alignment; lives as long as `self`; only ever used as an atomic.
+        // SAFETY: `new` has mapped `LEN` page-aligned bytes, so the word is in bounds and aligned
+        // by the assertion. The word lives as long as `self`, and is only used as an atomic.
         unsafe { self.0.start.add(offset).cast::<AtomicU32>().as_ref() }
     }
 
-    /// The 64-bit word at a byte offset, which must be aligned and inside.
+    /// The 64-bit word at a byte offset, which must be aligned and in bounds.
     #[inline(always)]
     pub(crate) fn u64_at(&self, offset: usize) -> &AtomicU64 {
         assert!(offset % 8 == 0 && offset + 8 <= LEN);

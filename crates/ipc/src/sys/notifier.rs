@@ -12,13 +12,13 @@ unsafe extern "C-unwind" {
 
 /// Counts changes of state that a lock protects.
 ///
-/// A thread reads [`Self::count`] while it holds the lock, releases the lock and waits until the count
-/// differs. It misses no change, and holds nothing during the wait.
+/// A thread reads [`Self::count`] while it holds the lock, releases the lock and waits until the
+/// count differs. It misses no change, and holds nothing during the wait.
 #[derive(Debug, Default)]
 pub struct Notifier(AtomicU32);
 
 impl Notifier {
-    /// Starts at 0.
+    /// Creates a notifier whose count is 0.
     pub const fn new() -> Self {
         Self(AtomicU32::new(0))
     }
@@ -32,7 +32,7 @@ impl Notifier {
     pub fn notify(&self) {
         self.0.fetch_add(1, Ordering::Relaxed);
         let operation = libc::FUTEX_WAKE | libc::FUTEX_PRIVATE_FLAG;
-        // SAFETY: the word lives; waking reads nothing.
+        // SAFETY: the word outlives the call, and waking reads nothing.
         unsafe { syscall(libc::SYS_futex, self.0.as_ptr(), operation, i32::MAX) };
     }
 
@@ -45,7 +45,7 @@ impl Notifier {
         });
         let limit = limit.as_ref().map_or(ptr::null(), ptr::from_ref);
         let operation = libc::FUTEX_WAIT | libc::FUTEX_PRIVATE_FLAG;
-        // SAFETY: the word lives, and so does the limit unless it is NULL, which means none.
+        // SAFETY: the word outlives the call. So does `limit`, unless it is NULL for no timeout.
         unsafe { syscall(libc::SYS_futex, self.0.as_ptr(), operation, seen, limit) };
     }
 }

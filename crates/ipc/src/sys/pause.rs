@@ -19,7 +19,8 @@ unsafe extern "C-unwind" {
 pub(crate) struct Ready {
     pub(crate) readable: bool,
     pub(crate) writable: bool,
-    /// The peer has closed the connection or its sending direction, or this process shut the socket down.
+    /// The peer has closed the connection or its sending direction, or this process shut the socket
+    /// down.
     pub(crate) hung_up: bool,
 }
 
@@ -36,17 +37,19 @@ impl Ready {
 
 /// Wait for a message.
 pub(crate) const READ: i16 = libc::POLLIN | libc::POLLRDHUP;
-/// Wait only for the peer's end.
+/// Wait only for the peer to hang up.
 pub(crate) const END: i16 = libc::POLLRDHUP;
 /// Wait until the socket is writable.
 pub(crate) const WRITE: i16 = libc::POLLOUT;
 
-/// The longest brief wait. Longer than a tick of the kernel, which would otherwise have to program the processor's timer.
-const BRIEF: Duration = Duration::from_millis(5);
+/// The timeout of a [brief](Pause::is_brief) wait. It exceeds a kernel tick, because a shorter
+/// timeout would make the kernel reprogram the CPU's timer.
+const BRIEF_TIMEOUT: Duration = Duration::from_millis(5);
 
 /// A wait between two steps of a call.
 ///
-/// Plain data without references. If another thread closes the connection, the wait ends within `limit`.
+/// Plain data without references. If another thread closes the connection, the wait ends within
+/// `limit`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Pause {
     until: Until,
@@ -56,8 +59,8 @@ pub struct Pause {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Until {
-    /// The word at this address differs from the value. Only the kernel reads it, and reports an
-    /// unmapped address as an error.
+    /// The futex word at this address differs from the value. Only the kernel reads the word, and
+    /// reports an unmapped address as an error.
     Changed(usize, u32),
     /// The socket is writable, or the peer has closed it.
     Writable(RawFd),
@@ -82,21 +85,22 @@ impl Pause {
         }
     }
 
-    /// This wait as one that [is brief](Self::is_brief).
+    /// Marks the wait as [brief](Self::is_brief), and shortens its timeout accordingly.
     pub(crate) fn brief(self) -> Self {
         Self {
-            limit: self.limit.min(BRIEF),
+            limit: self.limit.min(BRIEF_TIMEOUT),
             is_brief: true,
             ..self
         }
     }
 
-    /// Whether it mostly takes microseconds, and ends after some milliseconds of real time.
+    /// Whether the wait usually takes microseconds, and at most a few milliseconds of real time.
     pub fn is_brief(self) -> bool {
         self.is_brief
     }
 
-    /// Waits at most for `limit`. Can return early. A thread can leave this by exit, cancellation or a jump.
+    /// Waits at most for `limit`. Can return early. A thread can leave this by exit, cancellation
+    /// or a jump.
     pub fn wait(self) {
         let limit = Some(self.limit);
         match self.until {
@@ -106,9 +110,9 @@ impl Pause {
                     tv_nsec: self.limit.subsec_nanos().into(),
                 };
                 let word = address as *const u32;
-                // SAFETY: the kernel checks the address; the limit lives. The word is shared between
-                // processes, hence no private flag. Unlike poll, the system call is not a
-                // cancellation point.
+                // SAFETY: the kernel checks the address, and `limit` outlives the call. The word is
+                // shared between processes, hence no private flag. Unlike poll, the futex call is
+                // not a cancellation point, hence `pthread_testcancel`.
                 unsafe {
                     pthread_testcancel();
                     syscall(libc::SYS_futex, word, libc::FUTEX_WAIT, value, &limit);
@@ -152,7 +156,7 @@ impl EventWait {
         }
     }
 
-    /// The wait as a number for an atomic; never 0.
+    /// Encodes the wait as a nonzero number, for storage in an atomic.
     pub fn to_bits(self) -> u64 {
         !((self.event as u64) << 32 | self.setup as u64)
     }
@@ -165,8 +169,8 @@ impl EventWait {
         })
     }
 
-    /// Waits for an event or the end of the connection, at most for `limit`. A thread can leave this like
-    /// [`Pause::wait`].
+    /// Waits for an event or the end of the connection, at most for `limit`. A thread can leave
+    /// this like [`Pause::wait`].
     pub fn wait(self, limit: Duration) -> PollResult {
         let limit = Some(limit);
         let result = if self.event == self.setup {
@@ -181,8 +185,8 @@ impl EventWait {
     }
 }
 
-/// Sleeps in `poll`, which every sandbox of a client allows, and continues after signals. A thread can
-/// leave this like [`Pause::wait`]. Internal to Quorate.
+/// Sleeps in `poll`, which every sandbox of a client allows, and continues after signals. A thread
+/// can leave this like [`Pause::wait`]. Internal to Quorate.
 pub fn sleep(time: Duration) {
     let end = now().saturating_add(time);
     let mut left = time;
@@ -196,16 +200,16 @@ pub fn sleep(time: Duration) {
     }
 }
 
-/// What a client library tells the preload library of a simulated node: see its `waits/poll.rs`. The
-/// value is the address of an empty array for `poll`, which the kernel ignores.
+/// A message from a client library to the preload library of a simulated node: see `waits/poll.rs`
+/// there. The value is passed to `poll` as the address of an empty array, which the kernel ignores.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub enum Hint {
-    /// The `poll` is that of [`sleep`].
+    /// This `poll` comes from [`sleep`].
     Sleep = 0x51ee0,
     /// A multicast was refused.
     RefusedMulticast = 0x51ee8,
-    /// The program has made a call of libncssdk with which it may be polling.
+    /// The program has called a function of libncssdk that it may be calling in a polling loop.
     SdkQuery = 0x51ef0,
 }
 
@@ -221,7 +225,8 @@ impl Hint {
     }
 }
 
-/// The monotonic time. A thread that exits in a signal handler during `Instant::now` would abort the process.
+/// The monotonic time. Avoids `Instant::now`, during which a thread that exits in a signal handler
+/// would abort the process.
 fn now() -> Duration {
     let mut time = libc::timespec {
         tv_sec: 0,
@@ -232,14 +237,15 @@ fn now() -> Duration {
     Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
 }
 
-/// Waits until a descriptor is ready or the timeout expires. Fails with an errno; a signal ends the wait
-/// early with nothing ready.
+/// Waits until a descriptor is ready or the timeout expires. Fails with an errno; a signal ends the
+/// wait early with nothing ready.
 #[inline]
 pub(super) fn wait_descriptors<const N: usize>(
     fds: [(RawFd, i16); N],
     limit: Option<Duration>,
 ) -> Result<[Ready; N], i32> {
-    // `map` of an array has an exception table, so a thread that exits in it would abort the process.
+    // Loops replace `array::map`, which has an exception table: a thread that exited inside `map`
+    // would abort the process.
     let mut set = [libc::pollfd {
         fd: -1,
         events: 0,
@@ -254,7 +260,7 @@ pub(super) fn wait_descriptors<const N: usize>(
     });
     // SAFETY: `set` is an array of N initialized pollfd that outlives the call.
     if unsafe { poll(set.as_mut_ptr(), N as libc::nfds_t, ms) } < 0 {
-        // SAFETY: it takes nothing, and the address is valid in this thread.
+        // SAFETY: the address of errno is valid in this thread.
         let errno = unsafe { *libc::__errno_location() };
         if errno != libc::EINTR {
             return Err(errno);

@@ -3,11 +3,11 @@
 use std::alloc::{Layout, alloc};
 use std::mem::{self, MaybeUninit};
 
-/// A buffer that a message is appended to, made of bytes or of a [`RecvArray`].
+/// A buffer that a message is appended to. It borrows a byte slice or a [`RecvArray`].
 #[derive(Debug)]
 pub struct RecvBuf<'a> {
     left: &'a mut [MaybeUninit<u8>],
-    /// Receives the number of bytes, for a [`RecvArray`].
+    /// The length field of the borrowed [`RecvArray`], if any, which grows as bytes are appended.
     filled: Option<&'a mut usize>,
     truncates: bool,
 }
@@ -22,14 +22,15 @@ impl<'a> RecvBuf<'a> {
         }
     }
 
-    /// Makes events that are longer than the buffer stay queued: [`crate::Error::TooBig`].
+    /// Makes taking an event that is longer than the buffer fail with [`crate::Error::TooBig`]. The
+    /// event stays queued.
     #[must_use]
     pub fn without_truncation(self) -> Self {
         let truncates = false;
         Self { truncates, ..self }
     }
 
-    /// The length up to which an event is taken.
+    /// The length of the longest event that may be taken with this buffer.
     #[inline(always)]
     pub(crate) fn longest(&self) -> usize {
         if self.truncates {
@@ -54,8 +55,8 @@ impl<'a> RecvBuf<'a> {
         unsafe { self.advance(len) };
     }
 
-    /// Passes the next bytes, at most `len`, to a system call, which returns the length of the message.
-    /// They are cleared first, whose cost is small compared to the call.
+    /// Lets a system call append up to `most` bytes. `call` returns the length of the message. The
+    /// bytes are zeroed first, which costs little compared to the system call.
     pub(crate) fn read<E>(
         &mut self,
         most: usize,
@@ -64,29 +65,30 @@ impl<'a> RecvBuf<'a> {
         let most = most.min(self.left());
         let room = &mut self.left[..most];
         room.fill(MaybeUninit::new(0));
-        // SAFETY: all of it was just written, and a reference to bytes cannot make them uninitialized.
+        // SAFETY: the whole slice was just zeroed, and a `&mut [u8]` cannot make it uninitialized.
         let read = call(unsafe { &mut *(std::ptr::from_mut(room) as *mut [u8]) })?;
-        // SAFETY: as many were cleared at least.
+        // SAFETY: `most` bytes were initialized above.
         unsafe { self.advance(read.min(most)) };
         Ok(read)
     }
 
-    /// The next `len` bytes, or fewer at the capacity.
+    /// The next `len` unused bytes, or all unused bytes if there are fewer.
     ///
     /// # Safety
     ///
-    /// The caller must not write uninitialized bytes, because the buffer may be an initialized slice.
+    /// The caller must not write uninitialized bytes, because the buffer may be an initialized
+    /// slice.
     #[inline(always)]
     pub(super) unsafe fn vacant(&mut self, len: usize) -> &mut [MaybeUninit<u8>] {
         let len = len.min(self.left());
         &mut self.left[..len]
     }
 
-    /// Counts the next bytes as copied.
+    /// Marks the next `by` bytes as filled.
     ///
     /// # Safety
     ///
-    /// `len` bytes must have been written.
+    /// These bytes must have been written.
     #[inline(always)]
     pub(super) unsafe fn advance(&mut self, by: usize) {
         self.left = &mut mem::take(&mut self.left)[by..];
@@ -98,7 +100,7 @@ impl<'a> RecvBuf<'a> {
 
 impl<'a> From<&'a mut [u8]> for RecvBuf<'a> {
     fn from(bytes: &'a mut [u8]) -> Self {
-        // SAFETY: of the same layout; only initialized bytes are written.
+        // SAFETY: both slice types have the same layout, and only initialized bytes are written.
         let left = unsafe { &mut *(std::ptr::from_mut(bytes) as *mut [MaybeUninit<u8>]) };
         Self {
             left,
@@ -125,8 +127,8 @@ impl<'a, const N: usize> From<&'a mut RecvArray<N>> for RecvBuf<'a> {
     }
 }
 
-/// A buffer for one message of up to `N` bytes. It is not cleared, which would cost more than receiving
-/// a typical message.
+/// A buffer for one message of up to `N` bytes. It is not cleared, which would cost more than
+/// receiving a typical message.
 #[derive(Debug)]
 #[repr(C, align(8))]
 pub struct RecvArray<const N: usize> {
@@ -146,7 +148,7 @@ impl<const N: usize> RecvArray<N> {
     /// An empty buffer on the heap; `None` if memory is out. Its pages are not touched.
     pub fn boxed() -> Option<Box<Self>> {
         let layout = Layout::new::<Self>();
-        // SAFETY: the layout is not of size zero, because of the counter; the counter is the only member that
+        // SAFETY: the layout is not empty because of `filled`, which is also the only field that
         // must be initialized.
         unsafe {
             let space = alloc(layout).cast::<Self>();

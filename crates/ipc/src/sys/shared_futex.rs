@@ -5,15 +5,16 @@ use crate::error::Error;
 use std::fs::File;
 use std::sync::LazyLock;
 
-/// The operations of `FUTEX_WAKE_OP` that add their operand, and the bit with its number.
+/// Operations of `FUTEX_WAKE_OP`: `ADD` adds the operand, and `ADD_BIT` adds `1 << operand`.
 const ADD: u32 = 1 << 28;
 const ADD_BIT: u32 = ADD | 8 << 28;
 const OPERAND_BITS: u32 = 12;
 
-/// Whether the kernel extends the sign of an operand. gVisor does not, so that the upper bits are added one by one.
+/// Whether the kernel sign-extends an operand. gVisor does not, so there the upper bits of a
+/// negative operand are added one by one.
 static EXTENDS_SIGN: LazyLock<bool> = LazyLock::new(|| {
     let mut word = 1;
-    // SAFETY: a local variable.
+    // SAFETY: `word` is a writable local variable.
     unsafe { change_and_wake(&raw mut word, add(-1)) };
     word != 1 << OPERAND_BITS
 });
@@ -22,13 +23,16 @@ fn add(delta: i8) -> u32 {
     ADD | (i32::from(delta) as u32 & ((1 << OPERAND_BITS) - 1)) << OPERAND_BITS
 }
 
+/// Applies `operation` to the word atomically, and wakes a waiter. Returns false on failure.
+///
 /// # Safety
 ///
-/// The kernel may write to the word.
+/// The word must be memory that the kernel may write to.
 unsafe fn change_and_wake(word: *mut u32, operation: u32) -> bool {
-    // The number of second waiters to wake takes the place of the timeout.
+    // `FUTEX_WAKE_OP` reads the timeout argument as the number of waiters to wake at its second
+    // address.
     let none = std::ptr::null::<libc::timespec>();
-    // SAFETY: by the contract.
+    // SAFETY: the caller allows the kernel to write to the word.
     unsafe {
         libc::syscall(
             libc::SYS_futex,
@@ -44,8 +48,8 @@ unsafe fn change_and_wake(word: *mut u32, operation: u32) -> bool {
 
 /// The beginning of a shared file, mapped so that the kernel can change and wait for words in it.
 ///
-/// This process never loads or stores there: if the peer truncates the file, the kernel's access fails
-/// with `EFAULT`, where a direct one would raise SIGBUS.
+/// This process never loads or stores there: if the peer truncates the file, the kernel's access
+/// fails with `EFAULT`, where a direct one would raise SIGBUS.
 #[derive(Debug)]
 pub(crate) struct SharedFutex(Mapping);
 
@@ -55,8 +59,8 @@ impl SharedFutex {
         Mapping::new(file, len).map(Self)
     }
 
-    /// Adds to the 32-bit word at a byte offset and wakes one waiter; false if the file was truncated
-    /// before it.
+    /// Adds to the 32-bit word at a byte offset and wakes one waiter. Returns false if the file was
+    /// truncated and no longer contains the word.
     pub(crate) fn add_and_wake(&self, offset: usize, delta: i8) -> bool {
         let word = self.0.address(offset);
         let lacking = if delta < 0 && !*EXTENDS_SIGN {

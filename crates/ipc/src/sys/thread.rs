@@ -56,8 +56,8 @@ pub(crate) fn kernel_id() -> u32 {
 /// The signal mask of a new thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Signals {
-    /// Inherited from the calling thread, for threads that run the program's code, which may start other
-    /// programs.
+    /// Inherited from the calling thread, for threads that run the program's code, which may start
+    /// other programs.
     Inherited,
     /// All signals are blocked, so that they interrupt the program's own threads.
     Blocked,
@@ -71,7 +71,8 @@ struct Start {
 
 /// A thread, which is detached when this value is dropped. Internal to Quorate.
 ///
-/// The standard library's threads register a destructor, for which glibc aborts if memory is out.
+/// `std::thread` is not used, because its threads register a destructor, and glibc aborts if it has
+/// no memory for that.
 #[derive(Debug)]
 pub struct Thread(libc::pthread_t);
 
@@ -88,7 +89,7 @@ impl Thread {
         // SAFETY: `run` takes over the box.
         let thread = unsafe { Self::start_raw(stack, signals, run, start.cast()) };
         if thread.is_err() {
-            // SAFETY: no thread was started that could own it.
+            // SAFETY: no thread was started that could own the box.
             drop(unsafe { Box::from_raw(start) });
         }
         thread
@@ -161,9 +162,9 @@ impl Drop for Thread {
 }
 
 extern "C-unwind" fn run(start: *mut c_void) -> *mut c_void {
-    // SAFETY: this thread owns it.
+    // SAFETY: `Thread::start` has passed the box to this thread.
     let Start { name, code } = *unsafe { Box::from_raw(start.cast::<Start>()) };
-    // SAFETY: the name is a string. If it cannot be set, the thread has its parent's.
+    // SAFETY: the name is NUL-terminated. On failure, the thread keeps its creator's name.
     unsafe { libc::prctl(libc::PR_SET_NAME, name.as_ptr()) };
     // A panic is not reported: the thread's function must handle it.
     let _ = catch_unwind(AssertUnwindSafe(code));
