@@ -1,5 +1,7 @@
-//! Arguments of the C API. C programs can pass any value for an enum, so they are integers here; the headers
-//! have the enums' names.
+//! Argument types of the C API.
+//!
+//! A C program can pass any value for an enum, which a Rust enum does not permit. Enum arguments
+//! are therefore integers here, and the generated headers show the names of the C enums.
 
 use crate::corotypes::{CsError, cs_error_t};
 
@@ -30,7 +32,7 @@ pub type IterationType = u32;
 /// A `cpg_flow_control_state_t`.
 pub type FlowControlState = u32;
 
-/// Stores a result at the caller's pointer, on success only.
+/// Runs `compute` and, if it succeeds, writes the result to the program's output argument.
 ///
 /// # Safety
 ///
@@ -38,12 +40,12 @@ pub type FlowControlState = u32;
 #[inline(always)]
 pub(crate) unsafe fn store<T>(
     target: *mut T,
-    code: impl FnOnce() -> Result<T, CsError>,
+    compute: impl FnOnce() -> Result<T, CsError>,
 ) -> cs_error_t {
     if target.is_null() {
         return CsError::CS_ERR_INVALID_PARAM;
     }
-    match code() {
+    match compute() {
         Ok(value) => {
             // SAFETY: not NULL, and otherwise valid by this function's contract.
             unsafe { target.write(value) };

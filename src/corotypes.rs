@@ -60,8 +60,8 @@ const _: () = {
     assert!(size_of::<CsError>() == 4 && size_of::<cs_dispatch_flags>() == 4);
 };
 
-/// Returns the text of an error number: a constant string, never NULL, also for unknown numbers. Do not free
-/// it.
+/// Returns the text of an error number. The result is a constant string, and is never NULL, even
+/// for an unknown number. Do not free the string.
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn cs_strerror(err: ErrorNumber) -> *const c_char {
     // This lookup cannot panic. The guard would add all of Rust's panic handling to the library.

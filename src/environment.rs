@@ -8,41 +8,40 @@ use std::ffi::{CStr, OsString};
 use std::ops::Deref;
 use std::os::unix::ffi::OsStringExt;
 
-/// The first connection's options. Not a `OnceBox`, which aborts if memory is out.
-static FIRST: OnceRef<'static, Options> = OnceRef::new();
+/// The options of the process's first connection. A `OnceBox` would abort if allocation fails.
+static CACHED_OPTIONS: OnceRef<'static, Options> = OnceRef::new();
 
-/// Options, with the scope that they apply to.
-pub(crate) enum Chosen {
-    /// For all connections of the process.
-    Once(&'static Options),
-    /// For this connection.
-    Now(Options),
+pub(crate) enum CowOptions {
+    /// Read once, for all connections of the process.
+    Cached(&'static Options),
+    /// Read again for this connection.
+    Fresh(Options),
 }
 
-impl Deref for Chosen {
+impl Deref for CowOptions {
     type Target = Options;
 
     fn deref(&self) -> &Options {
         match self {
-            Self::Once(options) => options,
-            Self::Now(options) => options,
+            Self::Cached(options) => options,
+            Self::Fresh(options) => options,
         }
     }
 }
 
 /// Returns the options for a new connection.
 ///
-/// Only the process's first connection reads the environment, because another thread may change it later,
-/// which is a data race. If the first connection was to a simulated node, each connection reads it, so that a
-/// test can change the node.
-pub(crate) fn options() -> Result<Chosen, Failure> {
-    match FIRST.get() {
-        Some(first) if !matches!(first.endpoint, Endpoint::RunDir(_)) => Ok(Chosen::Once(first)),
-        Some(_) => Ok(Chosen::Now(read()?)),
+/// Only the process's first connection reads the environment, because a later read could race with
+/// another thread's `setenv`. The exception is a process whose first connection was to a simulated
+/// node: each of its connections reads the environment, so that a test can switch to another node.
+pub(crate) fn options() -> Result<CowOptions, Failure> {
+    match CACHED_OPTIONS.get() {
+        Some(old) if matches!(old.endpoint, Endpoint::RunDir(_)) => Ok(CowOptions::Fresh(read()?)),
+        Some(cached) => Ok(CowOptions::Cached(cached)),
         None => {
             let options = Box::leak(try_box(read()?)?);
             // Leaks a copy if two threads make the first connection at once.
-            Ok(Chosen::Once(FIRST.get_or_init(|| options)))
+            Ok(CowOptions::Cached(CACHED_OPTIONS.get_or_init(|| options)))
         }
     }
 }
@@ -63,7 +62,7 @@ fn read() -> Result<Options, Failure> {
     Ok(Options::with_values(run_dir, timeout, busy_poll)?)
 }
 
-/// Copies a variable, without aborting if memory is out.
+/// Copies an environment variable, without aborting if allocation fails.
 fn variable(name: &CStr) -> Result<Option<OsString>, Failure> {
     with_variable(name, |value| {
         let Some(value) = value else { return Ok(None) };
@@ -75,13 +74,15 @@ fn variable(name: &CStr) -> Result<Option<OsString>, Failure> {
     })
 }
 
-/// Passes a variable to `read`. In a set-user-ID or set-group-ID program every variable counts as unset.
+/// Passes a variable to `read`. In a set-user-ID or set-group-ID program every variable counts as
+/// unset.
 fn with_variable<T>(name: &CStr, read: impl FnOnce(Option<&[u8]>) -> T) -> T {
     if process::is_privileged() {
         return read(None);
     }
     // SAFETY: `name` is a string.
     let value = unsafe { libc::getenv(name.as_ptr()) };
-    // SAFETY: a string from getenv; as with any use of getenv, no thread may change it meanwhile.
+    // SAFETY: getenv has returned a string. As with any use of getenv, no thread may change the
+    // environment meanwhile.
     read((!value.is_null()).then(|| unsafe { CStr::from_ptr(value) }.to_bytes()))
 }

@@ -8,11 +8,10 @@ use quorate_client::{Error, IpcError, OptionsError};
 pub(crate) enum Failure {
     /// The handle is not in use.
     BadHandle,
-    /// Memory is out.
     NoMemory,
     /// An environment variable has an invalid value.
     Environment,
-    /// The session failed.
+    /// An error of `quorate-client`, which may only mean that the step has to wait.
     Session(Error),
 }
 

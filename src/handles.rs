@@ -1,37 +1,47 @@
-//! The table of handles.
+//! The table that maps the C API's handles to reference-counted values, such as sessions.
 //!
-//! A handle is `check << 32 | index`, as in corosync's libraries: a random
-//! 31-bit number that is never 0, and the lowest free slot. Unlike there, no
-//! value of the check skips the comparison.
+//! A handle is `check << 32 | index`, as in corosync's libraries. The index selects a slot, and a
+//! new handle gets the lowest free slot. The check is a random, non-zero 31-bit number that the
+//! slot stores too, so that a stale handle is refused after its slot has been reused. Unlike in
+//! corosync's libraries, no special value of the check skips the comparison.
 //!
-//! The table is lock-free, because a forked child uses the table that it inherits, and would inherit a held
-//! lock.
+//! One thread may remove a handle while other threads use its value. The handle is then invalid at
+//! once, but the value lives until its last [`HandleRef`] is dropped. A slot thus goes from
+//! [`FREE`] through [`RESERVED`] to open, and back through [`CLOSING`] and [`RESERVED`].
+//!
+//! Slots never move and are never freed, so their atomic fields can be read without a reference,
+//! and hence outside of the guard.
+//!
+//! The table is lock-free, because a forked child goes on using the table. A lock that another
+//! thread held during the fork would never be released in the child.
 
 use crate::error::Failure;
-use crate::sync::{AtomicBool, AtomicPtr, AtomicU64, Ordering, array, const_fn};
+use crate::sync::{AtomicBool, AtomicPtr, AtomicU64, Ordering::*, array, const_fn};
 use quorate_client::process;
 use std::alloc::{Layout, alloc};
 use std::ffi::c_void;
 use std::ops::Deref;
 use std::ptr;
 
-/// Slots of the first segment; each further one is twice as large as the one before.
-const FIRST: usize = if cfg!(loom) { 1 } else { 64 };
-/// Number of further segments, enough for every index.
-const SEGMENTS: usize = 25;
+/// The table grows by segments, each with twice as many slots as the previous segment.
+const FIRST_SEGMENT_LEN: usize = if cfg!(loom) { 1 } else { 64 };
+/// Enough segments for every index.
+const HEAP_SEGMENTS: usize = 25;
 
 /// The handles of one library.
 pub(crate) struct Handles<T: 'static> {
-    first: [Slot<T>; FIRST],
-    /// Allocated when they are needed, and never freed.
-    segments: [AtomicPtr<Slot<T>>; SEGMENTS],
+    first: [Slot<T>; FIRST_SEGMENT_LEN],
+    /// The segments after `first`. They are allocated on demand, and never freed.
+    segments: [AtomicPtr<Slot<T>>; HEAP_SEGMENTS],
 }
 
 struct Slot<T> {
-    /// Upper half: the handle's check, or one of the states below; lower half: the number of [`User`]s.
+    /// The upper 32 bits are the check of the open handle, or [`FREE`], [`RESERVED`] or
+    /// [`CLOSING`]. The lower 32 bits count the [`HandleRef`]s.
     word: AtomicU64,
     value: AtomicPtr<T>,
-    /// The program's private pointer. Callbacks often ask for it.
+    /// The program's private pointer. Callbacks often ask for the pointer, so it is stored here,
+    /// where reading needs no guard.
     context: AtomicPtr<c_void>,
     /// The descriptors that a dispatch polls, packed by `EventWait::to_bits`.
     event_fds: AtomicU64,
@@ -40,13 +50,15 @@ struct Slot<T> {
 }
 
 const FREE: u64 = 0;
-/// A value is being inserted or dropped.
+/// One thread has exclusive access to the slot, to insert or drop a value.
 const RESERVED: u64 = 1 << 63;
-/// The last user drops the value.
+/// The handle has been removed, and the last [`HandleRef`] will drop the value.
 const CLOSING: u64 = RESERVED | 1 << 62;
 
-/// A reference to the value of a handle. Must not be held during a wait or a callback.
-pub(crate) struct User<T: 'static> {
+/// A counted reference, which keeps the value of a handle alive.
+///
+/// Do not hold the reference during a wait or a callback: the thread may never return from there.
+pub(crate) struct HandleRef<T: 'static> {
     slot: &'static Slot<T>,
 }
 
@@ -54,8 +66,8 @@ impl<T> Handles<T> {
     const_fn! {
         pub(crate) const fn new() -> Self {
             Self {
-                first: array![Slot::new(); FIRST],
-                segments: array![AtomicPtr::new(ptr::null_mut()); SEGMENTS],
+                first: array![Slot::new(); FIRST_SEGMENT_LEN],
+                segments: array![AtomicPtr::new(ptr::null_mut()); HEAP_SEGMENTS],
             }
         }
     }
@@ -65,21 +77,21 @@ impl<T> Handles<T> {
         let (index, slot) = self.reserve()?;
         let check = random_check();
         let value = Box::into_raw(value);
-        slot.value.store(value, Ordering::Relaxed);
-        slot.is_idle.store(false, Ordering::Relaxed);
-        slot.word.store(u64::from(check) << 32, Ordering::Release);
+        slot.value.store(value, Relaxed);
+        slot.is_idle.store(false, Relaxed);
+        slot.word.store(u64::from(check) << 32, Release);
         Ok(u64::from(check) << 32 | u64::from(index))
     }
 
     /// Returns the value of a handle.
     #[inline(always)]
-    pub(crate) fn get(&'static self, handle: u64) -> Result<User<T>, Failure> {
-        self.change(handle, |word| word + 1)
+    pub(crate) fn get(&'static self, handle: u64) -> Result<HandleRef<T>, Failure> {
+        self.add_ref(handle, |word| word + 1)
     }
 
-    /// Invalidates a handle. The last user drops its value.
-    pub(crate) fn remove(&'static self, handle: u64) -> Result<User<T>, Failure> {
-        self.change(handle, |word| CLOSING | (word as u32 + 1) as u64)
+    /// Invalidates a handle. The value is dropped with its last reference, which may be the result.
+    pub(crate) fn remove(&'static self, handle: u64) -> Result<HandleRef<T>, Failure> {
+        self.add_ref(handle, |word| CLOSING | (word as u32 + 1) as u64)
     }
 
     pub(crate) fn contains(&'static self, handle: u64) -> bool {
@@ -87,15 +99,15 @@ impl<T> Handles<T> {
     }
 
     pub(crate) fn context(&'static self, handle: u64) -> Option<*mut c_void> {
-        self.read_slot(handle, |slot| slot.context.load(Ordering::Acquire))
+        self.read_slot(handle, |slot| slot.context.load(Acquire))
     }
 
     pub(crate) fn event_fds(&'static self, handle: u64) -> Option<u64> {
-        self.read_slot(handle, |slot| slot.event_fds.load(Ordering::Acquire))
+        self.read_slot(handle, |slot| slot.event_fds.load(Acquire))
     }
 
     pub(crate) fn is_idle(&'static self, handle: u64) -> bool {
-        self.read_slot(handle, |slot| slot.is_idle.load(Ordering::Relaxed)) == Some(true)
+        self.read_slot(handle, |slot| slot.is_idle.load(Relaxed)) == Some(true)
     }
 
     /// Reads the slot of an open handle. This takes no reference, so it needs no guard.
@@ -104,7 +116,7 @@ impl<T> Handles<T> {
         let slot = self.find(handle)?;
         let value = read(slot);
         // Checked afterwards, because the value may belong to the slot's next handle.
-        let is_open = slot.word.load(Ordering::Acquire) >> 32 == handle >> 32;
+        let is_open = slot.word.load(Acquire) >> 32 == handle >> 32;
         is_open.then_some(value)
     }
 
@@ -112,7 +124,7 @@ impl<T> Handles<T> {
     pub(crate) fn remove_if(&'static self, condition: impl Fn(&T) -> bool) {
         for index in 0.. {
             let Some(slot) = self.slot(index) else { break };
-            let check = slot.word.load(Ordering::Relaxed) >> 32 << 32;
+            let check = slot.word.load(Relaxed) >> 32 << 32;
             let handle = check | u64::from(index);
             if self.get(handle).is_ok_and(|value| condition(&value)) {
                 drop(self.remove(handle));
@@ -120,49 +132,55 @@ impl<T> Handles<T> {
         }
     }
 
-    /// Forgets the users that other threads of the parent were when this process was forked.
-    pub(crate) fn forget_users(&'static self) {
+    /// Sets all reference counts to 0 in a forked child. The references belonged to other threads
+    /// of the parent, which do not exist in the child and so would never drop them.
+    pub(crate) fn reset_ref_counts(&'static self) {
         for index in 0.. {
             let Some(slot) = self.slot(index) else { break };
-            let word = slot.word.load(Ordering::Relaxed);
-            slot.word.store(word >> 32 << 32, Ordering::Relaxed);
+            let word = slot.word.load(Relaxed);
+            slot.word.store(word >> 32 << 32, Relaxed);
         }
     }
 
-    /// The slot of a handle that has the form of one.
+    /// Returns the slot that a well-formed handle selects. The caller must still compare the check.
     #[inline(always)]
     fn find(&'static self, handle: u64) -> Option<&'static Slot<T>> {
-        let is_check = handle >> 32 != 0 && handle & RESERVED == 0;
-        self.slot(handle as u32).filter(|_| is_check)
+        let is_well_formed = handle >> 32 != 0 && handle & RESERVED == 0;
+        if !is_well_formed {
+            return None;
+        }
+        self.slot(handle as u32)
     }
 
-    /// Adds a user.
+    /// Takes a reference if the handle is open. `next` computes the slot's new word, and must add
+    /// 1 to the reference count.
     #[inline(always)]
-    fn change(&'static self, handle: u64, to: impl Fn(u64) -> u64) -> Result<User<T>, Failure> {
+    fn add_ref(&'static self, handle: u64, next: fn(u64) -> u64) -> Result<HandleRef<T>, Failure> {
         let slot = self.find(handle).ok_or(Failure::BadHandle)?;
-        let mut word = slot.word.load(Ordering::Relaxed);
+        let mut word = slot.word.load(Relaxed);
         while word >> 32 == handle >> 32 {
-            let (ok, fail) = (Ordering::Acquire, Ordering::Relaxed);
-            match slot.word.compare_exchange_weak(word, to(word), ok, fail) {
-                Ok(_) => return Ok(User { slot }),
+            let new = next(word);
+            match slot.word.compare_exchange_weak(word, new, Acquire, Relaxed) {
+                Ok(_) => return Ok(HandleRef { slot }),
                 Err(now) => word = now,
             }
         }
         Err(Failure::BadHandle)
     }
 
-    /// The lowest free slot.
+    /// Sets the lowest free slot to [`RESERVED`], and returns the slot with its index.
     fn reserve(&'static self) -> Result<(u32, &'static Slot<T>), Failure> {
         for index in 0..u32::MAX {
             let slot = match self.slot(index) {
                 Some(slot) => slot,
                 None => self.grow(index)?,
             };
-            let word = slot.word.load(Ordering::Relaxed);
-            // A value whose last user was a thread of the parent is left to its child.
+            let word = slot.word.load(Relaxed);
+            // A closing slot without references can be reused too. A forked child has such a slot
+            // if a thread of the parent held the last reference, and drops the value here.
             if word == FREE || word == CLOSING {
-                let (ok, fail) = (Ordering::Acquire, Ordering::Relaxed);
-                if slot.word.compare_exchange(word, RESERVED, ok, fail).is_ok() {
+                let reserved = slot.word.compare_exchange(word, RESERVED, Acquire, Relaxed);
+                if reserved.is_ok() {
                     slot.drop_value();
                     return Ok((index, slot));
                 }
@@ -174,10 +192,10 @@ impl<T> Handles<T> {
     #[inline(always)]
     fn slot(&'static self, index: u32) -> Option<&'static Slot<T>> {
         let (segment, offset) = position(index as usize);
-        let Some(further) = segment.checked_sub(1) else {
+        let Some(heap_segment) = segment.checked_sub(1) else {
             return self.first.get(offset);
         };
-        let slots = self.segments.get(further)?.load(Ordering::Acquire);
+        let slots = self.segments.get(heap_segment)?.load(Acquire);
         if slots.is_null() {
             return None;
         }
@@ -185,11 +203,11 @@ impl<T> Handles<T> {
         Some(unsafe { &*slots.add(offset) })
     }
 
-    /// Allocates the segment of an index.
+    /// Allocates the segment that contains `index`, and returns the slot at `index`.
     #[cold]
     fn grow(&'static self, index: u32) -> Result<&'static Slot<T>, Failure> {
         let (segment, _) = position(index as usize);
-        let len = FIRST << segment;
+        let len = FIRST_SEGMENT_LEN << segment;
         let layout = Layout::array::<Slot<T>>(len).map_err(|_| Failure::NoMemory)?;
         // SAFETY: the layout is not of size zero.
         let slots = unsafe { alloc(layout) }.cast::<Slot<T>>();
@@ -200,25 +218,23 @@ impl<T> Handles<T> {
             // SAFETY: inside the fresh allocation.
             unsafe { slots.add(offset).write(Slot::new()) };
         }
-        let (ok, fail) = (Ordering::AcqRel, Ordering::Acquire);
-        let place = self.segments.get(segment - 1).ok_or(Failure::NoMemory)?;
-        if place
-            .compare_exchange(ptr::null_mut(), slots, ok, fail)
-            .is_err()
-        {
-            // SAFETY: another thread was faster; this one was never published, and its slots need no drop.
+        let entry = self.segments.get(segment - 1).ok_or(Failure::NoMemory)?;
+        let installed = entry.compare_exchange(ptr::null_mut(), slots, AcqRel, Acquire);
+        if installed.is_err() {
+            // SAFETY: another thread has installed its segment first, so nobody else has seen this
+            // allocation. The slots need no drop.
             unsafe { std::alloc::dealloc(slots.cast(), layout) };
         }
         self.slot(index).ok_or(Failure::NoMemory)
     }
 }
 
-/// The segment of an index, and its place there.
+/// Returns the number of the segment that contains `index`, and the offset in that segment.
 #[inline(always)]
 fn position(index: usize) -> (usize, usize) {
-    let shifted = index + FIRST;
-    let segment = (shifted / FIRST).ilog2() as usize;
-    (segment, shifted - (FIRST << segment))
+    let shifted = index + FIRST_SEGMENT_LEN;
+    let segment = (shifted / FIRST_SEGMENT_LEN).ilog2() as usize;
+    (segment, shifted - (FIRST_SEGMENT_LEN << segment))
 }
 
 impl<T> Slot<T> {
@@ -234,48 +250,48 @@ impl<T> Slot<T> {
         }
     }
 
-    /// Only for the thread that has set the slot to [`RESERVED`].
+    /// Drops the value, if any. The calling thread must have set the slot to [`RESERVED`].
     fn drop_value(&self) {
-        let value = self.value.swap(ptr::null_mut(), Ordering::Relaxed);
+        let value = self.value.swap(ptr::null_mut(), Relaxed);
         if !value.is_null() {
-            // SAFETY: it came from a box, and there is no other reference.
+            // SAFETY: the value came from a box, and a reserved slot has no references.
             drop(unsafe { Box::from_raw(value) });
         }
     }
 }
 
-impl<T> User<T> {
+impl<T> HandleRef<T> {
     pub(crate) fn set_context(&self, context: *mut c_void) {
-        self.slot.context.store(context, Ordering::Release);
+        self.slot.context.store(context, Release);
     }
 
     pub(crate) fn set_event_fds(&self, fds: u64) {
-        self.slot.event_fds.store(fds, Ordering::Release);
+        self.slot.event_fds.store(fds, Release);
     }
 
     pub(crate) fn set_idle(&self, is_idle: bool) {
-        self.slot.is_idle.store(is_idle, Ordering::Relaxed);
+        self.slot.is_idle.store(is_idle, Relaxed);
     }
 }
 
-impl<T> Deref for User<T> {
+impl<T> Deref for HandleRef<T> {
     type Target = T;
     #[inline(always)]
     fn deref(&self) -> &T {
-        // SAFETY: the value stays as long as it has a user.
-        unsafe { &*self.slot.value.load(Ordering::Relaxed) }
+        // SAFETY: the value is not dropped while a `HandleRef` to it exists.
+        unsafe { &*self.slot.value.load(Relaxed) }
     }
 }
 
-impl<T> Drop for User<T> {
+impl<T> Drop for HandleRef<T> {
     #[inline(always)]
     fn drop(&mut self) {
-        if self.slot.word.fetch_sub(1, Ordering::Release) == CLOSING + 1 {
+        if self.slot.word.fetch_sub(1, Release) == CLOSING + 1 {
             let word = &self.slot.word;
-            let (ok, fail) = (Ordering::Acquire, Ordering::Relaxed);
-            if word.compare_exchange(CLOSING, RESERVED, ok, fail).is_ok() {
+            let reserved = word.compare_exchange(CLOSING, RESERVED, Acquire, Relaxed);
+            if reserved.is_ok() {
                 self.slot.drop_value();
-                word.store(FREE, Ordering::Release);
+                word.store(FREE, Release);
             }
         }
     }
@@ -295,7 +311,8 @@ pub(crate) fn try_box<T>(value: T) -> Result<Box<T>, Failure> {
     }
 }
 
-/// An unpredictable number.
+/// Returns an unpredictable check. It is not 0 and its top bit is clear, so that it differs from
+/// [`FREE`], [`RESERVED`] and [`CLOSING`].
 fn random_check() -> u32 {
     loop {
         let check = u32::from_ne_bytes(process::random()) & 0x7fff_ffff;
@@ -366,7 +383,7 @@ mod tests {
     }
 
     #[test]
-    fn value_lives_as_long_as_its_last_user() {
+    fn value_lives_as_long_as_its_last_reference() {
         static HANDLES: Handles<std::sync::Arc<()>> = Handles::new();
         let value = std::sync::Arc::new(());
         let handle = insert(&HANDLES, value.clone());
@@ -379,13 +396,13 @@ mod tests {
     }
 
     #[test]
-    fn child_drops_value_whose_user_was_a_thread_of_its_parent() {
+    fn child_drops_value_that_a_thread_of_its_parent_referenced() {
         static HANDLES: Handles<std::sync::Arc<()>> = Handles::new();
         let value = std::sync::Arc::new(());
         let handle = insert(&HANDLES, value.clone());
         std::mem::forget(HANDLES.get(handle).ok().unwrap());
         drop(HANDLES.remove(handle).ok().unwrap());
-        HANDLES.forget_users();
+        HANDLES.reset_ref_counts();
         insert(&HANDLES, std::sync::Arc::new(()));
         assert_eq!(std::sync::Arc::strong_count(&value), 1);
     }

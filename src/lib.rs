@@ -2,9 +2,9 @@
 //!
 //! The C ABI is stable. The Rust interface is internal to Quorate: any release may change it.
 //!
-//! This crate has the exported functions, the C types and the table of handles. Below it, only `quorate-ffi`,
-//! the panic and cancellation guard, and the system calls of `quorate-ipc` are unsafe. Rust programs use
-//! `quorate-client` and `quorate-ncs` instead.
+//! This crate contains the exported functions, the C types and the table of handles. In the layers
+//! below, only `quorate-ffi` (the panic and cancellation guard) and the system calls of
+//! `quorate-ipc` use unsafe code. Rust programs use `quorate-client` and `quorate-ncs` instead.
 #![deny(missing_docs)]
 #![allow(
     non_camel_case_types,
@@ -36,8 +36,9 @@ extern "C" fn quorate_library_loaded() {
     quorate_ffi::silence_panics();
 }
 
-/// Registers the fork handlers before the program's first call, also in the static libraries. A fork
-/// that another thread has already begun would skip handlers that are registered during the call.
+/// Registers the fork handlers before the program's first call, also in the static libraries. A
+/// fork that another thread has already begun would skip handlers that are registered during the
+/// call.
 #[used]
 #[unsafe(link_section = ".init_array")]
 static WATCH_FORKS: extern "C" fn() = watch_forks;

@@ -2,15 +2,17 @@
 
 use crate::error::Failure;
 use crate::handles::try_box;
-use crate::sync::{AtomicPtr, AtomicU32, Ordering, const_fn};
+use crate::sync::{AtomicPtr, AtomicU32, Ordering::*, const_fn};
 use quorate_client::process;
 use std::ptr;
 
 /// A value per process.
 ///
-/// A forked child gets a new one, without its parent's state and locks that other threads held.
+/// A forked child gets a new value, so that it inherits neither its parent's state nor locks that
+/// other threads held during the fork.
 pub(crate) struct PerProcess<T: 'static> {
-    /// The value of the first process that calls [`Self::get`]; only forked children allocate theirs.
+    /// The value of the first process that calls [`Self::get`]. This value is stored inline, so
+    /// that only forked children have to allocate.
     first: Entry<T>,
     child: AtomicPtr<Entry<T>>,
     make: fn() -> T,
@@ -24,11 +26,11 @@ struct Entry<T: 'static> {
 
 impl<T> Entry<T> {
     fn belongs_to(&self, generation: u32) -> bool {
-        if self.generation.load(Ordering::Acquire) == generation {
+        if self.generation.load(Acquire) == generation {
             return true;
         }
-        let (ok, fail) = (Ordering::AcqRel, Ordering::Acquire);
-        match self.generation.compare_exchange(0, generation, ok, fail) {
+        let owner = &self.generation;
+        match owner.compare_exchange(0, generation, AcqRel, Acquire) {
             Ok(_) => true,
             Err(known) => known == generation,
         }
@@ -50,7 +52,7 @@ impl<T> PerProcess<T> {
         }
     }
 
-    /// This process's value.
+    /// Returns this process's value. A forked child's first call creates the value.
     pub(crate) fn get(&'static self) -> Result<&'static T, Failure> {
         Ok(&self.entry()?.value)
     }
@@ -66,9 +68,9 @@ impl<T> PerProcess<T> {
 
     #[cold]
     fn of_child(&'static self, generation: u32) -> Result<&'static Entry<T>, Failure> {
-        let mut seen = self.child.load(Ordering::Acquire);
+        let mut seen = self.child.load(Acquire);
         loop {
-            // SAFETY: only ever set below, to an entry that is never freed.
+            // SAFETY: `child` is NULL, or was set below to an entry that is never freed.
             let newest = unsafe { seen.as_ref() }.unwrap_or(&self.first);
             if newest.belongs_to(generation) {
                 return Ok(newest);
@@ -77,12 +79,11 @@ impl<T> PerProcess<T> {
                 generation: AtomicU32::new(generation),
                 value: (self.make)(),
             })?);
-            let (ok, fail) = (Ordering::AcqRel, Ordering::Acquire);
-            match self.child.compare_exchange(seen, fresh, ok, fail) {
-                // SAFETY: it came from a box and is never freed.
+            match self.child.compare_exchange(seen, fresh, AcqRel, Acquire) {
+                // SAFETY: `fresh` came from a box and is never freed.
                 Ok(_) => return Ok(unsafe { &*fresh }),
                 Err(other_thread) => {
-                    // SAFETY: it came from a box, and was never published.
+                    // SAFETY: `fresh` came from a box, and no other thread has seen the pointer.
                     drop(unsafe { Box::from_raw(fresh) });
                     seen = other_thread;
                 }

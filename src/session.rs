@@ -1,65 +1,76 @@
-//! Sessions of corosync's client libraries: what each library does with a handle, whatever the service.
+//! What corosync's five client libraries share: opening a handle, requests, and finalizing.
 //!
-//! A library is a directory with its types, its functions and an implementation of [`Service`].
+//! A [`Session`] is the state behind a handle: the connection to the daemon and the program's
+//! callbacks. Another thread or a callback can finalize the handle at any time. So a function keeps
+//! only the handle's number, and looks the session up with [`Session::of`] in each step, that is,
+//! each time it enters the [guard](crate::guard). The few values that are needed outside of the
+//! guard, such as the descriptors to poll, are stored in the [table of handles](crate::handles),
+//! whose memory is never freed.
+//!
+//! Each library is a directory with its C types, its C functions and an implementation of
+//! [`Service`], through which [`dispatch`](crate::dispatch) decodes and delivers events.
 
 use crate::batch::Batch;
 use crate::corotypes::CsError;
 use crate::environment;
 use crate::error::Failure;
 use crate::guard::{guarded, status};
-use crate::handles::{Handles, User, try_box};
+use crate::handles::{HandleRef, Handles, try_box};
 use libc::{c_int, c_void};
 use quorate_client::raw::{
     Call, CallbackSet, Connecting, Connection, DaemonService, EventWait, Link, PollResult,
     Resumable, Taken,
 };
 use quorate_client::{Error, process};
-use quorate_ffi::{Kept, cancellation_point};
+use quorate_ffi::{CleanupBox, cancellation_point};
 use std::os::fd::AsRawFd;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-/// What a client library adds to this layer.
+/// The parts in which the client libraries differ.
 pub(crate) trait Service: Sized + 'static {
-    /// The service's requests, from `quorate-client`.
+    /// The type of `quorate-client` whose methods send the service's requests.
     type Client<L: Link>: From<L>;
-    /// The program's callbacks.
+    /// The program's callbacks. A dispatch copies them, to call them without the session.
     type Callbacks: Copy;
-    /// An event for a callback.
+    /// A decoded event, which may point into a [`Self::Buffer`] or into the [`Batch`].
     type Event<'a>;
-    /// A buffer for one event. It stays in one place on the stack, and has no destructor.
+    /// Storage for one event, on the stack of the dispatch. The buffer never moves. It must have no
+    /// destructor, because the thread may never return from the callback.
     type Buffer: Default;
-    /// What a session has besides its connection.
+    /// Additional state of each session, which only libcpg needs.
     type State: Default;
 
     /// The service of corosync that the library connects to.
     const SERVICE: DaemonService;
 
-    /// Whether backlogs are delivered through the library's [`Batch`].
+    /// Whether a dispatch that finds several events queued uses the library's [`Batch`].
     const HAS_BATCHES: bool;
 
-    /// The library's sessions.
+    /// Returns the library's own static, because Rust has no generic statics.
     fn sessions() -> &'static Sessions<Self>;
 
-    /// Which of the callbacks are not NULL.
+    /// Lists the callbacks that are not NULL, so that a simulated node can tell whether an event
+    /// runs a callback or is discarded.
     fn callback_set(callbacks: &Self::Callbacks) -> CallbackSet;
 
-    /// The connection on which the session's events arrive. Only libcpg can have a second one.
+    /// Returns the connection on which events arrive. Only libcpg can have a second connection.
     #[inline(always)]
     fn event_connection(session: &Session<Self>) -> &Connection {
         &session.connection
     }
 
-    /// Copies the next queued event into `buffer` and decodes it, without blocking. Runs inside
-    /// the guard. The buffer stays in its place until the event's [`Self::call_back`] has returned.
+    /// Copies the next queued event into `buffer` and decodes it, without blocking. Runs inside the
+    /// guard. The buffer does not move until [`Self::call_back`] has returned for the event.
     fn take_event<'a>(
         handle: u64,
         session: &Session<Self>,
         buffer: &'a mut Self::Buffer,
     ) -> Result<Taken<Self::Event<'a>>, Error>;
 
-    /// Decodes an event before its turn, for a [`Batch`]. Returns `None` for an event that must go
-    /// through [`Self::take_event`], because it is unknown or malformed, or involves other state.
+    /// Decodes a copy of a queued event for the [`Batch`]. Returns `None` for an event that must go
+    /// through [`Self::take_event`], because it is unknown or malformed, or needs the session's
+    /// state. The batch then ends before that event.
     fn decode_ahead(_bytes: &mut [u8]) -> Option<Self::Event<'_>> {
         None
     }
@@ -79,8 +90,8 @@ pub(crate) struct Batched<S: Service> {
 pub(crate) struct Sessions<S: Service> {
     handles: Handles<Session<S>>,
     pub(crate) batch: Batch<Batched<S>>,
-    /// Whether [`forget_users`] runs in forked children.
-    handles_forks: AtomicBool,
+    /// Whether [`reset_ref_counts`] has been registered to run in forked children.
+    has_fork_handler: AtomicBool,
 }
 
 impl<S: Service> Sessions<S> {
@@ -88,32 +99,33 @@ impl<S: Service> Sessions<S> {
         Self {
             handles: Handles::new(),
             batch: Batch::new(),
-            handles_forks: AtomicBool::new(false),
+            has_fork_handler: AtomicBool::new(false),
         }
     }
 }
 
-extern "C" fn forget_users<S: Service>() {
-    S::sessions().handles.forget_users();
+extern "C" fn reset_ref_counts<S: Service>() {
+    S::sessions().handles.reset_ref_counts();
 }
 
-/// A session before it has a handle.
+/// The progress of [`Session::connect`], which must survive the waits between its steps.
 struct Opening {
     connecting: Connecting,
-    /// Present while the first request is pending.
+    /// The established connection, while the first request awaits its reply.
     connection: Option<Connection>,
     request: Call,
 }
 
 impl Opening {
-    /// Connects and sends the first request. Returns its reply.
+    /// Runs one step of connecting and sending the first request. The last step returns the
+    /// connection and the reply.
     fn advance<S: Service, T>(
-        opening: &mut Kept<Self>,
+        opening: &mut CleanupBox<Self>,
         callbacks: &S::Callbacks,
-        ask: impl Fn(S::Client<Resumable<'_>>) -> Result<T, Error>,
+        send_request: impl Fn(S::Client<Resumable<'_>>) -> Result<T, Error>,
     ) -> Result<(Connection, T), Failure> {
         if opening.get().is_none() {
-            process::run_in_children(forget_users::<S>, &S::sessions().handles_forks);
+            process::run_in_children(reset_ref_counts::<S>, &S::sessions().has_fork_handler);
             opening.insert(Self {
                 connecting: environment::options()?
                     .start(S::SERVICE, S::callback_set(callbacks))?,
@@ -126,7 +138,7 @@ impl Opening {
             Some(connection) => connection,
             None => opening.connecting.advance()?,
         };
-        match ask(Resumable::new(&connection, &opening.request).into()) {
+        match send_request(Resumable::new(&connection, &opening.request).into()) {
             Ok(reply) => Ok((connection, reply)),
             Err(error) => {
                 opening.connection = Some(connection);
@@ -136,7 +148,7 @@ impl Opening {
     }
 }
 
-/// A connection and the program's callbacks.
+/// The state behind a handle.
 pub(crate) struct Session<S: Service> {
     pub(crate) connection: Connection,
     pub(crate) callbacks: S::Callbacks,
@@ -154,12 +166,12 @@ impl<S: Service> Session<S> {
         handle: *mut u64,
         callbacks: S::Callbacks,
         context: *mut c_void,
-        ask: impl Fn(S::Client<Resumable<'_>>) -> Result<T, Error>,
+        send_request: impl Fn(S::Client<Resumable<'_>>) -> Result<T, Error>,
     ) -> Result<T, CsError> {
         if handle.is_null() {
             return Err(CsError::CS_ERR_INVALID_PARAM);
         }
-        Self::connect(&callbacks, ask, |connection| {
+        Self::connect(&callbacks, send_request, |connection| {
             let session = try_box(Self {
                 connection,
                 callbacks,
@@ -169,35 +181,36 @@ impl<S: Service> Session<S> {
             let session = Self::of(new)?;
             session.set_context(context);
             session.set_event_fds(session.connection.event_pause().to_bits());
-            // SAFETY: not NULL, and otherwise valid by this function's contract. Written here, because
-            // the thread may exit right after the step.
+            // The handle is written inside the guard, because the thread may exit right afterwards.
+            // SAFETY: `handle` is not NULL, and otherwise valid by this function's contract.
             unsafe { handle.write(new) };
             Ok(())
         })
     }
 
-    /// Connects, sends a first request and passes the connection to `keep`. Returns the reply.
+    /// Connects, sends a first request and returns the reply. The connection has a destructor and
+    /// so cannot be returned out of the guard: `store` receives it inside the guard.
     #[inline(always)]
     pub(crate) fn connect<T>(
         callbacks: &S::Callbacks,
-        ask: impl Fn(S::Client<Resumable<'_>>) -> Result<T, Error>,
-        keep: impl Fn(Connection) -> Result<(), Failure>,
+        send_request: impl Fn(S::Client<Resumable<'_>>) -> Result<T, Error>,
+        store: impl Fn(Connection) -> Result<(), Failure>,
     ) -> Result<T, CsError> {
         cancellation_point();
-        let mut opening = Kept::none();
+        let mut opening = CleanupBox::none();
         guarded(|| {
-            let opened = Opening::advance::<S, T>(&mut opening, callbacks, &ask);
+            let opened = Opening::advance::<S, T>(&mut opening, callbacks, &send_request);
             if !matches!(&opened, Err(failure) if failure.is_pending()) {
                 opening.clear();
             }
             let (connection, reply) = opened?;
-            keep(connection)?;
+            store(connection)?;
             Ok(reply)
         })
     }
 
-    /// Invalidates the handle and closes its connection. Other threads in a call return; the last one frees
-    /// the session.
+    /// Invalidates the handle and closes its connections, which makes the calls of other threads
+    /// return. The session is freed when its last [`HandleRef`] is dropped.
     #[inline(always)]
     pub(crate) fn finalize(handle: u64) -> CsError {
         status(|| {
@@ -227,33 +240,36 @@ impl<S: Service> Session<S> {
         (!polled.is_nothing()).then_some(polled)
     }
 
-    /// The session of a handle, for one step of a function.
+    /// Looks up the session of a handle. Needs the guard, and the reference must be dropped before
+    /// the step ends.
     #[inline(always)]
-    pub(crate) fn of(handle: u64) -> Result<User<Self>, Failure> {
+    pub(crate) fn of(handle: u64) -> Result<HandleRef<Self>, Failure> {
         S::sessions().handles.get(handle)
     }
 
-    /// Sends a request and returns its reply.
+    /// Sends a request and returns its reply. `send_request` runs once in each step, but the
+    /// request is not repeated, because the [`Call`] records that it has been sent.
     #[inline(always)]
     pub(crate) fn request<T>(
         handle: u64,
-        ask: impl Fn(S::Client<Resumable<'_>>) -> Result<T, Error>,
+        send_request: impl Fn(S::Client<Resumable<'_>>) -> Result<T, Error>,
     ) -> Result<T, CsError> {
         cancellation_point();
         let call = Call::new();
         guarded(|| {
             let session = Self::of(handle)?;
-            Ok(ask(Resumable::new(&session.connection, &call).into())?)
+            let client = Resumable::new(&session.connection, &call).into();
+            Ok(send_request(client)?)
         })
     }
 
-    /// [`Self::request`] without a result.
+    /// [`Self::request`] for functions that return nothing but their error code.
     #[inline(always)]
     pub(crate) fn status(
         handle: u64,
-        ask: impl Fn(S::Client<Resumable<'_>>) -> Result<(), Error>,
+        send_request: impl Fn(S::Client<Resumable<'_>>) -> Result<(), Error>,
     ) -> CsError {
-        match Self::request(handle, ask) {
+        match Self::request(handle, send_request) {
             Ok(()) => CsError::CS_OK,
             Err(error) => error,
         }

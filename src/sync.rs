@@ -1,11 +1,12 @@
-//! Atomics: loom's in `tests/dropin/loom`, otherwise the standard library's.
+//! Selects the atomic types, so that `tests/dropin/loom` can model-check this crate's lock-free
+//! code. Other builds use the standard library's atomics.
 
 #[cfg(loom)]
 pub(crate) use loom::sync::atomic::{AtomicBool, AtomicPtr, AtomicU32, AtomicU64, Ordering};
 #[cfg(not(loom))]
 pub(crate) use std::sync::atomic::{AtomicBool, AtomicPtr, AtomicU32, AtomicU64, Ordering};
 
-/// A `const fn`, except in loom's models, whose types can't be made in constants.
+/// Defines a `const fn`, or a plain `fn` under loom, whose atomics have no const constructors.
 macro_rules! const_fn {
     ($(#[$attribute:meta])* $visibility:vis const fn $($rest:tt)*) => {
         #[cfg(not(loom))]
@@ -18,7 +19,7 @@ macro_rules! const_fn {
 }
 pub(crate) use const_fn;
 
-/// An array of a type that, in loom's models, can't be made in constants.
+/// Builds `[value; len]`, also under loom, whose atomics have no const constructors.
 macro_rules! array {
     ($value:expr; $len:expr) => {{
         #[cfg(not(loom))]

@@ -22,12 +22,13 @@ use std::ptr;
 /// @param cfg_handle receives the handle, on success only
 /// @param cfg_callbacks the function that corosync_cfg_dispatch() calls; copied; NULL for none
 ///
-/// @return CS_OK; CS_ERR_INVALID_PARAM: `cfg_handle` is NULL, or QUORATE_TIMEOUT_MS is not a number;
-/// CS_ERR_LIBRARY: corosync is not running, the process has no free descriptor, or /dev/shm is read-only;
-/// CS_ERR_TRY_AGAIN: corosync is starting, or has too many connections; CS_ERR_ACCESS: corosync does not
-/// authorize this user, or another user listens on its socket; CS_ERR_TIMEOUT: corosync did not reply
-/// within QUORATE_TIMEOUT_MS; CS_ERR_NOT_EXIST: this process and corosync have different /dev/shm;
-/// CS_ERR_NOT_SUPPORTED: unknown connection type; CS_ERR_NO_SPACE; CS_ERR_NO_MEMORY
+/// @return CS_OK; CS_ERR_INVALID_PARAM: `cfg_handle` is NULL, or QUORATE_TIMEOUT_MS is not a
+/// number; CS_ERR_LIBRARY: corosync is not running, the process has no free descriptor, or /dev/shm
+/// is read-only; CS_ERR_TRY_AGAIN: corosync is starting, or has too many connections;
+/// CS_ERR_ACCESS: corosync does not authorize this user, or another user listens on its socket;
+/// CS_ERR_TIMEOUT: corosync did not reply within QUORATE_TIMEOUT_MS; CS_ERR_NOT_EXIST: this process
+/// and corosync have different /dev/shm; CS_ERR_NOT_SUPPORTED: unknown connection type;
+/// CS_ERR_NO_SPACE; CS_ERR_NO_MEMORY
 ///
 /// # Safety
 ///
@@ -40,7 +41,7 @@ pub unsafe extern "C-unwind" fn corosync_cfg_initialize(
     // SAFETY: readable unless NULL by this function's contract.
     let callback = unsafe { cfg_callbacks.as_ref() }
         .and_then(|callbacks| callbacks.corosync_cfg_shutdown_callback);
-    // SAFETY: the contract of `cfg_handle` is the same.
+    // SAFETY: this function's contract covers `cfg_handle`.
     match unsafe { Session::open(cfg_handle, callback, ptr::null_mut(), |_| Ok(())) } {
         Ok(()) => CsError::CS_OK,
         Err(error) => error,
@@ -49,9 +50,10 @@ pub unsafe extern "C-unwind" fn corosync_cfg_initialize(
 
 /// Closes the connection and frees the handle.
 ///
-/// A corosync_cfg_dispatch() that waits in another thread returns CS_ERR_BAD_HANDLE. Can be called in a callback:
-/// the dispatch returns CS_ERR_BAD_HANDLE after it. In a forked child it frees the child's copy, and does not affect
-/// the parent's connection.
+/// A corosync_cfg_dispatch() that waits in another thread returns CS_ERR_BAD_HANDLE. A callback may
+/// call this function: the dispatch then returns CS_ERR_BAD_HANDLE after the callback. In a forked
+/// child, the function frees the child's copy of the handle, and does not affect the parent's
+/// connection.
 ///
 /// @return CS_OK, also if corosync has ended; CS_ERR_BAD_HANDLE
 #[unsafe(no_mangle)]
@@ -59,8 +61,8 @@ pub extern "C-unwind" fn corosync_cfg_finalize(cfg_handle: corosync_cfg_handle_t
     Session::finalize(cfg_handle)
 }
 
-/// Returns a descriptor to poll: it is readable when corosync_cfg_dispatch() has an event to deliver. Do not read or
-/// close it.
+/// Returns a descriptor to poll, which is readable when corosync_cfg_dispatch() has an event to
+/// deliver. Do not read or close the descriptor.
 ///
 /// @param selection_fd receives the descriptor, on success only
 ///
@@ -74,22 +76,23 @@ pub unsafe extern "C-unwind" fn corosync_cfg_fd_get(
     cfg_handle: corosync_cfg_handle_t,
     selection_fd: *mut i32,
 ) -> cs_error_t {
-    // SAFETY: the contract of `selection_fd` is the same.
+    // SAFETY: this function's contract covers `selection_fd`.
     unsafe { store(selection_fd, || Session::fd(cfg_handle)) }
 }
 
 /// Runs the callback for queued events.
 ///
-/// A callback can call any function of the library with any handle, including this one. Waiting is a pthreads
-/// cancellation point. C++ exceptions in callbacks propagate to the caller.
+/// A callback can call any function of the library with any handle, including the handle that is
+/// being dispatched. Waiting is a pthreads cancellation point. C++ exceptions in callbacks
+/// propagate to the caller.
 ///
-/// @param dispatch_flags CS_DISPATCH_ONE: wait for an event and deliver it; CS_DISPATCH_ALL: deliver all queued
-/// events, at most 16,384; CS_DISPATCH_BLOCKING: deliver events until the handle is finalized or an error
-/// occurs; CS_DISPATCH_ONE_NONBLOCKING: deliver one queued event
+/// @param dispatch_flags CS_DISPATCH_ONE: wait for an event and deliver it; CS_DISPATCH_ALL:
+/// deliver all queued events, at most 16,384; CS_DISPATCH_BLOCKING: deliver events until the handle
+/// is finalized or an error occurs; CS_DISPATCH_ONE_NONBLOCKING: deliver one queued event
 ///
-/// @return CS_OK; CS_ERR_TRY_AGAIN: no event is queued (CS_DISPATCH_ONE_NONBLOCKING only); CS_ERR_BAD_HANDLE,
-/// also if another thread or a callback finalizes the handle; CS_ERR_LIBRARY: corosync has ended;
-/// CS_ERR_INVALID_PARAM: unknown `dispatch_flags`
+/// @return CS_OK; CS_ERR_TRY_AGAIN: no event is queued (CS_DISPATCH_ONE_NONBLOCKING only);
+/// CS_ERR_BAD_HANDLE, also if another thread or a callback finalizes the handle; CS_ERR_LIBRARY:
+/// corosync has ended; CS_ERR_INVALID_PARAM: unknown `dispatch_flags`
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn corosync_cfg_dispatch(
     cfg_handle: corosync_cfg_handle_t,
@@ -102,8 +105,8 @@ pub extern "C-unwind" fn corosync_cfg_dispatch(
 ///
 /// @param local_nodeid receives the id, on success only
 ///
-/// @return CS_OK; CS_ERR_INVALID_PARAM: `local_nodeid` is NULL; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY: corosync has ended;
-/// CS_ERR_TIMEOUT
+/// @return CS_OK; CS_ERR_INVALID_PARAM: `local_nodeid` is NULL; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY:
+/// corosync has ended; CS_ERR_TIMEOUT
 ///
 /// # Safety
 ///
@@ -113,19 +116,21 @@ pub unsafe extern "C-unwind" fn corosync_cfg_local_get(
     handle: corosync_cfg_handle_t,
     local_nodeid: *mut c_uint,
 ) -> cs_error_t {
-    let ask = || Session::request(handle, |cfg| Ok(cfg.local_nodeid()?.0));
-    // SAFETY: the contract of `local_nodeid` is the same.
-    unsafe { store(local_nodeid, ask) }
+    let send_request = || Session::request(handle, |cfg| Ok(cfg.local_nodeid()?.0));
+    // SAFETY: this function's contract covers `local_nodeid`.
+    unsafe { store(local_nodeid, send_request) }
 }
 
-/// Returns the state of this node's links as text. The caller must free both arrays and each string with free().
+/// Returns the state of this node's links as text. The caller must free both arrays and each string
+/// with free().
 ///
 /// @param interface_names receives an array of names: the link's number and address
 /// @param status receives an array of states, for example "OK"
-/// @param interface_count receives the length of both
+/// @param interface_count receives the length of both arrays
 ///
-/// @return CS_OK; CS_ERR_INVALID_PARAM: an argument is NULL; CS_ERR_NO_MEMORY; CS_ERR_TRY_AGAIN: corosync accepts no
-/// requests now (flow control); CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT. Nothing is written on failure
+/// @return CS_OK; CS_ERR_INVALID_PARAM: an argument is NULL; CS_ERR_NO_MEMORY; CS_ERR_TRY_AGAIN:
+/// corosync accepts no requests now (flow control); CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY;
+/// CS_ERR_TIMEOUT. Nothing is written on failure
 ///
 /// # Safety
 ///
@@ -164,7 +169,7 @@ fn copy_texts(
     text: impl for<'a> Fn(&CfgLink<'a>) -> &'a [u8],
 ) -> Result<*mut *mut c_char, Error> {
     let no_memory = || ReplyError::Rejected(CsError::CS_ERR_NO_MEMORY);
-    // SAFETY: returns NULL or as many zeros. One more, since calloc(0) may return NULL.
+    // SAFETY: calloc accepts any size. The extra element avoids calloc(0), which may return NULL.
     let array = unsafe { libc::calloc(links.len() + 1, size_of::<*mut c_char>()) };
     let array = array.cast::<*mut c_char>();
     if array.is_null() {
@@ -182,7 +187,7 @@ fn copy_texts(
             copy
         };
         if copy.is_null() {
-            // SAFETY: allocated above; the rest is NULL.
+            // SAFETY: the array was allocated above, and its unwritten elements are NULL.
             unsafe { free_texts(array, links.len()) };
             return Err(no_memory().into());
         }
@@ -207,10 +212,12 @@ unsafe fn free_texts(array: *mut *mut c_char, len: usize) {
 ///
 /// @param nodeid the node
 /// @param version CFG_NODE_STATUS_V1
-/// @param node_status a struct corosync_cfg_node_status_v1, which receives the state on success only
+/// @param node_status a struct corosync_cfg_node_status_v1, which receives the state on success
+/// only
 ///
-/// @return CS_OK, with the transport udpu also for an unknown node; CS_ERR_FAILED_OPERATION: unknown node;
-/// CS_ERR_INVALID_PARAM: `node_status` is NULL, or unknown `version`; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
+/// @return CS_OK, with the transport udpu also for an unknown node; CS_ERR_FAILED_OPERATION:
+/// unknown node; CS_ERR_INVALID_PARAM: `node_status` is NULL, or unknown `version`;
+/// CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
 ///
 /// # Safety
 ///
@@ -227,8 +234,8 @@ pub unsafe extern "C-unwind" fn corosync_cfg_node_status_get(
     }
     Session::status(cfg_handle, |cfg| {
         cfg.with_node_status(nodeid, |status| {
-            // SAFETY: not NULL, and otherwise writable by this function's contract; the C structure has the reply's
-            // layout.
+            // SAFETY: not NULL, and otherwise writable by this function's contract; the C structure
+            // has the reply's layout.
             unsafe { node_status.cast::<NodeStatus>().write(*status) };
         })
     })
@@ -236,13 +243,13 @@ pub unsafe extern "C-unwind" fn corosync_cfg_node_status_get(
 
 /// Returns the addresses of a node.
 ///
-/// @param nodeid the node; 0 is the local one
+/// @param nodeid the node; 0 is the local node
 /// @param max_addrs the length of `addrs`
 /// @param num_addrs receives the number of addresses, even if it exceeds `max_addrs`
 /// @param addrs receives the addresses
 ///
-/// @return CS_OK; CS_ERR_NOT_EXIST: unknown node; CS_ERR_INVALID_PARAM: an argument is NULL; CS_ERR_BAD_HANDLE;
-/// CS_ERR_LIBRARY; CS_ERR_TIMEOUT. Nothing is written on failure
+/// @return CS_OK; CS_ERR_NOT_EXIST: unknown node; CS_ERR_INVALID_PARAM: an argument is NULL;
+/// CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT. Nothing is written on failure
 ///
 /// # Safety
 ///
@@ -270,18 +277,20 @@ pub unsafe extern "C-unwind" fn corosync_cfg_get_node_addrs(
     })
 }
 
-/// An address as a `struct sockaddr_in` or `sockaddr_in6`. Its family is 0 if the node has no such link.
+/// Converts an address to a `struct sockaddr_in` or `sockaddr_in6`. The result's family is 0 if the
+/// node has no such link.
 fn socket_address(family: u32, address: &NodeAddress) -> corosync_cfg_node_address {
     let is_ipv6 = family == libc::AF_INET6 as u32;
     let family = match address {
         [0, ..] if address.iter().all(|byte| *byte == 0) => 0,
         _ => family as libc::sa_family_t,
     };
-    let (offset, ip_len, address_length) = match is_ipv6 {
-        true => (8, 16, size_of::<sockaddr_in6>()),
-        false => (4, 4, size_of::<sockaddr_in>()),
+    let (offset, ip_len, address_length) = if is_ipv6 {
+        (8, 16, size_of::<sockaddr_in6>())
+    } else {
+        (4, 4, size_of::<sockaddr_in>())
     };
-    // SAFETY: zeros are a value of both members.
+    // SAFETY: all zeros is a valid value of both fields.
     let mut result: corosync_cfg_node_address = unsafe { zeroed() };
     result.address_length = address_length as c_int;
     let bytes = &mut result.address;
@@ -299,9 +308,9 @@ fn socket_address(family: u32, address: &NodeAddress) -> corosync_cfg_node_addre
 /// @param nodeid the node
 /// @param reason a text of at most 255 bytes for the node's log
 ///
-/// @return CS_OK; CS_ERR_NOT_EXIST: the node is not a member; CS_ERR_INVALID_PARAM: `reason` is NULL;
-/// CS_ERR_NAME_TOO_LONG; CS_ERR_TRY_AGAIN: corosync accepts no requests now (flow control); CS_ERR_BAD_HANDLE;
-/// CS_ERR_LIBRARY; CS_ERR_TIMEOUT
+/// @return CS_OK; CS_ERR_NOT_EXIST: the node is not a member; CS_ERR_INVALID_PARAM: `reason` is
+/// NULL; CS_ERR_NAME_TOO_LONG; CS_ERR_TRY_AGAIN: corosync accepts no requests now (flow control);
+/// CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
 ///
 /// # Safety
 ///
@@ -323,7 +332,8 @@ pub unsafe extern "C-unwind" fn corosync_cfg_kill_node(
     Session::status(cfg_handle, |cfg| cfg.kill_node(nodeid, reason))
 }
 
-/// Requests notifications of attempts to shut corosync down on this node, which corosync_cfg_dispatch() delivers.
+/// Requests notifications of attempts to shut corosync down on this node, which
+/// corosync_cfg_dispatch() delivers.
 ///
 /// @param track_flags not used
 ///
@@ -338,7 +348,8 @@ pub extern "C-unwind" fn corosync_cfg_trackstart(
 
 /// Ends the notifications.
 ///
-/// @return CS_OK, also if none were requested; CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
+/// @return CS_OK, also if none were requested; CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY;
+/// CS_ERR_TIMEOUT
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn corosync_cfg_trackstop(cfg_handle: corosync_cfg_handle_t) -> cs_error_t {
     Session::status(cfg_handle, |cfg| cfg.track_stop())
@@ -346,11 +357,12 @@ pub extern "C-unwind" fn corosync_cfg_trackstop(cfg_handle: corosync_cfg_handle_
 
 /// Shuts corosync down on this node.
 ///
-/// @param flags COROSYNC_CFG_SHUTDOWN_FLAG_REQUEST: waits, by default up to 5 s, until all connections that track have
-/// agreed
+/// @param flags COROSYNC_CFG_SHUTDOWN_FLAG_REQUEST: waits, by default up to 5 s, until all
+/// connections that have called corosync_cfg_trackstart() have agreed
 ///
-/// @return CS_OK: the node is ending; CS_ERR_BUSY: a connection has refused or not answered; CS_ERR_EXIST: another
-/// attempt is in progress; CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
+/// @return CS_OK: the node is ending; CS_ERR_BUSY: a connection has refused or not answered;
+/// CS_ERR_EXIST: another attempt is in progress; CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE;
+/// CS_ERR_LIBRARY; CS_ERR_TIMEOUT
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn corosync_cfg_try_shutdown(
     cfg_handle: corosync_cfg_handle_t,
@@ -364,24 +376,25 @@ pub extern "C-unwind" fn corosync_cfg_try_shutdown(
 ///
 /// @param flags COROSYNC_CFG_SHUTDOWN_FLAG_YES or COROSYNC_CFG_SHUTDOWN_FLAG_NO
 ///
-/// @return CS_OK, also if no attempt is in progress; CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY;
-/// CS_ERR_TIMEOUT
+/// @return CS_OK, also if no attempt is in progress; CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE;
+/// CS_ERR_LIBRARY; CS_ERR_TIMEOUT
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn corosync_cfg_replyto_shutdown(
     cfg_handle: corosync_cfg_handle_t,
     flags: ShutdownReplyFlags,
 ) -> cs_error_t {
     Session::status(cfg_handle, |cfg| match cfg.reply_to_shutdown(flags != 0) {
-        // Programs are used to it: corosync's library ignores the result.
+        // Programs do not expect this error, because corosync's library ignores the daemon's
+        // result.
         Err(Error::Reply(ReplyError::Rejected(CsError::CS_ERR_ACCESS))) => Ok(()),
         replied => replied,
     })
 }
 
-/// Reloads the configuration on all nodes. Returns when they have it.
+/// Reloads the configuration on all nodes. Returns when the nodes have the new configuration.
 ///
-/// @return CS_OK; CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT; other errors: the configuration
-/// was not accepted
+/// @return CS_OK; CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT; other
+/// errors: the configuration was not accepted
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn corosync_cfg_reload_config(handle: corosync_cfg_handle_t) -> cs_error_t {
     Session::status(handle, |cfg| cfg.reload())

@@ -1,4 +1,4 @@
-//! What libcfg adds to the layer of all client libraries: its callback and event.
+//! Decodes libcfg's only event, the shutdown request, and passes it to the program's callback.
 
 use super::types::corosync_cfg_shutdown_callback_t;
 use crate::session::{self, Service, Sessions};
@@ -7,7 +7,6 @@ use quorate_client::raw::{
 };
 use quorate_client::{Cfg, Error};
 
-/// libcfg.
 pub(super) struct LibCfg;
 
 pub(super) type Session = session::Session<LibCfg>;
@@ -20,7 +19,7 @@ impl Service for LibCfg {
     type State = ();
 
     const SERVICE: DaemonService = DaemonService::Cfg;
-    /// Corosync sends one event at a time.
+    /// A batch would gain nothing, because corosync sends one event at a time.
     const HAS_BATCHES: bool = false;
 
     fn sessions() -> &'static Sessions<Self> {

@@ -15,8 +15,8 @@ pub const CFG_MAX_LINKS: usize = 8;
 
 /// A program asks to shut corosync down on this node.
 ///
-/// Called by corosync_cfg_dispatch(). The program answers with corosync_cfg_replyto_shutdown(), in the callback or
-/// later.
+/// Called by corosync_cfg_dispatch(). The program answers with corosync_cfg_replyto_shutdown(), in
+/// the callback or later.
 pub type corosync_cfg_shutdown_callback_t =
     Option<unsafe extern "C-unwind" fn(cfg_handle: corosync_cfg_handle_t, flags: ShutdownFlags)>;
 
@@ -48,7 +48,7 @@ pub type corosync_cfg_node_address_t = corosync_cfg_node_address;
 pub struct corosync_knet_link_status_v1 {
     /// 1 if the link is configured.
     pub enabled: u8,
-    /// 1 if it is connected.
+    /// 1 if the link is connected.
     pub connected: u8,
     /// 1 if the node has connected from a dynamic address.
     pub dynconnected: u8,
@@ -70,15 +70,15 @@ pub struct corosync_cfg_node_status_v1 {
     pub nodeid: c_uint,
     /// 1 if a link is connected.
     pub reachable: u8,
-    /// 1 if the node is reached through another one.
+    /// 1 if the node is reached through another node.
     pub remote: u8,
     /// 1 if the node is not part of the mesh.
     pub external: u8,
     /// Lowest packet version that both nodes support.
     pub onwire_min: u8,
-    /// Highest one.
+    /// Highest packet version that both nodes support.
     pub onwire_max: u8,
-    /// The one in use.
+    /// Packet version in use.
     pub onwire_ver: u8,
     /// The links.
     pub link_status: [corosync_knet_link_status_v1; CFG_MAX_LINKS],
@@ -88,7 +88,7 @@ const _: () = {
     assert!(size_of::<corosync_cfg_node_address>() == 32);
     assert!(size_of::<corosync_knet_link_status_v1>() == 520);
     assert!(offset_of!(corosync_knet_link_status_v1, src_ipaddr) == 8);
-    // The reply has the same layout.
+    // The daemon's reply is copied into the C structure unchanged, so their layouts must match.
     assert!(size_of::<corosync_cfg_node_status_v1>() == size_of::<NodeStatus>());
     assert!(offset_of!(corosync_cfg_node_status_v1, link_status) == offset_of!(NodeStatus, links));
 };

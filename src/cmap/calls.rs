@@ -15,7 +15,7 @@ use quorate_client::{Cmap, Error, ReplyError};
 use std::ffi::CStr;
 use std::{ptr, slice};
 
-/// Bytes that the original offers for a number of any type.
+/// The buffer size that corosync's library requests for a number of any type.
 const NUMBER_LEN: usize = 16;
 
 /// Connects to the cmap service.
@@ -23,18 +23,19 @@ const NUMBER_LEN: usize = 16;
 /// @param handle receives the handle, on success only
 ///
 /// @return CS_OK; CS_ERR_INVALID_PARAM: `handle` is NULL, or QUORATE_TIMEOUT_MS is not a number;
-/// CS_ERR_LIBRARY: corosync is not running, the process has no free descriptor, or /dev/shm is read-only;
-/// CS_ERR_TRY_AGAIN: corosync is starting, or has too many connections; CS_ERR_ACCESS: corosync does not
-/// authorize this user, or another user listens on its socket; CS_ERR_TIMEOUT: corosync did not reply
-/// within QUORATE_TIMEOUT_MS; CS_ERR_NOT_EXIST: this process and corosync have different /dev/shm;
-/// CS_ERR_NOT_SUPPORTED: unknown connection type; CS_ERR_NO_SPACE; CS_ERR_NO_MEMORY
+/// CS_ERR_LIBRARY: corosync is not running, the process has no free descriptor, or /dev/shm is
+/// read-only; CS_ERR_TRY_AGAIN: corosync is starting, or has too many connections; CS_ERR_ACCESS:
+/// corosync does not authorize this user, or another user listens on its socket; CS_ERR_TIMEOUT:
+/// corosync did not reply within QUORATE_TIMEOUT_MS; CS_ERR_NOT_EXIST: this process and corosync
+/// have different /dev/shm; CS_ERR_NOT_SUPPORTED: unknown connection type; CS_ERR_NO_SPACE;
+/// CS_ERR_NO_MEMORY
 ///
 /// # Safety
 ///
 /// `handle` must be NULL or writable.
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn cmap_initialize(handle: *mut cmap_handle_t) -> cs_error_t {
-    // SAFETY: the contract is the same.
+    // SAFETY: this function's contract covers the pointers.
     unsafe { cmap_initialize_map(handle, 0) }
 }
 
@@ -53,12 +54,12 @@ pub unsafe extern "C-unwind" fn cmap_initialize_map(
     handle: *mut cmap_handle_t,
     map: MapNumber,
 ) -> cs_error_t {
-    // The first map is selected from the start, and the request would crash corosync 2.
+    // A new connection already uses map 0, and the request to select a map would crash corosync 2.
     let select = |cmap: Cmap<Resumable<'_>>| match map {
         0 => Ok(()),
         _ => cmap.select_map(Map(map)),
     };
-    // SAFETY: the contract is the same.
+    // SAFETY: this function's contract covers the pointers.
     match unsafe { Session::open(handle, (), ptr::null_mut(), select) } {
         Ok(()) => CsError::CS_OK,
         Err(error) => error,
@@ -67,9 +68,10 @@ pub unsafe extern "C-unwind" fn cmap_initialize_map(
 
 /// Closes the connection and frees the handle, its lists and its trackers.
 ///
-/// A cmap_dispatch() that waits in another thread returns CS_ERR_BAD_HANDLE. Can be called in a callback: the
-/// dispatch returns CS_ERR_BAD_HANDLE after it. In a forked child it frees the child's copy, and does not affect
-/// the parent's connection.
+/// A cmap_dispatch() that waits in another thread returns CS_ERR_BAD_HANDLE. A callback may call
+/// this function: the dispatch then returns CS_ERR_BAD_HANDLE after the callback. In a forked
+/// child, the function frees the child's copy of the handle, and does not affect the parent's
+/// connection.
 ///
 /// @return CS_OK, also if corosync has ended; CS_ERR_BAD_HANDLE
 #[unsafe(no_mangle)]
@@ -84,8 +86,8 @@ pub extern "C-unwind" fn cmap_finalize(handle: cmap_handle_t) -> cs_error_t {
     finalized
 }
 
-/// Returns a descriptor to poll: it is readable when cmap_dispatch() has an event to deliver. Do not read or
-/// close it.
+/// Returns a descriptor to poll, which is readable when cmap_dispatch() has an event to deliver. Do
+/// not read or close the descriptor.
 ///
 /// @param fd receives the descriptor, on success only
 ///
@@ -96,22 +98,23 @@ pub extern "C-unwind" fn cmap_finalize(handle: cmap_handle_t) -> cs_error_t {
 /// `fd` must be NULL or writable.
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn cmap_fd_get(handle: cmap_handle_t, fd: *mut c_int) -> cs_error_t {
-    // SAFETY: the contract of `fd` is the same.
+    // SAFETY: this function's contract covers `fd`.
     unsafe { store(fd, || Session::fd(handle)) }
 }
 
 /// Runs callbacks for queued events.
 ///
-/// A callback can call any function of the library with any handle, including this one. Waiting is a pthreads
-/// cancellation point. C++ exceptions in callbacks propagate to the caller.
+/// A callback can call any function of the library with any handle, including the handle that is
+/// being dispatched. Waiting is a pthreads cancellation point. C++ exceptions in callbacks
+/// propagate to the caller.
 ///
-/// @param dispatch_types CS_DISPATCH_ONE: wait for an event and deliver it; CS_DISPATCH_ALL: deliver all queued
-/// events, at most 16,384; CS_DISPATCH_BLOCKING: deliver events until the handle is finalized or an error
-/// occurs; CS_DISPATCH_ONE_NONBLOCKING: deliver one queued event
+/// @param dispatch_types CS_DISPATCH_ONE: wait for an event and deliver it; CS_DISPATCH_ALL:
+/// deliver all queued events, at most 16,384; CS_DISPATCH_BLOCKING: deliver events until the handle
+/// is finalized or an error occurs; CS_DISPATCH_ONE_NONBLOCKING: deliver one queued event
 ///
-/// @return CS_OK; CS_ERR_TRY_AGAIN: no event is queued (CS_DISPATCH_ONE_NONBLOCKING only); CS_ERR_BAD_HANDLE,
-/// also if another thread or a callback finalizes the handle; CS_ERR_LIBRARY: corosync has ended;
-/// CS_ERR_INVALID_PARAM: unknown `dispatch_types`
+/// @return CS_OK; CS_ERR_TRY_AGAIN: no event is queued (CS_DISPATCH_ONE_NONBLOCKING only);
+/// CS_ERR_BAD_HANDLE, also if another thread or a callback finalizes the handle; CS_ERR_LIBRARY:
+/// corosync has ended; CS_ERR_INVALID_PARAM: unknown `dispatch_types`
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn cmap_dispatch(
     handle: cmap_handle_t,
@@ -143,13 +146,13 @@ pub unsafe extern "C-unwind" fn cmap_context_get(
     handle: cmap_handle_t,
     context: *mut *const c_void,
 ) -> cs_error_t {
-    // SAFETY: the contract of `context` is the same.
+    // SAFETY: this function's contract covers `context`.
     unsafe { store(context, || Ok(Session::context(handle)?.cast_const())) }
 }
 
-/// Whether a key or prefix can be NULL, which is the same as an empty one.
+/// Whether a key or prefix may be NULL. NULL then stands for the empty string.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Text {
+pub(super) enum KeyArg {
     Required,
     Optional,
 }
@@ -159,11 +162,11 @@ pub(super) enum Text {
 /// # Safety
 ///
 /// `text` must be NULL or a string that outlives the result.
-pub(super) unsafe fn read_key<'a>(text: *const c_char, need: Text) -> Result<&'a [u8], CsError> {
+pub(super) unsafe fn read_key<'a>(text: *const c_char, kind: KeyArg) -> Result<&'a [u8], CsError> {
     if text.is_null() {
-        return match need {
-            Text::Required => Err(CsError::CS_ERR_INVALID_PARAM),
-            Text::Optional => Ok(&[]),
+        return match kind {
+            KeyArg::Required => Err(CsError::CS_ERR_INVALID_PARAM),
+            KeyArg::Optional => Ok(&[]),
         };
     }
     // SAFETY: not NULL, and otherwise a string by this function's contract.
@@ -183,11 +186,11 @@ pub(super) unsafe fn read_key<'a>(text: *const c_char, need: Text) -> Result<&'a
 pub(super) unsafe fn with_key(
     handle: cmap_handle_t,
     key_name: *const c_char,
-    ask: impl Fn(Cmap<Resumable<'_>>, &[u8]) -> Result<(), Error>,
+    send_request: impl Fn(Cmap<Resumable<'_>>, &[u8]) -> Result<(), Error>,
 ) -> cs_error_t {
-    // SAFETY: the contract is the same.
-    match unsafe { read_key(key_name, Text::Required) } {
-        Ok(key) => Session::status(handle, |cmap| ask(cmap, key)),
+    // SAFETY: this function's contract covers the pointers.
+    match unsafe { read_key(key_name, KeyArg::Required) } {
+        Ok(key) => Session::status(handle, |cmap| send_request(cmap, key)),
         Err(error) => error,
     }
 }
@@ -196,12 +199,13 @@ pub(super) unsafe fn with_key(
 ///
 /// @param key_name the key: 3 to 255 letters, digits and . _ - / :
 /// @param value the value; copied
-/// @param value_len its length in bytes, at most 16,384
-/// @param type its type, which determines the length of numbers
+/// @param value_len the value's length in bytes, at most 16,384
+/// @param type the value's type, which determines the length of numbers
 ///
-/// @return CS_OK; CS_ERR_INVALID_PARAM: `key_name` or `value` is NULL, or the length does not match the type;
-/// CS_ERR_NAME_TOO_LONG: not a valid key; CS_ERR_ACCESS: the key or the map is read-only; CS_ERR_BAD_HANDLE;
-/// CS_ERR_LIBRARY: corosync has ended; CS_ERR_TIMEOUT; CS_ERR_NO_MEMORY; CS_ERR_TOO_BIG: the request has more than 1 MiB
+/// @return CS_OK; CS_ERR_INVALID_PARAM: `key_name` or `value` is NULL, or the length does not match
+/// the type; CS_ERR_NAME_TOO_LONG: not a valid key; CS_ERR_ACCESS: the key or the map is read-only;
+/// CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY: corosync has ended; CS_ERR_TIMEOUT; CS_ERR_NO_MEMORY;
+/// CS_ERR_TOO_BIG: the request has more than 1 MiB
 ///
 /// # Safety
 ///
@@ -222,7 +226,7 @@ pub unsafe extern "C-unwind" fn cmap_set(
     }
     // SAFETY: not NULL, and otherwise readable by this function's contract.
     let value = unsafe { slice::from_raw_parts(value.cast::<u8>(), value_len) };
-    // SAFETY: the contract of `key_name` is the same.
+    // SAFETY: this function's contract covers `key_name`.
     unsafe {
         with_key(handle, key_name, |cmap, key| {
             cmap.try_set_bytes(key, kind, value)
@@ -243,19 +247,20 @@ pub unsafe extern "C-unwind" fn cmap_set_string(
     key_name: *const c_char,
     value: *const c_char,
 ) -> cs_error_t {
-    let len = match value.is_null() {
-        true => 0,
-        // SAFETY: not NULL, and otherwise a string by this function's contract.
-        false => unsafe { CStr::from_ptr(value) }.count_bytes(),
-    };
-    // SAFETY: the contract is the same.
+    if value.is_null() {
+        return CsError::CS_ERR_INVALID_PARAM;
+    }
+    // SAFETY: not NULL, and otherwise a string by this function's contract.
+    let len = unsafe { CStr::from_ptr(value) }.count_bytes();
+    // SAFETY: this function's contract covers the pointers.
     unsafe { cmap_set(handle, key_name, value.cast(), len, value_type::TEXT.into()) }
 }
 
 /// Deletes a key, on this node only.
 ///
-/// @return CS_OK; CS_ERR_NOT_EXIST: there is no such key; CS_ERR_ACCESS: it is read-only; CS_ERR_INVALID_PARAM:
-/// `key_name` is NULL; CS_ERR_NAME_TOO_LONG; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
+/// @return CS_OK; CS_ERR_NOT_EXIST: there is no such key; CS_ERR_ACCESS: the key is read-only;
+/// CS_ERR_INVALID_PARAM: `key_name` is NULL; CS_ERR_NAME_TOO_LONG; CS_ERR_BAD_HANDLE;
+/// CS_ERR_LIBRARY; CS_ERR_TIMEOUT
 ///
 /// # Safety
 ///
@@ -265,15 +270,15 @@ pub unsafe extern "C-unwind" fn cmap_delete(
     handle: cmap_handle_t,
     key_name: *const c_char,
 ) -> cs_error_t {
-    // SAFETY: the contract is the same.
+    // SAFETY: this function's contract covers the pointers.
     unsafe { with_key(handle, key_name, |cmap, key| cmap.delete(key)) }
 }
 
 /// Adds 1 to an integer, on this node only. The result wraps.
 ///
-/// @return CS_OK; CS_ERR_NOT_EXIST: there is no such key; CS_ERR_INVALID_PARAM: `key_name` is NULL, or the value is
-/// not an integer; CS_ERR_ACCESS: the key is read-only; CS_ERR_NAME_TOO_LONG; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY;
-/// CS_ERR_TIMEOUT
+/// @return CS_OK; CS_ERR_NOT_EXIST: there is no such key; CS_ERR_INVALID_PARAM: `key_name` is NULL,
+/// or the value is not an integer; CS_ERR_ACCESS: the key is read-only; CS_ERR_NAME_TOO_LONG;
+/// CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
 ///
 /// # Safety
 ///
@@ -283,7 +288,7 @@ pub unsafe extern "C-unwind" fn cmap_inc(
     handle: cmap_handle_t,
     key_name: *const c_char,
 ) -> cs_error_t {
-    // SAFETY: the contract is the same.
+    // SAFETY: this function's contract covers the pointers.
     unsafe { with_key(handle, key_name, |cmap, key| cmap.adjust(key, 1)) }
 }
 
@@ -297,29 +302,30 @@ pub unsafe extern "C-unwind" fn cmap_dec(
     handle: cmap_handle_t,
     key_name: *const c_char,
 ) -> cs_error_t {
-    // SAFETY: the contract is the same.
+    // SAFETY: this function's contract covers the pointers.
     unsafe { with_key(handle, key_name, |cmap, key| cmap.adjust(key, -1)) }
 }
 
-/// The error of a value that the caller did not ask for.
-fn unsuitable() -> Error {
+/// The error for a value whose type or length does not match what the program asked for.
+fn mismatch() -> Error {
     ReplyError::Rejected(CsError::CS_ERR_INVALID_PARAM).into()
 }
 
 /// Returns the value of a key, its length and its type.
 ///
 /// @param value receives the value; NULL if it is not required
-/// @param value_len the length of `value`; receives the length of the key's value. Can be NULL if `value` is
+/// @param value_len the length of `value`; receives the length of the key's value. Can be NULL if
+/// `value` is NULL
 /// @param type receives the type; can be NULL
 ///
-/// @return CS_OK; CS_ERR_NOT_EXIST: there is no such key; CS_ERR_INVALID_PARAM: the value is longer than
-/// `value_len`, or an argument is NULL that cannot be; CS_ERR_NAME_TOO_LONG; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY:
-/// corosync has ended; CS_ERR_TIMEOUT. Nothing is written on failure
+/// @return CS_OK; CS_ERR_NOT_EXIST: there is no such key; CS_ERR_INVALID_PARAM: the value is longer
+/// than `value_len`, or a required argument is NULL; CS_ERR_NAME_TOO_LONG; CS_ERR_BAD_HANDLE;
+/// CS_ERR_LIBRARY: corosync has ended; CS_ERR_TIMEOUT. Nothing is written on failure
 ///
 /// # Safety
 ///
-/// `key_name` must be NULL or a string, `value_len` and `type` NULL or writable, `value` NULL or writable for
-/// `value_len` bytes.
+/// `key_name` must be NULL or a string, `value_len` and `type` NULL or writable, `value` NULL or
+/// writable for `value_len` bytes.
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn cmap_get(
     handle: cmap_handle_t,
@@ -328,20 +334,20 @@ pub unsafe extern "C-unwind" fn cmap_get(
     value_len: *mut usize,
     r#type: *mut ValueType,
 ) -> cs_error_t {
-    let room = match (value.is_null(), value_len.is_null()) {
+    let capacity = match (value.is_null(), value_len.is_null()) {
         (true, _) => 0,
         (false, true) => return CsError::CS_ERR_INVALID_PARAM,
         // SAFETY: not NULL, and otherwise readable by this function's contract.
         (false, false) => unsafe { *value_len },
     };
     let get = |cmap: Cmap<Resumable<'_>>, key: &[u8]| {
-        cmap.with_value(key, room, |found| {
+        cmap.with_value(key, capacity, |found| {
             let len = usize::try_from(found.value_len).unwrap_or(usize::MAX);
             if !value.is_null() {
-                if len > room {
-                    return Err(unsuitable());
+                if len > capacity {
+                    return Err(mismatch());
                 }
-                // SAFETY: writable for `room` bytes by this function's contract.
+                // SAFETY: writable for `capacity` bytes by this function's contract.
                 unsafe { copy(found.value, value) };
             }
             if !value_len.is_null() {
@@ -355,7 +361,7 @@ pub unsafe extern "C-unwind" fn cmap_get(
             Ok(())
         })?
     };
-    // SAFETY: the contract of `key_name` is the same.
+    // SAFETY: this function's contract covers `key_name`.
     unsafe { with_key(handle, key_name, get) }
 }
 
@@ -367,7 +373,7 @@ unsafe fn copy(value: &[u8], target: *mut c_void) {
     unsafe { ptr::copy_nonoverlapping(value.as_ptr(), target.cast(), value.len()) };
 }
 
-/// Returns a number. No type is converted to another.
+/// Reads a key into `target`. The value must have exactly the type `T`, and is never converted.
 ///
 /// # Safety
 ///
@@ -384,14 +390,14 @@ pub(super) unsafe fn get_number<T: Number>(
     let get = |cmap: Cmap<Resumable<'_>>, key: &[u8]| {
         cmap.with_value(key, NUMBER_LEN, |found| {
             if found.value_type != T::TYPE || found.value.len() != size_of::<T>() {
-                return Err(unsuitable());
+                return Err(mismatch());
             }
             // SAFETY: not NULL, and otherwise writable by this function's contract.
             unsafe { copy(found.value, target.cast()) };
             Ok(())
         })?
     };
-    // SAFETY: the contract of `key_name` is the same.
+    // SAFETY: this function's contract covers `key_name`.
     unsafe { with_key(handle, key_name, get) }
 }
 
@@ -399,9 +405,9 @@ pub(super) unsafe fn get_number<T: Number>(
 ///
 /// @param str receives the string, on success only
 ///
-/// @return CS_OK; CS_ERR_NOT_EXIST: there is no such key; CS_ERR_INVALID_PARAM: the value is not a string, or
-/// `key_name` or `str` is NULL; CS_ERR_NO_MEMORY; CS_ERR_NAME_TOO_LONG; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY;
-/// CS_ERR_TIMEOUT
+/// @return CS_OK; CS_ERR_NOT_EXIST: there is no such key; CS_ERR_INVALID_PARAM: the value is not a
+/// string, or `key_name` or `str` is NULL; CS_ERR_NO_MEMORY; CS_ERR_NAME_TOO_LONG;
+/// CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
 ///
 /// # Safety
 ///
@@ -415,15 +421,15 @@ pub unsafe extern "C-unwind" fn cmap_get_string(
     if str.is_null() {
         return CsError::CS_ERR_INVALID_PARAM;
     }
-    // SAFETY: the contract of `key_name` is the same.
-    let key = match unsafe { read_key(key_name, Text::Required) } {
+    // SAFETY: this function's contract covers `key_name`.
+    let key = match unsafe { read_key(key_name, KeyArg::Required) } {
         Ok(key) => key,
         Err(error) => return error,
     };
     let len = Session::request(handle, |cmap| {
         cmap.with_value(key, 0, |found| match found.value_type {
-            value_type::TEXT => usize::try_from(found.value_len).map_err(|_| unsuitable()),
-            _ => Err(unsuitable()),
+            value_type::TEXT => usize::try_from(found.value_len).map_err(|_| mismatch()),
+            _ => Err(mismatch()),
         })?
     });
     let len = match len {
@@ -433,15 +439,15 @@ pub unsafe extern "C-unwind" fn cmap_get_string(
     Session::status(handle, |cmap| {
         cmap.with_value(key, len, |found| {
             if found.value_type != value_type::TEXT {
-                return Err(unsuitable());
+                return Err(mismatch());
             }
-            // SAFETY: returns NULL or as many zeros.
+            // SAFETY: calloc accepts any size. The extra zero byte terminates the string.
             let copied = unsafe { libc::calloc(1, found.value.len() + 1) };
             if copied.is_null() {
                 return Err(ReplyError::Rejected(CsError::CS_ERR_NO_MEMORY).into());
             }
-            // SAFETY: `copied` is longer than the value; `str` is not NULL, and otherwise writable by this
-            // function's contract.
+            // SAFETY: `copied` is longer than the value; `str` is not NULL, and otherwise writable
+            // by this function's contract.
             unsafe {
                 copy(found.value, copied);
                 str.write(copied.cast());
@@ -456,8 +462,8 @@ pub unsafe extern "C-unwind" fn cmap_get_string(
 /// @param prefix how the keys begin; NULL for all keys. A list without keys is valid
 /// @param cmap_iter_handle receives the list, on success only
 ///
-/// @return CS_OK; CS_ERR_INVALID_PARAM: `cmap_iter_handle` is NULL; CS_ERR_NAME_TOO_LONG; CS_ERR_BAD_HANDLE;
-/// CS_ERR_LIBRARY; CS_ERR_TIMEOUT
+/// @return CS_OK; CS_ERR_INVALID_PARAM: `cmap_iter_handle` is NULL; CS_ERR_NAME_TOO_LONG;
+/// CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
 ///
 /// # Safety
 ///
@@ -469,11 +475,11 @@ pub unsafe extern "C-unwind" fn cmap_iter_init(
     cmap_iter_handle: *mut cmap_iter_handle_t,
 ) -> cs_error_t {
     let list = || {
-        // SAFETY: the contract is the same.
-        let prefix = unsafe { read_key(prefix, Text::Optional) }?;
+        // SAFETY: this function's contract covers the pointers.
+        let prefix = unsafe { read_key(prefix, KeyArg::Optional) }?;
         Session::request(handle, |cmap| cmap.list(prefix))
     };
-    // SAFETY: the contract is the same.
+    // SAFETY: this function's contract covers the pointers.
     unsafe { store(cmap_iter_handle, list) }
 }
 
@@ -483,8 +489,8 @@ pub unsafe extern "C-unwind" fn cmap_iter_init(
 /// @param value_len receives the length; can be NULL
 /// @param type receives the type; can be NULL
 ///
-/// @return CS_OK; CS_ERR_NO_SECTIONS: there is no further key; CS_ERR_INVALID_PARAM: `key_name` is NULL;
-/// CS_ERR_BAD_HANDLE: there is no such list or connection; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
+/// @return CS_OK; CS_ERR_NO_SECTIONS: there is no further key; CS_ERR_INVALID_PARAM: `key_name` is
+/// NULL; CS_ERR_BAD_HANDLE: there is no such list or connection; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
 ///
 /// # Safety
 ///
@@ -503,8 +509,8 @@ pub unsafe extern "C-unwind" fn cmap_iter_next(
     Session::status(handle, |cmap| {
         let entry = cmap.next_key(iter_handle)?;
         let name = entry.name.get().unwrap_or_default();
-        // SAFETY: a name has at most 255 bytes; `key_name` is not NULL, and otherwise writable for 256 by this
-        // function's contract.
+        // SAFETY: a name has at most 255 bytes; `key_name` is not NULL, and otherwise writable for
+        // 256 by this function's contract.
         unsafe {
             copy(name, key_name.cast());
             key_name.add(name.len()).write(0);
@@ -523,7 +529,8 @@ pub unsafe extern "C-unwind" fn cmap_iter_next(
 
 /// Frees a list of keys.
 ///
-/// @return CS_OK; CS_ERR_BAD_HANDLE: there is no such list or connection; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
+/// @return CS_OK; CS_ERR_BAD_HANDLE: there is no such list or connection; CS_ERR_LIBRARY;
+/// CS_ERR_TIMEOUT
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn cmap_iter_finalize(
     handle: cmap_handle_t,

@@ -1,4 +1,4 @@
-//! A function for each type of number.
+//! The getters and setters for each numeric type.
 
 use super::calls::{cmap_set, get_number};
 use super::types::cmap_handle_t;
@@ -9,7 +9,7 @@ use std::ptr;
 
 /// A type of number in cmap.
 pub(super) trait Number {
-    /// Its `cmap_value_types_t`.
+    /// The `cmap_value_types_t` that stands for this type.
     const TYPE: u8;
 }
 
@@ -32,7 +32,8 @@ unsafe fn set_number<T: Number>(
     value: T,
 ) -> cs_error_t {
     let start = ptr::from_ref(&value).cast();
-    // SAFETY: the contract is the same; `value` lives until the function returns.
+    // SAFETY: this function's contract covers the pointers; `value` lives until the function
+    // returns.
     unsafe { cmap_set(handle, key_name, start, size_of::<T>(), T::TYPE.into()) }
 }
 
@@ -40,8 +41,9 @@ unsafe fn set_number<T: Number>(
 ///
 /// @param value receives the value, on success only
 ///
-/// @return CS_OK; CS_ERR_NOT_EXIST: there is no such key; CS_ERR_INVALID_PARAM: the value has another type, or
-/// `key_name` or `value` is NULL; CS_ERR_NAME_TOO_LONG; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
+/// @return CS_OK; CS_ERR_NOT_EXIST: there is no such key; CS_ERR_INVALID_PARAM: the value has
+/// another type, or `key_name` or `value` is NULL; CS_ERR_NAME_TOO_LONG; CS_ERR_BAD_HANDLE;
+/// CS_ERR_LIBRARY; CS_ERR_TIMEOUT
 ///
 /// # Safety
 ///
@@ -52,7 +54,7 @@ pub unsafe extern "C-unwind" fn cmap_get_int8(
     key_name: *const c_char,
     value: *mut i8,
 ) -> cs_error_t {
-    // SAFETY: the contract is the same.
+    // SAFETY: this function's contract covers the pointers.
     unsafe { get_number(handle, key_name, value) }
 }
 
@@ -67,7 +69,7 @@ pub unsafe extern "C-unwind" fn cmap_get_uint8(
     key_name: *const c_char,
     value: *mut u8,
 ) -> cs_error_t {
-    // SAFETY: the contract is the same.
+    // SAFETY: this function's contract covers the pointers.
     unsafe { get_number(handle, key_name, value) }
 }
 
@@ -82,7 +84,7 @@ pub unsafe extern "C-unwind" fn cmap_get_int16(
     key_name: *const c_char,
     value: *mut i16,
 ) -> cs_error_t {
-    // SAFETY: the contract is the same.
+    // SAFETY: this function's contract covers the pointers.
     unsafe { get_number(handle, key_name, value) }
 }
 
@@ -97,7 +99,7 @@ pub unsafe extern "C-unwind" fn cmap_get_uint16(
     key_name: *const c_char,
     value: *mut u16,
 ) -> cs_error_t {
-    // SAFETY: the contract is the same.
+    // SAFETY: this function's contract covers the pointers.
     unsafe { get_number(handle, key_name, value) }
 }
 
@@ -112,7 +114,7 @@ pub unsafe extern "C-unwind" fn cmap_get_int32(
     key_name: *const c_char,
     value: *mut i32,
 ) -> cs_error_t {
-    // SAFETY: the contract is the same.
+    // SAFETY: this function's contract covers the pointers.
     unsafe { get_number(handle, key_name, value) }
 }
 
@@ -127,7 +129,7 @@ pub unsafe extern "C-unwind" fn cmap_get_uint32(
     key_name: *const c_char,
     value: *mut u32,
 ) -> cs_error_t {
-    // SAFETY: the contract is the same.
+    // SAFETY: this function's contract covers the pointers.
     unsafe { get_number(handle, key_name, value) }
 }
 
@@ -142,7 +144,7 @@ pub unsafe extern "C-unwind" fn cmap_get_int64(
     key_name: *const c_char,
     value: *mut i64,
 ) -> cs_error_t {
-    // SAFETY: the contract is the same.
+    // SAFETY: this function's contract covers the pointers.
     unsafe { get_number(handle, key_name, value) }
 }
 
@@ -157,7 +159,7 @@ pub unsafe extern "C-unwind" fn cmap_get_uint64(
     key_name: *const c_char,
     value: *mut u64,
 ) -> cs_error_t {
-    // SAFETY: the contract is the same.
+    // SAFETY: this function's contract covers the pointers.
     unsafe { get_number(handle, key_name, value) }
 }
 
@@ -172,7 +174,7 @@ pub unsafe extern "C-unwind" fn cmap_get_float(
     key_name: *const c_char,
     value: *mut f32,
 ) -> cs_error_t {
-    // SAFETY: the contract is the same.
+    // SAFETY: this function's contract covers the pointers.
     unsafe { get_number(handle, key_name, value) }
 }
 
@@ -187,7 +189,7 @@ pub unsafe extern "C-unwind" fn cmap_get_double(
     key_name: *const c_char,
     value: *mut f64,
 ) -> cs_error_t {
-    // SAFETY: the contract is the same.
+    // SAFETY: this function's contract covers the pointers.
     unsafe { get_number(handle, key_name, value) }
 }
 
@@ -202,7 +204,7 @@ pub unsafe extern "C-unwind" fn cmap_set_int8(
     key_name: *const c_char,
     value: i8,
 ) -> cs_error_t {
-    // SAFETY: the contract is the same.
+    // SAFETY: this function's contract covers the pointers.
     unsafe { set_number(handle, key_name, value) }
 }
 
@@ -217,7 +219,7 @@ pub unsafe extern "C-unwind" fn cmap_set_uint8(
     key_name: *const c_char,
     value: u8,
 ) -> cs_error_t {
-    // SAFETY: the contract is the same.
+    // SAFETY: this function's contract covers the pointers.
     unsafe { set_number(handle, key_name, value) }
 }
 
@@ -232,7 +234,7 @@ pub unsafe extern "C-unwind" fn cmap_set_int16(
     key_name: *const c_char,
     value: i16,
 ) -> cs_error_t {
-    // SAFETY: the contract is the same.
+    // SAFETY: this function's contract covers the pointers.
     unsafe { set_number(handle, key_name, value) }
 }
 
@@ -247,7 +249,7 @@ pub unsafe extern "C-unwind" fn cmap_set_uint16(
     key_name: *const c_char,
     value: u16,
 ) -> cs_error_t {
-    // SAFETY: the contract is the same.
+    // SAFETY: this function's contract covers the pointers.
     unsafe { set_number(handle, key_name, value) }
 }
 
@@ -262,7 +264,7 @@ pub unsafe extern "C-unwind" fn cmap_set_int32(
     key_name: *const c_char,
     value: i32,
 ) -> cs_error_t {
-    // SAFETY: the contract is the same.
+    // SAFETY: this function's contract covers the pointers.
     unsafe { set_number(handle, key_name, value) }
 }
 
@@ -277,7 +279,7 @@ pub unsafe extern "C-unwind" fn cmap_set_uint32(
     key_name: *const c_char,
     value: u32,
 ) -> cs_error_t {
-    // SAFETY: the contract is the same.
+    // SAFETY: this function's contract covers the pointers.
     unsafe { set_number(handle, key_name, value) }
 }
 
@@ -292,7 +294,7 @@ pub unsafe extern "C-unwind" fn cmap_set_int64(
     key_name: *const c_char,
     value: i64,
 ) -> cs_error_t {
-    // SAFETY: the contract is the same.
+    // SAFETY: this function's contract covers the pointers.
     unsafe { set_number(handle, key_name, value) }
 }
 
@@ -307,7 +309,7 @@ pub unsafe extern "C-unwind" fn cmap_set_uint64(
     key_name: *const c_char,
     value: u64,
 ) -> cs_error_t {
-    // SAFETY: the contract is the same.
+    // SAFETY: this function's contract covers the pointers.
     unsafe { set_number(handle, key_name, value) }
 }
 
@@ -322,7 +324,7 @@ pub unsafe extern "C-unwind" fn cmap_set_float(
     key_name: *const c_char,
     value: f32,
 ) -> cs_error_t {
-    // SAFETY: the contract is the same.
+    // SAFETY: this function's contract covers the pointers.
     unsafe { set_number(handle, key_name, value) }
 }
 
@@ -337,6 +339,6 @@ pub unsafe extern "C-unwind" fn cmap_set_double(
     key_name: *const c_char,
     value: f64,
 ) -> cs_error_t {
-    // SAFETY: the contract is the same.
+    // SAFETY: this function's contract covers the pointers.
     unsafe { set_number(handle, key_name, value) }
 }

@@ -1,4 +1,4 @@
-//! What libcmap adds to the layer of all client libraries: its trackers and events.
+//! Decodes libcmap's events, and passes each event to the callback of its tracker.
 
 use super::trackers::{Callback, TRACKERS};
 use super::types::{CMAP_KEYNAME_MAXLEN, cmap_notify_value};
@@ -8,22 +8,21 @@ use quorate_client::raw::{
 };
 use quorate_client::{Cmap, Error};
 
-/// libcmap.
 pub(super) struct LibCmap;
 
 pub(super) type Session = session::Session<LibCmap>;
 
 impl Service for LibCmap {
     type Client<L: Link> = Cmap<L>;
-    /// Each tracker has its own.
+    /// Callbacks belong to trackers, not to the session.
     type Callbacks = ();
-    /// Without a callback if the tracker was deleted.
+    /// The event and its tracker's callback, which is `None` if the tracker was deleted.
     type Event<'a> = (CmapEvent<'a>, Option<Callback>);
     type Buffer = CmapBuffer;
     type State = ();
 
     const SERVICE: DaemonService = DaemonService::Cmap;
-    /// An earlier callback may delete the tracker of an event.
+    /// Events cannot be prepared ahead, because an earlier callback may delete their tracker.
     const HAS_BATCHES: bool = false;
 
     fn sessions() -> &'static Sessions<Self> {
@@ -62,7 +61,7 @@ impl Service for LibCmap {
         };
         let new = to_c(event.new.value_type.into(), event.new.bytes);
         let old = to_c(event.old.value_type.into(), event.old.bytes);
-        // SAFETY: the program registered this function; key and values are valid while it runs.
+        // SAFETY: the program registered this function; key and values are valid during the call.
         unsafe {
             (callback.notify)(
                 handle,

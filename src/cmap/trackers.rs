@@ -1,9 +1,9 @@
 //! Trackers: callbacks for changes of keys.
 //!
-//! Corosync returns a cookie with each event. The cookie is the tracker's handle in a table of this library, since a pointer from
-//! the daemon could not be trusted.
+//! Corosync returns a cookie with each event. The cookie is the tracker's handle in a table of this
+//! library, since a pointer from the daemon could not be trusted.
 
-use super::calls::{Text, read_key};
+use super::calls::{KeyArg, read_key};
 use super::service::Session;
 use super::types::{cmap_handle_t, cmap_notify_fn_t, cmap_notify_value, cmap_track_handle_t};
 use crate::corotypes::{CsError, cs_error_t};
@@ -17,7 +17,7 @@ pub(super) static TRACKERS: Handles<Tracker> = Handles::new();
 
 pub(super) struct Tracker {
     pub(super) callback: Callback,
-    /// The daemon's number of the tracker.
+    /// The id by which the daemon knows the tracker.
     number: AtomicU64,
 }
 
@@ -36,20 +36,22 @@ pub(super) struct Callback {
     pub(super) user_data: *mut c_void,
 }
 
-extern "C" fn forget_users() {
-    TRACKERS.forget_users();
+extern "C" fn reset_ref_counts() {
+    TRACKERS.reset_ref_counts();
 }
 
 /// Requests notifications of changes of a key on this node, which cmap_dispatch() delivers.
 ///
-/// @param key_name the key, which need not exist; with CMAP_TRACK_PREFIX a prefix, or NULL for all keys
+/// @param key_name the key, which need not exist; with CMAP_TRACK_PREFIX a prefix, or NULL for all
+/// keys
 /// @param track_type the changes: bits of CMAP_TRACK_*
 /// @param notify_fn the function that cmap_dispatch() calls
 /// @param user_data passed to `notify_fn`
 /// @param cmap_track_handle receives the tracker, on success only
 ///
-/// @return CS_OK; CS_ERR_INVALID_PARAM: `notify_fn` or `cmap_track_handle` is NULL, or unknown `track_type`;
-/// CS_ERR_NAME_TOO_LONG; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT; CS_ERR_NO_MEMORY
+/// @return CS_OK; CS_ERR_INVALID_PARAM: `notify_fn` or `cmap_track_handle` is NULL, or unknown
+/// `track_type`; CS_ERR_NAME_TOO_LONG; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT;
+/// CS_ERR_NO_MEMORY
 ///
 /// # Safety
 ///
@@ -66,8 +68,8 @@ pub unsafe extern "C-unwind" fn cmap_track_add(
     let (Some(notify), false) = (notify_fn, cmap_track_handle.is_null()) else {
         return CsError::CS_ERR_INVALID_PARAM;
     };
-    // SAFETY: the contract of `key_name` is the same.
-    let key = match unsafe { read_key(key_name, Text::Optional) } {
+    // SAFETY: this function's contract covers `key_name`.
+    let key = match unsafe { read_key(key_name, KeyArg::Optional) } {
         Ok(key) => key,
         Err(error) => return error,
     };
@@ -76,10 +78,11 @@ pub unsafe extern "C-unwind" fn cmap_track_add(
         notify,
         user_data,
     };
-    // Before the request, because events can arrive before its reply is read.
+    // The tracker is inserted before the request is sent, because events can arrive before the
+    // reply is read.
     let inserted = guarded(|| {
-        static HANDLES_FORKS: AtomicBool = AtomicBool::new(false);
-        process::run_in_children(forget_users, &HANDLES_FORKS);
+        static HAS_FORK_HANDLER: AtomicBool = AtomicBool::new(false);
+        process::run_in_children(reset_ref_counts, &HAS_FORK_HANDLER);
         TRACKERS.insert(try_box(Tracker {
             callback,
             number: AtomicU64::new(0),
@@ -104,9 +107,11 @@ pub unsafe extern "C-unwind" fn cmap_track_add(
     added
 }
 
-/// Ends the notifications of a tracker, also in its callback. Those that are queued are not delivered.
+/// Ends the notifications of a tracker. Queued notifications are not delivered. The tracker's own
+/// callback may call this function.
 ///
-/// @return CS_OK; CS_ERR_BAD_HANDLE: there is no such tracker or connection; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
+/// @return CS_OK; CS_ERR_BAD_HANDLE: there is no such tracker or connection; CS_ERR_LIBRARY;
+/// CS_ERR_TIMEOUT
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn cmap_track_delete(
     handle: cmap_handle_t,

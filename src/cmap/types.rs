@@ -29,18 +29,19 @@ pub const CMAP_TRACK_PREFIX: i32 = 8;
 #[repr(C)]
 #[derive(Clone, Copy, Debug)]
 pub struct cmap_notify_value {
-    /// Its type; 0 if there is no value.
+    /// The value's type; 0 if there is no value.
     pub r#type: ValueType,
-    /// Its length in bytes; 0 if there is no value.
+    /// The value's length in bytes; 0 if there is no value.
     pub len: usize,
-    /// Its bytes; never NULL.
+    /// The value's bytes; never NULL.
     pub data: *const c_void,
 }
 
 /// A tracked key changed.
 ///
-/// Called by cmap_dispatch(). `event` is one of CMAP_TRACK_ADD, CMAP_TRACK_MODIFY and CMAP_TRACK_DELETE. The
-/// pointers are valid until the callback returns. `user_data` is that of cmap_track_add().
+/// Called by cmap_dispatch(). `event` is one of CMAP_TRACK_ADD, CMAP_TRACK_MODIFY and
+/// CMAP_TRACK_DELETE. The pointers are valid until the callback returns. `user_data` was passed to
+/// cmap_track_add().
 pub type cmap_notify_fn_t = Option<
     unsafe extern "C-unwind" fn(
         cmap_handle: cmap_handle_t,

@@ -1,6 +1,6 @@
 //! Functions for sessions and groups.
 
-use super::iterations::forget_iterations;
+use super::iterations::free_iterations;
 use super::replacement::{GroupCall, replace_if_retired};
 use super::service::{LibCpg, Session, address};
 use super::types::{
@@ -32,11 +32,12 @@ const NO_CALLBACKS: cpg_model_v1_data = cpg_model_v1_data {
 /// @param callbacks the functions that cpg_dispatch() calls; copied; NULL for none
 ///
 /// @return CS_OK; CS_ERR_INVALID_PARAM: `handle` is NULL, or QUORATE_TIMEOUT_MS is not a number;
-/// CS_ERR_LIBRARY: corosync is not running, the process has no free descriptor, or /dev/shm is read-only;
-/// CS_ERR_TRY_AGAIN: corosync is starting, or has too many connections; CS_ERR_ACCESS: corosync does not
-/// authorize this user, or another user listens on its socket; CS_ERR_TIMEOUT: corosync did not reply
-/// within QUORATE_TIMEOUT_MS; CS_ERR_NOT_EXIST: this process and corosync have different /dev/shm;
-/// CS_ERR_NOT_SUPPORTED: unknown connection type; CS_ERR_NO_SPACE; CS_ERR_NO_MEMORY
+/// CS_ERR_LIBRARY: corosync is not running, the process has no free descriptor, or /dev/shm is
+/// read-only; CS_ERR_TRY_AGAIN: corosync is starting, or has too many connections; CS_ERR_ACCESS:
+/// corosync does not authorize this user, or another user listens on its socket; CS_ERR_TIMEOUT:
+/// corosync did not reply within QUORATE_TIMEOUT_MS; CS_ERR_NOT_EXIST: this process and corosync
+/// have different /dev/shm; CS_ERR_NOT_SUPPORTED: unknown connection type; CS_ERR_NO_SPACE;
+/// CS_ERR_NO_MEMORY
 ///
 /// # Safety
 ///
@@ -52,7 +53,7 @@ pub unsafe extern "C-unwind" fn cpg_initialize(
         all.cpg_deliver_fn = given.cpg_deliver_fn;
         all.cpg_confchg_fn = given.cpg_confchg_fn;
     }
-    // SAFETY: the contract of `handle` is the same.
+    // SAFETY: this function's contract covers `handle`.
     match unsafe { Session::open(handle, all, ptr::null_mut(), |_| Ok(())) } {
         Ok(()) => CsError::CS_OK,
         Err(error) => error,
@@ -63,7 +64,8 @@ pub unsafe extern "C-unwind" fn cpg_initialize(
 ///
 /// @param handle receives the handle, on success only
 /// @param model CPG_MODEL_V1
-/// @param model_data a cpg_model_v1_data_t; copied; NULL for no callbacks. Its member `model` is not read
+/// @param model_data a cpg_model_v1_data_t; copied; NULL for no callbacks. Its member `model` is
+/// not read
 /// @param context what cpg_context_get() returns
 ///
 /// @return as cpg_initialize(); CS_ERR_INVALID_PARAM also: unknown model or flags
@@ -87,7 +89,7 @@ pub unsafe extern "C-unwind" fn cpg_model_initialize(
     if callbacks.flags & !CPG_MODEL_V1_DELIVER_INITIAL_TOTEM_CONF != 0 {
         return CsError::CS_ERR_INVALID_PARAM;
     }
-    // SAFETY: the contract of `handle` is the same.
+    // SAFETY: this function's contract covers `handle`.
     match unsafe { Session::open(handle, callbacks, context, |_| Ok(())) } {
         Ok(()) => CsError::CS_OK,
         Err(error) => error,
@@ -96,9 +98,10 @@ pub unsafe extern "C-unwind" fn cpg_model_initialize(
 
 /// Leaves the group, closes the connection and frees the handle and its lists.
 ///
-/// A cpg_dispatch() that waits in another thread returns CS_ERR_BAD_HANDLE. Can be called in a callback: the
-/// dispatch returns CS_ERR_BAD_HANDLE after it. In a forked child it frees the child's copy, and leaves a group
-/// that the child has joined. The parent's connection stays open, and the parent stays in a group that it has joined.
+/// A cpg_dispatch() that waits in another thread returns CS_ERR_BAD_HANDLE. A callback may call
+/// this function: the dispatch then returns CS_ERR_BAD_HANDLE after the callback. In a forked
+/// child, the function frees the child's copy of the handle, and leaves a group that the child has
+/// joined. The parent's connection stays open, and the parent stays in a group that it has joined.
 ///
 /// @return CS_OK, also if corosync has ended; CS_ERR_BAD_HANDLE
 #[unsafe(no_mangle)]
@@ -106,7 +109,8 @@ pub extern "C-unwind" fn cpg_finalize(handle: cpg_handle_t) -> cs_error_t {
     cancellation_point();
     let call = GroupCall::default();
     let progress = CpgFinalizing::default();
-    // So that the process can join the group again at once. The handle is freed even if the daemon does not answer.
+    // Tell the daemon before closing, so that the process can join the group again at once. The
+    // handle is freed even if the daemon does not answer.
     let _ = status(|| {
         let session = Session::of(handle)?;
         let group = session.state.group();
@@ -115,13 +119,13 @@ pub extern "C-unwind" fn cpg_finalize(handle: cpg_handle_t) -> cs_error_t {
     });
     let finalized = Session::finalize(handle);
     if finalized == CsError::CS_OK {
-        forget_iterations(handle);
+        free_iterations(handle);
     }
     finalized
 }
 
-/// Returns a descriptor to poll: it is readable when cpg_dispatch() has an event to deliver. Do not read or
-/// close it.
+/// Returns a descriptor to poll, which is readable when cpg_dispatch() has an event to deliver. Do
+/// not read or close the descriptor.
 ///
 /// @param fd receives the descriptor, on success only
 ///
@@ -133,28 +137,29 @@ pub extern "C-unwind" fn cpg_finalize(handle: cpg_handle_t) -> cs_error_t {
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn cpg_fd_get(handle: cpg_handle_t, fd: *mut c_int) -> cs_error_t {
     let descriptor = || {
-        // After a failure the first connection's descriptor is still valid.
+        // A failure is ignored, because the first connection's descriptor is still valid.
         let _ = replace_if_retired(handle);
         guarded(|| Session::of(handle).map(|session| session.state.replacement.forbid()))?;
         Session::fd(handle)
     };
-    // SAFETY: the contract of `fd` is the same.
+    // SAFETY: this function's contract covers `fd`.
     unsafe { store(fd, descriptor) }
 }
 
 /// Runs callbacks for queued events.
 ///
-/// A callback can call any function of the library with any handle, including this one. Waiting is a pthreads
-/// cancellation point. C++ exceptions in callbacks propagate to the caller. Each part of a message that is larger than
-/// cpg_max_atomic_msgsize_get() says is an event, and the last one delivers the message.
+/// A callback can call any function of the library with any handle, including the handle that is
+/// being dispatched. Waiting is a pthreads cancellation point. C++ exceptions in callbacks
+/// propagate to the caller. Each part of a message that exceeds cpg_max_atomic_msgsize_get() is an
+/// event, and the last part delivers the message.
 ///
-/// @param dispatch_types CS_DISPATCH_ONE: wait for an event and deliver it; CS_DISPATCH_ALL: deliver all queued
-/// events, at most 16,384; CS_DISPATCH_BLOCKING: deliver events until the handle is finalized or an error
-/// occurs; CS_DISPATCH_ONE_NONBLOCKING: deliver one queued event
+/// @param dispatch_types CS_DISPATCH_ONE: wait for an event and deliver it; CS_DISPATCH_ALL:
+/// deliver all queued events, at most 16,384; CS_DISPATCH_BLOCKING: deliver events until the handle
+/// is finalized or an error occurs; CS_DISPATCH_ONE_NONBLOCKING: deliver one queued event
 ///
-/// @return CS_OK; CS_ERR_TRY_AGAIN: no event is queued (CS_DISPATCH_ONE_NONBLOCKING only); CS_ERR_BAD_HANDLE,
-/// also if another thread or a callback finalizes the handle; CS_ERR_LIBRARY: corosync has ended;
-/// CS_ERR_INVALID_PARAM: unknown `dispatch_types`; CS_ERR_NO_MEMORY
+/// @return CS_OK; CS_ERR_TRY_AGAIN: no event is queued (CS_DISPATCH_ONE_NONBLOCKING only);
+/// CS_ERR_BAD_HANDLE, also if another thread or a callback finalizes the handle; CS_ERR_LIBRARY:
+/// corosync has ended; CS_ERR_INVALID_PARAM: unknown `dispatch_types`; CS_ERR_NO_MEMORY
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn cpg_dispatch(
     handle: cpg_handle_t,
@@ -163,15 +168,15 @@ pub extern "C-unwind" fn cpg_dispatch(
     dispatch::<LibCpg>(handle, dispatch_types)
 }
 
-/// Joins a group. The process is a member when a cpg_confchg_fn_t reports it.
+/// Joins a group. The process is a member once a cpg_confchg_fn_t reports the join.
 ///
 /// @param group the group's name, of 1 to 128 bytes
 ///
-/// @return CS_OK; CS_ERR_TRY_AGAIN: nodes are joining or leaving the cluster, or the process has just left the group;
-/// CS_ERR_EXIST: the handle is in a group, or has left one and corosync is 3.0.3 or later, or the process is a member by
-/// another handle;
-/// CS_ERR_NAME_TOO_LONG; CS_ERR_INVALID_PARAM: `group` is NULL, or its name is empty; CS_ERR_BAD_HANDLE;
-/// CS_ERR_LIBRARY; CS_ERR_TIMEOUT
+/// @return CS_OK; CS_ERR_TRY_AGAIN: nodes are joining or leaving the cluster, or the process has
+/// just left the group; CS_ERR_EXIST: the handle is in a group, or has left a group and corosync is
+/// 3.0.3 or later, or the process is a member by another handle; CS_ERR_NAME_TOO_LONG;
+/// CS_ERR_INVALID_PARAM: `group` is NULL, or its name is empty; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY;
+/// CS_ERR_TIMEOUT
 ///
 /// # Safety
 ///
@@ -181,7 +186,7 @@ pub unsafe extern "C-unwind" fn cpg_join(
     handle: cpg_handle_t,
     group: *const cpg_name,
 ) -> cs_error_t {
-    // SAFETY: the contract of `group` is the same.
+    // SAFETY: this function's contract covers `group`.
     let name = match unsafe { read_name(group) } {
         Ok(name) => name,
         Err(error) => return error,
@@ -203,13 +208,14 @@ pub unsafe extern "C-unwind" fn cpg_join(
     })
 }
 
-/// Leaves the group. The process has left it when a cpg_confchg_fn_t reports it.
-/// With corosync 3.0.3 or later the handle can't join a group again.
+/// Leaves the group. The process has left once a cpg_confchg_fn_t reports the change. With corosync
+/// 3.0.3 or later the handle can't join a group again.
 ///
-/// @param group a name; the group that was joined is left
+/// @param group any name; the handle leaves the group that it has joined
 ///
-/// @return CS_OK; CS_ERR_NOT_EXIST: not a member; CS_ERR_TRY_AGAIN: nodes are joining or leaving the cluster;
-/// CS_ERR_NAME_TOO_LONG; CS_ERR_INVALID_PARAM: `group` is NULL; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
+/// @return CS_OK; CS_ERR_NOT_EXIST: not a member; CS_ERR_TRY_AGAIN: nodes are joining or leaving
+/// the cluster; CS_ERR_NAME_TOO_LONG; CS_ERR_INVALID_PARAM: `group` is NULL; CS_ERR_BAD_HANDLE;
+/// CS_ERR_LIBRARY; CS_ERR_TIMEOUT
 ///
 /// # Safety
 ///
@@ -219,7 +225,7 @@ pub unsafe extern "C-unwind" fn cpg_leave(
     handle: cpg_handle_t,
     group: *const cpg_name,
 ) -> cs_error_t {
-    // SAFETY: the contract of `group` is the same.
+    // SAFETY: this function's contract covers `group`.
     let given = match unsafe { read_name(group) } {
         Ok(name) => name,
         Err(error) => return error,
@@ -237,19 +243,19 @@ pub unsafe extern "C-unwind" fn cpg_leave(
     })
 }
 
-/// Returns the members of a group, which need not be the one that was joined.
+/// Returns the members of a group. The handle need not have joined that group.
 ///
 /// @param groupName the group
 /// @param member_list receives the members, on success only; has room for CPG_MEMBERS_MAX
-/// @param member_list_entries receives their number; 0 if there is no such group
+/// @param member_list_entries receives the number of members; 0 if there is no such group
 ///
-/// @return CS_OK; CS_ERR_INVALID_PARAM: an argument is NULL; CS_ERR_NAME_TOO_LONG; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY;
-/// CS_ERR_TIMEOUT
+/// @return CS_OK; CS_ERR_INVALID_PARAM: an argument is NULL; CS_ERR_NAME_TOO_LONG;
+/// CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
 ///
 /// # Safety
 ///
-/// `groupName` must be NULL or readable, `member_list` NULL or writable for CPG_MEMBERS_MAX members,
-/// `member_list_entries` NULL or writable.
+/// `groupName` must be NULL or readable, `member_list` NULL or writable for CPG_MEMBERS_MAX
+/// members, `member_list_entries` NULL or writable.
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn cpg_membership_get(
     handle: cpg_handle_t,
@@ -260,7 +266,7 @@ pub unsafe extern "C-unwind" fn cpg_membership_get(
     if member_list.is_null() || member_list_entries.is_null() {
         return CsError::CS_ERR_INVALID_PARAM;
     }
-    // SAFETY: the contract of `groupName` is the same.
+    // SAFETY: this function's contract covers `groupName`.
     let group = match unsafe { read_name(groupName) } {
         Ok(name) => name,
         Err(error) => return error,
@@ -283,8 +289,8 @@ pub unsafe extern "C-unwind" fn cpg_membership_get(
 ///
 /// @param local_nodeid receives the id, on success only
 ///
-/// @return CS_OK; CS_ERR_INVALID_PARAM: `local_nodeid` is NULL; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY: corosync has ended;
-/// CS_ERR_TIMEOUT
+/// @return CS_OK; CS_ERR_INVALID_PARAM: `local_nodeid` is NULL; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY:
+/// corosync has ended; CS_ERR_TIMEOUT
 ///
 /// # Safety
 ///
@@ -294,12 +300,13 @@ pub unsafe extern "C-unwind" fn cpg_local_get(
     handle: cpg_handle_t,
     local_nodeid: *mut c_uint,
 ) -> cs_error_t {
-    let ask = || Session::request(handle, |cpg| Ok(cpg.local_nodeid()?.0));
-    // SAFETY: the contract of `local_nodeid` is the same.
-    unsafe { store(local_nodeid, ask) }
+    let send_request = || Session::request(handle, |cpg| Ok(cpg.local_nodeid()?.0));
+    // SAFETY: this function's contract covers `local_nodeid`.
+    unsafe { store(local_nodeid, send_request) }
 }
 
-/// Returns the length of the longest message that is sent whole: 1,047,552 bytes. Longer ones are sent in parts.
+/// Returns the length of the longest message that is sent whole: 1,047,552 bytes. Longer messages
+/// are sent in parts.
 ///
 /// @param size receives the length, on success only
 ///
@@ -313,7 +320,7 @@ pub unsafe extern "C-unwind" fn cpg_max_atomic_msgsize_get(
     handle: cpg_handle_t,
     size: *mut u32,
 ) -> cs_error_t {
-    // SAFETY: the contract of `size` is the same.
+    // SAFETY: this function's contract covers `size`.
     unsafe { store(size, || Session::fd(handle).map(|_| CPG_ATOMIC_MAX as u32)) }
 }
 
@@ -331,7 +338,7 @@ pub unsafe extern "C-unwind" fn cpg_flow_control_state_get(
     handle: cpg_handle_t,
     flow_control_enabled: *mut FlowControlState,
 ) -> cs_error_t {
-    // SAFETY: the contract of `flow_control_enabled` is the same.
+    // SAFETY: this function's contract covers `flow_control_enabled`.
     unsafe { store(flow_control_enabled, || Session::fd(handle).map(|_| 0)) }
 }
 
@@ -355,7 +362,7 @@ pub unsafe extern "C-unwind" fn cpg_context_get(
     handle: cpg_handle_t,
     context: *mut *mut c_void,
 ) -> cs_error_t {
-    // SAFETY: the contract of `context` is the same.
+    // SAFETY: this function's contract covers `context`.
     unsafe { store(context, || Session::context(handle)) }
 }
 
@@ -375,6 +382,6 @@ pub(super) unsafe fn read_name<'a>(name: *const cpg_name) -> Result<&'a [u8], Cs
 
 fn bytes_of(name: &cpg_name) -> &[u8] {
     let len = (name.length as usize).min(CPG_MAX_NAME_LENGTH);
-    // SAFETY: characters are bytes, and the array has as many.
+    // SAFETY: `c_char` has the layout of `u8`, and `len` does not exceed the array's length.
     unsafe { slice::from_raw_parts(name.value.as_ptr().cast(), len) }
 }

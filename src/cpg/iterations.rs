@@ -11,23 +11,23 @@ use quorate_client::process;
 use std::sync::atomic::AtomicBool;
 
 const ONE_GROUP: IterationType = 2;
-const ALL: IterationType = 3;
+const ALL_GROUPS: IterationType = 3;
 
 static ITERATIONS: Handles<Iteration> = Handles::new();
 
 #[derive(Clone, Copy)]
 struct Iteration {
     session: cpg_handle_t,
-    /// The daemon's number of the iteration.
+    /// The id by which the daemon knows the iteration.
     number: u64,
 }
 
-extern "C" fn forget_users() {
-    ITERATIONS.forget_users();
+extern "C" fn reset_ref_counts() {
+    ITERATIONS.reset_ref_counts();
 }
 
-/// Frees the lists of a session.
-pub(super) fn forget_iterations(session: cpg_handle_t) {
+/// Frees the iterations of a finalized session.
+pub(super) fn free_iterations(session: cpg_handle_t) {
     status(|| {
         ITERATIONS.remove_if(|iteration| iteration.session == session);
         Ok(())
@@ -36,13 +36,14 @@ pub(super) fn forget_iterations(session: cpg_handle_t) {
 
 /// Makes a list of groups or members, as they are now.
 ///
-/// @param iteration_type CPG_ITERATION_NAME_ONLY: all groups; CPG_ITERATION_ONE_GROUP: the members of `group`;
-/// CPG_ITERATION_ALL: the members of all groups
+/// @param iteration_type CPG_ITERATION_NAME_ONLY: all groups; CPG_ITERATION_ONE_GROUP: the members
+/// of `group`; CPG_ITERATION_ALL: the members of all groups
 /// @param group NULL unless the list is of one group
 /// @param cpg_iteration_handle receives the list, on success only
 ///
-/// @return CS_OK; CS_ERR_INVALID_PARAM: `cpg_iteration_handle` is NULL, unknown `iteration_type`, or `group` does not match
-/// it; CS_ERR_NAME_TOO_LONG; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT; CS_ERR_NO_MEMORY
+/// @return CS_OK; CS_ERR_INVALID_PARAM: `cpg_iteration_handle` is NULL, unknown `iteration_type`,
+/// or `group` does not match the type; CS_ERR_NAME_TOO_LONG; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY;
+/// CS_ERR_TIMEOUT; CS_ERR_NO_MEMORY
 ///
 /// # Safety
 ///
@@ -54,13 +55,13 @@ pub unsafe extern "C-unwind" fn cpg_iteration_initialize(
     group: *const cpg_name,
     cpg_iteration_handle: *mut cpg_iteration_handle_t,
 ) -> cs_error_t {
-    let is_known = (1..=ALL).contains(&iteration_type);
+    let is_known = (1..=ALL_GROUPS).contains(&iteration_type);
     let has_group = !group.is_null();
     if cpg_iteration_handle.is_null() || !is_known || has_group != (iteration_type == ONE_GROUP) {
         return CsError::CS_ERR_INVALID_PARAM;
     }
     let group = if has_group {
-        // SAFETY: the contract of `group` is the same.
+        // SAFETY: this function's contract covers `group`.
         match unsafe { read_name(group) } {
             Ok(name) => name,
             Err(error) => return error,
@@ -71,8 +72,8 @@ pub unsafe extern "C-unwind" fn cpg_iteration_initialize(
     let started = Session::request(handle, |cpg| cpg.iteration_start(iteration_type, group));
     let inserted = started.and_then(|number| {
         guarded(|| {
-            static HANDLES_FORKS: AtomicBool = AtomicBool::new(false);
-            process::run_in_children(forget_users, &HANDLES_FORKS);
+            static HAS_FORK_HANDLER: AtomicBool = AtomicBool::new(false);
+            process::run_in_children(reset_ref_counts, &HAS_FORK_HANDLER);
             let session = handle;
             ITERATIONS.insert(try_box(Iteration { session, number })?)
         })
@@ -91,8 +92,9 @@ pub unsafe extern "C-unwind" fn cpg_iteration_initialize(
 ///
 /// @param description receives the entry, on success only
 ///
-/// @return CS_OK; CS_ERR_NO_SECTIONS: there are no more entries, and the next call returns the first one again;
-/// CS_ERR_INVALID_PARAM: `description` is NULL; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
+/// @return CS_OK; CS_ERR_NO_SECTIONS: there are no more entries, and the next call returns the
+/// first entry again; CS_ERR_INVALID_PARAM: `description` is NULL; CS_ERR_BAD_HANDLE;
+/// CS_ERR_LIBRARY; CS_ERR_TIMEOUT
 ///
 /// # Safety
 ///

@@ -1,17 +1,19 @@
-//! Lends dispatches their buffers for large messages.
+//! Owns the heap buffers in which dispatches receive large messages.
 //!
 //! A buffer must outlive the callback that reads it, including the destructors that run when the
 //! callback throws or its thread is cancelled. The dispatch cannot free the buffer then, because
-//! its frames may have no destructor (see [`quorate_ffi`]). Nor can the session, which the callback
-//! may finalize.
+//! its frames must have no destructors (see [`quorate_ffi`]). The session cannot own the buffer
+//! either, because the callback may finalize the session.
 //!
-//! So the process owns the buffers, and records where on a stack each borrower is. A dispatch that
-//! returns frees its buffer. A dispatch that was left in any other way is over once another
-//! borrower occupies its place, and its buffer is freed then. A loop that catches exceptions, or a
-//! series of threads that reuse a stack, therefore keeps only one buffer.
+//! So the process owns the buffers and lends them out. Each loan records the stack address of the
+//! borrowing dispatch. A dispatch that returns frees its buffer. A dispatch that was left in any
+//! other way is known to be over once another borrower occupies that address, and its buffer is
+//! freed then. A loop that catches exceptions, or a series of threads that reuse a stack, therefore
+//! keeps only one buffer.
 //!
-//! Coroutines that copy their stacks, such as Python's greenlets, take turns at one place. To spare
-//! those that serve different handles, a borrower does not end the loan of another open handle.
+//! Coroutines that copy their stacks, such as Python's greenlets, can have several live dispatches
+//! at one address. To protect coroutines that dispatch different handles, a borrower never frees
+//! the buffer of another open handle.
 
 use std::ptr::{self, NonNull};
 
@@ -28,25 +30,26 @@ static LOANS: PerProcess<Mutex<Vec<Loan>>> =
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct Borrower {
     handle: u64,
-    place: usize,
+    address: usize,
 }
 
 impl Borrower {
     pub(super) fn new(handle: u64, buffer: &CpgSmallBuffer) -> Self {
-        let place = ptr::from_ref(buffer).addr();
-        Self { handle, place }
+        let address = ptr::from_ref(buffer).addr();
+        Self { handle, address }
     }
 
-    /// Whether this dispatch shows that the `earlier` one has been left.
+    /// Whether this dispatch has reused the stack of `earlier`, which shows that `earlier` is over.
     fn replaces(self, earlier: Self, is_open: fn(u64) -> bool) -> bool {
-        let overlaps = self.place.abs_diff(earlier.place) < size_of::<CpgSmallBuffer>();
+        let overlaps = self.address.abs_diff(earlier.address) < size_of::<CpgSmallBuffer>();
         overlaps && (self.handle == earlier.handle || !is_open(earlier.handle))
     }
 }
 
 struct Loan {
     borrower: Borrower,
-    /// Not a box, because the list of loans moves while the borrower uses the buffer.
+    /// A raw pointer, because the loan may move while the borrower uses the buffer. Moving a `Box`
+    /// would invalidate the borrower's reference.
     buffer: NonNull<CpgBuffer>,
 }
 
@@ -60,11 +63,12 @@ impl Drop for Loan {
     }
 }
 
-/// Returns a new buffer, or `None` if memory is out. `is_open` tests a handle. Needs the guard.
+/// Frees the buffers of the dispatches that `borrower` replaces, and returns a new buffer, or
+/// `None` if allocation fails. `is_open` tells whether a handle is open. Needs the guard.
 ///
 /// # Safety
 ///
-/// The borrower's small buffer must stay in its place for as long as the result is in use.
+/// The borrower's small buffer must not move while the result is in use.
 pub(super) unsafe fn borrow<'a>(
     borrower: Borrower,
     is_open: fn(u64) -> bool,
@@ -74,7 +78,8 @@ pub(super) unsafe fn borrow<'a>(
     loans.try_reserve(1).ok()?;
     let mut buffer = NonNull::from(Box::leak(try_box(CpgBuffer::new()).ok()?));
     loans.push(Loan { borrower, buffer });
-    // SAFETY: two variables that exist do not overlap, so nobody else ends this loan meanwhile.
+    // SAFETY: only a borrower with an overlapping small buffer can end this loan, and two live
+    // variables never overlap.
     Some(unsafe { buffer.as_mut() })
 }
 
@@ -83,7 +88,7 @@ pub(super) unsafe fn borrow<'a>(
 /// # Safety
 ///
 /// The buffer must no longer be in use.
-pub(super) unsafe fn give_back(borrower: Borrower) {
+pub(super) unsafe fn free(borrower: Borrower) {
     let Ok(loans) = LOANS.get() else { return };
     let mut loans = loans.lock();
     loans.retain(|loan| loan.borrower != borrower);

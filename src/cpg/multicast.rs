@@ -10,27 +10,29 @@ use crate::guard::status;
 use libc::{c_uint, c_void, iovec};
 use quorate_client::raw::{CpgOutgoing, Link};
 use quorate_client::{CPG_ATOMIC_MAX, Cpg, cpg};
-use quorate_ffi::{Kept, cancellation_point};
+use quorate_ffi::{CleanupBox, cancellation_point};
 use std::slice;
 use std::time::Duration;
 
-/// The interval at which threads that send large messages check whether it is their turn.
-const TURN: Duration = Duration::from_millis(1);
+/// How often a thread with a large message tries the sender lock while another thread holds it.
+const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(1);
 
-/// Sends a message to all members of the group, including this one.
+/// Sends a message to all members of the group, including the sender.
 ///
-/// Returns when the message is queued for corosync, not when the members have it. A message that is longer than
-/// cpg_max_atomic_msgsize_get() says is sent in parts, and this returns when corosync has accepted the last one.
+/// Returns when the message is queued for corosync, not when the members have received it. A
+/// message that exceeds cpg_max_atomic_msgsize_get() is sent in parts, and the function returns
+/// when corosync has accepted the last part.
 ///
 /// @param guarantee not used: all members receive all messages in the same order
 /// @param iovec the parts of the message
-/// @param iov_len their number
+/// @param iov_len the number of parts
 ///
-/// @return CS_OK, also if the handle has not joined a group and the message is not long; CS_ERR_TRY_AGAIN: no member
-/// receives it, because too many messages are queued, or nodes are joining or leaving the cluster; CS_ERR_INVALID_PARAM: `iovec`
-/// is NULL. For long messages also: CS_ERR_NOT_EXIST: not a member; CS_ERR_INTERRUPT: the group's members have changed, and
-/// none receives the message; CS_ERR_TOO_BIG: it has 4 GiB or more; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT;
-/// CS_ERR_NO_MEMORY
+/// @return CS_OK, also if the handle has not joined a group and the message is not long;
+/// CS_ERR_TRY_AGAIN: no member receives the message, because too many messages are queued, or nodes
+/// are joining or leaving the cluster; CS_ERR_INVALID_PARAM: `iovec` is NULL. For long messages
+/// also: CS_ERR_NOT_EXIST: not a member; CS_ERR_INTERRUPT: the group's members have changed, and
+/// none receives the message; CS_ERR_TOO_BIG: the message has 4 GiB or more; CS_ERR_BAD_HANDLE;
+/// CS_ERR_LIBRARY; CS_ERR_TIMEOUT; CS_ERR_NO_MEMORY
 ///
 /// # Safety
 ///
@@ -42,11 +44,11 @@ pub unsafe extern "C-unwind" fn cpg_mcast_joined(
     iovec: *const iovec,
     iov_len: c_uint,
 ) -> cs_error_t {
-    let parts = match (iovec.is_null(), iov_len) {
-        (_, 0) => &[],
-        (true, _) => return CsError::CS_ERR_INVALID_PARAM,
+    let parts = match iov_len {
+        0 => &[],
+        _ if iovec.is_null() => return CsError::CS_ERR_INVALID_PARAM,
         // SAFETY: by this function's contract.
-        (false, len) => unsafe { slice::from_raw_parts(iovec, len as usize) },
+        len => unsafe { slice::from_raw_parts(iovec, len as usize) },
     };
     let lens = parts.iter().map(|part| part.iov_len);
     let total = lens.fold(0, usize::saturating_add);
@@ -69,7 +71,7 @@ pub unsafe extern "C-unwind" fn cpg_mcast_joined(
     multicast_large(handle, cpg::Guarantee(guarantee), parts)
 }
 
-/// A large message and its thread's turn.
+/// The progress of a large message. Holds the session's sender lock until it is dropped.
 struct Sending {
     handle: cpg_handle_t,
     message: CpgOutgoing,
@@ -78,7 +80,7 @@ struct Sending {
 impl Drop for Sending {
     fn drop(&mut self) {
         if let Ok(session) = Session::of(self.handle) {
-            session.state.sender.leave();
+            session.state.sender_lock.unlock();
         }
     }
 }
@@ -91,13 +93,13 @@ fn multicast_large<'p>(
 ) -> cs_error_t {
     cancellation_point();
     let call = GroupCall::default();
-    let mut sending = Kept::none();
+    let mut sending = CleanupBox::none();
     let sent = status(|| {
         let session = Session::of(handle)?;
         let link = call.link(&session);
         if sending.get().is_none() {
-            if !session.state.sender.enter() {
-                return Ok(link.restart(TURN)?);
+            if !session.state.sender_lock.try_lock() {
+                return Ok(link.restart(LOCK_RETRY_INTERVAL)?);
             }
             sending.insert(Sending {
                 handle,
@@ -111,9 +113,9 @@ fn multicast_large<'p>(
     sent
 }
 
-/// Allocates memory for a message. It is plain memory, as in the main branch of corosync.
+/// Allocates memory for a message. The memory comes from malloc(), as in corosync's main branch.
 ///
-/// @param size its size in bytes
+/// @param size the message's size in bytes
 /// @param buffer receives the memory, on success only
 ///
 /// @return CS_OK; CS_ERR_INVALID_PARAM: `buffer` is NULL; CS_ERR_NO_MEMORY
@@ -161,7 +163,7 @@ pub unsafe extern "C-unwind" fn cpg_zcb_free(
 ///
 /// @param guarantee not used
 /// @param msg the message
-/// @param msg_len its length in bytes
+/// @param msg_len the message's length in bytes
 ///
 /// @return as cpg_mcast_joined(), but CS_ERR_TRY_AGAIN in place of CS_ERR_INTERRUPT
 ///

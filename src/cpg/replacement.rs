@@ -1,10 +1,13 @@
-//! A second connection for a handle whose first connection a forked child has [retired](Cpg::is_retired).
+//! Gives a handle a second connection when the first connection can no longer join a group.
 //!
-//! The replacement carries the group: joining, leaving, messages and events. Queries and iterations stay on the first
-//! connection, which remains open, so that other threads can complete their calls.
+//! That happens when a forked child has joined a group through the inherited connection and then
+//! finalized its handle. The connection is then [retired](Cpg::is_retired).
 //!
-//! A handle gets no replacement once the program knows its descriptor. The program would go on polling the first
-//! connection, and never learn of an event.
+//! The replacement is used for joining, leaving, messages and events. Queries and iterations stay
+//! on the first connection, which remains open, so that other threads can complete their calls.
+//!
+//! A handle gets no replacement once the program knows its descriptor. The program would go on
+//! polling the first connection, and never learn of an event.
 
 use super::service::Session;
 use crate::corotypes::CsError;
@@ -20,7 +23,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 #[derive(Default)]
 pub(super) struct Replacement {
     connection: OnceLock<Box<Connection>>,
-    /// Only the thread that sets this flag may set `connection`, so no thread or forked child waits for the lock.
+    /// Whether the handle's connection can no longer be replaced. Only the thread that sets this
+    /// flag may set `connection`, so no thread or forked child ever blocks on the `OnceLock`.
     is_final: AtomicBool,
 }
 
@@ -66,7 +70,9 @@ pub(super) fn replace_if_retired(handle: u64) -> Result<(), CsError> {
     )
 }
 
-/// A call that concerns the group. All of its steps use the same connection. It has no destructor.
+/// A call that joins, leaves or sends to the group. All of its steps use one connection, even if
+/// another thread installs a replacement meanwhile. The type has no destructor, so it can live
+/// outside of the guard.
 #[derive(Default)]
 pub(super) struct GroupCall {
     call: Call,
@@ -74,7 +80,7 @@ pub(super) struct GroupCall {
 }
 
 impl GroupCall {
-    /// The link for the next step.
+    /// Returns a link to the connection that the call's first step has chosen.
     #[inline(always)]
     pub(super) fn link<'a>(&'a self, session: &'a Session) -> Resumable<'a> {
         let replacement = session.state.replacement.get();

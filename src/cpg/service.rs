@@ -1,4 +1,4 @@
-//! What libcpg adds to the layer of all client libraries: its callbacks, events and large messages.
+//! Decodes libcpg's events, reassembles large messages, and runs the program's callbacks.
 
 use super::loans::{self, Borrower};
 use super::replacement::Replacement;
@@ -12,32 +12,31 @@ use quorate_client::raw::{
 use quorate_client::{Cpg, Error, process};
 use quorate_ffi::catch_panic;
 use std::mem::MaybeUninit;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering::*};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// The most members that the daemon sends.
+/// The maximum length of a member list in the daemon's events.
 const MEMBERS_MAX: usize = 384;
 
-const NOBODY: cpg_address = cpg_address {
+const ZERO_ADDRESS: cpg_address = cpg_address {
     nodeid: 0,
     pid: 0,
     reason: 0,
 };
 
-/// libcpg.
 pub(super) struct LibCpg;
 
 pub(super) type Session = session::Session<LibCpg>;
 
-/// The state of a session.
 pub(super) struct State {
-    /// Locked from taking an event until its fragment is stored, so that threads keep their order.
+    /// The large messages that are being reassembled. The mutex is held from taking an event until
+    /// its fragment is stored, so that concurrent dispatches store the fragments in order.
     fragments: Mutex<CpgFragments>,
     /// The group that was joined last.
     group: Mutex<Option<cpg_name>>,
-    pub(super) sender: Sender,
+    pub(super) sender_lock: SenderLock,
     pub(super) replacement: Replacement,
-    /// The process that has connected.
+    /// The [`process::generation`] of the process that has connected, to detect a forked child.
     generation: u32,
 }
 
@@ -46,43 +45,44 @@ impl Default for State {
         Self {
             fragments: Mutex::default(),
             group: Mutex::default(),
-            sender: Sender::default(),
+            sender_lock: SenderLock::default(),
             replacement: Replacement::default(),
             generation: process::generation(),
         }
     }
 }
 
-/// The thread that sends a message in fragments, or 0. Receivers can't tell the fragments of two messages of a process
-/// apart.
+/// Lets only one thread at a time send a message in fragments, because receivers can't tell apart
+/// the fragments of two messages from one process. Contains the owner's id, or 0 if unlocked.
 #[derive(Debug, Default)]
-pub(super) struct Sender(AtomicU64);
+pub(super) struct SenderLock(AtomicU64);
 
-impl Sender {
-    /// Whether it is the calling thread's turn.
-    pub(super) fn enter(&self) -> bool {
-        let (me, sender) = (Self::this_thread(), self.0.load(Ordering::Relaxed));
-        // A thread that has left its call by a jump still has its turn; a forked child inherits the turn of a thread of
-        // its parent.
-        let is_free = sender == 0 || sender == me || sender >> GENERATION != me >> GENERATION;
-        let (ok, fail) = (Ordering::Acquire, Ordering::Relaxed);
-        is_free && self.0.compare_exchange(sender, me, ok, fail).is_ok()
+impl SenderLock {
+    /// Takes the lock for the calling thread. Returns false if another thread holds the lock.
+    pub(super) fn try_lock(&self) -> bool {
+        let me = Self::this_thread();
+        let owner = self.0.load(Relaxed);
+        // Two owners would never unlock, so the lock is taken over from them: this thread, if it
+        // has left an earlier call by `longjmp`, and a thread of the parent in a forked child.
+        let is_free = owner == 0 || owner == me || owner >> THREAD_BITS != me >> THREAD_BITS;
+        is_free && self.0.compare_exchange(owner, me, Acquire, Relaxed).is_ok()
     }
 
-    pub(super) fn leave(&self) {
-        self.0.store(0, Ordering::Release);
+    pub(super) fn unlock(&self) {
+        self.0.store(0, Release);
     }
 
     fn this_thread() -> u64 {
-        process::this_thread() as u64 | u64::from(process::generation()) << GENERATION
+        process::this_thread() as u64 | u64::from(process::generation()) << THREAD_BITS
     }
 }
 
-/// The bit where the process's generation starts. Addresses of threads have 47 bits.
-const GENERATION: u32 = 48;
+/// An owner's id is the thread's address, which has 47 bits, with the process's generation above.
+const THREAD_BITS: u32 = 48;
 
 impl State {
-    /// `None` in a forked child that may have inherited the locked mutex.
+    /// Locks `mutex`. A forked child gets `None` instead of waiting, because a thread of the parent
+    /// may have held the mutex during the fork.
     fn lock<'a, T>(&self, mutex: &'a Mutex<T>) -> Option<MutexGuard<'a, T>> {
         if self.generation == process::generation() {
             Some(mutex.lock().unwrap_or_else(PoisonError::into_inner))
@@ -105,9 +105,9 @@ impl State {
 impl Service for LibCpg {
     type Client<L: Link> = Cpg<L>;
     type Callbacks = cpg_model_v1_data;
-    /// A large event is in a borrowed buffer, which must be given back after the callback.
-    /// The event is always initialized. `MaybeUninit` only permits [`Self::call_back`] to free the
-    /// memory to which its own argument refers.
+    /// The event and, for a large event, the borrower whose buffer must be freed after the
+    /// callback. The event is always initialized. `MaybeUninit` only permits [`Self::call_back`] to
+    /// free the memory to which its own argument refers.
     type Event<'a> = (MaybeUninit<CpgEvent<'a>>, Option<Borrower>);
     type Buffer = CpgSmallBuffer;
     type State = State;
@@ -139,7 +139,8 @@ impl Service for LibCpg {
         session: &Session,
         buffer: &'a mut CpgSmallBuffer,
     ) -> Result<Taken<Self::Event<'a>>, Error> {
-        // A forked child can do without the fragments: it misses those that its parent takes anyway.
+        // A forked child that cannot get the lock goes on without the stored fragments. The child
+        // misses the fragments that its parent takes anyway.
         let mut locked = session.state.lock(&session.state.fragments);
         let mut none = CpgFragments::new();
         let fragments = locked.as_deref_mut().unwrap_or(&mut none);
@@ -147,7 +148,7 @@ impl Service for LibCpg {
         let mut loan = None;
         let large_buffer = || {
             loan = Some(borrower);
-            // SAFETY: the small buffer stays in its place while the event is in use.
+            // SAFETY: the small buffer does not move while the event is in use.
             unsafe { loans::borrow(borrower, Session::exists) }
         };
         let call = Call::new();
@@ -155,7 +156,7 @@ impl Service for LibCpg {
         let taken = cpg.try_next_small_event(buffer, large_buffer, fragments);
         if loan.is_some() && !matches!(taken, Ok(Taken::Event(_))) {
             // SAFETY: no event refers to the buffer.
-            unsafe { loans::give_back(borrower) };
+            unsafe { loans::free(borrower) };
         }
         Ok(taken?.map(|event| (MaybeUninit::new(event), loan)))
     }
@@ -165,11 +166,11 @@ impl Service for LibCpg {
     }
 
     fn call_back(handle: u64, callbacks: &cpg_model_v1_data, (event, loan): Self::Event<'_>) {
-        // SAFETY: both functions above initialize the event.
+        // SAFETY: `take_event` and `decode_ahead` both initialize the event.
         run_callback(handle, callbacks, unsafe { event.assume_init() });
         if let Some(borrower) = loan {
             // SAFETY: the callback has returned, so the event is no longer in use.
-            let _ = catch_panic(|| unsafe { loans::give_back(borrower) });
+            let _ = catch_panic(|| unsafe { loans::free(borrower) });
         }
     }
 }
@@ -181,7 +182,8 @@ fn run_callback(handle: u64, callbacks: &cpg_model_v1_data, event: CpgEvent<'_>)
             if let Some(deliver) = callbacks.cpg_deliver_fn {
                 let group = name(message.group);
                 let (data, len) = (message.data.as_mut_ptr(), message.data.len());
-                // SAFETY: the program registered this function; name and message are valid while it runs.
+                // SAFETY: the program registered this function; name and message are valid during
+                // the call.
                 unsafe {
                     deliver(
                         handle,
@@ -202,7 +204,7 @@ fn run_callback(handle: u64, callbacks: &cpg_model_v1_data, event: CpgEvent<'_>)
         } => {
             if let Some(change) = callbacks.cpg_confchg_fn {
                 let group = name(group);
-                let mut lists = [[NOBODY; MEMBERS_MAX]; 3];
+                let mut lists = [[ZERO_ADDRESS; MEMBERS_MAX]; 3];
                 for (to, from) in lists.iter_mut().zip([members, left, joined]) {
                     for (to, from) in to.iter_mut().zip(from) {
                         *to = address(from);
@@ -238,7 +240,7 @@ fn run_callback(handle: u64, callbacks: &cpg_model_v1_data, event: CpgEvent<'_>)
     }
 }
 
-/// A name of at most 128 bytes.
+/// Converts a group's name, which must have at most 128 bytes, to the C type.
 pub(super) fn name(bytes: &[u8]) -> cpg_name {
     let mut value = [0; CPG_MAX_NAME_LENGTH];
     for (to, from) in value.iter_mut().zip(bytes) {

@@ -62,8 +62,8 @@ pub struct cpg_ring_id {
 
 /// A message to the group has arrived.
 ///
-/// Called by cpg_dispatch(). `msg` is aligned to eight bytes, valid until the callback returns, and can be changed in
-/// place.
+/// Called by cpg_dispatch(). `msg` is aligned to eight bytes, valid until the callback returns, and
+/// can be changed in place.
 pub type cpg_deliver_fn_t = Option<
     unsafe extern "C-unwind" fn(
         handle: cpg_handle_t,
@@ -77,8 +77,8 @@ pub type cpg_deliver_fn_t = Option<
 
 /// The group's members have changed.
 ///
-/// Called by cpg_dispatch(). The lists are valid until the callback returns. A group can have more than
-/// CPG_MEMBERS_MAX members.
+/// Called by cpg_dispatch(). The lists are valid until the callback returns. A group can have more
+/// than CPG_MEMBERS_MAX members.
 pub type cpg_confchg_fn_t = Option<
     unsafe extern "C-unwind" fn(
         handle: cpg_handle_t,
@@ -94,7 +94,8 @@ pub type cpg_confchg_fn_t = Option<
 
 /// The ring has changed.
 ///
-/// Called by cpg_dispatch(). `member_list` has `member_list_entries` node ids, and is valid until the callback returns.
+/// Called by cpg_dispatch(). `member_list` has `member_list_entries` node ids, and is valid until
+/// the callback returns.
 pub type cpg_totem_confchg_fn_t = Option<
     unsafe extern "C-unwind" fn(
         handle: cpg_handle_t,

@@ -7,7 +7,8 @@ pub(crate) struct Header {
     pub(crate) style: Style,
     pub(crate) guard: &'static str,
     pub(crate) includes: &'static [&'static str],
-    /// What C has and Rust does not: macros, inline functions, enums that come in from C.
+    /// A file of C code that cannot be generated from Rust: macros, inline functions, and the enums
+    /// that Rust receives as integers.
     pub(crate) fragment: &'static str,
     pub(crate) sources: &'static [&'static str],
 }

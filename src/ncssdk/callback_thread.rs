@@ -1,17 +1,17 @@
 //! The thread that runs the program's callbacks.
 //!
-//! A callback may end its thread: by `pthread_exit`, by cancellation, or as Python's callbacks do while the
-//! interpreter shuts down. So the thread's functions have no destructors, and a new thread takes over for
-//! the callbacks that follow. Novell's callbacks came from the cluster's own threads, which a program could
-//! not end.
+//! A callback may end its thread: by `pthread_exit`, by cancellation, or as Python's callbacks do
+//! while the interpreter shuts down. So the thread's functions have no destructors, and a new
+//! thread takes over for the callbacks that follow. Novell's callbacks came from the cluster's own
+//! threads, which a program could not end.
 //!
-//! The thread blocks all signals while it waits, so that it takes none that the program awaits with
-//! `sigwait` or a signalfd. A callback runs with the mask of the process's first `NCS_Register`,
-//! because the programs that a callback starts inherit its mask. Once the [program's
-//! threads](program_threads) have ended, this thread takes the signals in their place.
+//! The thread blocks all signals while it waits, so that it consumes no signal that the program
+//! awaits with `sigwait` or a signalfd. A callback runs with the signal mask of the process's first
+//! `NCS_Register` call, because programs that the callback starts inherit the mask. Once the
+//! [program's threads](program_threads) have ended, this thread handles the process's signals.
 
 use super::program_threads;
-use super::session::{EpochChange, guarded, run};
+use super::session::{EpochChange, guarded, run_callback};
 use super::thread_mark::ThreadMark;
 use crate::per_process::PerProcess;
 use libc::c_void;
@@ -21,15 +21,15 @@ use quorate_ncs::{Callback, Code, Dispatch, Sdk, Wait};
 use std::ptr;
 use std::sync::OnceLock;
 
-/// What a program may expect in its callbacks: as much as in its first thread.
-const STACK: usize = 8 << 20;
+/// Callbacks get as much stack as a program can expect in its main thread.
+const STACK_SIZE: usize = 8 << 20;
 
 /// The signal mask with which a callback thread begins its first callback.
 static CALLBACK_MASK: PerProcess<OnceLock<u64>> = PerProcess::new(OnceLock::new(), OnceLock::new);
 
-static MARK: ThreadMark = ThreadMark::new(ended);
+static MARK: ThreadMark = ThreadMark::new(on_thread_exit);
 
-/// Records that the calling thread registers. The first one's mask becomes that of the callbacks.
+/// Records a thread that calls `NCS_Register`. Callbacks run with the first caller's signal mask.
 pub(super) fn add_caller(mask: u64) -> Result<(), Code> {
     if !MARK.is_set() {
         program_threads::add_current();
@@ -45,7 +45,7 @@ pub(super) fn add_caller(mask: u64) -> Result<(), Code> {
 pub(super) fn start() -> Option<Thread> {
     MARK.key()?;
     // SAFETY: `main` ignores its argument.
-    unsafe { Thread::start_raw(STACK, Signals::Blocked, main, ptr::null_mut()) }.ok()
+    unsafe { Thread::start_raw(STACK_SIZE, Signals::Blocked, main, ptr::null_mut()) }.ok()
 }
 
 extern "C-unwind" fn main(_: *mut c_void) -> *mut c_void {
@@ -71,8 +71,8 @@ extern "C-unwind" fn main(_: *mut c_void) -> *mut c_void {
             }
         };
         let idle_mask = signal_mask::replace(callback_mask).unwrap_or(0);
-        // A child that was forked in the callback ends with it.
-        if !run(callback) {
+        // In a child that the callback has forked, this thread ends when the callback returns.
+        if !run_callback(callback) {
             break;
         }
         callback_mask = signal_mask::replace(idle_mask).unwrap_or(0);
@@ -87,14 +87,15 @@ extern "C-unwind" fn main(_: *mut c_void) -> *mut c_void {
 
 enum Task {
     Run(Callback<EpochChange>),
-    /// From now on, block only these signals and those that callbacks block.
+    /// From now on, block only these signals and the signals in the callbacks' mask.
     Reserve(u64),
 }
 
 fn next_task(sdk: &'static Sdk<EpochChange>, reserved: u64) -> Result<Step<Task, Wait>, Code> {
     Ok(match sdk.next_callback(0, Dispatch::Library)? {
         Step::Done(callback) => Step::Done(Task::Run(callback)),
-        // The wait was prepared first, so a later change of the signals ends it.
+        // The reserved signals are read after the wait was prepared, so no change is missed: a
+        // later change ends the wait.
         Step::Wait(wait) => match program_threads::reserved_signals() {
             signals if signals == reserved => Step::Wait(wait),
             signals => Step::Done(Task::Reserve(signals)),
@@ -103,7 +104,7 @@ fn next_task(sdk: &'static Sdk<EpochChange>, reserved: u64) -> Result<Step<Task,
 }
 
 /// Runs at the end of a callback thread, whatever ended it.
-extern "C" fn ended(mark: *mut c_void) {
+extern "C" fn on_thread_exit(mark: *mut c_void) {
     let _ = catch_panic(|| {
         if ThreadMark::is_of_this_process(mark) {
             let _ = guarded(|sdk| {

@@ -1,7 +1,7 @@
-//! The SDK's functions, without those for event loops.
+//! The SDK's functions. The functions for event loops are in `dispatch.rs`.
 
 use super::callback_thread;
-use super::codes::{NCS_BAD_PARAMETER, NCS_SUCCESS, NCS_TRYLOCK_HELD, number};
+use super::codes::{NCS_BAD_PARAMETER, NCS_SUCCESS, NCS_TRYLOCK_HELD, return_code};
 use super::scalars::{EpochChangeCallback, NCS_HANDLE, NCS_KEY, NCS_POOL_INFO, NCS_RETURN, UINT32};
 use super::session::{guarded, status};
 use super::types::NCS_MAX_KEY_LEN;
@@ -10,26 +10,25 @@ use libc::c_char;
 use quorate_ffi::Step;
 use quorate_ncs::{Deregistration, LockCall, Refused};
 
-/// [DOC] Registers an epoch callback and returns the handle that identifies it. Fails while this node is
-/// not in the cluster; the program polls until it is accepted. [OURS] The prototype.
+/// [DOC] Registers an epoch callback and returns the handle that identifies it. Fails while this
+/// node is not in the cluster; the program polls until it is accepted. [OURS] The prototype.
 ///
-/// [OURS] Waits until the group of programs that use the SDK has admitted this one, for
-/// QUORATE_TIMEOUT_MS at most. `*Handle` is written before the first callback, which shows the current
-/// state of the cluster. A program may register several times. A forked child inherits neither handles
-/// nor locks, so register after daemon().
+/// [OURS] Waits until the group of programs that use the SDK has admitted this program, for
+/// QUORATE_TIMEOUT_MS at most. `*Handle` is written before the first callback, which shows the
+/// current state of the cluster. A program may register several times. A forked child inherits
+/// neither handles nor locks, so register after daemon().
 ///
 /// @param AppName the program's name, for information only; neither NULL nor empty
 /// @param EpochChange the callback
 /// @param Handle receives the handle, on success only
 ///
-/// @return NCS_SUCCESS; NCS_NOT_MEMBER [OURS]: this node is not in the cluster now, because corosync
-/// does not run or has no quorum; NCS_NOT_SUPPORTED: a node id is above MAX_NODES; NCS_BAD_PARAMETER: a
-/// pointer is NULL, the name is empty, or QUORATE_TIMEOUT_MS is not a number; NCS_NO_RESOURCES: no
-/// descriptor, thread or space in /dev/shm is left, or 128 processes of the cluster are registered;
-/// NCS_ALLOC_ERROR: corosync or the kernel has no memory for a connection (if malloc() fails, the
-/// library usually aborts);
-/// NCS_FAILURE: corosync does not admit this user or does not run votequorum, or QUORATE_TIMEOUT_MS has
-/// passed. Nothing is registered then
+/// @return NCS_SUCCESS; NCS_NOT_MEMBER [OURS]: this node is not in the cluster now, because
+/// corosync does not run or has no quorum; NCS_NOT_SUPPORTED: a node id is above MAX_NODES;
+/// NCS_BAD_PARAMETER: a pointer is NULL, the name is empty, or QUORATE_TIMEOUT_MS is not a number;
+/// NCS_NO_RESOURCES: no descriptor, thread or space in /dev/shm is left, or 128 processes of the
+/// cluster are registered; NCS_ALLOC_ERROR: corosync or the kernel has no memory for a connection
+/// (if malloc() fails, the library usually aborts); NCS_FAILURE: corosync does not admit this user
+/// or does not run votequorum, or QUORATE_TIMEOUT_MS has passed. Nothing is registered then
 ///
 /// # Safety
 ///
@@ -62,11 +61,11 @@ pub unsafe extern "C-unwind" fn NCS_Register(
 
 /// [DOC] Deregisters a callback. [OURS] The prototype.
 ///
-/// [OURS] Releases all locks of the handle; calls that wait with it return NCS_BAD_HANDLE. Waits until
-/// the library's thread has returned from a callback of the handle, unless called in a callback. It does
-/// not wait for a callback that ncs_dispatch() runs in another thread, but no other one will begin.
-/// The library's threads end with the last handle. The function waits for that, but only half a second
-/// if corosync does not answer.
+/// [OURS] Releases all locks of the handle; calls that wait with the handle return NCS_BAD_HANDLE.
+/// Waits until the library's thread has returned from a callback of the handle, unless called in a
+/// callback. The function does not wait for a callback that ncs_dispatch() runs in another thread,
+/// but no further callback will begin. The library's threads end with the last handle. The function
+/// waits for these threads, but only half a second if corosync does not answer.
 ///
 /// @return NCS_SUCCESS, also after this node has left the cluster; NCS_BAD_HANDLE [OURS]
 #[unsafe(no_mangle)]
@@ -106,14 +105,15 @@ pub unsafe extern "C-unwind" fn NCS_Query_Epoch(
             }
             NCS_SUCCESS
         }
-        Err(code) => number(code),
+        Err(code) => return_code(code),
     }
 }
 
-/// [OURS] Returns this node's bit. The node is the master if the bit equals a callback's MasterMask.
+/// [OURS] Returns this node's bit. The node is the master if the bit equals a callback's
+/// MasterMask.
 ///
-/// The function works from the handle's first callback on, also after this node has left the cluster. It
-/// does not wait for corosync.
+/// The function works from the handle's first callback on, also after this node has left the
+/// cluster. It does not wait for corosync.
 ///
 /// @param Mask receives the bit, on success only: 1 << (N - 1) on node N
 ///
@@ -140,21 +140,21 @@ pub unsafe extern "C-unwind" fn ncs_local_node(
 
 /// [DOC] Waits for a cluster-wide lock and takes it. Obsolete since October 2005, says the guide.
 ///
-/// [OURS] Waiters are served in the order of their requests, cluster-wide. A lock belongs to the handle.
-/// It is released when the handle is deregistered, the process ends, or its node leaves the cluster. A
-/// node that is cut off finds out later than the others, which may have been granted the lock by then:
-/// see "What locks protect" in ncssdk_overview(3).
+/// [OURS] Waiters are served in the order of their requests, cluster-wide. A lock belongs to the
+/// handle. The lock is released when the handle is deregistered, the process ends, or its node
+/// leaves the cluster. A node that is cut off finds out later than the others, which may have been
+/// granted the lock by then: see "What locks protect" in ncssdk_overview(3).
 ///
-/// [OURS] There is no limit for waiting for a holder. QUORATE_TIMEOUT_MS is the limit for corosync and
-/// the group to accept the request.
+/// [OURS] There is no limit for waiting for a holder. QUORATE_TIMEOUT_MS is the limit for corosync
+/// and the group to accept the request.
 ///
 /// @param Key the lock's name, any bytes
-/// @param KeyLen its length, 1 to 32
+/// @param KeyLen the name's length, 1 to 32
 ///
 /// @return NCS_SUCCESS; NCS_BAD_PARAMETER: `Key` is NULL, `KeyLen` is not 1 to 32, or [OURS] the
 /// handle holds the lock or waits for it; NCS_NO_RESOURCES: the lock table is full; NCS_NOT_MEMBER
-/// [OURS]: this node has left the cluster; NCS_BAD_HANDLE [OURS], also when it is deregistered
-/// meanwhile; NCS_FAILURE: QUORATE_TIMEOUT_MS has passed, and the request is withdrawn
+/// [OURS]: this node has left the cluster; NCS_BAD_HANDLE [OURS], also when the handle is
+/// deregistered meanwhile; NCS_FAILURE: QUORATE_TIMEOUT_MS has passed, and the request is withdrawn
 ///
 /// # Safety
 ///
@@ -165,15 +165,15 @@ pub unsafe extern "C-unwind" fn NCS_Lock(
     Key: NCS_KEY,
     KeyLen: UINT32,
 ) -> NCS_RETURN {
-    // SAFETY: the contract of `Key` is the same.
-    unsafe { about_key(Handle, Key, KeyLen, LockCall::Lock) }.0
+    // SAFETY: this function's contract covers `Key`.
+    unsafe { lock_request(Handle, Key, KeyLen, LockCall::Lock) }.0
 }
 
-/// [DOC] Takes a cluster-wide lock if it is free; never waits for a holder. Obsolete since October 2005,
-/// says the guide.
+/// [DOC] Takes a cluster-wide lock if it is free; never waits for a holder. Obsolete since October
+/// 2005, says the guide.
 ///
 /// @param Key the lock's name, any bytes
-/// @param KeyLen its length, 1 to 32
+/// @param KeyLen the name's length, 1 to 32
 /// @param Holder receives the bit of the node that holds the lock, with NCS_TRYLOCK_HELD only
 ///
 /// @return NCS_SUCCESS; NCS_TRYLOCK_HELD: the lock is held, [OURS] possibly by the same handle;
@@ -192,8 +192,8 @@ pub unsafe extern "C-unwind" fn NCS_TryLock(
     if Holder.is_null() {
         return NCS_BAD_PARAMETER;
     }
-    // SAFETY: the contract of `Key` is the same.
-    let (result, holder) = unsafe { about_key(Handle, Key, KeyLen, LockCall::TryLock) };
+    // SAFETY: this function's contract covers `Key`.
+    let (result, holder) = unsafe { lock_request(Handle, Key, KeyLen, LockCall::TryLock) };
     if result == NCS_TRYLOCK_HELD {
         // SAFETY: not NULL, and otherwise writable by this function's contract.
         unsafe { Holder.write(holder) };
@@ -201,15 +201,16 @@ pub unsafe extern "C-unwind" fn NCS_TryLock(
     result
 }
 
-/// [DOC] Releases a lock that NCS_Lock() or NCS_TryLock() took. Obsolete since October 2005, says the
-/// guide.
+/// [DOC] Releases a lock that NCS_Lock() or NCS_TryLock() took. Obsolete since October 2005, says
+/// the guide.
 ///
 /// @param Key the lock's name
-/// @param KeyLen its length, 1 to 32
+/// @param KeyLen the name's length, 1 to 32
 ///
 /// @return NCS_SUCCESS; NCS_BAD_PARAMETER: `Key` is NULL, `KeyLen` is not 1 to 32, or [OURS] the
 /// handle does not hold the lock; NCS_NOT_MEMBER [OURS]; NCS_BAD_HANDLE [OURS]; NCS_FAILURE:
-/// QUORATE_TIMEOUT_MS has passed, and the lock is released as soon as the group receives the request
+/// QUORATE_TIMEOUT_MS has passed, and the lock is released as soon as the group receives the
+/// request
 ///
 /// # Safety
 ///
@@ -220,17 +221,17 @@ pub unsafe extern "C-unwind" fn NCS_UnLock(
     Key: NCS_KEY,
     KeyLen: UINT32,
 ) -> NCS_RETURN {
-    // SAFETY: the contract of `Key` is the same.
-    unsafe { about_key(Handle, Key, KeyLen, LockCall::Unlock) }.0
+    // SAFETY: this function's contract covers `Key`.
+    unsafe { lock_request(Handle, Key, KeyLen, LockCall::Unlock) }.0
 }
 
-/// A call about a key: the result, and the bit of the lock's holder.
+/// Locks, tries to lock or unlocks `Key`. Returns the code, and the node bit of the lock's holder.
 ///
 /// # Safety
 ///
 /// `Key` must be NULL or have `KeyLen` readable bytes.
 #[inline(always)]
-unsafe fn about_key(
+unsafe fn lock_request(
     Handle: NCS_HANDLE,
     Key: NCS_KEY,
     KeyLen: UINT32,
@@ -245,7 +246,7 @@ unsafe fn about_key(
     let mut request = None;
     match guarded(|sdk| sdk.call(call, Handle, key, &mut request)) {
         Ok(()) => (NCS_SUCCESS, 0),
-        Err(Refused { code, holder }) => (number(code), holder),
+        Err(Refused { code, holder }) => (return_code(code), holder),
     }
 }
 
@@ -262,8 +263,8 @@ pub extern "C-unwind" fn NCS_Rebuild_Database(Handle: NCS_HANDLE) -> NCS_RETURN 
 /// @param NumPools not written
 /// @param PoolArray not written
 ///
-/// @return NCS_NOT_SUPPORTED [OURS]: there are no such pools on corosync; NCS_BAD_PARAMETER: `NumPools`
-/// is NULL; NCS_BAD_HANDLE [OURS]
+/// @return NCS_NOT_SUPPORTED [OURS]: there are no such pools on corosync; NCS_BAD_PARAMETER:
+/// `NumPools` is NULL; NCS_BAD_HANDLE [OURS]
 ///
 /// # Safety
 ///

@@ -11,8 +11,8 @@ pub const NCS_FAILURE: NCS_RETURN = 1;
 pub const NCS_BAD_PARAMETER: NCS_RETURN = 2;
 /// [DOC] Not supported. [OURS] The value.
 pub const NCS_NOT_SUPPORTED: NCS_RETURN = 3;
-/// [DOC] Out of resources. [OURS] The value; descriptors, threads, /dev/shm, or the cluster's 128 processes
-/// or 65,536 entries of the lock table.
+/// [DOC] Out of resources. [OURS] The value. The resources are descriptors, threads, /dev/shm, the
+/// cluster's 128 processes and the 65,536 entries of the lock table.
 pub const NCS_NO_RESOURCES: NCS_RETURN = 4;
 /// [DOC] The lock is held. [OURS] The value.
 pub const NCS_TRYLOCK_HELD: NCS_RETURN = 5;
@@ -25,8 +25,7 @@ pub const NCS_NOT_MEMBER: NCS_RETURN = 8;
 /// [OURS] The handle is unknown, deregistered, or belongs to the parent process.
 pub const NCS_BAD_HANDLE: NCS_RETURN = 9;
 
-/// The return code of a result.
-pub(super) fn number(code: Code) -> NCS_RETURN {
+pub(super) fn return_code(code: Code) -> NCS_RETURN {
     match code {
         Code::Success => NCS_SUCCESS,
         Code::Failure => NCS_FAILURE,

@@ -1,8 +1,8 @@
 //! Dispatching callbacks in the program's event loop.
 
-use super::codes::{NCS_BAD_HANDLE, NCS_BAD_PARAMETER, NCS_SUCCESS, number};
+use super::codes::{NCS_BAD_HANDLE, NCS_BAD_PARAMETER, NCS_SUCCESS, return_code};
 use super::scalars::{NCS_HANDLE, NCS_RETURN};
-use super::session::{guarded, run};
+use super::session::{guarded, run_callback};
 use libc::{c_int, c_uint};
 use quorate_ffi::Step;
 use quorate_ncs::Dispatch;
@@ -14,14 +14,14 @@ pub const NCS_DISPATCH_ALL: c_uint = 2;
 /// [OURS] Run callbacks until the handle is deregistered.
 pub const NCS_DISPATCH_BLOCKING: c_uint = 3;
 
-/// [OURS] Has a handle's callbacks run by ncs_dispatch() from now on, and not by the library's thread.
-/// With handle 0 this holds for all handles registered later. It can't be undone.
+/// [OURS] Moves a handle's callbacks from the library's thread to ncs_dispatch(). With handle 0
+/// this applies to all handles registered later. The change can't be undone.
 ///
-/// @param fd receives a descriptor, on success only, that is readable while such a callback is due. It is
-/// the same for all handles of the process: poll it, but neither read nor close it
+/// @param fd receives a descriptor, on success only, that is readable while such a callback is due.
+/// All handles of the process share the descriptor: poll it, but neither read nor close it
 ///
-/// @return NCS_SUCCESS: the library's thread runs no callback of the handle any more; NCS_BAD_PARAMETER:
-/// `fd` is NULL; NCS_BAD_HANDLE; NCS_NO_RESOURCES: nothing has changed
+/// @return NCS_SUCCESS: the library's thread runs no callback of the handle any more;
+/// NCS_BAD_PARAMETER: `fd` is NULL; NCS_BAD_HANDLE; NCS_NO_RESOURCES: nothing has changed
 ///
 /// # Safety
 ///
@@ -37,18 +37,19 @@ pub unsafe extern "C-unwind" fn ncs_fd_get(handle: NCS_HANDLE, fd: *mut c_int) -
             unsafe { fd.write(descriptor) };
             NCS_SUCCESS
         }
-        Err(code) => number(code),
+        Err(code) => return_code(code),
     }
 }
 
-/// [OURS] Runs due callbacks in the calling thread: those of one handle, or with handle 0 of all for which
-/// ncs_fd_get() was called.
+/// [OURS] Runs a handle's due callbacks in the calling thread. Handle 0 stands for all handles for
+/// which ncs_fd_get() was called.
 ///
-/// C++ exceptions may leave the callback. Any function may be called in it, this one included. Waiting is
-/// not a cancellation point of pthreads; NCS_Deregister() ends it.
+/// C++ exceptions may leave the callback. The callback may call any function, including
+/// ncs_dispatch(). Waiting is not a cancellation point of pthreads; NCS_Deregister() ends the wait.
 ///
 /// @param flags NCS_DISPATCH_ONE: wait for one callback and run it; NCS_DISPATCH_ALL: run all due
-/// callbacks; NCS_DISPATCH_BLOCKING: run them until the handle is deregistered, with handle 0 forever
+/// callbacks; NCS_DISPATCH_BLOCKING: run callbacks until the handle is deregistered, with handle 0
+/// forever
 ///
 /// @return NCS_SUCCESS; NCS_BAD_HANDLE, also when the handle is deregistered meanwhile, by another
 /// thread or in a callback; NCS_BAD_PARAMETER: `flags` is invalid, or ncs_fd_get() was not called
@@ -65,10 +66,10 @@ pub extern "C-unwind" fn ncs_dispatch(handle: NCS_HANDLE, flags: c_uint) -> NCS_
         });
         match next {
             // A child that was forked in the callback has no handles.
-            Ok(Some(callback)) if !run(callback) => return NCS_BAD_HANDLE,
+            Ok(Some(callback)) if !run_callback(callback) => return NCS_BAD_HANDLE,
             Ok(Some(_)) if flags != NCS_DISPATCH_ONE => {}
             Ok(_) => return NCS_SUCCESS,
-            Err(code) => return number(code),
+            Err(code) => return return_code(code),
         }
     }
 }

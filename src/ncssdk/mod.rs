@@ -1,6 +1,7 @@
-//! libncssdk, the C ABI of Novell's cluster SDK; `ncssdk.h` is generated from it.
+//! libncssdk, the C ABI of Novell's cluster SDK; the source of `ncssdk.h`.
 //!
-//! Every declaration is marked \[DOC\] if it follows Novell's guide, \[OURS\] if the guide leaves it open.
+//! Every declaration is marked \[DOC\] if it follows Novell's guide, \[OURS\] if the guide leaves
+//! it open.
 
 #![allow(
     rustdoc::broken_intra_doc_links,

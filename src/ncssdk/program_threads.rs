@@ -1,7 +1,8 @@
 //! Notices that the program's threads have ended, as when `main` calls `pthread_exit`.
 //!
-//! The library's threads keep such a process alive, so one of them has to take its signals. The
-//! library knows the thread that has loaded it, and those that have called `NCS_Register`.
+//! The library's threads keep such a process alive, so the callback thread has to handle the
+//! process's signals. The library knows only the thread that has loaded it, and the threads that
+//! have called `NCS_Register`.
 
 use super::session::sdk;
 use super::thread_mark::ThreadMark;
@@ -26,17 +27,19 @@ impl Threads {
 }
 
 static THREADS: PerProcess<Threads> = PerProcess::new(Threads::new(), Threads::new);
-static MARK: ThreadMark = ThreadMark::new(ended);
+static MARK: ThreadMark = ThreadMark::new(on_thread_exit);
 
 /// The dynamic linker calls this function when it loads a shared library that contains the SDK.
 #[unsafe(no_mangle)]
 extern "C" fn quorate_sdk_loaded() {
     quorate_ffi::silence_panics();
-    // This cannot panic, and a guard would call functions that the program may have replaced.
+    // No guard is used: this call cannot panic, and the guard would call functions that the program
+    // may have replaced.
     add_current();
 }
 
-/// Counts the calling thread as one of the program's, unless memory or keys are short.
+/// Counts the calling thread as a thread of the program. Returns `None` if the process is out of
+/// memory or of pthread keys.
 pub(super) fn add_current() -> Option<()> {
     let threads = THREADS.get().ok()?;
     if !MARK.is_set() {
@@ -46,7 +49,8 @@ pub(super) fn add_current() -> Option<()> {
     Some(())
 }
 
-/// Returns the signals that the library must leave alone: all, while a known thread lives.
+/// Returns the signals that the library must keep blocked: all signals while a known thread of the
+/// program is alive, and afterwards the signals that the last such thread had blocked.
 pub(super) fn reserved_signals() -> u64 {
     match THREADS.get() {
         Ok(threads) if threads.living.load(SeqCst) == 0 => threads.last_mask.load(SeqCst),
@@ -54,7 +58,7 @@ pub(super) fn reserved_signals() -> u64 {
     }
 }
 
-extern "C" fn ended(mark: *mut c_void) {
+extern "C" fn on_thread_exit(mark: *mut c_void) {
     // The guard blocks signals, so the mask is read outside of it.
     let mask = signal_mask::current();
     let _ = catch_panic(|| {

@@ -1,6 +1,6 @@
 //! This process's SDK session, and the panic and cancellation guard of libncssdk.
 
-use super::codes::{NCS_SUCCESS, number};
+use super::codes::{NCS_SUCCESS, return_code};
 use super::scalars::{NCS_HANDLE, NCS_RETURN, UINT32};
 use crate::per_process::PerProcess;
 use quorate_client::process;
@@ -15,8 +15,8 @@ static SDK: PerProcess<Sdk<EpochChange>> = PerProcess::new(Sdk::new(), Sdk::new)
 
 type Progress<T, E> = Result<Step<T, Wait>, E>;
 
-/// Repeats `step` until it no longer has to wait. Threads may leave the function while it waits, in
-/// between: see [`quorate_ffi`].
+/// Runs `step` inside the guard, and repeats it after each wait until it returns a final result.
+/// The waits are outside of the guard, so a thread may leave there: see [`quorate_ffi`].
 #[inline(always)]
 pub(super) fn guarded<T, E: From<Code>>(
     mut step: impl FnMut(&'static Sdk<EpochChange>) -> Progress<T, E>,
@@ -39,7 +39,7 @@ pub(super) fn status(
 ) -> NCS_RETURN {
     match guarded(step) {
         Ok(()) => NCS_SUCCESS,
-        Err(code) => number(code),
+        Err(code) => return_code(code),
     }
 }
 
@@ -47,14 +47,15 @@ pub(super) fn sdk() -> Result<&'static Sdk<EpochChange>, Code> {
     SDK.get().map_err(|_| Code::AllocError)
 }
 
-/// Runs a callback, and says whether this is still the same process. It stands outside of the guard: the
-/// program may throw an exception or end the thread in there.
+/// Runs a callback. Returns false in a child that the callback has forked. Must be called outside
+/// of the guard, because the callback may throw an exception or end the thread.
 #[inline(always)]
-pub(super) fn run(callback: Callback<EpochChange>) -> bool {
+pub(super) fn run_callback(callback: Callback<EpochChange>) -> bool {
     let before = catch_panic(process::generation);
     let view = callback.view;
     let function = callback.function;
-    // SAFETY: the program registered this function to be called; all parameters are passed by value.
+    // SAFETY: the program registered this function to be called; all parameters are passed by
+    // value.
     unsafe {
         function(
             callback.handle,

@@ -5,27 +5,30 @@ use quorate_client::process;
 use std::ptr;
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 
-/// A thread's value is the [generation](process::generation) of the process that has marked it.
+/// A pthread key whose destructor is `on_thread_exit`. A marked thread's value is the process's
+/// [generation](process::generation), so that a forked child can recognize an inherited mark.
 pub(super) struct ThreadMark {
-    /// The key plus one; 0 until there is one. A forked child inherits it.
+    /// The pthread key plus 1, or 0 until the key is created. A forked child inherits the key.
     key: AtomicU32,
-    ended: extern "C" fn(*mut c_void),
+    on_thread_exit: extern "C" fn(*mut c_void),
 }
 
 impl ThreadMark {
-    pub(super) const fn new(ended: extern "C" fn(*mut c_void)) -> Self {
+    pub(super) const fn new(on_thread_exit: extern "C" fn(*mut c_void)) -> Self {
         Self {
             key: AtomicU32::new(0),
-            ended,
+            on_thread_exit,
         }
     }
 
-    /// Creates the key once. It takes no lock, which a fork could leave locked.
+    /// Returns the key, and creates it on first use. Takes no lock, which a fork could leave
+    /// locked.
     pub(super) fn key(&self) -> Option<pthread_key_t> {
         if self.key.load(SeqCst) == 0 {
             let mut key = 0;
-            // SAFETY: `key` is writable. The library is never unloaded, so `ended` stays callable.
-            if unsafe { libc::pthread_key_create(&mut key, Some(self.ended)) } != 0 {
+            // SAFETY: `key` is writable. The library is never unloaded, so `on_thread_exit` stays
+            // callable.
+            if unsafe { libc::pthread_key_create(&mut key, Some(self.on_thread_exit)) } != 0 {
                 return None;
             }
             let stored = self.key.compare_exchange(0, key + 1, SeqCst, SeqCst);

@@ -57,45 +57,46 @@ pub const RESOURCE_MASTER_SPECIAL: UINT32 = 0x8000_0000;
 
 /// [DOC] A cluster resource, member by member. [OURS] The array sizes, and natural alignment.
 ///
-/// No function declared here fills one: those of the guide that do have no public prototypes.
+/// No function in this header fills the structure. The guide's functions that fill it have no
+/// public prototypes.
 #[repr(C)]
 #[derive(Clone, Copy, Debug)]
 pub struct NCS_RESOURCE {
-    /// [DOC] Its name, terminated: MAX_RDN_CHARS + 1 bytes.
+    /// [DOC] The resource's name, NUL-terminated: MAX_RDN_CHARS + 1 bytes.
     pub name: [UINT8; 129],
-    /// [DOC] How long its load script may take.
+    /// [DOC] How long the load script may take.
     pub loadWait: UINT32,
-    /// [DOC] How long its unload script may take.
+    /// [DOC] How long the unload script may take.
     pub unloadWait: UINT32,
-    /// [DOC] How it fails over.
+    /// [DOC] How the resource fails over.
     pub failOver: UINT32,
-    /// [DOC] How it fails back.
+    /// [DOC] How the resource fails back.
     pub failBack: UINT32,
-    /// [DOC] Whether it starts without quorum.
+    /// [DOC] Whether the resource starts without quorum.
     pub ignore_quorum: UINT32,
-    /// [DOC] The revision of its object.
+    /// [DOC] The revision of the resource's object.
     pub revision: UINT32,
-    /// [DOC] The nodes that may run it, in order of preference.
+    /// [DOC] The nodes that may run the resource, in order of preference.
     pub fail_order: [UINT8; MAX_NODES],
-    /// [DOC] Its load script.
+    /// [DOC] The load script.
     pub loadScript: *mut UINT8,
-    /// [DOC] Its unload script.
+    /// [DOC] The unload script.
     pub unloadScript: *mut UINT8,
-    /// [DOC] The name of its object, in 16-bit characters: MAX_DN_CHARS * 2 + 4 bytes.
+    /// [DOC] The name of the resource's object, in 16-bit characters: MAX_DN_CHARS * 2 + 4 bytes.
     pub uniObjName: [UINT8; 516],
-    /// [DOC] How often it has changed its state.
+    /// [DOC] How often the resource has changed its state.
     pub incarnation: UINT32,
-    /// [DOC] Its state.
+    /// [DOC] The resource's state.
     pub state: NCS_STATE,
-    /// [DOC] What it waits for.
+    /// [DOC] The decision that the resource waits for.
     pub alert: NCS_ALERT,
-    /// [DOC] The node that runs it.
+    /// [DOC] The node that runs the resource.
     pub location: UINT32,
-    /// [DOC] Where it moves from and to.
+    /// [DOC] Where the resource moves from and to.
     pub fromTo: UINT32,
-    /// [DOC] How often it has failed.
+    /// [DOC] How often the resource has failed.
     pub res_fail_cnt: UINT32,
-    /// [DOC] When its state last changed.
+    /// [DOC] When the resource's state last changed.
     pub dateAndTime: [BYTE; 24],
 }
 

@@ -17,15 +17,16 @@ use std::ptr;
 ///
 /// @param handle receives the handle, on success only
 /// @param callbacks the function that quorum_dispatch() calls; copied; NULL for none
-/// @param quorum_type receives QUORUM_SET, or QUORUM_FREE if no quorum provider is configured, on success
-/// only; NULL if not required
+/// @param quorum_type receives QUORUM_SET, or QUORUM_FREE if no quorum provider is configured, on
+/// success only; NULL if not required
 ///
 /// @return CS_OK; CS_ERR_INVALID_PARAM: `handle` is NULL, or QUORATE_TIMEOUT_MS is not a number;
-/// CS_ERR_LIBRARY: corosync is not running, the process has no free descriptor, or /dev/shm is read-only;
-/// CS_ERR_TRY_AGAIN: corosync is starting, or has too many connections; CS_ERR_ACCESS: corosync does not
-/// authorize this user, or another user listens on its socket; CS_ERR_TIMEOUT: corosync did not reply
-/// within QUORATE_TIMEOUT_MS; CS_ERR_NOT_EXIST: this process and corosync have different /dev/shm;
-/// CS_ERR_NOT_SUPPORTED: unknown connection type; CS_ERR_NO_SPACE; CS_ERR_NO_MEMORY
+/// CS_ERR_LIBRARY: corosync is not running, the process has no free descriptor, or /dev/shm is
+/// read-only; CS_ERR_TRY_AGAIN: corosync is starting, or has too many connections; CS_ERR_ACCESS:
+/// corosync does not authorize this user, or another user listens on its socket; CS_ERR_TIMEOUT:
+/// corosync did not reply within QUORATE_TIMEOUT_MS; CS_ERR_NOT_EXIST: this process and corosync
+/// have different /dev/shm; CS_ERR_NOT_SUPPORTED: unknown connection type; CS_ERR_NO_SPACE;
+/// CS_ERR_NO_MEMORY
 ///
 /// # Safety
 ///
@@ -36,14 +37,14 @@ pub unsafe extern "C-unwind" fn quorum_initialize(
     callbacks: *mut quorum_callbacks_t,
     quorum_type: *mut u32,
 ) -> cs_error_t {
-    // SAFETY: readable unless NULL by this function's contract; every bit pattern is a valid value, as
-    // programs may pass uninitialized memory.
+    // SAFETY: readable unless NULL by this function's contract; every bit pattern is a valid value,
+    // as programs may pass uninitialized memory.
     let notification = unsafe { callbacks.as_ref() }.and_then(|given| given.quorum_notify_fn);
     let callbacks = Callbacks {
         notification,
         ..Callbacks::default()
     };
-    // SAFETY: the contract of `handle` and `quorum_type` is the same.
+    // SAFETY: this function's contract covers `handle` and `quorum_type`.
     unsafe { open(handle, 0, callbacks, quorum_type, ptr::null_mut()) }
 }
 
@@ -51,8 +52,8 @@ pub unsafe extern "C-unwind" fn quorum_initialize(
 ///
 /// @param handle receives the handle, on success only
 /// @param model QUORUM_MODEL_V0 or QUORUM_MODEL_V1
-/// @param model_data the model's callbacks, a quorum_model_v0_data_t or quorum_model_v1_data_t; copied; NULL
-/// for none. Its member `model` is not read
+/// @param model_data the model's callbacks, a quorum_model_v0_data_t or quorum_model_v1_data_t;
+/// copied; NULL for none. Its member `model` is not read
 /// @param quorum_type as for quorum_initialize()
 /// @param context what quorum_context_get() returns
 ///
@@ -60,7 +61,8 @@ pub unsafe extern "C-unwind" fn quorum_initialize(
 ///
 /// # Safety
 ///
-/// `handle` and `quorum_type` must be NULL or writable, `model_data` NULL or a readable structure of the model.
+/// `handle` and `quorum_type` must be NULL or writable, `model_data` NULL or a readable structure
+/// of the model.
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn quorum_model_initialize(
     handle: *mut quorum_handle_t,
@@ -86,7 +88,7 @@ pub unsafe extern "C-unwind" fn quorum_model_initialize(
         }
         _ => return CsError::CS_ERR_INVALID_PARAM,
     }
-    // SAFETY: the contract of `handle` and `quorum_type` is the same.
+    // SAFETY: this function's contract covers `handle` and `quorum_type`.
     unsafe { open(handle, model, callbacks, quorum_type, context) }
 }
 
@@ -104,7 +106,7 @@ unsafe fn open(
     context: *mut c_void,
 ) -> cs_error_t {
     let select = |quorum: Quorum<Resumable<'_>>| quorum.select_model(model);
-    // SAFETY: the contract of `handle` is the same.
+    // SAFETY: this function's contract covers `handle`.
     match unsafe { Session::open(handle, callbacks, context, select) } {
         Ok(has_provider) => {
             if !quorum_type.is_null() {
@@ -125,9 +127,10 @@ unsafe fn open(
 
 /// Closes the connection and frees the handle.
 ///
-/// A quorum_dispatch() that waits in another thread returns CS_ERR_BAD_HANDLE. Can be called in a callback: the
-/// dispatch returns CS_ERR_BAD_HANDLE after it. In a forked child it frees the child's copy, and does not affect
-/// the parent's connection.
+/// A quorum_dispatch() that waits in another thread returns CS_ERR_BAD_HANDLE. A callback may call
+/// this function: the dispatch then returns CS_ERR_BAD_HANDLE after the callback. In a forked
+/// child, the function frees the child's copy of the handle, and does not affect the parent's
+/// connection.
 ///
 /// @return CS_OK, also if corosync has ended; CS_ERR_BAD_HANDLE
 #[unsafe(no_mangle)]
@@ -135,8 +138,8 @@ pub extern "C-unwind" fn quorum_finalize(handle: quorum_handle_t) -> cs_error_t 
     Session::finalize(handle)
 }
 
-/// Returns a descriptor to poll: it is readable when quorum_dispatch() has an event to deliver. Do not read or
-/// close it.
+/// Returns a descriptor to poll, which is readable when quorum_dispatch() has an event to deliver.
+/// Do not read or close the descriptor.
 ///
 /// @param fd receives the descriptor, on success only
 ///
@@ -150,22 +153,23 @@ pub unsafe extern "C-unwind" fn quorum_fd_get(
     handle: quorum_handle_t,
     fd: *mut c_int,
 ) -> cs_error_t {
-    // SAFETY: the contract of `fd` is the same.
+    // SAFETY: this function's contract covers `fd`.
     unsafe { store(fd, || Session::fd(handle)) }
 }
 
 /// Runs callbacks for queued events.
 ///
-/// A callback can call any function of the library with any handle, including this one. Waiting is a pthreads
-/// cancellation point. C++ exceptions in callbacks propagate to the caller.
+/// A callback can call any function of the library with any handle, including the handle that is
+/// being dispatched. Waiting is a pthreads cancellation point. C++ exceptions in callbacks
+/// propagate to the caller.
 ///
-/// @param dispatch_types CS_DISPATCH_ONE: wait for an event and deliver it; CS_DISPATCH_ALL: deliver all queued
-/// events, at most 16,384; CS_DISPATCH_BLOCKING: deliver events until the handle is finalized or an error
-/// occurs; CS_DISPATCH_ONE_NONBLOCKING: deliver one queued event
+/// @param dispatch_types CS_DISPATCH_ONE: wait for an event and deliver it; CS_DISPATCH_ALL:
+/// deliver all queued events, at most 16,384; CS_DISPATCH_BLOCKING: deliver events until the handle
+/// is finalized or an error occurs; CS_DISPATCH_ONE_NONBLOCKING: deliver one queued event
 ///
-/// @return CS_OK; CS_ERR_TRY_AGAIN: no event is queued (CS_DISPATCH_ONE_NONBLOCKING only); CS_ERR_BAD_HANDLE,
-/// also if another thread or a callback finalizes the handle; CS_ERR_LIBRARY: corosync has ended;
-/// CS_ERR_INVALID_PARAM: unknown `dispatch_types`
+/// @return CS_OK; CS_ERR_TRY_AGAIN: no event is queued (CS_DISPATCH_ONE_NONBLOCKING only);
+/// CS_ERR_BAD_HANDLE, also if another thread or a callback finalizes the handle; CS_ERR_LIBRARY:
+/// corosync has ended; CS_ERR_INVALID_PARAM: unknown `dispatch_types`
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn quorum_dispatch(
     handle: quorum_handle_t,
@@ -178,8 +182,9 @@ pub extern "C-unwind" fn quorum_dispatch(
 ///
 /// @param quorate receives 1 or 0, on success only
 ///
-/// @return CS_OK; CS_ERR_INVALID_PARAM: `quorate` is NULL; CS_ERR_TRY_AGAIN: corosync accepts no requests now
-/// (flow control); CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY: corosync has ended; CS_ERR_TIMEOUT
+/// @return CS_OK; CS_ERR_INVALID_PARAM: `quorate` is NULL; CS_ERR_TRY_AGAIN: corosync accepts no
+/// requests now (flow control); CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY: corosync has ended;
+/// CS_ERR_TIMEOUT
 ///
 /// # Safety
 ///
@@ -189,20 +194,20 @@ pub unsafe extern "C-unwind" fn quorum_getquorate(
     handle: quorum_handle_t,
     quorate: *mut c_int,
 ) -> cs_error_t {
-    let ask = || Session::request(handle, |quorum| Ok(quorum.quorate()?.into()));
-    // SAFETY: the contract of `quorate` is the same.
-    unsafe { store(quorate, ask) }
+    let send_request = || Session::request(handle, |quorum| Ok(quorum.quorate()?.into()));
+    // SAFETY: this function's contract covers `quorate`.
+    unsafe { store(quorate, send_request) }
 }
 
 /// Requests notifications, which quorum_dispatch() delivers.
 ///
-/// @param flags CS_TRACK_CURRENT: the current state, once; CS_TRACK_CHANGES: the current state and every change;
-/// CS_TRACK_CHANGES_ONLY: every change
+/// @param flags CS_TRACK_CURRENT: the current state, once; CS_TRACK_CHANGES: the current state and
+/// every change; CS_TRACK_CHANGES_ONLY: every change
 ///
 /// Except with CS_TRACK_CHANGES_ONLY, the first notifications are queued before this returns.
 ///
-/// @return CS_OK; CS_ERR_EXIST: changes were already requested; CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE;
-/// CS_ERR_LIBRARY; CS_ERR_TIMEOUT
+/// @return CS_OK; CS_ERR_EXIST: changes were already requested; CS_ERR_TRY_AGAIN;
+/// CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn quorum_trackstart(handle: quorum_handle_t, flags: c_uint) -> cs_error_t {
     Session::status(handle, |quorum| quorum.track(TrackFlags(flags)))
@@ -240,6 +245,6 @@ pub unsafe extern "C-unwind" fn quorum_context_get(
     handle: quorum_handle_t,
     context: *mut *const c_void,
 ) -> cs_error_t {
-    // SAFETY: the contract of `context` is the same.
+    // SAFETY: this function's contract covers `context`.
     unsafe { store(context, || Ok(Session::context(handle)?.cast_const())) }
 }

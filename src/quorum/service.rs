@@ -1,4 +1,4 @@
-//! What libquorum adds to the layer of all client libraries: its callbacks and events.
+//! Decodes libquorum's events, and passes them to the program's callbacks.
 
 use super::types::{
     quorum_notification_fn_t, quorum_ring_id, quorum_v1_nodelist_notification_fn_t,
@@ -10,12 +10,11 @@ use quorate_client::raw::{
 };
 use quorate_client::{Error, Quorum};
 
-/// libquorum.
 pub(super) struct LibQuorum;
 
 pub(super) type Session = session::Session<LibQuorum>;
 
-/// The callbacks of both models. The daemon sends the events of one.
+/// The callbacks of models 0 and 1. The daemon sends only the events of the session's model.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Callbacks {
     pub(super) notification: quorum_notification_fn_t,
@@ -66,7 +65,8 @@ impl Service for LibQuorum {
             } => {
                 if let Some(notify) = callbacks.notification {
                     let (len, members) = (members.len() as u32, members.as_mut_ptr());
-                    // SAFETY: the program registered this function; the list is valid while it runs.
+                    // SAFETY: the program registered this function; the list is valid during the
+                    // call.
                     unsafe { notify(handle, quorate.into(), ring_seq, len, members) };
                 }
             }

@@ -23,8 +23,8 @@ pub struct quorum_ring_id {
 
 /// Quorum or membership changed.
 ///
-/// Called by quorum_dispatch(). `ring_seq` is the number of the ring. `view_list` has `view_list_entries`
-/// node ids, the ring's members, and is valid until the callback returns.
+/// Called by quorum_dispatch(). `ring_seq` is the number of the ring. `view_list` has
+/// `view_list_entries` node ids, the ring's members, and is valid until the callback returns.
 pub type quorum_notification_fn_t = Option<
     unsafe extern "C-unwind" fn(
         handle: quorum_handle_t,
@@ -37,8 +37,8 @@ pub type quorum_notification_fn_t = Option<
 
 /// Quorum or membership changed (model 1).
 ///
-/// Called by quorum_dispatch(). `member_list` has `member_list_entries` node ids, the ring's members, and is
-/// valid until the callback returns.
+/// Called by quorum_dispatch(). `member_list` has `member_list_entries` node ids, the ring's
+/// members, and is valid until the callback returns.
 pub type quorum_v1_quorum_notification_fn_t = Option<
     unsafe extern "C-unwind" fn(
         handle: quorum_handle_t,
@@ -51,8 +51,8 @@ pub type quorum_v1_quorum_notification_fn_t = Option<
 
 /// A new ring was formed (model 1). A quorum notification follows.
 ///
-/// Called by quorum_dispatch(). The lists have node ids: the ring's members, those of them that joined, and the
-/// nodes that left. They are valid until the callback returns.
+/// Called by quorum_dispatch(). The lists contain node ids: the ring's members, the members that
+/// joined, and the nodes that left. The lists are valid until the callback returns.
 pub type quorum_v1_nodelist_notification_fn_t = Option<
     unsafe extern "C-unwind" fn(
         handle: quorum_handle_t,

@@ -18,11 +18,12 @@ use std::ptr;
 /// @param callbacks the functions that votequorum_dispatch() calls; copied; NULL for none
 ///
 /// @return CS_OK; CS_ERR_INVALID_PARAM: `handle` is NULL, or QUORATE_TIMEOUT_MS is not a number;
-/// CS_ERR_LIBRARY: corosync is not running, the process has no free descriptor, or /dev/shm is read-only;
-/// CS_ERR_TRY_AGAIN: corosync is starting, or has too many connections; CS_ERR_ACCESS: corosync does not
-/// authorize this user, or another user listens on its socket; CS_ERR_TIMEOUT: corosync did not reply
-/// within QUORATE_TIMEOUT_MS; CS_ERR_NOT_EXIST: this process and corosync have different /dev/shm;
-/// CS_ERR_NOT_SUPPORTED: unknown connection type; CS_ERR_NO_SPACE; CS_ERR_NO_MEMORY
+/// CS_ERR_LIBRARY: corosync is not running, the process has no free descriptor, or /dev/shm is
+/// read-only; CS_ERR_TRY_AGAIN: corosync is starting, or has too many connections; CS_ERR_ACCESS:
+/// corosync does not authorize this user, or another user listens on its socket; CS_ERR_TIMEOUT:
+/// corosync did not reply within QUORATE_TIMEOUT_MS; CS_ERR_NOT_EXIST: this process and corosync
+/// have different /dev/shm; CS_ERR_NOT_SUPPORTED: unknown connection type; CS_ERR_NO_SPACE;
+/// CS_ERR_NO_MEMORY
 ///
 /// # Safety
 ///
@@ -32,10 +33,10 @@ pub unsafe extern "C-unwind" fn votequorum_initialize(
     handle: *mut votequorum_handle_t,
     callbacks: *mut votequorum_callbacks_t,
 ) -> cs_error_t {
-    // SAFETY: readable unless NULL by this function's contract; every bit pattern is a valid value, as
-    // programs may pass uninitialized memory.
+    // SAFETY: readable unless NULL by this function's contract; every bit pattern is a valid value,
+    // as programs may pass uninitialized memory.
     let callbacks = unsafe { callbacks.as_ref() }.map_or(NO_CALLBACKS, |given| (*given).into());
-    // SAFETY: the contract of `handle` is the same.
+    // SAFETY: this function's contract covers `handle`.
     unsafe { open(handle, callbacks) }
 }
 
@@ -59,7 +60,7 @@ pub unsafe extern "C-unwind" fn votequorum_model_initialize(
     if callbacks.model != VOTEQUORUM_MODEL_V1 {
         return CsError::CS_ERR_INVALID_PARAM;
     }
-    // SAFETY: the contract of `handle` is the same.
+    // SAFETY: this function's contract covers `handle`.
     unsafe { open(handle, callbacks) }
 }
 
@@ -73,7 +74,7 @@ unsafe fn open(
     handle: *mut votequorum_handle_t,
     callbacks: votequorum_model_v1_data_t,
 ) -> cs_error_t {
-    // SAFETY: the contract is the same.
+    // SAFETY: this function's contract covers the pointers.
     match unsafe { Session::open(handle, callbacks, ptr::null_mut(), |_| Ok(())) } {
         Ok(()) => CsError::CS_OK,
         Err(error) => error,
@@ -82,9 +83,10 @@ unsafe fn open(
 
 /// Closes the connection and frees the handle.
 ///
-/// A votequorum_dispatch() that waits in another thread returns CS_ERR_BAD_HANDLE. Can be called in a
-/// callback: the dispatch returns CS_ERR_BAD_HANDLE after it. In a forked child it frees the child's copy,
-/// and does not affect the parent's connection.
+/// A votequorum_dispatch() that waits in another thread returns CS_ERR_BAD_HANDLE. A callback may
+/// call this function: the dispatch then returns CS_ERR_BAD_HANDLE after the callback. In a forked
+/// child, the function frees the child's copy of the handle, and does not affect the parent's
+/// connection.
 ///
 /// @return CS_OK, also if corosync has ended; CS_ERR_BAD_HANDLE
 #[unsafe(no_mangle)]
@@ -92,8 +94,8 @@ pub extern "C-unwind" fn votequorum_finalize(handle: votequorum_handle_t) -> cs_
     Session::finalize(handle)
 }
 
-/// Returns a descriptor to poll: it is readable when votequorum_dispatch() has an event to deliver. Do not
-/// read or close it.
+/// Returns a descriptor to poll, which is readable when votequorum_dispatch() has an event to
+/// deliver. Do not read or close the descriptor.
 ///
 /// @param fd receives the descriptor, on success only
 ///
@@ -107,18 +109,18 @@ pub unsafe extern "C-unwind" fn votequorum_fd_get(
     handle: votequorum_handle_t,
     fd: *mut c_int,
 ) -> cs_error_t {
-    // SAFETY: the contract of `fd` is the same.
+    // SAFETY: this function's contract covers `fd`.
     unsafe { store(fd, || Session::fd(handle)) }
 }
 
 /// Returns information about a node and about quorum.
 ///
-/// @param nodeid the node; 0 is the local one
+/// @param nodeid the node; 0 is the local node
 /// @param info receives the information, on success only
 ///
-/// @return CS_OK; CS_ERR_NOT_EXIST: unknown node; CS_ERR_INVALID_PARAM: `info` is NULL; CS_ERR_TRY_AGAIN:
-/// corosync accepts no requests now (flow control); CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY: corosync has ended;
-/// CS_ERR_TIMEOUT
+/// @return CS_OK; CS_ERR_NOT_EXIST: unknown node; CS_ERR_INVALID_PARAM: `info` is NULL;
+/// CS_ERR_TRY_AGAIN: corosync accepts no requests now (flow control); CS_ERR_BAD_HANDLE;
+/// CS_ERR_LIBRARY: corosync has ended; CS_ERR_TIMEOUT
 ///
 /// # Safety
 ///
@@ -175,14 +177,14 @@ pub extern "C-unwind" fn votequorum_setvotes(
 /// Requests notifications, which votequorum_dispatch() delivers.
 ///
 /// @param context passed to every callback
-/// @param flags CS_TRACK_CURRENT: the current state, once; CS_TRACK_CHANGES: the current state and every
-/// change; CS_TRACK_CHANGES_ONLY: every change
+/// @param flags CS_TRACK_CURRENT: the current state, once; CS_TRACK_CHANGES: the current state and
+/// every change; CS_TRACK_CHANGES_ONLY: every change
 ///
-/// Except with CS_TRACK_CHANGES_ONLY, the first notifications are queued before this returns: a node list,
-/// quorum and, in 8.1.0, extra information.
+/// Except with CS_TRACK_CHANGES_ONLY, the first notifications are queued before this returns: a
+/// node list, quorum and, in 8.1.0, extra information.
 ///
-/// @return CS_OK; CS_ERR_EXIST: notifications were already requested (the first ones are still sent,
-/// with the new context; later ones have the old one); CS_ERR_TRY_AGAIN;
+/// @return CS_OK; CS_ERR_EXIST: notifications were already requested (the initial notifications are
+/// still sent, with the new context; later notifications carry the old context); CS_ERR_TRY_AGAIN;
 /// CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn votequorum_trackstart(
@@ -214,7 +216,7 @@ pub unsafe extern "C-unwind" fn votequorum_context_get(
     handle: votequorum_handle_t,
     context: *mut *mut c_void,
 ) -> cs_error_t {
-    // SAFETY: the contract of `context` is the same.
+    // SAFETY: this function's contract covers `context`.
     unsafe { store(context, || Session::context(handle)) }
 }
 
@@ -231,12 +233,13 @@ pub extern "C-unwind" fn votequorum_context_set(
 
 /// Runs callbacks for queued events.
 ///
-/// A callback can call any function of the library with any handle, including this one. Waiting is a
-/// pthreads cancellation point. C++ exceptions in callbacks propagate to the caller.
+/// A callback can call any function of the library with any handle, including the handle that is
+/// being dispatched. Waiting is a pthreads cancellation point. C++ exceptions in callbacks
+/// propagate to the caller.
 ///
-/// @param dispatch_types CS_DISPATCH_ONE: wait for an event and deliver it; CS_DISPATCH_ALL: deliver all
-/// queued events, at most 16,384; CS_DISPATCH_BLOCKING: deliver events until the handle is finalized or an
-/// error occurs; CS_DISPATCH_ONE_NONBLOCKING: deliver one queued event
+/// @param dispatch_types CS_DISPATCH_ONE: wait for an event and deliver it; CS_DISPATCH_ALL:
+/// deliver all queued events, at most 16,384; CS_DISPATCH_BLOCKING: deliver events until the handle
+/// is finalized or an error occurs; CS_DISPATCH_ONE_NONBLOCKING: deliver one queued event
 ///
 /// @return CS_OK; CS_ERR_TRY_AGAIN: no event is queued (CS_DISPATCH_ONE_NONBLOCKING only);
 /// CS_ERR_BAD_HANDLE, also if another thread or a callback finalizes the handle;
@@ -255,7 +258,7 @@ pub extern "C-unwind" fn votequorum_dispatch(
 ///
 /// `target` must be valid for a write.
 unsafe fn fill(target: *mut votequorum_info, reply: &InfoReply) {
-    // SAFETY: valid for a write, and zeros are a value of all its fields.
+    // SAFETY: `target` is valid for a write, and all zeros is a valid value of every field.
     let target = unsafe {
         target.write_bytes(0, 1);
         &mut *target

@@ -10,7 +10,7 @@ use quorate_client::raw::Resumable;
 use quorate_client::votequorum::RingId;
 use quorate_client::{Error, NAME_LEN, VoteQuorum};
 
-/// The bytes of a device's name, at most [`NAME_LEN`].
+/// Returns the bytes of a device's name, which must be non-empty and shorter than [`NAME_LEN`].
 ///
 /// # Safety
 ///
@@ -24,7 +24,7 @@ unsafe fn name_bytes<'a>(name: *const c_char) -> Result<&'a [u8], CsError> {
     if len == 0 || len == NAME_LEN {
         return Err(CsError::CS_ERR_INVALID_PARAM);
     }
-    // SAFETY: `len` bytes of the string were just looked at.
+    // SAFETY: strnlen has just read these `len` bytes.
     Ok(unsafe { std::slice::from_raw_parts(name.cast(), len) })
 }
 
@@ -37,23 +37,24 @@ unsafe fn name_bytes<'a>(name: *const c_char) -> Result<&'a [u8], CsError> {
 unsafe fn request(
     handle: votequorum_handle_t,
     name: *const c_char,
-    ask: impl Fn(VoteQuorum<Resumable<'_>>, &[u8]) -> Result<(), Error>,
+    send_request: impl Fn(VoteQuorum<Resumable<'_>>, &[u8]) -> Result<(), Error>,
 ) -> cs_error_t {
-    // SAFETY: this function's contract is the same.
+    // SAFETY: this function's contract covers the pointers.
     match unsafe { name_bytes(name) } {
-        Ok(name) => Session::status(handle, |votequorum| ask(votequorum, name)),
+        Ok(name) => Session::status(handle, |votequorum| send_request(votequorum, name)),
         Err(error) => error,
     }
 }
 
-/// Registers a quorum device on this node. Its votes count after the first votequorum_qdevice_poll().
+/// Registers a quorum device on this node. The device's votes count after the first
+/// votequorum_qdevice_poll().
 ///
-/// @param name its name, 1 to 254 bytes
+/// @param name the device's name, 1 to 254 bytes
 ///
-/// @return CS_OK, also if this name is already registered; CS_ERR_EXIST: another name is registered;
-/// CS_ERR_ACCESS: the reloaded configuration does not allow a device; CS_ERR_TRY_AGAIN: a registration
-/// is in progress, or corosync accepts no requests now; CS_ERR_INVALID_PARAM: `name` is NULL, empty or
-/// too long; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
+/// @return CS_OK, also if this name is already registered; CS_ERR_EXIST: another name is
+/// registered; CS_ERR_ACCESS: the reloaded configuration does not allow a device; CS_ERR_TRY_AGAIN:
+/// a registration is in progress, or corosync accepts no requests now; CS_ERR_INVALID_PARAM: `name`
+/// is NULL, empty or too long; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
 ///
 /// # Safety
 ///
@@ -63,7 +64,7 @@ pub unsafe extern "C-unwind" fn votequorum_qdevice_register(
     handle: votequorum_handle_t,
     name: *const c_char,
 ) -> cs_error_t {
-    // SAFETY: the contract of `name` is the same.
+    // SAFETY: this function's contract covers `name`.
     unsafe {
         request(handle, name, |votequorum, name| {
             votequorum.qdevice_register(name)
@@ -73,11 +74,11 @@ pub unsafe extern "C-unwind" fn votequorum_qdevice_register(
 
 /// Unregisters this node's quorum device.
 ///
-/// @param name the name it was registered by
+/// @param name the device's registered name
 ///
-/// @return CS_OK; CS_ERR_NOT_EXIST: none is registered; CS_ERR_INVALID_PARAM: not by this name, or
-/// `name` is NULL, empty or too long; CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY;
-/// CS_ERR_TIMEOUT
+/// @return CS_OK; CS_ERR_NOT_EXIST: no device is registered; CS_ERR_INVALID_PARAM: the device has
+/// another name, or `name` is NULL, empty or too long; CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE;
+/// CS_ERR_LIBRARY; CS_ERR_TIMEOUT
 ///
 /// # Safety
 ///
@@ -87,7 +88,7 @@ pub unsafe extern "C-unwind" fn votequorum_qdevice_unregister(
     handle: votequorum_handle_t,
     name: *const c_char,
 ) -> cs_error_t {
-    // SAFETY: the contract of `name` is the same.
+    // SAFETY: this function's contract covers `name`.
     unsafe {
         request(handle, name, |votequorum, name| {
             votequorum.qdevice_unregister(name)
@@ -97,11 +98,12 @@ pub unsafe extern "C-unwind" fn votequorum_qdevice_unregister(
 
 /// Renames the registered quorum device.
 ///
-/// @param oldname the name it was registered by
-/// @param newname its new name, 1 to 254 bytes
+/// @param oldname the device's registered name
+/// @param newname the device's new name, 1 to 254 bytes
 ///
-/// @return CS_OK; CS_ERR_NOT_EXIST: none is registered; CS_ERR_INVALID_PARAM: not by this name, or a
-/// name is NULL, empty or too long; CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
+/// @return CS_OK; CS_ERR_NOT_EXIST: no device is registered; CS_ERR_INVALID_PARAM: the device has
+/// another name, or a name is NULL, empty or too long; CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE;
+/// CS_ERR_LIBRARY; CS_ERR_TIMEOUT
 ///
 /// # Safety
 ///
@@ -112,12 +114,12 @@ pub unsafe extern "C-unwind" fn votequorum_qdevice_update(
     oldname: *const c_char,
     newname: *const c_char,
 ) -> cs_error_t {
-    // SAFETY: the contract of `newname` is the same.
+    // SAFETY: this function's contract covers `newname`.
     let newname = match unsafe { name_bytes(newname) } {
         Ok(name) => name,
         Err(error) => return error,
     };
-    // SAFETY: the contract of `oldname` is the same.
+    // SAFETY: this function's contract covers `oldname`.
     unsafe {
         request(handle, oldname, |votequorum, oldname| {
             votequorum.qdevice_update(oldname, newname)
@@ -125,17 +127,17 @@ pub unsafe extern "C-unwind" fn votequorum_qdevice_update(
     }
 }
 
-/// Reports the quorum device's vote, and that the device is alive. Must be called more often than the
-/// configured timeout, and after every membership change.
+/// Reports the quorum device's vote, and that the device is alive. Must be called more often than
+/// the configured timeout, and after every membership change.
 ///
-/// @param name the name it was registered by
+/// @param name the device's registered name
 /// @param cast_vote non-zero: the device votes for this node's partition
 /// @param ring_id the ring that the vote is for, from the last node list notification
 ///
 /// @return CS_OK; CS_ERR_MESSAGE_ERROR: `ring_id` is not the current ring; wait for the next
-/// notification; CS_ERR_NOT_EXIST: none is registered; CS_ERR_ACCESS: the configuration does not
-/// allow a device; CS_ERR_INVALID_PARAM: not by this name, or `name` is NULL, empty or too long;
-/// CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
+/// notification; CS_ERR_NOT_EXIST: no device is registered; CS_ERR_ACCESS: the configuration does
+/// not allow a device; CS_ERR_INVALID_PARAM: the device has another name, or `name` is NULL, empty
+/// or too long; CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
 ///
 /// # Safety
 ///
@@ -151,7 +153,7 @@ pub unsafe extern "C-unwind" fn votequorum_qdevice_poll(
         node: ring_id.nodeid.into(),
         seq: ring_id.seq,
     };
-    // SAFETY: the contract of `name` is the same.
+    // SAFETY: this function's contract covers `name`.
     unsafe {
         request(handle, name, |votequorum, name| {
             votequorum.try_qdevice_poll(name, cast_vote, ring)
@@ -161,12 +163,12 @@ pub unsafe extern "C-unwind" fn votequorum_qdevice_poll(
 
 /// Sets whether the device's vote makes a partition quorate that has too few votes (master_wins).
 ///
-/// @param name the name it was registered by
-/// @param allow non-zero: it does
+/// @param name the device's registered name
+/// @param allow non-zero: the device's vote makes the partition quorate
 ///
-/// @return CS_OK; CS_ERR_NOT_EXIST: none is registered; CS_ERR_ACCESS: the configuration does not
-/// allow a device; CS_ERR_INVALID_PARAM: not by this name, or `name` is NULL, empty or too long;
-/// CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
+/// @return CS_OK; CS_ERR_NOT_EXIST: no device is registered; CS_ERR_ACCESS: the configuration does
+/// not allow a device; CS_ERR_INVALID_PARAM: the device has another name, or `name` is NULL, empty
+/// or too long; CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
 ///
 /// # Safety
 ///
@@ -177,7 +179,7 @@ pub unsafe extern "C-unwind" fn votequorum_qdevice_master_wins(
     name: *const c_char,
     allow: c_uint,
 ) -> cs_error_t {
-    // SAFETY: the contract of `name` is the same.
+    // SAFETY: this function's contract covers `name`.
     unsafe {
         request(handle, name, |votequorum, name| {
             votequorum.try_qdevice_master_wins(name, allow)
@@ -185,12 +187,14 @@ pub unsafe extern "C-unwind" fn votequorum_qdevice_master_wins(
     }
 }
 
-/// Returns the extra information of a node's quorum device (since 8.1.0; corosync 3.1 does not support it).
+/// Returns the extra information of a node's quorum device (since 8.1.0; corosync 3.1 does not
+/// support it).
 ///
-/// @param nodeid the node; 0 is the quorum device, which has none, not the local node
+/// @param nodeid the node; 0 is not the local node but the quorum device, which has no extra
+/// information
 /// @param ei_size receives the number of bytes, 0 if nothing is attached; on success only
-/// @param extra_info a buffer of VOTEQUORUM_QDEVICE_EXTRA_NODEINFO_MAXSIZE bytes; receives `*ei_size`
-/// bytes, on success only
+/// @param extra_info a buffer of VOTEQUORUM_QDEVICE_EXTRA_NODEINFO_MAXSIZE bytes; receives
+/// `*ei_size` bytes, on success only
 ///
 /// @return CS_OK; CS_ERR_NOT_EXIST: no such node; CS_ERR_ACCESS: as when registering;
 /// CS_ERR_INVALID_PARAM: a pointer is NULL, or the daemon is too old; CS_ERR_TRY_AGAIN;
@@ -211,10 +215,10 @@ pub unsafe extern "C-unwind" fn votequorum_get_qdevice_extra_info(
     }
     Session::status(handle, |votequorum| {
         votequorum.with_qdevice_extra_info(nodeid, |bytes| {
-            // At most the size of the program's buffer.
+            // An oversized reply must not overflow the program's buffer.
             let len = bytes.len().min(VOTEQUORUM_QDEVICE_EXTRA_NODEINFO_MAXSIZE);
-            // SAFETY: both are writable by this function's contract, the second for at least as many
-            // bytes as are copied.
+            // SAFETY: both pointers are writable by this function's contract, and `extra_info` is
+            // writable for at least `len` bytes.
             unsafe {
                 ei_size.write(len as u32);
                 extra_info
@@ -231,8 +235,8 @@ pub unsafe extern "C-unwind" fn votequorum_get_qdevice_extra_info(
 /// @param ei_size number of bytes, at most VOTEQUORUM_QDEVICE_EXTRA_NODEINFO_MAXSIZE; 0 clears
 /// @param extra_info the bytes; NULL clears
 ///
-/// @return CS_OK; CS_ERR_NOT_EXIST: no device is registered here; CS_ERR_ACCESS: as when registering;
-/// CS_ERR_INVALID_PARAM: too many bytes, or the daemon is too old; CS_ERR_TRY_AGAIN;
+/// @return CS_OK; CS_ERR_NOT_EXIST: no device is registered here; CS_ERR_ACCESS: as when
+/// registering; CS_ERR_INVALID_PARAM: too many bytes, or the daemon is too old; CS_ERR_TRY_AGAIN;
 /// CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
 ///
 /// # Safety

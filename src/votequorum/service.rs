@@ -1,4 +1,14 @@
-//! What libvotequorum adds to the layer of all client libraries: its callbacks and events.
+//! Decodes libvotequorum's events, and passes them to the program's callbacks.
+//!
+//! `votequorum_dispatch` runs the loop in [`dispatch`](crate::dispatch), which calls this file
+//! twice for each event:
+//!
+//! * Inside the [guard](crate::guard), `take_event` copies the event from the connection to the
+//!   stack and decodes it. For an event that goes into the [batch](crate::batch), `decode_ahead`
+//!   decodes the batch's copy instead.
+//! * Outside of the guard, `call_back` converts the event to C arguments and calls the program. The
+//!   pointers refer to the copy, so they stay valid if the callback finalizes the handle. An event
+//!   whose callback is NULL is discarded.
 
 use super::types::{
     VOTEQUORUM_MODEL_V1, votequorum_callbacks, votequorum_model_v1_data, votequorum_node,
@@ -10,7 +20,6 @@ use quorate_client::raw::{
 };
 use quorate_client::{Error, VoteQuorum};
 
-/// libvotequorum.
 pub(super) struct LibVoteQuorum;
 
 pub(super) type Session = session::Session<LibVoteQuorum>;
@@ -59,8 +68,8 @@ impl Service for LibVoteQuorum {
                 nodes,
             } => {
                 if let Some(notify) = callbacks.votequorum_quorum_notify_fn {
-                    // SAFETY: the program registered this function; the list is valid while it runs, and
-                    // Node has the C type's layout.
+                    // SAFETY: the program registered this function. The list is valid while the
+                    // callback runs, and `Node` has the layout of `votequorum_node`.
                     unsafe {
                         notify(
                             handle,
@@ -118,7 +127,7 @@ impl Service for LibVoteQuorum {
     }
 }
 
-/// No callbacks.
+/// The callbacks of a program that passes NULL when it initializes the handle.
 pub(super) const NO_CALLBACKS: votequorum_model_v1_data = votequorum_model_v1_data {
     model: VOTEQUORUM_MODEL_V1,
     votequorum_quorum_notify_fn: None,
@@ -138,4 +147,5 @@ impl From<votequorum_callbacks> for votequorum_model_v1_data {
     }
 }
 
+// `call_back` passes the decoded nodes to the program without converting them.
 const _: () = assert!(size_of::<Node>() == size_of::<votequorum_node>());

@@ -43,7 +43,7 @@ pub struct votequorum_info {
     pub total_votes: c_uint,
     /// Votes needed to be quorate.
     pub quorum: c_uint,
-    /// VOTEQUORUM_INFO_* bits; those up to 32 always describe the local node.
+    /// VOTEQUORUM_INFO_* bits; the bits with values up to 32 always describe the local node.
     pub flags: c_uint,
     /// Votes of the quorum device.
     pub qdevice_votes: c_uint,
@@ -77,9 +77,10 @@ pub type votequorum_ring_id_t = votequorum_ring_id;
 
 /// Quorum was gained, lost, or confirmed after a membership change.
 ///
-/// Called by votequorum_dispatch(). `context` was passed to votequorum_trackstart(). `node_list` has
-/// `node_list_entries` entries: all known nodes, including failed ones, the local node last, then the
-/// quorum device (node id 0) if one is registered here. The list is valid until the callback returns.
+/// Called by votequorum_dispatch(). `context` was passed to votequorum_trackstart(). `node_list`
+/// has `node_list_entries` entries: all known nodes, including failed nodes, the local node last,
+/// then the quorum device (node id 0) if one is registered here. The list is valid until the
+/// callback returns.
 pub type votequorum_quorum_notification_fn_t = Option<
     unsafe extern "C-unwind" fn(
         handle: votequorum_handle_t,
@@ -92,11 +93,11 @@ pub type votequorum_quorum_notification_fn_t = Option<
 
 /// A new ring was formed. A quorum notification follows.
 ///
-/// Called by votequorum_dispatch(). `node_list` has `node_list_entries` node ids, the ring's members in
-/// ascending order, and is valid until the callback returns.
+/// Called by votequorum_dispatch(). `node_list` has `node_list_entries` node ids, the ring's
+/// members in ascending order, and is valid until the callback returns.
 ///
-/// Corosync's manual page votequorum_initialize(3) omits `ring_id`. A callback without that parameter
-/// reads the wrong arguments and crashes, with corosync's library too.
+/// Corosync's manual page votequorum_initialize(3) omits `ring_id`. A callback without that
+/// parameter reads the wrong arguments and crashes, with corosync's library too.
 pub type votequorum_nodelist_notification_fn_t = Option<
     unsafe extern "C-unwind" fn(
         handle: votequorum_handle_t,
@@ -115,8 +116,8 @@ pub type votequorum_expectedvotes_notification_fn_t = Option<
 /// The extra information of a node's quorum device was set or cleared (since
 /// 8.1.0).
 ///
-/// Called by votequorum_dispatch(). `extra_info` has `ei_size` bytes, 0 when cleared, and is valid until the
-/// callback returns.
+/// Called by votequorum_dispatch(). `extra_info` has `ei_size` bytes, 0 when cleared, and is valid
+/// until the callback returns.
 pub type votequorum_qdevice_extra_info_fn_t = Option<
     unsafe extern "C-unwind" fn(
         handle: votequorum_handle_t,

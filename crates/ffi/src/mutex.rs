@@ -1,14 +1,14 @@
-//! A mutex that the host program's tools can see.
+//! A mutex that ThreadSanitizer recognizes when it checks the host program.
 //!
-//! Rust's own mutex is an atomic word, of which ThreadSanitizer knows nothing in a library that was
-//! compiled without it. The sanitizer still sees the library's `malloc`, `memcpy` and `mmap`, and
-//! would report races between them. It does follow the C library's mutex.
+//! Rust's own mutex is an atomic word, which ThreadSanitizer cannot see in an uninstrumented
+//! library. The sanitizer still sees the library's `malloc`, `memcpy` and `mmap`, and would report
+//! races between these calls. The sanitizer does intercept the pthreads mutex.
 
 use std::cell::UnsafeCell;
 use std::marker::PhantomData;
 use std::ops::{Deref, DerefMut};
 
-/// A value under a `pthread_mutex_t`. A panic does not poison it.
+/// A value that a `pthread_mutex_t` protects. A panic does not poison the mutex.
 pub struct Mutex<T> {
     /// glibc's default mutex contains no address, so it can be moved while it is unlocked.
     raw: UnsafeCell<libc::pthread_mutex_t>,

@@ -5,7 +5,7 @@
 
 use libc::{c_int, c_long};
 
-// Declared here because a signal handler may unwind out of it, which the libc crate rules out.
+// The libc crate declares `syscall` as never unwinding, but a signal handler may unwind out of it.
 unsafe extern "C-unwind" {
     fn syscall(number: c_long, ...) -> c_long;
 }

@@ -4,24 +4,23 @@ use crate::signal_mask::{self, Mask};
 use libc::c_int;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-// Declared here because a signal handler may unwind out of any of them, which the libc crate's
-// declarations rule out.
+// A signal handler may unwind out of these functions, which the libc crate's declarations rule out.
 unsafe extern "C-unwind" {
     fn pthread_setcancelstate(state: c_int, old: *mut c_int) -> c_int;
     fn pthread_testcancel();
 }
 
-/// Ends the thread here if it was cancelled. For functions that might otherwise wait each time or never,
-/// depending on the daemon's speed.
+/// Acts on a pending `pthread_cancel`. A fast reply skips the wait, so without this a loop of calls
+/// might never be cancelled.
 #[inline(always)]
 pub fn cancellation_point() {
-    // SAFETY: it takes nothing; only plain frames are below, as for `catch_panic`.
+    // SAFETY: the callers' frames have no destructors, as `catch_panic` requires too.
     unsafe { pthread_testcancel() };
 }
 
-/// Signals that are never blocked: those that an instruction raises, and the one by which glibc
-/// changes the user id of all threads (`SIGSETXID`), which waits for every thread's answer.
-const LET_THROUGH: Mask = {
+/// The signals that a thread's own instructions raise, and `SIGSETXID`. glibc sends `SIGSETXID` to
+/// change the user id of all threads, and waits for every thread's answer.
+const NEVER_BLOCKED: Mask = {
     const SIGSETXID: c_int = 33;
     let signals = [
         libc::SIGSEGV,
@@ -43,52 +42,54 @@ const LET_THROUGH: Mask = {
 
 const PTHREAD_CANCEL_DISABLE: c_int = 1;
 
-/// Each library has its own, like all statics.
+/// Whether the guard blocks signals. Each library has its own copy, as of every static.
 static BLOCKS_SIGNALS: AtomicBool = AtomicBool::new(true);
 
 /// Sets whether the guard blocks signals from now on, in all threads. It does by default.
 ///
 /// # Safety
 ///
-/// While it does not, no signal handler may leave a guarded function or call one, and no thread may be cancelled
-/// asynchronously in one.
+/// While blocking is off, no signal handler may leave or call a guarded function, and no thread may
+/// be cancelled asynchronously in a guarded function.
 pub unsafe fn set_blocks_signals(blocks: bool) {
     BLOCKS_SIGNALS.store(blocks, Ordering::Relaxed);
 }
 
-/// What the thread had before [`hold_back`].
+/// The thread's signal mask and cancellation state before [`enter_guard`].
 #[derive(Clone, Copy)]
-pub(crate) struct Before {
-    /// None if signals are not blocked: by [`set_blocks_signals`], or because a sandbox refuses the system call.
+pub(crate) struct SavedState {
+    /// `None` if the guard has not changed the mask, because [`set_blocks_signals`] has turned
+    /// blocking off or a sandbox refuses the system call.
     mask: Option<Mask>,
     cancellation: c_int,
 }
 
 /// Blocks signals and disables cancellation for this thread.
 #[inline(always)]
-pub(crate) fn hold_back() -> Before {
+pub(crate) fn enter_guard() -> SavedState {
     let mask = if BLOCKS_SIGNALS.load(Ordering::Relaxed) {
-        signal_mask::replace(!LET_THROUGH)
+        signal_mask::replace(!NEVER_BLOCKED)
     } else {
         None
     };
     let cancellation = set_cancellation(PTHREAD_CANCEL_DISABLE);
-    Before { mask, cancellation }
+    SavedState { mask, cancellation }
 }
 
-/// Ends [`hold_back`]. What has arrived since takes effect here: this may not return.
+/// Undoes [`enter_guard`]. Pending signals and asynchronous cancellation take effect here, so this
+/// function may not return.
 #[inline(always)]
-pub(crate) fn let_through(before: Before) {
-    set_cancellation(before.cancellation);
-    if let Some(mask) = before.mask {
+pub(crate) fn leave_guard(saved: SavedState) {
+    set_cancellation(saved.cancellation);
+    if let Some(mask) = saved.mask {
         signal_mask::replace(mask);
     }
 }
 
 #[inline(always)]
 fn set_cancellation(state: c_int) -> c_int {
-    let mut before = 0;
-    // SAFETY: `before` is writable; the state is one that pthreads defines.
-    unsafe { pthread_setcancelstate(state, &mut before) };
-    before
+    let mut saved = 0;
+    // SAFETY: `saved` is writable; the state is one that pthreads defines.
+    unsafe { pthread_setcancelstate(state, &mut saved) };
+    saved
 }

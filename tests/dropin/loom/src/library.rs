@@ -48,14 +48,14 @@ fn concurrent_remove_succeeds_once() {
         let handles = leaked(Handles::new());
         let session = try_box(Session::new(&drops)).unwrap();
         let handle = handles.insert(session).unwrap();
-        let user = thread::spawn(move || match handles.get(handle) {
+        let reader = thread::spawn(move || match handles.get(handle) {
             Ok(session) => session.is_used(),
             Err(failure) => assert!(matches!(failure, Failure::BadHandle)),
         });
         let remover = thread::spawn(move || handles.remove(handle).is_ok());
         let mine = handles.remove(handle).is_ok();
         assert!(mine != remover.join().unwrap(), "one of them");
-        user.join().unwrap();
+        reader.join().unwrap();
         assert_eq!(drops.load(Ordering::Relaxed), 1);
         assert!(handles.get(handle).is_err());
     });
