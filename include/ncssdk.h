@@ -125,79 +125,80 @@ typedef void (NCS_EPOCH_CHANGE_CALLBACK)(NCS_HANDLE Handle, UINT32 GroupEpoch, U
 /**
  * [DOC] A cluster resource, member by member. [OURS] The array sizes, and natural alignment.
  *
- * No function declared here fills one: those of the guide that do have no public prototypes.
+ * No function in this header fills the structure. The guide's functions that fill it have no
+ * public prototypes.
  */
 typedef struct NCS_RESOURCE {
     /**
-     * [DOC] Its name, terminated: MAX_RDN_CHARS + 1 bytes.
+     * [DOC] The resource's name, NUL-terminated: MAX_RDN_CHARS + 1 bytes.
      */
     UINT8 name[129];
     /**
-     * [DOC] How long its load script may take.
+     * [DOC] How long the load script may take.
      */
     UINT32 loadWait;
     /**
-     * [DOC] How long its unload script may take.
+     * [DOC] How long the unload script may take.
      */
     UINT32 unloadWait;
     /**
-     * [DOC] How it fails over.
+     * [DOC] How the resource fails over.
      */
     UINT32 failOver;
     /**
-     * [DOC] How it fails back.
+     * [DOC] How the resource fails back.
      */
     UINT32 failBack;
     /**
-     * [DOC] Whether it starts without quorum.
+     * [DOC] Whether the resource starts without quorum.
      */
     UINT32 ignore_quorum;
     /**
-     * [DOC] The revision of its object.
+     * [DOC] The revision of the resource's object.
      */
     UINT32 revision;
     /**
-     * [DOC] The nodes that may run it, in order of preference.
+     * [DOC] The nodes that may run the resource, in order of preference.
      */
     UINT8 fail_order[MAX_NODES];
     /**
-     * [DOC] Its load script.
+     * [DOC] The load script.
      */
     UINT8 *loadScript;
     /**
-     * [DOC] Its unload script.
+     * [DOC] The unload script.
      */
     UINT8 *unloadScript;
     /**
-     * [DOC] The name of its object, in 16-bit characters: MAX_DN_CHARS * 2 + 4 bytes.
+     * [DOC] The name of the resource's object, in 16-bit characters: MAX_DN_CHARS * 2 + 4 bytes.
      */
     UINT8 uniObjName[516];
     /**
-     * [DOC] How often it has changed its state.
+     * [DOC] How often the resource has changed its state.
      */
     UINT32 incarnation;
     /**
-     * [DOC] Its state.
+     * [DOC] The resource's state.
      */
     NCS_STATE state;
     /**
-     * [DOC] What it waits for.
+     * [DOC] The decision that the resource waits for.
      */
     NCS_ALERT alert;
     /**
-     * [DOC] The node that runs it.
+     * [DOC] The node that runs the resource.
      */
     UINT32 location;
     /**
-     * [DOC] Where it moves from and to.
+     * [DOC] Where the resource moves from and to.
      */
     UINT32 fromTo;
     /**
-     * [DOC] How often it has failed.
+     * [DOC] How often the resource has failed.
      */
     UINT32 res_fail_cnt;
     /**
-     * [DOC] When its state last changed.
+     * [DOC] When the resource's state last changed.
      */
     BYTE dateAndTime[24];
 } NCS_RESOURCE;
@@ -323,8 +324,8 @@ typedef struct NCS_RESOURCE {
 #define NCS_NOT_SUPPORTED 3
 
 /**
- * [DOC] Out of resources. [OURS] The value; descriptors, threads, /dev/shm, or the cluster's 128 processes
- * or 65,536 entries of the lock table.
+ * [DOC] Out of resources. [OURS] The value. The resources are descriptors, threads, /dev/shm, the
+ * cluster's 128 processes and the 65,536 entries of the lock table.
  */
 #define NCS_NO_RESOURCES 4
 
@@ -358,26 +359,25 @@ extern "C" {
 #endif /* __cplusplus */
 
 /**
- * [DOC] Registers an epoch callback and returns the handle that identifies it. Fails while this node is
- * not in the cluster; the program polls until it is accepted. [OURS] The prototype.
+ * [DOC] Registers an epoch callback and returns the handle that identifies it. Fails while this
+ * node is not in the cluster; the program polls until it is accepted. [OURS] The prototype.
  *
- * [OURS] Waits until the group of programs that use the SDK has admitted this one, for
- * QUORATE_TIMEOUT_MS at most. `*Handle` is written before the first callback, which shows the current
- * state of the cluster. A program may register several times. A forked child inherits neither handles
- * nor locks, so register after daemon().
+ * [OURS] Waits until the group of programs that use the SDK has admitted this program, for
+ * QUORATE_TIMEOUT_MS at most. `*Handle` is written before the first callback, which shows the
+ * current state of the cluster. A program may register several times. A forked child inherits
+ * neither handles nor locks, so register after daemon().
  *
  * @param AppName the program's name, for information only; neither NULL nor empty
  * @param EpochChange the callback
  * @param Handle receives the handle, on success only
  *
- * @return NCS_SUCCESS; NCS_NOT_MEMBER [OURS]: this node is not in the cluster now, because corosync
- * does not run or has no quorum; NCS_NOT_SUPPORTED: a node id is above MAX_NODES; NCS_BAD_PARAMETER: a
- * pointer is NULL, the name is empty, or QUORATE_TIMEOUT_MS is not a number; NCS_NO_RESOURCES: no
- * descriptor, thread or space in /dev/shm is left, or 128 processes of the cluster are registered;
- * NCS_ALLOC_ERROR: corosync or the kernel has no memory for a connection (if malloc() fails, the
- * library usually aborts);
- * NCS_FAILURE: corosync does not admit this user or does not run votequorum, or QUORATE_TIMEOUT_MS has
- * passed. Nothing is registered then
+ * @return NCS_SUCCESS; NCS_NOT_MEMBER [OURS]: this node is not in the cluster now, because
+ * corosync does not run or has no quorum; NCS_NOT_SUPPORTED: a node id is above MAX_NODES;
+ * NCS_BAD_PARAMETER: a pointer is NULL, the name is empty, or QUORATE_TIMEOUT_MS is not a number;
+ * NCS_NO_RESOURCES: no descriptor, thread or space in /dev/shm is left, or 128 processes of the
+ * cluster are registered; NCS_ALLOC_ERROR: corosync or the kernel has no memory for a connection
+ * (if malloc() fails, the library usually aborts); NCS_FAILURE: corosync does not admit this user
+ * or does not run votequorum, or QUORATE_TIMEOUT_MS has passed. Nothing is registered then
  *
  * # Safety
  *
@@ -391,11 +391,11 @@ NCS_RETURN NCS_Register(const char *AppName,
 /**
  * [DOC] Deregisters a callback. [OURS] The prototype.
  *
- * [OURS] Releases all locks of the handle; calls that wait with it return NCS_BAD_HANDLE. Waits until
- * the library's thread has returned from a callback of the handle, unless called in a callback. It does
- * not wait for a callback that ncs_dispatch() runs in another thread, but no other one will begin.
- * The library's threads end with the last handle. The function waits for that, but only half a second
- * if corosync does not answer.
+ * [OURS] Releases all locks of the handle; calls that wait with the handle return NCS_BAD_HANDLE.
+ * Waits until the library's thread has returned from a callback of the handle, unless called in a
+ * callback. The function does not wait for a callback that ncs_dispatch() runs in another thread,
+ * but no further callback will begin. The library's threads end with the last handle. The function
+ * waits for these threads, but only half a second if corosync does not answer.
  *
  * @return NCS_SUCCESS, also after this node has left the cluster; NCS_BAD_HANDLE [OURS]
  */
@@ -419,10 +419,11 @@ NCS_RETURN NCS_Deregister(NCS_HANDLE Handle);
 NCS_RETURN NCS_Query_Epoch(NCS_HANDLE Handle, UINT32 *GroupEpoch, UINT32 *Members);
 
 /**
- * [OURS] Returns this node's bit. The node is the master if the bit equals a callback's MasterMask.
+ * [OURS] Returns this node's bit. The node is the master if the bit equals a callback's
+ * MasterMask.
  *
- * The function works from the handle's first callback on, also after this node has left the cluster. It
- * does not wait for corosync.
+ * The function works from the handle's first callback on, also after this node has left the
+ * cluster. It does not wait for corosync.
  *
  * @param Mask receives the bit, on success only: 1 << (N - 1) on node N
  *
@@ -432,42 +433,39 @@ NCS_RETURN NCS_Query_Epoch(NCS_HANDLE Handle, UINT32 *GroupEpoch, UINT32 *Member
  *
  * `Mask` must be NULL or writable.
  */
-NCS_RETURN ncs_local_node(NCS_HANDLE Handle,
-                          UINT32 *Mask);
+NCS_RETURN ncs_local_node(NCS_HANDLE Handle, UINT32 *Mask);
 
 /**
  * [DOC] Waits for a cluster-wide lock and takes it. Obsolete since October 2005, says the guide.
  *
- * [OURS] Waiters are served in the order of their requests, cluster-wide. A lock belongs to the handle.
- * It is released when the handle is deregistered, the process ends, or its node leaves the cluster. A
- * node that is cut off finds out later than the others, which may have been granted the lock by then:
- * see "What locks protect" in ncssdk_overview(3).
+ * [OURS] Waiters are served in the order of their requests, cluster-wide. A lock belongs to the
+ * handle. The lock is released when the handle is deregistered, the process ends, or its node
+ * leaves the cluster. A node that is cut off finds out later than the others, which may have been
+ * granted the lock by then: see "What locks protect" in ncssdk_overview(3).
  *
- * [OURS] There is no limit for waiting for a holder. QUORATE_TIMEOUT_MS is the limit for corosync and
- * the group to accept the request.
+ * [OURS] There is no limit for waiting for a holder. QUORATE_TIMEOUT_MS is the limit for corosync
+ * and the group to accept the request.
  *
  * @param Key the lock's name, any bytes
- * @param KeyLen its length, 1 to 32
+ * @param KeyLen the name's length, 1 to 32
  *
  * @return NCS_SUCCESS; NCS_BAD_PARAMETER: `Key` is NULL, `KeyLen` is not 1 to 32, or [OURS] the
  * handle holds the lock or waits for it; NCS_NO_RESOURCES: the lock table is full; NCS_NOT_MEMBER
- * [OURS]: this node has left the cluster; NCS_BAD_HANDLE [OURS], also when it is deregistered
- * meanwhile; NCS_FAILURE: QUORATE_TIMEOUT_MS has passed, and the request is withdrawn
+ * [OURS]: this node has left the cluster; NCS_BAD_HANDLE [OURS], also when the handle is
+ * deregistered meanwhile; NCS_FAILURE: QUORATE_TIMEOUT_MS has passed, and the request is withdrawn
  *
  * # Safety
  *
  * `Key` must be NULL or have `KeyLen` readable bytes.
  */
-NCS_RETURN NCS_Lock(NCS_HANDLE Handle,
-                    NCS_KEY Key,
-                    UINT32 KeyLen);
+NCS_RETURN NCS_Lock(NCS_HANDLE Handle, NCS_KEY Key, UINT32 KeyLen);
 
 /**
- * [DOC] Takes a cluster-wide lock if it is free; never waits for a holder. Obsolete since October 2005,
- * says the guide.
+ * [DOC] Takes a cluster-wide lock if it is free; never waits for a holder. Obsolete since October
+ * 2005, says the guide.
  *
  * @param Key the lock's name, any bytes
- * @param KeyLen its length, 1 to 32
+ * @param KeyLen the name's length, 1 to 32
  * @param Holder receives the bit of the node that holds the lock, with NCS_TRYLOCK_HELD only
  *
  * @return NCS_SUCCESS; NCS_TRYLOCK_HELD: the lock is held, [OURS] possibly by the same handle;
@@ -477,29 +475,25 @@ NCS_RETURN NCS_Lock(NCS_HANDLE Handle,
  *
  * `Key` must be NULL or have `KeyLen` readable bytes, `Holder` must be NULL or writable.
  */
-NCS_RETURN NCS_TryLock(NCS_HANDLE Handle,
-                       NCS_KEY Key,
-                       UINT32 KeyLen,
-                       UINT32 *Holder);
+NCS_RETURN NCS_TryLock(NCS_HANDLE Handle, NCS_KEY Key, UINT32 KeyLen, UINT32 *Holder);
 
 /**
- * [DOC] Releases a lock that NCS_Lock() or NCS_TryLock() took. Obsolete since October 2005, says the
- * guide.
+ * [DOC] Releases a lock that NCS_Lock() or NCS_TryLock() took. Obsolete since October 2005, says
+ * the guide.
  *
  * @param Key the lock's name
- * @param KeyLen its length, 1 to 32
+ * @param KeyLen the name's length, 1 to 32
  *
  * @return NCS_SUCCESS; NCS_BAD_PARAMETER: `Key` is NULL, `KeyLen` is not 1 to 32, or [OURS] the
  * handle does not hold the lock; NCS_NOT_MEMBER [OURS]; NCS_BAD_HANDLE [OURS]; NCS_FAILURE:
- * QUORATE_TIMEOUT_MS has passed, and the lock is released as soon as the group receives the request
+ * QUORATE_TIMEOUT_MS has passed, and the lock is released as soon as the group receives the
+ * request
  *
  * # Safety
  *
  * `Key` must be NULL or have `KeyLen` readable bytes.
  */
-NCS_RETURN NCS_UnLock(NCS_HANDLE Handle,
-                      NCS_KEY Key,
-                      UINT32 KeyLen);
+NCS_RETURN NCS_UnLock(NCS_HANDLE Handle, NCS_KEY Key, UINT32 KeyLen);
 
 /**
  * [DOC] Rebuilds the cluster volume broker's database, on NetWare 6.5 only.
@@ -514,49 +508,46 @@ NCS_RETURN NCS_Rebuild_Database(NCS_HANDLE Handle);
  * @param NumPools not written
  * @param PoolArray not written
  *
- * @return NCS_NOT_SUPPORTED [OURS]: there are no such pools on corosync; NCS_BAD_PARAMETER: `NumPools`
- * is NULL; NCS_BAD_HANDLE [OURS]
+ * @return NCS_NOT_SUPPORTED [OURS]: there are no such pools on corosync; NCS_BAD_PARAMETER:
+ * `NumPools` is NULL; NCS_BAD_HANDLE [OURS]
  *
  * # Safety
  *
  * None: nothing is read or written.
  */
-NCS_RETURN NCS_WherePools(NCS_HANDLE Handle,
-                          UINT32 *NumPools,
-                          NCS_POOL_INFO *PoolArray);
+NCS_RETURN NCS_WherePools(NCS_HANDLE Handle, UINT32 *NumPools, NCS_POOL_INFO *PoolArray);
 
 /**
- * [OURS] Has a handle's callbacks run by ncs_dispatch() from now on, and not by the library's thread.
- * With handle 0 this holds for all handles registered later. It can't be undone.
+ * [OURS] Moves a handle's callbacks from the library's thread to ncs_dispatch(). With handle 0
+ * this applies to all handles registered later. The change can't be undone.
  *
- * @param fd receives a descriptor, on success only, that is readable while such a callback is due. It is
- * the same for all handles of the process: poll it, but neither read nor close it
+ * @param fd receives a descriptor, on success only, that is readable while such a callback is due.
+ * All handles of the process share the descriptor: poll it, but neither read nor close it
  *
- * @return NCS_SUCCESS: the library's thread runs no callback of the handle any more; NCS_BAD_PARAMETER:
- * `fd` is NULL; NCS_BAD_HANDLE; NCS_NO_RESOURCES: nothing has changed
+ * @return NCS_SUCCESS: the library's thread runs no callback of the handle any more;
+ * NCS_BAD_PARAMETER: `fd` is NULL; NCS_BAD_HANDLE; NCS_NO_RESOURCES: nothing has changed
  *
  * # Safety
  *
  * `fd` must be NULL or writable.
  */
-NCS_RETURN ncs_fd_get(NCS_HANDLE handle,
-                      int *fd);
+NCS_RETURN ncs_fd_get(NCS_HANDLE handle, int *fd);
 
 /**
- * [OURS] Runs due callbacks in the calling thread: those of one handle, or with handle 0 of all for which
- * ncs_fd_get() was called.
+ * [OURS] Runs a handle's due callbacks in the calling thread. Handle 0 stands for all handles for
+ * which ncs_fd_get() was called.
  *
- * C++ exceptions may leave the callback. Any function may be called in it, this one included. Waiting is
- * not a cancellation point of pthreads; NCS_Deregister() ends it.
+ * C++ exceptions may leave the callback. The callback may call any function, including
+ * ncs_dispatch(). Waiting is not a cancellation point of pthreads; NCS_Deregister() ends the wait.
  *
  * @param flags NCS_DISPATCH_ONE: wait for one callback and run it; NCS_DISPATCH_ALL: run all due
- * callbacks; NCS_DISPATCH_BLOCKING: run them until the handle is deregistered, with handle 0 forever
+ * callbacks; NCS_DISPATCH_BLOCKING: run callbacks until the handle is deregistered, with handle 0
+ * forever
  *
  * @return NCS_SUCCESS; NCS_BAD_HANDLE, also when the handle is deregistered meanwhile, by another
  * thread or in a callback; NCS_BAD_PARAMETER: `flags` is invalid, or ncs_fd_get() was not called
  */
-NCS_RETURN ncs_dispatch(NCS_HANDLE handle,
-                        unsigned int flags);
+NCS_RETURN ncs_dispatch(NCS_HANDLE handle, unsigned int flags);
 
 #ifdef __cplusplus
 } /* extern "C" */

@@ -51,8 +51,8 @@ typedef uint64_t corosync_cfg_handle_t;
 /**
  * A program asks to shut corosync down on this node.
  *
- * Called by corosync_cfg_dispatch(). The program answers with corosync_cfg_replyto_shutdown(), in the callback or
- * later.
+ * Called by corosync_cfg_dispatch(). The program answers with corosync_cfg_replyto_shutdown(), in
+ * the callback or later.
  */
 typedef void (*corosync_cfg_shutdown_callback_t)(corosync_cfg_handle_t cfg_handle,
                                                  corosync_cfg_shutdown_flags_t flags);
@@ -100,7 +100,7 @@ struct corosync_knet_link_status_v1 {
      */
     uint8_t enabled;
     /**
-     * 1 if it is connected.
+     * 1 if the link is connected.
      */
     uint8_t connected;
     /**
@@ -138,7 +138,7 @@ struct corosync_cfg_node_status_v1 {
      */
     uint8_t reachable;
     /**
-     * 1 if the node is reached through another one.
+     * 1 if the node is reached through another node.
      */
     uint8_t remote;
     /**
@@ -150,11 +150,11 @@ struct corosync_cfg_node_status_v1 {
      */
     uint8_t onwire_min;
     /**
-     * Highest one.
+     * Highest packet version that both nodes support.
      */
     uint8_t onwire_max;
     /**
-     * The one in use.
+     * Packet version in use.
      */
     uint8_t onwire_ver;
     /**
@@ -173,12 +173,13 @@ extern "C" {
  * @param cfg_handle receives the handle, on success only
  * @param cfg_callbacks the function that corosync_cfg_dispatch() calls; copied; NULL for none
  *
- * @return CS_OK; CS_ERR_INVALID_PARAM: `cfg_handle` is NULL, or QUORATE_TIMEOUT_MS is not a number;
- * CS_ERR_LIBRARY: corosync is not running, the process has no free descriptor, or /dev/shm is read-only;
- * CS_ERR_TRY_AGAIN: corosync is starting, or has too many connections; CS_ERR_ACCESS: corosync does not
- * authorize this user, or another user listens on its socket; CS_ERR_TIMEOUT: corosync did not reply
- * within QUORATE_TIMEOUT_MS; CS_ERR_NOT_EXIST: this process and corosync have different /dev/shm;
- * CS_ERR_NOT_SUPPORTED: unknown connection type; CS_ERR_NO_SPACE; CS_ERR_NO_MEMORY
+ * @return CS_OK; CS_ERR_INVALID_PARAM: `cfg_handle` is NULL, or QUORATE_TIMEOUT_MS is not a
+ * number; CS_ERR_LIBRARY: corosync is not running, the process has no free descriptor, or /dev/shm
+ * is read-only; CS_ERR_TRY_AGAIN: corosync is starting, or has too many connections;
+ * CS_ERR_ACCESS: corosync does not authorize this user, or another user listens on its socket;
+ * CS_ERR_TIMEOUT: corosync did not reply within QUORATE_TIMEOUT_MS; CS_ERR_NOT_EXIST: this process
+ * and corosync have different /dev/shm; CS_ERR_NOT_SUPPORTED: unknown connection type;
+ * CS_ERR_NO_SPACE; CS_ERR_NO_MEMORY
  *
  * # Safety
  *
@@ -190,17 +191,18 @@ cs_error_t corosync_cfg_initialize(corosync_cfg_handle_t *cfg_handle,
 /**
  * Closes the connection and frees the handle.
  *
- * A corosync_cfg_dispatch() that waits in another thread returns CS_ERR_BAD_HANDLE. Can be called in a callback:
- * the dispatch returns CS_ERR_BAD_HANDLE after it. In a forked child it frees the child's copy, and does not affect
- * the parent's connection.
+ * A corosync_cfg_dispatch() that waits in another thread returns CS_ERR_BAD_HANDLE. A callback may
+ * call this function: the dispatch then returns CS_ERR_BAD_HANDLE after the callback. In a forked
+ * child, the function frees the child's copy of the handle, and does not affect the parent's
+ * connection.
  *
  * @return CS_OK, also if corosync has ended; CS_ERR_BAD_HANDLE
  */
 cs_error_t corosync_cfg_finalize(corosync_cfg_handle_t cfg_handle);
 
 /**
- * Returns a descriptor to poll: it is readable when corosync_cfg_dispatch() has an event to deliver. Do not read or
- * close it.
+ * Returns a descriptor to poll, which is readable when corosync_cfg_dispatch() has an event to
+ * deliver. Do not read or close the descriptor.
  *
  * @param selection_fd receives the descriptor, on success only
  *
@@ -210,22 +212,22 @@ cs_error_t corosync_cfg_finalize(corosync_cfg_handle_t cfg_handle);
  *
  * `selection_fd` must be NULL or writable.
  */
-cs_error_t corosync_cfg_fd_get(corosync_cfg_handle_t cfg_handle,
-                               int32_t *selection_fd);
+cs_error_t corosync_cfg_fd_get(corosync_cfg_handle_t cfg_handle, int32_t *selection_fd);
 
 /**
  * Runs the callback for queued events.
  *
- * A callback can call any function of the library with any handle, including this one. Waiting is a pthreads
- * cancellation point. C++ exceptions in callbacks propagate to the caller.
+ * A callback can call any function of the library with any handle, including the handle that is
+ * being dispatched. Waiting is a pthreads cancellation point. C++ exceptions in callbacks
+ * propagate to the caller.
  *
- * @param dispatch_flags CS_DISPATCH_ONE: wait for an event and deliver it; CS_DISPATCH_ALL: deliver all queued
- * events, at most 16,384; CS_DISPATCH_BLOCKING: deliver events until the handle is finalized or an error
- * occurs; CS_DISPATCH_ONE_NONBLOCKING: deliver one queued event
+ * @param dispatch_flags CS_DISPATCH_ONE: wait for an event and deliver it; CS_DISPATCH_ALL:
+ * deliver all queued events, at most 16,384; CS_DISPATCH_BLOCKING: deliver events until the handle
+ * is finalized or an error occurs; CS_DISPATCH_ONE_NONBLOCKING: deliver one queued event
  *
- * @return CS_OK; CS_ERR_TRY_AGAIN: no event is queued (CS_DISPATCH_ONE_NONBLOCKING only); CS_ERR_BAD_HANDLE,
- * also if another thread or a callback finalizes the handle; CS_ERR_LIBRARY: corosync has ended;
- * CS_ERR_INVALID_PARAM: unknown `dispatch_flags`
+ * @return CS_OK; CS_ERR_TRY_AGAIN: no event is queued (CS_DISPATCH_ONE_NONBLOCKING only);
+ * CS_ERR_BAD_HANDLE, also if another thread or a callback finalizes the handle; CS_ERR_LIBRARY:
+ * corosync has ended; CS_ERR_INVALID_PARAM: unknown `dispatch_flags`
  */
 cs_error_t corosync_cfg_dispatch(corosync_cfg_handle_t cfg_handle,
                                  cs_dispatch_flags_t dispatch_flags);
@@ -235,25 +237,26 @@ cs_error_t corosync_cfg_dispatch(corosync_cfg_handle_t cfg_handle,
  *
  * @param local_nodeid receives the id, on success only
  *
- * @return CS_OK; CS_ERR_INVALID_PARAM: `local_nodeid` is NULL; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY: corosync has ended;
- * CS_ERR_TIMEOUT
+ * @return CS_OK; CS_ERR_INVALID_PARAM: `local_nodeid` is NULL; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY:
+ * corosync has ended; CS_ERR_TIMEOUT
  *
  * # Safety
  *
  * `local_nodeid` must be NULL or writable.
  */
-cs_error_t corosync_cfg_local_get(corosync_cfg_handle_t handle,
-                                  unsigned int *local_nodeid);
+cs_error_t corosync_cfg_local_get(corosync_cfg_handle_t handle, unsigned int *local_nodeid);
 
 /**
- * Returns the state of this node's links as text. The caller must free both arrays and each string with free().
+ * Returns the state of this node's links as text. The caller must free both arrays and each string
+ * with free().
  *
  * @param interface_names receives an array of names: the link's number and address
  * @param status receives an array of states, for example "OK"
- * @param interface_count receives the length of both
+ * @param interface_count receives the length of both arrays
  *
- * @return CS_OK; CS_ERR_INVALID_PARAM: an argument is NULL; CS_ERR_NO_MEMORY; CS_ERR_TRY_AGAIN: corosync accepts no
- * requests now (flow control); CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT. Nothing is written on failure
+ * @return CS_OK; CS_ERR_INVALID_PARAM: an argument is NULL; CS_ERR_NO_MEMORY; CS_ERR_TRY_AGAIN:
+ * corosync accepts no requests now (flow control); CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY;
+ * CS_ERR_TIMEOUT. Nothing is written on failure
  *
  * # Safety
  *
@@ -269,10 +272,12 @@ cs_error_t corosync_cfg_ring_status_get(corosync_cfg_handle_t cfg_handle,
  *
  * @param nodeid the node
  * @param version CFG_NODE_STATUS_V1
- * @param node_status a struct corosync_cfg_node_status_v1, which receives the state on success only
+ * @param node_status a struct corosync_cfg_node_status_v1, which receives the state on success
+ * only
  *
- * @return CS_OK, with the transport udpu also for an unknown node; CS_ERR_FAILED_OPERATION: unknown node;
- * CS_ERR_INVALID_PARAM: `node_status` is NULL, or unknown `version`; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
+ * @return CS_OK, with the transport udpu also for an unknown node; CS_ERR_FAILED_OPERATION:
+ * unknown node; CS_ERR_INVALID_PARAM: `node_status` is NULL, or unknown `version`;
+ * CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
  *
  * # Safety
  *
@@ -286,13 +291,13 @@ cs_error_t corosync_cfg_node_status_get(corosync_cfg_handle_t cfg_handle,
 /**
  * Returns the addresses of a node.
  *
- * @param nodeid the node; 0 is the local one
+ * @param nodeid the node; 0 is the local node
  * @param max_addrs the length of `addrs`
  * @param num_addrs receives the number of addresses, even if it exceeds `max_addrs`
  * @param addrs receives the addresses
  *
- * @return CS_OK; CS_ERR_NOT_EXIST: unknown node; CS_ERR_INVALID_PARAM: an argument is NULL; CS_ERR_BAD_HANDLE;
- * CS_ERR_LIBRARY; CS_ERR_TIMEOUT. Nothing is written on failure
+ * @return CS_OK; CS_ERR_NOT_EXIST: unknown node; CS_ERR_INVALID_PARAM: an argument is NULL;
+ * CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT. Nothing is written on failure
  *
  * # Safety
  *
@@ -310,9 +315,9 @@ cs_error_t corosync_cfg_get_node_addrs(corosync_cfg_handle_t cfg_handle,
  * @param nodeid the node
  * @param reason a text of at most 255 bytes for the node's log
  *
- * @return CS_OK; CS_ERR_NOT_EXIST: the node is not a member; CS_ERR_INVALID_PARAM: `reason` is NULL;
- * CS_ERR_NAME_TOO_LONG; CS_ERR_TRY_AGAIN: corosync accepts no requests now (flow control); CS_ERR_BAD_HANDLE;
- * CS_ERR_LIBRARY; CS_ERR_TIMEOUT
+ * @return CS_OK; CS_ERR_NOT_EXIST: the node is not a member; CS_ERR_INVALID_PARAM: `reason` is
+ * NULL; CS_ERR_NAME_TOO_LONG; CS_ERR_TRY_AGAIN: corosync accepts no requests now (flow control);
+ * CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
  *
  * # Safety
  *
@@ -323,30 +328,32 @@ cs_error_t corosync_cfg_kill_node(corosync_cfg_handle_t cfg_handle,
                                   const char *reason);
 
 /**
- * Requests notifications of attempts to shut corosync down on this node, which corosync_cfg_dispatch() delivers.
+ * Requests notifications of attempts to shut corosync down on this node, which
+ * corosync_cfg_dispatch() delivers.
  *
  * @param track_flags not used
  *
  * @return CS_OK; CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
  */
-cs_error_t corosync_cfg_trackstart(corosync_cfg_handle_t cfg_handle,
-                                   uint8_t track_flags);
+cs_error_t corosync_cfg_trackstart(corosync_cfg_handle_t cfg_handle, uint8_t track_flags);
 
 /**
  * Ends the notifications.
  *
- * @return CS_OK, also if none were requested; CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
+ * @return CS_OK, also if none were requested; CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY;
+ * CS_ERR_TIMEOUT
  */
 cs_error_t corosync_cfg_trackstop(corosync_cfg_handle_t cfg_handle);
 
 /**
  * Shuts corosync down on this node.
  *
- * @param flags COROSYNC_CFG_SHUTDOWN_FLAG_REQUEST: waits, by default up to 5 s, until all connections that track have
- * agreed
+ * @param flags COROSYNC_CFG_SHUTDOWN_FLAG_REQUEST: waits, by default up to 5 s, until all
+ * connections that have called corosync_cfg_trackstart() have agreed
  *
- * @return CS_OK: the node is ending; CS_ERR_BUSY: a connection has refused or not answered; CS_ERR_EXIST: another
- * attempt is in progress; CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
+ * @return CS_OK: the node is ending; CS_ERR_BUSY: a connection has refused or not answered;
+ * CS_ERR_EXIST: another attempt is in progress; CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE;
+ * CS_ERR_LIBRARY; CS_ERR_TIMEOUT
  */
 cs_error_t corosync_cfg_try_shutdown(corosync_cfg_handle_t cfg_handle,
                                      corosync_cfg_shutdown_flags_t flags);
@@ -356,17 +363,17 @@ cs_error_t corosync_cfg_try_shutdown(corosync_cfg_handle_t cfg_handle,
  *
  * @param flags COROSYNC_CFG_SHUTDOWN_FLAG_YES or COROSYNC_CFG_SHUTDOWN_FLAG_NO
  *
- * @return CS_OK, also if no attempt is in progress; CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY;
- * CS_ERR_TIMEOUT
+ * @return CS_OK, also if no attempt is in progress; CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE;
+ * CS_ERR_LIBRARY; CS_ERR_TIMEOUT
  */
 cs_error_t corosync_cfg_replyto_shutdown(corosync_cfg_handle_t cfg_handle,
                                          corosync_cfg_shutdown_reply_flags_t flags);
 
 /**
- * Reloads the configuration on all nodes. Returns when they have it.
+ * Reloads the configuration on all nodes. Returns when the nodes have the new configuration.
  *
- * @return CS_OK; CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT; other errors: the configuration
- * was not accepted
+ * @return CS_OK; CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT; other
+ * errors: the configuration was not accepted
  */
 cs_error_t corosync_cfg_reload_config(corosync_cfg_handle_t handle);
 

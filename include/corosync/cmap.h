@@ -87,15 +87,15 @@ typedef uint64_t cmap_track_handle_t;
  */
 struct cmap_notify_value {
     /**
-     * Its type; 0 if there is no value.
+     * The value's type; 0 if there is no value.
      */
     cmap_value_types_t type;
     /**
-     * Its length in bytes; 0 if there is no value.
+     * The value's length in bytes; 0 if there is no value.
      */
     size_t len;
     /**
-     * Its bytes; never NULL.
+     * The value's bytes; never NULL.
      */
     const void *data;
 };
@@ -103,8 +103,9 @@ struct cmap_notify_value {
 /**
  * A tracked key changed.
  *
- * Called by cmap_dispatch(). `event` is one of CMAP_TRACK_ADD, CMAP_TRACK_MODIFY and CMAP_TRACK_DELETE. The
- * pointers are valid until the callback returns. `user_data` is that of cmap_track_add().
+ * Called by cmap_dispatch(). `event` is one of CMAP_TRACK_ADD, CMAP_TRACK_MODIFY and
+ * CMAP_TRACK_DELETE. The pointers are valid until the callback returns. `user_data` was passed to
+ * cmap_track_add().
  */
 typedef void (*cmap_notify_fn_t)(cmap_handle_t cmap_handle,
                                  cmap_track_handle_t cmap_track_handle,
@@ -124,11 +125,12 @@ extern "C" {
  * @param handle receives the handle, on success only
  *
  * @return CS_OK; CS_ERR_INVALID_PARAM: `handle` is NULL, or QUORATE_TIMEOUT_MS is not a number;
- * CS_ERR_LIBRARY: corosync is not running, the process has no free descriptor, or /dev/shm is read-only;
- * CS_ERR_TRY_AGAIN: corosync is starting, or has too many connections; CS_ERR_ACCESS: corosync does not
- * authorize this user, or another user listens on its socket; CS_ERR_TIMEOUT: corosync did not reply
- * within QUORATE_TIMEOUT_MS; CS_ERR_NOT_EXIST: this process and corosync have different /dev/shm;
- * CS_ERR_NOT_SUPPORTED: unknown connection type; CS_ERR_NO_SPACE; CS_ERR_NO_MEMORY
+ * CS_ERR_LIBRARY: corosync is not running, the process has no free descriptor, or /dev/shm is
+ * read-only; CS_ERR_TRY_AGAIN: corosync is starting, or has too many connections; CS_ERR_ACCESS:
+ * corosync does not authorize this user, or another user listens on its socket; CS_ERR_TIMEOUT:
+ * corosync did not reply within QUORATE_TIMEOUT_MS; CS_ERR_NOT_EXIST: this process and corosync
+ * have different /dev/shm; CS_ERR_NOT_SUPPORTED: unknown connection type; CS_ERR_NO_SPACE;
+ * CS_ERR_NO_MEMORY
  *
  * # Safety
  *
@@ -153,17 +155,18 @@ cs_error_t cmap_initialize_map(cmap_handle_t *handle, cmap_map_t map);
 /**
  * Closes the connection and frees the handle, its lists and its trackers.
  *
- * A cmap_dispatch() that waits in another thread returns CS_ERR_BAD_HANDLE. Can be called in a callback: the
- * dispatch returns CS_ERR_BAD_HANDLE after it. In a forked child it frees the child's copy, and does not affect
- * the parent's connection.
+ * A cmap_dispatch() that waits in another thread returns CS_ERR_BAD_HANDLE. A callback may call
+ * this function: the dispatch then returns CS_ERR_BAD_HANDLE after the callback. In a forked
+ * child, the function frees the child's copy of the handle, and does not affect the parent's
+ * connection.
  *
  * @return CS_OK, also if corosync has ended; CS_ERR_BAD_HANDLE
  */
 cs_error_t cmap_finalize(cmap_handle_t handle);
 
 /**
- * Returns a descriptor to poll: it is readable when cmap_dispatch() has an event to deliver. Do not read or
- * close it.
+ * Returns a descriptor to poll, which is readable when cmap_dispatch() has an event to deliver. Do
+ * not read or close the descriptor.
  *
  * @param fd receives the descriptor, on success only
  *
@@ -173,25 +176,24 @@ cs_error_t cmap_finalize(cmap_handle_t handle);
  *
  * `fd` must be NULL or writable.
  */
-cs_error_t cmap_fd_get(cmap_handle_t handle,
-                       int *fd);
+cs_error_t cmap_fd_get(cmap_handle_t handle, int *fd);
 
 /**
  * Runs callbacks for queued events.
  *
- * A callback can call any function of the library with any handle, including this one. Waiting is a pthreads
- * cancellation point. C++ exceptions in callbacks propagate to the caller.
+ * A callback can call any function of the library with any handle, including the handle that is
+ * being dispatched. Waiting is a pthreads cancellation point. C++ exceptions in callbacks
+ * propagate to the caller.
  *
- * @param dispatch_types CS_DISPATCH_ONE: wait for an event and deliver it; CS_DISPATCH_ALL: deliver all queued
- * events, at most 16,384; CS_DISPATCH_BLOCKING: deliver events until the handle is finalized or an error
- * occurs; CS_DISPATCH_ONE_NONBLOCKING: deliver one queued event
+ * @param dispatch_types CS_DISPATCH_ONE: wait for an event and deliver it; CS_DISPATCH_ALL:
+ * deliver all queued events, at most 16,384; CS_DISPATCH_BLOCKING: deliver events until the handle
+ * is finalized or an error occurs; CS_DISPATCH_ONE_NONBLOCKING: deliver one queued event
  *
- * @return CS_OK; CS_ERR_TRY_AGAIN: no event is queued (CS_DISPATCH_ONE_NONBLOCKING only); CS_ERR_BAD_HANDLE,
- * also if another thread or a callback finalizes the handle; CS_ERR_LIBRARY: corosync has ended;
- * CS_ERR_INVALID_PARAM: unknown `dispatch_types`
+ * @return CS_OK; CS_ERR_TRY_AGAIN: no event is queued (CS_DISPATCH_ONE_NONBLOCKING only);
+ * CS_ERR_BAD_HANDLE, also if another thread or a callback finalizes the handle; CS_ERR_LIBRARY:
+ * corosync has ended; CS_ERR_INVALID_PARAM: unknown `dispatch_types`
  */
-cs_error_t cmap_dispatch(cmap_handle_t handle,
-                         cs_dispatch_flags_t dispatch_types);
+cs_error_t cmap_dispatch(cmap_handle_t handle, cs_dispatch_flags_t dispatch_types);
 
 /**
  * Stores a pointer for the program's own use.
@@ -216,12 +218,13 @@ cs_error_t cmap_context_get(cmap_handle_t handle, const void **context);
  *
  * @param key_name the key: 3 to 255 letters, digits and . _ - / :
  * @param value the value; copied
- * @param value_len its length in bytes, at most 16,384
- * @param type its type, which determines the length of numbers
+ * @param value_len the value's length in bytes, at most 16,384
+ * @param type the value's type, which determines the length of numbers
  *
- * @return CS_OK; CS_ERR_INVALID_PARAM: `key_name` or `value` is NULL, or the length does not match the type;
- * CS_ERR_NAME_TOO_LONG: not a valid key; CS_ERR_ACCESS: the key or the map is read-only; CS_ERR_BAD_HANDLE;
- * CS_ERR_LIBRARY: corosync has ended; CS_ERR_TIMEOUT; CS_ERR_NO_MEMORY; CS_ERR_TOO_BIG: the request has more than 1 MiB
+ * @return CS_OK; CS_ERR_INVALID_PARAM: `key_name` or `value` is NULL, or the length does not match
+ * the type; CS_ERR_NAME_TOO_LONG: not a valid key; CS_ERR_ACCESS: the key or the map is read-only;
+ * CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY: corosync has ended; CS_ERR_TIMEOUT; CS_ERR_NO_MEMORY;
+ * CS_ERR_TOO_BIG: the request has more than 1 MiB
  *
  * # Safety
  *
@@ -247,29 +250,28 @@ cs_error_t cmap_set_string(cmap_handle_t handle, const char *key_name, const cha
 /**
  * Deletes a key, on this node only.
  *
- * @return CS_OK; CS_ERR_NOT_EXIST: there is no such key; CS_ERR_ACCESS: it is read-only; CS_ERR_INVALID_PARAM:
- * `key_name` is NULL; CS_ERR_NAME_TOO_LONG; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
+ * @return CS_OK; CS_ERR_NOT_EXIST: there is no such key; CS_ERR_ACCESS: the key is read-only;
+ * CS_ERR_INVALID_PARAM: `key_name` is NULL; CS_ERR_NAME_TOO_LONG; CS_ERR_BAD_HANDLE;
+ * CS_ERR_LIBRARY; CS_ERR_TIMEOUT
  *
  * # Safety
  *
  * `key_name` must be NULL or a string.
  */
-cs_error_t cmap_delete(cmap_handle_t handle,
-                       const char *key_name);
+cs_error_t cmap_delete(cmap_handle_t handle, const char *key_name);
 
 /**
  * Adds 1 to an integer, on this node only. The result wraps.
  *
- * @return CS_OK; CS_ERR_NOT_EXIST: there is no such key; CS_ERR_INVALID_PARAM: `key_name` is NULL, or the value is
- * not an integer; CS_ERR_ACCESS: the key is read-only; CS_ERR_NAME_TOO_LONG; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY;
- * CS_ERR_TIMEOUT
+ * @return CS_OK; CS_ERR_NOT_EXIST: there is no such key; CS_ERR_INVALID_PARAM: `key_name` is NULL,
+ * or the value is not an integer; CS_ERR_ACCESS: the key is read-only; CS_ERR_NAME_TOO_LONG;
+ * CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
  *
  * # Safety
  *
  * `key_name` must be NULL or a string.
  */
-cs_error_t cmap_inc(cmap_handle_t handle,
-                    const char *key_name);
+cs_error_t cmap_inc(cmap_handle_t handle, const char *key_name);
 
 /**
  * Subtracts 1 from an integer: see cmap_inc().
@@ -284,17 +286,18 @@ cs_error_t cmap_dec(cmap_handle_t handle, const char *key_name);
  * Returns the value of a key, its length and its type.
  *
  * @param value receives the value; NULL if it is not required
- * @param value_len the length of `value`; receives the length of the key's value. Can be NULL if `value` is
+ * @param value_len the length of `value`; receives the length of the key's value. Can be NULL if
+ * `value` is NULL
  * @param type receives the type; can be NULL
  *
- * @return CS_OK; CS_ERR_NOT_EXIST: there is no such key; CS_ERR_INVALID_PARAM: the value is longer than
- * `value_len`, or an argument is NULL that cannot be; CS_ERR_NAME_TOO_LONG; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY:
- * corosync has ended; CS_ERR_TIMEOUT. Nothing is written on failure
+ * @return CS_OK; CS_ERR_NOT_EXIST: there is no such key; CS_ERR_INVALID_PARAM: the value is longer
+ * than `value_len`, or a required argument is NULL; CS_ERR_NAME_TOO_LONG; CS_ERR_BAD_HANDLE;
+ * CS_ERR_LIBRARY: corosync has ended; CS_ERR_TIMEOUT. Nothing is written on failure
  *
  * # Safety
  *
- * `key_name` must be NULL or a string, `value_len` and `type` NULL or writable, `value` NULL or writable for
- * `value_len` bytes.
+ * `key_name` must be NULL or a string, `value_len` and `type` NULL or writable, `value` NULL or
+ * writable for `value_len` bytes.
  */
 cs_error_t cmap_get(cmap_handle_t handle,
                     const char *key_name,
@@ -307,17 +310,15 @@ cs_error_t cmap_get(cmap_handle_t handle,
  *
  * @param str receives the string, on success only
  *
- * @return CS_OK; CS_ERR_NOT_EXIST: there is no such key; CS_ERR_INVALID_PARAM: the value is not a string, or
- * `key_name` or `str` is NULL; CS_ERR_NO_MEMORY; CS_ERR_NAME_TOO_LONG; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY;
- * CS_ERR_TIMEOUT
+ * @return CS_OK; CS_ERR_NOT_EXIST: there is no such key; CS_ERR_INVALID_PARAM: the value is not a
+ * string, or `key_name` or `str` is NULL; CS_ERR_NO_MEMORY; CS_ERR_NAME_TOO_LONG;
+ * CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
  *
  * # Safety
  *
  * `key_name` must be NULL or a string, `str` NULL or writable.
  */
-cs_error_t cmap_get_string(cmap_handle_t handle,
-                           const char *key_name,
-                           char **str);
+cs_error_t cmap_get_string(cmap_handle_t handle, const char *key_name, char **str);
 
 /**
  * Starts a list of keys, in alphabetical order.
@@ -325,8 +326,8 @@ cs_error_t cmap_get_string(cmap_handle_t handle,
  * @param prefix how the keys begin; NULL for all keys. A list without keys is valid
  * @param cmap_iter_handle receives the list, on success only
  *
- * @return CS_OK; CS_ERR_INVALID_PARAM: `cmap_iter_handle` is NULL; CS_ERR_NAME_TOO_LONG; CS_ERR_BAD_HANDLE;
- * CS_ERR_LIBRARY; CS_ERR_TIMEOUT
+ * @return CS_OK; CS_ERR_INVALID_PARAM: `cmap_iter_handle` is NULL; CS_ERR_NAME_TOO_LONG;
+ * CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
  *
  * # Safety
  *
@@ -343,8 +344,8 @@ cs_error_t cmap_iter_init(cmap_handle_t handle,
  * @param value_len receives the length; can be NULL
  * @param type receives the type; can be NULL
  *
- * @return CS_OK; CS_ERR_NO_SECTIONS: there is no further key; CS_ERR_INVALID_PARAM: `key_name` is NULL;
- * CS_ERR_BAD_HANDLE: there is no such list or connection; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
+ * @return CS_OK; CS_ERR_NO_SECTIONS: there is no further key; CS_ERR_INVALID_PARAM: `key_name` is
+ * NULL; CS_ERR_BAD_HANDLE: there is no such list or connection; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
  *
  * # Safety
  *
@@ -359,26 +360,25 @@ cs_error_t cmap_iter_next(cmap_handle_t handle,
 /**
  * Frees a list of keys.
  *
- * @return CS_OK; CS_ERR_BAD_HANDLE: there is no such list or connection; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
+ * @return CS_OK; CS_ERR_BAD_HANDLE: there is no such list or connection; CS_ERR_LIBRARY;
+ * CS_ERR_TIMEOUT
  */
-cs_error_t cmap_iter_finalize(cmap_handle_t handle,
-                              cmap_iter_handle_t iter_handle);
+cs_error_t cmap_iter_finalize(cmap_handle_t handle, cmap_iter_handle_t iter_handle);
 
 /**
  * Returns a value of type CMAP_VALUETYPE_INT8.
  *
  * @param value receives the value, on success only
  *
- * @return CS_OK; CS_ERR_NOT_EXIST: there is no such key; CS_ERR_INVALID_PARAM: the value has another type, or
- * `key_name` or `value` is NULL; CS_ERR_NAME_TOO_LONG; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
+ * @return CS_OK; CS_ERR_NOT_EXIST: there is no such key; CS_ERR_INVALID_PARAM: the value has
+ * another type, or `key_name` or `value` is NULL; CS_ERR_NAME_TOO_LONG; CS_ERR_BAD_HANDLE;
+ * CS_ERR_LIBRARY; CS_ERR_TIMEOUT
  *
  * # Safety
  *
  * `key_name` must be NULL or a string, `value` NULL or writable.
  */
-cs_error_t cmap_get_int8(cmap_handle_t handle,
-                         const char *key_name,
-                         int8_t *value);
+cs_error_t cmap_get_int8(cmap_handle_t handle, const char *key_name, int8_t *value);
 
 /**
  * Returns a value of type CMAP_VALUETYPE_UINT8: see cmap_get_int8().
@@ -554,14 +554,16 @@ cs_error_t cmap_set_double(cmap_handle_t handle, const char *key_name, double va
 /**
  * Requests notifications of changes of a key on this node, which cmap_dispatch() delivers.
  *
- * @param key_name the key, which need not exist; with CMAP_TRACK_PREFIX a prefix, or NULL for all keys
+ * @param key_name the key, which need not exist; with CMAP_TRACK_PREFIX a prefix, or NULL for all
+ * keys
  * @param track_type the changes: bits of CMAP_TRACK_*
  * @param notify_fn the function that cmap_dispatch() calls
  * @param user_data passed to `notify_fn`
  * @param cmap_track_handle receives the tracker, on success only
  *
- * @return CS_OK; CS_ERR_INVALID_PARAM: `notify_fn` or `cmap_track_handle` is NULL, or unknown `track_type`;
- * CS_ERR_NAME_TOO_LONG; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT; CS_ERR_NO_MEMORY
+ * @return CS_OK; CS_ERR_INVALID_PARAM: `notify_fn` or `cmap_track_handle` is NULL, or unknown
+ * `track_type`; CS_ERR_NAME_TOO_LONG; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT;
+ * CS_ERR_NO_MEMORY
  *
  * # Safety
  *
@@ -575,12 +577,13 @@ cs_error_t cmap_track_add(cmap_handle_t handle,
                           cmap_track_handle_t *cmap_track_handle);
 
 /**
- * Ends the notifications of a tracker, also in its callback. Those that are queued are not delivered.
+ * Ends the notifications of a tracker. Queued notifications are not delivered. The tracker's own
+ * callback may call this function.
  *
- * @return CS_OK; CS_ERR_BAD_HANDLE: there is no such tracker or connection; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
+ * @return CS_OK; CS_ERR_BAD_HANDLE: there is no such tracker or connection; CS_ERR_LIBRARY;
+ * CS_ERR_TIMEOUT
  */
-cs_error_t cmap_track_delete(cmap_handle_t handle,
-                             cmap_track_handle_t track_handle);
+cs_error_t cmap_track_delete(cmap_handle_t handle, cmap_track_handle_t track_handle);
 
 #ifdef __cplusplus
 } /* extern "C" */

@@ -284,8 +284,8 @@ extern "C" {
 #endif /* __cplusplus */
 
 /**
- * Returns the text of an error number: a constant string, never NULL, also for unknown numbers. Do not free
- * it.
+ * Returns the text of an error number. The result is a constant string, and is never NULL, even
+ * for an unknown number. Do not free the string.
  */
 const char *cs_strerror(cs_error_t err);
 

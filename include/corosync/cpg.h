@@ -94,8 +94,8 @@ struct cpg_name {
 /**
  * A message to the group has arrived.
  *
- * Called by cpg_dispatch(). `msg` is aligned to eight bytes, valid until the callback returns, and can be changed in
- * place.
+ * Called by cpg_dispatch(). `msg` is aligned to eight bytes, valid until the callback returns, and
+ * can be changed in place.
  */
 typedef void (*cpg_deliver_fn_t)(cpg_handle_t handle,
                                  const struct cpg_name *group_name,
@@ -125,8 +125,8 @@ struct cpg_address {
 /**
  * The group's members have changed.
  *
- * Called by cpg_dispatch(). The lists are valid until the callback returns. A group can have more than
- * CPG_MEMBERS_MAX members.
+ * Called by cpg_dispatch(). The lists are valid until the callback returns. A group can have more
+ * than CPG_MEMBERS_MAX members.
  */
 typedef void (*cpg_confchg_fn_t)(cpg_handle_t handle,
                                  const struct cpg_name *group_name,
@@ -211,7 +211,8 @@ struct cpg_ring_id {
 /**
  * The ring has changed.
  *
- * Called by cpg_dispatch(). `member_list` has `member_list_entries` node ids, and is valid until the callback returns.
+ * Called by cpg_dispatch(). `member_list` has `member_list_entries` node ids, and is valid until
+ * the callback returns.
  */
 typedef void (*cpg_totem_confchg_fn_t)(cpg_handle_t handle,
                                        struct cpg_ring_id ring_id,
@@ -260,25 +261,26 @@ extern "C" {
  * @param callbacks the functions that cpg_dispatch() calls; copied; NULL for none
  *
  * @return CS_OK; CS_ERR_INVALID_PARAM: `handle` is NULL, or QUORATE_TIMEOUT_MS is not a number;
- * CS_ERR_LIBRARY: corosync is not running, the process has no free descriptor, or /dev/shm is read-only;
- * CS_ERR_TRY_AGAIN: corosync is starting, or has too many connections; CS_ERR_ACCESS: corosync does not
- * authorize this user, or another user listens on its socket; CS_ERR_TIMEOUT: corosync did not reply
- * within QUORATE_TIMEOUT_MS; CS_ERR_NOT_EXIST: this process and corosync have different /dev/shm;
- * CS_ERR_NOT_SUPPORTED: unknown connection type; CS_ERR_NO_SPACE; CS_ERR_NO_MEMORY
+ * CS_ERR_LIBRARY: corosync is not running, the process has no free descriptor, or /dev/shm is
+ * read-only; CS_ERR_TRY_AGAIN: corosync is starting, or has too many connections; CS_ERR_ACCESS:
+ * corosync does not authorize this user, or another user listens on its socket; CS_ERR_TIMEOUT:
+ * corosync did not reply within QUORATE_TIMEOUT_MS; CS_ERR_NOT_EXIST: this process and corosync
+ * have different /dev/shm; CS_ERR_NOT_SUPPORTED: unknown connection type; CS_ERR_NO_SPACE;
+ * CS_ERR_NO_MEMORY
  *
  * # Safety
  *
  * `handle` must be NULL or writable, `callbacks` NULL or readable.
  */
-cs_error_t cpg_initialize(cpg_handle_t *handle,
-                          cpg_callbacks_t *callbacks);
+cs_error_t cpg_initialize(cpg_handle_t *handle, cpg_callbacks_t *callbacks);
 
 /**
  * Connects to the cpg service, with the callbacks of a model.
  *
  * @param handle receives the handle, on success only
  * @param model CPG_MODEL_V1
- * @param model_data a cpg_model_v1_data_t; copied; NULL for no callbacks. Its member `model` is not read
+ * @param model_data a cpg_model_v1_data_t; copied; NULL for no callbacks. Its member `model` is
+ * not read
  * @param context what cpg_context_get() returns
  *
  * @return as cpg_initialize(); CS_ERR_INVALID_PARAM also: unknown model or flags
@@ -295,17 +297,18 @@ cs_error_t cpg_model_initialize(cpg_handle_t *handle,
 /**
  * Leaves the group, closes the connection and frees the handle and its lists.
  *
- * A cpg_dispatch() that waits in another thread returns CS_ERR_BAD_HANDLE. Can be called in a callback: the
- * dispatch returns CS_ERR_BAD_HANDLE after it. In a forked child it frees the child's copy, and leaves a group
- * that the child has joined. The parent's connection stays open, and the parent stays in a group that it has joined.
+ * A cpg_dispatch() that waits in another thread returns CS_ERR_BAD_HANDLE. A callback may call
+ * this function: the dispatch then returns CS_ERR_BAD_HANDLE after the callback. In a forked
+ * child, the function frees the child's copy of the handle, and leaves a group that the child has
+ * joined. The parent's connection stays open, and the parent stays in a group that it has joined.
  *
  * @return CS_OK, also if corosync has ended; CS_ERR_BAD_HANDLE
  */
 cs_error_t cpg_finalize(cpg_handle_t handle);
 
 /**
- * Returns a descriptor to poll: it is readable when cpg_dispatch() has an event to deliver. Do not read or
- * close it.
+ * Returns a descriptor to poll, which is readable when cpg_dispatch() has an event to deliver. Do
+ * not read or close the descriptor.
  *
  * @param fd receives the descriptor, on success only
  *
@@ -315,75 +318,73 @@ cs_error_t cpg_finalize(cpg_handle_t handle);
  *
  * `fd` must be NULL or writable.
  */
-cs_error_t cpg_fd_get(cpg_handle_t handle,
-                      int *fd);
+cs_error_t cpg_fd_get(cpg_handle_t handle, int *fd);
 
 /**
  * Runs callbacks for queued events.
  *
- * A callback can call any function of the library with any handle, including this one. Waiting is a pthreads
- * cancellation point. C++ exceptions in callbacks propagate to the caller. Each part of a message that is larger than
- * cpg_max_atomic_msgsize_get() says is an event, and the last one delivers the message.
+ * A callback can call any function of the library with any handle, including the handle that is
+ * being dispatched. Waiting is a pthreads cancellation point. C++ exceptions in callbacks
+ * propagate to the caller. Each part of a message that exceeds cpg_max_atomic_msgsize_get() is an
+ * event, and the last part delivers the message.
  *
- * @param dispatch_types CS_DISPATCH_ONE: wait for an event and deliver it; CS_DISPATCH_ALL: deliver all queued
- * events, at most 16,384; CS_DISPATCH_BLOCKING: deliver events until the handle is finalized or an error
- * occurs; CS_DISPATCH_ONE_NONBLOCKING: deliver one queued event
+ * @param dispatch_types CS_DISPATCH_ONE: wait for an event and deliver it; CS_DISPATCH_ALL:
+ * deliver all queued events, at most 16,384; CS_DISPATCH_BLOCKING: deliver events until the handle
+ * is finalized or an error occurs; CS_DISPATCH_ONE_NONBLOCKING: deliver one queued event
  *
- * @return CS_OK; CS_ERR_TRY_AGAIN: no event is queued (CS_DISPATCH_ONE_NONBLOCKING only); CS_ERR_BAD_HANDLE,
- * also if another thread or a callback finalizes the handle; CS_ERR_LIBRARY: corosync has ended;
- * CS_ERR_INVALID_PARAM: unknown `dispatch_types`; CS_ERR_NO_MEMORY
+ * @return CS_OK; CS_ERR_TRY_AGAIN: no event is queued (CS_DISPATCH_ONE_NONBLOCKING only);
+ * CS_ERR_BAD_HANDLE, also if another thread or a callback finalizes the handle; CS_ERR_LIBRARY:
+ * corosync has ended; CS_ERR_INVALID_PARAM: unknown `dispatch_types`; CS_ERR_NO_MEMORY
  */
-cs_error_t cpg_dispatch(cpg_handle_t handle,
-                        cs_dispatch_flags_t dispatch_types);
+cs_error_t cpg_dispatch(cpg_handle_t handle, cs_dispatch_flags_t dispatch_types);
 
 /**
- * Joins a group. The process is a member when a cpg_confchg_fn_t reports it.
+ * Joins a group. The process is a member once a cpg_confchg_fn_t reports the join.
  *
  * @param group the group's name, of 1 to 128 bytes
  *
- * @return CS_OK; CS_ERR_TRY_AGAIN: nodes are joining or leaving the cluster, or the process has just left the group;
- * CS_ERR_EXIST: the handle is in a group, or has left one and corosync is 3.0.3 or later, or the process is a member by
- * another handle;
- * CS_ERR_NAME_TOO_LONG; CS_ERR_INVALID_PARAM: `group` is NULL, or its name is empty; CS_ERR_BAD_HANDLE;
+ * @return CS_OK; CS_ERR_TRY_AGAIN: nodes are joining or leaving the cluster, or the process has
+ * just left the group; CS_ERR_EXIST: the handle is in a group, or has left a group and corosync is
+ * 3.0.3 or later, or the process is a member by another handle; CS_ERR_NAME_TOO_LONG;
+ * CS_ERR_INVALID_PARAM: `group` is NULL, or its name is empty; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY;
+ * CS_ERR_TIMEOUT
+ *
+ * # Safety
+ *
+ * `group` must be NULL or readable.
+ */
+cs_error_t cpg_join(cpg_handle_t handle, const struct cpg_name *group);
+
+/**
+ * Leaves the group. The process has left once a cpg_confchg_fn_t reports the change. With corosync
+ * 3.0.3 or later the handle can't join a group again.
+ *
+ * @param group any name; the handle leaves the group that it has joined
+ *
+ * @return CS_OK; CS_ERR_NOT_EXIST: not a member; CS_ERR_TRY_AGAIN: nodes are joining or leaving
+ * the cluster; CS_ERR_NAME_TOO_LONG; CS_ERR_INVALID_PARAM: `group` is NULL; CS_ERR_BAD_HANDLE;
  * CS_ERR_LIBRARY; CS_ERR_TIMEOUT
  *
  * # Safety
  *
  * `group` must be NULL or readable.
  */
-cs_error_t cpg_join(cpg_handle_t handle,
-                    const struct cpg_name *group);
+cs_error_t cpg_leave(cpg_handle_t handle, const struct cpg_name *group);
 
 /**
- * Leaves the group. The process has left it when a cpg_confchg_fn_t reports it.
- * With corosync 3.0.3 or later the handle can't join a group again.
- *
- * @param group a name; the group that was joined is left
- *
- * @return CS_OK; CS_ERR_NOT_EXIST: not a member; CS_ERR_TRY_AGAIN: nodes are joining or leaving the cluster;
- * CS_ERR_NAME_TOO_LONG; CS_ERR_INVALID_PARAM: `group` is NULL; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
- *
- * # Safety
- *
- * `group` must be NULL or readable.
- */
-cs_error_t cpg_leave(cpg_handle_t handle,
-                     const struct cpg_name *group);
-
-/**
- * Returns the members of a group, which need not be the one that was joined.
+ * Returns the members of a group. The handle need not have joined that group.
  *
  * @param groupName the group
  * @param member_list receives the members, on success only; has room for CPG_MEMBERS_MAX
- * @param member_list_entries receives their number; 0 if there is no such group
+ * @param member_list_entries receives the number of members; 0 if there is no such group
  *
- * @return CS_OK; CS_ERR_INVALID_PARAM: an argument is NULL; CS_ERR_NAME_TOO_LONG; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY;
- * CS_ERR_TIMEOUT
+ * @return CS_OK; CS_ERR_INVALID_PARAM: an argument is NULL; CS_ERR_NAME_TOO_LONG;
+ * CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
  *
  * # Safety
  *
- * `groupName` must be NULL or readable, `member_list` NULL or writable for CPG_MEMBERS_MAX members,
- * `member_list_entries` NULL or writable.
+ * `groupName` must be NULL or readable, `member_list` NULL or writable for CPG_MEMBERS_MAX
+ * members, `member_list_entries` NULL or writable.
  */
 cs_error_t cpg_membership_get(cpg_handle_t handle,
                               struct cpg_name *groupName,
@@ -395,18 +396,18 @@ cs_error_t cpg_membership_get(cpg_handle_t handle,
  *
  * @param local_nodeid receives the id, on success only
  *
- * @return CS_OK; CS_ERR_INVALID_PARAM: `local_nodeid` is NULL; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY: corosync has ended;
- * CS_ERR_TIMEOUT
+ * @return CS_OK; CS_ERR_INVALID_PARAM: `local_nodeid` is NULL; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY:
+ * corosync has ended; CS_ERR_TIMEOUT
  *
  * # Safety
  *
  * `local_nodeid` must be NULL or writable.
  */
-cs_error_t cpg_local_get(cpg_handle_t handle,
-                         unsigned int *local_nodeid);
+cs_error_t cpg_local_get(cpg_handle_t handle, unsigned int *local_nodeid);
 
 /**
- * Returns the length of the longest message that is sent whole: 1,047,552 bytes. Longer ones are sent in parts.
+ * Returns the length of the longest message that is sent whole: 1,047,552 bytes. Longer messages
+ * are sent in parts.
  *
  * @param size receives the length, on success only
  *
@@ -416,8 +417,7 @@ cs_error_t cpg_local_get(cpg_handle_t handle,
  *
  * `size` must be NULL or writable.
  */
-cs_error_t cpg_max_atomic_msgsize_get(cpg_handle_t handle,
-                                      uint32_t *size);
+cs_error_t cpg_max_atomic_msgsize_get(cpg_handle_t handle, uint32_t *size);
 
 /**
  * Returns CPG_FLOW_CONTROL_DISABLED: cpg_mcast_joined() tells whether a message can be sent.
@@ -452,20 +452,22 @@ cs_error_t cpg_context_set(cpg_handle_t handle, void *context);
 cs_error_t cpg_context_get(cpg_handle_t handle, void **context);
 
 /**
- * Sends a message to all members of the group, including this one.
+ * Sends a message to all members of the group, including the sender.
  *
- * Returns when the message is queued for corosync, not when the members have it. A message that is longer than
- * cpg_max_atomic_msgsize_get() says is sent in parts, and this returns when corosync has accepted the last one.
+ * Returns when the message is queued for corosync, not when the members have received it. A
+ * message that exceeds cpg_max_atomic_msgsize_get() is sent in parts, and the function returns
+ * when corosync has accepted the last part.
  *
  * @param guarantee not used: all members receive all messages in the same order
  * @param iovec the parts of the message
- * @param iov_len their number
+ * @param iov_len the number of parts
  *
- * @return CS_OK, also if the handle has not joined a group and the message is not long; CS_ERR_TRY_AGAIN: no member
- * receives it, because too many messages are queued, or nodes are joining or leaving the cluster; CS_ERR_INVALID_PARAM: `iovec`
- * is NULL. For long messages also: CS_ERR_NOT_EXIST: not a member; CS_ERR_INTERRUPT: the group's members have changed, and
- * none receives the message; CS_ERR_TOO_BIG: it has 4 GiB or more; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT;
- * CS_ERR_NO_MEMORY
+ * @return CS_OK, also if the handle has not joined a group and the message is not long;
+ * CS_ERR_TRY_AGAIN: no member receives the message, because too many messages are queued, or nodes
+ * are joining or leaving the cluster; CS_ERR_INVALID_PARAM: `iovec` is NULL. For long messages
+ * also: CS_ERR_NOT_EXIST: not a member; CS_ERR_INTERRUPT: the group's members have changed, and
+ * none receives the message; CS_ERR_TOO_BIG: the message has 4 GiB or more; CS_ERR_BAD_HANDLE;
+ * CS_ERR_LIBRARY; CS_ERR_TIMEOUT; CS_ERR_NO_MEMORY
  *
  * # Safety
  *
@@ -477,9 +479,9 @@ cs_error_t cpg_mcast_joined(cpg_handle_t handle,
                             unsigned int iov_len);
 
 /**
- * Allocates memory for a message. It is plain memory, as in the main branch of corosync.
+ * Allocates memory for a message. The memory comes from malloc(), as in corosync's main branch.
  *
- * @param size its size in bytes
+ * @param size the message's size in bytes
  * @param buffer receives the memory, on success only
  *
  * @return CS_OK; CS_ERR_INVALID_PARAM: `buffer` is NULL; CS_ERR_NO_MEMORY
@@ -506,7 +508,7 @@ cs_error_t cpg_zcb_free(cpg_handle_t _handle, void *buffer);
  *
  * @param guarantee not used
  * @param msg the message
- * @param msg_len its length in bytes
+ * @param msg_len the message's length in bytes
  *
  * @return as cpg_mcast_joined(), but CS_ERR_TRY_AGAIN in place of CS_ERR_INTERRUPT
  *
@@ -522,13 +524,14 @@ cs_error_t cpg_zcb_mcast_joined(cpg_handle_t handle,
 /**
  * Makes a list of groups or members, as they are now.
  *
- * @param iteration_type CPG_ITERATION_NAME_ONLY: all groups; CPG_ITERATION_ONE_GROUP: the members of `group`;
- * CPG_ITERATION_ALL: the members of all groups
+ * @param iteration_type CPG_ITERATION_NAME_ONLY: all groups; CPG_ITERATION_ONE_GROUP: the members
+ * of `group`; CPG_ITERATION_ALL: the members of all groups
  * @param group NULL unless the list is of one group
  * @param cpg_iteration_handle receives the list, on success only
  *
- * @return CS_OK; CS_ERR_INVALID_PARAM: `cpg_iteration_handle` is NULL, unknown `iteration_type`, or `group` does not match
- * it; CS_ERR_NAME_TOO_LONG; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT; CS_ERR_NO_MEMORY
+ * @return CS_OK; CS_ERR_INVALID_PARAM: `cpg_iteration_handle` is NULL, unknown `iteration_type`,
+ * or `group` does not match the type; CS_ERR_NAME_TOO_LONG; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY;
+ * CS_ERR_TIMEOUT; CS_ERR_NO_MEMORY
  *
  * # Safety
  *
@@ -544,8 +547,9 @@ cs_error_t cpg_iteration_initialize(cpg_handle_t handle,
  *
  * @param description receives the entry, on success only
  *
- * @return CS_OK; CS_ERR_NO_SECTIONS: there are no more entries, and the next call returns the first one again;
- * CS_ERR_INVALID_PARAM: `description` is NULL; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
+ * @return CS_OK; CS_ERR_NO_SECTIONS: there are no more entries, and the next call returns the
+ * first entry again; CS_ERR_INVALID_PARAM: `description` is NULL; CS_ERR_BAD_HANDLE;
+ * CS_ERR_LIBRARY; CS_ERR_TIMEOUT
  *
  * # Safety
  *

@@ -36,8 +36,8 @@ typedef uint64_t quorum_handle_t;
 /**
  * Quorum or membership changed.
  *
- * Called by quorum_dispatch(). `ring_seq` is the number of the ring. `view_list` has `view_list_entries`
- * node ids, the ring's members, and is valid until the callback returns.
+ * Called by quorum_dispatch(). `ring_seq` is the number of the ring. `view_list` has
+ * `view_list_entries` node ids, the ring's members, and is valid until the callback returns.
  */
 typedef void (*quorum_notification_fn_t)(quorum_handle_t handle,
                                          uint32_t quorate,
@@ -111,8 +111,8 @@ struct quorum_ring_id {
 /**
  * Quorum or membership changed (model 1).
  *
- * Called by quorum_dispatch(). `member_list` has `member_list_entries` node ids, the ring's members, and is
- * valid until the callback returns.
+ * Called by quorum_dispatch(). `member_list` has `member_list_entries` node ids, the ring's
+ * members, and is valid until the callback returns.
  */
 typedef void (*quorum_v1_quorum_notification_fn_t)(quorum_handle_t handle,
                                                    uint32_t quorate,
@@ -123,8 +123,8 @@ typedef void (*quorum_v1_quorum_notification_fn_t)(quorum_handle_t handle,
 /**
  * A new ring was formed (model 1). A quorum notification follows.
  *
- * Called by quorum_dispatch(). The lists have node ids: the ring's members, those of them that joined, and the
- * nodes that left. They are valid until the callback returns.
+ * Called by quorum_dispatch(). The lists contain node ids: the ring's members, the members that
+ * joined, and the nodes that left. The lists are valid until the callback returns.
  */
 typedef void (*quorum_v1_nodelist_notification_fn_t)(quorum_handle_t handle,
                                                      struct quorum_ring_id ring_id,
@@ -167,15 +167,16 @@ extern "C" {
  *
  * @param handle receives the handle, on success only
  * @param callbacks the function that quorum_dispatch() calls; copied; NULL for none
- * @param quorum_type receives QUORUM_SET, or QUORUM_FREE if no quorum provider is configured, on success
- * only; NULL if not required
+ * @param quorum_type receives QUORUM_SET, or QUORUM_FREE if no quorum provider is configured, on
+ * success only; NULL if not required
  *
  * @return CS_OK; CS_ERR_INVALID_PARAM: `handle` is NULL, or QUORATE_TIMEOUT_MS is not a number;
- * CS_ERR_LIBRARY: corosync is not running, the process has no free descriptor, or /dev/shm is read-only;
- * CS_ERR_TRY_AGAIN: corosync is starting, or has too many connections; CS_ERR_ACCESS: corosync does not
- * authorize this user, or another user listens on its socket; CS_ERR_TIMEOUT: corosync did not reply
- * within QUORATE_TIMEOUT_MS; CS_ERR_NOT_EXIST: this process and corosync have different /dev/shm;
- * CS_ERR_NOT_SUPPORTED: unknown connection type; CS_ERR_NO_SPACE; CS_ERR_NO_MEMORY
+ * CS_ERR_LIBRARY: corosync is not running, the process has no free descriptor, or /dev/shm is
+ * read-only; CS_ERR_TRY_AGAIN: corosync is starting, or has too many connections; CS_ERR_ACCESS:
+ * corosync does not authorize this user, or another user listens on its socket; CS_ERR_TIMEOUT:
+ * corosync did not reply within QUORATE_TIMEOUT_MS; CS_ERR_NOT_EXIST: this process and corosync
+ * have different /dev/shm; CS_ERR_NOT_SUPPORTED: unknown connection type; CS_ERR_NO_SPACE;
+ * CS_ERR_NO_MEMORY
  *
  * # Safety
  *
@@ -190,8 +191,8 @@ cs_error_t quorum_initialize(quorum_handle_t *handle,
  *
  * @param handle receives the handle, on success only
  * @param model QUORUM_MODEL_V0 or QUORUM_MODEL_V1
- * @param model_data the model's callbacks, a quorum_model_v0_data_t or quorum_model_v1_data_t; copied; NULL
- * for none. Its member `model` is not read
+ * @param model_data the model's callbacks, a quorum_model_v0_data_t or quorum_model_v1_data_t;
+ * copied; NULL for none. Its member `model` is not read
  * @param quorum_type as for quorum_initialize()
  * @param context what quorum_context_get() returns
  *
@@ -199,7 +200,8 @@ cs_error_t quorum_initialize(quorum_handle_t *handle,
  *
  * # Safety
  *
- * `handle` and `quorum_type` must be NULL or writable, `model_data` NULL or a readable structure of the model.
+ * `handle` and `quorum_type` must be NULL or writable, `model_data` NULL or a readable structure
+ * of the model.
  */
 cs_error_t quorum_model_initialize(quorum_handle_t *handle,
                                    quorum_model_t model,
@@ -210,17 +212,18 @@ cs_error_t quorum_model_initialize(quorum_handle_t *handle,
 /**
  * Closes the connection and frees the handle.
  *
- * A quorum_dispatch() that waits in another thread returns CS_ERR_BAD_HANDLE. Can be called in a callback: the
- * dispatch returns CS_ERR_BAD_HANDLE after it. In a forked child it frees the child's copy, and does not affect
- * the parent's connection.
+ * A quorum_dispatch() that waits in another thread returns CS_ERR_BAD_HANDLE. A callback may call
+ * this function: the dispatch then returns CS_ERR_BAD_HANDLE after the callback. In a forked
+ * child, the function frees the child's copy of the handle, and does not affect the parent's
+ * connection.
  *
  * @return CS_OK, also if corosync has ended; CS_ERR_BAD_HANDLE
  */
 cs_error_t quorum_finalize(quorum_handle_t handle);
 
 /**
- * Returns a descriptor to poll: it is readable when quorum_dispatch() has an event to deliver. Do not read or
- * close it.
+ * Returns a descriptor to poll, which is readable when quorum_dispatch() has an event to deliver.
+ * Do not read or close the descriptor.
  *
  * @param fd receives the descriptor, on success only
  *
@@ -230,54 +233,52 @@ cs_error_t quorum_finalize(quorum_handle_t handle);
  *
  * `fd` must be NULL or writable.
  */
-cs_error_t quorum_fd_get(quorum_handle_t handle,
-                         int *fd);
+cs_error_t quorum_fd_get(quorum_handle_t handle, int *fd);
 
 /**
  * Runs callbacks for queued events.
  *
- * A callback can call any function of the library with any handle, including this one. Waiting is a pthreads
- * cancellation point. C++ exceptions in callbacks propagate to the caller.
+ * A callback can call any function of the library with any handle, including the handle that is
+ * being dispatched. Waiting is a pthreads cancellation point. C++ exceptions in callbacks
+ * propagate to the caller.
  *
- * @param dispatch_types CS_DISPATCH_ONE: wait for an event and deliver it; CS_DISPATCH_ALL: deliver all queued
- * events, at most 16,384; CS_DISPATCH_BLOCKING: deliver events until the handle is finalized or an error
- * occurs; CS_DISPATCH_ONE_NONBLOCKING: deliver one queued event
+ * @param dispatch_types CS_DISPATCH_ONE: wait for an event and deliver it; CS_DISPATCH_ALL:
+ * deliver all queued events, at most 16,384; CS_DISPATCH_BLOCKING: deliver events until the handle
+ * is finalized or an error occurs; CS_DISPATCH_ONE_NONBLOCKING: deliver one queued event
  *
- * @return CS_OK; CS_ERR_TRY_AGAIN: no event is queued (CS_DISPATCH_ONE_NONBLOCKING only); CS_ERR_BAD_HANDLE,
- * also if another thread or a callback finalizes the handle; CS_ERR_LIBRARY: corosync has ended;
- * CS_ERR_INVALID_PARAM: unknown `dispatch_types`
+ * @return CS_OK; CS_ERR_TRY_AGAIN: no event is queued (CS_DISPATCH_ONE_NONBLOCKING only);
+ * CS_ERR_BAD_HANDLE, also if another thread or a callback finalizes the handle; CS_ERR_LIBRARY:
+ * corosync has ended; CS_ERR_INVALID_PARAM: unknown `dispatch_types`
  */
-cs_error_t quorum_dispatch(quorum_handle_t handle,
-                           cs_dispatch_flags_t dispatch_types);
+cs_error_t quorum_dispatch(quorum_handle_t handle, cs_dispatch_flags_t dispatch_types);
 
 /**
  * Returns whether this node's partition is quorate.
  *
  * @param quorate receives 1 or 0, on success only
  *
- * @return CS_OK; CS_ERR_INVALID_PARAM: `quorate` is NULL; CS_ERR_TRY_AGAIN: corosync accepts no requests now
- * (flow control); CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY: corosync has ended; CS_ERR_TIMEOUT
+ * @return CS_OK; CS_ERR_INVALID_PARAM: `quorate` is NULL; CS_ERR_TRY_AGAIN: corosync accepts no
+ * requests now (flow control); CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY: corosync has ended;
+ * CS_ERR_TIMEOUT
  *
  * # Safety
  *
  * `quorate` must be NULL or writable.
  */
-cs_error_t quorum_getquorate(quorum_handle_t handle,
-                             int *quorate);
+cs_error_t quorum_getquorate(quorum_handle_t handle, int *quorate);
 
 /**
  * Requests notifications, which quorum_dispatch() delivers.
  *
- * @param flags CS_TRACK_CURRENT: the current state, once; CS_TRACK_CHANGES: the current state and every change;
- * CS_TRACK_CHANGES_ONLY: every change
+ * @param flags CS_TRACK_CURRENT: the current state, once; CS_TRACK_CHANGES: the current state and
+ * every change; CS_TRACK_CHANGES_ONLY: every change
  *
  * Except with CS_TRACK_CHANGES_ONLY, the first notifications are queued before this returns.
  *
- * @return CS_OK; CS_ERR_EXIST: changes were already requested; CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE;
- * CS_ERR_LIBRARY; CS_ERR_TIMEOUT
+ * @return CS_OK; CS_ERR_EXIST: changes were already requested; CS_ERR_TRY_AGAIN;
+ * CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
  */
-cs_error_t quorum_trackstart(quorum_handle_t handle,
-                             unsigned int flags);
+cs_error_t quorum_trackstart(quorum_handle_t handle, unsigned int flags);
 
 /**
  * Stops notifications.

@@ -138,9 +138,10 @@ typedef struct votequorum_node votequorum_node_t;
 /**
  * Quorum was gained, lost, or confirmed after a membership change.
  *
- * Called by votequorum_dispatch(). `context` was passed to votequorum_trackstart(). `node_list` has
- * `node_list_entries` entries: all known nodes, including failed ones, the local node last, then the
- * quorum device (node id 0) if one is registered here. The list is valid until the callback returns.
+ * Called by votequorum_dispatch(). `context` was passed to votequorum_trackstart(). `node_list`
+ * has `node_list_entries` entries: all known nodes, including failed nodes, the local node last,
+ * then the quorum device (node id 0) if one is registered here. The list is valid until the
+ * callback returns.
  */
 typedef void (*votequorum_quorum_notification_fn_t)(votequorum_handle_t handle,
                                                     uint64_t context,
@@ -177,11 +178,11 @@ typedef struct votequorum_ring_id votequorum_ring_id_t;
 /**
  * A new ring was formed. A quorum notification follows.
  *
- * Called by votequorum_dispatch(). `node_list` has `node_list_entries` node ids, the ring's members in
- * ascending order, and is valid until the callback returns.
+ * Called by votequorum_dispatch(). `node_list` has `node_list_entries` node ids, the ring's
+ * members in ascending order, and is valid until the callback returns.
  *
- * Corosync's manual page votequorum_initialize(3) omits `ring_id`. A callback without that parameter
- * reads the wrong arguments and crashes, with corosync's library too.
+ * Corosync's manual page votequorum_initialize(3) omits `ring_id`. A callback without that
+ * parameter reads the wrong arguments and crashes, with corosync's library too.
  */
 typedef void (*votequorum_nodelist_notification_fn_t)(votequorum_handle_t handle,
                                                       uint64_t context,
@@ -216,8 +217,8 @@ typedef struct votequorum_callbacks votequorum_callbacks_t;
  * The extra information of a node's quorum device was set or cleared (since
  * 8.1.0).
  *
- * Called by votequorum_dispatch(). `extra_info` has `ei_size` bytes, 0 when cleared, and is valid until the
- * callback returns.
+ * Called by votequorum_dispatch(). `extra_info` has `ei_size` bytes, 0 when cleared, and is valid
+ * until the callback returns.
  */
 typedef void (*votequorum_qdevice_extra_info_fn_t)(votequorum_handle_t handle,
                                                    uint64_t context,
@@ -289,7 +290,7 @@ struct votequorum_info {
      */
     unsigned int quorum;
     /**
-     * VOTEQUORUM_INFO_* bits; those up to 32 always describe the local node.
+     * VOTEQUORUM_INFO_* bits; the bits with values up to 32 always describe the local node.
      */
     unsigned int flags;
     /**
@@ -313,18 +314,18 @@ extern "C" {
  * @param callbacks the functions that votequorum_dispatch() calls; copied; NULL for none
  *
  * @return CS_OK; CS_ERR_INVALID_PARAM: `handle` is NULL, or QUORATE_TIMEOUT_MS is not a number;
- * CS_ERR_LIBRARY: corosync is not running, the process has no free descriptor, or /dev/shm is read-only;
- * CS_ERR_TRY_AGAIN: corosync is starting, or has too many connections; CS_ERR_ACCESS: corosync does not
- * authorize this user, or another user listens on its socket; CS_ERR_TIMEOUT: corosync did not reply
- * within QUORATE_TIMEOUT_MS; CS_ERR_NOT_EXIST: this process and corosync have different /dev/shm;
- * CS_ERR_NOT_SUPPORTED: unknown connection type; CS_ERR_NO_SPACE; CS_ERR_NO_MEMORY
+ * CS_ERR_LIBRARY: corosync is not running, the process has no free descriptor, or /dev/shm is
+ * read-only; CS_ERR_TRY_AGAIN: corosync is starting, or has too many connections; CS_ERR_ACCESS:
+ * corosync does not authorize this user, or another user listens on its socket; CS_ERR_TIMEOUT:
+ * corosync did not reply within QUORATE_TIMEOUT_MS; CS_ERR_NOT_EXIST: this process and corosync
+ * have different /dev/shm; CS_ERR_NOT_SUPPORTED: unknown connection type; CS_ERR_NO_SPACE;
+ * CS_ERR_NO_MEMORY
  *
  * # Safety
  *
  * `handle` must be NULL or writable, `callbacks` NULL or readable.
  */
-cs_error_t votequorum_initialize(votequorum_handle_t *handle,
-                                 votequorum_callbacks_t *callbacks);
+cs_error_t votequorum_initialize(votequorum_handle_t *handle, votequorum_callbacks_t *callbacks);
 
 /**
  * Connects to votequorum, with the callbacks of a model (since 8.1.0).
@@ -344,17 +345,18 @@ cs_error_t votequorum_model_initialize(votequorum_handle_t *handle,
 /**
  * Closes the connection and frees the handle.
  *
- * A votequorum_dispatch() that waits in another thread returns CS_ERR_BAD_HANDLE. Can be called in a
- * callback: the dispatch returns CS_ERR_BAD_HANDLE after it. In a forked child it frees the child's copy,
- * and does not affect the parent's connection.
+ * A votequorum_dispatch() that waits in another thread returns CS_ERR_BAD_HANDLE. A callback may
+ * call this function: the dispatch then returns CS_ERR_BAD_HANDLE after the callback. In a forked
+ * child, the function frees the child's copy of the handle, and does not affect the parent's
+ * connection.
  *
  * @return CS_OK, also if corosync has ended; CS_ERR_BAD_HANDLE
  */
 cs_error_t votequorum_finalize(votequorum_handle_t handle);
 
 /**
- * Returns a descriptor to poll: it is readable when votequorum_dispatch() has an event to deliver. Do not
- * read or close it.
+ * Returns a descriptor to poll, which is readable when votequorum_dispatch() has an event to
+ * deliver. Do not read or close the descriptor.
  *
  * @param fd receives the descriptor, on success only
  *
@@ -364,18 +366,17 @@ cs_error_t votequorum_finalize(votequorum_handle_t handle);
  *
  * `fd` must be NULL or writable.
  */
-cs_error_t votequorum_fd_get(votequorum_handle_t handle,
-                             int *fd);
+cs_error_t votequorum_fd_get(votequorum_handle_t handle, int *fd);
 
 /**
  * Returns information about a node and about quorum.
  *
- * @param nodeid the node; 0 is the local one
+ * @param nodeid the node; 0 is the local node
  * @param info receives the information, on success only
  *
- * @return CS_OK; CS_ERR_NOT_EXIST: unknown node; CS_ERR_INVALID_PARAM: `info` is NULL; CS_ERR_TRY_AGAIN:
- * corosync accepts no requests now (flow control); CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY: corosync has ended;
- * CS_ERR_TIMEOUT
+ * @return CS_OK; CS_ERR_NOT_EXIST: unknown node; CS_ERR_INVALID_PARAM: `info` is NULL;
+ * CS_ERR_TRY_AGAIN: corosync accepts no requests now (flow control); CS_ERR_BAD_HANDLE;
+ * CS_ERR_LIBRARY: corosync has ended; CS_ERR_TIMEOUT
  *
  * # Safety
  *
@@ -410,19 +411,17 @@ cs_error_t votequorum_setvotes(votequorum_handle_t handle, unsigned int nodeid, 
  * Requests notifications, which votequorum_dispatch() delivers.
  *
  * @param context passed to every callback
- * @param flags CS_TRACK_CURRENT: the current state, once; CS_TRACK_CHANGES: the current state and every
- * change; CS_TRACK_CHANGES_ONLY: every change
+ * @param flags CS_TRACK_CURRENT: the current state, once; CS_TRACK_CHANGES: the current state and
+ * every change; CS_TRACK_CHANGES_ONLY: every change
  *
- * Except with CS_TRACK_CHANGES_ONLY, the first notifications are queued before this returns: a node list,
- * quorum and, in 8.1.0, extra information.
+ * Except with CS_TRACK_CHANGES_ONLY, the first notifications are queued before this returns: a
+ * node list, quorum and, in 8.1.0, extra information.
  *
- * @return CS_OK; CS_ERR_EXIST: notifications were already requested (the first ones are still sent,
- * with the new context; later ones have the old one); CS_ERR_TRY_AGAIN;
+ * @return CS_OK; CS_ERR_EXIST: notifications were already requested (the initial notifications are
+ * still sent, with the new context; later notifications carry the old context); CS_ERR_TRY_AGAIN;
  * CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
  */
-cs_error_t votequorum_trackstart(votequorum_handle_t handle,
-                                 uint64_t context,
-                                 unsigned int flags);
+cs_error_t votequorum_trackstart(votequorum_handle_t handle, uint64_t context, unsigned int flags);
 
 /**
  * Stops notifications.
@@ -453,45 +452,45 @@ cs_error_t votequorum_context_set(votequorum_handle_t handle, void *context);
 /**
  * Runs callbacks for queued events.
  *
- * A callback can call any function of the library with any handle, including this one. Waiting is a
- * pthreads cancellation point. C++ exceptions in callbacks propagate to the caller.
+ * A callback can call any function of the library with any handle, including the handle that is
+ * being dispatched. Waiting is a pthreads cancellation point. C++ exceptions in callbacks
+ * propagate to the caller.
  *
- * @param dispatch_types CS_DISPATCH_ONE: wait for an event and deliver it; CS_DISPATCH_ALL: deliver all
- * queued events, at most 16,384; CS_DISPATCH_BLOCKING: deliver events until the handle is finalized or an
- * error occurs; CS_DISPATCH_ONE_NONBLOCKING: deliver one queued event
+ * @param dispatch_types CS_DISPATCH_ONE: wait for an event and deliver it; CS_DISPATCH_ALL:
+ * deliver all queued events, at most 16,384; CS_DISPATCH_BLOCKING: deliver events until the handle
+ * is finalized or an error occurs; CS_DISPATCH_ONE_NONBLOCKING: deliver one queued event
  *
  * @return CS_OK; CS_ERR_TRY_AGAIN: no event is queued (CS_DISPATCH_ONE_NONBLOCKING only);
  * CS_ERR_BAD_HANDLE, also if another thread or a callback finalizes the handle;
  * CS_ERR_LIBRARY: corosync has ended; CS_ERR_INVALID_PARAM: unknown `dispatch_types`
  */
-cs_error_t votequorum_dispatch(votequorum_handle_t handle,
-                               cs_dispatch_flags_t dispatch_types);
+cs_error_t votequorum_dispatch(votequorum_handle_t handle, cs_dispatch_flags_t dispatch_types);
 
 /**
- * Registers a quorum device on this node. Its votes count after the first votequorum_qdevice_poll().
+ * Registers a quorum device on this node. The device's votes count after the first
+ * votequorum_qdevice_poll().
  *
- * @param name its name, 1 to 254 bytes
+ * @param name the device's name, 1 to 254 bytes
  *
- * @return CS_OK, also if this name is already registered; CS_ERR_EXIST: another name is registered;
- * CS_ERR_ACCESS: the reloaded configuration does not allow a device; CS_ERR_TRY_AGAIN: a registration
- * is in progress, or corosync accepts no requests now; CS_ERR_INVALID_PARAM: `name` is NULL, empty or
- * too long; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
+ * @return CS_OK, also if this name is already registered; CS_ERR_EXIST: another name is
+ * registered; CS_ERR_ACCESS: the reloaded configuration does not allow a device; CS_ERR_TRY_AGAIN:
+ * a registration is in progress, or corosync accepts no requests now; CS_ERR_INVALID_PARAM: `name`
+ * is NULL, empty or too long; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
  *
  * # Safety
  *
  * `name` must be NULL or a string.
  */
-cs_error_t votequorum_qdevice_register(votequorum_handle_t handle,
-                                       const char *name);
+cs_error_t votequorum_qdevice_register(votequorum_handle_t handle, const char *name);
 
 /**
  * Unregisters this node's quorum device.
  *
- * @param name the name it was registered by
+ * @param name the device's registered name
  *
- * @return CS_OK; CS_ERR_NOT_EXIST: none is registered; CS_ERR_INVALID_PARAM: not by this name, or
- * `name` is NULL, empty or too long; CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY;
- * CS_ERR_TIMEOUT
+ * @return CS_OK; CS_ERR_NOT_EXIST: no device is registered; CS_ERR_INVALID_PARAM: the device has
+ * another name, or `name` is NULL, empty or too long; CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE;
+ * CS_ERR_LIBRARY; CS_ERR_TIMEOUT
  *
  * # Safety
  *
@@ -502,11 +501,12 @@ cs_error_t votequorum_qdevice_unregister(votequorum_handle_t handle, const char 
 /**
  * Renames the registered quorum device.
  *
- * @param oldname the name it was registered by
- * @param newname its new name, 1 to 254 bytes
+ * @param oldname the device's registered name
+ * @param newname the device's new name, 1 to 254 bytes
  *
- * @return CS_OK; CS_ERR_NOT_EXIST: none is registered; CS_ERR_INVALID_PARAM: not by this name, or a
- * name is NULL, empty or too long; CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
+ * @return CS_OK; CS_ERR_NOT_EXIST: no device is registered; CS_ERR_INVALID_PARAM: the device has
+ * another name, or a name is NULL, empty or too long; CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE;
+ * CS_ERR_LIBRARY; CS_ERR_TIMEOUT
  *
  * # Safety
  *
@@ -517,17 +517,17 @@ cs_error_t votequorum_qdevice_update(votequorum_handle_t handle,
                                      const char *newname);
 
 /**
- * Reports the quorum device's vote, and that the device is alive. Must be called more often than the
- * configured timeout, and after every membership change.
+ * Reports the quorum device's vote, and that the device is alive. Must be called more often than
+ * the configured timeout, and after every membership change.
  *
- * @param name the name it was registered by
+ * @param name the device's registered name
  * @param cast_vote non-zero: the device votes for this node's partition
  * @param ring_id the ring that the vote is for, from the last node list notification
  *
  * @return CS_OK; CS_ERR_MESSAGE_ERROR: `ring_id` is not the current ring; wait for the next
- * notification; CS_ERR_NOT_EXIST: none is registered; CS_ERR_ACCESS: the configuration does not
- * allow a device; CS_ERR_INVALID_PARAM: not by this name, or `name` is NULL, empty or too long;
- * CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
+ * notification; CS_ERR_NOT_EXIST: no device is registered; CS_ERR_ACCESS: the configuration does
+ * not allow a device; CS_ERR_INVALID_PARAM: the device has another name, or `name` is NULL, empty
+ * or too long; CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
  *
  * # Safety
  *
@@ -541,12 +541,12 @@ cs_error_t votequorum_qdevice_poll(votequorum_handle_t handle,
 /**
  * Sets whether the device's vote makes a partition quorate that has too few votes (master_wins).
  *
- * @param name the name it was registered by
- * @param allow non-zero: it does
+ * @param name the device's registered name
+ * @param allow non-zero: the device's vote makes the partition quorate
  *
- * @return CS_OK; CS_ERR_NOT_EXIST: none is registered; CS_ERR_ACCESS: the configuration does not
- * allow a device; CS_ERR_INVALID_PARAM: not by this name, or `name` is NULL, empty or too long;
- * CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
+ * @return CS_OK; CS_ERR_NOT_EXIST: no device is registered; CS_ERR_ACCESS: the configuration does
+ * not allow a device; CS_ERR_INVALID_PARAM: the device has another name, or `name` is NULL, empty
+ * or too long; CS_ERR_TRY_AGAIN; CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
  *
  * # Safety
  *
@@ -557,12 +557,14 @@ cs_error_t votequorum_qdevice_master_wins(votequorum_handle_t handle,
                                           unsigned int allow);
 
 /**
- * Returns the extra information of a node's quorum device (since 8.1.0; corosync 3.1 does not support it).
+ * Returns the extra information of a node's quorum device (since 8.1.0; corosync 3.1 does not
+ * support it).
  *
- * @param nodeid the node; 0 is the quorum device, which has none, not the local node
+ * @param nodeid the node; 0 is not the local node but the quorum device, which has no extra
+ * information
  * @param ei_size receives the number of bytes, 0 if nothing is attached; on success only
- * @param extra_info a buffer of VOTEQUORUM_QDEVICE_EXTRA_NODEINFO_MAXSIZE bytes; receives `*ei_size`
- * bytes, on success only
+ * @param extra_info a buffer of VOTEQUORUM_QDEVICE_EXTRA_NODEINFO_MAXSIZE bytes; receives
+ * `*ei_size` bytes, on success only
  *
  * @return CS_OK; CS_ERR_NOT_EXIST: no such node; CS_ERR_ACCESS: as when registering;
  * CS_ERR_INVALID_PARAM: a pointer is NULL, or the daemon is too old; CS_ERR_TRY_AGAIN;
@@ -584,8 +586,8 @@ cs_error_t votequorum_get_qdevice_extra_info(votequorum_handle_t handle,
  * @param ei_size number of bytes, at most VOTEQUORUM_QDEVICE_EXTRA_NODEINFO_MAXSIZE; 0 clears
  * @param extra_info the bytes; NULL clears
  *
- * @return CS_OK; CS_ERR_NOT_EXIST: no device is registered here; CS_ERR_ACCESS: as when registering;
- * CS_ERR_INVALID_PARAM: too many bytes, or the daemon is too old; CS_ERR_TRY_AGAIN;
+ * @return CS_OK; CS_ERR_NOT_EXIST: no device is registered here; CS_ERR_ACCESS: as when
+ * registering; CS_ERR_INVALID_PARAM: too many bytes, or the daemon is too old; CS_ERR_TRY_AGAIN;
  * CS_ERR_BAD_HANDLE; CS_ERR_LIBRARY; CS_ERR_TIMEOUT
  *
  * # Safety
