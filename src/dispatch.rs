@@ -8,8 +8,8 @@
 //! A thread may never come back from a callback or a wait: it can be cancelled, call `longjmp`, or
 //! throw a C++ exception. Meanwhile the callback or another thread can finalize the handle. So only
 //! the closures that are passed to [`guarded`] use the session, with signals and cancellation
-//! blocked. The rest of this file holds no lock, no reference to the session and nothing that has a
-//! destructor. It knows only the handle's number, and a copy of the event.
+//! blocked. The rest of this file holds nothing that another thread waits for, and nothing that has
+//! a destructor. It knows only the handle's number, and a copy of the event.
 //!
 //! # Two shortcuts
 //!
@@ -72,6 +72,7 @@ pub(crate) fn dispatch<S: Service>(handle: u64, flags: DispatchFlags) -> CsError
 
 fn deliver_events<S: Service>(handle: u64, mode: Mode) -> CsError {
     let mut delivered = 0;
+    // What a poll has reported just before this attempt, if anything.
     let mut polled = None;
     loop {
         // Take an event, and run its callback.
@@ -92,13 +93,13 @@ fn deliver_events<S: Service>(handle: u64, mode: Mode) -> CsError {
                 }
             }
             // These events have made the descriptor readable, so the program expects no wait.
-            Ok(Attempt::Skipped) if mode.max_events().is_some() => return CS_OK,
+            Ok(Attempt::Skipped) if mode.0 != CS_DISPATCH_BLOCKING => return CS_OK,
             // Polling again could go on for ever, if the daemon sends wake-ups without events.
             Ok(Attempt::Empty) if polled.is_some() && !mode.blocks() => break,
             Ok(Attempt::Skipped | Attempt::Empty) => {}
-            Err(error) => return fail(error, mode),
+            Err(error) => return delay_if_finalized(error, mode),
         }
-        // Wait or return. Every mode polls, because only a poll shows that the daemon has ended.
+        // Wait or return. A mode that does not block polls too, to see if the daemon has ended.
         polled = Session::<S>::poll(handle, mode.poll_timeout());
         if polled.is_none() && !mode.blocks() {
             break;
@@ -124,7 +125,7 @@ fn deliver_from_connection<S: Service>(
 ) -> Result<Attempt, CsError> {
     const { assert!(!needs_drop::<S::Buffer>()) };
     let mut buffer = S::Buffer::default();
-    // The event borrows the buffer. A closure that can run twice may not return such a borrow.
+    // The event borrows the buffer, and `guarded` takes an `FnMut`, which cannot return a borrow.
     let buffer = &raw mut buffer;
     let (taken, callbacks, is_more_queued) = guarded(|| {
         let session = Session::<S>::of(handle)?;
@@ -167,7 +168,8 @@ fn fill_batch<S: Service>(handle: u64, session: &Session<S>) {
             is_simulated: connection.is_simulated(),
         })
     };
-    // SAFETY: `decode_ahead` accepts any lifetime, so it cannot keep the bytes elsewhere.
+    // SAFETY: `decode_ahead` is generic over the lifetime of the bytes, so the compiler ensures
+    // that only its result refers to them.
     unsafe { S::sessions().batch.fill(handle, connection, decode) };
 }
 
@@ -188,8 +190,10 @@ fn deliver_from_batch<S: Service>(handle: u64) -> Option<Attempt> {
     })
 }
 
-/// Tells a simulated node that a callback begins, which a scenario may expect. The node sees only
-/// its ring of events, and the events of a batch would otherwise stay there until the batch ends.
+/// Removes a batched event from the connection's queue at once, although that takes the guard.
+///
+/// Only the simulated daemons of `quorate run` need this. They count a program's callbacks by the
+/// events that have left the queue, and a batch would otherwise leave it only at its end.
 fn acknowledge<S: Service>(handle: u64) {
     // The event is delivered in any case. The next attempt meets the same error.
     let _ = guarded(|| Ok(S::event_connection(&*Session::of(handle)?).remove_claimed_events()?));
@@ -202,7 +206,7 @@ fn is_still_idle<S: Service>(handle: u64) -> bool {
 }
 
 /// Returns `error`. `CS_ERR_BAD_HANDLE` means here that another thread has finalized the handle.
-fn fail(error: CsError, mode: Mode) -> CsError {
+fn delay_if_finalized(error: CsError, mode: Mode) -> CsError {
     if error == CS_ERR_BAD_HANDLE && mode.blocks() {
         wait::sleep(DELAY_AFTER_FINALIZE);
     }

@@ -18,8 +18,8 @@
 //! * **Files:** the CPU time of a replay, a timeline and a scenario, for one file and for a file
 //!   ten times as long.
 //!
-//! Besides its 16 necessary system calls, a simulated call reads the FIFO for libncssdk's reports,
-//! so that a report is logged before the request that follows it.
+//! For each call, a simulated node also reads the FIFO for libncssdk's reports, so that a report is
+//! logged before the request that follows it.
 //!
 //! If corosync-vqsim fails or 32 real daemons do not stay together, the benchmark prints a panic
 //! message, notes the failure in its tables, and continues.
