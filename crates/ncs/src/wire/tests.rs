@@ -185,7 +185,7 @@ fn fragment_beyond_limits_is_refused() {
 
 proptest! {
     #[test]
-    fn random_bytes_never_panic(mut bytes in prop::collection::vec(any::<u8>(), 8..200), kind in 0..13u8) {
+    fn random_bytes_never_panic(mut bytes in prop::collection::vec(any::<u8>(), 8..200), kind in 0..16u8) {
         bytes[..8].copy_from_slice(&[b'N', b'C', b'S', b'Q', 1, 0, kind, 0]);
         if let Ok(message) = Message::decode(&bytes) {
             prop_assert_eq!(message.encode(), bytes);
@@ -194,7 +194,7 @@ proptest! {
 
     #[test]
     fn flipped_bit_changes_the_message(
-        which in 0..11usize, at in any::<prop::sample::Index>(), bit in 0..8u8
+        which in 0..samples().len(), at in any::<prop::sample::Index>(), bit in 0..8u8
     ) {
         let sample = samples().swap_remove(which);
         let mut bytes = sample.encode();
