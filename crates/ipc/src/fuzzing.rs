@@ -2,6 +2,7 @@
 
 use crate::client::file_ring::FileRing;
 use crate::client::shm::Ring;
+use crate::endpoint::Daemon;
 use crate::memory::Memory;
 use crate::ring::{
     COUNT, HEADER_LEN, READ_INDEX, REFERENCES, WORD_SIZE, Words, consume, data_len, produce,
@@ -75,7 +76,8 @@ fn in_files(data: &[u8]) {
     word(&header, WORD_SIZE, (len / 4) as u32);
     word(&header, REFERENCES, 1);
     let copy = |file: &File| file.try_clone().expect("a descriptor is free");
-    let ring = FileRing::attach(copy(&header), copy(&chunks), MAX).expect("nothing is wrong yet");
+    let ring = FileRing::attach(copy(&header), copy(&chunks), MAX, Daemon::UnknownUser)
+        .expect("nothing is wrong yet");
     let (mut read, mut written) = (0, 0);
     let mut buffer = [0xEE; MAX];
     for step in data.chunks_exact(6) {

@@ -196,11 +196,11 @@ fn cpg() -> Vec<Case> {
 
 fn batches() -> Vec<Case> {
     let program = Program {
-        source: "dropin/host_programs/batches.c",
+        source: "basic/functions/batches.c",
         start: InRealTime("one-node"),
         originals: &[],
     };
-    let text = read(program.source.as_ref());
+    let text = read("dropin/host_programs/batches.c".as_ref());
     tests_in(&text)
         .map(|test| program.case(&format!("batches/{test}"), test, Declared))
         .collect()

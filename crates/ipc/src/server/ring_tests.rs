@@ -5,6 +5,7 @@ use super::testing::private_dir;
 use crate::client::file_ring::FileRing;
 use crate::client::mmap_ring::MmapRing;
 use crate::client::shm::Ring;
+use crate::endpoint::Daemon;
 use crate::error::Error;
 use crate::ring::{COUNT, WAITERS, consume, data_len, produce};
 use crate::sys::{Pause, RecvBuf};
@@ -41,7 +42,8 @@ impl RingDir {
     }
 
     fn client<R: Ring>(&self) -> R {
-        R::attach(self.file("-header"), self.file("-data"), MAX).unwrap()
+        let (header, data) = (self.file("-header"), self.file("-data"));
+        R::attach(header, data, MAX, Daemon::System).unwrap()
     }
 }
 
