@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io::Read as _;
+use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
 use clap::ValueEnum as _;
@@ -28,6 +29,17 @@ pub(crate) struct Arguments {
     /// The name or id of the node
     #[arg(short = 'n', long, value_name = "NODE")]
     plug: Option<String>,
+    /// Waits this long before off and reboot
+    #[arg(long, value_name = "SECONDS")]
+    delay: Option<u32>,
+}
+
+/// What a fencer has written to standard input.
+#[derive(Default)]
+struct Input {
+    action: Option<Action>,
+    plug: Option<String>,
+    delay: Option<u32>,
 }
 
 const HELP: &str = "\
@@ -74,6 +86,11 @@ const METADATA: &str = r#"<?xml version="1.0"?>
       <content type="string"/>
       <shortdesc lang="en">The name or id of the node</shortdesc>
     </parameter>
+    <parameter name="delay" unique="0" required="0">
+      <getopt mixed="--delay=[seconds]"/>
+      <content type="second" default="0"/>
+      <shortdesc lang="en">Waits this long before off and reboot</shortdesc>
+    </parameter>
   </parameters>
   <actions>
     <action name="off"/>
@@ -94,22 +111,25 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, CommandError> {
 }
 
 fn act(arguments: &Arguments) -> Result<Exit, CommandError> {
-    let (action, plug) = match arguments.action {
-        Some(action) => (action, None),
+    let input = match arguments.action {
+        Some(_) => Input::default(),
         None => {
             let input = std::io::read_to_string(std::io::stdin().take(LONGEST_INPUT));
             parse(&input.context("standard input")?)?
         }
     };
+    let action = arguments.action.or(input.action).unwrap_or(Action::Reboot);
+    let delay = arguments.delay.or(input.delay).unwrap_or(0);
     match action {
         Action::Metadata => return Ok(output::print(METADATA).map(|()| Exit::Success)?),
         Action::ValidateAll => return Ok(Exit::Success),
+        Action::Off | Action::Reboot => std::thread::sleep(Duration::from_secs(delay.into())),
         _ => {}
     }
     let mut client = arguments.cluster.connect()?;
     let nodes = client.status(u64::MAX)?.nodes;
     let node = || {
-        let plug = arguments.plug.clone().or(plug);
+        let plug = arguments.plug.clone().or(input.plug);
         let plug =
             plug.context("the action requires a node: --plug, or plug= on standard input")?;
         // A fencer passes the node's name, which may be a number.
@@ -146,9 +166,9 @@ fn act(arguments: &Arguments) -> Result<Exit, CommandError> {
     Ok(Exit::Success)
 }
 
-/// The action and the node in the lines of a fencer, as FenceAgentAPI of fence-agents describes them. A line that is
-/// not understood is an error, because the default action is to reboot.
-fn parse(input: &str) -> anyhow::Result<(Action, Option<String>)> {
+/// Reads the lines of a fencer, as FenceAgentAPI of fence-agents describes them. A line that is not
+/// understood is an error, because the default action is to reboot.
+fn parse(input: &str) -> anyhow::Result<Input> {
     let mut values = BTreeMap::new();
     for (number, line) in (1..).zip(input.trim_start_matches('\u{feff}').lines().map(str::trim)) {
         if line.is_empty() || line.starts_with('#') {
@@ -166,14 +186,27 @@ fn parse(input: &str) -> anyhow::Result<(Action, Option<String>)> {
         };
         values.insert(name, value.trim().trim_matches('"'));
     }
-    let action = values.get("action").unwrap_or(&"reboot");
-    let action = Action::from_str(action, true).map_err(|_| {anyhow!(
-            "unknown action {action:?}; expected off, on, reboot, status, list, monitor, metadata or validate-all"
-        )
-    })?;
+    let action = values.get("action").copied();
+    let delay = values.get("delay").filter(|delay| !delay.is_empty());
     let mut plugs = ["plug", "port", "nodename"]
         .into_iter()
         .filter_map(|name| values.get(name));
     let plug = plugs.find(|plug| !plug.is_empty());
-    Ok((action, plug.map(ToString::to_string)))
+    Ok(Input {
+        action: action.map(parse_action).transpose()?,
+        plug: plug.map(ToString::to_string),
+        delay: delay.copied().map(parse_delay).transpose()?,
+    })
+}
+
+fn parse_action(text: &str) -> anyhow::Result<Action> {
+    let expected = "off, on, reboot, status, list, monitor, metadata or validate-all";
+    Action::from_str(text, true)
+        .map_err(|_| anyhow!("unknown action {text:?}; expected {expected}"))
+}
+
+/// Also accepts `5s`, which is how a CIB spells its other durations.
+fn parse_delay(text: &str) -> anyhow::Result<u32> {
+    let seconds = text.strip_suffix('s').unwrap_or(text).parse();
+    seconds.map_err(|_| anyhow!("invalid delay {text:?}; expected whole seconds, as in delay=5"))
 }

@@ -12,6 +12,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
             actions_switch_power,
             status_in_any_spelling_leaves_power,
             name_precedes_id,
+            node_whose_fencing_is_delayed_survives,
             invalid_requests_fail_with_1
         ]
     );
@@ -58,6 +59,31 @@ fn name_precedes_id() {
     assert!(!text.contains("node 3     powered off"), "{text}");
 }
 
+/// The delays are so long that only virtual time gets through them.
+fn node_whose_fencing_is_delayed_survives() {
+    let shell = Shell::new("fence");
+    shell.write(
+        "duel",
+        r"case $QUORATE_NODE in
+        1) printf 'action=off\nplug=2\ndelay=%s\n' $2 | quorate fence ;;
+        2) quorate fence --action off --plug 1 --delay $1 ;;
+        esac
+        sleep 1000",
+    );
+    shell.write(
+        "s.toml",
+        r#"cluster.nodes = 3
+        expect.allow = ["no-connection"]
+        step = [{ at = "400s", heal = true }]"#,
+    );
+    for (delays, survivor, victim) in [("300 200", 1, 2), ("200 300", 2, 1)] {
+        let run = format!("quorate run --scenario s.toml --node 1,2 -- sh duel {delays}");
+        let powered_off = |node| format!("node {node}     powered off");
+        let text = shell.expect(&run, 0, &[&powered_off(victim)]);
+        assert!(!text.contains(&powered_off(survivor)), "{text}");
+    }
+}
+
 fn invalid_requests_fail_with_1() {
     for (command, message) in [
         ("quorate fence -o off", "requires a node"),
@@ -67,6 +93,10 @@ fn invalid_requests_fail_with_1() {
             "standard input:1: \"action: status\": expected NAME=VALUE",
         ),
         ("quorate fence -o off -n other", "other"),
+        (
+            "echo delay=soon | quorate fence -n 2",
+            "invalid delay \"soon\"",
+        ),
         (
             "echo action=melt | quorate fence",
             "unknown action \"melt\"",
