@@ -47,7 +47,7 @@ fn main() {
     let arguments: Vec<String> = env::args().skip(1).collect();
     // This process is a client of a measurement.
     match &arguments[..] {
-        [mode, count] if mode == clients::MODE => {
+        [mode, count] if mode == clients::MODE && count != "--bench" => {
             return clients::run(count.parse().expect("a number of clients"));
         }
         _ => {}
