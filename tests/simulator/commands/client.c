@@ -2,6 +2,7 @@
  * client COUNT MODE: opens COUNT connections to cpg, and then
  *
  *   exit    exits
+ *   locked  exits; it has called mlockall before it connected
  *   flood   multicasts 500 kB ten times
  *   binary  multicasts 300 bytes that are no text, and exits when they are delivered
  *   idle    follows quorum
@@ -10,6 +11,7 @@
  */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include <corosync/cpg.h>
@@ -50,12 +52,15 @@ int main(int argc, char **argv)
     if (argc != 3 || (strcmp(mode, "zombie") == 0 && fork() != 0 && pause() != 0)) {
         return 2;
     }
+    if (strcmp(mode, "locked") == 0 && mlockall(MCL_FUTURE) != 0) {
+        return 3;
+    }
     for (int count = atoi(argv[1]); count > 0; count--) {
         if (cpg_initialize(&handle, &callbacks) != CS_OK) {
             return 1;
         }
     }
-    if (strcmp(mode, "exit") == 0 || strcmp(mode, "zombie") == 0) {
+    if (strcmp(mode, "exit") == 0 || strcmp(mode, "locked") == 0 || strcmp(mode, "zombie") == 0) {
         return 0;
     }
     if (strcmp(mode, "idle") != 0 && cpg_join(handle, &group) != CS_OK) {

@@ -28,7 +28,8 @@ pub(crate) fn run_all(suite: &mut Suite) {
         &programs.clone().user_namespaces(),
         [
             full_file_system_is_named,
-            connections_take_little_shared_memory
+            connections_take_little_shared_memory,
+            rings_stay_sparse_after_mlockall
         ]
     );
 }
@@ -88,6 +89,11 @@ fn connections_take_little_shared_memory() {
         let run = with_small("/dev/shm", "8m", "run -q -- ./client 50 exit");
         shell.expect(&format!("LD_LIBRARY_PATH={} {run}", path.display()), 0, &[]);
     }
+}
+
+fn rings_stay_sparse_after_mlockall() {
+    let arguments = "run -q --libraries quorate -- ./client 1 locked";
+    shell().expect(&with_small("/dev/shm", "2m", arguments), 0, &[]);
 }
 
 fn lack_of_descriptors_is_named() {

@@ -1,4 +1,4 @@
-//! `posix_fallocate`: the rings of a simulated node stay sparse.
+//! `posix_fallocate` and `mlockall`: the rings of a simulated node stay sparse.
 //!
 //! libqb allocates every ring that it opens, 3 MiB for a connection. Pacemaker on five nodes would not fit into the 64 MB
 //! of a container's `/dev/shm`.
@@ -7,7 +7,7 @@ use libc::{c_int, off_t};
 
 use crate::files::lengths::allocate;
 use crate::processes::environment::run_dir;
-use crate::support::errno::{errno, set_errno};
+use crate::support::errno::{errno, fail, set_errno};
 use crate::support::original::interpose;
 
 interpose! {
@@ -22,6 +22,17 @@ interpose! {
     fn posix_fallocate64(fd: c_int, offset: off_t, len: off_t) -> c_int {
         // SAFETY: no pointers; the functions are equal on 64-bit CPUs.
         Some(unsafe { posix_fallocate(fd, offset, len) })
+    }
+}
+
+interpose! {
+    missing fail(libc::ENOSYS);
+
+    /// Locks each page at its first use. Otherwise the kernel would allocate every mapped ring.
+    fn mlockall(flags: c_int) -> c_int {
+        let original = mlockall::original()?;
+        // SAFETY: no pointers.
+        Some(unsafe { original(flags | libc::MCL_ONFAULT) })
     }
 }
 
