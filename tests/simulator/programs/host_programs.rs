@@ -1,12 +1,13 @@
-//! The tests of `tests/dropin/host_programs` with a simulated daemon, whose rings are accessed by system
-//! calls on the program's descriptors.
+//! The tests of `tests/dropin/host_programs` with a simulated daemon.
 
 use quorate_testkit::command::{as_nobody, config, executable};
 use quorate_testkit::compile::declared_output;
 use quorate_testkit::{HostTest, Library, Requirements, Scratch, Suite};
 
 /// The tests that concern the connection and require no changes of the cluster.
-const HERE: [&str; 18] = [
+const HERE: [&str; 20] = [
+    "connection_maps_three_rings",
+    "initialize_with_file_size_limit_0_succeeds",
     "cpg_parts_of_odd_lengths_arrive_as_one_message",
     "getinfo_from_two_threads_answers_each",
     "finalize_ends_blocking_dispatch",
@@ -30,22 +31,12 @@ const HERE: [&str; 18] = [
 pub(crate) fn run_all(suite: &mut Suite) {
     let needs = Requirements::none().program("cc").ours();
     for name in HERE {
-        suite.test_with(name, &needs, move || run(name, None));
-    }
-    // Tests whose result differs, because the rings are not mapped.
-    for (name, expected) in [
-        ("connection_maps_three_rings", "data 0, usable 1\n"),
-        (
-            "initialize_with_file_size_limit_0_succeeds",
-            "initialize CS_ERR_LIBRARY, usable 0, descriptors lost 0\n",
-        ),
-    ] {
-        suite.test_with(name, &needs, move || run(name, Some(expected)));
+        suite.test_with(name, &needs, move || run(name));
     }
 }
 
-/// Runs a test as nobody. It prints `expected`, or else what it declares.
-fn run(name: &str, expected: Option<&str>) {
+/// Runs a test as nobody. It must print what it declares.
+fn run(name: &str) {
     let test = HostTest::named(name, None);
     let program = test.program().ours().build();
     let declared = declared_output(&program, name, Library::Ours);
@@ -67,5 +58,5 @@ fn run(name: &str, expected: Option<&str>) {
     let errors = Library::Ours.check_first_line(&errors);
     assert!(output.status.success(), "{}: {errors}", output.status);
     let printed = String::from_utf8_lossy(&output.stdout);
-    assert_eq!(Some(&*printed), expected.or(declared.as_deref()));
+    assert_eq!(Some(&*printed), declared.as_deref());
 }
