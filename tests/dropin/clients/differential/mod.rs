@@ -58,7 +58,7 @@ fn random_calls_give_same_transcript() {
 /// Two clusters can go through different rings in one change, so both sides share a cluster. They
 /// take turns, so that neither side meets the flow control that the other one causes.
 fn membership_changes_give_same_transcript() {
-    let sequences = if is_long() { 40 } else { 4 };
+    let sequences = if is_long() { 40 } else { 12 };
     let cluster = two_nodes().token(3000).start();
     let mut transcripts = [Vec::new(), Vec::new()];
     let mut sides = Vec::new();
