@@ -82,7 +82,7 @@ int main(void)
 		MUST(cpg_mcast_joined(cpg, CPG_TYPE_AGREED, &message, 1));
 		poll(&event, 1, -1);
 		COUNT("event after none", cpg_dispatch(cpg, CS_DISPATCH_ALL));
-		COUNT("no event again", cpg_dispatch(cpg, CS_DISPATCH_ALL));
+		COUNT("first dispatch without an event", cpg_dispatch(cpg, CS_DISPATCH_ALL));
 	}
 	cause_burst(votequorum);
 	COUNT("200 events", votequorum_dispatch(votequorum, CS_DISPATCH_ALL));
@@ -93,7 +93,7 @@ int main(void)
 	cause_burst(votequorum);
 	COUNT("200 events after a fork", votequorum_dispatch(votequorum, CS_DISPATCH_ALL));
 
-	/* After two such messages, the library no longer expects dispatches in vain. */
+	/* Earlier messages make malloc grow its heap, which is not counted. */
 	for (int i = 0; i < 2; i++) {
 		MUST(cpg_mcast_joined(cpg, CPG_TYPE_AGREED, &large, 1));
 		MUST(cpg_dispatch(cpg, CS_DISPATCH_ONE));

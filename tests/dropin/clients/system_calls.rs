@@ -151,13 +151,14 @@ fn only_guard_and_peek_exceed_original() {
         ("one event", 1),
         ("all of one event", 1),
         ("no event", 0),
-        ("no event again", 0),
+        ("first dispatch without an event", 1),
         ("event after none", 1),
         ("200 events", GUARDS_OF_200_EVENTS),
         ("200 events after a fork", GUARDS_OF_200_EVENTS),
         ("200 messages, one by one", GUARDS_OF_200_EVENTS),
         ("context", 0),
-        ("large message", 1),
+        // The second guard frees the message after its callback.
+        ("large message", 2),
     ] {
         let cheapest = |times: &[Vec<String>]| {
             let calls = times.iter().min_by_key(|calls| calls.len());
