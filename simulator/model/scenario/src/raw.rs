@@ -36,6 +36,7 @@ pub(super) struct RawScenario {
     pub(super) invariant: Option<Spanned<Value>>,
     pub(super) progress: Option<Spanned<Value>>,
     pub(super) progress_while_stopped: Option<bool>,
+    pub(super) progress_while_ended: Option<bool>,
     pub(super) eventually: Option<Spanned<Value>>,
     pub(super) within: Option<Spanned<Word>>,
     pub(super) timeout: Option<Spanned<Word>>,
@@ -214,7 +215,7 @@ pub(super) fn gather_operations(step: &mut DeTable<'_>) {
 }
 
 /// Keys of the file that no table has. `[cluster.quorum]` and `[files]` would accept them without an effect.
-const KEYS_OF_FILE: [&str; 13] = [
+const KEYS_OF_FILE: [&str; 14] = [
     "invariant",
     "progress",
     "eventually",
@@ -224,6 +225,7 @@ const KEYS_OF_FILE: [&str; 13] = [
     "stalls",
     "share_log",
     "slow_children",
+    "progress_while_ended",
     "progress_while_stopped",
     "lose_writes",
     "libraries",

@@ -59,6 +59,9 @@ pub struct Scenario {
     pub properties: Properties,
     /// Whether the programs that steps have stopped stay so while `progress` is examined on the other nodes.
     pub progress_while_stopped: bool,
+    /// Whether the programs that steps have ended stay down while `progress` is examined on the
+    /// other nodes.
+    pub progress_while_ended: bool,
     /// `schedule = "seeded"`, `stalls = true` or a `[[program]]` makes it seeded.
     pub schedule: Schedule,
     /// Whether some of the processes that programs fork start late.

@@ -41,6 +41,7 @@ pub(super) fn add(
     }
     scenario.seeded_random = is_seeded(&raw.random)?;
     scenario.progress_while_stopped = raw.progress_while_stopped == Some(true);
+    scenario.progress_while_ended = raw.progress_while_ended == Some(true);
     scenario.shares_log = raw.share_log == Some(true);
     scenario.libraries = scenario.default_libraries();
     if let Some(word) = &raw.libraries {

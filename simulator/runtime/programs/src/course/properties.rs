@@ -69,7 +69,7 @@ impl Task<'_> {
                     .is_none_or(|it| it.quorate)
             };
             return nodes.daemon_state(node) == Some(DaemonState::Up)
-                && !programs.stays_stopped(node)
+                && !programs.stays_absent(node, nodes)
                 && nodes
                     .votequorum(node)
                     .is_some_and(|status| status.quorate && status.members.iter().all(agrees));
@@ -379,6 +379,9 @@ impl<'a> Properties<'a> {
                 let check = match (self.examined.get(&name), goal) {
                     _ if self.ends_run => continue,
                     (Some(true), None) => Check::new(name, now, None),
+                    (Some(false), Some(Goal::Progress)) if self.scenario.progress_while_ended => {
+                        Check::skipped(name, now, "each of its nodes lacked quorum or a program")
+                    }
                     (Some(false), Some(Goal::Progress)) if self.scenario.progress_while_stopped => {
                         Check::skipped(
                             name,

@@ -47,7 +47,7 @@ pub(super) fn repairs(
 }
 
 /// Returns the operations that restart and continue programs. For `progress`, it leaves out nodes
-/// whose corosync is down or whose programs are meant to stay stopped.
+/// whose corosync is down or whose programs are meant to stay absent.
 pub(super) fn revivals(
     goal: Goal,
     cluster: &dyn Nodes,
@@ -57,7 +57,7 @@ pub(super) fn revivals(
         cluster
             .daemon_state(node)
             .is_some_and(|state| state != DaemonState::Down)
-            && !programs.stays_stopped(node)
+            && !programs.stays_absent(node, cluster)
     };
     let is_due =
         |it: &Operation| goal == Goal::Eventually || it.target().is_some_and(|it| runs(it.node));

@@ -438,6 +438,12 @@ impl<'a, 'b> Run<'a, 'b> {
     /// invariants.
     fn follow_steps(&mut self, testbed: &mut Testbed<'_>) -> Result<()> {
         self.programs.follow(testbed)?;
+        if self.scenario.progress_while_ended
+            && testbed.player().due() == Due::Finished
+            && self.properties.awaited() == Some(Goal::Progress)
+        {
+            self.programs.cancel_restarts_after_steps();
+        }
         self.properties.observe(testbed);
         Ok(())
     }

@@ -3,6 +3,7 @@
 //! With a seeded schedule, each start or signal that makes a program run waits in a queue until all
 //! programs are blocked. Programs therefore start, and handle signals, one after another.
 
+mod absence;
 mod background;
 mod backtrace;
 mod core_file;
@@ -194,15 +195,6 @@ impl<'a> Supervisor<'a> {
 
     pub(crate) fn is_powered_off(&self, node: NodeId) -> bool {
         self.powered_off.contains(&node)
-    }
-
-    /// Whether a program of this node stays stopped while `progress` is examined.
-    pub(crate) fn stays_stopped(&self, node: NodeId) -> bool {
-        let mut running = self
-            .all
-            .iter()
-            .filter(|it| it.spec.node == node && it.child.is_some());
-        self.scenario.progress_while_stopped && running.any(Program::is_stopped)
     }
 
     /// Returns whether all programs have ended, and none will start again without a further step.

@@ -111,6 +111,9 @@ impl Generator {
         if let Some(count) = (1..=history.len()).rev().find(is_good_end) {
             history.steps.truncate(count);
         }
+        if self.scenario().progress_while_ended {
+            return;
+        }
         // Sometimes replace a final signal by a power cut, because a killed program starts again
         // unless its node is down.
         let state = history.state_after(history.len());
