@@ -64,8 +64,8 @@ impl Programs for Service<'_, '_> {
         Ok(None)
     }
 
-    fn next_action(&self, now: Duration) -> Option<Duration> {
-        self.programs.due(now)
+    fn next_action(&self, testbed: &Testbed<'_>) -> Option<Duration> {
+        self.programs.due(testbed)
     }
 
     fn act(&mut self, testbed: &mut Testbed<'_>, _: bool) -> Result<Option<Duration>> {

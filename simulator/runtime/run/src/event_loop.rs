@@ -63,7 +63,7 @@ pub trait Programs {
 
     /// Returns the virtual time of the caller's next action, such as a restart. Time does not pass
     /// it before [`Self::act`] has been called.
-    fn next_action(&self, _now: Duration) -> Option<Duration> {
+    fn next_action(&self, _testbed: &Testbed<'_>) -> Option<Duration> {
         None
     }
 
@@ -292,7 +292,7 @@ impl<'a> EventLoop<'a> {
     /// tests wait for.
     fn agenda(&self, programs: &dyn Programs) -> Agenda {
         let mut wishes = Agenda {
-            action: programs.next_action(self.testbed.now()),
+            action: programs.next_action(&self.testbed),
             awaits_settling: programs.awaits_settling(&self.testbed),
             ..Agenda::default()
         };

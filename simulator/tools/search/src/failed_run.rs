@@ -235,8 +235,8 @@ fn delays(scenario: &Scenario, verb: &str) -> Vec<String> {
     }
     if scenario.schedule == Schedule::SeededWithStalls {
         sentences.push(format!(
-            "This find {verb} a stall: a thread that is held for up to 80 ms. \
-             To rule that out, set stalls = false in your scenario."
+            "This find {verb} a stall: a thread that is held for up to 80 ms, or a corosync \
+             that starts slowly. To rule that out, set stalls = false in your scenario."
         ));
     }
     sentences

@@ -326,7 +326,7 @@ impl Cluster {
                 .all(|node| self.network.state(node) != DaemonState::Up)
     }
 
-    fn is_delivered(&self) -> bool {
+    pub(crate) fn is_delivered(&self) -> bool {
         self.membership
             .working_rings()
             .all(|ring| self.delivery.is_idle(ring))

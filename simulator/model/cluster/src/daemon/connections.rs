@@ -5,7 +5,7 @@ use quorate_ipc::server::{ClientInfo, ConnId};
 use quorate_proto::ncs_report::MARKED_MESSAGE_SIZE;
 use quorate_scenario::log::LogEvent;
 
-use super::{Client, Connection, DaemonError, SimDaemons};
+use super::{Client, Connection, SimDaemons, polling};
 
 impl SimDaemons {
     pub(super) fn connected(&mut self, conn: ConnId, info: &ClientInfo) {
@@ -40,6 +40,7 @@ impl SimDaemons {
             is_internal: info.requested_size == MARKED_MESSAGE_SIZE,
             is_subscribed: false,
             expects_events: service != Service::Cpg,
+            answers_from: polling::first_answer(&self.cluster, node, service),
             requests: 0,
             events: 0,
         };
@@ -62,17 +63,6 @@ impl SimDaemons {
         let info = self.server.client_info(conn);
         info.and_then(|info| u32::try_from(info.credentials.pid).ok())
             .unwrap_or(0)
-    }
-
-    /// Handles the delayed requests of a client that has disconnected.
-    pub(super) fn handle_delayed(&mut self, conn: ConnId) -> Result<(), DaemonError> {
-        while let Some((conn, bytes)) = self.flow_control.take_next(Some(conn)) {
-            self.handle_request(conn, &bytes)?;
-        }
-        for bytes in self.held.take_delayed(conn) {
-            self.handle_request(conn, &bytes)?;
-        }
-        Ok(())
     }
 
     pub(super) fn disconnected(&mut self, conn: ConnId, unread: usize) {

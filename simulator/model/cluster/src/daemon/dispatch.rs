@@ -58,6 +58,8 @@ impl SimDaemons {
                 let (server, compat) = (&mut self.server, self.cluster.compat());
                 let services = NodeServices::start(server, &dir, (config, keys), compat, node)?;
                 self.nodes.insert(node, services);
+                self.slow_starts
+                    .draw(node, self.cluster.now(), &mut self.rng);
                 return Ok(());
             }
             OutputKind::Stopped => {

@@ -84,6 +84,7 @@ impl SimDaemons {
             || self.server.is_side_channel_readable()
             || self.ncs_reports.has_unhandled();
         let events = self.poll(limit)?;
+        let events = self.lose_unread(events);
         let has_refused = std::mem::take(&mut self.has_refused);
         let has_reports = may_have_reports && self.handle_ncs_reports();
         let anything =
@@ -127,6 +128,12 @@ impl SimDaemons {
         Ok(anything)
     }
 
+    /// Returns whether a [slow start](super::SlowStarts) has ended since the last call. Programs
+    /// then need their time to settle again.
+    pub fn take_readiness(&mut self) -> bool {
+        std::mem::take(&mut self.has_become_ready)
+    }
+
     /// Removes closed connections in the order in which they were opened.
     pub(super) fn reap_closed(&mut self) -> Result<(), DaemonError> {
         let mut closed = std::mem::take(&mut self.closed);
@@ -161,16 +168,26 @@ impl SimDaemons {
     }
 
     fn poll(&mut self, limit: Option<Duration>) -> Result<Vec<ServerEvent>, DaemonError> {
-        let nodes = &self.nodes;
+        let nodes = &mut self.nodes;
         let owner = self.owner;
         let (cluster, libraries) = (&mut self.cluster, &mut self.libraries);
         libraries.clear();
         let admit = |client: &ClientInfo| {
             let owner_of_socket = nodes
-                .iter()
+                .iter_mut()
                 .find(|(_, services)| services.owns(client.listener));
             let (node, services) = owner_of_socket.ok_or(libc::EAGAIN)?;
-            let admission = match services.ready_since {
+            let is_check = |is: fn(u32) -> bool| is(client.credentials.pid as u32);
+            let is_slow = self.slow_starts.is_starting(*node, cluster.now())
+                && !self.counters.is_check.is_some_and(is_check);
+            self.slow_starts.end(*node);
+            let admission = match &mut services.ready_since {
+                Some(since) if is_slow => {
+                    // The node becomes ready just after this attempt.
+                    *since = cluster.now() + Duration::from_nanos(1);
+                    self.has_become_ready = true;
+                    Err(libc::EAGAIN)
+                }
                 Some(_) => access::check_access(&services.cmap.map, &client.credentials, owner),
                 None => Err(libc::EAGAIN),
             };

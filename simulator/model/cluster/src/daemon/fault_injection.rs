@@ -118,14 +118,21 @@ impl SimDaemons {
         self.apply_fault(conn, bytes)
     }
 
-    /// Returns the delay of a request, if it is a query of a program that keeps polling.
+    /// Returns the delay of a request, if it is a query on a new connection, or of a program that
+    /// keeps polling.
     fn charge_query(&mut self, conn: ConnId, bytes: &[u8]) -> Option<Duration> {
         let connection = self.connections.get(&conn)?;
         let is_free = connection.is_check || !self.retries.are_delayed;
-        if is_free || !Function::of_request(connection.service, bytes)?.is_query() {
+        let function = Function::of_request(connection.service, bytes)?;
+        if is_free || !function.is_query() {
             return None;
         }
-        self.polling.charge(connection.node, self.cluster.now())
+        let now = self.cluster.now();
+        // The id of the local node depends on no message.
+        if now < connection.answers_from && !function.name.ends_with("_local_get") {
+            return Some(connection.answers_from - now);
+        }
+        self.polling.charge(connection.node, now)
     }
 
     /// When the last delayed request is due.

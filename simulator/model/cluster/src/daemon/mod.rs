@@ -53,6 +53,7 @@ mod dispatch;
 mod event_loop;
 mod fault_injection;
 mod flow_control;
+mod hang_up;
 mod lockstep;
 mod ncssdk;
 mod node_services;
@@ -60,6 +61,7 @@ mod overflow;
 mod polling;
 mod retries;
 mod sdk_calls;
+mod slow_starts;
 mod statistics;
 mod trace;
 
@@ -74,6 +76,7 @@ use std::time::{Duration, SystemTime};
 use quorate_engine::{ClientId, NodeId};
 use quorate_ipc::server::{ConnId, Server};
 use quorate_ipc::{Error, Service};
+use quorate_random::Rng;
 use thiserror::Error;
 
 use crate::Cluster;
@@ -93,6 +96,7 @@ use overflow::limits;
 use polling::Polling;
 use retries::Retries;
 use sdk_calls::SdkCalls;
+pub use slow_starts::SlowStarts;
 
 /// The operating system refused a directory, a socket or memory. Clients can't cause this.
 #[derive(Debug, Error)]
@@ -140,6 +144,8 @@ struct Connection {
     is_subscribed: bool,
     /// The client has reason to read its events. Corosync sends cpg's rings also to one that has never joined a group.
     expects_events: bool,
+    /// The virtual time before which its queries are not answered.
+    answers_from: Duration,
     /// The number of its requests, and of events that it was sent.
     requests: u64,
     events: u64,
@@ -159,6 +165,10 @@ pub struct SimDaemons {
     flow_control: FlowControl,
     retries: Retries,
     polling: Polling,
+    /// The nodes that refuse the first connection after their start.
+    pub slow_starts: SlowStarts,
+    /// Decides the races with clients. It is separate, so that they leave the cluster's draws alone.
+    rng: Rng,
     /// The first counter of the map `stats` that a program has asked for and that is not simulated.
     unmeasured_key: Option<String>,
     /// What was held in lockstep, until the caller takes it.
@@ -166,6 +176,7 @@ pub struct SimDaemons {
     activity: bool,
     /// Whether the last poll has refused a connection, which the log then has.
     has_refused: bool,
+    has_become_ready: bool,
     held: HeldMessages,
     counters: Counters,
     /// Present if a scenario expects events.
@@ -214,6 +225,8 @@ impl SimDaemons {
         let mut daemons = Self {
             ncs_reports,
             sdk_calls: SdkCalls::default(),
+            slow_starts: SlowStarts::default(),
+            rng: Rng::new(!cluster.seed().rotate_left(32)),
             cluster,
             libraries: ClientLibraries::new(server.runtime_dir()),
             server,
@@ -229,6 +242,7 @@ impl SimDaemons {
             outputs: Vec::new(),
             activity: false,
             has_refused: false,
+            has_become_ready: false,
             held: HeldMessages::default(),
             counters: Counters::default(),
             deliveries: None,

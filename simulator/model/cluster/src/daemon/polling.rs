@@ -8,6 +8,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quorate_engine::NodeId;
+use quorate_ipc::Service;
+
+use crate::Cluster;
+
+/// About the real time in which a process starts and connects. The token rotates many times.
+const CONNECTING: Duration = Duration::from_millis(2);
 
 /// Several times the real time of a query, so that loops on several nodes keep up with the clock.
 const QUERY: Duration = Duration::from_micros(500);
@@ -28,5 +34,19 @@ impl Polling {
         let paid_off = self.0.entry(node).or_default();
         *paid_off = now.max(*paid_off) + QUERY;
         (*paid_off > now + ALLOWANCE).then_some(DELAY)
+    }
+}
+
+/// Returns from when a new connection gets answers to its queries. No virtual time passes between
+/// two commands of a script, but on a real node, the second command sees what the first has set.
+pub(super) fn first_answer(cluster: &Cluster, node: NodeId, service: Service) -> Duration {
+    let is_changing = match service {
+        Service::Cpg => !cluster.is_delivered(),
+        _ => cluster.backlog(node) > 0,
+    };
+    if is_changing {
+        cluster.now() + CONNECTING
+    } else {
+        Duration::ZERO
     }
 }

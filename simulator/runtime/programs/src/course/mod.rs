@@ -23,7 +23,7 @@ use std::time::Duration;
 use nix::sys::signalfd::SignalFd;
 use quorate_ipc::server::Shortage;
 use quorate_run::{DriverError, EventLoop, Testbed, findings};
-use quorate_scenario::{Check, Failure, Verdict};
+use quorate_scenario::{Check, Failure, Schedule, Verdict};
 
 use crate::debugger::{Debugger, Debugging};
 use crate::supervisor::Supervisor;
@@ -122,6 +122,11 @@ fn start_programs<'a>(
         .map(|it| Debugger::new(it, testbed, console))
         .transpose()?;
     programs.environments.debugged = debugging.map(|it| it.node);
+    if testbed.state.scenario.schedule == Schedule::SeededWithStalls {
+        if let Some(daemons) = testbed.backend.daemons() {
+            daemons.slow_starts.enable();
+        }
+    }
     programs.begin(testbed)?;
     Ok(debugger)
 }

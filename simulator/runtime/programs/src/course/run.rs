@@ -144,15 +144,19 @@ impl Programs for Run<'_, '_> {
             .collect()
     }
 
-    fn next_action(&self, now: Duration) -> Option<Duration> {
+    fn next_action(&self, testbed: &Testbed<'_>) -> Option<Duration> {
         let is_over =
             self.is_terminating() || self.interrupted.is_some() || self.timed_out.is_some();
         let properties = if is_over {
             None
         } else {
-            self.properties.due(now)
+            self.properties.due(testbed.now())
         };
-        self.programs.due(now).into_iter().chain(properties).min()
+        self.programs
+            .due(testbed)
+            .into_iter()
+            .chain(properties)
+            .min()
     }
 
     fn awaits_settling(&self, testbed: &Testbed<'_>) -> bool {
@@ -450,7 +454,7 @@ impl<'a, 'b> Run<'a, 'b> {
 
     fn is_action_due(&self, testbed: &Testbed<'_>) -> bool {
         let now = testbed.now();
-        self.next_action(now).is_some_and(|at| at <= now)
+        self.next_action(testbed).is_some_and(|at| at <= now)
     }
 
     /// Starts or signals one program, or else works on a property. Returns the real time for which

@@ -204,12 +204,20 @@ impl<'a> Supervisor<'a> {
     }
 
     /// Returns the virtual time at which a program next has to be started, signalled or killed.
-    pub(crate) fn due(&self, now: Duration) -> Option<Duration> {
+    pub(crate) fn due(&self, testbed: &Testbed<'_>) -> Option<Duration> {
         let restarts = self.all.iter().filter_map(|program| program.restart_at);
         restarts
             .chain(self.next_stop_deadline())
-            .chain(self.queue.front().map(|_| now))
+            .chain(self.first_ready(testbed).map(|_| testbed.now()))
             .min()
+    }
+
+    /// Returns the position of the first queued action that need not wait. A start waits until a
+    /// starting corosync accepts connections or has ended, as with systemd's `After=`.
+    fn first_ready(&self, testbed: &Testbed<'_>) -> Option<usize> {
+        self.queue.iter().position(|&(at, wake)| {
+            wake != Wake::Start || !testbed.backend.is_starting(self.all[at].spec.node)
+        })
     }
 
     /// Forwards the programs' new output, and records the programs that have exited.
@@ -370,11 +378,12 @@ impl<'a> Supervisor<'a> {
             .all
             .iter()
             .position(|program| program.restart_at.is_some_and(|at| at <= now));
-        let Some((at, wake)) = self
-            .queue
-            .pop_front()
-            .or(restart.map(|at| (at, Wake::Start)))
-        else {
+        let position = self.first_ready(testbed);
+        let queued = position.and_then(|position| self.queue.remove(position));
+        if let (Some((at, Wake::Start)), Some(daemons)) = (queued, testbed.backend.daemons()) {
+            daemons.slow_starts.end(self.all[at].spec.node);
+        }
+        let Some((at, wake)) = queued.or(restart.map(|at| (at, Wake::Start))) else {
             return Ok(false);
         };
         if wake == Wake::Terminate {

@@ -45,8 +45,6 @@ pub struct RealCluster {
     rings: BTreeSet<String>,
     /// When each node's corosync last began to answer.
     answered: BTreeMap<NodeId, Duration>,
-    /// The nodes whose programs start when corosync answers or has ended, as with systemd's `After=`.
-    booting: BTreeSet<NodeId>,
     violations: Vec<String>,
     is_violating: bool,
     overlaps: Vec<String>,
@@ -92,7 +90,6 @@ impl RealCluster {
             stability: Stability::default(),
             rings: BTreeSet::new(),
             answered: BTreeMap::new(),
-            booting: BTreeSet::new(),
             violations: Vec::new(),
             is_violating: false,
             overlaps: Vec::new(),
@@ -329,21 +326,6 @@ impl RealCluster {
                 let reason = node.last_words("corosync-qdevice");
                 self.warn(id, format!("corosync-qdevice has exited: {reason}"));
             }
-        }
-        let has_booted = |id: &NodeId| {
-            self.nodes
-                .get(id)
-                .is_some_and(|node| node.observed.is_some() || node.state == DaemonState::Down)
-        };
-        for node in Vec::from_iter(self.booting.iter().copied().filter(has_booted)) {
-            self.booting.remove(&node);
-            self.actions.push((
-                Target {
-                    node,
-                    program: None,
-                },
-                ProgramAction::Start,
-            ));
         }
         self.examine();
         Ok(())

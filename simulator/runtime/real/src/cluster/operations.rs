@@ -314,7 +314,6 @@ impl RealCluster {
     fn power_off(&mut self, id: NodeId) -> io::Result<()> {
         // First, so that its peers receive no reset of a connection.
         self.network.detach(id)?;
-        self.booting.remove(&id);
         let node = self.node(id)?;
         let was_running = node.state != DaemonState::Down;
         node.power_off()?;
@@ -334,8 +333,9 @@ impl RealCluster {
 
     fn power_on(&mut self, id: NodeId) -> io::Result<()> {
         self.record(Some(id), LogEvent::PoweredOn);
-        self.booting.insert(id);
-        self.up(id)
+        self.up(id)?;
+        self.actions.push((Target::all(id), ProgramAction::Start));
+        Ok(())
     }
 
     fn request(&mut self, id: NodeId, operation: &Operation) -> io::Result<CsError> {

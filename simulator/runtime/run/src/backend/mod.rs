@@ -102,6 +102,9 @@ pub trait Backend {
         None
     }
 
+    /// Returns whether a node's corosync has been started, but has yet to accept connections.
+    fn is_starting(&self, node: NodeId) -> bool;
+
     /// Returns the simulated daemons, which record what programs do. Real daemons record nothing,
     /// and give `None`.
     fn daemons(&mut self) -> Option<&mut SimDaemons> {

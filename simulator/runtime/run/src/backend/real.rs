@@ -225,6 +225,11 @@ impl Backend for Real {
         self.cluster.logs()
     }
 
+    fn is_starting(&self, node: NodeId) -> bool {
+        let state = self.cluster.daemon_state(node);
+        state.is_some_and(|it| it != DaemonState::Down) && self.cluster.votequorum(node).is_none()
+    }
+
     fn serves_since(&self, node: NodeId) -> Option<Duration> {
         self.cluster.serves_since(node)
     }

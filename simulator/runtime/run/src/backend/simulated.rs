@@ -198,6 +198,10 @@ impl Backend for Simulated {
         self.0.ready_since(node)
     }
 
+    fn is_starting(&self, node: NodeId) -> bool {
+        self.0.cluster().engine(node).is_some() && self.0.ready_since(node).is_none()
+    }
+
     fn daemons(&mut self) -> Option<&mut SimDaemons> {
         Some(&mut self.0)
     }
@@ -224,6 +228,10 @@ impl Backend for Simulated {
             Ok::<_, DriverError>(())
         };
         let has_served = self.0.serve_with(Some(Duration::ZERO), on_call)?;
+        let has_become_ready = self.0.take_readiness();
+        if has_become_ready {
+            run.settling.changed(self.0.cluster().now());
+        }
         if has_served {
             self.follow_programs(run)?;
         }

@@ -137,7 +137,7 @@ impl Programs for Fake {
         Ok(Some(Duration::ZERO))
     }
 
-    fn next_action(&self, _: Duration) -> Option<Duration> {
+    fn next_action(&self, _: &Testbed<'_>) -> Option<Duration> {
         self.world.borrow().actions.front().copied()
     }
 
