@@ -52,19 +52,6 @@ requests! {
     }
 }
 
-impl Request<'_> {
-    /// Whether the daemon can reply `CS_ERR_TRY_AGAIN` because its queue is full.
-    pub fn flow_controlled(&self) -> bool {
-        !matches!(
-            self,
-            Self::GetNodeAddrs { .. }
-                | Self::LocalGet
-                | Self::ReopenLogFiles
-                | Self::NodeStatusGet { .. }
-        )
-    }
-}
-
 /// The reason of [`KillNode`]. Its length counts the terminating NUL.
 #[derive(Clone, Copy, Debug, IntoBytes, Immutable)]
 #[repr(C)]

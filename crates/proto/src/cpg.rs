@@ -78,20 +78,6 @@ requests! {
     without reply: MCAST;
 }
 
-impl Request<'_> {
-    /// Whether the daemon can reply `CS_ERR_TRY_AGAIN` because its queue is full.
-    pub fn flow_controlled(&self) -> bool {
-        !matches!(
-            self,
-            Self::Membership { .. }
-                | Self::LocalGet
-                | Self::IterInit { .. }
-                | Self::IterNext { .. }
-                | Self::IterFinalize { .. }
-        )
-    }
-}
-
 impl Mcast {
     /// Bytes before the data.
     pub const FIXED_LEN: usize = size_of::<Self>();

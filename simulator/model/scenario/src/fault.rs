@@ -30,6 +30,11 @@ impl Function {
     /// The function with this name; `None` if it does not exist or sends no request.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
+        Self::all().find(|function| function.name == name)
+    }
+
+    /// All functions of corosync's libraries that send a request, and those of the SDK.
+    pub fn all() -> impl Iterator<Item = Self> {
         let of_service = |service| {
             let requests = api(service).functions.iter().map(|(name, _)| *name);
             let names = [api(service).initialize].into_iter().chain(requests);
@@ -38,11 +43,10 @@ impl Function {
                 name,
             })
         };
-        let mut all = SERVICES
+        SERVICES
             .into_iter()
             .flat_map(of_service)
-            .chain(Self::of_sdk());
-        all.find(|function| function.name == name)
+            .chain(Self::of_sdk())
     }
 
     /// All functions of Novell's SDK.
@@ -90,6 +94,22 @@ impl Function {
     #[must_use]
     pub fn connects(self) -> bool {
         self.service.map(Function::connecting) == Some(self)
+    }
+
+    /// Whether a busy corosync can refuse its request with `CS_ERR_TRY_AGAIN`. The model's flow
+    /// control and the faults of a search both follow this rule.
+    #[must_use]
+    pub fn is_refusable(self) -> bool {
+        self.service.map(api).is_some_and(|api| {
+            let mut functions = api.functions.iter();
+            functions.any(|(name, id)| *name == self.name && api.refusable.contains(id))
+        })
+    }
+
+    /// Whether flow control refuses its request. votequorum is exempt, and refuses by itself.
+    #[must_use]
+    pub fn is_flow_controlled(self) -> bool {
+        self.is_refusable() && self.service != Some(Service::VoteQuorum)
     }
 
     /// Whether the client receives events after it; `None` if it changes nothing.

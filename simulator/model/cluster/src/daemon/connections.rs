@@ -21,7 +21,8 @@ impl SimDaemons {
             Service::Cpg => client = self.cluster.connect_cpg(*node).ok(),
             Service::Quorum | Service::Cmap | Service::Cfg => {}
         }
-        self.flow_control.connected(conn, *node, service);
+        self.flow_control
+            .connected(conn, *node, service, &self.cluster);
         if let Some(client) = client {
             self.client_conns.insert(client, conn);
         }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use quorate_engine::NodeId;
 use quorate_ipc::Service;
 use quorate_ipc::server::{ConnId, Sent};
-use quorate_proto::status;
+use quorate_proto::{CsError, status};
 use quorate_scenario::fault::{Action, Call, Function, connect_errno};
 use quorate_scenario::log::LogEvent;
 
@@ -154,7 +154,12 @@ impl SimDaemons {
             return self.handle_or_queue(conn, bytes);
         };
         match action {
-            Action::Error(error) => self.server.reply(conn, status(0, error)),
+            Action::Error(error) => {
+                if error == CsError::CS_ERR_TRY_AGAIN {
+                    self.retries.refused(conn, self.cluster.now());
+                }
+                self.server.reply(conn, status(0, error));
+            }
             Action::Delay(time) => {
                 let at = self.cluster.now() + time;
                 self.held.delay(at, conn, bytes, true);

@@ -9,8 +9,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use quorate_engine::NodeId;
 use quorate_ipc::Service;
 use quorate_ipc::server::{ConnId, Server};
-use quorate_proto::cfg;
-use quorate_proto::cpg::Request;
+use quorate_scenario::fault::Function;
 
 use crate::Cluster;
 
@@ -38,8 +37,19 @@ pub(super) struct FlowControl {
 }
 
 impl FlowControl {
-    pub(super) fn connected(&mut self, conn: ConnId, node: NodeId, service: Service) {
+    pub(super) fn connected(
+        &mut self,
+        conn: ConnId,
+        node: NodeId,
+        service: Service,
+        cluster: &Cluster,
+    ) {
         let scope = (node, service == Service::VoteQuorum);
+        // Flow control is only tracked where there are connections, but has begun before this one.
+        if !self.connections.contains_key(&scope) && is_flow_controlled(cluster, scope) {
+            self.active.insert(scope);
+            self.periods += u64::from(service != Service::VoteQuorum);
+        }
         self.connections.entry(scope).or_default().insert(conn);
     }
 
@@ -82,7 +92,8 @@ impl FlowControl {
 
     /// Whether a request on a connection that is not held has to be repeated later.
     pub(super) fn refuses(&self, node: NodeId, service: Service, bytes: &[u8]) -> bool {
-        self.active.contains(&(node, false)) && is_flow_controlled(service, bytes)
+        self.active.contains(&(node, false))
+            && Function::of_request(service, bytes).is_some_and(Function::is_flow_controlled)
     }
 
     /// Takes the next queued request of a connection, or without one of any whose flow control is
@@ -102,12 +113,8 @@ impl FlowControl {
         let mut has_ended = false;
         self.active
             .retain(|scope| self.connections.contains_key(scope));
-        for (&scope @ (node, is_votequorum), connections) in &self.connections {
-            let is_flow_controlled = if is_votequorum {
-                cluster.has_full_queue(node)
-            } else {
-                cluster.is_flow_controlled(node)
-            };
+        for (&scope @ (_, is_votequorum), connections) in &self.connections {
+            let is_flow_controlled = is_flow_controlled(cluster, scope);
             let changed = if is_flow_controlled {
                 self.active.insert(scope)
             } else {
@@ -136,11 +143,10 @@ impl FlowControl {
     }
 }
 
-/// Whether a request requires a message to other nodes.
-fn is_flow_controlled(service: Service, bytes: &[u8]) -> bool {
-    match service {
-        Service::Cfg => cfg::Request::decode(bytes).is_ok_and(|request| request.flow_controlled()),
-        Service::Cpg => Request::decode(bytes).is_ok_and(|request| request.flow_controlled()),
-        Service::Cmap | Service::Quorum | Service::VoteQuorum => false,
+fn is_flow_controlled(cluster: &Cluster, (node, is_votequorum): Scope) -> bool {
+    if is_votequorum {
+        cluster.has_full_queue(node)
+    } else {
+        cluster.is_flow_controlled(node)
     }
 }

@@ -20,6 +20,16 @@ pub(super) const API: Api = Api {
         ("corosync_cfg_trackstart", id::TRACK_START),
         ("corosync_cfg_trackstop", id::TRACK_STOP),
     ],
+    refusable: &[
+        id::RING_STATUS_GET,
+        id::RING_REENABLE,
+        id::KILL_NODE,
+        id::TRY_SHUTDOWN,
+        id::REPLY_TO_SHUTDOWN,
+        id::RELOAD_CONFIG,
+        id::TRACK_START,
+        id::TRACK_STOP,
+    ],
     events: &[("shutdown", &["flags"])],
     decode_event,
 };

@@ -19,6 +19,7 @@ pub(super) const API: Api = Api {
         ("cmap_track_delete", id::TRACK_DELETE),
         ("cmap_initialize_map", id::SET_CURRENT_MAP),
     ],
+    refusable: &[],
     events: &[("notify", &["key", "change"])],
     decode_event,
 };

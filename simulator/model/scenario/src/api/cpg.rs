@@ -22,6 +22,13 @@ pub(super) const API: Api = Api {
         ("cpg_iteration_finalize", id::ITER_FINALIZE),
         ("cpg_finalize", id::FINALIZE),
     ],
+    refusable: &[
+        id::JOIN,
+        id::LEAVE,
+        id::MCAST,
+        id::PARTIAL_MCAST,
+        id::FINALIZE,
+    ],
     events: &[
         ("confchg", &["group", "members", "joined", "left"]),
         ("deliver", &["group", "from", "message"]),

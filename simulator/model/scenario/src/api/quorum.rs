@@ -14,6 +14,7 @@ pub(super) const API: Api = Api {
         ("quorum_model_initialize", id::GET_TYPE),
         ("quorum_model_initialize", id::MODEL_GET_TYPE),
     ],
+    refusable: &[],
     events: &[
         ("quorum", &["quorate", "members", "ring"]),
         ("nodelist", &["ring", "members", "joined", "left"]),

@@ -12,6 +12,9 @@ pub(crate) struct Api {
     pub(crate) initialize: &'static str,
     /// The functions that send a request, with its id.
     pub(crate) functions: &'static [(&'static str, i32)],
+    /// The requests that corosync can answer with `CS_ERR_TRY_AGAIN`, because they may need a
+    /// message to the other nodes.
+    pub(crate) refusable: &'static [i32],
     /// The callbacks, without the service's name, `_fn` and `_notify`, with their arguments;
     /// contexts and process ids are left out.
     pub(crate) events: &'static [(&'static str, &'static [&'static str])],

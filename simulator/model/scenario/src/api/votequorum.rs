@@ -20,6 +20,7 @@ pub(super) const API: Api = Api {
         ("votequorum_set_qdevice_extra_info", id::SET_EXTRA_INFO),
         ("votequorum_get_qdevice_extra_info", id::GET_EXTRA_INFO),
     ],
+    refusable: &[id::REGISTER],
     events: &[
         ("quorum", &["quorate", "members", "nodes"]),
         ("nodelist", &["ring", "members"]),

@@ -52,9 +52,14 @@ impl FaultChecker<'_> {
     }
 
     fn function(&self, name: &Spanned<Word>) -> Result<Function, ScenarioError> {
-        let known = Function::named(name.get_ref());
-        let reason = "not a function that sends a request; expected one such as \"votequorum_getinfo\" or \"NCS_Register\"";
-        self.source.require(known, name, reason)
+        match Function::named(name.get_ref()) {
+            Some(function) => Ok(function),
+            None => {
+                let advice = substitute(name.get_ref());
+                self.source
+                    .fail(name, format!("not a function that sends a request{advice}"))
+            }
+        }
     }
 
     /// The service of corosync with this name, or `None` for the SDK.
@@ -201,7 +206,8 @@ impl FaultChecker<'_> {
                  CS_ERR_LIBRARY"
             }
             Action::Error(_) | Action::DropReply | Action::Stall if !function.has_reply() => {
-                "corosync does not reply to this call; only delay and drop = \"request\" apply"
+                "corosync does not reply to this call; only delay and drop = \"request\" apply; for \
+                 CS_ERR_TRY_AGAIN, use a step such as flow_control = { node = 1, for = \"2s\" }"
             }
             Action::Error(_) => return Ok(()),
             _ if function.connects() => "only error can be injected into a connect call",
@@ -253,6 +259,24 @@ impl FaultChecker<'_> {
             nth => Ok(nth.map_or(1, |nth| *nth.get_ref())),
         }
     }
+}
+
+/// Completes the error about a function that a scenario cannot name, by saying what to use instead.
+fn substitute(name: &str) -> String {
+    let same_request = match name {
+        "cpg_model_initialize" => "cpg_initialize",
+        "quorum_model_initialize" => "quorum_initialize",
+        "cpg_zcb_mcast_joined" => "cpg_mcast_joined",
+        "cmap_dec" => "cmap_inc",
+        _ if name.starts_with("cmap_get_") => "cmap_get",
+        _ if name.starts_with("cmap_set_") => "cmap_set",
+        _ if name.ends_with("_dispatch") => {
+            return "; to delay its callbacks, use a fault with hold_events = true, and to make it \
+                    fail, a step with kill".to_owned();
+        }
+        _ => return "; expected one such as \"votequorum_getinfo\" or \"NCS_Register\"".to_owned(),
+    };
+    format!(" of its own; use \"{same_request}\", which also applies to {name}")
 }
 
 /// `3`, `"2-5"` or `"3-"`.

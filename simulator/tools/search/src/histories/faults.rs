@@ -3,23 +3,59 @@
 
 use quorate_engine::NodeId;
 use quorate_ipc::Service;
+use quorate_random::Rng;
+use quorate_scenario::api::SERVICES;
 use quorate_scenario::fault::Function;
 
-const TRY_AGAIN: &str = "error = \"CS_ERR_TRY_AGAIN\"";
-
-/// The names and TOML keys of faults that imitate a busy corosync, which replies late, sends events
-/// late, or returns CS_ERR_TRY_AGAIN while starting or synchronizing. A fault named after a
-/// function applies only to calls of that function.
-pub(super) const BUSY: [(&str, &str); 8] = [
-    ("votequorum_initialize", TRY_AGAIN),
-    ("quorum_initialize", TRY_AGAIN),
-    ("cpg_initialize", TRY_AGAIN),
-    ("cmap_initialize", TRY_AGAIN),
-    ("cpg_join", "error = \"CS_ERR_TRY_AGAIN\"\nnth = \"1-3\""),
+/// The names and TOML keys of the faults by which corosync replies late, or sends events late.
+const DELAYS: [(&str, &str); 3] = [
     ("slow", "delay = \"50ms\""),
     ("very slow", "delay = \"5s\"\nnth = \"1-2\""),
     ("late events", "hold_events = true"),
 ];
+
+/// The name of the fault that refuses the first calls of every function that corosync can refuse.
+/// A fault that is named after a function refuses only that function.
+const BUSY: &str = "refuse requests";
+
+/// Ends the name of a fault whose refusals outlast a few retries.
+const FOR_LONG: &str = " for long";
+
+/// Draws the name of a fault that imitates a busy or starting corosync.
+pub(super) fn draw(rng: &mut Rng) -> String {
+    match rng.below(3_u32) {
+        0 => rng.pick(&DELAYS).0.to_owned(),
+        1 => Function::connecting(rng.pick(&SERVICES)).name.to_owned(),
+        _ => draw_refusal(rng),
+    }
+}
+
+/// Draws the name of a fault that refuses requests.
+pub(super) fn draw_refusal(rng: &mut Rng) -> String {
+    format!("{BUSY}{}", rng.pick(&["", FOR_LONG]))
+}
+
+/// Returns the names of the faults that refuse only some of the calls that this fault refuses.
+pub(super) fn narrower(name: &str) -> Vec<String> {
+    let mut names = Vec::from_iter(name.strip_suffix(FOR_LONG).map(str::to_owned));
+    if let Some(length) = name.strip_prefix(BUSY) {
+        names.extend(refused_by(name).map(|function| format!("{}{length}", function.name)));
+    }
+    names
+}
+
+/// Returns the functions that a fault refuses. Multicasts have no reply that a fault could replace,
+/// and are refused by the step `flow_control`.
+fn refused_by(name: &str) -> impl Iterator<Item = Function> {
+    let name = name.strip_suffix(FOR_LONG).unwrap_or(name);
+    Function::all().filter(move |function| {
+        if function.is_refusable() && function.has_reply() {
+            name == function.name || name == BUSY
+        } else {
+            name == function.name && function.connects()
+        }
+    })
+}
 
 /// Returns the name of the fault that withholds a corosync service's events from a node's programs.
 pub(super) fn late_reader(service: Service, node: NodeId) -> String {
@@ -33,18 +69,30 @@ pub(super) fn as_late_reader(name: &str) -> Option<(&str, &str)> {
 
 /// Returns whether `name` is a fault name that the search generates.
 pub(super) fn is_generated(name: &str) -> bool {
-    as_late_reader(name).is_some() || BUSY.iter().any(|(other, _)| *other == name)
+    !tables(name).is_empty()
 }
 
-/// Returns the TOML `[[fault]]` table that defines a generated fault, initially switched off.
-pub(super) fn table(name: &str) -> String {
-    let function = Function::named(name).map(|_| format!("function = \"{name}\"\n"));
-    let busy = BUSY.iter().find(|(other, _)| *other == name);
-    let keys = match as_late_reader(name) {
-        Some((service, node)) => {
-            format!("node = {node}\nservice = \"{service}\"\nhold_events = true")
+/// Returns the TOML `[[fault]]` tables that define a generated fault, initially switched off.
+pub(super) fn tables(name: &str) -> Vec<String> {
+    let table = |keys: &str| format!("[[fault]]\nname = \"{name}\"\non = false\n{keys}\n");
+    if let Some((service, node)) = as_late_reader(name) {
+        return vec![table(&format!(
+            "node = {node}\nservice = \"{service}\"\nhold_events = true"
+        ))];
+    }
+    if let Some((_, keys)) = DELAYS.iter().find(|(other, _)| *other == name) {
+        return vec![table(keys)];
+    }
+    let refusal = |function: Function| {
+        let mut keys = format!(
+            "function = \"{}\"\nerror = \"CS_ERR_TRY_AGAIN\"",
+            function.name
+        );
+        if !function.connects() {
+            let calls = if name.ends_with(FOR_LONG) { 25 } else { 3 };
+            keys += &format!("\nnth = \"1-{calls}\"");
         }
-        None => function.unwrap_or_default() + busy.map_or("", |(_, keys)| keys),
+        table(&keys)
     };
-    format!("[[fault]]\nname = \"{name}\"\non = false\n{keys}\n")
+    refused_by(name).map(refusal).collect()
 }

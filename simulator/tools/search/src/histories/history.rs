@@ -223,7 +223,10 @@ impl History {
             .filter_map(switch)
             .map(|(name, _)| name)
             .collect();
-        let tables: Vec<_> = used.into_iter().map(|name| faults::table(name)).collect();
+        let tables: Vec<_> = used
+            .into_iter()
+            .flat_map(|name| faults::tables(name))
+            .collect();
         let check = self.base.check.as_ref();
         let command = check.map(|check| toml::Value::from(check.command.as_str()));
         let mut state = self.base.state();

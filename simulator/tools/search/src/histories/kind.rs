@@ -37,7 +37,7 @@ pub enum StepKind {
     Sigterm,
     /// Freezes a program with SIGSTOP, or resumes the program with SIGCONT.
     Sigstop,
-    /// Makes corosync refuse the programs' multicasts for some time.
+    /// Makes corosync refuse multicasts, and requests of new connections, for some time.
     FlowControl,
     /// Withholds the events of one corosync service from a node's programs, or releases the events.
     LateReader,

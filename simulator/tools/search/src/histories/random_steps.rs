@@ -7,6 +7,7 @@ use quorate_conf::Transport;
 use quorate_engine::NodeId;
 use quorate_ipc::Service;
 use quorate_random::Rng;
+use quorate_scenario::fault::Function;
 use quorate_scenario::{
     ClockStep, Cut, DaemonState, Device, DeviceAction, DiskError, Errno, FlowControl, Offset,
     Operation, Program, RingSeq, Signal, Signalling,
@@ -226,6 +227,31 @@ impl<'a> RandomSteps<'a> {
             .then_some((kind, state.possible(&operation)?))
     }
 
+    /// Draws a way in which all running nodes refuse requests for a while. Returns `None` if the
+    /// drawn way is disabled, or cannot affect the programs.
+    pub(super) fn refusals(&mut self, state: &State) -> Option<(StepKind, Operation)> {
+        let mut kinds = vec![StepKind::FlowControl, StepKind::Fault];
+        kinds.retain(|kind| self.all_kinds.contains(kind));
+        let kind = self.one(&kinds)?;
+        let operation = match kind {
+            StepKind::Fault => Operation::FaultOn(faults::draw_refusal(&mut self.rng)),
+            _ if !self.meets_flow_control() => return None,
+            _ => Operation::FlowControl(FlowControl {
+                node: state.nodes_in(DaemonState::Up),
+                time: self.duration(),
+            }),
+        };
+        Some((kind, state.possible(&operation)?))
+    }
+
+    /// Returns whether the programs use a service whose requests flow control refuses.
+    fn meets_flow_control(&self) -> bool {
+        let refused = Function::all().filter(|it| it.is_flow_controlled());
+        refused
+            .filter_map(|it| it.service)
+            .any(|it| self.services.contains(&it))
+    }
+
     /// Returns a network partition whose bare majority shares as few nodes as possible with the
     /// current majority, if partitions are enabled.
     pub(super) fn other_majority(&mut self, state: &State) -> Option<Operation> {
@@ -419,7 +445,7 @@ impl<'a> RandomSteps<'a> {
             StepKind::Sigterm => self.end_or_start(Signal::Term, state, &ended)?,
             StepKind::Sigstop if self.undoes(&frozen) => thaw(self.node(&frozen)?),
             StepKind::Sigstop => self.signal(Signal::Stop, state)?,
-            StepKind::FlowControl if !self.services.contains(&Service::Cpg) => return None,
+            StepKind::FlowControl if !self.meets_flow_control() => return None,
             StepKind::FlowControl => Operation::FlowControl(FlowControl {
                 node: self.some(&up)?,
                 time: self.duration(),
@@ -452,7 +478,7 @@ impl<'a> RandomSteps<'a> {
                 self.planned.pop_front()?
             }
             StepKind::Qdevice => self.device(state)?,
-            StepKind::Fault => match self.rng.pick(&faults::BUSY).0.to_owned() {
+            StepKind::Fault => match faults::draw(&mut self.rng) {
                 name if state.damage.faults.contains(&name) => Operation::FaultOff(name),
                 name => Operation::FaultOn(name),
             },

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use quorate_scenario::{EventTrigger, Operation, Step, Trigger, Votes, When};
 
+use super::faults;
 use super::state::victims;
 
 /// Returns simpler variants of a step: first with simpler timing, then with a simpler operation.
@@ -138,6 +139,9 @@ fn simpler_operations(operation: &Operation, may_kill: bool) -> Vec<Operation> {
                     all.push(Operation::Partition(moved));
                 }
             }
+        }
+        Operation::FaultOn(name) => {
+            all.extend(faults::narrower(name).into_iter().map(Operation::FaultOn));
         }
         Operation::SetVotes(set) => {
             let fewer = [0, 1].into_iter().filter(|fewer| *fewer < set.votes);

@@ -59,10 +59,12 @@ impl Generator {
             .truncate(stored.own_steps().unwrap_or(0));
         if let Some(Value::Array(mut all)) = table.remove("fault") {
             all.retain(|fault| {
-                !fault
+                let name = fault
                     .get("name")
                     .and_then(Value::as_str)
-                    .is_some_and(faults::is_generated)
+                    .unwrap_or_default();
+                let is_own = self.scenario().faults.iter().any(|own| own.name == name);
+                is_own || !faults::is_generated(name)
             });
             table.extend((!all.is_empty()).then(|| ("fault".to_owned(), all.into())));
         }
