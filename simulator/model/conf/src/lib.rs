@@ -330,6 +330,13 @@ impl ClusterConfig {
         self.totem.runtime_keys()
     }
 
+    /// Whether `two_node` is in effect, so that each of two nodes can be quorate alone.
+    #[must_use]
+    pub fn has_two_node(&self) -> bool {
+        let quorum = quorum_config(&self.keys);
+        self.nodes.len() == 2 && quorum.two_node && quorum.device.is_none()
+    }
+
     /// Takes totem's parameters from the keys of a running corosync, as it does when one is set: without validating
     /// them. Returns their `runtime.config.totem.*`.
     pub fn set_totem_parameters(&mut self, keys: &Keys) -> Vec<(String, Value)> {

@@ -76,6 +76,9 @@ pub struct Scenario {
     pub exit_code: Option<i32>,
     /// The expected number of violated invariants; `None` for any.
     pub violations: Option<usize>,
+    /// Whether a split that the programs end by fencing is no violation. That holds with
+    /// `two_node`, unless the scenario has the key `violations`.
+    pub relies_on_fencing: bool,
     /// The events that programs are expected to have received in the end.
     pub received: Vec<EventExpectation>,
     /// How programs may end that would otherwise have failed.
@@ -107,6 +110,8 @@ pub enum Allowed {
     DeviceOverlap,
     /// A process crashes while its program continues.
     WorkerCrash,
+    /// Of a cluster with `two_node`: a split ends before the programs could fence.
+    BriefSplit,
 }
 
 impl Allowed {
@@ -115,18 +120,19 @@ impl Allowed {
     pub fn without_scenario() -> Vec<Self> {
         Self::ALL
             .into_iter()
-            .filter(|it| *it != Self::WorkerCrash)
+            .filter(|it| !matches!(it, Self::WorkerCrash | Self::BriefSplit))
             .collect()
     }
 
     /// All of them.
-    pub const ALL: [Self; 6] = [
+    pub const ALL: [Self; 7] = [
         Self::NoConnection,
         Self::LostConnection,
         Self::UnreadEvents,
         Self::Restart,
         Self::DeviceOverlap,
         Self::WorkerCrash,
+        Self::BriefSplit,
     ];
 
     /// Its name in scenarios.
@@ -139,6 +145,7 @@ impl Allowed {
             Self::Restart => "restart",
             Self::DeviceOverlap => "device-overlap",
             Self::WorkerCrash => "worker-crash",
+            Self::BriefSplit => "brief-split",
         }
     }
 }

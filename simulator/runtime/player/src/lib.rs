@@ -9,9 +9,11 @@
 mod compare;
 mod player;
 mod points;
+mod splits;
 mod trigger;
 
 pub use player::{Due, ScenarioPlayer};
+pub use splits::{Reaction, Splits};
 
 use quorate_cluster::{Cluster, OperationError};
 use quorate_scenario::client_event::ClientTrace;

@@ -59,6 +59,15 @@ impl<'a> RunState<'a> {
     pub(crate) fn follow(&mut self, nodes: &mut dyn Nodes) {
         self.programs.take(nodes.take_program_actions());
         self.player.verify_if_idle(nodes);
+        if self.scenario.relies_on_fencing {
+            self.player.splits.follow(nodes);
+            // Fencing is commonly delayed for longer than programs get to settle.
+            let has_programs = self.programs.processes().next().is_some();
+            self.settling.time = self.scenario.settle;
+            if self.player.splits.is_pending() && has_programs {
+                self.settling.time = self.scenario.settle.max(self.scenario.properties.within);
+            }
+        }
         let (now, scheduler) = (nodes.now(), &mut self.scheduler);
         let mut records = self.hardware_faults.take_events(scheduler);
         records.append(&mut nodes.take_log());

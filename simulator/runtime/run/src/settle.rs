@@ -15,8 +15,8 @@ const LONGEST_TRAFFIC: Duration = Duration::from_secs(1);
 /// Tracks the virtual time that programs get to react to the last change of the cluster.
 #[derive(Debug)]
 pub(crate) struct Settling {
-    /// The time that programs get to react, from the scenario's key `settle`.
-    time: Duration,
+    /// The time that programs get to react: the scenario's `settle`, or more if they have to fence.
+    pub(crate) time: Duration,
     changed_at: Duration,
     /// The total time for which the scheduler has delayed child processes since the last change.
     held_for: Duration,

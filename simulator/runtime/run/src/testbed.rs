@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use quorate_cluster::daemon::DaemonError;
-use quorate_player::{Due, ScenarioPlayer};
+use quorate_player::{Due, Reaction, ScenarioPlayer};
 use quorate_proto::CsError;
 use quorate_scenario::log::{LogEvent, Record};
 use quorate_scenario::message::Refusal;
@@ -126,6 +126,9 @@ impl<'a> Testbed<'a> {
         operation: &Operation,
     ) -> Result<std::result::Result<CsError, Refusal>> {
         self.read_reports()?;
+        if let Operation::PowerOff(_) = operation {
+            self.state.player.splits.note(Reaction::Fenced);
+        }
         self.backend.operate(&mut self.state, operation)
     }
 
@@ -133,6 +136,7 @@ impl<'a> Testbed<'a> {
     /// call or a command is skipped and counts as a failure.
     pub fn force_step(&mut self) -> Result<()> {
         self.read_reports()?;
+        self.state.player.splits.note(Reaction::Ignored);
         match self.player().due() {
             Due::Call => self.state.player.skip_call(self.backend.nodes()),
             Due::Command => self.state.player.skip_command(self.backend.nodes()),

@@ -6,7 +6,7 @@ use std::ffi::OsString;
 use std::fmt::Write as _;
 use std::path::Path;
 
-use quorate_scenario::{Main, Program, Properties, Property, PropertyNodes, Scenario};
+use quorate_scenario::{Allowed, Main, Program, Properties, Property, PropertyNodes, Scenario};
 use toml::{Table, Value};
 
 /// Parses a scenario's text into a self-contained TOML table, which includes the files that the
@@ -219,4 +219,13 @@ fn file_names(table: &mut Table) -> Vec<&mut String> {
         }
     }
     names
+}
+
+/// Adds a word to the list `allow` of a table `[expect]`, unless the list has it.
+pub(crate) fn allow(expect: &mut Table, allowed: Allowed) {
+    let word = allowed.name().into();
+    match expect.entry("allow").or_insert(Value::Array(Vec::new())) {
+        Value::Array(list) if !list.contains(&word) => list.push(word),
+        _ => {}
+    }
 }

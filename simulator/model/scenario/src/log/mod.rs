@@ -536,7 +536,7 @@ impl fmt::Display for LogEvent {
                 failure: Some(failure),
                 ..
             } => write!(f, "check failed: {check}: {failure}"),
-            LogEvent::Violation { text } => write!(f, "VIOLATION {text}"),
+            LogEvent::Violation { text } => f.write_str(text),
             LogEvent::Recording { began, .. } => write!(f, "recording since {began}"),
             LogEvent::Connected => write!(f, "connected to corosync"),
             LogEvent::Disconnected { reason } => write!(f, "not connected to corosync: {reason}"),

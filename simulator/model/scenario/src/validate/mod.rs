@@ -118,10 +118,12 @@ fn scenario(file: &str, text: &str, read: Read<'_>) -> Result<Scenario, Scenario
             _ => return source.fail(number, "expected a number or \"any\""),
         },
     };
+    let relies_on_fencing =
+        cluster.config.has_two_node() && last.is_none_or(|last| last.violations.is_none());
     let allowed = |word: &Spanned<Word>| {
         let mut all = Allowed::ALL.into_iter();
         let found = all.find(|allowed| allowed.name() == &**word.get_ref());
-        let reason = "expected \"no-connection\", \"lost-connection\", \"unread-events\", \"restart\", \"device-overlap\" or \"worker-crash\"";
+        let reason = "expected \"no-connection\", \"lost-connection\", \"unread-events\", \"restart\", \"device-overlap\", \"brief-split\" or \"worker-crash\"";
         source.require(found, word, reason)
     };
     let allow = last.iter().flat_map(|last| &last.allow).map(allowed);
@@ -142,6 +144,7 @@ fn scenario(file: &str, text: &str, read: Read<'_>) -> Result<Scenario, Scenario
         steps,
         exit_code: last.as_ref().and_then(|last| last.exit_code),
         violations,
+        relies_on_fencing,
         received,
         allow,
         settle: source.optional_time(&raw.settle)?.unwrap_or(SETTLE),

@@ -8,6 +8,16 @@ use quorate_scenario::{Allowed, Check, EventExpectation, EventKey, EventWindow, 
 use super::{ScenarioPlayer, State};
 use crate::compare::{differences, nodes_in};
 
+const DEVICE_OVERLAP: &str = "two partitions were quorate at once for a while, as a quorum device \
+    can cause; only a property can tell whether that did harm";
+
+const BRIEF_SPLIT: &str = "both nodes were quorate in a split that ended before the programs could \
+    fence; only a property can tell whether that did harm";
+
+const UNFENCED_SPLIT: &str = "; with two_node, both nodes stay quorate until one is fenced: let \
+    your program run fence_quorate, or use a third node or a quorum device; if the split is \
+    intended, add `violations = \"any\"` to `[expect]`";
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct ExpectedEvents<'a> {
     /// The events that the last step expects programs to have received, until they are compared.
@@ -149,26 +159,42 @@ impl ScenarioPlayer<'_> {
             self.checks.push(Check::new(name, at, Some(error)));
         }
         if let Some(expected) = self.scenario.violations {
-            let overlaps = cluster.overlaps();
-            let mut violations = cluster.violations();
-            if self.scenario.allow.contains(&Allowed::DeviceOverlap) {
-                violations.retain(|violation| !overlaps.contains(violation));
-            }
-            if overlaps.iter().any(|overlap| !violations.contains(overlap)) {
-                let reason = "two partitions were quorate at once for a while, as a quorum device can cause; \
-                    only a property can tell whether that did harm";
-                self.checks
-                    .push(Check::skipped("only one side acts", now, reason));
-            }
-            let found = violations.len();
-            let failure =
-                (expected != found).then(|| format!("found {found}: {}", violations.join("; ")));
-            let name = format!("{expected} violations of the invariants");
-            self.checks.push(Check {
-                cause: Some(Failure::ClusterInvariant),
-                ..Check::new(name, now, failure)
-            });
+            self.check_violations(cluster, expected);
         }
         self.checks
+    }
+
+    fn check_violations(&mut self, cluster: &dyn Nodes, expected: usize) {
+        let now = cluster.now();
+        let overlaps = cluster.overlaps();
+        let may_overlap = self.scenario.allow.contains(&Allowed::DeviceOverlap);
+        let mut violations = Vec::new();
+        for (index, violation) in cluster.violations().into_iter().enumerate() {
+            let is_allowed = may_overlap && overlaps.contains(&violation);
+            if !is_allowed && !self.splits.excuses(index, self.scenario) {
+                violations.push(violation);
+            }
+        }
+        let found = violations.len();
+        let mut failure =
+            (expected != found).then(|| format!("found {found}: {}", violations.join("; ")));
+        let mut warn = |reason| {
+            self.checks
+                .push(Check::skipped("only one side acts", now, reason))
+        };
+        if !self.scenario.relies_on_fencing {
+            if overlaps.iter().any(|overlap| !violations.contains(overlap)) {
+                warn(DEVICE_OVERLAP);
+            }
+        } else if let Some(failure) = &mut failure {
+            *failure += UNFENCED_SPLIT;
+        } else if !self.splits.are_all_fenced() {
+            warn(BRIEF_SPLIT);
+        }
+        let name = format!("{expected} violations of the invariants");
+        self.checks.push(Check {
+            cause: Some(Failure::ClusterInvariant),
+            ..Check::new(name, now, failure)
+        });
     }
 }

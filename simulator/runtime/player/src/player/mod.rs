@@ -13,6 +13,7 @@ use quorate_scenario::{
 };
 
 use crate::points::{Points, Position};
+use crate::splits::Splits;
 use crate::trigger::Counter;
 use expectations::ExpectedEvents;
 
@@ -84,6 +85,8 @@ pub struct ScenarioPlayer<'a> {
     /// already down, instead of failing the step.
     is_lenient: bool,
     checks: Vec<Check>,
+    /// The splits of a cluster that [relies on fencing](Scenario::relies_on_fencing).
+    pub splits: Splits,
 }
 
 /// The reference points in virtual time from which the due time of a step is computed.
@@ -128,6 +131,7 @@ impl<'a> ScenarioPlayer<'a> {
             notes: SearchNotes::default(),
             is_lenient: false,
             checks: Vec::new(),
+            splits: Splits::default(),
         }
     }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use nix::sys::signalfd::SignalFd;
-use quorate_player::Due;
+use quorate_player::{Due, Reaction};
 use quorate_run::{DriverError, EventLoop, Programs, Standstill, Stop, Testbed, findings};
 use quorate_scenario::{Check, Operation, Scenario, Timeliness};
 use quorate_schedule::{Influence, POLL, Pace};
@@ -172,6 +172,9 @@ impl Programs for Run<'_, '_> {
         self.programs.follow_background(testbed);
         if self.is_action_due(testbed) {
             return self.run_action(testbed).map(Some);
+        }
+        if is_settled && testbed.player().splits.is_pending() && !self.is_hindered(testbed) {
+            testbed.state.player.splits.note(Reaction::Ignored);
         }
         let mut has_acted = false;
         if self.phase != Phase::Cleanup {
@@ -372,6 +375,14 @@ impl<'a, 'b> Run<'a, 'b> {
             }
         }
         Ok(())
+    }
+
+    /// Returns whether steps have ended or stopped a program, or have switched a fault on.
+    fn is_hindered(&self, testbed: &Testbed<'_>) -> bool {
+        let faults = testbed.nodes().situation().faults;
+        let mut faults = faults.iter().zip(&self.scenario.faults);
+        faults.any(|(now, at_start)| now.on && !at_start.on)
+            || self.programs.revivals().next().is_some()
     }
 
     fn is_debugged(&self) -> bool {

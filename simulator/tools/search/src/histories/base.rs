@@ -9,7 +9,7 @@ use quorate_scenario::{Allowed, Scenario, ScenarioError};
 use super::kind::StepKind;
 use super::state::State;
 use super::votes::SafeVotes;
-use crate::base_scenario::tables;
+use crate::base_scenario::{self, tables};
 
 /// The start date of runs with a seeded (deterministic) schedule, unless the scenario sets `date`.
 const DATE: &str = "2026-01-01T00:00:00Z";
@@ -101,14 +101,9 @@ impl BaseScenario {
         Ok(base)
     }
 
-    fn allow(&mut self, allowed: Allowed) {
-        let list = self.value("expect", "allow", toml::Value::Array(Vec::new()));
-        let name = allowed.name().into();
-        if let Some(list) = list
-            .and_then(toml::Value::as_array_mut)
-            .filter(|list| !list.contains(&name))
-        {
-            list.push(name);
+    pub(super) fn allow(&mut self, allowed: Allowed) {
+        if let Some(toml::Value::Table(expect)) = self.table.get_mut("expect") {
+            base_scenario::allow(expect, allowed);
         }
     }
 

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use quorate_ipc::Service;
 use quorate_random::Rng;
-use quorate_scenario::Coverage;
 use quorate_scenario::fault::Function;
+use quorate_scenario::{Allowed, Coverage};
 
 use super::base::BaseScenario;
 use super::history::History;
@@ -37,6 +37,10 @@ impl Generator {
     pub fn new(mut base: BaseScenario, kinds: &[StepKind], steps: usize) -> Self {
         if !base.has_safe_votes && kinds.iter().any(|kind| kind.changes_votes()) {
             base.allow_violations();
+        }
+        if base.scenario().relies_on_fencing {
+            // Random steps do not wait until the programs have fenced.
+            base.allow(Allowed::BriefSplit);
         }
         base.may_kill = kinds.contains(&StepKind::Kill);
         Generator {

@@ -20,7 +20,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, anyhow};
 use quorate_conf::input;
-use quorate_scenario::{Operation, Properties, Scenario};
+use quorate_scenario::{Allowed, Operation, Properties, Scenario};
 use toml::{Table, Value};
 
 pub use programs::{GivenPrograms, TypedProgram, replaced_programs};
@@ -304,6 +304,10 @@ impl Merge<'_> {
             operations.any(|it| matches!(it, Operation::SetVotes(_) | Operation::SetExpected(_)));
         if changes_votes && self.find.scenario.violations.is_none() {
             present.entry("violations").or_insert("any".into());
+        }
+        // The same holds for generated steps that end a split before the programs can fence.
+        if self.find.scenario.allow.contains(&Allowed::BriefSplit) {
+            base_scenario::allow(&mut present, Allowed::BriefSplit);
         }
         if present != stored {
             self.remarks.push(Remark::Present("[expect]"));
