@@ -5,9 +5,9 @@ use std::net::IpAddr;
 
 use quorate_engine::{Compat, Effect, Engine, KeyValue, NodeId, QuorumConfig};
 
-use super::ClusterConfig;
 use super::derive::quorum_config;
 use super::finding::Advice;
+use super::{ClusterConfig, Transport};
 
 /// The highest quorum that corosync 3.1 keeps; it uses 8 bits.
 const QUORUM_MAX: u64 = 255;
@@ -84,10 +84,21 @@ impl ClusterConfig {
             advice.push(provider.sets(key, "corosync_votequorum").splitting());
         }
         if nodes > 1 && self.nodes.iter().all(|node| node.links().count() <= 1) {
+            let (key, change) = match self.transport() {
+                Transport::Knet => (
+                    "nodelist.node.ring1_addr",
+                    "add a second network, unless the first is redundant by itself",
+                ),
+                _ => (
+                    "totem.transport",
+                    "make the network redundant by itself, or change to knet, the only transport \
+                     with several links in corosync 3",
+                ),
+            };
             advice.push(Advice::new(
-                "nodelist.node.ring1_addr",
+                key,
                 "with a single link, one switch or cable can split the cluster",
-                "add a second network, unless the first is redundant by itself",
+                change,
             ));
         }
         let timing = self.timing();

@@ -337,6 +337,12 @@ impl ClusterConfig {
         self.nodes.len() == 2 && quorum.two_node && quorum.device.is_none()
     }
 
+    /// Says in a sentence how the effective token timeout comes about.
+    #[must_use]
+    pub fn explain_token(&self) -> String {
+        self.totem.parameters.explain_token(&self.keys)
+    }
+
     /// Takes totem's parameters from the keys of a running corosync, as it does when one is set: without validating
     /// them. Returns their `runtime.config.totem.*`.
     pub fn set_totem_parameters(&mut self, keys: &Keys) -> Vec<(String, Value)> {

@@ -131,6 +131,27 @@ impl Parameters {
         index.map_or(0, |index| self.values[index])
     }
 
+    /// Says in a sentence how the token timeout follows from the keys and the number of nodes.
+    pub(super) fn explain_token(&self, keys: &Keys) -> String {
+        let token = self.get("token");
+        let base = Self::read(keys, 0).get("token");
+        let origin = match keys.u32("totem.token") {
+            None | Some(0) => "the default of token",
+            Some(_) => "token",
+        };
+        let coefficient = keys
+            .u32("totem.token_coefficient")
+            .unwrap_or(TOKEN_COEFFICIENT);
+        let addition = match token.wrapping_sub(base).checked_div(coefficient) {
+            None => "and token_coefficient is 0".to_owned(),
+            Some(0) => "and token_coefficient only counts from the third node".to_owned(),
+            Some(nodes) => format!(
+                "plus {nodes} x {coefficient} ms from token_coefficient for the nodes beyond two"
+            ),
+        };
+        format!("the token timeout is {token} ms: {base} ms from {origin}, {addition}")
+    }
+
     /// `runtime.config.totem.*`.
     pub(super) fn runtime_keys(&self) -> Vec<(String, Value)> {
         let numbers = PARAMETERS.iter().zip(self.values);

@@ -5,11 +5,13 @@
 //! first nodes.
 
 mod case;
+mod cold_start;
 mod selection;
 mod subject;
 mod tolerance;
 
 pub(crate) use case::{Case, SimulatedFailure};
+pub(crate) use cold_start::ColdStart;
 pub(crate) use subject::Subject;
 pub(crate) use tolerance::{Limit, Survives};
 
@@ -73,6 +75,9 @@ pub struct Failures {
     /// Whether what is down would keep the running nodes from getting quorum after their restart.
     #[serde(skip)]
     pub is_restart_fatal: bool,
+    /// The nodes that a cold start needs; `None` if something is down, or it was not simulated.
+    #[serde(skip)]
+    pub cold_start: Option<ColdStart>,
 }
 
 /// Simulates the failure of every node, link and quorum device, of every two of them at once and
@@ -120,10 +125,15 @@ pub(crate) fn simulate_failures(
         cases: Vec::new(),
         setup: subject.setup.clone(),
         is_restart_fatal: false,
+        cold_start: None,
     };
     if failures.can_simulate(&subject, &[]) {
         failures.cases.push(subject.at_once(Vec::new())?.0);
-        failures.is_restart_fatal = !down.is_empty() && !subject.has_quorum_after_restart()?;
+        if !down.is_empty() {
+            failures.is_restart_fatal = !subject.has_quorum_after_start_of(&subject.rest(&[]))?;
+        } else if subject.members.len() > 1 && failures.cases[0].quorate.len() == 1 {
+            failures.cold_start = Some(cold_start::simulate(&subject, &failures.classes)?);
+        }
         failures.add_ones_and_twos(&subject)?;
         failures.add_splits(&subject)?;
         let survives = tolerance::survives(&subject)?;

@@ -108,15 +108,17 @@ impl<'a> Subject<'a> {
         })
     }
 
-    /// Whether the members have quorum after all of them have restarted.
-    pub(super) fn has_quorum_after_restart(&self) -> Result<bool, OperationError> {
-        let members = Vec::from_iter(self.members.keys().copied().map(NodeId));
+    /// Whether these members get quorum if all members stop, and only these start again.
+    pub(super) fn has_quorum_after_start_of(&self, nodes: &[u32]) -> Result<bool, OperationError> {
         let mut cluster = self.complete.clone();
-        operate(&mut cluster, &[Operation::Kill(members.clone())])?;
-        operate(&mut cluster, &[Operation::Up(members.clone())])?;
-        let mut states = members
-            .into_iter()
-            .filter_map(|node| cluster.votequorum(node));
+        operate(&mut cluster, &[Operation::Kill(ids(&self.rest(&[])))])?;
+        if self.server().is_some_and(|server| !nodes.contains(&server)) {
+            operate(&mut cluster, &[Operation::QnetdDown])?;
+        }
+        operate(&mut cluster, &[Operation::Up(ids(nodes))])?;
+        let mut states = nodes
+            .iter()
+            .filter_map(|node| cluster.votequorum(NodeId(*node)));
         Ok(states.any(|status| status.quorate))
     }
 

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use quorate_conf::ClusterConfig;
+use quorate_conf::{ClusterConfig, quorum_config};
 use quorate_timeline::text::plural;
 use serde::Serialize;
 
 use super::outcome::{Effect, Favored, Kind, keeps_first_side};
 use super::outcome::{always_quorate, kinds, lost, name, names, outcome, seconds, split, votes};
-use crate::failures::{Case, Failures, SimulatedFailure};
+use crate::failures::{Case, ColdStart, Failures, SimulatedFailure};
 
 /// What a statement means for the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -84,6 +84,10 @@ pub(crate) fn summary(config: &ClusterConfig, failures: &Failures) -> Vec<Statem
     if has_quorum && failures.is_restart_fatal {
         summary.add_restart(config);
     }
+    if let Some(start) = &failures.cold_start {
+        summary.add_cold_start(config, start);
+    }
+    summary.say(Sign::Fact, config.explain_token());
     for what in &failures.not_simulated {
         summary.say(Sign::NotSimulated, format!("not simulated: {what}"));
     }
@@ -197,6 +201,31 @@ impl<'a> Summary<'a> {
         };
         let down = crate::down::describe(config, &self.failures.down);
         self.say(Sign::Weakness, format!("after a reboot of {who}, or a restart of corosync there, the cluster has no quorum without {down}"));
+    }
+
+    fn add_cold_start(&mut self, config: &ClusterConfig, start: &ColdStart) {
+        let count = self.failures.classes.concat().len();
+        let fewest = names(self.failures, &start.fewest, "and");
+        let essential = names(self.failures, &start.essential, "and");
+        let any = format!("any {} of the {count} nodes", start.any);
+        let who = match start.essential.len() {
+            0 if start.fewest.len() == start.any => any,
+            0 => format!("{any}, or just {fewest},"),
+            2 if count == 2 => "both nodes".to_owned(),
+            all if all == count => format!("all {count} nodes"),
+            _ if start.essential == start.fewest => essential,
+            _ => format!("{essential} and enough others, such as {fewest} together,"),
+        };
+        let remark = match quorum_config(config.keys()).wait_for_all {
+            Some(true) => ", because of wait_for_all",
+            None if config.has_two_node() => ", because two_node implies wait_for_all",
+            _ if self.failures.device_votes > 0 => ", if the quorum device's server is running",
+            _ => "",
+        };
+        self.say(
+            Sign::Fact,
+            format!("for a cold start, {who} must boot{remark}"),
+        );
     }
 
     fn add_nodes(&mut self) {
