@@ -66,6 +66,7 @@ pub(crate) fn run(mut arguments: Arguments) -> Result<Exit, CommandError> {
         .concat(),
         options.timeout,
         Arc::clone(&interrupt),
+        |notice| progress::report(notice),
     );
     let printer = Printer { arguments, options };
     let mut search = Search::new(campaign, options, &runner, &printer);

@@ -61,8 +61,11 @@ impl Observer for Printer<'_> {
                 failure(format_args!("{} failed: {}", found.origin, &found.failure));
                 if let Event::RetryFailed(_) = event {
                     show_synopsis(&found.synopsis());
+                    show_cause(found);
+                } else if self.arguments.finds.is_none() {
+                    // With --finds, the cause is shown beside the steps, once they are shrunk.
+                    show_cause(found);
                 }
-                show_cause(found);
             }
             // The end of the search writes the page again, and reports an error.
             Event::Changed(finds) => {
@@ -86,6 +89,10 @@ impl Observer for Printer<'_> {
             Event::Incomplete(reason) => report(reason),
             Event::Saved(find) => {
                 show_synopsis(&find.synopsis());
+                if let Some(found) = find.found() {
+                    failure(format_args!("these steps fail: {}", found.failure));
+                    show_cause(found);
+                }
                 report(find_text::whereabouts(self.options, &find.scenario()));
             }
         }

@@ -23,9 +23,11 @@
 //! The other checks are about the [exits](Check::is_of_exit) of programs. A skipped check never
 //! changes the exit status, and is printed as a warning.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 
-use crate::{Check, Coverage, Observations, Scenario};
+use crate::{Check, Coverage, Observations, Operation, Scenario};
 
 /// Everything that one run has found, and everything that it could not examine.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -43,6 +45,10 @@ pub struct Verdict {
     pub failed_program: Option<FailedProgram>,
     /// Messages for the user about failed programs, an interrupt, or a queue that has overflowed.
     pub messages: Vec<String>,
+    /// What the run has told the user on its way, as that a program keeps it in real time.
+    pub notices: Vec<String>,
+    /// The repairs that the run has made after the last step, with their virtual times.
+    pub repairs: Vec<(Duration, Operation)>,
     pub timeliness: Timeliness,
     /// Whether writing the event log has failed.
     pub is_log_incomplete: bool,

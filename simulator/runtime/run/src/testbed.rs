@@ -52,7 +52,7 @@ impl<'a> Testbed<'a> {
         scenario: &'a Scenario,
         log: LogSink<'a>,
     ) -> Result<Self> {
-        let limits = Limits::new(backend.server().runtime_dir(), scenario)?;
+        let limits = Limits::new(backend.server().runtime_dir(), scenario, scheduler.pace())?;
         let mut state = RunState::new(scenario, scheduler, limits, log);
         let mut operations = scenario.operations();
         if let Some(reason) =

@@ -4,6 +4,7 @@
 use quorate_scenario::{Check, FailedProgram, Failure, ProgramEnd, Scenario, Schedule, Verdict};
 use quorate_timeline::{ListedStep, Synopsis};
 
+use crate::command;
 use crate::gist::gist;
 use crate::histories::History;
 
@@ -32,7 +33,7 @@ impl FailedRun {
     /// Pairs a history with its verdict, or returns `None` if the run has passed.
     pub(crate) fn of(history: &History, verdict: &Verdict, origin: &str) -> Option<Self> {
         Some(Self {
-            failure: verdict.failures_by_cause().first()?.as_failure()?,
+            failure: failure_of(verdict.failures_by_cause().first()?, history)?,
             history: history.clone(),
             verdict: verdict.clone(),
             origin: origin.to_owned(),
@@ -46,7 +47,7 @@ impl FailedRun {
         let mut failures = verdict
             .failures_by_cause()
             .into_iter()
-            .filter_map(Check::as_failure);
+            .filter_map(|check| failure_of(check, history));
         let failure = failures.find(|failure| failure.is_like(&self.failure))?;
         Some(Self {
             history: history.clone(),
@@ -203,16 +204,42 @@ impl FailedRun {
     pub fn synopsis(&self) -> Synopsis {
         // Parsing the history cannot fail, because it has already run.
         let scenario = self.history.scenario().unwrap_or_default();
+        let times = &self.verdict.observations.step_times;
+        let mut steps = ListedStep::list(&scenario.steps, times, self.steps_run());
+        for (at, repair) in &self.verdict.repairs {
+            if *at <= self.first_failed_check().at {
+                steps.push(ListedStep::of_repair(*at, repair));
+            }
+        }
         Synopsis {
-            steps: ListedStep::list(
-                &scenario.steps,
-                &self.verdict.observations.step_times,
-                self.steps_run(),
-            ),
+            steps,
             delays: delays(&scenario, if self.needs_delays { "needs" } else { "uses" }),
             last_words: self.verdict.last_words.clone(),
         }
     }
+}
+
+/// Returns why a check has failed. A program that a shell or another wrapper starts is named after
+/// the wrapped command, because the failure becomes the title of a find.
+fn failure_of(check: &Check, history: &History) -> Option<Failure> {
+    let mut failure = check.as_failure()?;
+    if let Failure::Program { name, .. } | Failure::Misuse { name, .. } = &mut failure {
+        if let Some(wrapped) = wrapped_name(name, history.base_scenario()) {
+            *name = wrapped;
+        }
+    }
+    Some(failure)
+}
+
+fn wrapped_name(name: &str, scenario: &Scenario) -> Option<String> {
+    let mut namesakes = scenario.programs.iter().filter(|it| it.name == name);
+    let words = match (namesakes.next(), namesakes.next()) {
+        (None, _) => &scenario.main.as_ref()?.words,
+        (Some(program), None) => &program.words,
+        (Some(_), Some(_)) => return None,
+    };
+    let line = words.join(" ".as_ref());
+    command::wrapped_by(name, line.to_str()?).map(str::to_owned)
 }
 
 /// The synopsis of a find that has not failed in this search, and so has no times or last words.

@@ -26,6 +26,7 @@
 
 pub mod base_scenario;
 mod campaign;
+mod command;
 mod context;
 mod error;
 mod explore;

@@ -17,7 +17,7 @@ pub struct Synopsis {
     pub last_words: String,
 }
 
-/// One table `[[step]]` of a find.
+/// One table `[[step]]` of a find, or a repair that follows them.
 #[derive(Clone, Debug)]
 pub struct ListedStep {
     /// When the step runs and what it does: `after 2s, kill corosync on node 1`.
@@ -47,6 +47,15 @@ impl ListedStep {
             index += parts.len();
         }
         listed
+    }
+
+    /// Describes a repair that the run has made by itself after the last step.
+    #[must_use]
+    pub fn of_repair(at: Duration, repair: &Operation) -> Self {
+        Self {
+            text: format!("{} (final repair)", operation(repair)),
+            at: Some(at),
+        }
     }
 }
 

@@ -63,13 +63,20 @@ impl Argument {
         Argument::Message(text(bytes), bytes.len())
     }
 
-    /// Whether it is the value that a scenario expects.
+    /// Whether it is the value that a scenario expects. A scenario may list nodes in any order.
     pub(crate) fn is(&self, expected: &Self) -> bool {
         match (self, expected) {
             (Argument::Message(text, _), Argument::Text(expected)) => text == expected,
+            (Argument::Nodes(ids), Argument::Nodes(expected)) => sorted(ids) == sorted(expected),
             _ => self == expected,
         }
     }
+}
+
+fn sorted(ids: &[u32]) -> Vec<u32> {
+    let mut ids = ids.to_vec();
+    ids.sort_unstable();
+    ids
 }
 
 fn text(bytes: &[u8]) -> String {

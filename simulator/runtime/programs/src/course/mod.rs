@@ -141,6 +141,8 @@ fn complete(
     early_exit: Option<Check>,
     at: Duration,
 ) {
+    verdict.notices = run.notices;
+    verdict.repairs = run.repairs;
     let checks = &mut verdict.checks;
     checks.extend(run.properties.checks(at));
     if let Some(limit) = testbed.state.scenario.timeout {

@@ -42,7 +42,13 @@ pub(super) fn repairs(
             Some(DaemonState::Up | DaemonState::Leaving) | None => None,
         });
     }
-    repairs.extend(programs.revivals());
+    for revival in programs.revivals() {
+        // A node that is powered on starts its programs by itself.
+        let boot = Operation::PowerOn(revival.transition().nodes);
+        if !repairs.contains(&boot) {
+            repairs.push(revival);
+        }
+    }
     repairs
 }
 

@@ -52,6 +52,9 @@ pub(super) struct Run<'a, 'b> {
     /// A failed check for each program that has misused corosync. It is `None` until the end of the
     /// scenario.
     pub(super) misuse: Option<Vec<Check>>,
+    pub(super) notices: Vec<String>,
+    /// The repairs that the run has made after the last step, with their virtual times.
+    pub(super) repairs: Vec<(Duration, Operation)>,
     deadline: Option<Deadline>,
     /// If `--timeout` has expired, the explanation of what the run was waiting for.
     pub(super) timed_out: Option<String>,
@@ -93,9 +96,10 @@ impl Programs for Run<'_, '_> {
         self.follow_steps(testbed)?;
         self.programs.environments.phases.update(testbed)?;
         let report = |message: &str| self.console.report(message);
-        findings::take_notices(testbed)
-            .iter()
-            .for_each(|notice| report(notice));
+        for notice in findings::take_notices(testbed) {
+            report(&notice);
+            self.notices.push(notice);
+        }
         let mut timeouts = Vec::new();
         if self.programs.has_running() || !self.commands().is_empty() {
             let is_bounded = match self.phase.part() {
@@ -212,6 +216,8 @@ impl<'a, 'b> Run<'a, 'b> {
             lull: Lull::default(),
             standstill: Standstill::default(),
             misuse: None,
+            notices: Vec::new(),
+            repairs: Vec::new(),
             deadline: scenario
                 .timeout
                 .map(|limit| Deadline::new(limit, scenario.settle)),
@@ -500,6 +506,7 @@ impl<'a, 'b> Run<'a, 'b> {
             // A refused repair is no error of the run: the log says why a node does not start, and
             // the property shows the consequence.
             drop(testbed.operate(&repair)?);
+            self.repairs.push((testbed.now(), repair));
         }
         self.follow_steps(testbed)
     }

@@ -22,6 +22,7 @@ use quorate_proto::CsError;
 use quorate_scenario::fault::{Function, service_named};
 use quorate_scenario::log::{LogEvent, Record};
 use quorate_scenario::{Allowed, Check, NodeId, Nodes, Scenario};
+use quorate_schedule::Pace;
 
 use addresses::Addresses;
 use crashes::{Crashes, Death};
@@ -36,6 +37,7 @@ enum Limit {
     NodeAddress,
     SharedPorts,
     Machine,
+    OutsideServer,
 }
 
 impl Limit {
@@ -58,6 +60,11 @@ impl Limit {
                 "simulated nodes and the jobs of a search share this machine's ports, which outlast a \
                  power cut; pass --real, or give each node its own port and search with --jobs 1",
             ],
+            Self::OutsideServer => [
+                "answers from a server outside the run",
+                "virtual time does not wait for that server, so a client's timeout can expire at \
+                 once; start the server as a [[program]], or pass --pace real to quorate run",
+            ],
             Self::Machine => [
                 "setting the clock or resetting the node",
                 "the call was refused, because it would act on this machine; use the step clock_step \
@@ -73,6 +80,8 @@ pub(crate) struct Limits {
     reports: ReportFile,
     addresses: Addresses,
     network: ProgramNetwork,
+    /// Whether virtual time skips ahead as soon as all programs are blocked.
+    skips_time: bool,
     pub(crate) crashes: Crashes,
     /// For each node, the last port that a program found in use by something outside the cluster.
     /// The program may only be looking for a free port, so the run warns only if the program fails.
@@ -83,13 +92,14 @@ pub(crate) struct Limits {
 
 impl Limits {
     /// Creates the files that the preload library uses in the cluster's directory.
-    pub(crate) fn new(cluster: &Path, scenario: &Scenario) -> io::Result<Self> {
+    pub(crate) fn new(cluster: &Path, scenario: &Scenario, pace: Pace) -> io::Result<Self> {
         create_shared(&cluster.join(DEBTS))?;
         create_shared(&cluster.join(PORTS))?;
         Ok(Self {
             reports: ReportFile::create(cluster)?,
             addresses: Addresses::create(cluster, &scenario.config)?,
             network: ProgramNetwork::new(cluster),
+            skips_time: pace == Pace::Idle,
             crashes: Crashes::default(),
             ports_in_use: BTreeMap::new(),
             met: BTreeMap::new(),
@@ -121,6 +131,11 @@ impl Limits {
             Fact::Sends(socket) => {
                 if let Some(occasion) = self.network.add_sender(node, socket, nodes) {
                     self.meet(Limit::UncutTraffic, now, occasion);
+                }
+                if self.skips_time {
+                    if let Some(occasion) = self.network.look_for_outside_server(node, socket) {
+                        self.meet(Limit::OutsideServer, now, occasion);
+                    }
                 }
             }
             // Many programs look up their own host name, and do without the result.

@@ -15,6 +15,10 @@ use quorate_scenario::{NodeId, Nodes};
 
 use super::kernel_sockets;
 
+/// The most addresses at which a run looks for a server outside itself. Each look reads the
+/// kernel's tables of sockets.
+const MAX_LOOKUPS: usize = 32;
+
 #[derive(Debug)]
 pub(super) struct ProgramNetwork {
     cluster: PathBuf,
@@ -24,6 +28,8 @@ pub(super) struct ProgramNetwork {
     /// The node of each socket that has connected or sent a datagram, by the socket's inode.
     senders: BTreeMap<u32, NodeId>,
     powered_off: BTreeSet<NodeId>,
+    /// The addresses at which the run has looked for a server outside itself.
+    looked_up: BTreeSet<SocketAddr>,
 }
 
 /// An open connection from one node to another.
@@ -41,6 +47,7 @@ impl ProgramNetwork {
             listeners: BTreeMap::new(),
             senders: BTreeMap::new(),
             powered_off: BTreeSet::new(),
+            looked_up: BTreeSet::new(),
         }
     }
 
@@ -79,6 +86,45 @@ impl ProgramNetwork {
             "node {from} called node {to} at port {}/{}",
             socket.address.port(),
             socket.protocol.name()
+        ))
+    }
+
+    /// Describes a program's call if it goes to another machine, or to a process of this machine
+    /// that is on no node.
+    pub(super) fn look_for_outside_server(
+        &mut self,
+        from: NodeId,
+        socket: Socket,
+    ) -> Option<String> {
+        let Socket {
+            protocol, address, ..
+        } = socket;
+        if self.looked_up.len() >= MAX_LOOKUPS
+            || self.looked_up.contains(&address)
+            || !self.receivers(protocol, address).is_empty()
+            || self.is_private(from)
+        {
+            return None;
+        }
+        self.looked_up.insert(address);
+        if is_local(address.ip()) {
+            let server = kernel_sockets::all().into_iter().find(|it| {
+                it.peer.is_none()
+                    && it.own.protocol == protocol
+                    && it.own.address.port() == address.port()
+            })?;
+            if kernel_sockets::owners(&self.cluster).contains_key(&server.own.inode) {
+                return None;
+            }
+        } else if protocol == Protocol::Udp {
+            // Programs connect a UDP socket to a remote address just to learn their own address.
+            return None;
+        }
+        Some(format!(
+            "node {from} called {} at port {}/{}",
+            address.ip(),
+            address.port(),
+            protocol.name()
         ))
     }
 
@@ -183,11 +229,10 @@ impl ProgramNetwork {
         let exact = listeners
             .iter()
             .rfind(|(own, _)| *own == host || (host.is_unspecified() && own.is_loopback()));
-        let is_local = || host.is_loopback() || UdpSocket::bind((host, 0)).is_ok();
         let wildcard = || {
             listeners
                 .iter()
-                .rfind(|(own, _)| own.is_unspecified() && is_local())
+                .rfind(|(own, _)| own.is_unspecified() && is_local(host))
         };
         Vec::from_iter(exact.or_else(wildcard).map(|(_, node)| *node))
     }
@@ -195,4 +240,8 @@ impl ProgramNetwork {
     pub(super) fn is_private(&self, node: NodeId) -> bool {
         run_dir(&self.cluster, node).join(NAMESPACES).exists()
     }
+}
+
+fn is_local(host: IpAddr) -> bool {
+    host.is_loopback() || UdpSocket::bind((host, 0)).is_ok()
 }

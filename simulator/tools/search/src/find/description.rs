@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use quorate_scenario::{Failure, Property, Scenario};
 use serde::{Deserialize, Serialize};
 
-use crate::failed_run::FailedRun;
+use crate::failed_run::{FailedRun, synopsis_of};
 use crate::find_text::RELEASE;
 use crate::gist::gist;
 use crate::identity::Identity;
@@ -71,7 +71,9 @@ impl Description {
             last_words: found.verdict.last_words.clone(),
             step_counts: found.history.own_steps().map(|own| StepCounts {
                 own,
-                all: found.synopsis().steps.len(),
+                all: synopsis_of(&found.history.scenario().unwrap_or_default())
+                    .steps
+                    .len(),
             }),
             other_keys: serde_json::Map::new(),
         }

@@ -3,6 +3,7 @@
 
 mod interrupt;
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, BufReader, Read as _, Seek as _, Write as _};
@@ -26,6 +27,7 @@ pub use interrupt::Interrupt;
 
 use crate::error::SearchError;
 use crate::failed_run::last_lines;
+use crate::gist::gist;
 use crate::histories::History;
 
 /// The file from which a run reads its history.
@@ -67,25 +69,41 @@ pub struct HistoryRunner {
     /// exclusively.
     machine: RwLock<()>,
     long_runs: Mutex<LongRuns>,
+    /// Shows the user a notice of a run.
+    show_notice: fn(&str),
+    /// The gists of the notices that have been shown. Each run has other process ids.
+    shown: Mutex<BTreeSet<String>>,
 }
 
 impl HistoryRunner {
     /// Creates a runner that passes `options` to each `quorate run`. `timeout` is the real time
     /// after which a run counts as hanging.
-    pub fn new(options: Vec<OsString>, timeout: Duration, interrupt: Arc<Interrupt>) -> Self {
+    pub fn new(
+        options: Vec<OsString>,
+        timeout: Duration,
+        interrupt: Arc<Interrupt>,
+        show_notice: fn(&str),
+    ) -> Self {
         Self {
             options,
             timeout,
             interrupt,
             machine: RwLock::new(()),
             long_runs: Mutex::default(),
+            show_notice,
+            shown: Mutex::default(),
         }
     }
 
     /// Creates a runner with other options and another timeout, as for real daemons. The same
     /// signals interrupt both runners.
     pub fn with(&self, options: Vec<OsString>, timeout: Duration) -> Self {
-        Self::new(options, timeout, Arc::clone(&self.interrupt))
+        Self::new(
+            options,
+            timeout,
+            Arc::clone(&self.interrupt),
+            self.show_notice,
+        )
     }
 
     /// Returns how many runs have passed only with more real time than `--timeout`.
@@ -167,6 +185,12 @@ impl HistoryRunner {
             let mut long_runs = self.long_runs.lock();
             long_runs.count += 1;
             long_runs.longest = long_runs.longest.max(began.elapsed());
+        }
+        for notice in &verdict.notices {
+            let is_new = self.shown.lock().insert(gist(notice));
+            if is_new {
+                (self.show_notice)(notice);
+            }
         }
         verdict.output = printed;
         if !history.is_empty()

@@ -9,7 +9,6 @@
 //! [`StoredFind::adopt`] applies the rule for `--finds` and `--retry`. `quorate run` can give only
 //! a program and properties, and calls [`replaced_programs`] and [`merged_properties`] for them.
 
-mod command;
 mod programs;
 mod properties;
 mod steps;
@@ -26,8 +25,8 @@ use toml::{Table, Value};
 pub use programs::{GivenPrograms, TypedProgram, replaced_programs};
 pub use properties::merged_properties;
 
-use crate::base_scenario;
 use crate::histories::{ADDED_NODE, History, RunSettings};
+use crate::{base_scenario, command};
 
 /// The programs, properties and settings that the present command line gives explicitly, and that
 /// replace a find's stored ones.

@@ -19,7 +19,7 @@ const SCRIPT_EXTENSIONS: [&str; 6] = ["awk", "js", "pl", "py", "rb", "sh"];
 
 /// Returns whether a file name is that of a wrapper or an interpreter, and so does not identify the
 /// command's program.
-pub(super) fn is_wrapper(name: &str) -> bool {
+pub(crate) fn is_wrapper(name: &str) -> bool {
     WRAPPERS.contains(&name) || is_interpreter(name)
 }
 
@@ -60,24 +60,35 @@ fn subject(command: &str) -> Option<&str> {
 }
 
 /// The file name of the program or script that a command starts.
-pub(super) fn name(command: &str) -> Option<&str> {
+pub(crate) fn name(command: &str) -> Option<&str> {
     subject(command).map(file_name)
 }
 
-pub(super) fn differ_only_in_paths(one: &str, other: &str) -> bool {
+/// Returns the file name of the program or script that `wrapper` starts in this command. A shell's
+/// script of several commands has no evident program, unless it ends with `exec`.
+pub(crate) fn wrapped_by<'a>(wrapper: &str, command: &'a str) -> Option<&'a str> {
+    let is_evident = words(command).contains(&"exec") || !command.contains([';', '&', '|', '\n']);
+    if is_wrapper(file_name(wrapper)) && is_evident {
+        name(command)
+    } else {
+        None
+    }
+}
+
+pub(crate) fn differ_only_in_paths(one: &str, other: &str) -> bool {
     words(one)
         .into_iter()
         .map(file_name)
         .eq(words(other).into_iter().map(file_name))
 }
 
-pub(super) fn are_versions(one: &str, other: &str) -> bool {
+pub(crate) fn are_versions(one: &str, other: &str) -> bool {
     one == other || name(one).is_some_and(|own| name(other) == Some(own))
 }
 
 /// Returns whether two properties or checks are versions of one rule. A tool such as grep serves
 /// many rules, so with a tool they may differ only in files that have moved.
-pub(super) fn are_same_rule(stored: &str, present: &str) -> bool {
+pub(crate) fn are_same_rule(stored: &str, present: &str) -> bool {
     let has_directory = |word: &str| Path::new(".").join(word).parent().is_some_and(Path::exists);
     let has_moved = |old: &str, new: &str| {
         is_script(old)
@@ -104,7 +115,7 @@ fn is_own_file(word: &str) -> bool {
 
 /// Returns whether a command starts a file that exists neither in the working directory, nor in
 /// `directory`, nor in `PATH`.
-pub(super) fn is_gone(command: &str, directory: Option<&Path>) -> bool {
+pub(crate) fn is_gone(command: &str, directory: Option<&Path>) -> bool {
     let Some(file) = subject(command) else {
         return false;
     };
