@@ -57,11 +57,15 @@ pub(super) fn differences(
         info.expected_votes,
     );
     differ(&mut differences, "quorum", expectation.quorum, info.quorum);
-    let members = info.members.into_iter().map(NodeId).collect();
+    let sorted = |mut nodes: Vec<NodeId>| {
+        nodes.sort_by_key(|node| node.0);
+        nodes
+    };
+    let members = sorted(info.members.into_iter().map(NodeId).collect());
     differ(
         &mut differences,
         "members",
-        expectation.members.clone(),
+        expectation.members.clone().map(sorted),
         members,
     );
     differences

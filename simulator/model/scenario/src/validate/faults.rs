@@ -265,7 +265,6 @@ impl FaultChecker<'_> {
 fn substitute(name: &str) -> String {
     let same_request = match name {
         "cpg_model_initialize" => "cpg_initialize",
-        "quorum_model_initialize" => "quorum_initialize",
         "cpg_zcb_mcast_joined" => "cpg_mcast_joined",
         "cmap_dec" => "cmap_inc",
         _ if name.starts_with("cmap_get_") => "cmap_get",
