@@ -19,6 +19,7 @@ pub(super) fn run_all(suite: &mut Suite) {
         &needs,
         [
             only_traffic_across_fault_causes_one_warning,
+            outside_server_causes_warning_in_virtual_time,
             connection_of_static_program_causes_warning,
             warning_reaches_reports_search_and_detached_server,
             private_node_that_calls_its_peer_causes_warning,
@@ -65,10 +66,9 @@ fn only_traffic_across_fault_causes_one_warning() {
         ("partition = [[1, 2], [3]]", "tcp 127.0.0.1 7002", 0),
         (PARTITION, "tcp 127.0.0.1 7001", 0),
         (PARTITION, "udp 127.0.0.1 7001", 0),
-        (PARTITION, "tcp 127.0.0.1 7009", 0),
     ] {
         write_scenario(&shell, step);
-        let script = format!("{SERVER_OF_TEST}{RUN} -- ./peer {arguments}");
+        let script = format!("{RUN} -- ./peer {arguments}");
         let output = isolated(&shell, &script, 0, &["arrived"]);
         assert_eq!(
             output.matches(ESCAPED).count(),
@@ -84,6 +84,18 @@ const SERVER_OF_TEST: &str = "for protocol in tcp udp; do
         QUORATE_NODE=9 ./peer $protocol &
         until grep -q :1B61 /proc/net/$protocol; do sleep 0.01; done
     done\n";
+
+fn outside_server_causes_warning_in_virtual_time() {
+    let shell = peers(PARTITION);
+    for (pace, protocol, warnings) in [("idle", "tcp", 1), ("idle", "udp", 1), ("real", "tcp", 0)] {
+        let script =
+            format!("{SERVER_OF_TEST}{RUN} --pace {pace} -- ./peer {protocol} 127.0.0.1 7009");
+        let output = isolated(&shell, &script, 0, &[]);
+        for text in ["quorate:", "a server outside the run", "port 7009"] {
+            assert_eq!(output.matches(text).count(), warnings, "{output}");
+        }
+    }
+}
 
 fn connection_of_static_program_causes_warning() {
     let shell = peers(&format!("{PARTITION} }}, {{ after = '1ms', heal = true"));

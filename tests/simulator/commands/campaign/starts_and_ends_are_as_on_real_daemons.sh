@@ -1,0 +1,34 @@
+#!/bin/bash
+cc sender.c -lcpg -o sender
+cat > boot.toml << 'END'
+settle = "1s"
+stalls = true
+cluster.nodes = 2
+program = [{ command = ["./sender"] }]
+step = [{ power_off = 2 }, { after = "1s", power_on = 2, connected = 2 }]
+END
+cat > send.sh << 'END'
+./sender > received &
+until corosync-cpgtool | grep -q last; do sleep 0.1; done
+for end in exit leave finalize; do
+    for _ in $(seq 100); do ./sender $end; done
+done
+until test "$(grep -c finalize received)" = 5000; do sleep 0.1; done
+kill $!
+END
+printf 'schedule = "seeded"\ncluster.nodes = 1\nexpect.allow = ["unread-events"]' > send.toml
+printf 'cluster.nodes = 3\nsetup = [{ leave = [2, 3] }]' > alone.toml
+
+for daemons in --real --seed={1,2,3}; do
+    exits 0 quorate run "$daemons" --scenario boot.toml
+
+    exits 0 quorate run "$daemons" --scenario send.toml --timeout 2m -- sh send.sh
+    test "$(grep -c leave received)" = 5000
+    test "$(grep -c exit received)" -lt 5000
+    test "$daemons" = --real || has 'call cpg_finalize before the process exits'
+
+    exits 0 quorate run "$daemons" --scenario alone.toml -- \
+        sh -c 'corosync-quorumtool -e 1; corosync-quorumtool -s'
+    grep 'Quorate: *Yes' out
+done
+exits 0 quorate run --scenario send.toml --check-determinism -- sh send.sh
