@@ -9,6 +9,7 @@ use crate::environment;
 use libc::c_char;
 use quorate_ffi::Step;
 use quorate_ncs::{Deregistration, LockCall, Refused};
+use std::time::Duration;
 
 /// [DOC] Registers an epoch callback and returns the handle that identifies it. Fails while this
 /// node is not in the cluster; the program polls until it is accepted. [OURS] The prototype.
@@ -166,7 +167,34 @@ pub unsafe extern "C-unwind" fn NCS_Lock(
     KeyLen: UINT32,
 ) -> NCS_RETURN {
     // SAFETY: this function's contract covers `Key`.
-    unsafe { lock_request(Handle, Key, KeyLen, LockCall::Lock) }.0
+    unsafe { lock_request(Handle, Key, KeyLen, LockCall::Lock, None) }.0
+}
+
+/// [OURS] Waits for a cluster-wide lock as NCS_Lock() does, but for a limited time.
+///
+/// After a timeout, the handle neither holds the lock nor gets it later, and has lost its place in
+/// the queue. The limit also applies while corosync does not answer, and replaces
+/// QUORATE_TIMEOUT_MS. The group always gets 100 ms to answer, so a limit of 0 takes a free lock.
+///
+/// @param Key the lock's name, any bytes
+/// @param KeyLength the name's length, 1 to 32
+/// @param Milliseconds the limit, by the monotonic clock
+///
+/// @return NCS_SUCCESS; NCS_TIMED_OUT: the limit has passed; otherwise as NCS_Lock()
+///
+/// # Safety
+///
+/// `Key` must be NULL or have `KeyLength` readable bytes.
+#[unsafe(no_mangle)]
+pub unsafe extern "C-unwind" fn ncs_timed_lock(
+    Handle: NCS_HANDLE,
+    Key: NCS_KEY,
+    KeyLength: UINT32,
+    Milliseconds: UINT32,
+) -> NCS_RETURN {
+    let limit = Some(Duration::from_millis(Milliseconds.into()));
+    // SAFETY: this function's contract covers `Key`.
+    unsafe { lock_request(Handle, Key, KeyLength, LockCall::Lock, limit) }.0
 }
 
 /// [DOC] Takes a cluster-wide lock if it is free; never waits for a holder. Obsolete since October
@@ -193,7 +221,7 @@ pub unsafe extern "C-unwind" fn NCS_TryLock(
         return NCS_BAD_PARAMETER;
     }
     // SAFETY: this function's contract covers `Key`.
-    let (result, holder) = unsafe { lock_request(Handle, Key, KeyLen, LockCall::TryLock) };
+    let (result, holder) = unsafe { lock_request(Handle, Key, KeyLen, LockCall::TryLock, None) };
     if result == NCS_TRYLOCK_HELD {
         // SAFETY: not NULL, and otherwise writable by this function's contract.
         unsafe { Holder.write(holder) };
@@ -222,7 +250,7 @@ pub unsafe extern "C-unwind" fn NCS_UnLock(
     KeyLen: UINT32,
 ) -> NCS_RETURN {
     // SAFETY: this function's contract covers `Key`.
-    unsafe { lock_request(Handle, Key, KeyLen, LockCall::Unlock) }.0
+    unsafe { lock_request(Handle, Key, KeyLen, LockCall::Unlock, None) }.0
 }
 
 /// Locks, tries to lock or unlocks `Key`. Returns the code, and the node bit of the lock's holder.
@@ -236,6 +264,7 @@ unsafe fn lock_request(
     Key: NCS_KEY,
     KeyLen: UINT32,
     call: LockCall,
+    limit: Option<Duration>,
 ) -> (NCS_RETURN, UINT32) {
     let len = KeyLen as usize;
     if Key.is_null() || !(1..=NCS_MAX_KEY_LEN).contains(&len) {
@@ -244,7 +273,7 @@ unsafe fn lock_request(
     // SAFETY: not NULL, and readable by this function's contract.
     let key = unsafe { std::slice::from_raw_parts(Key.cast::<u8>(), len) };
     let mut request = None;
-    match guarded(|sdk| sdk.call(call, Handle, key, &mut request)) {
+    match guarded(|sdk| sdk.call(call, Handle, key, limit, &mut request)) {
         Ok(()) => (NCS_SUCCESS, 0),
         Err(Refused { code, holder }) => (return_code(code), holder),
     }

@@ -24,6 +24,8 @@ pub const NCS_UNKNOWN: NCS_RETURN = 7;
 pub const NCS_NOT_MEMBER: NCS_RETURN = 8;
 /// [OURS] The handle is unknown, deregistered, or belongs to the parent process.
 pub const NCS_BAD_HANDLE: NCS_RETURN = 9;
+/// [OURS] The limit of ncs_timed_lock() has passed.
+pub const NCS_TIMED_OUT: NCS_RETURN = 10;
 
 pub(super) fn return_code(code: Code) -> NCS_RETURN {
     match code {
@@ -37,5 +39,6 @@ pub(super) fn return_code(code: Code) -> NCS_RETURN {
         Code::Unknown => NCS_UNKNOWN,
         Code::NotMember => NCS_NOT_MEMBER,
         Code::BadHandle => NCS_BAD_HANDLE,
+        Code::TimedOut => NCS_TIMED_OUT,
     }
 }

@@ -59,5 +59,6 @@ int main(void)
 	printf(" %u", ncs_fd_get(1, &fd));
 	printf(" %u", ncs_dispatch(1, NCS_DISPATCH_ALL));
 	printf(" %u\n", NCS_Deregister(handle));
-	return ncs_local_node(handle, &one) != NCS_BAD_HANDLE;
+	return ncs_local_node(handle, &one) != NCS_BAD_HANDLE ||
+	       ncs_timed_lock(handle, key, NCS_MAX_KEY_LEN, 0) != NCS_BAD_HANDLE;
 }

@@ -2,8 +2,7 @@
 
 /// The result of a call.
 ///
-/// \[DOC\] for the names in the guide, \[OURS\] for [`NotMember`](Self::NotMember) and
-/// [`BadHandle`](Self::BadHandle). The C ABI defines the numbers.
+/// \[DOC\] for the names in the guide, \[OURS\] for the others. The C ABI defines the numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Code {
     /// \[DOC\] `NCS_SUCCESS`.
@@ -27,6 +26,8 @@ pub enum Code {
     NotMember,
     /// \[OURS\] `NCS_BAD_HANDLE`: the handle is not registered.
     BadHandle,
+    /// \[OURS\] `NCS_TIMED_OUT`: the limit of a wait for a lock has passed.
+    TimedOut,
 }
 
 /// \[DOC\] The most nodes a cluster may have.

@@ -20,7 +20,7 @@ pub const FIFO: &str = "ncssdk-reports";
 pub const THREAD_PREFIX: &str = "ncs-";
 
 /// The functions of Novell's SDK.
-pub const FUNCTIONS: [&str; 8] = [
+pub const FUNCTIONS: [&str; 9] = [
     "NCS_Register",
     "NCS_Deregister",
     "NCS_Query_Epoch",
@@ -29,10 +29,11 @@ pub const FUNCTIONS: [&str; 8] = [
     "NCS_UnLock",
     "NCS_Rebuild_Database",
     "NCS_WherePools",
+    "ncs_timed_lock",
 ];
 
 /// The errors of Novell's SDK.
-pub const ERRORS: [&str; 9] = [
+pub const ERRORS: [&str; 10] = [
     "NCS_FAILURE",
     "NCS_BAD_PARAMETER",
     "NCS_NOT_SUPPORTED",
@@ -42,6 +43,7 @@ pub const ERRORS: [&str; 9] = [
     "NCS_UNKNOWN",
     "NCS_NOT_MEMBER",
     "NCS_BAD_HANDLE",
+    "NCS_TIMED_OUT",
 ];
 
 /// A line of the FIFO.

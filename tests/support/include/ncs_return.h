@@ -18,6 +18,7 @@ static inline const char *ncs_return_name(NCS_RETURN code)
 		NAME(NCS_UNKNOWN);
 		NAME(NCS_NOT_MEMBER);
 		NAME(NCS_BAD_HANDLE);
+		NAME(NCS_TIMED_OUT);
 #undef NAME
 	}
 	return "unknown NCS_RETURN";

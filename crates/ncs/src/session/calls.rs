@@ -7,7 +7,11 @@ use crate::types::Key;
 use crate::{Code, Input, LockCall, Request, View, node_bit};
 use quorate_client::process;
 use quorate_client::wait::Hint;
-use std::time::Instant;
+use std::time::{Duration, Instant};
+
+/// The time that the group gets to answer a request with a shorter limit. Without it, a limit of 0
+/// could not even take a free lock.
+const TIME_TO_ANSWER: Duration = Duration::from_millis(100);
 
 /// The progress of [`Sdk::deregister`] between its steps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -136,16 +140,17 @@ impl<C: Copy + Send + 'static> Sdk<C> {
     /// The errors of the [`Machine`](crate::Machine); [`Code::Failure`]: the group did not order
     /// the request in time, or the same thread has made another call since. A request for a lock is
     /// withdrawn then; a lock that was to be released is released when the group orders the
-    /// request. The wait for a lock's holder has no timeout.
+    /// request. The wait for a lock's holder ends only at `limit`, with [`Code::TimedOut`].
     pub fn call(
         &'static self,
         call: LockCall,
         handle: u32,
         key: &[u8],
+        limit: Option<Duration>,
         request: &mut Option<u64>,
     ) -> Result<Step<(), Wait>, Refused> {
         let mut core = self.lock_core();
-        let result = self.call_step(&mut core, call, handle, key, request);
+        let result = self.call_step(&mut core, call, handle, key, limit, request);
         match result {
             Ok(Step::Wait(_)) => {}
             Ok(Step::Done(())) => core.reporter.returned(Code::Success),
@@ -164,11 +169,12 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         call: LockCall,
         handle: u32,
         key: &[u8],
+        limit: Option<Duration>,
         request: &mut Option<u64>,
     ) -> Result<Step<(), Wait>, Refused> {
         let request = match *request {
             Some(request) => request,
-            None => *request.insert(self.start(core, call, handle, key)?),
+            None => *request.insert(self.start(core, call, handle, key, limit)?),
         };
         let Some(pending) = core.calls.get(&request) else {
             return Err(Code::Failure.into());
@@ -180,12 +186,12 @@ impl<C: Copy + Send + 'static> Sdk<C> {
                 code => Err(Refused { code, holder }),
             };
         }
-        let deadline = pending.caller.deadline.filter(|_| !pending.is_queued);
+        let (deadline, code) = pending.timeout();
         match wait_until(self.completions(request), deadline) {
             Some(wait) => Ok(Step::Wait(wait)),
             None => {
                 self.withdraw(core, request);
-                Err(Code::Failure.into())
+                Err(code.into())
             }
         }
     }
@@ -196,8 +202,10 @@ impl<C: Copy + Send + 'static> Sdk<C> {
         call: LockCall,
         handle: u32,
         name: &[u8],
+        limit: Option<Duration>,
     ) -> Result<u64, Refused> {
         let function = match call {
+            LockCall::Lock if limit.is_some() => "ncs_timed_lock",
             LockCall::Lock => "NCS_Lock",
             LockCall::TryLock => "NCS_TryLock",
             LockCall::Unlock => "NCS_UnLock",
@@ -222,6 +230,7 @@ impl<C: Copy + Send + 'static> Sdk<C> {
                 acquires: call != LockCall::Unlock,
                 result: None,
                 is_queued: false,
+                limit: limit.map(|limit| (Instant::now(), limit)),
                 caller: CallingThread {
                     thread,
                     deadline,
@@ -266,6 +275,18 @@ impl<C: Copy + Send + 'static> Sdk<C> {
                 self.feed(core, Input::Unlock(release));
             }
             Some(_) => {}
+        }
+    }
+}
+
+impl Call {
+    /// Returns when the call is given up, and its result then.
+    fn timeout(&self) -> (Option<Instant>, Code) {
+        match self.limit {
+            Some((began, limit)) if self.is_queued => (began.checked_add(limit), Code::TimedOut),
+            Some((began, limit)) => (began.checked_add(limit.max(TIME_TO_ANSWER)), Code::TimedOut),
+            None if self.is_queued => (None, Code::Failure),
+            None => (self.caller.deadline, Code::Failure),
         }
     }
 }

@@ -10,7 +10,7 @@ use quorate_client::Options;
 use quorate_client::wait::Wakeup;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 pub(super) struct Core<C> {
     pub(super) membership: Option<Membership>,
@@ -98,6 +98,8 @@ pub(super) struct Call {
     pub(super) result: Option<(Code, u32)>,
     /// Whether the group has received the request, and the call waits for the lock's holder.
     pub(super) is_queued: bool,
+    /// When a wait with a limit began, and its limit.
+    pub(super) limit: Option<(Instant, Duration)>,
     pub(super) caller: CallingThread,
 }
 

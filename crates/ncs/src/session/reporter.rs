@@ -114,7 +114,7 @@ fn ask(run_dir: &Path, function: &str) -> io::Result<String> {
     Ok(answer)
 }
 
-const NAMES_IN_C: [(Code, &str); 10] = [
+const NAMES_IN_C: [(Code, &str); 11] = [
     (Code::Success, "NCS_SUCCESS"),
     (Code::Failure, "NCS_FAILURE"),
     (Code::BadParameter, "NCS_BAD_PARAMETER"),
@@ -125,6 +125,7 @@ const NAMES_IN_C: [(Code, &str); 10] = [
     (Code::Unknown, "NCS_UNKNOWN"),
     (Code::NotMember, "NCS_NOT_MEMBER"),
     (Code::BadHandle, "NCS_BAD_HANDLE"),
+    (Code::TimedOut, "NCS_TIMED_OUT"),
 ];
 
 fn name_in_c(code: Code) -> &'static str {

@@ -65,7 +65,11 @@ impl Function {
 
     /// Whether this is a function of the SDK that can return this error of the SDK.
     pub(crate) fn can_return(self, error: &str) -> bool {
-        self.is_of_sdk() && (error != "NCS_TRYLOCK_HELD" || self.name == "NCS_TryLock")
+        match error {
+            "NCS_TRYLOCK_HELD" => self.name == "NCS_TryLock",
+            "NCS_TIMED_OUT" => self.name == "ncs_timed_lock",
+            _ => self.is_of_sdk(),
+        }
     }
 
     /// The function that connects to a service, such as `votequorum_initialize`.

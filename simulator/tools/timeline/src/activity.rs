@@ -276,7 +276,7 @@ impl Activity {
             LogEvent::NcsCall(call) => ("calls", call.to_string()),
             LogEvent::NcsReturn { call, result } => match (call.function.as_str(), result.as_str())
             {
-                ("NCS_Lock" | "NCS_TryLock", "NCS_SUCCESS") => {
+                ("NCS_Lock" | "NCS_TryLock" | "ncs_timed_lock", "NCS_SUCCESS") => {
                     ("gets", format!("the lock \"{}\"", call.key))
                 }
                 (_, "NCS_SUCCESS") => return None,
