@@ -14,6 +14,7 @@ mod fence;
 mod files;
 mod help;
 mod json;
+mod locks;
 mod observer;
 mod output;
 mod preloaded;

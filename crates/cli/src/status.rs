@@ -10,6 +10,7 @@ use quorate_scenario::log::NodeView;
 use serde::Serialize;
 
 use crate::exit::Exit;
+use crate::locks::Group;
 use crate::observer::{self, Queried, connection_error, query};
 use crate::watch::page::{ABSENT, BAD, GOOD, PLAIN, Page, Row, WARNING};
 use crate::{json, served};
@@ -17,15 +18,19 @@ use crate::{json, served};
 /// Show a consistent snapshot of the cluster, as the local node sees it.
 ///
 /// Connects to the local corosync, or to the simulated node of QUORATE_RUN_DIR.
-/// Exit status: 0 if the node is quorate, 2 if it is not, 1 if the connection fails.
+/// Exit status: 0 if the node is quorate, 2 if it is not, 1 if the connection fails or the locks are unknown.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
   quorate status
+  quorate status --locks
   quorate status --json | jq .total_votes")]
 pub(crate) struct Arguments {
     /// Print JSON instead of text
     #[arg(long)]
     json: bool,
+    /// Also show who holds and awaits the locks of libncssdk
+    #[arg(long)]
+    locks: bool,
 }
 
 pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<Exit> {
@@ -35,11 +40,20 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<Exit> {
         let cmap = Cmap::connect(&options)?;
         Snapshot::take(&votequorum, &cmap)
     });
-    let snapshot = connected.map_err(|error| anyhow!(connection_error(&error)))?;
+    let mut snapshot = connected.map_err(|error| anyhow!(connection_error(&error)))?;
+    if arguments.locks {
+        snapshot.ncssdk = Some(Group::observe(&options)?);
+    }
     if arguments.json {
         json::print(&snapshot)?;
     } else {
         crate::output::print_text(&snapshot.page().text())?;
+        if let Some(group) = &snapshot.ncssdk {
+            crate::output::print_text(&format!("\n{group}"))?;
+        }
+    }
+    if let Some(group) = &snapshot.ncssdk {
+        group.require_table()?;
     }
     Ok(if snapshot.quorate {
         Exit::Success
@@ -86,6 +100,8 @@ pub(crate) struct Snapshot {
     flags: Vec<&'static str>,
     nodes: Vec<Node>,
     qdevice: Option<Qdevice>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ncssdk: Option<Group>,
 }
 
 #[derive(Debug, Serialize)]
@@ -130,6 +146,7 @@ impl Snapshot {
             quorum: view.quorum,
             flags: flags(view.flags),
             nodes,
+            ncssdk: None,
             qdevice: (registered && !local.qdevice_name.is_empty()).then_some(Qdevice {
                 name: local.qdevice_name,
                 votes: local.qdevice_votes,

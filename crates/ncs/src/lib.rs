@@ -89,8 +89,10 @@
 #![forbid(unsafe_code)]
 
 mod continuity;
+mod group;
 mod locks;
 mod machine;
+pub mod observer;
 mod session;
 mod snapshot;
 mod state;
@@ -105,4 +107,4 @@ pub use types::{
     Address, Code, LockCall, MAX_KEY, MAX_LOCK_REQUESTS, MAX_NODES, Reason, UnknownReason, View,
     node_bit,
 };
-pub use v0_1_0::{Votes, marked_instance, process_number};
+pub use v0_1_0::{Votes, marked_instance, process_id, process_number};

@@ -112,7 +112,6 @@ impl LockTable {
             .sum()
     }
 
-    #[cfg(test)]
     pub(crate) fn queues(&self) -> impl ExactSizeIterator<Item = (&Key, &VecDeque<LockRequest>)> {
         self.queues.iter()
     }

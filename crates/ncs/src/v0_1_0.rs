@@ -37,6 +37,16 @@ pub const fn process_number(pid: u32) -> u32 {
     PROCESS_NUMBERS.start + pid % (PROCESS_NUMBERS.end - PROCESS_NUMBERS.start)
 }
 
+/// \[OURS\] The process id from which [`process_number`] has made a number.
+#[must_use]
+pub fn process_id(number: u32) -> u32 {
+    if PROCESS_NUMBERS.contains(&number) {
+        number - PROCESS_NUMBERS.start
+    } else {
+        number
+    }
+}
+
 /// Whether a process runs version 0.1.0 of this library.
 pub(crate) fn runs_v0_1_0(process: Address) -> bool {
     !PROCESS_NUMBERS.contains(&process.pid)

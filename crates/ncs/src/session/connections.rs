@@ -3,6 +3,7 @@
 use super::after;
 use super::configuration::{configured_nodes, expected_votes};
 use super::survey::LOCAL_NODE;
+use crate::group::{self, GROUP};
 use crate::{Address, Code, Config, Input, Votes, marked_instance, node_bit, process_number};
 use quorate_client::CsError::*;
 use quorate_client::raw::{CS_TRACK_CHANGES, Event, EventBuffer, QuorumBuffer, QuorumEvent};
@@ -11,12 +12,9 @@ use quorate_client::{
     Cmap, Cpg, Endpoint, Error, IpcError, Options, Quorum, ReplyError, TrackFlags, VoteQuorum,
     process, wait,
 };
-use quorate_proto::cpg::{MEMBERS_MAX, iter_kind};
+use quorate_proto::cpg::MEMBERS_MAX;
 use std::os::fd::AsFd;
 use std::time::{Duration, Instant};
-
-/// The group of all processes that use the SDK.
-pub(super) const GROUP: &[u8] = b"quorate.ncs";
 
 /// Interval and limit for repeating a connection or a join that corosync refuses for the moment.
 const RETRY_INTERVAL: Duration = Duration::from_millis(10);
@@ -145,22 +143,9 @@ impl Connections {
     }
 
     /// Whether the group is full, not counting a stale membership of the process `own`.
-    ///
-    /// This iterates, because a request for all members overflows corosync's stack if simultaneous
-    /// joins have brought the group beyond 384 processes for a moment.
     fn is_group_full(&self, own: Address) -> Result<bool, Error> {
-        let iteration = self.cpg.iteration_start(iter_kind::ONE_GROUP, GROUP)?;
-        let mut others = 0;
-        for _ in 0..=MEMBERS_MAX {
-            match self.cpg.iteration_next(iteration) {
-                Ok(member) if member.nodeid == own.node && member.pid == own.pid => {}
-                Ok(_) => others += 1,
-                Err(Error::Reply(ReplyError::Rejected(CS_ERR_NO_SECTIONS))) => break,
-                Err(error) => return Err(error),
-            }
-        }
-        self.cpg.iteration_end(iteration)?;
-        Ok(others >= MEMBERS_MAX)
+        let processes = group::processes(&self.cpg)?;
+        Ok(processes.iter().filter(|it| **it != own).count() >= MEMBERS_MAX)
     }
 
     /// Waits for events or the wakeup, which it clears.

@@ -4,6 +4,7 @@ use super::Sdk;
 use super::connections::{Connections, Start, leaving_nodes, quorum_input};
 use super::core::{Core, Membership, Registration};
 use super::survey::{Addresses, survey};
+use crate::group::address;
 use crate::{Address, Code, Input, Machine, Reason};
 use quorate_client::raw::{CpgAddress, CpgBuffer, CpgEvent, EventBuffer, QuorumBuffer};
 use quorate_client::{Error, IpcError, Options, ReplyError};
@@ -331,13 +332,6 @@ impl<C: Copy + Send + 'static> Reader<C> {
         ];
         let next = timeouts.into_iter().filter(|(is_set, _)| *is_set);
         Some(next.map(|(_, timeout)| timeout).min())
-    }
-}
-
-fn address(member: &CpgAddress) -> Address {
-    Address {
-        node: member.nodeid.get(),
-        pid: member.pid.get(),
     }
 }
 

@@ -1,0 +1,154 @@
+//! Shows the lock table of libncssdk, for `quorate status --locks`.
+
+use std::fmt;
+
+use anyhow::{anyhow, bail};
+use nix::sys::signal::{SigSet, SigmaskHow, Signal};
+use quorate_client::Options;
+use quorate_ncs::observer::{Observation, TIME_LIMIT, observe};
+use quorate_ncs::{Address, process_id};
+use serde::Serialize;
+
+use crate::observer::connection_error;
+
+/// The group of the programs that use libncssdk.
+#[derive(Debug, Serialize)]
+pub(crate) struct Group {
+    state: State,
+    epoch: Option<u32>,
+    master: Option<u32>,
+    processes: Vec<Process>,
+    /// `None` if the table is unknown, which a script must not take for an empty table.
+    locks: Option<Vec<Lock>>,
+}
+
+#[derive(Clone, Copy, Debug, Serialize)]
+#[serde(rename_all = "snake_case")]
+enum State {
+    Answered,
+    Empty,
+    Silent,
+    Full,
+}
+
+#[derive(Debug, Serialize)]
+struct Lock {
+    /// The key's bytes, escaped to printable ASCII.
+    key: String,
+    holder: Process,
+    waiters: Vec<Process>,
+}
+
+#[derive(Debug, Serialize)]
+struct Process {
+    node: u32,
+    pid: u32,
+}
+
+impl Group {
+    pub(crate) fn observe(options: &Options) -> anyhow::Result<Self> {
+        // Postpone Ctrl-Z, because a stopped process in the group can make registrations wait.
+        let mask = SigSet::from(Signal::SIGTSTP).thread_swap_mask(SigmaskHow::SIG_BLOCK)?;
+        let observation = observe(options);
+        mask.thread_set_mask()?;
+        Ok(
+            match observation.map_err(|error| anyhow!(connection_error(&error)))? {
+                Observation::Empty => Self {
+                    locks: Some(Vec::new()),
+                    ..Self::new(State::Empty, Vec::new())
+                },
+                Observation::Silent(processes) => Self::new(State::Silent, processes),
+                Observation::Full(processes) => Self::new(State::Full, processes),
+                Observation::Table(table) => Self {
+                    epoch: Some(table.epoch),
+                    master: table.master,
+                    locks: Some(table.locks.into_iter().filter_map(Lock::new).collect()),
+                    ..Self::new(State::Answered, table.members)
+                },
+            },
+        )
+    }
+
+    fn new(state: State, mut processes: Vec<Address>) -> Self {
+        processes.sort_unstable();
+        Self {
+            state,
+            epoch: None,
+            master: None,
+            processes: processes.into_iter().map(Process::from).collect(),
+            locks: None,
+        }
+    }
+
+    /// Fails with the reason if the lock table is unknown.
+    pub(crate) fn require_table(&self) -> anyhow::Result<()> {
+        match self.state {
+            State::Answered | State::Empty => Ok(()),
+            State::Silent => bail!(
+                "the locks are unknown, because no process has answered within {TIME_LIMIT:?}, and \
+                 NCS_Register waits too; see whether the listed processes are stopped, or try again \
+                 if a node has just failed"
+            ),
+            State::Full => bail!(
+                "the locks are unknown, because 128 processes are registered, which leaves no room \
+                 to ask them; end one of the listed processes"
+            ),
+        }
+    }
+}
+
+impl Lock {
+    fn new((key, queue): (Vec<u8>, Vec<Address>)) -> Option<Self> {
+        let mut queue = queue.into_iter().map(Process::from);
+        Some(Self {
+            key: key.escape_ascii().to_string(),
+            holder: queue.next()?,
+            waiters: queue.collect(),
+        })
+    }
+}
+
+impl From<Address> for Process {
+    fn from(address: Address) -> Self {
+        Self {
+            node: address.node,
+            pid: process_id(address.pid),
+        }
+    }
+}
+
+impl fmt::Display for Process {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "node {}, pid {}", self.node, self.pid)
+    }
+}
+
+impl fmt::Display for Group {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Some(locks) = &self.locks else {
+            writeln!(f, "the processes of libncssdk:")?;
+            return self
+                .processes
+                .iter()
+                .try_for_each(|process| writeln!(f, "    {process}"));
+        };
+        let (Some(epoch), Some(master)) = (self.epoch, self.master) else {
+            return writeln!(
+                f,
+                "no process is registered with libncssdk in this partition"
+            );
+        };
+        writeln!(f, "epoch {epoch}, master node {master}")?;
+        if locks.is_empty() {
+            writeln!(f, "no lock is held")?;
+        }
+        for lock in locks {
+            writeln!(f, "lock \"{}\"", lock.key)?;
+            writeln!(f, "    holder: {}", lock.holder)?;
+            for waiter in &lock.waiters {
+                writeln!(f, "    waiter: {waiter}")?;
+            }
+        }
+        Ok(())
+    }
+}

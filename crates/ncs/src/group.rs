@@ -1,0 +1,37 @@
+//! The CPG group of all processes that use the SDK.
+
+use quorate_client::raw::CpgAddress;
+use quorate_client::{Cpg, CsError, Error, ReplyError};
+use quorate_proto::cpg::{MEMBERS_MAX, iter_kind};
+
+use crate::types::Address;
+
+pub(crate) const GROUP: &[u8] = b"quorate.ncs";
+
+/// Lists the group's processes without joining, up to one more than a full group has.
+///
+/// This iterates, because a request for all members overflows corosync's stack if simultaneous
+/// joins have brought the group beyond 384 processes for a moment.
+pub(crate) fn processes(cpg: &Cpg) -> Result<Vec<Address>, Error> {
+    let iteration = cpg.iteration_start(iter_kind::ONE_GROUP, GROUP)?;
+    let mut processes = Vec::new();
+    while processes.len() <= MEMBERS_MAX {
+        match cpg.iteration_next(iteration) {
+            Ok(member) => processes.push(Address {
+                node: member.nodeid,
+                pid: member.pid,
+            }),
+            Err(Error::Reply(ReplyError::Rejected(CsError::CS_ERR_NO_SECTIONS))) => break,
+            Err(error) => return Err(error),
+        }
+    }
+    cpg.iteration_end(iteration)?;
+    Ok(processes)
+}
+
+pub(crate) fn address(member: &CpgAddress) -> Address {
+    Address {
+        node: member.nodeid.get(),
+        pid: member.pid.get(),
+    }
+}
