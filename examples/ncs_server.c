@@ -4,7 +4,8 @@
  *
  *   cc ncs_server.c $(pkg-config --cflags --libs ncssdk libvotequorum) -o ncs_server
  *
- * The server exits when its node leaves the cluster, so run it under a supervisor such as systemd.
+ * The server exits when its node leaves the cluster, so let systemd restart it: see
+ * ncs-server.service. A server that writes shared data also needs a token, as in ncs_worker.c.
  */
 #include <err.h>
 #include <stdio.h>
