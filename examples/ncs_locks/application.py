@@ -62,7 +62,9 @@ class Registration:
         """Returns each request for a lock that was not refused, with the time of the NCS_UnLock that follows it."""
         requests = []
         for index, call in enumerate(self.calls):
-            if call.function in ("NCS_Lock", "NCS_TryLock") and call.result != "held":
+            if call.result == "timed-out":
+                requests.append((call, call.span))
+            elif call.function in ("NCS_Lock", "NCS_TryLock", "ncs_timed_lock") and call.result != "held":
                 unlocks = (later.span for later in self.calls[index + 1 :] if later.key == call.key)
                 requests.append((call, next(unlocks, Span(inf))))
         return requests
@@ -85,11 +87,19 @@ class Process:
         self.library = ""
         self.stops: list[Span] = []
         self.registrations: list[Registration] = []
+        # The runs of `quorate status --locks`, which have neither calls nor callbacks.
+        self.looks: list[Registration] = []
 
     def add_line(self, time: float, line: str) -> None:
         kind, *words = line.split(" ")
         if kind == "library":
             self.library = " ".join(words)
+        elif kind == "looks":
+            self.looks.append(Registration(self.node, self.program, Span(time), self.stops))
+        elif kind == "signals":
+            self.add_signal(time, words[0])
+        elif kind == "looked":
+            self.end(time)
         elif words[:1] == ["NCS_Register"]:
             self.registrations.append(Registration(self.node, self.program, Span(time), self.stops))
         if not self.registrations:
@@ -133,7 +143,7 @@ class Process:
 
     def end(self, time: float) -> None:
         self.quit(time)
-        for registration in self.registrations[-1:]:
+        for registration in self.registrations[-1:] + self.looks[-1:]:
             registration.span.end = min(registration.span.end, time)
 
 

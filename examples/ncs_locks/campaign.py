@@ -91,7 +91,7 @@ def play(arguments: argparse.Namespace, work: Path, index: int) -> tuple[bool, l
     environment = {
         **os.environ,
         # A wrapper such as pyenv's python3 would take longer than the history.
-        "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",
+        "PATH": f"{Path(arguments.quorate).parent}:{Path(sys.executable).parent}:{os.environ['PATH']}",
         "NCS_RESULTS": str(directory),
         "NCS_COUNT": "0" if arguments.shrink else "1",
     }

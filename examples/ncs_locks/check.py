@@ -51,6 +51,7 @@ def main(config: str, path: str) -> int:
     # Only the simulation logs corosync's own messages.
     tolerance = SIMULATED if '"event":"multicast"' in log else REAL
     judge = Judge(Cluster(events), registrations, nodes_by_address(config), tolerance)
+    judge.looks = [look for process in processes for look in process.looks]
     judge.check(events)
 
     first_of_rule: dict[str, str] = {}

@@ -81,6 +81,7 @@ class Judge:
         self.cluster = cluster
         self.attempts = registrations
         self.registrations = [registration for registration in registrations if registration.callbacks]
+        self.looks: list[Registration] = []
         self.rank = addresses.index
         self.lag = tolerance.lag
         self.deadline = tolerance.deadline
@@ -110,6 +111,7 @@ class Judge:
                 self.check_result(registration, call)
                 self.check_duration(registration, call)
         self.check_retries(events)
+        self.examined["looks"] = len(self.looks)
         if not all(self.examined[what] for what in ("callbacks", "locks")):
             text = "the run lacks a callback or a granted lock; check that the programs can register"
             self.violations.append((self.cluster.end, "nothing-examined", text))
@@ -366,8 +368,10 @@ class Judge:
             self.fail(time, who, "unexpected-error", text)
         elif call.result in ("success", "held") and who.evicted < call.span.start < who.quit:
             self.fail(time, who, "1-handle-still-valid", f"{text} after its eviction")
-        elif call.result == "held":
-            recent = Span(call.span.start - self.deadline, time)
+        elif call.result in ("held", "timed-out"):
+            self.examined[f"results '{call.result}'"] += 1
+            patience = self.deadline if call.result == "held" else self.patience(who, time)
+            recent = Span(call.span.start - patience, time)
             if self.is_served(who, recent) and not any(map(recent.overlaps, self.claims(who, call))):
                 self.fail(time, who, "1-lock-not-released", f"{text}, although no process holds '{call.key}'")
         elif call.result == "not-member" and call.function == "NCS_Register":
@@ -387,6 +391,9 @@ class Judge:
         span = Span(call.span.start, min(call.span.end, who.span.end, self.cluster.end))
         if span.end - span.start <= self.deadline:
             return
+        # The limit of a timed wait is far below the deadline, and applies in any state of the cluster.
+        if call.function == "ncs_timed_lock" and not any(map(span.overlaps, who.stops)):
+            self.fail(span.start, who, "4-limit-ignored", f"waited {span.end - span.start:.1f} s in ncs_timed_lock")
         claims = list(self.claims(who, call)) if call.function == "NCS_Lock" else []
         for visit, part in self.calm_parts(who, span, claims):
             if call.function == "NCS_Register":
@@ -402,7 +409,8 @@ class Judge:
         slow = [other for other in peers if any(map(span.overlaps, self.hindrances(other)))]
         running = [other.active() for other in peers if other not in slow]
         can_ask = any(active.start <= span.start and span.end <= active.end for active in running)
-        holes = [] if can_ask else [hindrance for other in slow for hindrance in self.hindrances(other)]
+        # A stopped observer is never asked, but a new group waits for it.
+        holes = [] if can_ask else [hindrance for other in slow + self.looks for hindrance in self.hindrances(other)]
         limit = self.deadline + WAIT_FOR_STOPPED * len(slow)
         return any(part.end - part.start > limit for part in span.without(holes))
 

@@ -6,6 +6,8 @@
  *   locks job      registers every few seconds, works briefly under a lock, and deregisters
  *   locks crowd    is a job that registers at the same moment as all others of its kind
  *   locks daemon   forks a worker under the lock "volume", goes into the background, and starts over
+ *   locks standby  waits for the lock "turn" about as long as another standby holds it
+ *   locks observer runs `quorate status --locks`, and sometimes kills or stops that command
  *
  * Each role registers again after an eviction, which is the callback with Members == 0.
  */
@@ -13,17 +15,23 @@
 #include <dlfcn.h>
 #include <ncssdk.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
 #include <sys/random.h>
+#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
 enum { RETRY_MS = 1000, WORK_MS = 300, ROUND_MS = 2000, ROUNDS_PER_TERM = 10, JOB_PAUSE_MS = 6000 };
-enum { CROWD_PERIOD_MS = 8000, WORKER_MS = 3000 };
+enum { CROWD_PERIOD_MS = 8000, WORKER_MS = 3000, TURN_PERIOD_MS = 4000, TURN_MS = 200 };
+enum { LOOK_PAUSE_MS = 5000, LOOK_US = 4000 };
+
+/* The other roles also run on releases that lack this function. */
+#pragma weak ncs_timed_lock
 
 /* A call that uses this much CPU time has not slept while it waited. */
 static const clock_t SPIN_TIME = CLOCKS_PER_SEC;
@@ -69,6 +77,8 @@ static bool end(NCS_RETURN result)
         puts("return success");
     else if (result == NCS_TRYLOCK_HELD)
         puts("return held");
+    else if (result == NCS_TIMED_OUT)
+        puts("return timed-out");
     else if (result == NCS_NOT_MEMBER)
         puts("return not-member");
     else
@@ -173,12 +183,60 @@ static void daemonize(void)
     stay(about(ROUND_MS));
 }
 
-static void wait_for_crowd(void)
+/* Sleeps until the next multiple of a period, as stay() does. */
+static bool stay_until_next(int period_ms)
 {
     struct timespec now;
 
     clock_gettime(CLOCK_MONOTONIC, &now);
-    stay(CROWD_PERIOD_MS - (now.tv_sec * 1000 + now.tv_nsec / 1000000) % CROWD_PERIOD_MS);
+    return stay(period_ms - (now.tv_sec * 1000 + now.tv_nsec / 1000000) % period_ms);
+}
+
+/* All standbys ask at once, so the limit of the second ends just as the first unlocks. */
+static void standby(void)
+{
+    while (stay_until_next(TURN_PERIOD_MS)) {
+        begin("ncs_timed_lock", "turn");
+        if (end(ncs_timed_lock(handle, "turn", 4, TURN_MS + rand() % 4))) {
+            stay(TURN_MS);
+            unlock("turn");
+        }
+    }
+    leave();
+}
+
+/* A search would rarely hit the milliseconds in which the command is in the group. */
+static void look(void)
+{
+    int status, fate = rand() % 4;
+
+    puts("looks");
+    pid_t command = fork();
+    if (command == 0) {
+        execlp("quorate", "quorate", "status", "--locks", NULL);
+        _exit(127);
+    }
+    if (command < 0)
+        exit(1);
+    usleep(rand() % LOOK_US);
+    if (fate == 0)
+        kill(command, SIGKILL);
+    if (fate == 1) {
+        puts("signals SIGSTOP");
+        kill(command, SIGSTOP);
+        stay(about(2 * LOOK_PAUSE_MS));
+        puts("signals SIGCONT");
+        kill(command, SIGCONT);
+    }
+    waitpid(command, &status, 0);
+    puts("looked");
+    if (WIFEXITED(status) && WEXITSTATUS(status) > 2)
+        abort();
+}
+
+static void wait_for_crowd(void)
+{
+    stay_until_next(CROWD_PERIOD_MS);
 }
 
 static void wait_for_job(void)
@@ -194,7 +252,8 @@ static const struct role {
     void (*work)(void);
 } roles[] = {
     { "server", NULL, server },       { "monitor", NULL, monitor },  { "job", wait_for_job, job },
-    { "crowd", wait_for_crowd, job }, { "daemon", NULL, daemonize }, { NULL, NULL, NULL },
+    { "crowd", wait_for_crowd, job }, { "daemon", NULL, daemonize }, { "standby", NULL, standby },
+    { "observer", NULL, look },       { NULL, NULL, NULL },
 };
 
 int main(int argc, char **argv)
@@ -208,7 +267,7 @@ int main(int argc, char **argv)
     while (role->name && strcmp(role->name, name) != 0)
         role++;
     if (!role->name) {
-        fputs("usage: locks server|monitor|job|crowd|daemon\n", stderr);
+        fputs("usage: locks server|monitor|job|crowd|daemon|standby|observer\n", stderr);
         return 2;
     }
     eviction = eventfd(0, EFD_NONBLOCK);
@@ -220,6 +279,9 @@ int main(int argc, char **argv)
     if (dladdr(dlsym(RTLD_NEXT, "NCS_Register"), &library))
         printf("library %s\n", library.dli_fname);
 
+    /* The observer never registers. */
+    while (role->work == look && stay(about(LOOK_PAUSE_MS)))
+        look();
     for (;;) {
         if (role->wait)
             role->wait();

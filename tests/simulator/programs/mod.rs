@@ -5,6 +5,7 @@ mod examples;
 mod fence_virtd;
 mod fencing_token;
 mod host_programs;
+mod lock_service;
 mod ncs_locks;
 mod notifyd;
 mod pacemaker;
@@ -22,6 +23,7 @@ pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
     fence_virtd::run_all(suite);
     fencing_token::run_all(suite);
     host_programs::run_all(suite);
+    lock_service::run_all(suite);
     ncs_locks::run_all(suite);
     notifyd::run_all(suite);
     pacemaker::run_all(suite);
