@@ -354,6 +354,11 @@ typedef struct NCS_RESOURCE {
  */
 #define NCS_BAD_HANDLE 9
 
+/**
+ * [OURS] The limit of ncs_timed_lock() has passed.
+ */
+#define NCS_TIMED_OUT 10
+
 #ifdef __cplusplus
 extern "C" {
 #endif /* __cplusplus */
@@ -459,6 +464,25 @@ NCS_RETURN ncs_local_node(NCS_HANDLE Handle, UINT32 *Mask);
  * `Key` must be NULL or have `KeyLen` readable bytes.
  */
 NCS_RETURN NCS_Lock(NCS_HANDLE Handle, NCS_KEY Key, UINT32 KeyLen);
+
+/**
+ * [OURS] Waits for a cluster-wide lock as NCS_Lock() does, but for a limited time.
+ *
+ * After a timeout, the handle neither holds the lock nor gets it later, and has lost its place in
+ * the queue. The limit also applies while corosync does not answer, and replaces
+ * QUORATE_TIMEOUT_MS. The group always gets 100 ms to answer, so a limit of 0 takes a free lock.
+ *
+ * @param Key the lock's name, any bytes
+ * @param KeyLength the name's length, 1 to 32
+ * @param Milliseconds the limit, by the monotonic clock
+ *
+ * @return NCS_SUCCESS; NCS_TIMED_OUT: the limit has passed; otherwise as NCS_Lock()
+ *
+ * # Safety
+ *
+ * `Key` must be NULL or have `KeyLength` readable bytes.
+ */
+NCS_RETURN ncs_timed_lock(NCS_HANDLE Handle, NCS_KEY Key, UINT32 KeyLength, UINT32 Milliseconds);
 
 /**
  * [DOC] Takes a cluster-wide lock if it is free; never waits for a holder. Obsolete since October

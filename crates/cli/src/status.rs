@@ -49,7 +49,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<Exit> {
     } else {
         crate::output::print_text(&snapshot.page().text())?;
         if let Some(group) = &snapshot.ncssdk {
-            crate::output::print_text(&format!("\n{group}"))?;
+            crate::output::print(format!("\n{group}"))?;
         }
     }
     if let Some(group) = &snapshot.ncssdk {

@@ -47,7 +47,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
         .file("/usr/include/corosync/votequorum.h");
     add_tests!(suite, &corosync, [quorumd_makefile_tests_and_searches]);
     let needs = quorate_testkit::Requirements::none().program("cc").ours();
-    add_tests!(suite, &needs, [novell_guide_fails_over_only_with_two_node]);
+    add_tests!(suite, &needs, [novell_guide_fails_over_only_with_majority]);
 }
 
 fn examples() -> PathBuf {
@@ -392,7 +392,7 @@ fn ncs_worker_fails_over() {
     wait_holder(&others);
 }
 
-fn novell_guide_fails_over_only_with_two_node() {
+fn novell_guide_fails_over_only_with_majority() {
     let text = fs::read_to_string(source_root().join("docs/guide/novell-sdk.md")).expect("text");
     let between = |start: &str, end: &str| {
         let (_, rest) = text.split_once(start).expect("the page has the part");
@@ -406,7 +406,7 @@ fn novell_guide_fails_over_only_with_two_node() {
     let workers = |scenario: &str| {
         fs::write(path("failover.toml"), scenario).expect("it can be written");
         let mut shell = Command::new("sh");
-        shell.args(["-ec", between("run it on both nodes:\n\n", "\n\n")]);
+        shell.args(["-ec", between("run the scenario:\n\n", "\n\n")]);
         shell.env("PATH", format!("{}:/usr/bin:/bin", path("bin").display()));
         let output = shell
             .current_dir(scratch.path())
@@ -420,7 +420,7 @@ fn novell_guide_fails_over_only_with_two_node() {
     let scenario = between("```toml\n", "```");
     assert_eq!(workers(scenario), (true, vec![true, false]));
     assert_eq!(
-        workers(&scenario.replace("two_node = 1", "")),
+        workers(&scenario.replace("[2, 3]", "[2], [3]")),
         (false, vec![true])
     );
 }
