@@ -42,7 +42,10 @@ configure '' 1 3 1
 has 'for a cold start, n2 must boot'
 boots 1,3 2
 configure 'auto_tie_breaker: 1' 1 1 1 1
-has 'any 3 of the 4 nodes, or just n1 and n2, must boot'
+has 'any 3 of the 4 nodes must boot'
+boots 1,2 3
+configure '' 2 1 1 1
+has 'any 3 of the 4 nodes must boot; fewer can be enough, such as n1 and n2'
 boots 3,4 2
 configure 'two_node: 1\nwait_for_all: 0' 1 1
 has 'any 1 of the 2 nodes must boot'

@@ -209,23 +209,27 @@ impl<'a> Summary<'a> {
         let essential = names(self.failures, &start.essential, "and");
         let any = format!("any {} of the {count} nodes", start.any);
         let who = match start.essential.len() {
-            0 if start.fewest.len() == start.any => any,
-            0 => format!("{any}, or just {fewest},"),
+            0 => any,
             2 if count == 2 => "both nodes".to_owned(),
             all if all == count => format!("all {count} nodes"),
             _ if start.essential == start.fewest => essential,
-            _ => format!("{essential} and enough others, such as {fewest} together,"),
+            _ => format!(
+                "at least {} nodes, including {essential},",
+                start.fewest.len()
+            ),
         };
-        let remark = match quorum_config(config.keys()).wait_for_all {
+        let mut text = format!("for a cold start, {who} must boot");
+        text += match quorum_config(config.keys()).wait_for_all {
+            _ if self.failures.device_votes > 0 => ", if the quorum device's server is running",
+            _ if start.essential.len() < count => "",
             Some(true) => ", because of wait_for_all",
             None if config.has_two_node() => ", because two_node implies wait_for_all",
-            _ if self.failures.device_votes > 0 => ", if the quorum device's server is running",
             _ => "",
         };
-        self.say(
-            Sign::Fact,
-            format!("for a cold start, {who} must boot{remark}"),
-        );
+        if start.essential.is_empty() && start.fewest.len() < start.any {
+            text += &format!("; fewer can be enough, such as {fewest}");
+        }
+        self.say(Sign::Fact, text);
     }
 
     fn add_nodes(&mut self) {
