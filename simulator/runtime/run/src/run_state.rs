@@ -20,6 +20,8 @@ pub struct RunState<'a> {
     pub player: ScenarioPlayer<'a>,
     pub(crate) scheduler: Scheduler,
     pub(crate) settling: Settling,
+    /// Whether [`Self::await_fencing`] has been called.
+    pub is_fencing_awaited: bool,
     pub programs: NodePrograms,
     pub(crate) hardware_faults: HardwareFaults,
     pub(crate) limits: Limits,
@@ -51,6 +53,7 @@ impl<'a> RunState<'a> {
             program_started_at: None,
             is_overflow_reported: false,
             checks_logged: 0,
+            is_fencing_awaited: false,
         }
     }
 
@@ -61,12 +64,7 @@ impl<'a> RunState<'a> {
         self.player.verify_if_idle(nodes);
         if self.scenario.relies_on_fencing {
             self.player.splits.follow(nodes);
-            // Fencing is commonly delayed for longer than programs get to settle.
-            let has_programs = self.programs.processes().next().is_some();
-            self.settling.time = self.scenario.settle;
-            if self.player.splits.is_pending() && has_programs {
-                self.settling.time = self.scenario.settle.max(self.scenario.properties.within);
-            }
+            self.update_settling();
         }
         let (now, scheduler) = (nodes.now(), &mut self.scheduler);
         let mut records = self.hardware_faults.take_events(scheduler);
@@ -78,6 +76,21 @@ impl<'a> RunState<'a> {
         if !operations.is_empty() {
             self.log
                 .write(&self.hardware_faults.follow(now, &operations, scheduler));
+        }
+    }
+
+    /// Gives the programs the time of a fencing to settle from now on, also without a split.
+    pub fn await_fencing(&mut self) {
+        self.is_fencing_awaited = true;
+        self.update_settling();
+    }
+
+    /// Fencing is commonly delayed for longer than programs get to settle.
+    fn update_settling(&mut self) {
+        let has_programs = self.programs.processes().next().is_some();
+        self.settling.time = self.scenario.settle;
+        if has_programs && (self.is_fencing_awaited || self.player.splits.is_pending()) {
+            self.settling.time = self.scenario.settle.max(self.scenario.properties.within);
         }
     }
 

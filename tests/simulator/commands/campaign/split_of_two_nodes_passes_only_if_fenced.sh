@@ -35,6 +35,6 @@ exits 123 search --scenario s.toml --finds finds --runs 0
 has 'still fails'
 
 FENCE='sh fence.sh'
-sed -i '1i settle = "30s"' s.toml
+sed -i 's/\* 3/* 15/' fence.sh
 exits 0 search --scenario s.toml --finds finds --runs 30
 has 'no longer fails'

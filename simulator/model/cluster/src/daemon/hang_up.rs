@@ -76,6 +76,8 @@ impl SimDaemons {
              connection; call cpg_finalize before the process exits",
             connection.number
         );
+        let at = self.cluster.now();
+        self.last_loss = Some(format!("node {}: at {at:?}, {text}", connection.node));
         self.cluster.warn(connection.node, text);
         lost
     }

@@ -177,6 +177,8 @@ pub struct SimDaemons {
     /// Whether the last poll has refused a connection, which the log then has.
     has_refused: bool,
     has_become_ready: bool,
+    /// Describes the multicasts that the latest hang-up has lost.
+    pub last_loss: Option<String>,
     held: HeldMessages,
     counters: Counters,
     /// Present if a scenario expects events.
@@ -243,6 +245,7 @@ impl SimDaemons {
             activity: false,
             has_refused: false,
             has_become_ready: false,
+            last_loss: None,
             held: HeldMessages::default(),
             counters: Counters::default(),
             deliveries: None,

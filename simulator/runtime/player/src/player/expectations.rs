@@ -15,8 +15,8 @@ const BRIEF_SPLIT: &str = "both nodes were quorate in a split that ended before 
     fence; only a property can tell whether that did harm";
 
 const UNFENCED_SPLIT: &str = "; with two_node, both nodes stay quorate until one is fenced: let \
-    your program run fence_quorate, or use a third node or a quorum device; if the split is \
-    intended, add `violations = \"any\"` to `[expect]`";
+    your program run `quorate fence -n NODE` (in Pacemaker, fence_quorate), or use a third node or \
+    a quorum device; if the split is intended, add `violations = \"any\"` to `[expect]`";
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct ExpectedEvents<'a> {

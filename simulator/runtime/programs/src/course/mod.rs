@@ -175,11 +175,17 @@ fn complete(
 
     verdict.output = run.programs.output.borrow().last();
     if !verdict.is_success() {
-        // Repeat the message about an overflowed queue of events beside the failure, which it may
-        // explain.
+        // Repeat the message about an overflowed queue of events or lost multicasts beside the
+        // failure, which it may explain.
         verdict
             .messages
             .extend(findings::overflow(testbed).map(|it| it.to_string()));
+        verdict.messages.extend(
+            testbed
+                .backend
+                .daemons()
+                .and_then(|it| it.last_loss.clone()),
+        );
     }
 }
 

@@ -307,12 +307,27 @@ impl<'a, 'b> Run<'a, 'b> {
     /// terminating. Returns false if there was nothing to do.
     fn proceed(&mut self, phase: Phase, testbed: &mut Testbed<'_>) -> Result<bool> {
         testbed.state.player.end_steps();
+        if matches!(phase.part(), Part::Concluding | Part::Terminating)
+            && self.may_be_fencing(testbed)
+        {
+            testbed.state.await_fencing();
+            return Ok(true);
+        }
         let mut has_acted = phase != self.phase;
         self.enter(phase, testbed)?;
         if let Some(termination) = &mut self.termination {
             has_acted |= termination.signal_next(self.programs, testbed);
         }
         Ok(has_acted)
+    }
+
+    /// Returns whether a program may only seem to neglect corosync, because it is waiting out the
+    /// delay before it fences a peer.
+    fn may_be_fencing(&self, testbed: &mut Testbed<'_>) -> bool {
+        self.scenario.relies_on_fencing
+            && !testbed.state.is_fencing_awaited
+            && self.misuse.is_none()
+            && !usage::failures(testbed, &self.programs.all, self.scenario, true).is_empty()
     }
 
     /// Returns whether the run ends at once, because the rest could only show consequences.

@@ -21,18 +21,28 @@ const BUSY: &str = "refuse requests";
 /// Ends the name of a fault whose refusals outlast a few retries.
 const FOR_LONG: &str = " for long";
 
-/// Draws the name of a fault that imitates a busy or starting corosync.
-pub(super) fn draw(rng: &mut Rng) -> String {
-    match rng.below(3_u32) {
-        0 => rng.pick(&DELAYS).0.to_owned(),
-        1 => Function::connecting(rng.pick(&SERVICES)).name.to_owned(),
-        _ => draw_refusal(rng),
+/// The chance, as 1 in N, that a fault delays calls or events instead of refusing calls.
+const DELAY_ONE_IN: u64 = 3;
+
+/// Draws the name of a fault that imitates a busy or starting corosync, for programs that use these
+/// services.
+pub(super) fn draw(rng: &mut Rng, services: &[Service]) -> String {
+    if rng.one_in(DELAY_ONE_IN) {
+        rng.pick(&DELAYS).0.to_owned()
+    } else {
+        draw_refusal(rng, services)
     }
 }
 
-/// Draws the name of a fault that refuses requests.
-pub(super) fn draw_refusal(rng: &mut Rng) -> String {
-    format!("{BUSY}{}", rng.pick(&["", FOR_LONG]))
+/// Draws the name of a fault that refuses requests or connections. Programs may use further
+/// services after a failure, so those are drawn too, but less often.
+pub(super) fn draw_refusal(rng: &mut Rng, services: &[Service]) -> String {
+    match rng.below(5_u32) {
+        0 => BUSY.to_owned(),
+        1 => format!("{BUSY}{FOR_LONG}"),
+        2 | 3 if !services.is_empty() => Function::connecting(rng.pick(services)).name.to_owned(),
+        _ => Function::connecting(rng.pick(&SERVICES)).name.to_owned(),
+    }
 }
 
 /// Returns the names of the faults that refuse only some of the calls that this fault refuses.

@@ -234,7 +234,9 @@ impl<'a> RandomSteps<'a> {
         kinds.retain(|kind| self.all_kinds.contains(kind));
         let kind = self.one(&kinds)?;
         let operation = match kind {
-            StepKind::Fault => Operation::FaultOn(faults::draw_refusal(&mut self.rng)),
+            StepKind::Fault => {
+                Operation::FaultOn(faults::draw_refusal(&mut self.rng, self.services))
+            }
             _ if !self.meets_flow_control() => return None,
             _ => Operation::FlowControl(FlowControl {
                 node: state.nodes_in(DaemonState::Up),
@@ -478,7 +480,7 @@ impl<'a> RandomSteps<'a> {
                 self.planned.pop_front()?
             }
             StepKind::Qdevice => self.device(state)?,
-            StepKind::Fault => match faults::draw(&mut self.rng) {
+            StepKind::Fault => match faults::draw(&mut self.rng, self.services) {
                 name if state.damage.faults.contains(&name) => Operation::FaultOff(name),
                 name => Operation::FaultOn(name),
             },
