@@ -28,7 +28,7 @@
 
 enum { RETRY_MS = 1000, WORK_MS = 300, ROUND_MS = 2000, ROUNDS_PER_TERM = 10, JOB_PAUSE_MS = 6000 };
 enum { CROWD_PERIOD_MS = 8000, WORKER_MS = 3000, TURN_PERIOD_MS = 4000, TURN_MS = 200 };
-enum { LOOK_PAUSE_MS = 5000, LOOK_US = 4000 };
+enum { LOOK_PAUSE_MS = 5000, LOOK_US = 6000 };
 
 /* The other roles also run on releases that lack this function. */
 #pragma weak ncs_timed_lock

@@ -5,7 +5,7 @@ use std::fmt;
 use anyhow::{anyhow, bail};
 use nix::sys::signal::{SigSet, SigmaskHow, Signal};
 use quorate_client::Options;
-use quorate_ncs::observer::{Observation, TIME_LIMIT, observe};
+use quorate_ncs::observer::{Observation, observe};
 use quorate_ncs::{Address, process_id};
 use serde::Serialize;
 
@@ -85,13 +85,14 @@ impl Group {
         match self.state {
             State::Answered | State::Empty => Ok(()),
             State::Silent => bail!(
-                "the locks are unknown, because no process has answered within {TIME_LIMIT:?}, and \
+                "the locks are unknown, because no process has answered in time, and \
                  NCS_Register waits too; see whether the listed processes are stopped, or try again \
                  if a node has just failed"
             ),
             State::Full => bail!(
-                "the locks are unknown, because 128 processes are registered, which leaves no room \
-                 to ask them; end one of the listed processes"
+                "the locks are unknown, because {} of at most 128 processes are registered, which \
+                 leaves no room to ask them; run fewer than 127",
+                self.processes.len()
             ),
         }
     }

@@ -36,14 +36,17 @@ pub(crate) struct Arguments {
 pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<Exit> {
     let mut options = observer::options()?;
     options.timeout = served::timeout();
+    // Ask for the locks first, because their answer may wait for a new membership.
+    let group = arguments
+        .locks
+        .then(|| Group::observe(&options))
+        .transpose()?;
     let connected = VoteQuorum::connect(&options).and_then(|votequorum| {
         let cmap = Cmap::connect(&options)?;
         Snapshot::take(&votequorum, &cmap)
     });
     let mut snapshot = connected.map_err(|error| anyhow!(connection_error(&error)))?;
-    if arguments.locks {
-        snapshot.ncssdk = Some(Group::observe(&options)?);
-    }
+    snapshot.ncssdk = group;
     if arguments.json {
         json::print(&snapshot)?;
     } else {

@@ -8,12 +8,12 @@ use crate::types::Address;
 
 pub(crate) const GROUP: &[u8] = b"quorate.ncs";
 
-/// Lists the group's processes without joining, up to one more than a full group has.
+/// Lists a group's processes without joining, up to one more than a full group has.
 ///
 /// This iterates, because a request for all members overflows corosync's stack if simultaneous
 /// joins have brought the group beyond 384 processes for a moment.
-pub(crate) fn processes(cpg: &Cpg) -> Result<Vec<Address>, Error> {
-    let iteration = cpg.iteration_start(iter_kind::ONE_GROUP, GROUP)?;
+pub(crate) fn processes(cpg: &Cpg, group: &[u8]) -> Result<Vec<Address>, Error> {
+    let iteration = cpg.iteration_start(iter_kind::ONE_GROUP, group)?;
     let mut processes = Vec::new();
     while processes.len() <= MEMBERS_MAX {
         match cpg.iteration_next(iteration) {

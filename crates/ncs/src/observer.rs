@@ -6,6 +6,12 @@
 //! In two situations the group waits to hear from *every* process: when sides meet in a new ring,
 //! and when newcomers start a group. A silent observer would hold these up. So it leaves at a new
 //! ring, at a side's claim, and as soon as no other process can be a member. It then starts over.
+//!
+//! Two defects of corosync make the join itself a hazard. If a connection closes during a
+//! synchronization while its join is still queued, the leave overtakes the join, and the group
+//! keeps a dead process for which every new group waits. And more than 128 processes corrupt
+//! corosync's heap. So an observer first joins [`OBSERVERS`], where neither harms a service. The
+//! delivery of that join shows that the ring works, and how many other observers need a place.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -22,11 +28,26 @@ use crate::types::{Address, nodes_of};
 use crate::v0_1_0::{marked_instance, process_number};
 use crate::wire::{Message, StateRequest};
 
-/// The time after which the observer gives up.
-pub const TIME_LIMIT: Duration = Duration::from_secs(5);
+/// The group of all observers that are in the SDK's group, or are about to join it.
+const OBSERVERS: &[u8] = b"quorate.ncs.observers";
+
+/// Further observers wait outside [`OBSERVERS`], which must not overflow either.
+const MAX_OBSERVERS: usize = 32;
+
+/// The observers leave the group's last place to a process that wants to register.
+const PLACES: usize = MEMBERS_MAX - 1;
+
+/// The time after which the observer gives up. It outlasts a failover with default timeouts.
+const TIME_LIMIT: Duration = Duration::from_secs(10);
+
+/// The time that the members get to answer in a working ring.
+const TIME_TO_ANSWER: Duration = Duration::from_secs(5);
+
+/// How long the observer waits for its join if the ring breaks at just that moment.
+const TIME_TO_JOIN: Duration = Duration::from_secs(120);
 
 /// The time without an answer after which the next member is asked.
-const ASK_NEXT_AFTER: Duration = Duration::from_millis(500);
+const ASK_NEXT_AFTER: Duration = Duration::from_millis(250);
 
 /// How long the observer stays out of the group before it starts over.
 const PAUSE: Duration = Duration::from_millis(250);
@@ -38,7 +59,7 @@ pub enum Observation {
     Empty,
     /// These processes leave no room for the observer.
     Full(Vec<Address>),
-    /// None of these processes has answered within [`TIME_LIMIT`].
+    /// None of these processes has answered in time.
     Silent(Vec<Address>),
     /// A member has answered.
     Table(Table),
@@ -63,43 +84,97 @@ pub struct Table {
 ///
 /// If corosync cannot be reached.
 pub fn observe(options: &Options) -> Result<Observation, Error> {
-    let end = Instant::now() + TIME_LIMIT;
+    let mut end = Instant::now() + TIME_LIMIT;
     let mut number = process_number(std::process::id());
     loop {
         let mut cpg = Cpg::connect(options)?;
-        let processes = group::processes(&cpg)?;
-        if processes.is_empty() {
-            return Ok(Observation::Empty);
-        }
-        if processes.len() >= MEMBERS_MAX {
-            return Ok(Observation::Full(processes));
-        }
-        cpg.rename(number);
         let own = Address {
             node: cpg.local_nodeid()?.0,
             pid: number,
         };
-        let answer = Visit::new(own).run(&cpg, end);
-        // Closing leaves the group, and unlike a request, cannot be delayed by flow control.
-        cpg.close();
-        match answer {
-            Ok(Some(state)) => return Ok(Observation::Table(table(state))),
-            Ok(None)
-            | Err(
-                Error::Ipc(IpcError::FlowControl)
-                | Error::Reply(ReplyError::Rejected(CS_ERR_TRY_AGAIN)),
-            ) => {}
-            // A process in another container has the same id.
-            Err(Error::Reply(ReplyError::Rejected(CS_ERR_EXIST))) => {
-                number = process_number(u32::from_ne_bytes(process::random()));
-            }
-            Err(error) => return Err(error),
+        let observers = group::processes(&cpg, OBSERVERS)?;
+        let mut processes = group::processes(&cpg, GROUP)?;
+        processes.retain(|process| !observers.contains(process));
+        if processes.is_empty() {
+            return Ok(Observation::Empty);
         }
-        if Instant::now() + PAUSE >= end {
+        if processes.len() >= PLACES {
+            return Ok(Observation::Full(processes));
+        }
+        if Instant::now() >= end {
             return Ok(Observation::Silent(processes));
         }
+        if observers.len() < MAX_OBSERVERS {
+            cpg.rename(number);
+            match attempt(options, &cpg, own, &mut end) {
+                Ok(Some(state)) => return Ok(Observation::Table(table(state))),
+                Ok(None)
+                | Err(
+                    Error::Ipc(IpcError::FlowControl)
+                    | Error::Reply(ReplyError::Rejected(CS_ERR_TRY_AGAIN)),
+                ) => {}
+                // A process in another container has the same id.
+                Err(Error::Reply(ReplyError::Rejected(CS_ERR_EXIST))) => {
+                    number = process_number(u32::from_ne_bytes(process::random()));
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        drop(cpg);
         wait::sleep(PAUSE);
     }
+}
+
+/// Visits the group once, if it has room. Brings `end` forward once the ring is known to work.
+fn attempt(
+    options: &Options,
+    among_observers: &Cpg,
+    own: Address,
+    end: &mut Instant,
+) -> Result<Option<State>, Error> {
+    let Some(mut crowd) = join(among_observers, OBSERVERS, own, *end)? else {
+        return Ok(None);
+    };
+    *end = (*end).min(Instant::now() + TIME_TO_ANSWER);
+    let mut cpg = Cpg::connect(options)?;
+    cpg.rename(own.pid);
+    crowd.extend(group::processes(&cpg, GROUP)?);
+    if crowd.len() > PLACES {
+        return Ok(None);
+    }
+    let Some(processes) = join(&cpg, GROUP, own, Instant::now() + TIME_TO_JOIN)? else {
+        return Ok(None);
+    };
+    let state = Visit::new(own, processes).run(&cpg, *end);
+    // Unlike a close, this request waits for the end of a synchronization. If it fails, the close
+    // leaves the group.
+    let _ = cpg.leave(GROUP);
+    state
+}
+
+/// Joins a group, and returns its processes as soon as the join is delivered, or `None` at `end`.
+fn join(
+    cpg: &Cpg,
+    group: &[u8],
+    own: Address,
+    end: Instant,
+) -> Result<Option<BTreeSet<Address>>, Error> {
+    // Without the flag for the initial ring, each ring that corosync reports is a new one.
+    cpg.join_with(group, 0)?;
+    let mut buffer = CpgBuffer::new();
+    while Instant::now() < end {
+        match cpg.next_event(&mut buffer)? {
+            Some(CpgEvent::Confchg { members, .. }) => {
+                let processes = BTreeSet::from_iter(members.iter().map(group::address));
+                if processes.contains(&own) {
+                    return Ok(Some(processes));
+                }
+            }
+            Some(_) => {}
+            None => wait_until(cpg, end)?,
+        }
+    }
+    Ok(None)
 }
 
 fn table(state: State) -> Table {
@@ -120,17 +195,16 @@ struct Visit {
     own: Address,
     request: StateRequest,
     next_request_at: Instant,
-    /// The processes of the group, once the observer is among them.
-    processes: Vec<Address>,
+    processes: BTreeSet<Address>,
     /// The processes that are known to be no members.
     newcomers: BTreeSet<Address>,
     answers: BTreeMap<(Address, u32), Assembly>,
     state: Option<State>,
-    is_in_the_way: bool,
+    has_met_new_ring: bool,
 }
 
 impl Visit {
-    fn new(own: Address) -> Self {
+    fn new(own: Address, processes: BTreeSet<Address>) -> Self {
         Self {
             own,
             request: StateRequest {
@@ -139,24 +213,20 @@ impl Visit {
                 attempt: 0,
             },
             next_request_at: Instant::now(),
-            processes: Vec::new(),
+            processes,
             newcomers: BTreeSet::from([own]),
             answers: BTreeMap::new(),
             state: None,
-            is_in_the_way: false,
+            has_met_new_ring: false,
         }
     }
 
-    /// Joins, and returns the state. Returns `None` if the observer has to leave without it.
+    /// Requests the state. Returns `None` if the observer has to leave without it.
     fn run(mut self, cpg: &Cpg, end: Instant) -> Result<Option<State>, Error> {
-        // Without the flag for the initial ring, each ring that corosync reports is a new one.
-        cpg.join_with(GROUP, 0)?;
         let mut buffer = CpgBuffer::new();
-        while self.state.is_none() && !self.is_in_the_way && Instant::now() < end {
+        while self.state.is_none() && !self.is_in_the_way() && Instant::now() < end {
             if let Some(event) = cpg.next_event(&mut buffer)? {
                 self.handle(event);
-            } else if self.processes.is_empty() {
-                wait_until(cpg, end)?;
             } else if Instant::now() < self.next_request_at {
                 wait_until(cpg, self.next_request_at.min(end))?;
             } else {
@@ -171,12 +241,9 @@ impl Visit {
 
     fn handle(&mut self, event: CpgEvent<'_>) {
         match event {
-            CpgEvent::TotemConfchg { .. } => self.is_in_the_way = true,
+            CpgEvent::TotemConfchg { .. } => self.has_met_new_ring = true,
             CpgEvent::Confchg { members, .. } => {
-                let processes = Vec::from_iter(members.iter().map(group::address));
-                if processes.contains(&self.own) {
-                    self.processes = processes;
-                }
+                self.processes = members.iter().map(group::address).collect();
             }
             CpgEvent::Deliver(delivery) => {
                 let from = Address {
@@ -189,9 +256,11 @@ impl Visit {
             }
             CpgEvent::Fragment => {}
         }
-        let has_no_member = self.processes.iter().all(|it| self.newcomers.contains(it));
-        self.is_in_the_way |= has_no_member && !self.processes.is_empty();
-        self.is_in_the_way |= self.processes.len() > MEMBERS_MAX;
+    }
+
+    fn is_in_the_way(&self) -> bool {
+        let has_no_member = self.processes.is_subset(&self.newcomers);
+        self.has_met_new_ring || has_no_member || self.processes.len() > PLACES
     }
 
     fn receive(&mut self, from: Address, message: Message) {
@@ -210,7 +279,7 @@ impl Visit {
             }
             Message::JoinAnnounce(_) | Message::StateRequest(_) => _ = self.newcomers.insert(from),
             Message::Ready { .. } => _ = self.newcomers.remove(&from),
-            Message::Claim(_) | Message::MemberState { .. } => self.is_in_the_way = true,
+            Message::Claim(_) | Message::MemberState { .. } => self.has_met_new_ring = true,
             _ => {}
         }
     }

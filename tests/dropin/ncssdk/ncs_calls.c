@@ -110,6 +110,20 @@ TEST(local_node_is_known_in_every_callback,
 	printf(" %s\n", touched(own));
 }
 
+TEST(timed_lock_gives_up_and_is_not_granted_later,
+     .ours = " NCS_SUCCESS NCS_TIMED_OUT NCS_SUCCESS NCS_BAD_PARAMETER NCS_SUCCESS\n")
+{
+	NCS_HANDLE holder = registered(count_callback);
+	NCS_HANDLE waiter = registered(count_callback);
+
+	PRINT_RESULT(ncs_timed_lock(holder, "timed", 5, 600000));
+	PRINT_RESULT(ncs_timed_lock(waiter, "timed", 5, 20));
+	PRINT_RESULT(NCS_UnLock(holder, "timed", 5));
+	PRINT_RESULT(NCS_UnLock(waiter, "timed", 5));
+	PRINT_RESULT(ncs_timed_lock(waiter, "timed", 5, 600000));
+	printf("\n");
+}
+
 static void all_refuse(NCS_HANDLE handle)
 {
 	UINT32 one = UNTOUCHED;

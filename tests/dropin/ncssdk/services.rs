@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-use quorate_testkit::command::printed;
+use quorate_testkit::command::{errors, executable, printed};
 use quorate_testkit::{
     Cluster, Node, Process, Requirements, Shell, Signal, Suite, add_tests, source_root, wait_until,
 };
@@ -100,6 +100,12 @@ fn full_group_refuses_processes_and_lets_node_join() {
             .then_some(())
             .ok_or(list)
     });
+    let mut look = cluster
+        .node(1)
+        .command(Path::new(executable()))
+        .with_args(["status", "--locks"]);
+    let refusal = errors(&look.output().expect("the command starts"));
+    assert!(refusal.contains("128 of at most 128"), "{refusal}");
     cluster.node(2).start();
     cluster.wait_all_members();
     assert_eq!(register(2, "1"), "0 accepted, 1 refused\n");

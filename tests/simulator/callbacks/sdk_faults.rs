@@ -33,7 +33,7 @@ fn injected_error_has_no_effect() {
     let shell = program();
     for error in ERRORS
         .into_iter()
-        .filter(|error| *error != "NCS_TRYLOCK_HELD")
+        .filter(|error| !["NCS_TRYLOCK_HELD", "NCS_TIMED_OUT"].contains(error))
     {
         let script = format!(
             "{COMPILE}={error}; sed s/NCS_NOT_MEMBER/{error}/ sdk.toml > other.toml

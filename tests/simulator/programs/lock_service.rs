@@ -9,7 +9,12 @@ pub(crate) fn run_all(suite: &mut Suite) {
         .clone()
         .user_namespaces()
         .programs(&["corosync", "ip"]);
-    for name in ["failover", "stopped_holder", "limits"] {
+    for name in [
+        "failover",
+        "look_during_failover",
+        "stopped_holder",
+        "limits",
+    ] {
         suite.test_with(name, &simulated, move || passes(name, ""));
         suite.test_with(&format!("{name}_on_real_daemons"), &real, move || {
             passes(name, "--real")

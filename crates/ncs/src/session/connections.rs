@@ -144,7 +144,7 @@ impl Connections {
 
     /// Whether the group is full, not counting a stale membership of the process `own`.
     fn is_group_full(&self, own: Address) -> Result<bool, Error> {
-        let processes = group::processes(&self.cpg)?;
+        let processes = group::processes(&self.cpg, GROUP)?;
         Ok(processes.iter().filter(|it| **it != own).count() >= MEMBERS_MAX)
     }
 

@@ -75,7 +75,7 @@ UNUSED static int service_dispatch_blocking(service_t service)
 	return ncs_dispatch(0, NCS_DISPATCH_BLOCKING);
 }
 
-enum { SERVICE_FUNCTIONS = 7 };
+enum { SERVICE_FUNCTIONS = 8 };
 
 /* An interrupted call may or may not have taken or released the lock. */
 static int in_any_state(NCS_RETURN result)
@@ -101,6 +101,8 @@ UNUSED static int service_function(service_t service, int number)
 		return ncs_local_node(service, &value);
 	case 5:
 		return ncs_fd_get(service, &fd);
+	case 6:
+		return in_any_state(ncs_timed_lock(service, "other", 5, 600000));
 	default:
 		return service_dispatch(service);
 	}

@@ -24,6 +24,7 @@ int main(void)
     assert(NCS_Lock(rival, "k", 1) == ERROR);
     puts("refused");
     assert(NCS_TryLock(rival, "k", 1, &holder) == NCS_TRYLOCK_HELD && holder == 0x2);
+    assert(ncs_timed_lock(rival, "k", 1, 1000) == NCS_TIMED_OUT);
     assert(NCS_TryLock(handle, "k", 1, &holder) == NCS_SUCCESS);
     assert(NCS_UnLock(handle, "k", 1) == ERROR);
     assert(NCS_Deregister(handle) == ERROR);
