@@ -87,6 +87,9 @@ Cluster quorate
   ? both sides of a split can be quorate for some seconds if the winner's
     corosync-qdevice dies, or if the server has just returned; only fencing
     covers that
+    for a cold start, any 2 of the 4 nodes must boot, if the quorum device's
+    server is running
+    the token timeout is 1000 ms: 1000 ms from token, and token_coefficient is 0
 
 Advice
   ! nodelist.node.ring1_addr: with a single link, one switch or cable can split

@@ -101,7 +101,7 @@ fn faulty_example_shrinks_to_one_step() {
         assert_eq!(search.status.code(), Some(123), "{shown}");
         let why = "the program ends with 0: it ended with 1";
         assert!(
-            shown.contains("failed: expected env to succeed, but it ended with 1\n"),
+            shown.contains("failed: expected guard to succeed, but it ended with 1\n"),
             "{shown}"
         );
         assert!(

@@ -38,10 +38,15 @@ fn follow(page: &str, example: &str) {
         String::from_iter(typed.flat_map(|line| [line, "\n"])),
     );
     let (mut printed, mut compared) = (String::new(), 0);
-    for block in page.split("```").skip(1).step_by(2) {
+    for pair in Vec::from_iter(page.split("```")).chunks_exact(2) {
+        let block = pair[1];
         let (language, lines) = block.split_once('\n').expect("a block has lines");
         if language == "toml" {
-            shell.write(&format!("{example}/lost.toml"), lines);
+            let name = pair[0]
+                .rsplit('`')
+                .nth(1)
+                .expect("the text before a scenario names its file");
+            shell.write(&format!("{example}/{name}"), lines);
             continue;
         }
         for line in lines

@@ -183,7 +183,7 @@ fn live_node_gets_no_byte() {
     }
     let output = run("tcp 192.0.2.99 7009");
     assert!(
-        output.contains("arrived") && !output.contains("quorate:"),
+        output.contains("arrived") && !output.contains(NO_ADDRESS),
         "{output}"
     );
 }

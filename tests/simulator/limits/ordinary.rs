@@ -14,7 +14,7 @@ pub(super) fn run_all(suite: &mut Suite) {
         suite,
         &needs,
         [
-            daemon_that_exits_without_corosync_survives_boot,
+            daemon_that_exits_without_corosync_survives_slow_start,
             loop_without_pause_lets_time_pass_and_repeats,
             cut_is_refused_only_while_node_between_runs,
             slow_run_is_not_called_endless,
@@ -24,9 +24,9 @@ pub(super) fn run_all(suite: &mut Suite) {
     );
 }
 
-fn daemon_that_exits_without_corosync_survives_boot() {
+fn daemon_that_exits_without_corosync_survives_slow_start() {
     let shell = inputs(COMPILE);
-    let scenario = "cluster.nodes = 3\nstep = [{ power_off = 1 }, { power_on = 1 }]
+    let scenario = "stalls = true\ncluster.nodes = 3\nstep = [{ restart = 1 }]
         program = [{ command = './client serve', restart_after = '1s' }]";
     shell.write("s.toml", scenario);
     let script = "for seed in {1..19}; do quorate run -q --scenario s.toml --seed $seed --log log; cat log; done";

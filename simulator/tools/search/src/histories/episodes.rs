@@ -70,9 +70,6 @@ const JOINT_REPAIR_ONE_IN: u64 = 4;
 /// The chance, as 1 in N, that a failed node is left out of a step that repairs several nodes.
 const OMIT_FROM_REPAIR_ONE_IN: u64 = 3;
 
-/// The chance, as 1 in N, that all nodes refuse requests while a node returns.
-const REFUSALS_ONE_IN: u64 = 6;
-
 /// The exchange of messages by which programs react to the latest step.
 #[derive(Clone, Copy)]
 struct Round {
@@ -278,8 +275,7 @@ impl Episodes<'_, '_> {
         let Some(&lowest) = members.first() else {
             return false;
         };
-        let is_refused = random.rng.one_in(REFUSALS_ONE_IN);
-        if is_refused && round.returning.is_some() {
+        if round.returning.is_some() {
             // Begin at once, so that the refusals meet the calls by which the returning programs
             // subscribe, and the state transfer of whichever node sends it.
             if let Some((kind, operation)) = random.refusals(&self.state) {

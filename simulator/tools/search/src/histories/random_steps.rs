@@ -100,6 +100,9 @@ const TWO_WAY_CUT_ONE_IN: u64 = 3;
 /// of two.
 const THREE_GROUPS_ONE_IN: u64 = 4;
 
+/// The chance, as 1 in N, that all nodes refuse requests while a node returns.
+const REFUSALS_ONE_IN: u64 = 6;
+
 pub(super) struct RandomSteps<'a> {
     pub(super) rng: Rng,
     /// All kinds of steps enabled for the search. A single history may use only a subset.
@@ -227,12 +230,15 @@ impl<'a> RandomSteps<'a> {
             .then_some((kind, state.possible(&operation)?))
     }
 
-    /// Draws a way in which all running nodes refuse requests for a while. Returns `None` if the
-    /// drawn way is disabled, or cannot affect the programs.
+    /// Sometimes draws an enabled way in which all running nodes refuse the programs' requests for
+    /// a while.
     pub(super) fn refusals(&mut self, state: &State) -> Option<(StepKind, Operation)> {
         let mut kinds = vec![StepKind::FlowControl, StepKind::Fault];
         kinds.retain(|kind| self.all_kinds.contains(kind));
-        let kind = self.one(&kinds)?;
+        if kinds.is_empty() || !self.rng.one_in(REFUSALS_ONE_IN) {
+            return None;
+        }
+        let kind = self.rng.pick(&kinds);
         let operation = match kind {
             StepKind::Fault => {
                 Operation::FaultOn(faults::draw_refusal(&mut self.rng, self.services))
