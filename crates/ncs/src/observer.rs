@@ -10,7 +10,7 @@
 //! Two defects of corosync make the join itself a hazard. If a connection closes during a
 //! synchronization while its join is still queued, the leave overtakes the join, and the group
 //! keeps a dead process for which every new group waits. And more than 128 processes corrupt
-//! corosync's heap. So an observer first joins [`OBSERVERS`], where neither harms a service. The
+//! corosync's heap. So an observer first joins `OBSERVERS`, where neither harms a service. The
 //! delivery of that join shows that the ring works, and how many other observers need a place.
 
 use std::collections::{BTreeMap, BTreeSet};
