@@ -66,6 +66,7 @@ int main(void)
 	}
 	CHECK(with_lock(here, work) && worked);
 	CHECK(NCS_Lock(here, "volume 1", 8) == NCS_SUCCESS && release(here) && !release(here));
+	CHECK(stand_by(here, &(int){0}) == NCS_SUCCESS);
 	CHECK(!has_database(here) && !has_pools(here));
 	CHECK(NCS_Register("example", on_change, &handle) == NCS_SUCCESS);
 	CHECK(NCS_Deregister(handle) == NCS_SUCCESS);
