@@ -53,6 +53,8 @@ pub(crate) use stopping::Timestamp;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Wake {
     Start,
+    /// The signal of a step that ran while the program's start was still queued.
+    AfterStart(scenario::Signal),
     Terminate,
     Continue,
     /// Terminates the processes that a failed daemon has left.
@@ -216,7 +218,8 @@ impl<'a> Supervisor<'a> {
     /// starting corosync accepts connections or has ended, as with systemd's `After=`.
     fn first_ready(&self, testbed: &Testbed<'_>) -> Option<usize> {
         self.queue.iter().position(|&(at, wake)| {
-            wake != Wake::Start || !testbed.backend.is_starting(self.all[at].spec.node)
+            !matches!(wake, Wake::Start | Wake::AfterStart(_))
+                || !testbed.backend.is_starting(self.all[at].spec.node)
         })
     }
 
@@ -349,7 +352,12 @@ impl<'a> Supervisor<'a> {
                 return Ok(());
             }
             ProgramAction::Configure => return Ok(()),
-            ProgramAction::Signal(_) if program.child.is_none() => return Ok(()),
+            ProgramAction::Signal(signal) if program.child.is_none() => {
+                if self.queue.contains(&(at, Wake::Start)) {
+                    self.queue.push_back((at, Wake::AfterStart(signal)));
+                }
+                return Ok(());
+            }
             ProgramAction::Signal(signal) => signal,
         };
         let event = LogEvent::ProgramSignalled {
@@ -401,6 +409,12 @@ impl<'a> Supervisor<'a> {
                 processes
                     .into_iter()
                     .for_each(|process| send(process, Signal::SIGTERM));
+            }
+            (Wake::AfterStart(signal), Some(launch)) => {
+                if let scenario::Signal::Kill | scenario::Signal::Stop = signal {
+                    quorate_schedule::process::freeze(launch);
+                }
+                self.act(testbed, at, ProgramAction::Signal(signal))?;
             }
             (Wake::End, Some(launch)) => send(launch, launch::END),
             (Wake::Continue, Some(_)) => program.resume(),
