@@ -103,6 +103,10 @@ const THREE_GROUPS_ONE_IN: u64 = 4;
 /// The chance, as 1 in N, that all nodes refuse requests while a node returns.
 const REFUSALS_ONE_IN: u64 = 6;
 
+/// How long those refusals last: for the merge and a few retries. Each further second costs the
+/// retries of every program, so longer refusals are left to the ordinary step of flow control.
+const REFUSALS_DURATION: Duration = Duration::from_secs(6);
+
 pub(super) struct RandomSteps<'a> {
     pub(super) rng: Rng,
     /// All kinds of steps enabled for the search. A single history may use only a subset.
@@ -246,7 +250,7 @@ impl<'a> RandomSteps<'a> {
             _ if !self.meets_flow_control() => return None,
             _ => Operation::FlowControl(FlowControl {
                 node: state.nodes_in(DaemonState::Up),
-                time: self.duration(),
+                time: REFUSALS_DURATION,
             }),
         };
         Some((kind, state.possible(&operation)?))
