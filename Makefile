@@ -110,7 +110,7 @@ $(STATIC_LIBRARIES): $(BUILD)/lib/%.a: $(STATICLIB) abi/%.map
 command: FORCE
 	$(CARGO) build --locked $(CARGO_OPTIONS) --profile $(PROFILE) --package quorate-cli --package quorate-preload --package libquorate
 	@mkdir -p $(dir $(PRELOAD))
-	cp $(PROFILE_DIR)/libquorate_preload.so $(PRELOAD)
+	$(INSTALL) -C $(PROFILE_DIR)/libquorate_preload.so $(PRELOAD)
 
 pkgconfig = sed -e 's|@PREFIX@|$(PREFIX)|' -e 's|@LIBDIR@|$(LIBDIR)|' -e 's|@RUN_PATH@|$(if $(3), $(3))|' \
 	-e 's|@INCLUDEDIR@|$(INCLUDEDIR)|' -e 's|@QUORATE_VERSION@|$(QUORATE_VERSION)|' \
@@ -125,7 +125,7 @@ $(BUILD)/pkgconfig/%.pc: override PRIVATELIBDIR = $(abspath $(BUILD))/lib
 $(BUILD)/pkgconfig/%.pc: override INCLUDEDIR = $(CURDIR)/include
 $(BUILD)/pkgconfig/%.pc: pkgconfig/%.pc.in FORCE
 	@mkdir -p $(@D)
-	@$(call pkgconfig,$<,$@,$(RUN_PATH))
+	@$(call pkgconfig,$<,$@.$$$$,$(RUN_PATH)) && mv $@.$$$$ $@
 
 # The names that a manual page describes. Its file has the first one.
 names = $$(sed -n '/^\.SH NAME/{n;s/ \\-.*//;s/,//g;p;q;}' $$page)

@@ -32,7 +32,9 @@ lint: check-format cargo-deny $(VENV) ## check format, lints, headers, documenta
 	rm -rf $(BUILD)/include && cp -r include $(BUILD)/include
 	@$(MAKE) --no-print-directory headers HEADERS_DIR=$(BUILD)/include
 	@diff -ru include $(BUILD)/include || { echo "the headers are stale: run 'make headers'" >&2; exit 1; }
-	$(CARGO) clippy --workspace --all-targets --test '*' -- -D warnings
+	$(CARGO) clippy --workspace --all-targets -- -D warnings
+	@# With --all-targets, cargo ignores --test, and leaves out the suites that have `test = false`.
+	$(CARGO) clippy --workspace --test '*' -- -D warnings
 	RUSTDOCFLAGS=-Dwarnings $(CARGO) doc --workspace --lib --examples --no-deps --quiet
 
 # Look for published vulnerabilities of the dependencies.

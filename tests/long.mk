@@ -49,7 +49,7 @@ $(RELEASED_NCSSDK): %/build/lib/libncssdk.so.1.0.0: | %/Makefile
 # Upgrade and downgrade a running group of libncssdk; requires root and git's history.
 check-ncs-upgrade: dropin $(RELEASED_NCSSDK)
 	for library in $(RELEASED_NCSSDK); do \
-		QUORATE_RELEASED_NCSSDK=$$library $(CARGO) test --workspace --test ncssdk -- upgrade/ || exit; \
+		QUORATE_RELEASED_NCSSDK=$$library $(CARGO) test --workspace --test dropin -- ncssdk/upgrade/ || exit; \
 	done
 
 # The longest groups of tests are parts of their own, and check-long-suites runs all others.
@@ -99,7 +99,7 @@ check-long-random: test-programs
 	QUORATE_VQSIM_SEED=$$(date +%s)000000 QUORATE_VQSIM_STEPS=10000 tests/suites.py vqsim/engine --nocapture
 	QUORATE_CONFIGURATIONS=20 $(CARGO) test --workspace --test verdicts -- random --nocapture
 	QUORATE_SOAK_SECONDS=60 tests/suites.py soak
-	QUORATE_CPG_MESSAGES=10000000 $(CARGO) test --workspace --test cpg -- threads
+	QUORATE_CPG_MESSAGES=10000000 $(CARGO) test --workspace --test dropin -- cpg/threads_on_one
 
 check-long-histories: test-programs
 	QUORATE_SIMULATION_SEED=$$(date +%s) QUORATE_SIMULATION_HISTORIES=200 tests/suites.py histories/random --nocapture

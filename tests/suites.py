@@ -26,11 +26,8 @@ ROOT = Path(__file__).resolve().parent.parent
 #: A suite belongs to the first group whose pattern matches the path of its source.
 GROUPS = {"packages": "packaging|released", "simulator": "simulator|^crates/test/", "dropin": ""}
 
-#: These suites keep a processor busy, so only two run at once. The first lasts longest by far.
-HEAVY = ["sim", "host_programs", "ncssdk", "packaging"]
-
-#: The other suites mostly wait for daemons. The longest of them start first.
-LONGEST = ["votequorum", "released", "hostile", "quorum", "cfg"]
+#: These suites keep a processor busy, so only two run at once. The others mostly wait.
+HEAVY = ["sim", "dropin", "packaging"]
 
 
 @dataclass
@@ -126,7 +123,7 @@ def main() -> int:
     parser.add_argument("--group", choices=GROUPS, help="run only the suites of this group")
     options, arguments = parser.parse_known_args()
     suites = [suite for suite in build() if options.group in (None, group_of(suite))]
-    suites.sort(key=lambda suite: [*HEAVY, *LONGEST, suite.name].index(suite.name))
+    suites.sort(key=lambda suite: [*HEAVY, "released", suite.name].index(suite.name))
 
     began = time.monotonic()
     results = list(run_all([suite for suite in suites if suite.name in HEAVY], 2, arguments))

@@ -43,11 +43,7 @@ use report::{Row, table, targets};
 use scale::Many;
 
 fn main() {
-    let needs = Requirements::cluster()
-        .ours()
-        .program("strace")
-        .program("taskset")
-        .program("valgrind");
+    let needs = Requirements::of("cluster dropin strace taskset valgrind");
     if let Err(why) = needs.check().and(Library::Original.find().map(drop)) {
         eprintln!("nothing was measured: {why}");
         std::process::exit(1);

@@ -52,10 +52,7 @@ fn main() {
         }
         _ => {}
     }
-    let needs = Requirements::cluster()
-        .program("corosync-vqsim")
-        .programs(&["cc", "pacemakerd"])
-        .header("corosync/cpg.h");
+    let needs = Requirements::of("cluster corosync-vqsim cc pacemakerd corosync/cpg.h");
     // A single measurement is printed, not written to the document.
     if arguments.iter().any(|argument| argument == "cpg") {
         return println!("{}", cpg::measure().0);

@@ -60,7 +60,7 @@ pub(crate) fn measure() -> String {
         search(scratch.path(), "plain.toml"),
         200,
     );
-    if Requirements::none().program("pacemakerd").check().is_ok() {
+    if Requirements::of("pacemakerd").check().is_ok() {
         // In the fifth history Pacemaker sometimes starts its resource twice, and shrinking that takes half an hour.
         let directory = source_root().join("examples/pacemaker");
         row(

@@ -2,18 +2,7 @@
 
 use std::os::unix::fs::symlink;
 
-use quorate_testkit::{Shell, Suite, add_tests, source_root};
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    add_tests!(
-        suite,
-        [
-            linked_library_delivers_all_callbacks,
-            preloaded_library_serves_versioned_calls,
-            library_stays_loaded_after_dlclose
-        ]
-    );
-}
+use quorate_testkit::{Shell, source_root};
 
 /// A directory with links to the library, to the `source` tree and to the `exported` libraries.
 fn shell() -> Shell {
@@ -32,6 +21,7 @@ fn shell() -> Shell {
     shell
 }
 
+#[quorate_testkit::test]
 fn linked_library_delivers_all_callbacks() {
     let script =
         "cc source/examples/callbacks/monitor.c -Isource/include -L. -Wl,-rpath,$PWD -lquorate_clients
@@ -45,6 +35,7 @@ fn linked_library_delivers_all_callbacks() {
     shell().expect(script, 0, &callbacks);
 }
 
+#[quorate_testkit::test]
 fn preloaded_library_serves_versioned_calls() {
     let script = "cc -D_GNU_SOURCE source/tests/dropin/votequorum/wrap.c -Isource/{,tests/support/}include -Lexported/lib -lvotequorum
         quorate run -q --log log -- env LD_PRELOAD=$PWD/libquorate_clients.so LD_DEBUG=bindings LD_DEBUG_OUTPUT=bindings ./a.out
@@ -58,6 +49,7 @@ fn preloaded_library_serves_versioned_calls() {
     );
 }
 
+#[quorate_testkit::test]
 fn library_stays_loaded_after_dlclose() {
     let script = "cc source/tests/basic/cdylib/unload.c -ldl; ./a.out ./libquorate_clients.so";
     shell().expect(script, 0, &[]);

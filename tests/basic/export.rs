@@ -2,25 +2,9 @@
 
 use std::os::unix::fs::symlink;
 
-use quorate_testkit::{Shell, Suite, add_tests, source_root};
+use quorate_testkit::{Shell, source_root};
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    add_tests!(
-        suite,
-        [
-            c_test_needs_only_the_directory,
-            exported_libcfg_uses_at_most_16_kib_of_stack,
-            file_of_user_prevents_all_writing,
-            moved_export_is_updated_unless_a_file_was_edited,
-            copied_export_is_updated,
-            path_with_parent_outlasts_working_directory,
-            manual_pages_are_included,
-            failed_write_leaves_no_file,
-            path_that_linker_cannot_read_is_refused
-        ]
-    );
-}
-
+#[quorate_testkit::test]
 fn c_test_needs_only_the_directory() {
     let shell = Shell::new("export");
     symlink(source_root(), shell.path("source")).expect("the directory is writable");
@@ -38,6 +22,7 @@ fn c_test_needs_only_the_directory() {
 }
 
 /// The exported libraries are compiled with other settings than those of `make`.
+#[quorate_testkit::test]
 fn exported_libcfg_uses_at_most_16_kib_of_stack() {
     let shell = Shell::new("export");
     symlink(source_root(), shell.path("source")).expect("the directory is writable");
@@ -48,6 +33,7 @@ fn exported_libcfg_uses_at_most_16_kib_of_stack() {
     shell.expect(script, 0, &["16 KiB or less"]);
 }
 
+#[quorate_testkit::test]
 fn file_of_user_prevents_all_writing() {
     for (create, file) in [
         ("echo mine >", "out/lib/libcpg.so.4.1.0"),
@@ -67,6 +53,7 @@ fn file_of_user_prevents_all_writing() {
     }
 }
 
+#[quorate_testkit::test]
 fn moved_export_is_updated_unless_a_file_was_edited() {
     let shell = Shell::new("export");
     shell.expect(
@@ -80,6 +67,7 @@ fn moved_export_is_updated_unless_a_file_was_edited() {
     assert_eq!(shell.read("new/include/ncssdk.h"), "edited");
 }
 
+#[quorate_testkit::test]
 fn failed_write_leaves_no_file() {
     let shell = Shell::new("export");
     shell.expect(
@@ -90,12 +78,14 @@ fn failed_write_leaves_no_file() {
     assert_eq!(shell.expect("ls -A out/lib", 0, &[]), "pkgconfig\n");
 }
 
+#[quorate_testkit::test]
 fn path_that_linker_cannot_read_is_refused() {
     let shell = Shell::new("export");
     shell.expect("quorate export a:b", 64, &["a:b: programs could not find"]);
     assert!(!shell.path("a:b").exists());
 }
 
+#[quorate_testkit::test]
 fn copied_export_is_updated() {
     let shell = Shell::new("export");
     shell.expect("quorate export old", 0, &[]);
@@ -115,6 +105,7 @@ fn copied_export_is_updated() {
     );
 }
 
+#[quorate_testkit::test]
 fn path_with_parent_outlasts_working_directory() {
     let script = "mkdir -p a/b work; ln -s a/b link
         (cd work; quorate export ../link/../absent/../sdk); rm -r work link
@@ -122,6 +113,7 @@ fn path_with_parent_outlasts_working_directory() {
     Shell::new("export").expect(script, 0, &[]);
 }
 
+#[quorate_testkit::test]
 fn manual_pages_are_included() {
     let manual = crate::exported().join("share/man");
     let read = |page| std::fs::read_to_string(manual.join(page)).expect("the page exists");

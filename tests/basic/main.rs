@@ -14,13 +14,7 @@ use quorate_testkit::Suite;
 use quorate_testkit::command::{printed, quorate_command};
 
 fn main() -> ExitCode {
-    let mut suite = Suite::from_arguments();
-    cdylib::run_all(&mut suite);
-    export::run_all(&mut suite);
-    functions::run_all(&mut suite);
-    ncssdk::run_all(&mut suite);
-    subcommands::run_all(&mut suite);
-    suite.run()
+    Suite::declared().run()
 }
 
 /// The directory into which the command under test has exported its libraries.

@@ -4,9 +4,10 @@ use std::fs;
 use std::os::unix::fs::symlink;
 
 use quorate_testkit::random::is_long;
-use quorate_testkit::{CProgram, Shell, Suite, add_tests, source_root};
+use quorate_testkit::{CProgram, Shell, Suite, source_root};
 
-pub(crate) fn run_all(suite: &mut Suite) {
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
     for (name, arguments) in [
         ("callback_has_run_after_wait_idle", "thread"),
         ("blocking_callback_has_run_after_wait_idle", "slow"),
@@ -57,16 +58,6 @@ pub(crate) fn run_all(suite: &mut Suite) {
             shell().expect(&script, 0, &[message]);
         });
     }
-    add_tests!(
-        suite,
-        [
-            stop_warns_of_steps_that_were_not_reached,
-            received_has_epochs_and_no_internal_events,
-            log_and_timeline_show_epochs_and_locks,
-            search_counts_calls_of_program,
-            tap_on_standard_output_has_no_output_of_program
-        ]
-    );
 }
 
 const RUN_WORKER: &str = "quorate run -q --scenario epochs.toml --stop-at-end";
@@ -101,6 +92,7 @@ fn shell() -> Shell {
     shell
 }
 
+#[quorate_testkit::test]
 fn stop_warns_of_steps_that_were_not_reached() {
     let shell = shell();
     shell.write(
@@ -115,6 +107,7 @@ fn stop_warns_of_steps_that_were_not_reached() {
     assert_eq!(shell.expect("./own_process nothing", 0, &[]), "");
 }
 
+#[quorate_testkit::test]
 fn received_has_epochs_and_no_internal_events() {
     let shell = shell();
     let run = format!("{RUN_WORKER} -- ./worker");
@@ -145,6 +138,7 @@ fn received_has_epochs_and_no_internal_events() {
     }
 }
 
+#[quorate_testkit::test]
 fn log_and_timeline_show_epochs_and_locks() {
     let shell = shell();
     let events = [
@@ -169,6 +163,7 @@ fn log_and_timeline_show_epochs_and_locks() {
     );
 }
 
+#[quorate_testkit::test]
 fn search_counts_calls_of_program() {
     let script = "quorate search --runs 3 --seed 1 --operations partition -- ./worker";
     let summary = shell().expect(
@@ -189,6 +184,7 @@ fn search_counts_calls_of_program() {
     );
 }
 
+#[quorate_testkit::test]
 fn tap_on_standard_output_has_no_output_of_program() {
     let shell = shell();
     let script = format!(

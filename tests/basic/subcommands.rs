@@ -4,46 +4,11 @@ use std::os::unix::fs::symlink;
 use std::process;
 
 use quorate_testkit::command::{printed, quorate_command};
-use quorate_testkit::{CProgram, Shell, Suite, source_root};
+use quorate_testkit::{CProgram, Shell, source_root};
 use serde_json::{Value, json};
-
-macro_rules! with_names {
-    ($($test:ident),+ $(,)?) => {
-        &[$((stringify!($test), $test)),+]
-    };
-}
-
-const TESTS: &[(&str, fn())] = with_names![
-    check_valid_file_lists_failures,
-    check_invalid_file_fails,
-    completions_in_bash_complete_subcommand,
-    ctl_partition_takes_quorum_from_minority,
-    ctl_impossible_request_fails,
-    env_selects_node_for_shell,
-    exec_runs_program_on_node,
-    fence_powers_node_off_and_on,
-    help_describes_subcommand,
-    help_lists_only_tested_subcommands,
-    record_writes_history_that_replays,
-    run_correct_scenario_passes,
-    run_wrong_expectation_fails,
-    run_failed_program_sets_exit_status,
-    search_buggy_program_finds_history_that_replays,
-    search_corrected_program_finds_nothing,
-    serve_holds_name_until_stopped,
-    status_shows_view_of_own_node,
-    timeline_draws_partition,
-    watch_once_shows_each_node,
-];
 
 /// Subcommands that have a module of their own.
 const TESTED_ELSEWHERE: [&str; 1] = ["export"];
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    for &(name, test) in TESTS {
-        suite.test(name, test);
-    }
-}
 
 /// A working directory with the links `examples` and `data`.
 fn shell() -> Shell {
@@ -128,6 +93,7 @@ impl Drop for Served {
     }
 }
 
+#[quorate_testkit::test]
 fn check_valid_file_lists_failures() {
     let shell = shell();
     let check = "quorate check --other-machine data/two-nodes.conf";
@@ -139,6 +105,7 @@ fn check_valid_file_lists_failures() {
     shell.expect(&format!("{check} --strict"), 1, &["two_node"]);
 }
 
+#[quorate_testkit::test]
 fn check_invalid_file_fails() {
     let shell = shell();
     let valid = shell.read("data/two-nodes.conf");
@@ -150,6 +117,7 @@ fn check_invalid_file_fails() {
     );
 }
 
+#[quorate_testkit::test]
 fn completions_in_bash_complete_subcommand() {
     let script = r#"eval "$(quorate completions bash)"
         COMP_WORDS=(quorate tim) COMP_CWORD=1
@@ -157,6 +125,7 @@ fn completions_in_bash_complete_subcommand() {
     assert_eq!(printed(&shell().run(script)), "timeline\n");
 }
 
+#[quorate_testkit::test]
 fn ctl_partition_takes_quorum_from_minority() {
     let cluster = Served::start("partition");
     cluster.apply("partition 1 2,3");
@@ -165,12 +134,14 @@ fn ctl_partition_takes_quorum_from_minority() {
     assert_eq!(cluster.nodes("quorate"), json!([true, true, true]));
 }
 
+#[quorate_testkit::test]
 fn ctl_impossible_request_fails() {
     let cluster = Served::start("impossible");
     cluster.expect("ctl", "up 1", 1, &["node 1"]);
     cluster.expect("ctl", "kill 4", 64, &["node 4"]);
 }
 
+#[quorate_testkit::test]
 fn env_selects_node_for_shell() {
     let cluster = Served::start("env");
     let variables = cluster.expect("env", "2", 0, &["QUORATE_RUN_DIR"]);
@@ -178,6 +149,7 @@ fn env_selects_node_for_shell() {
     assert_eq!(status["node"], 2);
 }
 
+#[quorate_testkit::test]
 fn exec_runs_program_on_node() {
     let cluster = Served::start("exec");
     let script = format!(
@@ -188,6 +160,7 @@ fn exec_runs_program_on_node() {
     cluster.expect("exec", "-- bash -c 'exit 7'", 7, &[]);
 }
 
+#[quorate_testkit::test]
 fn fence_powers_node_off_and_on() {
     let cluster = Served::start("fence");
     cluster.expect("fence", "--action off --plug node2", 0, &[]);
@@ -199,10 +172,12 @@ fn fence_powers_node_off_and_on() {
     cluster.expect("fence", "--action off --plug node9", 1, &["node9"]);
 }
 
+#[quorate_testkit::test]
 fn help_describes_subcommand() {
     shell().expect("quorate help run", 0, &["Usage: quorate run", "--scenario"]);
 }
 
+#[quorate_testkit::test]
 fn help_lists_only_tested_subcommands() {
     let help = printed(&shell().run("quorate --help"));
     let (_, list) = help
@@ -215,7 +190,7 @@ fn help_lists_only_tested_subcommands() {
     assert!(names.contains(&"run") && names.contains(&"help"), "{help}");
     for name in names {
         let prefix = format!("{}_", name.replace('-', "_"));
-        let has_test = TESTS.iter().any(|(test, _)| test.starts_with(&prefix));
+        let has_test = include_str!("subcommands.rs").contains(&format!("test]\nfn {prefix}"));
         assert!(
             has_test || TESTED_ELSEWHERE.contains(&name),
             "'quorate {name}' has no test; add {prefix}... to tests/basic/subcommands.rs"
@@ -223,6 +198,7 @@ fn help_lists_only_tested_subcommands() {
     }
 }
 
+#[quorate_testkit::test]
 fn record_writes_history_that_replays() {
     let shell = shell();
     let run = "quorate run --quiet --stop-at-end --scenario examples/split-brain.toml";
@@ -243,16 +219,19 @@ fn record_writes_history_that_replays() {
     );
 }
 
+#[quorate_testkit::test]
 fn run_correct_scenario_passes() {
     let script = "quorate run --scenario examples/split-brain.toml";
     shell().expect(script, 0, &["killed", "quorate: 2 members, 2 of 3 votes"]);
 }
 
+#[quorate_testkit::test]
 fn run_wrong_expectation_fails() {
     let script = "quorate run --quiet --scenario data/wrong-expectation.toml";
     shell().expect(script, 123, &["expectation failed", "node 1"]);
 }
 
+#[quorate_testkit::test]
 fn run_failed_program_sets_exit_status() {
     let shell = shell();
     shell.expect("quorate run --quiet -- bash -c 'exit 7'", 7, &[]);
@@ -263,6 +242,7 @@ fn run_failed_program_sets_exit_status() {
 const SEARCH: &str = "quorate search --libraries quorate --seed 1 --runs 4 --timeout 300 \
     --operations partition --output found.toml -- ./guard";
 
+#[quorate_testkit::test]
 fn search_buggy_program_finds_history_that_replays() {
     let shell = shell_with_guard(&[]);
     let complaint = "the service runs, and this node is not quorate";
@@ -271,12 +251,14 @@ fn search_buggy_program_finds_history_that_replays() {
     shell.expect(replay, 123, &[complaint]);
 }
 
+#[quorate_testkit::test]
 fn search_corrected_program_finds_nothing() {
     let shell = shell_with_guard(&["-DCORRECTED"]);
     shell.expect(SEARCH, 0, &["4 runs"]);
     assert!(!shell.path("found.toml").exists());
 }
 
+#[quorate_testkit::test]
 fn serve_holds_name_until_stopped() {
     let cluster = Served::start("serve");
     assert_eq!(cluster.nodes("total_votes"), json!([3, 3, 3]));
@@ -285,6 +267,7 @@ fn serve_holds_name_until_stopped() {
     cluster.expect("ctl", "status", 69, &[&cluster.name]);
 }
 
+#[quorate_testkit::test]
 fn status_shows_view_of_own_node() {
     let cluster = Served::start("status");
     cluster.apply("kill 3");
@@ -299,6 +282,7 @@ fn status_shows_view_of_own_node() {
     cluster.expect("exec", "--node 3 -- quorate status", 1, &["corosync"]);
 }
 
+#[quorate_testkit::test]
 fn timeline_draws_partition() {
     let shell = shell();
     shell.expect(
@@ -312,6 +296,7 @@ fn timeline_draws_partition() {
     assert!(shell.read("run.svg").contains("</svg>"));
 }
 
+#[quorate_testkit::test]
 fn watch_once_shows_each_node() {
     let cluster = Served::start("watch");
     cluster.apply("kill 3");

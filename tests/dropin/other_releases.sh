@@ -24,7 +24,7 @@ END
     ln -s "/usr/lib/${libraries##*/}" "$root/prefix/lib"
     "$root/prefix/sbin/corosync" -v | head -n 1
     export QUORATE_COROSYNC="$root/prefix"
-    cargo test --workspace --test quorum --test cmap --test cfg --test cpg
-    cargo test --workspace --test votequorum -- calls/
+    cargo test --workspace --test dropin -- quorum/ cmap/ cfg/ cpg/ --skip votequorum/ --skip host_programs/
+    cargo test --workspace --test dropin -- votequorum/calls/
     cargo test --workspace --test sim -- programs/notifyd
 done

@@ -1,12 +1,12 @@
 //! The Python package and `quorate-test` are complete, and work outside the checkout however they were installed.
 
+use std::fs;
 use std::path::Path;
 use std::process::Command;
-use std::{env, fs};
 
 use quorate_scenario::Operation;
 use quorate_testkit::command::executable;
-use quorate_testkit::{Requirements, Scratch, Suite, add_tests, source_root};
+use quorate_testkit::{Scratch, source_root};
 
 use crate::{notices, output_of};
 
@@ -20,32 +20,7 @@ const NEW_VENV: &str = r#"tools=$SOURCE/build/venv
     pip() { "$tools/bin/pip" --python venv/bin/python --quiet --disable-pip-version-check "$@"; }"#;
 const INSTALL_BUILT: &str = r#"venv/bin/python "$SOURCE/tests/packaging/wheel.py" "$BUILT" .; pip install --no-index ./*.whl"#;
 
-pub(crate) fn run(suite: &mut Suite) {
-    add_tests!(
-        suite,
-        [every_operation_is_a_method, rust_example_of_guide_is_a_test]
-    );
-    let needs = Requirements::none()
-        .programs(&["cc", "corosync-quorumtool", "pkg-config"])
-        .header("corosync/votequorum.h")
-        .file(source_root().join("build/venv/bin/pytest"));
-    add_tests!(suite, &needs, [wheel_of_built_command_passes_pytest]);
-    let oldest = needs.clone().file(source_root().join(OLDEST_PYTEST));
-    add_tests!(suite, &oldest, [plugin_works_with_pytest_6]);
-    // Each compiles the simulation.
-    if env::var_os("QUORATE_LONG").is_some() {
-        let needs = needs.program("git");
-        add_tests!(
-            suite,
-            &needs,
-            [
-                wheel_of_maturin_passes_pytest,
-                pip_from_git_passes_pytest,
-                crate_from_git_passes_guide
-            ]
-        );
-    }
-}
+const NEEDS: &str = "cc corosync-quorumtool pkg-config corosync/votequorum.h build/venv/bin/pytest";
 
 fn read(file: &str) -> String {
     fs::read_to_string(source_root().join(file)).expect("the file is committed")
@@ -63,6 +38,7 @@ fn example(page: &str, language: &str) -> String {
         .to_owned()
 }
 
+#[quorate_testkit::test]
 fn every_operation_is_a_method() {
     let error = serde_json::from_str::<Operation>(r#"{"?": 1}"#).expect_err("an unknown operation");
     let error = error.to_string();
@@ -92,6 +68,7 @@ fn every_operation_is_a_method() {
     }
 }
 
+#[quorate_testkit::test]
 fn rust_example_of_guide_is_a_test() {
     assert!(read("crates/test/tests/guide.rs").ends_with(&example(GUIDE, "rust")));
 }
@@ -141,11 +118,13 @@ fn passes_pytest(install: &str) {
     notices::assert_are_in(&scratch.path().join("licenses"));
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn wheel_of_built_command_passes_pytest() {
     passes_pytest(INSTALL_BUILT);
 }
 
 /// pytest loads the plugin in every run, also for tests that know nothing of it.
+#[quorate_testkit::test(NEEDS, "build/pytest-6.2.5")]
 fn plugin_works_with_pytest_6() {
     const TESTS: &str = "def test_unrelated(): pass
 def test_quorate(cluster): assert cluster.node(1).is_quorate()
@@ -169,14 +148,20 @@ def test_failing(make_cluster): assert not make_cluster(2).node(1).is_quorate()
     }
 }
 
+/// This test compiles the simulation.
+#[quorate_testkit::test(NEEDS, "long git")]
 fn wheel_of_maturin_passes_pytest() {
     passes_pytest(r#"make -C "$SOURCE" wheel DIST="$PWD"; pip install --no-index ./*.whl"#);
 }
 
+/// This test compiles the simulation.
+#[quorate_testkit::test(NEEDS, "long git")]
 fn pip_from_git_passes_pytest() {
     passes_pytest(r#"pip install "git+file://$SOURCE""#);
 }
 
+/// This test compiles the simulation.
+#[quorate_testkit::test(NEEDS, "long git")]
 fn crate_from_git_passes_guide() {
     let scratch = Scratch::new("crate");
     let script = r#"cargo init --quiet --lib --vcs none --name outside

@@ -3,23 +3,13 @@
 use std::fs;
 
 use quorate_testkit::compile::make;
-use quorate_testkit::{Requirements, Shell, Suite, add_tests, source_root};
+use quorate_testkit::{Requirements, Shell, Suite, source_root};
 
 const GUIDE: &str = include_str!("../../docs/guide/unit-test-callbacks.md");
 
-pub(crate) fn run(suite: &mut Suite) {
-    let needs = Requirements::none()
-        .ours()
-        .programs(&["make", "cc", "pkg-config"]);
-    add_tests!(
-        suite,
-        &needs,
-        [
-            excerpts_are_in_example,
-            commands_print_what_guide_shows,
-            mistakes_fail_with_their_cause
-        ]
-    );
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
+    let needs = Requirements::of("build make cc pkg-config");
     for (tool, script, passed) in [
         (
             "cmake",
@@ -33,7 +23,7 @@ pub(crate) fn run(suite: &mut Suite) {
             "PASS: test_monitor",
         ),
     ] {
-        suite.test_with(&format!("{tool}_runs_tests"), &needs.clone().program(tool), move || {
+        suite.test_with(&format!("{tool}_runs_tests"), &needs.clone().and(tool), move || {
             let shell = example();
             make("install", &[format!("PREFIX={}", shell.path("prefix").display())]);
             let variables = "export MAKEFLAGS= PKG_CONFIG_PATH=$PWD/prefix/lib/pkgconfig PATH=$PWD/prefix/bin:$PATH";
@@ -76,6 +66,7 @@ fn text_in(language: &str) -> String {
         .collect()
 }
 
+#[quorate_testkit::test("build make cc pkg-config")]
 fn excerpts_are_in_example() {
     let files = example().expect("cat *.*", 0, &[]);
     for (_, excerpt) in blocks().filter(|(language, _)| !["sh", "text"].contains(language)) {
@@ -86,6 +77,7 @@ fn excerpts_are_in_example() {
     }
 }
 
+#[quorate_testkit::test("build make cc pkg-config")]
 fn commands_print_what_guide_shows() {
     let shell = example();
     let run = || without_labels(&shell.expect(&text_in("sh"), 0, &[]));
@@ -98,6 +90,7 @@ fn commands_print_what_guide_shows() {
 
 /// A model chose these mistakes from `monitor.c` and the headers alone. The program's own output is
 /// the judge: the test must fail unless the program has printed all that the guide shows.
+#[quorate_testkit::test("build make cc pkg-config")]
 fn mistakes_fail_with_their_cause() {
     let commands = Vec::from_iter(
         blocks()

@@ -1,43 +1,14 @@
 //! The command works however it was installed: outside the checkout, which is hidden, and as an ordinary user.
 
-use std::env;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 
 use quorate_testkit::command::executable;
 use quorate_testkit::compile::make;
-use quorate_testkit::{CProgram, Requirements, Scratch, Suite, add_tests, source_root};
+use quorate_testkit::{CProgram, Scratch, source_root};
 
 use crate::{files_below, output_of};
-
-pub(crate) fn run(suite: &mut Suite) {
-    let needs = Requirements::cluster().ours().program("make");
-    add_tests!(
-        suite,
-        &needs,
-        [
-            works_when_copied_alone,
-            cached_library_is_rewritten_only_if_damaged,
-            works_from_archive_with_its_libraries,
-            install_command_leaves_corosyncs_libraries,
-            runs_program_with_address_sanitizer
-        ]
-    );
-    // Each compiles the command.
-    if env::var_os("QUORATE_LONG").is_some() {
-        let needs = needs.program("git");
-        add_tests!(
-            suite,
-            &needs,
-            [
-                works_from_cargo_install_git,
-                works_from_cargo_install_path,
-                works_from_packaged_crates
-            ]
-        );
-    }
-}
 
 /// Runs a script as the user nobody, with the PATH of such a user and the command as `$1`.
 fn as_user(quorate: &Path, script: &str) -> String {
@@ -80,6 +51,7 @@ fn has_dropin(quorate: &Path) {
     assert!(!log.contains(r#""library":"corosync""#), "{log}");
 }
 
+#[quorate_testkit::test("cluster build make")]
 fn works_when_copied_alone() {
     let scratch = Scratch::new("command");
     let prefix = scratch.path().join("prefix");
@@ -90,6 +62,7 @@ fn works_when_copied_alone() {
     does_its_job(&alone);
 }
 
+#[quorate_testkit::test("cluster build make")]
 fn cached_library_is_rewritten_only_if_damaged() {
     let scratch = Scratch::new("command");
     let alone = scratch.path().join("quorate");
@@ -97,6 +70,7 @@ fn cached_library_is_rewritten_only_if_damaged() {
     as_user(&alone, include_str!("damaged_cache.sh"));
 }
 
+#[quorate_testkit::test("cluster build make")]
 fn works_from_archive_with_its_libraries() {
     let scratch = Scratch::new("command");
     make("dist", &[format!("DIST={}", scratch.path().display())]);
@@ -120,6 +94,7 @@ fn works_from_archive_with_its_libraries() {
     }
 }
 
+#[quorate_testkit::test("cluster build make")]
 fn install_command_leaves_corosyncs_libraries() {
     let scratch = Scratch::new("command");
     let variables = [format!("PREFIX={}", scratch.path().display())];
@@ -135,6 +110,7 @@ fn install_command_leaves_corosyncs_libraries() {
     assert_eq!(files_below(scratch.path()), [""; 0]);
 }
 
+#[quorate_testkit::test("cluster build make")]
 fn runs_program_with_address_sanitizer() {
     let scratch = Scratch::new("command");
     make(
@@ -170,15 +146,21 @@ fn installed_by_cargo(script: &str) {
     does_its_job(&scratch.path().join("bin/quorate"));
 }
 
+/// This test compiles the command.
+#[quorate_testkit::test("long cluster build make git")]
 fn works_from_cargo_install_git() {
     installed_by_cargo(r#"cargo install --locked --root "$ROOT" --git "file://$PWD" quorate-cli"#);
 }
 
+/// This test compiles the command.
+#[quorate_testkit::test("long cluster build make git")]
 fn works_from_cargo_install_path() {
     installed_by_cargo(r#"cargo install --locked --root "$ROOT" --path crates/cli"#);
 }
 
 /// `cargo package` builds each crate from its package. The unpacked crates stand in for those of the registry.
+/// This test compiles the command.
+#[quorate_testkit::test("long cluster build make git")]
 fn works_from_packaged_crates() {
     installed_by_cargo(
         r#"cargo package --workspace --exclude quorate-testkit --exclude quorate-suites --allow-dirty

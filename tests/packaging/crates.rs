@@ -3,14 +3,9 @@
 
 use std::path::Path;
 
-use quorate_testkit::{Suite, add_tests};
-
 use crate::cargo;
 
-pub(crate) fn run(suite: &mut Suite) {
-    add_tests!(suite, [package_has_inputs_of_build_script]);
-}
-
+#[quorate_testkit::test]
 fn package_has_inputs_of_build_script() {
     let packaged = cargo("package --list --allow-dirty --package quorate");
     for input in [

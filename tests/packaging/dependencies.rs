@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::env;
 use std::process::Command;
 
-use quorate_testkit::{Requirements, Suite, source_root};
+use quorate_testkit::source_root;
 
 /// A library's package, its features, and its dependencies outside this workspace, macros included.
 const LIBRARIES: [(&str, &str, &[&str]); 3] = [
@@ -76,24 +76,16 @@ const LIBRARIES: [(&str, &str, &[&str]); 3] = [
     ),
 ];
 
-pub(crate) fn run(suite: &mut Suite) {
-    suite.test("libraries_contain_only_known_packages", libraries);
-    suite.test("control_clients_do_not_link_simulator", control_clients);
-    suite.test_with(
-        "common_library_has_no_panic_handling",
-        &Requirements::none().ours(),
-        common_is_small,
-    );
-}
-
 /// A single path to a panic would add more than 300 KB, and these functions have no guard.
-fn common_is_small() {
+#[quorate_testkit::test("build")]
+fn common_library_has_no_panic_handling() {
     let file = source_root().join("build/lib/libcorosync_common.so.4");
     let size = file.metadata().expect("the library is built").len();
     assert!(size < 50_000, "{size} bytes");
 }
 
-fn control_clients() {
+#[quorate_testkit::test]
+fn control_clients_do_not_link_simulator() {
     for (package, has_simulator) in [
         ("libquorate", false),
         ("quorate-spawn", false),
@@ -104,7 +96,8 @@ fn control_clients() {
     }
 }
 
-fn libraries() {
+#[quorate_testkit::test]
+fn libraries_contain_only_known_packages() {
     for (package, features, known) in LIBRARIES {
         let mut found = packages_of(package, features);
         found.retain(|name| !name.contains("quorate"));

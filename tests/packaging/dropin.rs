@@ -2,30 +2,9 @@
 
 use std::os::unix::fs::symlink;
 
-use quorate_testkit::{Requirements, Shell, Suite, add_tests, source_root};
+use quorate_testkit::{Shell, source_root};
 
-pub(crate) fn run(suite: &mut Suite) {
-    let needs = Requirements::none()
-        .ours()
-        .programs(&["make", "cc", "pkg-config", "readelf"]);
-    add_tests!(
-        suite,
-        &needs,
-        [
-            export_equals_build_tree,
-            programs_start_without_library_path,
-            packagers_flags_reach_installed_libraries
-        ]
-    );
-    // This test compiles the libraries.
-    if std::env::var_os("QUORATE_LONG").is_some() {
-        add_tests!(
-            suite,
-            &needs.program("git"),
-            [builds_offline_from_vendored_crates]
-        );
-    }
-}
+const NEEDS: &str = "build make cc pkg-config readelf";
 
 fn shell() -> Shell {
     let shell = Shell::new("dropin");
@@ -33,6 +12,7 @@ fn shell() -> Shell {
     shell
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn export_equals_build_tree() {
     let shell = shell();
     shell.expect("quorate export out", 0, &[]);
@@ -50,6 +30,7 @@ fn export_equals_build_tree() {
     );
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn programs_start_without_library_path() {
     let shell = shell();
     shell.expect("quorate export 'with space'", 0, &[]);
@@ -63,6 +44,7 @@ fn programs_start_without_library_path() {
 }
 
 /// Links the code that `make` has compiled once more.
+#[quorate_testkit::test(NEEDS)]
 fn packagers_flags_reach_installed_libraries() {
     let shell = shell();
     let script = "export MAKEFLAGS= CFLAGS=-Wl,--build-id=0xc0ffee00 LDFLAGS=-Wl,-z,nodump
@@ -79,6 +61,8 @@ fn packagers_flags_reach_installed_libraries() {
     );
 }
 
+/// This test compiles the libraries.
+#[quorate_testkit::test(NEEDS, "long git")]
 fn builds_offline_from_vendored_crates() {
     let shell = shell();
     let script = "unset MAKEFLAGS CARGO_TARGET_DIR; git -C source archive HEAD | tar -x

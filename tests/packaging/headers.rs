@@ -6,30 +6,11 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::Command;
 
-use quorate_testkit::{CProgram, Library, Requirements, Scratch, Suite, add_tests, source_root};
+use quorate_testkit::{CProgram, Library, Scratch, source_root};
 
 use crate::output_of;
 
-pub(crate) fn run(suite: &mut Suite) {
-    let ours = Requirements::none().ours().program("cc").program("c++");
-    let both = ours.clone().header("corosync/votequorum.h");
-    add_tests!(suite, &ours, [compile_in_every_c_and_cxx_version]);
-    add_tests!(
-        suite,
-        &both,
-        [
-            compile_programs_of_original,
-            types_have_layout_of_original,
-            common_functions
-        ]
-    );
-    add_tests!(suite, &ours, [compile_without_corosync_and_libqb]);
-    add_tests!(
-        suite,
-        &both.clone().header("qb/qbhdb.h"),
-        [names_work_as_with_original, macros_include_the_originals]
-    );
-}
+const NEEDS: &str = "build cc c++ corosync/votequorum.h";
 
 /// All that corosync installs, except the header of libsam.
 const HEADERS: [&str; 8] = [
@@ -71,6 +52,7 @@ pub(crate) fn compile(
     output_of(command.arg(source_root().join("tests/packaging").join(source)));
 }
 
+#[quorate_testkit::test("build cc c++")]
 fn compile_in_every_c_and_cxx_version() {
     let include = source_root().join("include");
     compile("cc", "-ansi", "ncs_program.c", &PEDANTIC, &include);
@@ -93,6 +75,7 @@ fn compile_in_every_c_and_cxx_version() {
     }
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn compile_programs_of_original() {
     // Strictly standard C is more than the original's header offers.
     let include = crate::original_headers();
@@ -144,6 +127,7 @@ fn system_headers_without(
     options
 }
 
+#[quorate_testkit::test("build cc c++")]
 fn compile_without_corosync_and_libqb() {
     let include = source_root().join("include");
     for (compiler, language, standard) in STANDARDS {
@@ -161,6 +145,7 @@ fn compile_without_corosync_and_libqb() {
     }
 }
 
+#[quorate_testkit::test(NEEDS, "qb/qbhdb.h")]
 fn names_work_as_with_original() {
     let scratch = Scratch::new("headers");
     let program = scratch.path().join("program");
@@ -186,6 +171,7 @@ fn names_work_as_with_original() {
 }
 
 /// The macros include the guards of the standard headers, so this finds a missing `#include` as well.
+#[quorate_testkit::test(NEEDS, "qb/qbhdb.h")]
 fn macros_include_the_originals() {
     for header in HEADERS {
         let macros = |include: &Path| -> BTreeSet<String> {
@@ -208,6 +194,7 @@ fn macros_include_the_originals() {
     }
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn types_have_layout_of_original() {
     for include in [&source_root().join("include"), crate::original_headers()] {
         compile(
@@ -220,6 +207,7 @@ fn types_have_layout_of_original() {
     }
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn common_functions() {
     let program = CProgram::new("common")
         .source("tests/packaging/libcorosync_common.c")

@@ -6,37 +6,15 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use quorate_testkit::compile::make;
-use quorate_testkit::{Requirements, Scratch, Shell, Suite, add_tests, source_root};
+use quorate_testkit::{Scratch, Shell, source_root};
 
 use crate::{
     LIBCFG, LIBCMAP, LIBCOROSYNC_COMMON, LIBCPG, LIBNCSSDK, LIBQUORATE, LIBQUORUM, LIBVOTEQUORUM,
     exports, files_below, notices, output_of,
 };
 
-pub(crate) fn run(suite: &mut Suite) {
-    let needs = Requirements::none()
-        .ours()
-        .program("make")
-        .program("cc")
-        .program("pkg-config");
-    add_tests!(
-        suite,
-        &needs,
-        [
-            pkg_config_names_build_tree,
-            build_run_and_remove,
-            destdir,
-            tarball_works_where_it_is_unpacked
-        ]
-    );
-    add_tests!(
-        suite,
-        &needs.user_namespaces().header("corosync/votequorum.h"),
-        [shadowed_libraries_get_warning_with_working_advice]
-    );
-}
-
 /// The order of the directories is that of Debian for arm64.
+#[quorate_testkit::test("user-namespaces build make cc pkg-config corosync/votequorum.h")]
 fn shadowed_libraries_get_warning_with_working_advice() {
     let shell = Shell::new("precedence");
     let install = format!(
@@ -230,6 +208,7 @@ fn programs_compile_and_run(prefix: &Path) {
 }
 
 /// With no other directory of `.pc` files, as on a machine without corosync's packages.
+#[quorate_testkit::test("build make cc pkg-config")]
 fn pkg_config_names_build_tree() {
     let root = source_root().canonicalize().expect("the tree exists");
     let flags = output_of(
@@ -255,6 +234,7 @@ fn pkg_config_names_build_tree() {
     assert_eq!(printed, "2 9 9 9 9 9 9 9 9 9\n");
 }
 
+#[quorate_testkit::test("build make cc pkg-config")]
 fn build_run_and_remove() {
     let scratch = Scratch::new("install");
     let prefix = scratch.path();
@@ -272,6 +252,7 @@ fn build_run_and_remove() {
     assert_eq!(files_below(prefix), [""; 0]);
 }
 
+#[quorate_testkit::test("build make cc pkg-config")]
 fn destdir() {
     let scratch = Scratch::new("install");
     let variables = [
@@ -310,6 +291,7 @@ fn destdir() {
     assert_eq!(pages.count(), 0, "directories of sections are left");
 }
 
+#[quorate_testkit::test("build make cc pkg-config")]
 fn tarball_works_where_it_is_unpacked() {
     let scratch = Scratch::new("tarball");
     make("dist", &[format!("DIST={}", scratch.path().display())]);

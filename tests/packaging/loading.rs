@@ -5,38 +5,11 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use quorate_testkit::library::LoaderTrace;
-use quorate_testkit::{
-    CProgram, Library, Load, Requirements, Scratch, Suite, add_tests, source_root,
-};
+use quorate_testkit::{CProgram, Library, Load, Scratch, source_root};
 
 use crate::{REPLACEMENTS, Replacement, output_of};
 
 const COMMON: &str = "libcorosync_common.so.4";
-
-pub(crate) fn run(suite: &mut Suite) {
-    let needs = Requirements::none()
-        .ours()
-        .program("cc")
-        .header("corosync/votequorum.h");
-    add_tests!(
-        suite,
-        &needs,
-        [
-            program_linked_with_original_starts,
-            program_linked_with_ours_starts,
-            program_linked_without_symbol_versions_starts,
-            preload_replaces_original,
-            preloaded_library_finds_common_beside_it,
-            preloaded_library_alone_finds_installed_common,
-            linked_statically
-        ]
-    );
-    suite.test_with(
-        "plugin_finds_cs_strerror",
-        &needs.program("pkg-config"),
-        plugin_finds_cs_strerror,
-    );
-}
 
 fn program(library: Replacement, name: &str, directory: &Path) -> PathBuf {
     CProgram::new(&format!("abi-{}-{name}", library.name))
@@ -58,6 +31,7 @@ fn starts_on_ours(library: Replacement, name: &str, directory: &Path) {
     }
 }
 
+#[quorate_testkit::test("build cc corosync/votequorum.h")]
 fn program_linked_with_original_starts() {
     let directory = Library::Original.find().expect("checked before");
     for library in REPLACEMENTS {
@@ -65,12 +39,14 @@ fn program_linked_with_original_starts() {
     }
 }
 
+#[quorate_testkit::test("build cc corosync/votequorum.h")]
 fn program_linked_with_ours_starts() {
     for library in REPLACEMENTS {
         starts_on_ours(library, "ours", &source_root().join("build/lib"));
     }
 }
 
+#[quorate_testkit::test("build cc corosync/votequorum.h")]
 fn program_linked_without_symbol_versions_starts() {
     for library in REPLACEMENTS {
         let scratch = Scratch::new("abi");
@@ -87,6 +63,7 @@ fn program_linked_without_symbol_versions_starts() {
 }
 
 /// The soname is right: a preloaded library replaces the original instead of joining it.
+#[quorate_testkit::test("build cc corosync/votequorum.h")]
 fn preload_replaces_original() {
     let directory = Library::Original.find().expect("checked before");
     let program = program(REPLACEMENTS[0], "original", &directory);
@@ -119,6 +96,7 @@ fn common_with_preloaded(library: Replacement, file: &Path) -> PathBuf {
 }
 
 /// A machine without corosync's packages has no other.
+#[quorate_testkit::test("build cc corosync/votequorum.h")]
 fn preloaded_library_finds_common_beside_it() {
     let ours = crate::library(COMMON)
         .canonicalize()
@@ -130,6 +108,7 @@ fn preloaded_library_finds_common_beside_it() {
 }
 
 /// The Debian packages have each library in a directory of its own.
+#[quorate_testkit::test("build cc corosync/votequorum.h")]
 fn preloaded_library_alone_finds_installed_common() {
     let (library, scratch) = (REPLACEMENTS[0], Scratch::new("alone"));
     let copy = scratch.path().join(library.soname);
@@ -143,6 +122,7 @@ fn preloaded_library_alone_finds_installed_common() {
 }
 
 /// Compiled with the original's flags, which name libvotequorum and not libcorosync_common.
+#[quorate_testkit::test("build cc pkg-config corosync/votequorum.h")]
 fn plugin_finds_cs_strerror() {
     let scratch = Scratch::new("plugin");
     let plugin = scratch.path().join("plugin.so");
@@ -170,6 +150,7 @@ fn plugin_finds_cs_strerror() {
     }
 }
 
+#[quorate_testkit::test("build cc corosync/votequorum.h")]
 fn linked_statically() {
     for library in REPLACEMENTS {
         let program = CProgram::new(&format!("abi-{}-static", library.name))

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 use std::{env, fs};
 
-use quorate_testkit::{Library, Requirements, Suite, add_tests, source_root};
+use quorate_testkit::{Library, Suite, source_root};
 
 mod bindings;
 mod callbacks_guide;
@@ -26,40 +26,7 @@ mod types;
 mod unwinding;
 
 fn main() -> ExitCode {
-    let mut suite = Suite::from_arguments();
-    let ours = Requirements::none().ours().program("nm").program("readelf");
-    add_tests!(
-        suite,
-        &ours,
-        [
-            symbols,
-            static_libraries_define_only_api,
-            sonames_and_dependencies_match_original
-        ]
-    );
-    add_tests!(
-        suite,
-        &ours.clone().header("corosync/votequorum.h"),
-        [needed_libraries_include_the_originals]
-    );
-    crates::run(&mut suite);
-    dependencies::run(&mut suite);
-    dropin::run(&mut suite);
-    notices::run(&mut suite);
-    headers::run(&mut suite);
-    types::run(&mut suite);
-    unwinding::run(&mut suite);
-    loading::run(&mut suite);
-    static_linking::run(&mut suite);
-    ncssdk::run(&mut suite);
-    manual::run(&mut suite);
-    install::run(&mut suite);
-    command::run(&mut suite);
-    bindings::run(&mut suite);
-    callbacks_guide::run(&mut suite);
-    pipelines::run(&mut suite);
-    rpm::run(&mut suite);
-    suite.run()
+    Suite::declared().run()
 }
 
 /// A replacement of one of corosync's libraries, with two programs in this directory: `NAME_program.c` calls all of
@@ -208,6 +175,7 @@ const LIBNCSSDK: &str = include_str!("../../abi/libncssdk.map");
 const LIBQUORATE: &str = include_str!("../../abi/libquorate.map");
 
 /// Nothing but the exported functions is visible, each with its version.
+#[quorate_testkit::test("build nm readelf")]
 fn symbols() {
     let replacements = REPLACEMENTS.map(|library| (library.soname, library.map));
     let others = [
@@ -239,6 +207,7 @@ fn symbols() {
 }
 
 /// The static libraries define the same functions and nothing else.
+#[quorate_testkit::test("build nm readelf")]
 fn static_libraries_define_only_api() {
     let replacements = REPLACEMENTS.map(|library| (library.name, library.map));
     let others = [
@@ -275,6 +244,7 @@ fn dynamic_values(library: &Path, tag: &str) -> Vec<String> {
     values
 }
 
+#[quorate_testkit::test("build nm readelf")]
 fn sonames_and_dependencies_match_original() {
     let common = &["libcorosync_common.so.4"][..];
     let replacements = REPLACEMENTS.map(|library| (library.soname, common));
@@ -303,6 +273,7 @@ fn sonames_and_dependencies_match_original() {
 
 /// A program may call a function of a library that it does not link, because the original loads that
 /// library. libqb is the exception: `docs/reference/differences-libraries.md` says so.
+#[quorate_testkit::test("build nm readelf corosync/votequorum.h")]
 fn needed_libraries_include_the_originals() {
     let directory = Library::Original.find().expect("checked before");
     let replacements = REPLACEMENTS.map(|library| library.soname);

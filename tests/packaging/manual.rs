@@ -6,28 +6,12 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
-use quorate_testkit::{CProgram, Requirements, Scratch, Suite, add_tests, source_root};
+use quorate_testkit::{CProgram, Scratch, source_root};
 
 use crate::{
     LIBCFG, LIBCMAP, LIBCOROSYNC_COMMON, LIBCPG, LIBNCSSDK, LIBQUORATE, LIBQUORUM, LIBVOTEQUORUM,
     exports, output_of,
 };
-
-pub(crate) fn run(suite: &mut Suite) {
-    let compiler = Requirements::none().program("cc");
-    add_tests!(
-        suite,
-        [
-            every_function_has_manual_page,
-            status_tables_name_every_function,
-            initialize_page_lists_errors_of_original
-        ]
-    );
-    add_tests!(suite, &compiler, [manual_prototypes_match_headers]);
-    add_tests!(suite, [overview_of_libquorate]);
-    let readers = Requirements::none().program("mandoc").program("groff");
-    add_tests!(suite, &readers, [manual_pages_cause_no_warnings]);
-}
 
 /// A library's header, and what its functions begin with.
 const LIBRARIES: [(&str, &[&str], &str); 8] = [
@@ -75,6 +59,7 @@ fn pages(map: &str) -> impl Iterator<Item = (&str, String)> {
     })
 }
 
+#[quorate_testkit::test]
 fn every_function_has_manual_page() {
     for (_, beginnings, map) in LIBRARIES {
         let mut count = 0;
@@ -103,6 +88,7 @@ fn every_function_has_manual_page() {
 }
 
 /// In a row of a status table, without the prefix that the table's head gives.
+#[quorate_testkit::test]
 fn status_tables_name_every_function() {
     let text = fs::read_to_string(source_root().join("docs/reference/libraries.md")).expect("text");
     let rows = text.lines().filter(|line| line.starts_with("| `"));
@@ -125,6 +111,7 @@ fn status_tables_name_every_function() {
 }
 
 /// Including those that only other implementations return, since programs check them.
+#[quorate_testkit::test]
 fn initialize_page_lists_errors_of_original() {
     let text = fs::read_to_string(page("votequorum_initialize")).expect("the page is there");
     for error in [
@@ -167,6 +154,7 @@ fn compile(name: &str, header: &str, code: &str) {
 }
 
 /// A prototype that differs from the header's is an error of the compiler.
+#[quorate_testkit::test("cc")]
 fn manual_prototypes_match_headers() {
     for (header, _, map) in LIBRARIES {
         let mut code = String::new();
@@ -189,6 +177,7 @@ fn manual_prototypes_match_headers() {
 }
 
 /// It has all functions and no others.
+#[quorate_testkit::test]
 fn overview_of_libquorate() {
     let text = fs::read_to_string(page("libquorate_overview")).expect("the page is there");
     let tags = text
@@ -200,6 +189,7 @@ fn overview_of_libquorate() {
     assert_eq!(described, exported.collect());
 }
 
+#[quorate_testkit::test("mandoc groff")]
 fn manual_pages_cause_no_warnings() {
     let directory = source_root().join("man");
     let mut count = 0;

@@ -2,28 +2,13 @@
 
 use std::process::Command;
 
-use quorate_testkit::{Requirements, Suite, add_tests, source_root};
+use quorate_testkit::source_root;
 
 use crate::headers::{PEDANTIC, compile};
 use crate::output_of;
 
-pub(crate) fn run(suite: &mut Suite) {
-    let ours = Requirements::none().ours().program("cc").program("c++");
-    add_tests!(
-        suite,
-        &ours,
-        [
-            header_accepts_types_of_program,
-            layout,
-            header_tells_novells_declarations_from_ours,
-            manual_page_lists_every_declaration
-        ]
-    );
-    let readelf = ours.clone().program("readelf");
-    add_tests!(suite, &readelf, [dlclose_does_not_unload]);
-}
-
 /// Identical types stand beside the header's; others of the same widths take their place.
+#[quorate_testkit::test("build cc c++")]
 fn header_accepts_types_of_program() {
     let include = source_root().join("include");
     let [warnings @ .., _] = PEDANTIC;
@@ -36,12 +21,14 @@ fn header_accepts_types_of_program() {
     compile("cc", "-std=c99", "ncs_program.c", &flags, &include);
 }
 
+#[quorate_testkit::test("build cc c++")]
 fn layout() {
     let include = source_root().join("include");
     compile("cc", "-std=gnu11", "ncs_layout.c", &PEDANTIC, &include);
 }
 
 /// The comment before every declaration says whether it is Novell's or ours.
+#[quorate_testkit::test("build cc c++")]
 fn header_tells_novells_declarations_from_ours() {
     let header = source_root().join("include/ncssdk.h");
     let header = std::fs::read_to_string(header).expect("committed");
@@ -69,6 +56,7 @@ fn header_tells_novells_declarations_from_ours() {
 }
 
 /// The man page names everything that the header declares, with its author.
+#[quorate_testkit::test("build cc c++")]
 fn manual_page_lists_every_declaration() {
     let read = |path: &str| std::fs::read_to_string(source_root().join(path)).expect("committed");
     let page = read("man/ncssdk_overview.3");
@@ -99,6 +87,7 @@ fn manual_page_lists_every_declaration() {
     }
 }
 
+#[quorate_testkit::test("build cc c++ readelf")]
 fn dlclose_does_not_unload() {
     let library = crate::library("libncssdk.so.1");
     let section = output_of(Command::new("readelf").arg("--dynamic").arg(library));

@@ -6,17 +6,11 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use quorate_testkit::{Requirements, Scratch, Suite, add_tests, source_root};
+use quorate_testkit::{Scratch, source_root};
 
 use crate::{cargo, output_of};
 
 const NOTICES: &str = "THIRD-PARTY-NOTICES";
-
-pub(crate) fn run(suite: &mut Suite) {
-    add_tests!(suite, [name_shipped_crates_and_no_others]);
-    let needs = Requirements::none().programs(&["dh_installdocs", "make"]);
-    add_tests!(suite, &needs, [debian_packages_have_them_and_mit_text]);
-}
 
 fn read(path: &Path) -> String {
     fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
@@ -31,6 +25,7 @@ pub(crate) fn assert_are_in(directory: &Path) {
     }
 }
 
+#[quorate_testkit::test]
 fn name_shipped_crates_and_no_others() {
     let tree = cargo(
         "tree --edges normal --prefix none --target x86_64-unknown-linux-gnu \
@@ -59,6 +54,7 @@ fn name_shipped_crates_and_no_others() {
 }
 
 /// Runs only the steps of `debian/rules` that concern these files; `deb.sh` installs whole packages.
+#[quorate_testkit::test("dh_installdocs make")]
 fn debian_packages_have_them_and_mit_text() {
     let scratch = Scratch::new("debian");
     let script = r#"mkdir debian; cp "$0/THIRD-PARTY-NOTICES" .

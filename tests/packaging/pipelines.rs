@@ -9,7 +9,7 @@ use std::process::Command;
 
 use quorate_testkit::command::executable;
 use quorate_testkit::compile::make;
-use quorate_testkit::{Requirements, Scratch, Suite, add_tests, source_root};
+use quorate_testkit::{Scratch, source_root};
 use yaml_rust2::{Yaml, YamlLoader};
 
 const DOCUMENT: &str = include_str!("../../docs/guide/ci.md");
@@ -21,35 +21,19 @@ const INSTALL: &str = r#"cargo install --locked --root tools --git "$QUORATE_URL
 /// Its only argument, `--foreground`, becomes the name of its state file.
 const DAEMON: &str = include_str!("../../examples/quorumd/quorumd.c");
 
-pub(crate) fn run(suite: &mut Suite) {
-    let needs = Requirements::none()
-        .ours()
-        .header("corosync/votequorum.h")
-        .program("make")
-        .program("cc")
-        .program("curl");
-    add_tests!(suite, &needs, [pipelines_fail_only_with_broken_daemon]);
-    let needs = needs.file(executable());
-    add_tests!(
-        suite,
-        &needs,
-        [
-            action_program_may_set_variables,
-            action_program_may_change_directory,
-            action_without_program_checks_scenario,
-            action_searches_and_keeps_finds
-        ]
-    );
-}
+const NEEDS: &str = "build make cc curl corosync/votequorum.h";
 
+#[quorate_testkit::test(NEEDS)]
 fn action_program_may_set_variables() {
     assert_action_runs("FOO=1 ./d", "FOO=1 in .\n");
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn action_program_may_change_directory() {
     assert_action_runs("cd x && ./d", "FOO= in x\n");
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn action_without_program_checks_scenario() {
     for (quorate, expected) in [(false, 0), (true, 123)] {
         let (status, output, report) = run_action("", quorate, DAEMON);
@@ -59,6 +43,7 @@ fn action_without_program_checks_scenario() {
 }
 
 /// The job of `search.yml`, for 20 runs.
+#[quorate_testkit::test(NEEDS)]
 fn action_searches_and_keeps_finds() {
     let workflow = file("search.yml").replace("--duration 5h", "--runs 80");
     let workflow = workflow
@@ -122,6 +107,7 @@ fn broken_daemon() -> String {
     DAEMON.replace("(void)nodes;", crash)
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn pipelines_fail_only_with_broken_daemon() {
     let server = Scratch::new("releases");
     let releases = server.path().join(REPOSITORY).join("releases");

@@ -5,25 +5,9 @@ use std::path::Path;
 use std::process::Command;
 
 use quorate_testkit::compile::make;
-use quorate_testkit::{Library, Requirements, Scratch, Suite, add_tests, source_root};
+use quorate_testkit::{Library, Scratch, source_root};
 
 use crate::{files_below, notices, output_of};
-
-pub(crate) fn run(suite: &mut Suite) {
-    let needs = Requirements::none()
-        .ours()
-        .program("rpmbuild")
-        .program("rpm2cpio")
-        .program("cpio")
-        .program("pkg-config")
-        .program("/sbin/ldconfig")
-        .header("corosync/votequorum.h");
-    add_tests!(
-        suite,
-        &needs,
-        [packages_replace_corosynclib_without_its_files]
-    );
-}
 
 /// Everything except licenses, manual pages and links to debug information.
 const FILES: [(&str, &[&str]); 5] = [
@@ -130,6 +114,9 @@ fn query(package: &Path, what: &str) -> Vec<String> {
     output.lines().map(str::to_owned).collect()
 }
 
+#[quorate_testkit::test(
+    "build rpmbuild rpm2cpio cpio pkg-config /sbin/ldconfig corosync/votequorum.h"
+)]
 fn packages_replace_corosynclib_without_its_files() {
     let scratch = Scratch::new("rpm");
     let packages = scratch.path().join("packages");

@@ -3,20 +3,11 @@
 use std::path::Path;
 use std::process::Command;
 
-use quorate_testkit::{Requirements, Scratch, Suite, add_tests, source_root};
+use quorate_testkit::{Scratch, source_root};
 
 use crate::output_of;
 
 const PRINTED: &str = "1 CS_ERR_LIBRARY 1\n";
-
-pub(crate) fn run(suite: &mut Suite) {
-    let needs = Requirements::none().ours().program("cc").program("rustc");
-    add_tests!(
-        suite,
-        &needs,
-        [c_program_with_rust_library_runs, rust_program_runs]
-    );
-}
 
 fn source(name: &str) -> std::path::PathBuf {
     source_root().join("tests/packaging/static").join(name)
@@ -62,6 +53,7 @@ fn assert_runs(program: &Path, what: &str) {
 }
 
 /// Links in both orders, because the linker keeps the first copy of a symbol that both libraries define.
+#[quorate_testkit::test("build cc rustc")]
 fn c_program_with_rust_library_runs() {
     for compiler in compilers() {
         let scratch = Scratch::new("static");
@@ -92,6 +84,7 @@ fn c_program_with_rust_library_runs() {
     }
 }
 
+#[quorate_testkit::test("build cc rustc")]
 fn rust_program_runs() {
     for compiler in compilers() {
         let scratch = Scratch::new("static");

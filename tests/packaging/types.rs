@@ -5,29 +5,15 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::sync::{Mutex, PoisonError};
 
-use quorate_testkit::{Library, Requirements, Scratch, Suite, add_tests, source_root};
+use quorate_testkit::{Library, Scratch, source_root};
 
 use crate::{REPLACEMENTS, Replacement, output_of};
 
-pub(crate) fn run(suite: &mut Suite) {
-    let needs = Requirements::none()
-        .file(ours(REPLACEMENTS[0]))
-        .program("abidiff")
-        .program("cc")
-        .header("corosync/votequorum.h");
-    add_tests!(
-        suite,
-        &needs,
-        [
-            match_header,
-            of_original_are_unchanged,
-            changes_are_detected
-        ]
-    );
-}
+const NEEDS: &str = "abidiff cc make corosync/votequorum.h";
 
 /// Our library as `make test-programs` builds it for this: the debug information has all types.
 fn ours(library: Replacement) -> PathBuf {
+    quorate_testkit::compile::update("debug-programs");
     source_root().join("build/debug/lib").join(library.soname)
 }
 
@@ -108,6 +94,7 @@ fn layout_changes(report: &str) -> Vec<&str> {
         .collect()
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn match_header() {
     for library in REPLACEMENTS {
         let scratch = Scratch::new("abi");
@@ -117,6 +104,7 @@ fn match_header() {
     }
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn of_original_are_unchanged() {
     let directory = Library::Original.find().expect("checked before");
     for library in REPLACEMENTS {
@@ -126,6 +114,7 @@ fn of_original_are_unchanged() {
 }
 
 /// abidiff reports a change of each kind; otherwise the comparison above would prove nothing.
+#[quorate_testkit::test(NEEDS)]
 fn changes_are_detected() {
     let header = std::fs::read_to_string(crate::original_headers().join("corosync/votequorum.h"))
         .expect("checked before");

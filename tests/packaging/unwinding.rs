@@ -9,22 +9,9 @@ use std::process::Command;
 
 use quorate_testkit::command::executable;
 use quorate_testkit::compile::output_directory;
-use quorate_testkit::{Library, Requirements, Scratch, Suite, add_tests};
+use quorate_testkit::{Library, Scratch};
 
 use crate::{REPLACEMENTS, output_of};
-
-pub(crate) fn run(suite: &mut Suite) {
-    let needs = Requirements::none().ours().program("objdump");
-    add_tests!(
-        suite,
-        &needs,
-        [
-            unguarded_code_has_no_exception_tables,
-            exported_libraries_have_none_either,
-            no_library_sets_its_signal_mask_through_glibc
-        ]
-    );
-}
 
 fn objdump(options: &[&str], file: &Path) -> String {
     output_of(Command::new("objdump").args(options).arg(file))
@@ -72,11 +59,13 @@ fn call_graph(file: &Path) -> BTreeMap<u64, (String, Vec<u64>)> {
     code.split("\n\n").filter_map(function).collect()
 }
 
+#[quorate_testkit::test("build objdump")]
 fn unguarded_code_has_no_exception_tables() {
     assert_no_tables(&Library::Ours.find().expect("the libraries are built"));
 }
 
 /// The copies in the command are compiled with other settings, which also differ between the profiles.
+#[quorate_testkit::test("build objdump")]
 fn exported_libraries_have_none_either() {
     for command in [
         executable().into(),
@@ -89,6 +78,7 @@ fn exported_libraries_have_none_either() {
 }
 
 /// glibc's functions unblock the signal that cancels a thread, which then unwinds within the guard.
+#[quorate_testkit::test("build objdump")]
 fn no_library_sets_its_signal_mask_through_glibc() {
     let directory = Library::Ours.find().expect("the libraries are built");
     for soname in sonames() {

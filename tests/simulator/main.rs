@@ -4,12 +4,14 @@ mod callbacks;
 mod commands;
 mod conformance;
 mod debugging;
+mod libquorate;
 mod limits;
 mod lives;
 mod machines;
 mod programs;
 mod races;
 mod scenarios;
+mod test_files;
 mod virtual_time;
 
 use std::process::ExitCode;
@@ -17,17 +19,12 @@ use std::process::ExitCode;
 use quorate_testkit::Suite;
 
 fn main() -> ExitCode {
-    let mut suite = Suite::from_arguments();
-    callbacks::run_all(&mut suite);
-    commands::run_all(&mut suite);
-    scenarios::run_all(&mut suite);
-    conformance::run_all(&mut suite);
-    virtual_time::run_all(&mut suite);
-    debugging::run_all(&mut suite);
-    limits::run_all(&mut suite);
-    lives::run_all(&mut suite);
-    machines::run_all(&mut suite);
-    programs::run_all(&mut suite);
-    races::run_all(&mut suite);
-    suite.run()
+    Suite::declared().run()
+}
+
+#[quorate_testkit::test_table]
+fn files(suite: &mut Suite) {
+    for test in test_files::TestFile::all() {
+        suite.test_with(&test.name(), &test.needs(), move || test.run());
+    }
 }

@@ -2,7 +2,7 @@
 
 use quorate_ipc::server::{ClientInfo, ConnId, Limits, Server, ServerEvent};
 use quorate_ipc::{Connection, Credentials, Endpoint, Error, Options, Service};
-use quorate_testkit::{Requirements, Suite, add_tests};
+use quorate_testkit::Suite;
 use std::fs::{self, DirBuilder};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::PathBuf;
@@ -12,23 +12,7 @@ use std::thread::{JoinHandle, spawn};
 use std::time::Duration;
 
 fn main() -> ExitCode {
-    let mut suite = Suite::from_arguments();
-    add_tests!(
-        suite,
-        [
-            messages_to_disconnected_client_are_dropped,
-            event_larger_than_message_size_disconnects,
-            paused_socket_answers_after_resume,
-            one_server_listens_in_several_run_directories,
-            refused_client_receives_errno,
-            credentials_carry_process_user_and_group,
-            held_messages_arrive_after_release,
-            disconnect_reports_unread_events
-        ]
-    );
-    let root = Requirements::none().root();
-    add_tests!(suite, &root, [credentials_carry_real_user_and_group]);
-    suite.run()
+    Suite::declared().run()
 }
 
 /// A private run directory, which also holds the rings.
@@ -105,6 +89,7 @@ fn votequorum(dir: &RunDir) -> (Server, ConnId, Connection) {
 }
 
 /// libqb's weakness 8: a deferred reply to a disconnected client uses freed memory.
+#[quorate_testkit::test]
 fn messages_to_disconnected_client_are_dropped() {
     let dir = RunDir::new();
     let (mut server, gone, client) = votequorum(&dir);
@@ -146,6 +131,7 @@ fn messages_to_disconnected_client_are_dropped() {
     ));
 }
 
+#[quorate_testkit::test]
 fn event_larger_than_message_size_disconnects() {
     let dir = RunDir::new();
     let (mut server, conn, _client) = votequorum(&dir);
@@ -163,6 +149,7 @@ fn event_larger_than_message_size_disconnects() {
 }
 
 /// Like a daemon stopped by SIGSTOP.
+#[quorate_testkit::test]
 fn paused_socket_answers_after_resume() {
     let (dir, active) = (RunDir::new(), RunDir::new());
     let mut server = dir.server();
@@ -199,6 +186,7 @@ fn paused_socket_answers_after_resume() {
     late.join().unwrap().unwrap();
 }
 
+#[quorate_testkit::test]
 fn one_server_listens_in_several_run_directories() {
     let (one, two) = (RunDir::new(), RunDir::new());
     let mut server = one.server();
@@ -223,6 +211,7 @@ fn one_server_listens_in_several_run_directories() {
     assert_eq!(server.connections().len(), 3);
 }
 
+#[quorate_testkit::test]
 fn refused_client_receives_errno() {
     let dir = RunDir::new();
     let mut server = dir.server();
@@ -242,6 +231,7 @@ fn refused_client_receives_errno() {
     assert!(server.all_drained());
 }
 
+#[quorate_testkit::test]
 fn credentials_carry_process_user_and_group() {
     let dir = RunDir::new();
     let mut server = dir.server();
@@ -255,6 +245,7 @@ fn credentials_carry_process_user_and_group() {
     next(&mut server, |_| Ok(()));
 }
 
+#[quorate_testkit::test("root")]
 fn credentials_carry_real_user_and_group() {
     let dir = RunDir::new();
     let mut server = dir.server();
@@ -280,6 +271,7 @@ fn credentials_carry_real_user_and_group() {
 }
 
 /// While replies and events are held, the connection is idle. After the release they arrive in order.
+#[quorate_testkit::test]
 fn held_messages_arrive_after_release() {
     let dir = RunDir::new();
     let (mut server, conn, client) = votequorum(&dir);
@@ -326,6 +318,7 @@ fn held_messages_arrive_after_release() {
 }
 
 /// A disconnect reports how many events the client has not read.
+#[quorate_testkit::test]
 fn disconnect_reports_unread_events() {
     let dir = RunDir::new();
     let (mut server, conn, client) = votequorum(&dir);

@@ -6,7 +6,7 @@ use fixture::*;
 use quorate_ipc::client::Wait;
 use quorate_ipc::server::Limits;
 use quorate_ipc::{Connection, Error};
-use quorate_testkit::{Outcome, Suite, add_tests};
+use quorate_testkit::{Outcome, Suite};
 use std::io::Read;
 use std::os::unix::fs::FileExt;
 use std::process::ExitCode;
@@ -14,22 +14,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 fn main() -> ExitCode {
-    let mut suite = Suite::from_arguments();
-    add_tests!(
-        suite,
-        [
-            requests_of_all_sizes_get_reply,
-            events_arrive_in_order_before_reply,
-            events_beyond_ring_size_all_arrive,
-            server_is_drained_after_client_received_everything,
-            event_with_unread_notification_is_not_idle,
-            flow_control_stops_and_resumes_requests,
-            call_after_server_close_returns_disconnected,
-            requests_sent_before_disconnect_are_handled,
-            thousand_clients_get_replies
-        ]
-    );
-    suite.run()
+    Suite::declared().run()
 }
 
 fn events_request(count: u32) -> Vec<u8> {
@@ -52,6 +37,7 @@ fn take_events(client: &Connection, count: u32) {
     }
 }
 
+#[quorate_testkit::test]
 fn requests_of_all_sizes_get_reply() {
     let server = TestServer::start(Limits::default());
     let client = server.client();
@@ -61,6 +47,7 @@ fn requests_of_all_sizes_get_reply() {
     }
 }
 
+#[quorate_testkit::test]
 fn events_arrive_in_order_before_reply() {
     let server = TestServer::start(Limits::default());
     let client = server.client();
@@ -71,6 +58,7 @@ fn events_arrive_in_order_before_reply() {
     }
 }
 
+#[quorate_testkit::test]
 fn events_beyond_ring_size_all_arrive() {
     let server = TestServer::start(Limits::default());
     let client = server.client();
@@ -81,6 +69,7 @@ fn events_beyond_ring_size_all_arrive() {
     assert_eq!(wait, Wait::Nothing);
 }
 
+#[quorate_testkit::test]
 fn server_is_drained_after_client_received_everything() {
     let server = TestServer::start(Limits::default());
     let client = server.client();
@@ -94,6 +83,7 @@ fn server_is_drained_after_client_received_everything() {
     eventually(idle);
 }
 
+#[quorate_testkit::test]
 fn event_with_unread_notification_is_not_idle() {
     let server = TestServer::start(Limits::default());
     let mut client = server.hostile();
@@ -113,6 +103,7 @@ fn event_with_unread_notification_is_not_idle() {
     eventually(idle);
 }
 
+#[quorate_testkit::test]
 fn flow_control_stops_and_resumes_requests() {
     let server = TestServer::start(Limits::default());
     let (client, controller) = (server.client(), server.client());
@@ -133,6 +124,7 @@ fn flow_control_stops_and_resumes_requests() {
     assert!(is_served(&client));
 }
 
+#[quorate_testkit::test]
 fn call_after_server_close_returns_disconnected() {
     let server = TestServer::start(Limits::default());
     let (client, closer) = (server.client(), server.client());
@@ -146,6 +138,7 @@ fn call_after_server_close_returns_disconnected() {
     eventually(|| (server.ring_dirs().len() == 1).then_some(()));
 }
 
+#[quorate_testkit::test]
 fn requests_sent_before_disconnect_are_handled() {
     let server = TestServer::start(Limits::default());
     for n in 1..=50 {
@@ -159,6 +152,7 @@ fn requests_sent_before_disconnect_are_handled() {
 }
 
 /// Each connection needs one descriptor of the client and seven of the server.
+#[quorate_testkit::test]
 fn thousand_clients_get_replies() -> Outcome {
     const CLIENTS: usize = 1000;
     if !enough_descriptors(CLIENTS as u64 * 8 + 200) {

@@ -159,6 +159,7 @@ impl Case {
     fn build(&self) -> PathBuf {
         let program = CProgram::new(&self.source.trim_end_matches(".c").replace('/', "-"))
             .source(&self.source)
+            .with_test_main()
             .source("tests/basic/functions/no_mounts.c")
             .include(&crate::exported().join("include"))
             .flag(&format!("-L{}", our_libraries().display()))

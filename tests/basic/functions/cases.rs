@@ -219,7 +219,8 @@ fn ncssdk_tests() -> Vec<Case> {
     let mut cases = Vec::new();
     for file in ["calls", "threads", "forks", "hosts", "exits"] {
         let source = &format!("dropin/ncssdk/ncs_{file}.c");
-        for test in tests_in(&read(source.as_ref())) {
+        let text = read(source.as_ref()).replace("TEST_PART(", "TEST(");
+        for test in tests_in(&text) {
             if NEEDS_ROOT.contains(&test) || TOO_SLOW.contains(&test) {
                 continue;
             }

@@ -9,14 +9,15 @@ mod cases;
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
+use quorate_testkit::Suite;
 use quorate_testkit::suite::Outcome;
-use quorate_testkit::{Suite, add_tests};
 
 use self::case::Case;
 
 static CASES: LazyLock<Vec<Case>> = LazyLock::new(cases::all);
 
-pub(crate) fn run_all(suite: &mut Suite) {
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
     for case in CASES.iter() {
         suite.test(&case.name, || {
             case.check_originals();
@@ -28,15 +29,9 @@ pub(crate) fn run_all(suite: &mut Suite) {
             Outcome::NotInstalled(reason)
         });
     }
-    add_tests!(
-        suite,
-        [
-            function_without_call_is_not_counted,
-            every_exported_function_is_called
-        ]
-    );
 }
 
+#[quorate_testkit::test]
 fn function_without_call_is_not_counted() {
     let case = cases::uncalled();
     let exported = bindings::exported_functions();
@@ -46,6 +41,7 @@ fn function_without_call_is_not_counted() {
 }
 
 /// Runs the cases that have not run in this process yet.
+#[quorate_testkit::test]
 fn every_exported_function_is_called() {
     let called: BTreeSet<_> = CASES.iter().flat_map(Case::check_ours).cloned().collect();
     let exported = bindings::exported_functions();

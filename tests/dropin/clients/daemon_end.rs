@@ -112,7 +112,8 @@ macro_rules! sessions {
     )*};
 }
 
-pub(crate) fn run_all(suite: &mut Suite) {
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
     sessions! {
         suite,
         VoteQuorum: EventBuffer;

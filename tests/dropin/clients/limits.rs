@@ -1,12 +1,13 @@
 //! Sizes at corosync's limits, and bursts of events, beside the original libraries on a real daemon.
 
 use quorate_testkit::compare::{run, run_with_both};
-use quorate_testkit::{Cluster, Library, Load, Requirements, Suite, add_tests};
+use quorate_testkit::{Cluster, Library, Load, Requirements, Suite};
 
-use crate::program;
+use super::program;
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::cluster().ours().header("corosync/cpg.h");
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
+    let needs = Requirements::of("cluster dropin corosync/cpg.h");
     for (part, line) in [
         ("cmap_keys", "key of 255: CS_OK\n"),
         ("cmap_values", "  event: 16385 bytes, before 16385\n"),
@@ -26,9 +27,9 @@ pub(crate) fn run_all(suite: &mut Suite) {
             assert!(text.contains(line), "{text}");
         });
     }
-    add_tests!(suite, &needs, [listed_results_differ]);
 }
 
+#[quorate_testkit::test("cluster dropin corosync/cpg.h")]
 fn listed_results_differ() {
     let cluster = Cluster::on_any_transport().start();
     let run = |library| {

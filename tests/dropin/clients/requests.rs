@@ -10,24 +10,10 @@ use quorate_proto::{HandleReply, cfg, cmap, cpg, quorum, status, votequorum};
 use quorate_testkit::compare::assert_same;
 use quorate_testkit::daemon::{CorrectReplies, FakeDaemon, IpcType, MessageType};
 use quorate_testkit::namespace::in_own_network;
-use quorate_testkit::{Library, Load, Requirements, Suite, add_tests, source_root};
+use quorate_testkit::{Library, Load, source_root};
 use zerocopy::IntoBytes as _;
 
-use crate::program;
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::none()
-        .root()
-        .ours()
-        .program("cc")
-        .header("corosync/cpg.h");
-    add_tests!(
-        suite,
-        &needs,
-        [every_function_sends_same_requests, listed_requests_differ]
-    );
-    add_tests!(suite, [program_calls_every_function]);
-}
+use super::program;
 
 /// The length and every field of a request. Numbers that each process chooses are left out, and long data is shortened.
 fn describe(service: Service, request: &[u8]) -> String {
@@ -147,6 +133,7 @@ fn record(library: Library, part: &str) -> String {
     lines.values().map(String::as_str).collect()
 }
 
+#[quorate_testkit::test("root dropin cc corosync/cpg.h")]
 fn every_function_sends_same_requests() {
     let original = record(Library::Original, "same");
     assert!(original.lines().count() > 90, "{original}");
@@ -159,6 +146,7 @@ fn every_function_sends_same_requests() {
 }
 
 /// The entries of "Requests" in docs/reference/differences-libraries.md: a part of the program, and what only the original and only ours sends.
+#[quorate_testkit::test("root dropin cc corosync/cpg.h")]
 fn listed_requests_differ() {
     for (part, of_original, of_ours) in [
         ("first-map", "SetCurrentMap { map: 0 }", "cmap 1048576"),
@@ -179,6 +167,7 @@ fn listed_requests_differ() {
     }
 }
 
+#[quorate_testkit::test]
 fn program_calls_every_function() {
     let source = include_str!("requests.c");
     // Not in a release of the original.

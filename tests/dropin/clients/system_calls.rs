@@ -4,29 +4,16 @@ use std::collections::BTreeMap;
 use std::os::unix::fs::{PermissionsExt as _, chown};
 use std::path::{Path, PathBuf};
 
-use quorate_testkit::{CProgram, Cluster, Library, Load, Node, Requirements, Suite, add_tests};
+use quorate_testkit::{CProgram, Cluster, Library, Load, Node};
 
-use crate::program;
+use super::program;
 
 const BLOCK_SIGNALS: &str = "QUORATE_BLOCK_SIGNALS";
 
 /// The first and the last of each 64 events take the guard.
 const GUARDS_OF_200_EVENTS: usize = 8;
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::cluster().ours().program("strace");
-    let needs = needs.header("corosync/cpg.h");
-    add_tests!(
-        suite,
-        &needs,
-        [
-            only_guard_and_peek_exceed_original,
-            block_signals_0_leaves_out_guard,
-            block_signals_0_leaves_out_guard_of_ncssdk,
-            block_signals_0_is_ignored_in_set_group_id_program
-        ]
-    );
-}
+const NEEDS: &str = "cluster dropin strace corosync/cpg.h";
 
 /// The names of the system calls of each use in `system_calls.c`, for each time that it ran.
 fn trace(node: &Node, library: Library, block_signals: Option<&str>) -> Uses {
@@ -83,6 +70,7 @@ fn masks(times: &[Vec<String>]) -> [usize; 2] {
     [counts.clone().min(), counts.max()].map(|count| count.expect("the use has run"))
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn block_signals_0_leaves_out_guard() {
     let cluster = Cluster::on_any_transport().start();
     let with = |value| trace(cluster.node(1), Library::Ours, value);
@@ -115,6 +103,7 @@ fn static_program() -> PathBuf {
         .build()
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn block_signals_0_leaves_out_guard_of_ncssdk() {
     let cluster = Cluster::on_any_transport().start();
     let with = |value| trace_of(cluster.node(1), &static_program(), Library::Ours, value).0;
@@ -122,6 +111,7 @@ fn block_signals_0_leaves_out_guard_of_ncssdk() {
     assert_eq!(masks(&with(Some("0"))["ncssdk"]), [0, 0]);
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn block_signals_0_is_ignored_in_set_group_id_program() {
     let cluster = Cluster::on_any_transport().start();
     let node = cluster.node(1);
@@ -141,6 +131,7 @@ fn block_signals_0_is_ignored_in_set_group_id_program() {
 }
 
 /// Compares the cheapest time of each use, because the scheduler decides how often a call waits.
+#[quorate_testkit::test(NEEDS)]
 fn only_guard_and_peek_exceed_original() {
     let cluster = Cluster::on_any_transport().start();
     let [original, ours] = Library::BOTH.map(|library| trace(cluster.node(1), library, None));

@@ -1,9 +1,9 @@
 //! Programs in a user namespace that does not map the machine's root, as in a rootless container.
 
 use quorate_testkit::compare::run;
-use quorate_testkit::{CProgram, Cluster, Library, Load, Node, Requirements, Suite, add_tests};
+use quorate_testkit::{CProgram, Cluster, Library, Load, Node};
 
-use crate::program;
+use super::program;
 
 /// The command line that runs its arguments as the user whom [`cluster`] admits.
 const ADMITTED: &str = "setpriv --reuid=4242 --regid=4242 --clear-groups";
@@ -12,23 +12,7 @@ const ADMITTED: &str = "setpriv --reuid=4242 --regid=4242 --clear-groups";
 const RESULTS: &str = "votequorum: votes 1\nquorum: notifications 1\ncmap: node 1\ncfg: node 1\n\
     cpg: bytes 1765720\n";
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::cluster().ours().user_namespaces();
-    let needs = needs.programs(&["setpriv", "unshare"]);
-    let needs = needs.header("corosync/cpg.h");
-    add_tests!(
-        suite,
-        &needs,
-        [
-            unmapped_root_connects_without_mapping_rings,
-            unmapped_root_without_proc_connects,
-            unmapped_root_with_other_dev_shm_returns_not_exist,
-            unmapped_root_refuses_user_who_is_not_admitted,
-            unmapped_root_ncssdk_registers_and_locks,
-            mapped_root_maps_rings,
-        ]
-    );
-}
+const NEEDS: &str = "cluster user-namespaces dropin corosync/cpg.h";
 
 fn cluster() -> Cluster {
     let admitted = "uidgid {\n    uid: 4242\n    gid: 4242\n}\n";
@@ -44,6 +28,7 @@ fn run_both(node: &Node, wrapper: &str) -> [String; 2] {
     Library::BOTH.map(|library| run(node, "sh".as_ref(), &["-ec", &script], library, Load::Path))
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn unmapped_root_connects_without_mapping_rings() {
     let cluster = cluster();
     for namespace in [
@@ -67,18 +52,21 @@ fn hiding(directory: &str) -> String {
     format!("{ADMITTED} unshare --map-root-user --mount sh -c '{script}'")
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn unmapped_root_without_proc_connects() {
     let outputs = run_both(cluster().node(1), &hiding("/proc"));
     // The program cannot see its mappings there.
     assert_eq!(outputs, [(); 2].map(|()| format!("{RESULTS}not mapped\n")));
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn unmapped_root_with_other_dev_shm_returns_not_exist() {
     let [original, ours] = run_both(cluster().node(1), &hiding("/dev/shm"));
     assert!(original.ends_with(": CS_ERR_NOT_EXIST\n"), "{original}");
     assert_eq!(ours, original);
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn unmapped_root_refuses_user_who_is_not_admitted() {
     let wrapper = "setpriv --reuid=4243 --regid=4243 --clear-groups unshare --map-root-user";
     let [original, ours] = run_both(cluster().node(1), wrapper);
@@ -87,6 +75,7 @@ fn unmapped_root_refuses_user_who_is_not_admitted() {
 }
 
 /// There is no original to compare with.
+#[quorate_testkit::test(NEEDS)]
 fn unmapped_root_ncssdk_registers_and_locks() {
     let program = CProgram::new("ordinary_ncs").source("tests/dropin/clients/ordinary_ncs.c");
     let program = program.ours().link("ncssdk").build();
@@ -103,6 +92,7 @@ fn unmapped_root_ncssdk_registers_and_locks() {
 }
 
 /// As with systemd's `PrivateUsers=yes` in a system service.
+#[quorate_testkit::test(NEEDS)]
 fn mapped_root_maps_rings() {
     let outputs = run_both(cluster().node(1), "unshare --map-root-user");
     assert_eq!(outputs, [(); 2].map(|()| format!("{RESULTS}mapped\n")));

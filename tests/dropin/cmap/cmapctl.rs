@@ -1,21 +1,11 @@
 //! `corosync-cmapctl` prints the same with both libraries.
 
+use quorate_testkit::Cluster;
 use quorate_testkit::compare::run_tool_with_both;
-use quorate_testkit::{Cluster, Requirements, Suite, add_tests};
 
 const TOOL: &str = "corosync-cmapctl";
 
-pub(crate) fn run_all(suite: &mut Suite, needs: &Requirements) {
-    let needs = needs.clone().program(TOOL).program("stdbuf");
-    add_tests!(
-        suite,
-        &needs,
-        [
-            output_of_each_option_is_identical,
-            tracked_changes_are_identical
-        ]
-    );
-}
+const NEEDS: &str = "cluster dropin corosync-cmapctl stdbuf corosync/cmap.h";
 
 /// Removes counters and times, which change at any moment.
 fn without_counters(text: &str) -> String {
@@ -28,6 +18,7 @@ fn without_counters(text: &str) -> String {
     lines.map(|line| format!("{line}\n")).collect()
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn output_of_each_option_is_identical() {
     let cluster = Cluster::builder().nodes(3).start();
     let node = cluster.node(1);
@@ -77,6 +68,7 @@ const TRACK: &str = r#"
     cat printed
 "#;
 
+#[quorate_testkit::test(NEEDS)]
 fn tracked_changes_are_identical() {
     let cluster = Cluster::builder().start();
     let text = run_tool_with_both(cluster.node(1), "sh", &["-c", TRACK], str::to_owned);

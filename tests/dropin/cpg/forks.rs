@@ -1,31 +1,22 @@
 //! `cpg_finalize` in forked children. `forks.c` explains the steps, and prints those that fail.
 
 use quorate_testkit::compare::run;
-use quorate_testkit::{Cluster, Library, Load, Requirements, Suite, add_tests};
+use quorate_testkit::{Cluster, Library, Load};
 
-pub(crate) fn run_all(suite: &mut Suite, needs: &Requirements) {
-    add_tests!(
-        suite,
-        needs,
-        [
-            finalize_in_child_leaves_its_group,
-            finalize_in_child_keeps_parents_handle,
-            finalize_in_child_prevents_join_with_known_descriptor
-        ]
-    );
-}
+const NEEDS: &str = "cluster dropin mkfifo corosync/cpg.h";
 
 fn failures(cluster: &Cluster, library: Library, steps: &str) -> String {
     let steps = Vec::from_iter(steps.split(' '));
     run(
         cluster.node(1),
-        &crate::program("forks"),
+        &super::program("forks"),
         &steps,
         library,
         Load::Path,
     )
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn finalize_in_child_leaves_its_group() {
     let cluster = Cluster::on_any_transport().start();
     for steps in [
@@ -49,6 +40,7 @@ fn finalize_in_child_leaves_its_group() {
 }
 
 /// The original closes the parent's connection.
+#[quorate_testkit::test(NEEDS)]
 fn finalize_in_child_keeps_parents_handle() {
     let cluster = Cluster::on_any_transport().start();
     let steps = "init ( join members 1 finalize ) members 0 query";
@@ -68,6 +60,7 @@ fn finalize_in_child_keeps_parents_handle() {
 }
 
 /// The descriptor would never report an event.
+#[quorate_testkit::test(NEEDS)]
 fn finalize_in_child_prevents_join_with_known_descriptor() {
     let cluster = Cluster::on_any_transport().start();
     let steps = "init fd ( join finalize ) query join rejoin";

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use quorate_testkit::compare::assert_same;
-use quorate_testkit::{CProgram, Cluster, Library, Load, Node, Requirements, Suite, add_tests};
+use quorate_testkit::{CProgram, Cluster, Library, Load, Node};
 
 /// Timeout of a program under valgrind.
 const LIMIT: Duration = Duration::from_secs(300);
@@ -20,23 +20,17 @@ const SECTIONS: [&str; 7] = [
     "device",
 ];
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::cluster().ours();
-    let valgrind = needs.clone().program("valgrind");
-    suite.test_with("valgrind", &valgrind, move || {
-        under_valgrind(&Cluster::on_any_transport().start());
-    });
-    suite.test_with("valgrind_with_socket_transport", &valgrind, move || {
-        under_valgrind(
-            &Cluster::on_any_transport()
-                .system("qb_ipc_type: socket")
-                .start(),
-        );
-    });
-    add_tests!(
-        suite,
-        &needs,
-        [c_sanitizers, sanitizers_detect_invalid_read]
+#[quorate_testkit::test("cluster dropin valgrind")]
+fn valgrind() {
+    under_valgrind(&Cluster::on_any_transport().start());
+}
+
+#[quorate_testkit::test("cluster dropin valgrind")]
+fn valgrind_with_socket_transport() {
+    under_valgrind(
+        &Cluster::on_any_transport()
+            .system("qb_ipc_type: socket")
+            .start(),
     );
 }
 
@@ -99,6 +93,7 @@ fn sanitized(name: &str, source: &str) -> PathBuf {
         .build()
 }
 
+#[quorate_testkit::test("cluster dropin")]
 fn c_sanitizers() {
     let cluster = Cluster::on_any_transport().start();
     let node = cluster.node(1);
@@ -126,6 +121,7 @@ fn c_sanitizers() {
 }
 
 /// Without this test a build without sanitizers would pass unnoticed.
+#[quorate_testkit::test("cluster dropin")]
 fn sanitizers_detect_invalid_read() {
     let cluster = Cluster::on_any_transport().start();
     let broken = sanitized("broken", "tests/dropin/hardening/broken.c");

@@ -9,41 +9,15 @@ use quorate_ipc::Service;
 use quorate_proto::CsError::{self, CS_ERR_INTERRUPT, CS_ERR_TRY_AGAIN, CS_OK};
 use quorate_proto::cpg::{Address, Event, MembershipReply, Request, fragment_kind, reply_id};
 use quorate_proto::status;
+use quorate_testkit::Library;
 use quorate_testkit::daemon::{
     Channel, CorrectReplies, FakeConnection, FakeDaemon, IpcType, MessageType, header,
 };
-use quorate_testkit::{Library, Requirements, Suite};
 
 use super::malformed_replies::lead;
 
 /// The most members that corosync sends.
 const MOST: u32 = 384;
-
-pub(super) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::none()
-        .program("cc")
-        .ours()
-        .header("corosync/cpg.h");
-    let mut test = |name, act: fn()| suite.test_with(name, &needs, act);
-    test("cpg_change_of_384_members_is_delivered", large_change);
-    test("cpg_membership_get_writes_at_most_128_members", large_list);
-    test("cpg_fragments_with_wrong_length_are_skipped", wrong_length);
-    test("cpg_rejected_fragment_is_sent_again", late_fragment);
-    test(
-        "cpg_fragment_never_accepted_returns_try_again",
-        never_accepted,
-    );
-    test("cpg_interruption_after_wait_returns_try_again", interrupted);
-    test(
-        "cpg_interrupted_zero_copy_returns_try_again",
-        interrupted_zero_copy,
-    );
-    test(
-        "cpg_flow_control_within_message_returns_try_again",
-        stopped_within_message,
-    );
-    test("cpg_refused_fragment_prints_nothing", refused_fragment);
-}
 
 /// Sends the messages that follow a request, given its number. Returns false to leave that to a correct daemon.
 trait Reply: Fn(&mut FakeConnection, &Request<'_>, usize) -> bool + Send + Sync + 'static {}
@@ -101,7 +75,8 @@ fn members(count: u32) -> Vec<Address> {
 }
 
 /// The original has room for 128 on the stack.
-fn large_change() {
+#[quorate_testkit::test("dropin cc corosync/cpg.h")]
+fn cpg_change_of_384_members_is_delivered() {
     for count in [128, MOST] {
         let [original, ours] = run_both("dispatch", move |connection, request, _| {
             let is_join = matches!(request, Request::Join { .. });
@@ -126,7 +101,8 @@ fn large_change() {
 }
 
 /// The program's list has room for `CPG_MEMBERS_MAX`.
-fn large_list() {
+#[quorate_testkit::test("dropin cc corosync/cpg.h")]
+fn cpg_membership_get_writes_at_most_128_members() {
     let [original, ours] = run_both("list", |connection, request, _| {
         let is_list = matches!(request, Request::Membership { .. });
         if is_list {
@@ -142,7 +118,8 @@ fn large_list() {
 }
 
 /// Another node's message has more bytes than it has announced.
-fn wrong_length() {
+#[quorate_testkit::test("dropin cc corosync/cpg.h")]
+fn cpg_fragments_with_wrong_length_are_skipped() {
     let [original, ours] = run_both("dispatch", |connection, request, _| {
         let is_join = matches!(request, Request::Join { .. });
         if is_join {
@@ -202,17 +179,20 @@ fn multicast_results(reply: impl Reply) -> [String; 3] {
 }
 
 /// The daemon's queue is full after the first fragment.
-fn late_fragment() {
+#[quorate_testkit::test("dropin cc corosync/cpg.h")]
+fn cpg_rejected_fragment_is_sent_again() {
     let results = multicast_results(answering(&[CS_OK, CS_ERR_TRY_AGAIN, CS_OK]));
     assert_eq!(results, ["CS_ERR_TRY_AGAIN", "CS_OK", "CS_OK"]);
 }
 
-fn never_accepted() {
+#[quorate_testkit::test("dropin cc corosync/cpg.h")]
+fn cpg_fragment_never_accepted_returns_try_again() {
     let results = multicast_results(answering(&[CS_OK, CS_ERR_TRY_AGAIN]));
     assert_eq!(results, ["CS_ERR_TRY_AGAIN"; 3]);
 }
 
-fn interrupted() {
+#[quorate_testkit::test("dropin cc corosync/cpg.h")]
+fn cpg_interruption_after_wait_returns_try_again() {
     let after_wait = answering(&[CS_OK, CS_ERR_TRY_AGAIN, CS_ERR_INTERRUPT]);
     assert_eq!(multicast_results(after_wait), ["CS_ERR_TRY_AGAIN"; 3]);
     let at_once = answering(&[CS_OK, CS_ERR_INTERRUPT]);
@@ -220,14 +200,16 @@ fn interrupted() {
 }
 
 /// The original sends no fragments here, so nothing can interrupt it.
-fn interrupted_zero_copy() {
+#[quorate_testkit::test("dropin cc corosync/cpg.h")]
+fn cpg_interrupted_zero_copy_returns_try_again() {
     let daemon = start_daemon(answering(&[CS_OK, CS_ERR_INTERRUPT]));
     let ours = run("zero-copy", Library::Ours, &daemon);
     assert_eq!(text(&ours.stdout), "CS_ERR_TRY_AGAIN\n");
 }
 
 /// The first fragment turns flow control on. Corosync uses level 2 for a full queue.
-fn stopped_within_message() {
+#[quorate_testkit::test("dropin cc corosync/cpg.h")]
+fn cpg_flow_control_within_message_returns_try_again() {
     for level in [2, 1] {
         let results = multicast_results(move |connection, request, count| {
             if let (Request::PartialMcast { .. }, Channel::Rings(rings)) =
@@ -242,7 +224,8 @@ fn stopped_within_message() {
 }
 
 /// The daemon accepts no requests after the program has joined.
-fn refused_fragment() {
+#[quorate_testkit::test("dropin cc corosync/cpg.h")]
+fn cpg_refused_fragment_prints_nothing() {
     let [original, ours] = run_both("multicast", |connection, _, _| {
         if let Channel::Rings(rings) = &connection.channel {
             rings.request.set(header::FLOW_CONTROL, 1);

@@ -20,7 +20,7 @@ use quorate_proto::{CsError, status};
 use quorate_testkit::compare::assert_same;
 use quorate_testkit::daemon::{FakeDaemon, IpcType, MessageType};
 use quorate_testkit::random::rounds;
-use quorate_testkit::{Library, Random, Suite, add_tests};
+use quorate_testkit::{Library, Random};
 use zerocopy::IntoBytes as _;
 
 use super::malformed_replies::lead;
@@ -28,34 +28,23 @@ use super::malformed_replies::lead;
 /// More events than ours leaves in a mapped ring (128), and fewer than the 278 bytes that a socket holds.
 const MANY: usize = 200;
 
-pub(super) fn run_all(suite: &mut Suite) {
-    let needs = IpcType::SystemRings.needs().program("cc").ours();
-    let needs = needs.header("corosync/votequorum.h");
-    add_tests!(
-        suite,
-        &needs,
-        [
-            late_byte_leaves_descriptor_unreadable,
-            forked_child_takes_each_queued_event_once,
-            random_steps_give_same_results,
-            dispatch_one_returns_after_unknown_event,
-            bytes_without_events_are_discarded,
-        ]
-    );
-}
+const NEEDS: &str = "root dropin cc corosync/votequorum.h";
 
+#[quorate_testkit::test(NEEDS)]
 fn late_byte_leaves_descriptor_unreadable() {
     for script in ["ebe11b11", "enb11", "ebeab11", "ebebe111b11"] {
         compare(script);
     }
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn forked_child_takes_each_queued_event_once() {
     for steps in ["fa1eb11", "cc1a1eb11", "1cf1ca1"] {
         compare(&format!("{}{steps}", "eb".repeat(MANY)));
     }
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn random_steps_give_same_results() {
     for seed in 0..rounds(100) {
         let mut random = Random::new(seed as u64);
@@ -76,6 +65,7 @@ fn random_steps_give_same_results() {
 }
 
 /// As after an event without a callback.
+#[quorate_testkit::test(NEEDS)]
 fn dispatch_one_returns_after_unknown_event() {
     for (original, ours) in outputs("ub1ubn") {
         let expected = |result| {
@@ -88,6 +78,7 @@ fn dispatch_one_returns_after_unknown_event() {
 }
 
 /// A process that is killed in a dispatch can leave such bytes. They keep the original's descriptor readable.
+#[quorate_testkit::test(NEEDS)]
 fn bytes_without_events_are_discarded() {
     for (original, ours) in outputs("bnbeb1") {
         assert!(

@@ -7,8 +7,8 @@ use std::sync::LazyLock;
 
 use quorate_testkit::compare::assert_same;
 use quorate_testkit::{
-    CProgram, Cluster, Ended, HostTest, Library, Node, ProgramOutcome, Requirements,
-    SharedClusters, Suite, add_tests, source_root,
+    CProgram, Cluster, Ended, HostTest, Library, Node, ProgramOutcome, Requirements, Suite,
+    source_root,
 };
 
 use super::{run_program, running};
@@ -25,27 +25,15 @@ const EVERY_FUNCTION: &str = "callback_may_call_every_function";
 const INITIALIZE: &str = "initialize_succeeds";
 const WITHOUT_DAEMON: &str = "initialize_without_daemon_writes_no_handle";
 
-pub(super) fn run_all(suite: &mut Suite, needs: &Requirements, cluster: &SharedClusters) {
-    add_tests!(
-        suite,
-        needs,
-        [
-            delayed_threads_get_their_replies_through_sockets,
-            parts_arrive_as_one_message_through_sockets
-        ]
-    );
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
+    let needs = Requirements::of("cluster dropin");
     for (ipc_type, if_stopped) in [("shm", "CS_ERR_TIMEOUT"), ("socket", "waits, then CS_OK")] {
         let name = format!("registration_outlasts_timeout/{ipc_type}");
-        suite.test_with(&name, needs, move || {
+        suite.test_with(&name, &needs, move || {
             registration_outlasts_timeout(ipc_type, if_stopped);
         });
     }
-    // As in a container: the daemon does not see the process id that the program believes to have.
-    let name = "initialize_in_other_pid_namespace_succeeds";
-    suite.test_on(cluster, name, needs, |cluster| {
-        let unshare = ["unshare", "--pid", "--fork", "--mount-proc"];
-        HostTest::named(EVERY_FUNCTION, None).run_under(cluster, &unshare);
-    });
     // What remains promised without the guard's system calls.
     for (name, service) in [
         ("initialize_interrupted_by_signals_succeeds", None),
@@ -56,69 +44,26 @@ pub(super) fn run_all(suite: &mut Suite, needs: &Requirements, cluster: &SharedC
     ] {
         let library = service.unwrap_or("votequorum");
         let title = format!("block_signals_0/{name}/{library}");
-        suite.test_on(cluster, &title, needs, move |cluster| {
+        suite.test_on(&title, &needs, move |cluster| {
             HostTest::named(name, service).run_under(cluster, &["env", "QUORATE_BLOCK_SIGNALS=0"]);
         });
     }
-    add_tests!(suite, needs, [sockets_in_file_system_are_found]);
-    let setpriv = needs.clone().program("setpriv");
-    suite.test_on(
-        cluster,
-        "initialize_unauthorized_user_returns_access",
-        &setpriv,
-        |cluster| not_admitted(running(cluster)),
-    );
-    suite.test_on(
-        cluster,
-        "initialize_socket_of_other_user_returns_access",
-        &setpriv,
-        |cluster| somebody_else_listens(running(cluster)),
-    );
-    add_tests!(
-        suite,
-        &setpriv,
-        [
-            real_and_effective_user_have_access_as_with_original,
-            privileged_program_reads_no_variable
-        ]
-    );
-    suite.test_on(
-        cluster,
-        "run_dir_is_ignored_in_set_user_id_program",
-        &setpriv,
-        |cluster| {
-            run_dir_with_raised_rights(running(cluster));
-        },
-    );
-    suite.test_on(
-        cluster,
-        "environment_is_ignored_in_set_group_id_program",
-        needs,
-        |cluster| {
-            other_libraries_with_raised_rights(running(cluster));
-        },
-    );
-    suite.test_on(
-        cluster,
-        "run_dir_without_daemon_returns_library",
-        needs,
-        |cluster| no_daemon_in_run_dir(running(cluster)),
-    );
-    suite.test_on(
-        cluster,
-        "run_dir_writable_by_others_returns_access",
-        needs,
-        |cluster| {
-            foreign_run_dir(running(cluster));
-        },
-    );
 }
 
+/// As in a container: the daemon does not see the process id that the program believes to have.
+#[quorate_testkit::test("cluster dropin")]
+fn initialize_in_other_pid_namespace_succeeds(cluster: &Cluster) {
+    let unshare = ["unshare", "--pid", "--fork", "--mount-proc"];
+    HostTest::named(EVERY_FUNCTION, None).run_under(cluster, &unshare);
+}
+
+#[quorate_testkit::test("cluster dropin")]
 fn parts_arrive_as_one_message_through_sockets() {
     let builder = Cluster::on_any_transport().system("qb_ipc_type: socket");
     HostTest::named("cpg_parts_of_odd_lengths_arrive_as_one_message", None).run(&builder.start());
 }
 
+#[quorate_testkit::test("cluster dropin")]
 fn delayed_threads_get_their_replies_through_sockets() {
     let cluster = Cluster::on_any_transport()
         .system("qb_ipc_type: socket")
@@ -168,6 +113,7 @@ fn shell(node: &Node, script: &str) -> String {
 
 /// libqb's switch, in an /etc that only this node sees, and so is /tmp, where Debian's libqb has
 /// its sockets; the daemon obeys the switch as well.
+#[quorate_testkit::test("cluster dropin")]
 fn sockets_in_file_system_are_found() {
     let cluster = Cluster::on_any_transport().nodes(1).prepare();
     let node = cluster.node(1);
@@ -195,7 +141,9 @@ fn sockets_in_file_system_are_found() {
     HostTest::named(EVERY_FUNCTION, None).run(&cluster);
 }
 
-fn not_admitted(node: &Node) {
+#[quorate_testkit::test("cluster dropin setpriv")]
+fn initialize_unauthorized_user_returns_access(cluster: &Cluster) {
+    let node = running(cluster);
     for library in Library::BOTH {
         let mut command = node.command("setpriv");
         command.args(["--reuid=65534", "--regid=65534", "--clear-groups"]);
@@ -206,6 +154,7 @@ fn not_admitted(node: &Node) {
 }
 
 /// The daemon gives a connection's files to the real user, and the effective user opens them.
+#[quorate_testkit::test("cluster dropin setpriv")]
 fn real_and_effective_user_have_access_as_with_original() {
     let cluster = Cluster::on_any_transport()
         .nodes(1)
@@ -233,7 +182,9 @@ fn real_and_effective_user_have_access_as_with_original() {
 }
 
 /// While corosync is down, any user can bind its abstract socket and name files of root in the handshake.
-fn somebody_else_listens(node: &Node) {
+#[quorate_testkit::test("cluster dropin setpriv")]
+fn initialize_socket_of_other_user_returns_access(cluster: &Cluster) {
+    let node = running(cluster);
     let daemon = super::program("fake_daemon").build();
     let space = Cluster::on_any_transport().nodes(1).prepare();
     let mut listening = space.node(1).command("setpriv");
@@ -257,7 +208,9 @@ fn somebody_else_listens(node: &Node) {
     );
 }
 
-fn run_dir_with_raised_rights(node: &Node) {
+#[quorate_testkit::test("cluster dropin setpriv")]
+fn run_dir_is_ignored_in_set_user_id_program(cluster: &Cluster) {
+    let node = running(cluster);
     let program = &*STATIC_PROGRAM;
     let copy = shell(
         node,
@@ -275,7 +228,9 @@ fn run_dir_with_raised_rights(node: &Node) {
 
 /// The group's rights are raised, so that the program may still do all that root may. The loader obeys
 /// paths in the program, and none of its variables.
-fn other_libraries_with_raised_rights(node: &Node) {
+#[quorate_testkit::test("cluster dropin")]
+fn environment_is_ignored_in_set_group_id_program(cluster: &Cluster) {
+    let node = running(cluster);
     let lib = source_root().join("build/lib").display().to_string();
     let flags = ["-L", "-Wl,-rpath,"].map(|flag| format!("{flag}{lib}"));
     let program = super::program("set_group_id").include(&source_root().join("include"));
@@ -305,6 +260,7 @@ fn other_libraries_with_raised_rights(node: &Node) {
 }
 
 /// The program reports each look-up, so this also covers variables without a visible effect.
+#[quorate_testkit::test("cluster dropin setpriv")]
 fn privileged_program_reads_no_variable() {
     let cluster = Cluster::on_any_transport()
         .section("uidgid {\n    uid: nobody\n}\n")
@@ -345,7 +301,9 @@ fn privileged_program_reads_no_variable() {
     }
 }
 
-fn no_daemon_in_run_dir(node: &Node) {
+#[quorate_testkit::test("cluster dropin")]
+fn run_dir_without_daemon_returns_library(cluster: &Cluster) {
+    let node = running(cluster);
     let mut command = node.command("env");
     command
         .args(words(WITHOUT_DAEMON))
@@ -354,7 +312,9 @@ fn no_daemon_in_run_dir(node: &Node) {
     assert_eq!(printed, "CS_ERR_LIBRARY untouched\n");
 }
 
-fn foreign_run_dir(node: &Node) {
+#[quorate_testkit::test("cluster dropin")]
+fn run_dir_writable_by_others_returns_access(cluster: &Cluster) {
+    let node = running(cluster);
     for (script, printed) in [
         ("mkdir -m 777 /run/open", "CS_ERR_ACCESS untouched\n"),
         (

@@ -22,8 +22,9 @@ pub(super) const SERVICES: [Service; 4] = [
 /// What a program prints that has lost nothing, but has met with refusals.
 const NOTHING_LOST: &str = "some failed, lost: descriptors 0, rings 0, memory none\n";
 
-pub(super) fn run_all(suite: &mut Suite) {
-    let needs = |ipc_type: IpcType| ipc_type.needs().program("cc").ours();
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
+    let needs = |ipc_type: IpcType| ipc_type.needs().and("dropin cc");
     for (ipc_type, name) in IpcType::ALL {
         let mut test = |what, of: &'static str, library: &'static str, all: usize| {
             suite.test_with(&format!("{what}{name}"), &needs(ipc_type), move || {
@@ -33,37 +34,34 @@ pub(super) fn run_all(suite: &mut Suite) {
         test("hostile_daemon_with_", "hostile", "votequorum", 1500);
         test("hostile_services_with_", "hostile_ncs", "ncssdk", 300);
     }
-    let needs = needs(IpcType::Rings);
-    suite.test_with("ring_truncated_by_daemon_does_no_harm", &needs, move || {
-        let rings = IpcType::UnknownUserRings;
-        rings.run_isolated(|| cut_short(rings, 150, program("hostile", "votequorum"), 500));
-    });
-    suite.test_with(
-        "ring_truncated_by_daemon_does_ncssdk_no_harm",
-        &needs,
-        move || {
-            let rings = IpcType::UnknownUserRings;
-            rings.run_isolated(|| cut_short(rings, 1500, program("hostile_ncs", "ncssdk"), 200));
-        },
-    );
-    suite.test_with(
-        "control_file_truncated_by_daemon_does_no_harm",
-        &needs,
-        move || {
-            cut_short(IpcType::Sockets, 150, program("hostile", "votequorum"), 500);
-        },
-    );
-    suite.test_with(
-        "dispatch_all_returns_after_16384_events",
-        &needs,
-        move || {
-            let many = "dispatch CS_OK after 16384 events, more to come 1";
-            flood(None, many);
-        },
-    );
-    suite.test_with("dispatch_all_skips_unknown_events", &needs, move || {
-        flood(Some(99), "dispatch CS_OK after 1 events, then CS_OK");
-    });
+}
+
+#[quorate_testkit::test("dropin cc")]
+fn ring_truncated_by_daemon_does_no_harm() {
+    let rings = IpcType::UnknownUserRings;
+    rings.run_isolated(|| cut_short(rings, 150, program("hostile", "votequorum"), 500));
+}
+
+#[quorate_testkit::test("dropin cc")]
+fn ring_truncated_by_daemon_does_ncssdk_no_harm() {
+    let rings = IpcType::UnknownUserRings;
+    rings.run_isolated(|| cut_short(rings, 1500, program("hostile_ncs", "ncssdk"), 200));
+}
+
+#[quorate_testkit::test("dropin cc")]
+fn control_file_truncated_by_daemon_does_no_harm() {
+    cut_short(IpcType::Sockets, 150, program("hostile", "votequorum"), 500);
+}
+
+#[quorate_testkit::test("dropin cc")]
+fn dispatch_all_returns_after_16384_events() {
+    let many = "dispatch CS_OK after 16384 events, more to come 1";
+    flood(None, many);
+}
+
+#[quorate_testkit::test("dropin cc")]
+fn dispatch_all_skips_unknown_events() {
+    flood(Some(99), "dispatch CS_OK after 1 events, then CS_OK");
 }
 
 pub(super) fn program(name: &str, library: &str) -> PathBuf {

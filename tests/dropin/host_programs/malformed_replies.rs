@@ -5,24 +5,9 @@ use std::process::Command;
 
 use quorate_proto::votequorum::ExtraInfoReply;
 use quorate_testkit::daemon::{FakeDaemon, IpcType, MessageType};
-use quorate_testkit::{Library, Load, Requirements, Suite, add_tests};
+use quorate_testkit::{Library, Load};
 
 use super::hostile::{SERVICES, program};
-
-pub(super) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::none().program("cc").ours();
-    add_tests!(
-        suite,
-        &needs,
-        [extra_info_longer_than_message_returns_library]
-    );
-    let original = needs.header("corosync/quorum.h");
-    add_tests!(
-        suite,
-        &original,
-        [original_refused_quorum_session_leaks_handle]
-    );
-}
 
 /// Makes a program use this library with this daemon.
 pub(super) fn lead(command: &mut Command, library: Library, daemon: &FakeDaemon) {
@@ -40,6 +25,7 @@ pub(super) fn lead(command: &mut Command, library: Library, daemon: &FakeDaemon)
 
 /// `CS_ERR_ACCESS` to the request that `quorum_initialize` makes itself: the session that is there
 /// all the same ends only if the program finalizes a handle that it was not given.
+#[quorate_testkit::test("dropin cc corosync/quorum.h")]
 fn original_refused_quorum_session_leaks_handle() {
     let daemon = FakeDaemon::start(&SERVICES, IpcType::Rings, |_, mut connection| {
         connection.accept();
@@ -61,6 +47,7 @@ fn original_refused_quorum_session_leaks_handle() {
 
 /// Extra information that is longer than the message, without an error and with one. The original's
 /// function is only in upstream's library, which `QUORATE_COROSYNC` may name.
+#[quorate_testkit::test("dropin cc")]
 fn extra_info_longer_than_message_returns_library() {
     let original = std::env::var_os("QUORATE_COROSYNC").map(|_| Library::Original);
     for (error, name) in [(1, "CS_OK"), (12, "CS_ERR_NOT_EXIST")] {

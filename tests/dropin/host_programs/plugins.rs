@@ -4,19 +4,17 @@ use quorate_testkit::host_test::{
     NCSSDK, SERVICES, assert_checks_hold, assert_own_checks_hold, for_service,
 };
 use quorate_testkit::random::rounds;
-use quorate_testkit::{Cluster, Library, Node, Requirements, SharedClusters, Suite};
+use quorate_testkit::{Cluster, Library, Node, Requirements, Suite};
 
 use super::{program, running};
 
-pub(super) fn run_all(suite: &mut Suite, needs: &Requirements, cluster: &SharedClusters) {
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
+    let needs = Requirements::of("cluster dropin");
     for service in SERVICES.into_iter().chain([NCSSDK]) {
         let name = format!("plugins_unloaded/{service}");
-        suite.test_on(cluster, &name, needs, move |cluster| {
-            unload(cluster, service)
-        });
+        suite.test_on(&name, &needs, move |cluster| unload(cluster, service));
     }
-    let name = "library_loaded_repeatedly_leaks_nothing";
-    suite.test_on(cluster, name, needs, |cluster| reload(running(cluster)));
 }
 
 /// Two shared objects are linked with the service's library, and the program is not.
@@ -37,7 +35,9 @@ fn unload(cluster: &Cluster, service: &str) {
 }
 
 /// In a program that is not linked with the library.
-fn reload(node: &Node) {
+#[quorate_testkit::test("cluster dropin")]
+fn library_loaded_repeatedly_leaks_nothing(cluster: &Cluster) {
+    let node = running(cluster);
     let program = program("dlopen").build();
     for library in Library::BOTH {
         let output = node

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use quorate_testkit::host_test::assert_checks_hold;
-use quorate_testkit::{CProgram, NodeCommand, Requirements, SharedClusters, Suite, source_root};
+use quorate_testkit::{CProgram, NodeCommand, Requirements, Suite, source_root};
 
 const PYTHON: &str = "/usr/bin/python3";
 
@@ -21,10 +21,12 @@ const RUNTIMES: [(&str, &[&str], Build); 6] = [
     ("runtime_rust", &["rustc"], rust),
 ];
 
-pub(super) fn run_all(suite: &mut Suite, needs: &Requirements, cluster: &SharedClusters) {
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
+    let needs = Requirements::of("cluster dropin");
     for (name, programs, build) in RUNTIMES {
         let needs = needs.clone().programs(programs);
-        suite.test_on(cluster, name, &needs, move |cluster| {
+        suite.test_on(name, &needs, move |cluster| {
             let directory = quorate_testkit::compile::output_directory().join(name);
             std::fs::create_dir_all(&directory).expect("a directory can be made beside the tests");
             let words = build(&directory);

@@ -6,9 +6,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use quorate_testkit::host_test::{NCSSDK, SERVICES};
-use quorate_testkit::{
-    Cluster, HostTest, Library, Load, Node, Requirements, SharedClusters, Suite,
-};
+use quorate_testkit::{Cluster, HostTest, Library, Load, Node, Requirements, Suite};
 
 use super::running;
 
@@ -19,10 +17,11 @@ const TEST: &str = "ordinary_use";
 
 const KILL: &str = "SECCOMP_RET_KILL_PROCESS";
 
-pub(super) fn run_all(suite: &mut Suite, needs: &Requirements, cluster: &SharedClusters) {
-    let systemd = needs.clone().program("systemd-analyze");
-    let container = needs.clone().file(CONTAINER_PROFILE);
-    let strace = needs.clone().program("strace");
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
+    let systemd = Requirements::of("cluster dropin systemd-analyze");
+    let container = Requirements::of("cluster dropin /usr/share/containers/seccomp.json");
+    let strace = Requirements::of("cluster dropin strace");
     // systemd's default for a call outside SystemCallFilter= is to kill the process.
     for (sandbox, needs, refusal) in [
         ("system_service", systemd, KILL),
@@ -30,7 +29,7 @@ pub(super) fn run_all(suite: &mut Suite, needs: &Requirements, cluster: &SharedC
     ] {
         for service in SERVICES.into_iter().chain([NCSSDK]) {
             let name = format!("sandbox_{sandbox}/{service}");
-            suite.test_on(cluster, &name, &needs, move |cluster| {
+            suite.test_on(&name, &needs, move |cluster| {
                 check(cluster, service, sandbox, refusal, &allowed_by(sandbox));
             });
         }
@@ -42,7 +41,7 @@ pub(super) fn run_all(suite: &mut Suite, needs: &Requirements, cluster: &SharedC
             ("SIGSYS", KILL),
         ] {
             let name = format!("sandbox_original_system_calls_else_{other}/{service}");
-            suite.test_on(cluster, &name, &strace, move |cluster| {
+            suite.test_on(&name, &strace, move |cluster| {
                 let calls = original_system_calls(running(cluster), service);
                 check(cluster, service, other, refusal, &calls);
             });

@@ -7,24 +7,11 @@ use std::process::Command;
 
 use quorate_ipc::Service;
 use quorate_testkit::daemon::{Channel, FakeConnection, FakeDaemon, IpcType, Rings};
-use quorate_testkit::{Library, Requirements, Scratch, Suite, add_tests};
+use quorate_testkit::{Library, Scratch};
 
 use super::malformed_replies::lead;
 
 const NOTHING_REMOVED: &str = "initialize CS_OK\ngetinfo CS_ERR_LIBRARY\nfinalize CS_OK\n";
-
-pub(super) fn run_all(suite: &mut Suite) {
-    add_tests!(
-        suite,
-        &Requirements::none().program("cc").ours(),
-        [
-            finalize_removes_directory_of_connection,
-            finalize_with_rings_of_libqb_1_0_3_keeps_dev_shm,
-            finalize_with_sockets_of_libqb_1_0_3_keeps_dev_shm,
-            initialize_keeps_file_that_is_no_control_file,
-        ]
-    );
-}
 
 /// The output of `removed_directories.c` with a daemon that ends at the first request. `prepare` changes its handshake,
 /// and returns the files that it has created in /dev/shm.
@@ -52,6 +39,7 @@ fn set_name(field: &mut [u8], name: &[u8]) {
     field[..name.len()].copy_from_slice(name);
 }
 
+#[quorate_testkit::test("dropin cc")]
 fn finalize_removes_directory_of_connection() {
     for ipc_type in [IpcType::Rings, IpcType::Sockets] {
         let printed = output(ipc_type, |_| Vec::new());
@@ -61,6 +49,7 @@ fn finalize_removes_directory_of_connection() {
 }
 
 /// It sends `NAME` for the files `/dev/shm/qb-NAME-header` and `/dev/shm/qb-NAME-data`.
+#[quorate_testkit::test("dropin cc")]
 fn finalize_with_rings_of_libqb_1_0_3_keeps_dev_shm() {
     let printed = output(IpcType::Rings, |connection| {
         let name = format!("quorate-test-{}", std::process::id());
@@ -83,6 +72,7 @@ fn finalize_with_rings_of_libqb_1_0_3_keeps_dev_shm() {
 }
 
 /// It sends `qb-NAME` for the control file `/dev/shm/qb-NAME`.
+#[quorate_testkit::test("dropin cc")]
 fn finalize_with_sockets_of_libqb_1_0_3_keeps_dev_shm() {
     let printed = output(IpcType::Sockets, |connection| {
         let name = format!("qb-control-quorate-test-{}", std::process::id());
@@ -94,6 +84,7 @@ fn finalize_with_sockets_of_libqb_1_0_3_keeps_dev_shm() {
     assert_eq!(printed, NOTHING_REMOVED);
 }
 
+#[quorate_testkit::test("dropin cc")]
 fn initialize_keeps_file_that_is_no_control_file() {
     let scratch = Scratch::new("shared-files");
     let file = scratch.path().join("letter");

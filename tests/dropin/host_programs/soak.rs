@@ -3,18 +3,17 @@
 use std::env;
 use std::path::PathBuf;
 
-use quorate_testkit::{Ended, Library, Node, Requirements, SharedClusters, Suite};
+use quorate_testkit::{Cluster, Ended, Library, Node};
 
 use super::{program, run_program, running};
 
 /// Seconds of the soak; `make check-long` asks for more.
 const SOAK: &str = "QUORATE_SOAK_SECONDS";
 
-pub(super) fn run_all(suite: &mut Suite, needs: &Requirements, cluster: &SharedClusters) {
-    suite.test_on(cluster, "soak", needs, |cluster| {
-        soak_of_the_original(running(cluster));
-        soak(running(cluster));
-    });
+#[quorate_testkit::test("cluster dropin")]
+fn many_handles_get_correct_replies(cluster: &Cluster) {
+    soak_of_the_original(running(cluster));
+    soak(running(cluster));
 }
 
 /// The original is not right for two seconds, so it is not asked for more.

@@ -6,16 +6,25 @@ use std::path::PathBuf;
 use std::process::{Command, ExitCode};
 
 use quorate_testkit::suite::Outcome;
-use quorate_testkit::{Requirements, Suite, add_tests, source_root};
+use quorate_testkit::{Suite, source_root};
 
 fn main() -> ExitCode {
-    let mut suite = Suite::from_arguments();
-    suite.test_with("fuzz", &Requirements::none().program("c++"), fuzz);
-    add_tests!(suite, [loom]);
-    suite.test("address", || nightly(None, "address", address));
-    suite.test("thread", || nightly(Some("rust-src"), "thread", thread));
-    suite.test("miri", || nightly(Some("miri"), "miri", miri));
-    suite.run()
+    Suite::declared().run()
+}
+
+#[quorate_testkit::test]
+fn address_finds_no_error() -> Outcome {
+    nightly(None, "address", address)
+}
+
+#[quorate_testkit::test]
+fn thread_finds_no_error() -> Outcome {
+    nightly(Some("rust-src"), "thread", thread)
+}
+
+#[quorate_testkit::test]
+fn miri_finds_no_error() -> Outcome {
+    nightly(Some("miri"), "miri", miri)
 }
 
 /// Runs a command that must succeed and returns its output.
@@ -61,12 +70,14 @@ fn passed(report: &str) -> usize {
 }
 
 /// Runs each fuzz target on its committed corpus and on new inputs.
+#[quorate_testkit::test("c++")]
 fn fuzz() {
     let report = run(in_sources("fuzz/run.sh").arg("short"));
     print!("{report}");
     assert_eq!(report.matches(" executions, ").count(), 8, "{report}");
 }
 
+#[quorate_testkit::test]
 fn loom() {
     let report = run(cargo()
         .args([

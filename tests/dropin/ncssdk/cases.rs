@@ -4,70 +4,60 @@ use std::path::Path;
 use std::process::Stdio;
 
 use quorate_testkit::compile::declared_output;
+use quorate_testkit::host_program::checks_hold;
 use quorate_testkit::random::rounds;
-use quorate_testkit::{
-    Cluster, Library, Node, NodeCommand, Requirements, SharedClusters, Suite, add_tests,
-    source_root,
-};
+use quorate_testkit::{Cluster, Library, Node, NodeCommand, source_root};
 
-use crate::{cxx_program, program};
+use super::{cxx_program, program};
 
-/// The `TEST`s that run here, because they need more than a running node.
-pub(crate) const SPECIAL: [&str; 2] = [ON_TWO_NODES, REGISTER_FAILS];
-const ON_TWO_NODES: &str = "register_during_callback_is_accepted";
 const REGISTER_FAILS: &str = "register_fails";
 
-pub(crate) fn run(suite: &mut Suite, needs: &Requirements, cluster: &SharedClusters) {
-    suite.test_on(
-        cluster,
-        "exception_propagates_through_dispatch",
-        needs,
-        |cluster| {
-            let node = running(cluster);
-            let command = node.command(cxx_program("ncs_exception"));
-            let printed = "NCS_SUCCESS NCS_SUCCESS NCS_SUCCESS caught: thrown in a callback, NCS_SUCCESS 2 \
+#[quorate_testkit::test("cluster dropin c++")]
+fn exception_propagates_through_dispatch(cluster: &Cluster) {
+    let node = running(cluster);
+    let command = node.command(cxx_program("ncs_exception"));
+    let printed = "NCS_SUCCESS NCS_SUCCESS NCS_SUCCESS caught: thrown in a callback, NCS_SUCCESS 2 \
             NCS_SUCCESS NCS_SUCCESS\n";
-            assert_eq!(run_program(cluster, command), printed);
-        },
-    );
-    let python = needs.clone().program("python3");
-    suite.test_on(cluster, "python_exits_after_register", &python, |cluster| {
-        let script = source_root().join("tests/dropin/ncssdk/exit_after_register.py");
-        let library = Library::Ours.find().expect("checked before");
-        for _ in 0..rounds(30) {
-            let mut command = running(cluster).command("python3").with_args([&script]);
-            command.env("LD_LIBRARY_PATH", &library);
-            let status = command.status().expect("python3 starts");
-            assert!(status.success(), "{status}");
-        }
-    });
-    suite.test_with(ON_TWO_NODES, needs, || {
-        run_test(
-            &Cluster::on_any_transport().nodes(2).start(),
-            "ncs_threads",
-            ON_TWO_NODES,
-        );
-    });
-    add_tests!(suite, needs, [every_function_works_over_ipc_sockets]);
-    suite.test_on(
-        cluster,
-        "register_without_daemon_returns_not_member",
-        needs,
-        |cluster| {
-            let command = cluster.server().command(program("ncs_calls"));
-            assert_eq!(register_error(cluster, command), "NCS_NOT_MEMBER");
-        },
-    );
-    suite.test_on(cluster, "register_timeout_returns_failure", needs, limits);
-    add_tests!(suite, needs, [node_id_above_32_is_not_supported]);
+    assert_eq!(run_program(cluster, command), printed);
 }
 
-/// Runs a `TEST` of a C file, which must print what it declares.
+#[quorate_testkit::test("cluster dropin python3")]
+fn python_exits_after_register(cluster: &Cluster) {
+    let script = source_root().join("tests/dropin/ncssdk/exit_after_register.py");
+    let library = Library::Ours.find().expect("checked before");
+    for _ in 0..rounds(30) {
+        let mut command = running(cluster).command("python3").with_args([&script]);
+        command.env("LD_LIBRARY_PATH", &library);
+        let status = command.status().expect("python3 starts");
+        assert!(status.success(), "{status}");
+    }
+}
+
+#[quorate_testkit::test("cluster dropin")]
+fn register_during_callback_is_accepted() {
+    run_test(
+        &Cluster::on_any_transport().nodes(2).start(),
+        "ncs_threads",
+        "register_during_callback_is_accepted",
+    );
+}
+
+#[quorate_testkit::test("cluster dropin")]
+fn register_without_daemon_returns_not_member(cluster: &Cluster) {
+    let command = cluster.server().command(program("ncs_calls"));
+    assert_eq!(register_error(cluster, command), "NCS_NOT_MEMBER");
+}
+
+/// Runs a `TEST` of a C file, which must print what it declares, or else only checks that hold.
 pub(crate) fn run_test(cluster: &Cluster, file: &str, name: &str) {
     let program = program(file);
-    let declared = declared_output(&program, name, Library::Ours).expect("the test has .ours");
+    let declared = declared_output(&program, name, Library::Ours);
     let command = running(cluster).command(program).with_args([name]);
-    assert_eq!(run_program(cluster, command), declared, "{name}");
+    let printed = run_program(cluster, command);
+    match declared {
+        Some(declared) => assert_eq!(printed, declared, "{name}"),
+        None => assert!(checks_hold(&printed), "not all checks hold:\n{printed}"),
+    }
 }
 
 /// The node, with its daemon restarted if a test has killed it.
@@ -119,6 +109,7 @@ fn register_error(cluster: &Cluster, command: NodeCommand) -> String {
 }
 
 /// With sockets instead of shared memory, the daemon's end is detected differently.
+#[quorate_testkit::test("cluster dropin")]
 fn every_function_works_over_ipc_sockets() {
     let cluster = Cluster::on_any_transport()
         .system("qb_ipc_type: socket")
@@ -129,7 +120,8 @@ fn every_function_works_over_ipc_sockets() {
 }
 
 /// `QUORATE_TIMEOUT_MS` applies to registering as well.
-fn limits(cluster: &Cluster) {
+#[quorate_testkit::test("cluster dropin")]
+fn register_timeout_returns_failure(cluster: &Cluster) {
     let node = running(cluster);
     let command = |limit: &str| {
         let mut command = node.command(program("ncs_calls"));
@@ -147,6 +139,7 @@ fn limits(cluster: &Cluster) {
 }
 
 /// Whether the node is in the ring or only configured.
+#[quorate_testkit::test("cluster dropin")]
 fn node_id_above_32_is_not_supported() {
     for (ids, nodes) in [(["nodeid: 33", ""], 1), (["nodeid: 1", "nodeid: 40"], 2)] {
         let cluster = Cluster::on_any_transport()

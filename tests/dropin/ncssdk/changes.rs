@@ -1,31 +1,9 @@
 //! Membership changes on real clusters: all members get the same callbacks.
 
-use quorate_testkit::{Cluster, Node, Requirements, Signal, Suite, add_tests};
+use quorate_testkit::{Cluster, Node, Signal};
 
-use crate::history::{Callback, assert_agreement, count_epochs, parse};
-use crate::member::{Callbacks, Member};
-
-pub(crate) fn run(suite: &mut Suite, needs: &Requirements) {
-    add_tests!(
-        suite,
-        needs,
-        [
-            killed_node_is_reported_to_all,
-            stopped_node_counts_as_failed,
-            minority_leaves_and_rejoins_after_healing,
-            quorum_loss_ends_all_memberships,
-            program_survives_daemon_restart,
-            program_restart_keeps_epoch_and_master,
-            program_moved_to_new_node_sees_no_lower_epoch,
-            suspended_node_is_evicted_and_sees_no_lower_epoch,
-            node_with_higher_ring_number_counts_once,
-            callback_registers_again_and_is_accepted,
-            slow_callback_delays_no_other_node,
-            suspended_member_delays_no_joining_process,
-            master_is_node_with_highest_address
-        ]
-    );
-}
+use super::history::{Callback, assert_agreement, count_epochs, parse};
+use super::member::{Callbacks, Member};
 
 fn three_nodes() -> Cluster {
     Cluster::on_any_transport().nodes(3).start()
@@ -81,6 +59,7 @@ fn assert_came_back(member: &Member) {
 }
 
 /// The node fails with all its programs.
+#[quorate_testkit::test("cluster dropin")]
 fn killed_node_is_reported_to_all() {
     let cluster = three_nodes();
     let mut members = Member::on_all(&cluster, Callbacks::Thread);
@@ -102,6 +81,7 @@ fn killed_node_is_reported_to_all() {
 }
 
 /// corosync 3.1 does not announce that it is being stopped.
+#[quorate_testkit::test("cluster dropin")]
 fn stopped_node_counts_as_failed() {
     let cluster = three_nodes();
     let members = Member::on_all(&cluster, Callbacks::Thread);
@@ -121,6 +101,7 @@ fn stopped_node_counts_as_failed() {
 }
 
 /// The program on the node without quorum is refused until the network has healed.
+#[quorate_testkit::test("cluster dropin")]
 fn minority_leaves_and_rejoins_after_healing() {
     let cluster = three_nodes();
     let members = Member::on_all(&cluster, Callbacks::Poll);
@@ -141,6 +122,7 @@ fn minority_leaves_and_rejoins_after_healing() {
     assert_came_back(cut_off);
 }
 
+#[quorate_testkit::test("cluster dropin")]
 fn quorum_loss_ends_all_memberships() {
     let cluster = three_nodes();
     let members = Member::on_all(&cluster, Callbacks::Thread);
@@ -157,6 +139,7 @@ fn quorum_loss_ends_all_memberships() {
 }
 
 /// Whether the daemon was stopped or killed.
+#[quorate_testkit::test("cluster dropin")]
 fn program_survives_daemon_restart() {
     let cluster = three_nodes();
     let members = Member::on_all(&cluster, Callbacks::Thread);
@@ -178,6 +161,7 @@ fn program_survives_daemon_restart() {
 }
 
 /// The last program ends, and another one starts on a node that had one.
+#[quorate_testkit::test("cluster dropin")]
 fn program_restart_keeps_epoch_and_master() {
     let cluster = three_nodes();
     let mut members = Member::on_all(&cluster, Callbacks::Thread);
@@ -195,6 +179,7 @@ fn program_restart_keeps_epoch_and_master() {
 }
 
 /// There is one program in the cluster. It moves to a node where none has run, and back.
+#[quorate_testkit::test("cluster dropin")]
 fn program_moved_to_new_node_sees_no_lower_epoch() {
     let cluster = three_nodes();
     let active = Member::start(cluster.node(1), Callbacks::Thread);
@@ -217,6 +202,7 @@ fn program_moved_to_new_node_sees_no_lower_epoch() {
 }
 
 /// Another group comes and goes while the only node with a program is suspended.
+#[quorate_testkit::test("cluster dropin")]
 fn suspended_node_is_evicted_and_sees_no_lower_epoch() {
     let cluster = three_nodes();
     let suspended = Member::start(cluster.node(1), Callbacks::Thread);
@@ -237,6 +223,7 @@ fn suspended_node_is_evicted_and_sees_no_lower_epoch() {
 }
 
 /// The only program is on a node that keeps quorum. Another node forms rings of its own while it is cut off.
+#[quorate_testkit::test("cluster dropin")]
 fn node_with_higher_ring_number_counts_once() {
     let cluster = three_nodes();
     let member = Member::start(cluster.node(1), Callbacks::Thread);
@@ -261,6 +248,7 @@ fn node_with_higher_ring_number_counts_once() {
 }
 
 /// The guide's instruction for `Members == 0`, carried out in the callback.
+#[quorate_testkit::test("cluster dropin")]
 fn callback_registers_again_and_is_accepted() {
     let cluster = three_nodes();
     let inside = Member::start(cluster.node(1), Callbacks::RegisterInside);
@@ -275,6 +263,7 @@ fn callback_registers_again_and_is_accepted() {
 }
 
 /// Neither callbacks nor locks of other nodes wait for a program that cleans up.
+#[quorate_testkit::test("cluster dropin")]
 fn slow_callback_delays_no_other_node() {
     let cluster = three_nodes();
     let mut slow = Member::start(cluster.node(1), Callbacks::Slow);
@@ -293,6 +282,7 @@ fn slow_callback_delays_no_other_node() {
 }
 
 /// The oldest member is suspended, so another one sends the state. It misses no callback.
+#[quorate_testkit::test("cluster dropin")]
 fn suspended_member_delays_no_joining_process() {
     let cluster = three_nodes();
     let oldest = Member::start(cluster.node(1), Callbacks::Thread);
@@ -310,6 +300,7 @@ fn suspended_member_delays_no_joining_process() {
 }
 
 /// The node ids are in the reverse order of the addresses.
+#[quorate_testkit::test("cluster dropin")]
 fn master_is_node_with_highest_address() {
     let cluster = Cluster::on_any_transport().nodes(3).prepare();
     for node in cluster.nodes() {

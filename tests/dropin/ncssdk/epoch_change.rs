@@ -3,28 +3,10 @@
 
 use std::sync::LazyLock;
 
-use quorate_testkit::{Cluster, Requirements, Suite, add_tests};
+use quorate_testkit::Cluster;
 
-use crate::history::{Callback, count_epochs, parse};
-use crate::member::{Callbacks, Member};
-
-pub(crate) fn run(suite: &mut Suite, needs: &Requirements) {
-    add_tests!(
-        suite,
-        needs,
-        [
-            every_node_is_called_when_a_node_joins_or_leaves,
-            handle_is_the_one_from_register,
-            group_epoch_rises_by_one_when_a_node_joins_or_leaves,
-            members_has_the_nodes_in_the_cluster,
-            failed_mask_has_the_nodes_failed_since_the_last_callback,
-            master_mask_has_the_master,
-            members_is_0_when_this_node_leaves,
-            register_fails_until_the_node_is_back,
-            register_is_accepted_after_deregister
-        ]
-    );
-}
+use super::history::{Callback, count_epochs, parse};
+use super::member::{Callbacks, Member};
 
 /// What one program printed, and its callbacks.
 struct Log {
@@ -58,18 +40,21 @@ fn field(log: &Log, field: impl Fn(&Callback) -> u32) -> Vec<u32> {
     log.callbacks.iter().map(field).collect()
 }
 
+#[quorate_testkit::test("cluster dropin")]
 fn every_node_is_called_when_a_node_joins_or_leaves() {
     let calls: Vec<_> = LOGS.iter().map(|log| log.callbacks.len()).collect();
     assert_eq!(calls, [3, 3, 3]);
     assert_eq!(LOGS[0].callbacks, LOGS[1].callbacks);
 }
 
+#[quorate_testkit::test("cluster dropin")]
 fn handle_is_the_one_from_register() {
     for log in LOGS.iter() {
         assert!(!log.text.contains("another handle"), "{}", log.text);
     }
 }
 
+#[quorate_testkit::test("cluster dropin")]
 fn group_epoch_rises_by_one_when_a_node_joins_or_leaves() {
     let mut logs = [LOGS[0].callbacks.clone()];
     count_epochs(&mut logs);
@@ -77,25 +62,30 @@ fn group_epoch_rises_by_one_when_a_node_joins_or_leaves() {
     assert_eq!(epochs, [0, 1, 2]);
 }
 
+#[quorate_testkit::test("cluster dropin")]
 fn members_has_the_nodes_in_the_cluster() {
     let members = field(&LOGS[0], |callback| callback.members);
     assert_eq!(members, [0x7, 0x3, 0x7]);
 }
 
+#[quorate_testkit::test("cluster dropin")]
 fn failed_mask_has_the_nodes_failed_since_the_last_callback() {
     assert_eq!(field(&LOGS[0], |callback| callback.failed), [0, 0x4, 0]);
 }
 
 /// Node 3 has the highest address, then node 2.
+#[quorate_testkit::test("cluster dropin")]
 fn master_mask_has_the_master() {
     assert_eq!(field(&LOGS[0], |callback| callback.master), [0x4, 0x2, 0x2]);
 }
 
+#[quorate_testkit::test("cluster dropin")]
 fn members_is_0_when_this_node_leaves() {
     let members = field(&LOGS[2], |callback| callback.members);
     assert_eq!(members, [0x7, 0, 0x7]);
 }
 
+#[quorate_testkit::test("cluster dropin")]
 fn register_fails_until_the_node_is_back() {
     let refusals: Vec<_> = LOGS[2]
         .text
@@ -105,6 +95,7 @@ fn register_fails_until_the_node_is_back() {
     assert_eq!(refusals, ["refused NCS_NOT_MEMBER"]);
 }
 
+#[quorate_testkit::test("cluster dropin")]
 fn register_is_accepted_after_deregister() {
     let lines: Vec<_> = LOGS[2].text.lines().collect();
     let place = |wanted| lines.iter().position(|line| *line == wanted);

@@ -104,11 +104,8 @@ fn assert_follows(before: Callback, now: Callback, logs: &[Vec<Callback>]) {
     }
 }
 
-pub(crate) fn run(suite: &mut quorate_testkit::Suite) {
-    quorate_testkit::add_tests!(suite, [checker_detects_disagreement]);
-}
-
 /// The checker must detect each kind of disagreement.
+#[quorate_testkit::test]
 fn checker_detects_disagreement() {
     let good = [
         "epoch=3 members=0x7 failed=0 master=0x4",

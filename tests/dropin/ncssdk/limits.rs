@@ -1,27 +1,15 @@
 //! `QUORATE_TIMEOUT_MS` while corosync or the group does not answer.
 
 use quorate_testkit::compare::assert_same;
-use quorate_testkit::{Cluster, Node, NodeCommand, Requirements, Signal, Suite, add_tests};
+use quorate_testkit::{Cluster, Node, NodeCommand, Signal};
 
-use crate::cases::{run_program, run_with};
-use crate::member::{Callbacks, Member};
-use crate::program;
+use super::cases::{run_program, run_with};
+use super::member::{Callbacks, Member};
+use super::program;
 
 /// The output of the case `registration`.
 const REGISTERED_AT_LAST: &str =
     "register NCS_FAILURE NCS_FAILURE untouched\nlock NCS_SUCCESS deregister NCS_SUCCESS\n";
-
-pub(crate) fn run(suite: &mut Suite, needs: &Requirements) {
-    add_tests!(
-        suite,
-        needs,
-        [
-            calls_time_out_when_daemon_is_suspended,
-            query_returns_while_daemons_socket_is_full,
-            register_times_out_when_members_are_suspended
-        ]
-    );
-}
 
 fn limited(node: &Node, case: &str, limit: &str) -> NodeCommand {
     let mut command = node.command(program("ncs_limits")).with_args([case]);
@@ -30,6 +18,7 @@ fn limited(node: &Node, case: &str, limit: &str) -> NodeCommand {
 }
 
 /// Requests that timed out have no effect later, except a release.
+#[quorate_testkit::test("cluster dropin")]
 fn calls_time_out_when_daemon_is_suspended() {
     let clusters = with_each_ipc_type();
     for (case, limit, expected) in [
@@ -60,6 +49,7 @@ fn calls_time_out_when_daemon_is_suspended() {
     }
 }
 
+#[quorate_testkit::test("cluster dropin")]
 fn query_returns_while_daemons_socket_is_full() {
     for (ipc_type, cluster) in with_each_ipc_type() {
         let command = cluster.node(1).command(program("ncs_limits"));
@@ -79,6 +69,7 @@ fn with_each_ipc_type() -> [(&'static str, Cluster); 2] {
 
 /// All members are suspended, so a joining process gets no state. It times out, leaves nothing behind, and is
 /// admitted later.
+#[quorate_testkit::test("cluster dropin")]
 fn register_times_out_when_members_are_suspended() {
     let cluster = Cluster::on_any_transport().nodes(3).start();
     let mut members = Member::on_all(&cluster, Callbacks::Thread);

@@ -6,17 +6,9 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
-use quorate_testkit::{
-    Cluster, Node, Process, Requirements, Signal, Suite, add_tests, monotonic_nanoseconds,
-    wait_until,
-};
+use quorate_testkit::{Cluster, Node, Process, Signal, monotonic_nanoseconds, wait_until};
 
-use crate::program;
-
-pub(crate) fn run(suite: &mut Suite, needs: &Requirements) {
-    add_tests!(suite, [checker_detects_two_holders]);
-    add_tests!(suite, needs, [no_two_holders_while_nodes_fail]);
-}
+use super::program;
 
 const KEYS: u32 = 8;
 
@@ -94,6 +86,7 @@ fn two_holders(mut all: Vec<Held>, death: u64) -> Option<(Held, Held)> {
     overlap.map(|pair| (pair[0], pair[1]))
 }
 
+#[quorate_testkit::test]
 fn checker_detects_two_holders() {
     let held = |node, key, from, to| Held {
         node,
@@ -156,6 +149,7 @@ impl Lockers {
     }
 }
 
+#[quorate_testkit::test("cluster dropin")]
 fn no_two_holders_while_nodes_fail() {
     let cluster = Cluster::on_any_transport().nodes(3).start();
     let mut lockers: Vec<_> = cluster.nodes().iter().map(Lockers::start).collect();

@@ -7,7 +7,7 @@ use std::process::Stdio;
 
 use quorate_testkit::{Cluster, Node, Process, wait_until};
 
-use crate::program;
+use super::program;
 
 /// Where and how a member handles its callbacks.
 #[derive(Clone, Copy, Debug)]

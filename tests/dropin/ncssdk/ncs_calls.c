@@ -287,7 +287,7 @@ TEST(callback_on_library_thread_may_call_every_function,
 	printf("depth %d\n", depth);
 }
 
-TEST(register_fails)
+TEST_PART(register_fails)
 {
 	NCS_HANDLE handle = UNTOUCHED;
 

@@ -69,7 +69,7 @@ UNUSED static void announce_myself(void)
 	atomic_store(&tid, (int)syscall(SYS_gettid));
 }
 
-static int run_ncs_test(int count, char *arguments[])
+UNUSED static int run_ncs_test(int count, char *arguments[])
 {
 	setvbuf(stdout, NULL, _IOLBF, 0);
 	sem_init(&begun, 0, 0);

@@ -15,7 +15,7 @@ static void *count_under_lock(void *unused)
 	return unused;
 }
 
-TEST(count_and_deregister)
+TEST_PART(count_and_deregister)
 {
 	for (int round = 0; round < 2; round++) {
 		pthread_t other = started(count_under_lock, NULL);

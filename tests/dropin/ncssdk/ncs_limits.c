@@ -45,7 +45,7 @@ static NCS_HANDLE accepted(void)
 	return handle;
 }
 
-TEST(requests)
+TEST_PART(requests)
 {
 	UINT32 epoch;
 
@@ -72,7 +72,7 @@ TEST(requests)
 	printf("\n");
 }
 
-TEST(registration)
+TEST_PART(registration)
 {
 	NCS_HANDLE handle = 4711;
 
@@ -98,7 +98,7 @@ static void *lock_key(void *unused)
 }
 
 /* Waits longer than the timeout, which does not apply to waiting for a holder. */
-TEST(holder)
+TEST_PART(holder)
 {
 	pthread_t thread;
 
@@ -126,7 +126,7 @@ static void *lock_own(void *name)
 }
 
 /* More requests than fit into corosync's socket and ring. */
-TEST(many_requests)
+TEST_PART(many_requests)
 {
 	static char names[MANY][8];
 	pthread_t threads[MANY];
@@ -162,7 +162,7 @@ static void *lock_and_unlock(void *name)
 #define SOME 30
 
 /* Requests for which corosync has no room delay no call that does not need it. */
-TEST(full_socket)
+TEST_PART(full_socket)
 {
 	static char names[SOME][8];
 	const int smallest = 1;

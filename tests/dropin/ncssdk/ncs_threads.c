@@ -202,7 +202,7 @@ static void stay_when_leaving(NCS_HANDLE Handle, UINT32 GroupEpoch, UINT32 Membe
 	}
 }
 
-TEST(register_during_callback_is_accepted,
+TEST_PART(register_during_callback_is_accepted,
      .ours = "register NCS_SUCCESS, callbacks ended 0\n"
 	     "deregister NCS_SUCCESS NCS_SUCCESS, callbacks ended 1\n")
 {

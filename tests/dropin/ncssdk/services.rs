@@ -5,22 +5,11 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use quorate_testkit::command::{errors, executable, printed};
-use quorate_testkit::{
-    Cluster, Node, Process, Requirements, Shell, Signal, Suite, add_tests, source_root, wait_until,
-};
+use quorate_testkit::{Cluster, Node, Process, Shell, Signal, source_root, wait_until};
 
-use crate::program;
+use super::program;
 
-pub(crate) fn run(suite: &mut Suite, needs: &Requirements) {
-    add_tests!(
-        suite,
-        &needs.clone().programs(&["pkg-config", "corosync-cpgtool"]),
-        [
-            killed_server_with_workers_fails_over,
-            full_group_refuses_processes_and_lets_node_join
-        ]
-    );
-}
+const NEEDS: &str = "cluster dropin pkg-config corosync-cpgtool";
 
 /// A running `examples/ncs_server.c`.
 struct Server {
@@ -51,6 +40,7 @@ impl Server {
     }
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn killed_server_with_workers_fails_over() {
     let shell = Shell::new("ncs-server");
     let root = source_root().display().to_string();
@@ -85,6 +75,7 @@ fn output_on(node: &Node, program: impl AsRef<Path>, argument: &str) -> String {
 }
 
 /// Without the limit, the corosync of node 2 dies when it learns of the processes.
+#[quorate_testkit::test(NEEDS)]
 fn full_group_refuses_processes_and_lets_node_join() {
     let cluster = Cluster::on_any_transport().nodes(2).votes(&[2, 1]).start();
     cluster.node(2).stop();

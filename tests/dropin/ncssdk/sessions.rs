@@ -10,9 +10,11 @@ use quorate_testkit::{Cluster, Requirements, Suite};
 /// The argument with which this program runs on a node and uses the sessions.
 pub(crate) const ROLE: &str = "--use-the-sessions";
 
-pub(crate) fn run(suite: &mut Suite, needs: &Requirements) {
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
+    let needs = Requirements::of("cluster dropin");
     for (name, system) in [("shared_memory", ""), ("sockets", "qb_ipc_type: socket")] {
-        suite.test_with(name, needs, move || {
+        suite.test_with(name, &needs, move || {
             let cluster = Cluster::on_any_transport().system(system).start();
             let this = std::env::current_exe().expect("a running program has a path");
             let mut command = cluster.node(1).command(this).with_args([ROLE]);

@@ -1,26 +1,11 @@
 //! ThreadSanitizer and valgrind find nothing in a correct program.
 
-use quorate_testkit::{CProgram, Cluster, NodeCommand, Requirements, SharedClusters, Suite};
+use quorate_testkit::{CProgram, Cluster, NodeCommand};
 
-use crate::{built, program};
+use super::{built, program};
 
-pub(crate) fn run(suite: &mut Suite, needs: &Requirements, cluster: &SharedClusters) {
-    suite.test_on(
-        cluster,
-        "thread_sanitizer_finds_no_race",
-        needs,
-        thread_sanitizer,
-    );
-    let needs = needs.clone().program("valgrind");
-    suite.test_on(
-        cluster,
-        "valgrind_finds_no_leak_after_deregister",
-        &needs,
-        valgrind,
-    );
-}
-
-fn thread_sanitizer(cluster: &Cluster) {
+#[quorate_testkit::test("cluster dropin")]
+fn thread_sanitizer_finds_no_race(cluster: &Cluster) {
     let program = CProgram::new("ncs_correct-tsan")
         .source("tests/dropin/ncssdk/ncs_correct.c")
         .flag("-fsanitize=thread");
@@ -30,7 +15,8 @@ fn thread_sanitizer(cluster: &Cluster) {
     assert_clean(cluster, command);
 }
 
-fn valgrind(cluster: &Cluster) {
+#[quorate_testkit::test("cluster dropin valgrind")]
+fn valgrind_finds_no_leak_after_deregister(cluster: &Cluster) {
     let mut command = cluster.node(1).command("valgrind");
     command
         .args([

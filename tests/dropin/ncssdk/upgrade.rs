@@ -5,23 +5,23 @@
 use std::env;
 use std::path::PathBuf;
 
-use quorate_testkit::{Cluster, Node, Requirements, Suite, add_tests, wait_until};
+use quorate_testkit::{Cluster, Node, Requirements, Suite, wait_until};
 
-use crate::changes::{last_callback, settle};
-use crate::history::parse;
-use crate::member::{Callbacks, Member};
+use super::changes::{last_callback, settle};
+use super::history::parse;
+use super::member::{Callbacks, Member};
 
-pub(crate) fn run(suite: &mut Suite, needs: &Requirements) {
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
+    let needs = Requirements::of("cluster dropin");
     if let Some(library) = released_library() {
         let needs = needs.clone().file(library);
-        add_tests!(
-            suite,
+        suite.test_with(
+            "upgrade_evicts_nobody_and_brings_the_guarantees",
             &needs,
-            [
-                upgrade_evicts_nobody_and_brings_the_guarantees,
-                downgrade_evicts_nobody
-            ]
+            upgrade_evicts_nobody_and_brings_the_guarantees,
         );
+        suite.test_with("downgrade_evicts_nobody", &needs, downgrade_evicts_nobody);
     }
 }
 

@@ -1,19 +1,12 @@
 //! `quorate-client` answers as the crate `rust-corosync` does with the original libraries.
 
 use quorate_testkit::compile::rust_program;
-use quorate_testkit::{Cluster, Library, Load, Outcome, Requirements, Suite, add_tests};
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = ["cfg", "cmap", "cpg", "quorum", "votequorum"]
-        .iter()
-        .fold(Requirements::cluster(), |needs, name| {
-            needs.header(&format!("corosync/{name}.h"))
-        })
-        .ours();
-    add_tests!(suite, &needs, [quorate_client_answers_like_original]);
-}
+use quorate_testkit::{Cluster, Library, Load, Outcome};
 
 /// The program compares the answers.
+#[quorate_testkit::test(
+    "cluster dropin corosync/cfg.h corosync/cmap.h corosync/cpg.h corosync/quorum.h"
+)]
 fn quorate_client_answers_like_original() -> Outcome {
     let program = match rust_program("tests/dropin/votequorum/rust-corosync", "side_by_side") {
         Ok(program) => program,

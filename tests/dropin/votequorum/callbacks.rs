@@ -1,26 +1,19 @@
 //! Both libraries run the same callbacks with the same arguments in the same order.
 
-use quorate_testkit::{
-    Cluster, Library, Load, Node, Requirements, Suite, Transport, Watcher, add_tests,
-};
+use quorate_testkit::{Cluster, Library, Load, Node, Transport, Watcher};
 
-use crate::compare::{assert_same, program};
+use super::compare::{assert_same, program};
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::cluster()
-        .program("corosync-quorumtool")
-        .ours();
-    suite.test_with("membership_changes_over_knet_are_identical", &needs, || {
-        membership_changes_are_identical(Transport::Knet)
-    });
-    suite.test_with("membership_changes_over_udpu_are_identical", &needs, || {
-        membership_changes_are_identical(Transport::Udpu)
-    });
-    add_tests!(
-        suite,
-        &needs,
-        [dispatch_returns_library_error_when_daemon_exits]
-    );
+const NEEDS: &str = "cluster dropin corosync-quorumtool";
+
+#[quorate_testkit::test(NEEDS)]
+fn membership_changes_over_knet_are_identical() {
+    membership_changes_are_identical(Transport::Knet);
+}
+
+#[quorate_testkit::test(NEEDS)]
+fn membership_changes_over_udpu_are_identical() {
+    membership_changes_are_identical(Transport::Udpu);
 }
 
 fn start(node: &Node, library: Library, load: Load, how: &str) -> Watcher {
@@ -108,6 +101,7 @@ fn membership_changes_are_identical(transport: Transport) {
     }
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn dispatch_returns_library_error_when_daemon_exits() {
     let cluster = Cluster::builder().start();
     let node = cluster.node(1);

@@ -1,26 +1,12 @@
 //! Every function returns the same results and errors with both libraries.
 
 use quorate_testkit::compare::{run, run_with_both};
-use quorate_testkit::{Cluster, Library, Load, Requirements, Suite, add_tests};
+use quorate_testkit::{Cluster, Library, Load};
 
-use crate::compare::program;
+use super::compare::program;
 
 /// Sections of `calls` that run on any cluster and do not change its state.
 const READ_ONLY: [&str; 5] = ["handles", "contexts", "infos", "tracking", "dispatches"];
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::cluster().ours();
-    add_tests!(
-        suite,
-        &needs,
-        [
-            one_node_results_are_identical,
-            socket_ipc_results_are_identical,
-            three_node_results_are_identical,
-            qdevice_results_are_identical
-        ]
-    );
-}
 
 /// Runs the sections with both libraries on the same cluster, compares the output and returns it.
 fn compare(cluster: &Cluster, node: u32, sections: &[&str]) -> String {
@@ -31,6 +17,7 @@ fn with(more: &[&'static str]) -> Vec<&'static str> {
     READ_ONLY.iter().chain(more).copied().collect()
 }
 
+#[quorate_testkit::test("cluster dropin")]
 fn one_node_results_are_identical() {
     let cluster = Cluster::on_any_transport().start();
     let text = compare(&cluster, 1, &with(&["expectations", "device"]));
@@ -40,6 +27,7 @@ fn one_node_results_are_identical() {
     );
 }
 
+#[quorate_testkit::test("cluster dropin")]
 fn socket_ipc_results_are_identical() {
     let cluster = Cluster::on_any_transport()
         .system("qb_ipc_type: socket")
@@ -47,6 +35,7 @@ fn socket_ipc_results_are_identical() {
     compare(&cluster, 1, &with(&["expectations", "device"]));
 }
 
+#[quorate_testkit::test("cluster dropin")]
 fn three_node_results_are_identical() {
     let cluster = Cluster::on_any_transport().nodes(3).start();
     let all = with(&["expectations", "votes", "device"]);
@@ -67,6 +56,7 @@ fn three_node_results_are_identical() {
     );
 }
 
+#[quorate_testkit::test("cluster dropin")]
 fn qdevice_results_are_identical() {
     let device = "device {\nmodel: net\nvotes: 1\ntimeout: 60000\nnet {\nhost: 127.0.0.1\n}\n}";
     let cluster = Cluster::on_any_transport().nodes(3).quorum(device).start();

@@ -4,31 +4,16 @@ use std::fs;
 use std::io::Write as _;
 use std::path::PathBuf;
 
-use quorate_testkit::{
-    Cluster, Library, Load, Node, Process, Requirements, Suite, add_tests, wait_until,
-};
+use quorate_testkit::{Cluster, Library, Load, Node, Process, wait_until};
 
-use crate::compare::program;
+use super::compare::program;
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::cluster().ours();
-    add_tests!(
-        suite,
-        &needs,
-        [
-            killed_daemon_returns_library_error,
-            stopped_daemon_returns_library_error,
-            pending_call_completes_when_daemon_resumes,
-            pending_call_fails_when_daemon_is_killed,
-            pending_call_over_sockets_fails_when_daemon_is_killed
-        ]
-    );
-}
-
+#[quorate_testkit::test("cluster dropin")]
 fn killed_daemon_returns_library_error() {
     exited_daemon_returns_library_error(Node::kill);
 }
 
+#[quorate_testkit::test("cluster dropin")]
 fn stopped_daemon_returns_library_error() {
     exited_daemon_returns_library_error(Node::stop);
 }
@@ -209,6 +194,7 @@ const CALLS: [(&str, &str); 5] = [
     ("trackstop 0", "CS_ERR_NOT_EXIST"),
 ];
 
+#[quorate_testkit::test("cluster dropin")]
 fn pending_call_completes_when_daemon_resumes() {
     let cluster = Cluster::on_any_transport().start();
     let node = cluster.node(1);
@@ -258,6 +244,7 @@ fn pending_call_completes_when_daemon_resumes() {
     );
 }
 
+#[quorate_testkit::test("cluster dropin")]
 fn pending_call_fails_when_daemon_is_killed() {
     let cluster = Cluster::on_any_transport().start();
     let node = cluster.node(1);
@@ -285,6 +272,7 @@ fn pending_call_fails_when_daemon_is_killed() {
     }
 }
 
+#[quorate_testkit::test("cluster dropin")]
 fn pending_call_over_sockets_fails_when_daemon_is_killed() {
     let cluster = Cluster::on_any_transport()
         .system("qb_ipc_type: socket")

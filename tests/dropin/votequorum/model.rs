@@ -1,13 +1,9 @@
 //! The functions of 8.1.0 with a daemon that does not have them.
 
 use quorate_testkit::compare::{assert_same, run};
-use quorate_testkit::{CProgram, Cluster, Library, Load, Requirements, Suite, add_tests};
+use quorate_testkit::{CProgram, Cluster, Library, Load};
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::cluster().ours();
-    add_tests!(suite, &needs, [model_initialize_returns_documented_results]);
-}
-
+#[quorate_testkit::test("cluster dropin")]
 fn model_initialize_returns_documented_results() {
     let program = CProgram::new("model").source("tests/dropin/votequorum/model.c");
     let program = program.ours().link("votequorum").build();

@@ -2,14 +2,9 @@
 
 use std::path::PathBuf;
 
-use quorate_testkit::{CProgram, Cluster, Library, Requirements, Suite, add_tests, wait_until};
+use quorate_testkit::{CProgram, Cluster, Library, wait_until};
 
-use crate::compare::program;
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::cluster().ours();
-    add_tests!(suite, &needs, [corosync_replies_with_any]);
-}
+use super::compare::program;
 
 /// `tests/dropin/votequorum/page_size.c`.
 pub(crate) fn preload() -> PathBuf {
@@ -19,6 +14,7 @@ pub(crate) fn preload() -> PathBuf {
         .build()
 }
 
+#[quorate_testkit::test("cluster dropin")]
 fn corosync_replies_with_any() {
     let (preload, program) = (preload(), program("wrap"));
     let preload = preload.to_str().expect("text");

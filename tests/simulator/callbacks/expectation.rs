@@ -1,28 +1,10 @@
 //! The key `callbacks`, and the warning about a `received` that is weaker than it looks.
 
-use quorate_testkit::{Requirements, Suite, add_tests};
-
 use super::{DAEMON, inputs};
 
 const RUN: &str = "quorate run -q --libraries quorate --stop-at-end --scenario";
 
-pub(super) fn run_all(suite: &mut Suite) {
-    add_tests!(
-        suite,
-        &Requirements::none()
-            .program("cc")
-            .header("corosync/votequorum.h"),
-        [
-            each_callback_counts_only_if_it_has_printed,
-            lost_callback_fails_and_received_warns,
-            callback_counts_once_in_the_step_in_which_it_runs,
-            backlog_counts_up_to_the_callback_that_hangs,
-            each_named_node_needs_its_own_callback,
-            key_is_refused_where_run_cannot_know
-        ]
-    );
-}
-
+#[quorate_testkit::test("cc corosync/votequorum.h")]
 fn each_callback_counts_only_if_it_has_printed() {
     let callbacks = [
         ("votequorum", "quorum"),
@@ -62,6 +44,7 @@ fn each_callback_counts_only_if_it_has_printed() {
 }
 
 /// The library has copied all events into its batch before the callback hangs.
+#[quorate_testkit::test("cc corosync/votequorum.h")]
 fn backlog_counts_up_to_the_callback_that_hangs() {
     let shell = inputs("cc backlog.c -lvotequorum -o backlog; sed s/6/7/ backlog.toml > next.toml");
     shell.expect(&format!("{RUN} backlog.toml -- ./backlog"), 0, &[]);
@@ -72,6 +55,7 @@ fn backlog_counts_up_to_the_callback_that_hangs() {
     );
 }
 
+#[quorate_testkit::test("cc corosync/votequorum.h")]
 fn lost_callback_fails_and_received_warns() {
     for (mistake, scenario, cause, warning) in [
         (
@@ -104,6 +88,7 @@ fn lost_callback_fails_and_received_warns() {
     }
 }
 
+#[quorate_testkit::test("cc corosync/votequorum.h")]
 fn callback_counts_once_in_the_step_in_which_it_runs() {
     let shell = inputs(DAEMON);
     shell.expect(&format!("{RUN} late.toml -- ./daemon"), 0, &[]);
@@ -116,6 +101,7 @@ fn callback_counts_once_in_the_step_in_which_it_runs() {
     );
 }
 
+#[quorate_testkit::test("cc corosync/votequorum.h")]
 fn key_is_refused_where_run_cannot_know() {
     let shell = inputs(DAEMON);
     let run = "quorate run -q --stop-at-end --scenario loss.toml";
@@ -131,6 +117,7 @@ fn key_is_refused_where_run_cannot_know() {
     );
 }
 
+#[quorate_testkit::test("cc corosync/votequorum.h")]
 fn each_named_node_needs_its_own_callback() {
     let shell = inputs(&format!(
         "{DAEMON}; echo 'expect.node = [1, 2]' | tee -a loss.toml return.toml"

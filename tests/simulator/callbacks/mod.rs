@@ -5,14 +5,7 @@ mod output;
 mod sdk_faults;
 mod variables;
 
-use quorate_testkit::{Shell, Suite};
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    expectation::run_all(suite);
-    output::run_all(suite);
-    sdk_faults::run_all(suite);
-    variables::run_all(suite);
-}
+use quorate_testkit::Shell;
 
 /// A directory with the scenarios and programs of `inputs`, after this script has run in it.
 fn inputs(script: &str) -> Shell {

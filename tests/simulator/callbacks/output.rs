@@ -1,26 +1,12 @@
 //! Every complete line of a program survives the program's end.
 
-use quorate_testkit::{Requirements, Suite, add_tests};
-
 use super::{DAEMON, inputs};
 
-pub(super) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::none().programs(&["cc", "python3", "corosync-quorumtool"]);
-    let needs = needs.header("corosync/votequorum.h");
-    add_tests!(
-        suite,
-        &needs,
-        [
-            lines_of_terminated_program_reach_pipe_and_file,
-            find_has_last_line_of_aborted_program,
-            program_that_ends_by_itself_survives_impatient_reader,
-            own_files_and_brief_tools_keep_their_buffering
-        ]
-    );
-}
+const NEEDS: &str = "cc python3 corosync-quorumtool corosync/votequorum.h";
 
 const RUN: &str = "quorate run -q --libraries quorate --stop-at-end --scenario loss.toml";
 
+#[quorate_testkit::test(NEEDS)]
 fn lines_of_terminated_program_reach_pipe_and_file() {
     let shell = inputs(DAEMON);
     for rest in [
@@ -52,6 +38,7 @@ fn lines_of_terminated_program_reach_pipe_and_file() {
     );
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn find_has_last_line_of_aborted_program() {
     let shell = inputs(&format!(
         "{DAEMON} '-DON_LOSS=puts(\"last words\"); abort()'"
@@ -63,6 +50,7 @@ fn find_has_last_line_of_aborted_program() {
     }
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn own_files_and_brief_tools_keep_their_buffering() {
     let shell = inputs(DAEMON);
     shell.write("lose.py", "import os; print(1); os._exit(0)");
@@ -87,6 +75,7 @@ fn own_files_and_brief_tools_keep_their_buffering() {
     );
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn program_that_ends_by_itself_survives_impatient_reader() {
     let shell = inputs(
         r#"echo 'int main() { puts("one"); usleep(200000); puts("two"); }' |

@@ -1,26 +1,11 @@
 //! `[[fault]]` and `on_call` for the functions of Novell's SDK.
 
 use quorate_proto::ncs_report::ERRORS;
-use quorate_testkit::{Requirements, Shell, Suite, add_tests};
+use quorate_testkit::Shell;
 
 use super::inputs;
 
 const COMPILE: &str = "cc sdk.c -Isdk/include -Lsdk/lib -lncssdk -o program -DERROR";
-
-pub(super) fn run_all(suite: &mut Suite) {
-    add_tests!(
-        suite,
-        &Requirements::none().program("cc"),
-        [
-            injected_error_has_no_effect,
-            faults_apply_with_each_schedule_and_pace,
-            step_runs_before_its_call_returns,
-            library_that_does_not_ask_causes_warning,
-            fault_of_other_node_causes_warning,
-            impossible_fault_is_refused
-        ]
-    );
-}
 
 fn program() -> Shell {
     inputs(&format!(
@@ -29,6 +14,7 @@ fn program() -> Shell {
     ))
 }
 
+#[quorate_testkit::test("cc")]
 fn injected_error_has_no_effect() {
     let shell = program();
     for error in ERRORS
@@ -48,6 +34,7 @@ fn injected_error_has_no_effect() {
     }
 }
 
+#[quorate_testkit::test("cc")]
 fn faults_apply_with_each_schedule_and_pace() {
     let script = "quorate run -q --scenario seeded.toml --check-determinism -- ./program
         quorate run -q --scenario sdk.toml --pace real -- ./program
@@ -57,6 +44,7 @@ fn faults_apply_with_each_schedule_and_pace() {
     assert!(!output.contains("quorate:"), "{output}");
 }
 
+#[quorate_testkit::test("cc")]
 fn step_runs_before_its_call_returns() {
     let shell = program();
     // With the seeded schedule, a main program may lose its power.
@@ -75,6 +63,7 @@ fn step_runs_before_its_call_returns() {
 }
 
 /// Without its socket, the library behaves like that of an earlier release.
+#[quorate_testkit::test("cc")]
 fn library_that_does_not_ask_causes_warning() {
     let script = "quorate run -q --scenario sdk.toml --tap - -- sh -c 'rm $QUORATE_RUN_DIR/NCS_Lock; exec ./program'";
     program().expect(
@@ -84,6 +73,7 @@ fn library_that_does_not_ask_causes_warning() {
     );
 }
 
+#[quorate_testkit::test("cc")]
 fn impossible_fault_is_refused() {
     let shell = inputs("");
     for (fault, message) in [
@@ -119,6 +109,7 @@ fn impossible_fault_is_refused() {
     shell.expect("quorate run --real --scenario sdk.toml", 64, &["[[fault]]"]);
 }
 
+#[quorate_testkit::test("cc")]
 fn fault_of_other_node_causes_warning() {
     let script = r#"sed -i 's/^]/{ service = "ncssdk", node = 2, error = "NCS_FAILURE" }]/' sdk.toml
         quorate run -q --scenario sdk.toml -- ./program"#;

@@ -1,6 +1,6 @@
 //! `LD_PRELOAD` and `QUORATE_SCENARIO` make a test.
 
-use quorate_testkit::{Requirements, Shell, Suite, add_tests};
+use quorate_testkit::Shell;
 
 use super::{DAEMON, inputs};
 
@@ -10,44 +10,13 @@ const VARIABLES: &str = "export PATH=/usr/bin:/bin:/usr/sbin LD_PRELOAD=$PWD/sdk
 
 const CALLBACKS: &str = "quorate 1\nquorate 0\n";
 
-pub(super) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::none().programs(&["cc", "gdb", "make", "python3", "valgrind"]);
-    let needs = needs.header("corosync/votequorum.h").ours();
-    add_tests!(
-        suite,
-        &needs,
-        [
-            output_and_status_equal_those_of_run,
-            only_linked_program_outside_cluster_starts_one,
-            bad_variable_is_named,
-            debugger_gets_advice
-        ]
-    );
-    add_tests!(
-        suite,
-        &needs.clone().user_namespaces(),
-        [
-            program_without_cluster_never_reaches_corosync,
-            child_with_cleared_environment_never_reaches_corosync,
-            missing_scenario_is_named
-        ]
-    );
-    add_tests!(
-        suite,
-        &needs.root(),
-        [set_user_id_program_ignores_variables]
-    );
-    add_tests!(
-        suite,
-        &Requirements::cluster().user_namespaces(),
-        [real_node_starts_no_further_cluster]
-    );
-}
+const NEEDS: &str = "build cc gdb make python3 valgrind corosync/votequorum.h";
 
 fn exported() -> Shell {
     inputs(&format!("quorate export sdk; {DAEMON}"))
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn output_and_status_equal_those_of_run() {
     let shell = exported();
     let program = "./daemon 'a b' '' -- --on $'\\xff'";
@@ -70,6 +39,7 @@ fn output_and_status_equal_those_of_run() {
     }
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn only_linked_program_outside_cluster_starts_one() {
     let shell = exported();
     shell.write(
@@ -104,6 +74,7 @@ fn only_linked_program_outside_cluster_starts_one() {
     }
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn bad_variable_is_named() {
     let shell = exported();
     for (before, status, message) in [
@@ -131,6 +102,7 @@ fn bad_variable_is_named() {
     }
 }
 
+#[quorate_testkit::test(NEEDS, "user-namespaces")]
 fn program_without_cluster_never_reaches_corosync() {
     let shell = exported();
     let archive = quorate_testkit::Library::Ours
@@ -155,6 +127,7 @@ fn program_without_cluster_never_reaches_corosync() {
     }
 }
 
+#[quorate_testkit::test(NEEDS, "user-namespaces")]
 fn child_with_cleared_environment_never_reaches_corosync() {
     let shell = exported();
     for parent in [
@@ -181,6 +154,7 @@ fn child_with_cleared_environment_never_reaches_corosync() {
     shell.expect(&format!("{VARIABLES}; {without_options}"), 0, &["unset"]);
 }
 
+#[quorate_testkit::test(NEEDS, "user-namespaces")]
 fn missing_scenario_is_named() {
     let shell = exported();
     for (unset, program, status) in [
@@ -194,12 +168,14 @@ fn missing_scenario_is_named() {
     }
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn debugger_gets_advice() {
     let script = format!("{VARIABLES}; gdb -nx -batch -ex run ./daemon");
     exported().expect(&script, 0, &["'--debug 1'"]);
 }
 
 /// The dynamic linker drops `LD_PRELOAD` for such a program, so this one is linked with the library.
+#[quorate_testkit::test(NEEDS, "root")]
 fn set_user_id_program_ignores_variables() {
     let shell = exported();
     let flags = "'-DAT_START=return getenv(\"QUORATE_NODE\") ? 3 : 4' -Wl,--no-as-needed -lvotequorum $PWD/sdk/lib/libquorate_preload.so";
@@ -213,6 +189,7 @@ fn set_user_id_program_ignores_variables() {
     );
 }
 
+#[quorate_testkit::test("cluster user-namespaces")]
 fn real_node_starts_no_further_cluster() {
     let shell = exported();
     shell.write(

@@ -2,56 +2,7 @@
 //!
 //! Each script in `campaign/` is a further test.
 
-use quorate_testkit::{Requirements, Shell, Suite, add_tests, source_root};
-
-const SCRIPTS: &str = "tests/simulator/commands/campaign";
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    let bash = Requirements::none().program("bash");
-    add_tests!(
-        suite,
-        &bash,
-        [
-            distinct_failures_get_directories_and_are_tried_again,
-            shards_divide_runs_and_merge_by_copying,
-            damaged_find_is_named_and_nothing_runs,
-            duration_ends_search_without_limit_of_runs,
-            clients_get_no_signals,
-        ]
-    );
-    add_tests!(
-        suite,
-        &Requirements::cluster().program("bash"),
-        [find_is_confirmed_on_real_daemons]
-    );
-    let scripts =
-        std::fs::read_dir(source_root().join(SCRIPTS)).expect("the scripts have a directory");
-    for file in scripts
-        .flatten()
-        .map(|file| file.file_name().to_string_lossy().into_owned())
-    {
-        let Some(name) = file.strip_suffix(".sh").filter(|name| *name != "functions") else {
-            continue;
-        };
-        let needs = bash
-            .clone()
-            .programs(&["addr2line", "cc", "corosync", "python3"])
-            .header("corosync/quorum.h")
-            .user_namespaces();
-        let needs = if name.ends_with("browser") {
-            needs.program("chromium")
-        } else {
-            needs
-        };
-        let script = format!(
-            "SOURCE={:?}; cp \"$SOURCE\"/{SCRIPTS}/* .; . ./functions.sh; . ./{file}",
-            source_root()
-        );
-        suite.test_with(name, &needs, move || {
-            drop(Shell::new("campaign").expect(&script, 0, &[]))
-        });
-    }
-}
+use quorate_testkit::Shell;
 
 /// The program of node 1 fails if it loses quorum, and any if it starts twice. None fails once `fixed` exists.
 fn project() -> Shell {
@@ -71,6 +22,7 @@ fn project() -> Shell {
 const SEARCH: &str =
     "quorate search --scenario s.toml --seed 1 --steps 3 --operations partition,sigkill";
 
+#[quorate_testkit::test]
 fn distinct_failures_get_directories_and_are_tried_again() {
     let shell = project();
     let shown = shell.expect(
@@ -108,6 +60,7 @@ fn distinct_failures_get_directories_and_are_tried_again() {
     );
 }
 
+#[quorate_testkit::test]
 fn shards_divide_runs_and_merge_by_copying() {
     let shell = project();
     for (shard, runs) in [(1, "9 runs from seed 1"), (2, "8 runs from seed 1")] {
@@ -138,6 +91,7 @@ fn shards_divide_runs_and_merge_by_copying() {
     assert_eq!(shown.matches("still fails").count(), 4, "{shown}");
 }
 
+#[quorate_testkit::test]
 fn damaged_find_is_named_and_nothing_runs() {
     let shell = project();
     let search = format!("{SEARCH} --runs 0 --finds finds");
@@ -158,6 +112,7 @@ fn damaged_find_is_named_and_nothing_runs() {
     );
 }
 
+#[quorate_testkit::test]
 fn duration_ends_search_without_limit_of_runs() {
     let shell = project();
     let parts = ["runs from seed 1 for at most 2s", "runs failed"];
@@ -165,6 +120,7 @@ fn duration_ends_search_without_limit_of_runs() {
 }
 
 /// A power cut would start it again.
+#[quorate_testkit::test]
 fn clients_get_no_signals() {
     let shell = Shell::new("campaign");
     let text = "cluster.nodes = 2\nexpect.allow = ['no-connection']\n[[program]]\ncommand = 'sleep 999999'\n\
@@ -176,6 +132,7 @@ fn clients_get_no_signals() {
     shell.expect(search, 123, &["File exists"]);
 }
 
+#[quorate_testkit::test("cluster")]
 fn find_is_confirmed_on_real_daemons() {
     let shell = project();
     let search = "quorate search --scenario s.toml --seed 1 --steps 2 --operations sigkill --confirm -o found.toml";

@@ -3,21 +3,8 @@
 use std::fs;
 use std::process::Output;
 
+use quorate_testkit::Scratch;
 use quorate_testkit::command::{config_with, printed, quorate_command};
-use quorate_testkit::{Scratch, Suite, add_tests};
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    add_tests!(
-        suite,
-        [
-            file_with_errors_lists_all_of_them,
-            four_nodes_with_ffsplit_survive_two_nodes,
-            two_node_cluster_has_two_quorate_sides,
-            json_has_every_case,
-            strict_fails_with_advice,
-        ]
-    );
-}
 
 /// Runs the command on a cluster of equal nodes.
 fn check(nodes: usize, quorum: &str, options: &[&str]) -> Output {
@@ -43,6 +30,7 @@ fn text(output: &Output) -> String {
 const FFSPLIT: &str =
     "device {\nmodel: net\nvotes: 1\nnet {\nhost: 10.77.0.100\nalgorithm: ffsplit\n}\n}";
 
+#[quorate_testkit::test]
 fn file_with_errors_lists_all_of_them() {
     let scratch = Scratch::new("check");
     let file = scratch.path().join("corosync.conf");
@@ -70,6 +58,7 @@ FILE: corosync 3.1.7 refuses it: 3 errors
     assert_eq!(found, expected);
 }
 
+#[quorate_testkit::test]
 fn four_nodes_with_ffsplit_survive_two_nodes() {
     let expected = "
 Cluster quorate
@@ -126,6 +115,7 @@ the worst 3 nodes at once            -                   1 node             12 s
     assert_eq!(text(&check(4, FFSPLIT, &[])), expected);
 }
 
+#[quorate_testkit::test]
 fn two_node_cluster_has_two_quorate_sides() {
     let text = text(&check(2, "two_node: 1", &["--color", "never"]));
     for line in [
@@ -137,6 +127,7 @@ fn two_node_cluster_has_two_quorate_sides() {
     }
 }
 
+#[quorate_testkit::test]
 fn json_has_every_case() {
     let json = printed(&check(3, "", &["--json"]));
     let verdict: serde_json::Value = serde_json::from_str(&json).expect("JSON");
@@ -175,6 +166,7 @@ fn json_has_every_case() {
     );
 }
 
+#[quorate_testkit::test]
 fn strict_fails_with_advice() {
     let status = |options: &[&str]| check(4, "", options).status.code();
     assert_eq!((status(&[]), status(&["--strict"])), (Some(0), Some(1)));

@@ -1,25 +1,9 @@
 //! `quorate check`: the premises of its statements, and its advice.
 
+use quorate_testkit::Random;
 use quorate_testkit::check_files::{self, DEVICE, File, LMS, check, incidents, list, texts};
 use quorate_testkit::random::rounds;
-use quorate_testkit::{Random, Suite, add_tests};
 use serde_json::{Value, json};
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    add_tests!(
-        suite,
-        [
-            refused_device_has_no_votes,
-            server_on_node_fails_with_it,
-            missing_links_name_their_nodes,
-            two_quorate_sides_name_their_key,
-            followed_advice_removes_weakness_and_announces_new_ones,
-            keys_without_effect_name_line_and_meant_key,
-            stall_near_watchdog_is_advice,
-            file_for_corosync_2_has_table_and_upgrade_steps,
-        ]
-    );
-}
 
 /// Values with which corosync-qdevice exits at its start.
 pub(crate) const REFUSED: [&str; 14] = [
@@ -43,6 +27,7 @@ fn survives(verdict: &Value) -> &Value {
     &verdict["failures"]["survives"]["at_once"]["nodes"]
 }
 
+#[quorate_testkit::test]
 fn refused_device_has_no_votes() {
     let file = File::of(2).with(DEVICE);
     let accepted = file.clone().with("quorum.device.net.tls=Required").json();
@@ -65,6 +50,7 @@ fn refused_device_has_no_votes() {
     }
 }
 
+#[quorate_testkit::test]
 fn server_on_node_fails_with_it() {
     for host in ["10.0.0.2", "10.0.1.2"] {
         let verdict = File::of(2)
@@ -76,6 +62,7 @@ fn server_on_node_fails_with_it() {
     }
 }
 
+#[quorate_testkit::test]
 fn missing_links_name_their_nodes() {
     let refused = File::of(4)
         .with("nodelist.node.1.ring1_addr= nodelist.node.3.ring1_addr=")
@@ -99,6 +86,7 @@ fn missing_links_name_their_nodes() {
     assert_eq!(accepted["rows"], json!([]));
 }
 
+#[quorate_testkit::test]
 fn two_quorate_sides_name_their_key() {
     for (file, key) in [
         (File::of(2).with("quorum.two_node=1"), "quorum.two_node"),
@@ -131,6 +119,7 @@ fn weaknesses(verdict: &Value) -> Vec<String> {
         .collect()
 }
 
+#[quorate_testkit::test]
 fn followed_advice_removes_weakness_and_announces_new_ones() {
     let mut files = incidents();
     files.extend([
@@ -181,6 +170,7 @@ fn followed_advice_removes_weakness_and_announces_new_ones() {
     }
 }
 
+#[quorate_testkit::test]
 fn keys_without_effect_name_line_and_meant_key() {
     let file = File::of(3).text();
     for (lines, kind, key, change) in [
@@ -259,6 +249,7 @@ fn keys_without_effect_name_line_and_meant_key() {
     }
 }
 
+#[quorate_testkit::test]
 fn stall_near_watchdog_is_advice() {
     let advice = |nodes, options: &[&str]| {
         let file = File::of(nodes).with("totem.token= totem.token_coefficient=");
@@ -275,6 +266,7 @@ fn stall_near_watchdog_is_advice() {
     assert_eq!(check("", &["--watchdog", "soon"]).status.code(), Some(64));
 }
 
+#[quorate_testkit::test]
 fn file_for_corosync_2_has_table_and_upgrade_steps() {
     let old = File::of(3).with("totem.token= totem.token_coefficient= nodelist.node.name=");
     let one_ring = old.clone().with("nodelist.node.ring1_addr=");

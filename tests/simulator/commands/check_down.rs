@@ -4,23 +4,10 @@ use std::fs;
 
 use quorate_testkit::check_files::{DEVICE, File, LMS, check, texts};
 use quorate_testkit::command::{errors, printed, quorate};
-use quorate_testkit::{Suite, add_tests};
 
 use super::check_edit::Files;
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    add_tests!(
-        suite,
-        [
-            table_starts_from_failures,
-            procedure_starts_from_failures,
-            steps_give_proxmox_the_file,
-            moved_node_is_brought_back,
-            unknown_name_is_usage_error,
-        ]
-    );
-}
-
+#[quorate_testkit::test]
 fn table_starts_from_failures() {
     for (file, down, statement) in [
         (File::of(5), "n5", "survives any 1 node"),
@@ -79,6 +66,7 @@ fn table_starts_from_failures() {
     }
 }
 
+#[quorate_testkit::test]
 fn procedure_starts_from_failures() {
     let pair = || File::of(2).with(DEVICE);
     for (old, change, down, procedure, keeps_quorum) in [
@@ -143,6 +131,7 @@ fn procedure_starts_from_failures() {
 }
 
 /// pmxcfs takes a file only with quorum, and takes it even if its version is unchanged.
+#[quorate_testkit::test]
 fn steps_give_proxmox_the_file() {
     let heavy = File::of(2).with("nodelist.node.0.quorum_votes=2");
     for (old, words) in [
@@ -180,6 +169,7 @@ fn steps_give_proxmox_the_file() {
     }
 }
 
+#[quorate_testkit::test]
 fn moved_node_is_brought_back() {
     let files = Files::new(
         &File::of(3),
@@ -191,6 +181,7 @@ fn moved_node_is_brought_back() {
     }
 }
 
+#[quorate_testkit::test]
 fn unknown_name_is_usage_error() {
     for (down, message) in [
         (

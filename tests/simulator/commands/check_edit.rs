@@ -3,26 +3,10 @@
 use std::fs;
 use std::process::{Command, Output};
 
+use quorate_testkit::Scratch;
 use quorate_testkit::check_files::{DEVICE, File, list, texts};
 use quorate_testkit::command::{errors, executable, printed, quorate};
-use quorate_testkit::{Scratch, Suite, add_tests};
 use serde_json::{Value, json};
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    add_tests!(
-        suite,
-        [
-            procedure_and_quorum_follow_from_changes,
-            key_that_was_not_compared_is_unknown,
-            version_that_has_not_risen_gets_advice,
-            restart_warns_of_fencing,
-            refused_files_are_named,
-            common_edits_get_procedure,
-            intermediate_file_keeps_layout_and_gets_own_version,
-            made_up_address_is_neither_shown_nor_compared,
-        ]
-    );
-}
 
 /// `old.conf` and `new.conf` in a directory.
 pub(crate) struct Files {
@@ -109,6 +93,7 @@ fn one_line(text: &str) -> String {
     Vec::from_iter(text.split_whitespace()).join(" ")
 }
 
+#[quorate_testkit::test]
 fn procedure_and_quorum_follow_from_changes() {
     let three = || File::of(3).with("totem.secauth=on");
     let edited = |changes| (three(), three().with(changes));
@@ -174,6 +159,7 @@ fn procedure_and_quorum_follow_from_changes() {
     }
 }
 
+#[quorate_testkit::test]
 fn common_edits_get_procedure() {
     let old = File::of(4).with(DEVICE).with("totem.secauth=on");
     for (change, procedure) in [
@@ -190,6 +176,7 @@ fn common_edits_get_procedure() {
     }
 }
 
+#[quorate_testkit::test]
 fn intermediate_file_keeps_layout_and_gets_own_version() {
     let extra = b"# caf\xe9 {\nuidgid {\n\tuid: only-there\n}\nlogging {\n\tlogger_subsys {\n\t\tsubsys: QUORUM\n\t}\n}\n";
     let text = |file: &File| [&extra[..], file.text().as_bytes()].concat();
@@ -219,6 +206,7 @@ fn intermediate_file_keeps_layout_and_gets_own_version() {
     );
 }
 
+#[quorate_testkit::test]
 fn made_up_address_is_neither_shown_nor_compared() {
     let pair = |first, second| {
         File::of(2).with(&format!(
@@ -258,6 +246,7 @@ fn made_up_address_is_neither_shown_nor_compared() {
     files.assert_procedure(&["--hosts", "hosts"], "reload", Some(true));
 }
 
+#[quorate_testkit::test]
 fn key_that_was_not_compared_is_unknown() {
     let old = File::of(4).with(DEVICE);
     for change in ["totem.netmtu=1400", "totem.new=1"] {
@@ -274,6 +263,7 @@ fn key_that_was_not_compared_is_unknown() {
     }
 }
 
+#[quorate_testkit::test]
 fn version_that_has_not_risen_gets_advice() {
     let file = |version| File::of(3).with(&format!("totem.config_version={version}"));
     for (version, has_risen) in [(8, true), (7, false), (6, false)] {
@@ -295,6 +285,7 @@ fn version_that_has_not_risen_gets_advice() {
     assert_eq!(lower.json(&[])["edit"]["procedure"], "stages");
 }
 
+#[quorate_testkit::test]
 fn restart_warns_of_fencing() {
     let words = |change| Files::new(&File::of(3), &File::of(3).with(change)).words();
     let restart = words("quorum.wait_for_all=1");
@@ -310,6 +301,7 @@ fn restart_warns_of_fencing() {
     assert!(!words("totem.token=2000").contains("can fence"));
 }
 
+#[quorate_testkit::test]
 fn refused_files_are_named() {
     let (good, bad) = (File::of(3), File::of(3).with("totem.token=soon"));
     let output = Files::new(&bad, &good).check(&[]);

@@ -7,23 +7,11 @@ use quorate_scenario::{Nodes, Operation, Scenario};
 use quorate_testkit::check_files::{DEVICE, File, LMS, check, incidents, list, texts};
 use quorate_testkit::command::{errors, printed, quorate};
 use quorate_testkit::random::rounds;
-use quorate_testkit::{Random, Scratch, Suite, add_tests};
+use quorate_testkit::{Random, Scratch};
 use serde_json::json;
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    add_tests!(
-        suite,
-        [
-            every_number_of_summary_is_the_true_one,
-            uneven_votes_have_rules,
-            loss_that_stops_cluster_is_weakness,
-            scenarios_pass_in_simulation,
-            scenarios_replace_no_file,
-        ]
-    );
-}
-
 /// Loses every set of nodes or links in a scenario of its own.
+#[quorate_testkit::test]
 fn every_number_of_summary_is_the_true_one() {
     let (mut random, mut compared) = (Random::new(51), BTreeSet::new());
     let third_link = (0..3).map(|at| format!("nodelist.node.{at}.ring2_addr=10.0.2.{} ", at + 1));
@@ -114,6 +102,7 @@ fn survived(file: &File, lacks_device: bool, is_link: bool, at_once: bool) -> u3
         .expect("the loss of all is fatal")
 }
 
+#[quorate_testkit::test]
 fn uneven_votes_have_rules() {
     let verdict = File::with_votes(&[2, 1, 1, 1, 1]).json();
     let row = |failure: &str| {
@@ -128,6 +117,7 @@ fn uneven_votes_have_rules() {
     assert_eq!(row("split into halves"), "-");
 }
 
+#[quorate_testkit::test]
 fn loss_that_stops_cluster_is_weakness() {
     for file in incidents() {
         let summary = &file.json()["summary"];
@@ -143,6 +133,7 @@ fn loss_that_stops_cluster_is_weakness() {
     assert!(list(&lms["summary"]).contains(&json!({"sign": "weakness", "text": stop})));
 }
 
+#[quorate_testkit::test]
 fn scenarios_pass_in_simulation() {
     let mut random = Random::new(2);
     let mut files = incidents();
@@ -165,6 +156,7 @@ fn scenarios_pass_in_simulation() {
     assert!(count > 100, "{count}");
 }
 
+#[quorate_testkit::test]
 fn scenarios_replace_no_file() {
     let (scratch, file) = (Scratch::new("check"), File::of(3));
     file.scenarios(&scratch);

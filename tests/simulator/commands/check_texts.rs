@@ -3,42 +3,16 @@
 use std::fs;
 use std::process::Command;
 
+use quorate_testkit::Scratch;
 use quorate_testkit::check_files::{DEVICE, File, json, texts};
 use quorate_testkit::command::{errors, executable, printed, quorate};
-use quorate_testkit::{Requirements, Scratch, Suite, add_tests};
 use serde_json::json;
-
-use crate::programs::qnetd;
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    add_tests!(
-        suite,
-        [
-            host_names_get_addresses_and_placeholders_advice,
-            link_local_addresses_share_first_interface,
-            lines_around_file_are_named,
-            remark_after_value_gets_hint,
-            proxmox_file_gets_no_word_of_sbd,
-        ]
-    );
-    add_tests!(
-        suite,
-        &Requirements::cluster(),
-        [
-            text_that_is_no_host_name_is_refused_as_by_corosync,
-            link_local_cluster_forms_on_real_daemons,
-            output_of_tools_is_named,
-            without_file_the_installed_one_is_checked,
-        ]
-    );
-    let sbd = qnetd::requirements().program("sbd");
-    add_tests!(suite, &sbd, [sync_timeout_gets_advice_if_sbd_refuses_it]);
-}
 
 fn with_address(address: &str) -> String {
     File::of(3).text().replace("10.0.0.3", address)
 }
 
+#[quorate_testkit::test("cluster")]
 fn text_that_is_no_host_name_is_refused_as_by_corosync() {
     let scratch = Scratch::new("address");
     let file = scratch.path().join("corosync.conf");
@@ -82,6 +56,7 @@ fn text_that_is_no_host_name_is_refused_as_by_corosync() {
     }
 }
 
+#[quorate_testkit::test]
 fn host_names_get_addresses_and_placeholders_advice() {
     for (name, is_slip) in [
         ("n3.invalid", false),
@@ -113,6 +88,7 @@ fn link_local(file: &File) -> String {
     text
 }
 
+#[quorate_testkit::test]
 fn link_local_addresses_share_first_interface() {
     let verdict = json(&link_local(&File::of(3)), &[]);
     assert!(
@@ -126,6 +102,7 @@ fn link_local_addresses_share_first_interface() {
     );
 }
 
+#[quorate_testkit::test("cluster")]
 fn link_local_cluster_forms_on_real_daemons() {
     let scratch = Scratch::new("link-local");
     let file = scratch.path().join("corosync.conf");
@@ -156,6 +133,7 @@ fn link_local_cluster_forms_on_real_daemons() {
     }
 }
 
+#[quorate_testkit::test("cluster")]
 fn output_of_tools_is_named() {
     let of = |words: &[&str]| printed(&quorate(&[&["-q", "--"], words].concat()));
     let status = of(&["corosync-quorumtool", "-s"]);
@@ -179,6 +157,7 @@ fn output_of_tools_is_named() {
     }
 }
 
+#[quorate_testkit::test]
 fn lines_around_file_are_named() {
     for (before, after, what) in [
         (
@@ -201,6 +180,7 @@ fn lines_around_file_are_named() {
     }
 }
 
+#[quorate_testkit::test]
 fn remark_after_value_gets_hint() {
     let text = File::of(3).with("totem.secauth=on").text();
     for (line, list, field) in [
@@ -217,6 +197,7 @@ fn remark_after_value_gets_hint() {
 }
 
 /// sbd's command returns once it trusts the cluster. It has no watchdog device, and with `-Z -Z` only logs what it would do.
+#[quorate_testkit::test("cluster corosync-qdevice corosync-qnetd corosync-quorumtool setpriv sbd")]
 fn sync_timeout_gets_advice_if_sbd_refuses_it() {
     const SBD: &str = "SBD_SYNC_RESOURCE_STARTUP=no SBD_PACEMAKER=no SBD_MOVE_TO_ROOT_CGROUP=no \
         timeout $0 sbd -R -w /dev/null -Z -Z -P -P -c -1 25 -n n1 -p $QUORATE_NODE_DIR/pid watch > /dev/null 2>&1; echo sbd: $?";
@@ -256,6 +237,7 @@ fn sync_timeout_gets_advice_if_sbd_refuses_it() {
     assert_eq!(verdicts, [true, true, false]);
 }
 
+#[quorate_testkit::test]
 fn proxmox_file_gets_no_word_of_sbd() {
     for changes in [
         format!("totem.token=3000 {DEVICE}"),
@@ -274,6 +256,7 @@ fn proxmox_file_gets_no_word_of_sbd() {
 }
 
 /// The command sees an `/etc` of the test's own.
+#[quorate_testkit::test("cluster")]
 fn without_file_the_installed_one_is_checked() {
     let etc = Scratch::new("etc");
     let check = || {

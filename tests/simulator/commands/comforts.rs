@@ -3,20 +3,7 @@
 use std::process::Command;
 
 use quorate_testkit::command::{config, executable, printed};
-use quorate_testkit::{Requirements, Scratch, Suite, add_tests, source_root};
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    add_tests!(
-        suite,
-        [
-            help_keeps_its_columns_in_a_narrow_terminal,
-            no_color_overrides_forced_colors,
-            env_json_has_variables_of_shell_form
-        ]
-    );
-    let needs = Requirements::none().programs(&["bash", "zsh", "fish"]);
-    add_tests!(suite, &needs, [installed_completions_offer_commands]);
-}
+use quorate_testkit::{Scratch, source_root};
 
 /// Runs a script with the command in PATH.
 fn shell(script: &str) -> String {
@@ -33,6 +20,7 @@ fn shell(script: &str) -> String {
     )
 }
 
+#[quorate_testkit::test]
 fn help_keeps_its_columns_in_a_narrow_terminal() {
     for name in ["run", "serve", "search", "check", "ctl"] {
         let help = shell(&format!("COLUMNS=72 quorate {name} --help"));
@@ -48,6 +36,7 @@ fn help_keeps_its_columns_in_a_narrow_terminal() {
     }
 }
 
+#[quorate_testkit::test]
 fn no_color_overrides_forced_colors() {
     let scratch = Scratch::new("colors");
     let file = config(&scratch, 3);
@@ -66,6 +55,7 @@ fn no_color_overrides_forced_colors() {
     }
 }
 
+#[quorate_testkit::test]
 fn env_json_has_variables_of_shell_form() {
     let output = shell(
         r#"quorate run -q -- sh -ec 'quorate env --json 2; eval "$(quorate env 2)"; echo "@$QUORATE_RUN_DIR@$LD_PRELOAD"'"#,
@@ -78,6 +68,7 @@ fn env_json_has_variables_of_shell_form() {
     );
 }
 
+#[quorate_testkit::test("zsh fish")]
 fn installed_completions_offer_commands() {
     let bash = r#"set +e; . packaging/completions/quorate.bash; COMP_WORDS=(quorate ""); COMP_CWORD=1
         _quorate quorate "" quorate; echo "${COMPREPLY[@]}""#;

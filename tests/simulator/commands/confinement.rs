@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Output;
 
 use quorate_testkit::command::{errors, executable, printed, quorate};
-use quorate_testkit::{CProgram, Cluster, Requirements, Suite, add_tests};
+use quorate_testkit::{CProgram, Cluster};
 
 const SIMULATED: &str = "Total votes:      3";
 
@@ -18,34 +18,6 @@ mount -t tmpfs -o mode=1777 tmpfs /var/tmp
 status='/usr/sbin/corosync-quorumtool -s'
 nobody='setpriv --reuid 65534 --regid 65534 --clear-groups'
 "#;
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    let machine = Requirements::cluster().program("corosync-cmapctl");
-    add_tests!(
-        suite,
-        &machine,
-        [
-            any_path_of_the_command_keeps_corosync_running,
-            noexec_directories_keep_programs_in_their_cluster,
-            replaced_environment_keeps_node,
-            every_exec_keeps_node_and_virtual_time,
-            program_selects_another_node,
-            commands_in_a_run_address_its_cluster,
-            commands_in_an_ended_cluster_address_no_other,
-            static_program_is_refused_and_reported,
-            no_confine_and_env_warn,
-            programs_reach_each_others_abstract_sockets,
-            sockets_in_the_file_system_cause_a_warning,
-            machine_without_corosync_has_no_restriction
-        ]
-    );
-    let pcs = machine.clone().program("pcs");
-    add_tests!(suite, &pcs, [pcs_reads_simulated_cluster]);
-    let loaders = Requirements::none().programs(&["valgrind", "ldd", "corosync-quorumtool"]);
-    add_tests!(suite, &loaders, [loaders_are_not_reported_as_static]);
-    let sudo = machine.program("sudo");
-    add_tests!(suite, &sudo, [sudo_is_confined]);
-}
 
 struct Machine(Cluster);
 
@@ -98,6 +70,7 @@ fn abstract_socket(flag: &str) -> PathBuf {
     program.flag(flag).build()
 }
 
+#[quorate_testkit::test("cluster corosync-cmapctl")]
 fn any_path_of_the_command_keeps_corosync_running() {
     let machine = Machine::new();
     for name in ["a b", "a:b", "$ORIGIN", r"\377"] {
@@ -113,6 +86,7 @@ fn any_path_of_the_command_keeps_corosync_running() {
     assert!(machine.0.node(1).is_running());
 }
 
+#[quorate_testkit::test("cluster corosync-cmapctl")]
 fn noexec_directories_keep_programs_in_their_cluster() {
     let script = r#"mount -o remount,noexec /var/tmp; mount -o remount,noexec /dev/shm
         export TMPDIR=/var/tmp HOME=/var/tmp; unset XDG_CACHE_HOME XDG_RUNTIME_DIR
@@ -121,6 +95,7 @@ fn noexec_directories_keep_programs_in_their_cluster() {
     Machine::new().assert_simulated(script, &[]);
 }
 
+#[quorate_testkit::test("cluster corosync-cmapctl")]
 fn replaced_environment_keeps_node() {
     let machine = Machine::new();
     for wrapper in [
@@ -133,10 +108,12 @@ fn replaced_environment_keeps_node() {
     }
 }
 
+#[quorate_testkit::test("cluster corosync-cmapctl pcs")]
 fn pcs_reads_simulated_cluster() {
     Machine::new().assert_simulated("\"$quorate\" $run -- pcs quorum status", &[]);
 }
 
+#[quorate_testkit::test("cluster corosync-cmapctl")]
 fn every_exec_keeps_node_and_virtual_time() {
     let start = CProgram::new("start").source("tests/simulator/commands/confinement/start.c");
     let start = start.link("votequorum").build();
@@ -151,6 +128,7 @@ fn every_exec_keeps_node_and_virtual_time() {
     }
 }
 
+#[quorate_testkit::test("cluster corosync-cmapctl")]
 fn program_selects_another_node() {
     let script =
         r#""$quorate" run -q -- sh -c 'env -i QUORATE_RUN_DIR=${QUORATE_RUN_DIR%1}3 $0' "$status""#;
@@ -158,6 +136,7 @@ fn program_selects_another_node() {
     assert!(text.contains("Node ID:          3"), "{text}");
 }
 
+#[quorate_testkit::test("cluster corosync-cmapctl")]
 fn commands_in_a_run_address_its_cluster() {
     let script = r#""$quorate" serve --detach --owner $$ > /dev/null
         cat > drive <<'END'
@@ -174,6 +153,7 @@ END
     assert_eq!(text, format!("{in_run}{in_run}{SIMULATED}\n"));
 }
 
+#[quorate_testkit::test("cluster corosync-cmapctl")]
 fn commands_in_an_ended_cluster_address_no_other() {
     let script = r#""$quorate" serve --detach --owner $$ > /dev/null
         ended=$("$quorate" run -q -- printenv QUORATE_RUN_DIR)
@@ -185,6 +165,7 @@ fn commands_in_an_ended_cluster_address_no_other() {
     assert_eq!(text, format!("{SIMULATED}\n"));
 }
 
+#[quorate_testkit::test("cluster corosync-cmapctl")]
 fn static_program_is_refused_and_reported() {
     let (machine, program) = (Machine::new(), abstract_socket("-static"));
     let scenario = "cluster.nodes = 1\n[[step]]\ncheck = \"! $PROGRAM connect cmap\"\n";
@@ -208,6 +189,7 @@ fn static_program_is_refused_and_reported() {
     printed(&machine.untouched(check, &[&program]));
 }
 
+#[quorate_testkit::test("valgrind ldd corosync-quorumtool")]
 fn loaders_are_not_reported_as_static() {
     for (loader, expected) in [("valgrind -q", SIMULATED), ("ldd", "libquorate_preload.so")] {
         let command = format!("{loader} $(command -v corosync-quorumtool) 2>&1 | cat");
@@ -217,6 +199,7 @@ fn loaders_are_not_reported_as_static() {
     }
 }
 
+#[quorate_testkit::test("cluster corosync-cmapctl sudo")]
 fn sudo_is_confined() {
     let (machine, program) = (Machine::new(), abstract_socket("-static"));
     let script = r#""$quorate" run -q -- sudo "$1" connect cmap"#;
@@ -227,6 +210,7 @@ fn sudo_is_confined() {
     assert!(message.contains("--no-confine lifts that"), "{message}");
 }
 
+#[quorate_testkit::test("cluster corosync-cmapctl")]
 fn no_confine_and_env_warn() {
     let (machine, program) = (Machine::new(), abstract_socket("-static"));
     let script = r#""$quorate" run -q --no-confine -- "$1" connect cmap"#;
@@ -242,6 +226,7 @@ fn no_confine_and_env_warn() {
     }
 }
 
+#[quorate_testkit::test("cluster corosync-cmapctl")]
 fn programs_reach_each_others_abstract_sockets() {
     let script = r#"
         retry='until $0 connect $1 > /dev/null; do sleep 0.1; done; echo connected'
@@ -253,6 +238,7 @@ fn programs_reach_each_others_abstract_sockets() {
 }
 
 /// libqb puts its sockets there if this file exists.
+#[quorate_testkit::test("cluster corosync-cmapctl")]
 fn sockets_in_the_file_system_cause_a_warning() {
     let machine = Machine(Cluster::on_any_transport().nodes(1).prepare());
     let setup = "mkdir /run/upper /run/work
@@ -272,6 +258,7 @@ fn sockets_in_the_file_system_cause_a_warning() {
     );
 }
 
+#[quorate_testkit::test("cluster corosync-cmapctl")]
 fn machine_without_corosync_has_no_restriction() {
     let machine = Machine(Cluster::on_any_transport().nodes(1).prepare());
     let script = r#""$1" listen other | { read line; $nobody "$quorate" run -q -- sh -c '

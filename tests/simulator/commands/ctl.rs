@@ -4,22 +4,11 @@ use std::fs;
 use std::process::Command;
 
 use quorate_testkit::command::{errors, executable, printed, spawn};
-use quorate_testkit::{Library, Load, Process, Requirements, Scratch, Signal, Suite, add_tests};
+use quorate_testkit::{Library, Load, Process, Scratch, Signal};
 
 use crate::commands::serve::{ServedCluster, quorate};
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let none = Requirements::none();
-    let cmap = none.clone().program("corosync-cmapctl");
-    add_tests!(suite, &cmap, [commands_change_cluster]);
-    add_tests!(suite, &none, [invalid_commands_change_nothing]);
-    let tool = none.clone().program("sh").program("corosync-quorumtool");
-    add_tests!(suite, &tool, [wait_connected_waits_for_program]);
-    add_tests!(suite, &tool.ours(), [signal_ends_call_while_time_stands]);
-    let bash = none.clone().program("bash");
-    add_tests!(suite, &bash, [closed_output_does_not_panic]);
-}
-
+#[quorate_testkit::test("corosync-cmapctl")]
 fn commands_change_cluster() {
     let scratch = Scratch::new("verbs");
     let file = scratch.path().join("new.conf");
@@ -77,6 +66,7 @@ fn commands_change_cluster() {
     assert_eq!(cluster.ctl(&["status"]).status.code(), Some(69));
 }
 
+#[quorate_testkit::test]
 fn invalid_commands_change_nothing() {
     let cluster = ServedCluster::start("refusals", &["--pace", "manual"]);
     cluster.run_ctl("kill 3");
@@ -132,6 +122,7 @@ fn invalid_commands_change_nothing() {
     );
 }
 
+#[quorate_testkit::test("corosync-quorumtool")]
 fn wait_connected_waits_for_program() {
     let cluster = ServedCluster::start("connected", &["--pace", "manual"]);
     let script = "sleep 0.2; exec corosync-quorumtool -m";
@@ -163,6 +154,7 @@ fn wait_connected_waits_for_program() {
 }
 
 /// Our libraries must not wait for a timeout in virtual time while they block signals.
+#[quorate_testkit::test("dropin corosync-quorumtool")]
 fn signal_ends_call_while_time_stands() {
     let cluster = ServedCluster::start("signal", &["--pace", "manual"]);
     cluster.run_ctl("pause 1");
@@ -176,6 +168,7 @@ fn signal_ends_call_while_time_stands() {
 }
 
 /// Output that is closed or full causes an error, not a panic.
+#[quorate_testkit::test]
 fn closed_output_does_not_panic() {
     let cluster = ServedCluster::start("unread", &["--pace", "manual"]);
     let name = &cluster.name;

@@ -10,53 +10,13 @@ use std::time::Duration;
 use nix::fcntl::{FcntlArg, fcntl};
 use nix::sys::signal::kill;
 use quorate_testkit::command::{as_nobody, errors, executable, finish, printed, spawn};
-use quorate_testkit::{
-    CProgram, Library, Outcome, Process, Requirements, Scratch, Signal, Suite, add_tests,
-    wait_until,
-};
+use quorate_testkit::{CProgram, Library, Outcome, Process, Scratch, Signal, wait_until};
 
 use crate::commands::serve::{ServedCluster, quorate};
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let none = Requirements::none();
-    let mkfifo = none.clone().program("mkfifo");
-    add_tests!(
-        suite,
-        &mkfifo,
-        [
-            log_fifo_without_reader_ends_by_sigterm,
-            report_fifo_without_reader_ends_by_sigterm
-        ]
-    );
-    add_tests!(
-        suite,
-        [
-            stderr_without_reader_ends_by_sigterm,
-            full_disk_leaves_cluster_running,
-            stopped_server_is_reported,
-            name_taken_by_other_user_is_usable
-        ]
-    );
-    let fakeroot = none
-        .clone()
-        .program("fakeroot")
-        .program("corosync-quorumtool");
-    add_tests!(suite, &fakeroot, [fakeroot_program_is_admitted]);
-    suite.test_with(
-        "programs_work_with_pages_of_any_size",
-        &none
-            .clone()
-            .program("cc")
-            .header("corosync/votequorum.h")
-            .ours(),
-        page_sizes,
-    );
-    let sh = none.program("sh");
-    add_tests!(suite, &sh, [small_stack_is_enough]);
-}
-
 /// The kernel's page size, which the size of the rings depends on, is that of both sides.
-fn page_sizes() {
+#[quorate_testkit::test("dropin cc corosync/votequorum.h")]
+fn programs_work_with_pages_of_any_size() {
     let program = |name: &str| CProgram::new(name).source("tests/dropin/votequorum/page_size.c");
     let preload = program("page_size.so").shared().build();
     let wrap = CProgram::new("wrap")
@@ -87,6 +47,7 @@ fn fifo(scratch: &Scratch) -> String {
 }
 
 /// Neither opening the FIFO nor writing to a full one ignores the signal.
+#[quorate_testkit::test("mkfifo")]
 fn log_fifo_without_reader_ends_by_sigterm() {
     let scratch = Scratch::new("fifo");
     let fifo = &*fifo(&scratch);
@@ -112,6 +73,7 @@ fn log_fifo_without_reader_ends_by_sigterm() {
 }
 
 /// The report is written after the program has ended. A signal before that ends the run, but not the report.
+#[quorate_testkit::test("mkfifo")]
 fn report_fifo_without_reader_ends_by_sigterm() {
     let scratch = Scratch::new("report");
     let fifo = fifo(&scratch);
@@ -129,6 +91,7 @@ fn report_fifo_without_reader_ends_by_sigterm() {
     assert!(ended);
 }
 
+#[quorate_testkit::test]
 fn stderr_without_reader_ends_by_sigterm() {
     let mut run = Command::new(executable());
     let mut run = spawn(run.args(["run", "--nodes", "100", "--", "sleep", "600"]));
@@ -140,6 +103,7 @@ fn stderr_without_reader_ends_by_sigterm() {
     assert!(!run.output().status.success());
 }
 
+#[quorate_testkit::test]
 fn full_disk_leaves_cluster_running() {
     let cluster = ServedCluster::start("full", &["--pace", "manual", "--log", "/dev/full"]);
     cluster.run_ctl("kill 3");
@@ -155,6 +119,7 @@ fn full_disk_leaves_cluster_running() {
     assert_eq!(run.status.code(), Some(125), "{}", errors(&run));
 }
 
+#[quorate_testkit::test]
 fn stopped_server_is_reported() {
     let cluster = ServedCluster::start("stopped", &[]);
     let server = cluster.pid();
@@ -183,6 +148,7 @@ fn stopped_server_is_reported() {
 }
 
 /// Any user can create a directory of this name in /dev/shm.
+#[quorate_testkit::test]
 fn name_taken_by_other_user_is_usable() -> Outcome {
     let own = fs::metadata("/proc/self").expect("it exists").uid();
     if own != 0 {
@@ -215,6 +181,7 @@ fn name_taken_by_other_user_is_usable() -> Outcome {
     Outcome::Passed
 }
 
+#[quorate_testkit::test("fakeroot corosync-quorumtool")]
 fn fakeroot_program_is_admitted() {
     let mut command = as_nobody("fakeroot");
     let words = ["run", "--quiet", "--", "corosync-quorumtool", "-s"];
@@ -223,6 +190,7 @@ fn fakeroot_program_is_admitted() {
 }
 
 /// As libquorate starts it from a program with a limited stack.
+#[quorate_testkit::test]
 fn small_stack_is_enough() {
     let name = format!("stack-{}", std::process::id());
     let serve = format!(

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::process::Output;
 
 use quorate_client::{Endpoint, Options, VoteQuorum};
+use quorate_testkit::Scratch;
 use quorate_testkit::command::{errors, executable};
-use quorate_testkit::{Requirements, Scratch, Suite, add_tests};
 use serde_json::json;
 
 use crate::commands::serve::{ServedCluster, quorate};
@@ -16,20 +16,6 @@ const HOSTILE: &str = "\u{1b}]0;PWNED\u{7}\u{1b}[31m\u{9b}2J\u{7f}\u{202e}<b>&\"
 
 /// The escaped beginning of [`HOSTILE`].
 const VISIBLE: &str = "\\u001b]0;PWNED";
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    add_tests!(
-        suite,
-        [
-            timeline_escapes_control_characters,
-            run_reports_escape_control_characters,
-            status_escapes_control_characters,
-            file_errors_escape_control_characters
-        ]
-    );
-    let sh = Requirements::none().program("sh");
-    add_tests!(suite, &sh, [search_escapes_control_characters]);
-}
 
 #[track_caller]
 fn assert_clean(what: &str, text: &str) {
@@ -49,6 +35,7 @@ fn read(file: &Path) -> String {
     fs::read_to_string(file).expect("it was written")
 }
 
+#[quorate_testkit::test]
 fn timeline_escapes_control_characters() {
     let scratch = Scratch::new("escapes");
     let [log, svg] = ["log.jsonl", "log.svg"].map(|name| scratch.path().join(name));
@@ -74,6 +61,7 @@ fn timeline_escapes_control_characters() {
     roxmltree::Document::parse(&picture).expect("XML");
 }
 
+#[quorate_testkit::test]
 fn run_reports_escape_control_characters() {
     let scratch = Scratch::new("escapes");
     let files = ["s.toml", "run.tap", "run.xml", "run.jsonl"].map(|name| scratch.path().join(name));
@@ -96,6 +84,7 @@ fn run_reports_escape_control_characters() {
     roxmltree::Document::parse(&read(&files[2])).expect("XML");
 }
 
+#[quorate_testkit::test]
 fn status_escapes_control_characters() {
     let cluster = ServedCluster::start("escapes", &[]);
     let run_dir = cluster.directory().join("node1");
@@ -126,6 +115,7 @@ fn status_escapes_control_characters() {
     }
 }
 
+#[quorate_testkit::test]
 fn file_errors_escape_control_characters() {
     let scratch = Scratch::new("escapes");
     let file = scratch.path().join("file");
@@ -155,6 +145,7 @@ fn file_errors_escape_control_characters() {
     }
 }
 
+#[quorate_testkit::test]
 fn search_escapes_control_characters() {
     let script = "printf %s \"$1\"; exit 1";
     let words = [

@@ -1,28 +1,14 @@
 //! `quorate fence`, as Pacemaker and as an administrator call it.
 
+use quorate_testkit::Shell;
 use quorate_testkit::command::{config, errors, printed, unprivileged};
-use quorate_testkit::{Requirements, Shell, Suite, add_tests};
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::none().program("setpriv");
-    add_tests!(
-        suite,
-        &needs,
-        [
-            actions_switch_power,
-            status_in_any_spelling_leaves_power,
-            name_precedes_id,
-            node_whose_fencing_is_delayed_survives,
-            invalid_requests_fail_with_1
-        ]
-    );
-}
 
 fn run(script: &str) -> std::process::Output {
     let script = format!("quorate status > /dev/null; {script}; exit 0");
     unprivileged(&["--quiet", "--nodes", "3", "--", "sh", "-c", &script])
 }
 
+#[quorate_testkit::test("setpriv")]
 fn actions_switch_power() {
     let script = r#"status() { quorate fence -o status -n node2; echo $?; }
         agent() { printf '%s\n' '# a comment' "$@" CRM_meta_timeout=20000 | quorate fence || echo failed; }
@@ -35,6 +21,7 @@ fn actions_switch_power() {
     assert_eq!(printed(&run(script)).replace('\n', " "), expected);
 }
 
+#[quorate_testkit::test("setpriv")]
 fn status_in_any_spelling_leaves_power() {
     for line in [
         "action = status",
@@ -50,6 +37,7 @@ fn status_in_any_spelling_leaves_power() {
     assert_eq!(printed(&run(validate)), "0\n");
 }
 
+#[quorate_testkit::test("setpriv")]
 fn name_precedes_id() {
     let shell = Shell::new("fence");
     config(&shell.0, 3);
@@ -60,6 +48,7 @@ fn name_precedes_id() {
 }
 
 /// The delays are so long that only virtual time gets through them.
+#[quorate_testkit::test("setpriv")]
 fn node_whose_fencing_is_delayed_survives() {
     let shell = Shell::new("fence");
     shell.write(
@@ -84,6 +73,7 @@ fn node_whose_fencing_is_delayed_survives() {
     }
 }
 
+#[quorate_testkit::test("setpriv")]
 fn invalid_requests_fail_with_1() {
     for (command, message) in [
         ("quorate fence -o off", "requires a node"),

@@ -1,34 +1,10 @@
 //! Files as people save them, nodes and times as they type them, and the limits of both.
 
 use quorate_scenario::Scenario;
+use quorate_testkit::Shell;
 use quorate_testkit::command::{config, errors, printed};
-use quorate_testkit::{Requirements, Shell, Suite, add_tests};
 
 const SCENARIO: &str = "# ü\n[cluster]\nnodes = 3\n[[step]]\nat = \"1m30s\"\nkill = 3\n[[step]]\nexpect = { node = 1, votes = 2 }\n";
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    add_tests!(
-        suite,
-        &Requirements::none().program("bash").program("prove"),
-        [
-            encodings_give_same_result,
-            cut_log_is_read_with_warning,
-            hosts_are_read_or_reported,
-            invisible_cause_is_named,
-            pipes_work_as_files,
-            search_includes_files_that_cannot_be_named,
-            nodes_have_lists_ranges_and_names,
-            found_scenario_keeps_any_argument,
-            found_program_keeps_any_argument,
-            excess_is_refused_briefly,
-            large_log_is_drawn_or_refused_in_bounded_memory,
-            long_utf16_log_gives_same_result,
-            prove_accepts_report,
-            crlf_in_command_means_lf,
-            doubtful_values_are_read_as_meant_or_refused
-        ]
-    );
-}
 
 /// A directory with `s.toml` and `corosync.conf`.
 fn directory() -> Shell {
@@ -61,6 +37,7 @@ fn variants(text: &str) -> [Vec<u8>; 5] {
     ]
 }
 
+#[quorate_testkit::test("prove")]
 fn encodings_give_same_result() {
     let directory = directory();
     let (run, draw) = (
@@ -83,6 +60,7 @@ fn encodings_give_same_result() {
     }
 }
 
+#[quorate_testkit::test("prove")]
 fn cut_log_is_read_with_warning() {
     let directory = directory();
     let log = printed(&directory.run("quorate run -q --scenario s.toml --log - | tee log"));
@@ -102,6 +80,7 @@ fn cut_log_is_read_with_warning() {
     );
 }
 
+#[quorate_testkit::test("prove")]
 fn hosts_are_read_or_reported() {
     let directory = directory();
     let named = directory
@@ -122,6 +101,7 @@ fn hosts_are_read_or_reported() {
     }
 }
 
+#[quorate_testkit::test("prove")]
 fn invisible_cause_is_named() {
     let directory = directory();
     let clean = directory.read("corosync.conf");
@@ -146,6 +126,7 @@ fn invisible_cause_is_named() {
     }
 }
 
+#[quorate_testkit::test("prove")]
 fn pipes_work_as_files() {
     let directory = directory();
     let script = "quorate run -q --scenario - --log - < s.toml | quorate timeline - --svg -";
@@ -170,6 +151,7 @@ fn pipes_work_as_files() {
 }
 
 /// The find replays when the files are gone. Node 4 is only in the file, and its address only in the hosts file.
+#[quorate_testkit::test("prove")]
 fn search_includes_files_that_cannot_be_named() {
     for options in [
         "--config <(cat conf) --hosts <(cat hosts)",
@@ -195,6 +177,7 @@ fn search_includes_files_that_cannot_be_named() {
     }
 }
 
+#[quorate_testkit::test("prove")]
 fn nodes_have_lists_ranges_and_names() {
     let directory = directory();
     let script = r#"quorate run -q --config corosync.conf --node node2 --timeout 2min -- sh -ec '
@@ -218,6 +201,7 @@ fn nodes_have_lists_ranges_and_names() {
     );
 }
 
+#[quorate_testkit::test("prove")]
 fn found_scenario_keeps_any_argument() {
     let directory = directory();
     let script = r#"words=(sh -c 'printf "%s|" "$@" > seen; false' sh 'a b' "it's" $'x\n[y\x01' $'\xff' '')
@@ -226,6 +210,7 @@ fn found_scenario_keeps_any_argument() {
     printed(&directory.run(script));
 }
 
+#[quorate_testkit::test("prove")]
 fn found_program_keeps_any_argument() {
     let directory = directory();
     for word in ["ä", r"$'a\xff\'b'"] {
@@ -239,6 +224,7 @@ fn found_program_keeps_any_argument() {
     }
 }
 
+#[quorate_testkit::test("prove")]
 fn excess_is_refused_briefly() {
     let directory = directory();
     for words in [
@@ -276,6 +262,7 @@ fn excess_is_refused_briefly() {
 }
 
 /// The log is larger than the memory that the command gets.
+#[quorate_testkit::test("prove")]
 fn large_log_is_drawn_or_refused_in_bounded_memory() {
     let directory = directory();
     let text = "x".repeat(100_000);
@@ -296,6 +283,7 @@ fn large_log_is_drawn_or_refused_in_bounded_memory() {
 }
 
 /// Characters of two units are at every position of the parts in which the file is converted.
+#[quorate_testkit::test("prove")]
 fn long_utf16_log_gives_same_result() {
     let directory = directory();
     let line = |second| {
@@ -315,11 +303,13 @@ fn long_utf16_log_gives_same_result() {
     assert!(drawn == draw(log.as_bytes()));
 }
 
+#[quorate_testkit::test("prove")]
 fn prove_accepts_report() {
     let script = "quorate run -q --scenario s.toml --tap s.tap; prove --exec cat s.tap";
     assert!(printed(&directory().run(script)).contains("Result: PASS"));
 }
 
+#[quorate_testkit::test("prove")]
 fn crlf_in_command_means_lf() {
     let directory = directory();
     let scenario =
@@ -343,6 +333,7 @@ fn crlf_in_command_means_lf() {
     }
 }
 
+#[quorate_testkit::test("prove")]
 fn doubtful_values_are_read_as_meant_or_refused() {
     let directory = directory();
     let run = "quorate run -q --scenario s.toml -- sh -c 'quorate status; date -u +%FT%R'";

@@ -1,20 +1,7 @@
 //! `quorate run --scenario FILE` alone replays a find, wherever that is.
 
+use quorate_testkit::Shell;
 use quorate_testkit::command::config;
-use quorate_testkit::{Requirements, Shell, Suite, add_tests};
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    add_tests!(
-        suite,
-        &Requirements::none().program("bash"),
-        [
-            find_replays_alone_from_anywhere,
-            given_program_replaces_stored_one,
-            hang_replays_alone,
-            printed_find_keeps_arguments
-        ]
-    );
-}
 
 /// Searches in `project` for a history in which node 2 has no quorum, at which `./daemon` exits with 3.
 fn search(options: &str) -> Shell {
@@ -34,6 +21,7 @@ fn search(options: &str) -> Shell {
     shell
 }
 
+#[quorate_testkit::test]
 fn find_replays_alone_from_anywhere() {
     for options in ["--node 2", "--node all"] {
         let shell = search(options);
@@ -57,6 +45,7 @@ fn find_replays_alone_from_anywhere() {
 }
 
 /// The command line is the one that earlier releases printed.
+#[quorate_testkit::test]
 fn given_program_replaces_stored_one() {
     let run = "cd project; quorate run --scenario out/found.toml --pace idle --stop-at-end --timeout 30 --node 2 --";
     let shell = search("--node 2");
@@ -68,6 +57,7 @@ fn given_program_replaces_stored_one() {
     );
 }
 
+#[quorate_testkit::test]
 fn hang_replays_alone() {
     let shell = Shell::new("finds");
     let search =
@@ -80,6 +70,7 @@ fn hang_replays_alone() {
     );
 }
 
+#[quorate_testkit::test]
 fn printed_find_keeps_arguments() {
     let shell = Shell::new("finds");
     for (node, word) in [

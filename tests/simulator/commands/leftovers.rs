@@ -3,22 +3,9 @@
 use std::path::Path;
 
 use quorate_testkit::command::{as_nobody, executable, finish, printed, spawn};
-use quorate_testkit::{Requirements, Shell, Suite, add_tests, wait_until};
+use quorate_testkit::{Shell, wait_until};
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    add_tests!(
-        suite,
-        &Requirements::none().programs(&["bash", "setsid", "setpriv", "strace"]),
-        [
-            search_keeps_end_of_output,
-            commands_keep_end_of_output,
-            sigkill_to_process_group_leaves_nothing,
-            launcher_leaves_process_group_before_program_begins,
-            read_only_directory_is_removed
-        ]
-    );
-}
-
+#[quorate_testkit::test("setsid setpriv strace")]
 fn search_keeps_end_of_output() {
     let program = "test -e again || head -c 200M /dev/zero; touch again; yes | head -n 200000; echo the end; false";
     let search = format!("ulimit -d 150000; quorate search -- sh -c '{program}'");
@@ -31,6 +18,7 @@ fn search_keeps_end_of_output() {
 }
 
 /// The command waits until the file that has its output is small again.
+#[quorate_testkit::test("setsid setpriv strace")]
 fn commands_keep_end_of_output() {
     let command = "exec 3>&1; yes | head -c 20M; until [ $(stat -L -c %b /dev/fd/3) -lt 100 ]; do :; done; echo the end; false";
     let shell = Shell::new("leftovers");
@@ -52,6 +40,7 @@ fn commands_keep_end_of_output() {
     }
 }
 
+#[quorate_testkit::test("setsid setpriv strace")]
 fn sigkill_to_process_group_leaves_nothing() {
     let shell = Shell::new("leftovers");
     shell.write(
@@ -83,6 +72,7 @@ fn sigkill_to_process_group_leaves_nothing() {
 }
 
 /// strace delays the launcher, as a busy machine can. The fifth field of `stat` is the process group.
+#[quorate_testkit::test("setsid setpriv strace")]
 fn launcher_leaves_process_group_before_program_begins() {
     let shell = Shell::new("leftovers");
     shell.write(
@@ -98,6 +88,7 @@ fn launcher_leaves_process_group_before_program_begins() {
     assert_eq!(shell.read("found").lines().count(), 2);
 }
 
+#[quorate_testkit::test("setsid setpriv strace")]
 fn read_only_directory_is_removed() {
     let script = "cd $QUORATE_NODE_DIR; mkdir -p a/b; touch a/b/c; chmod 0 a/b; chmod 500 a .; printf %s $PWD";
     let mut run = as_nobody(executable());

@@ -4,52 +4,7 @@ use std::fs;
 use std::os::unix::fs::symlink;
 
 use quorate_testkit::command::{errors, executable, printed};
-use quorate_testkit::{CProgram, Library, Requirements, Shell, Suite, add_tests, source_root};
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    let both = Requirements::none()
-        .programs(&["bash", "cc"])
-        .header("corosync/votequorum.h")
-        .ours();
-    add_tests!(
-        suite,
-        &both,
-        [
-            option_and_key_replace_installed_libraries,
-            find_keeps_libraries,
-            originals_beside_command_are_not_taken_for_ours,
-            program_that_escapes_to_originals_gets_warning
-        ]
-    );
-    add_tests!(
-        suite,
-        &Requirements::cluster().user_namespaces(),
-        [program_on_real_node_gets_warning]
-    );
-    add_tests!(
-        suite,
-        &Requirements::none().programs(&["cc", "patch"]),
-        [demo_prints_expected_output]
-    );
-    add_tests!(
-        suite,
-        &Requirements::none().programs(&["pkg-config", "script"]),
-        [
-            export_warns_if_pkg_config_garbles_its_path,
-            export_on_terminal_prints_next_line
-        ]
-    );
-    add_tests!(
-        suite,
-        &both.clone().user_namespaces(),
-        [
-            finalize_ends_dispatch_while_time_stands_still,
-            missing_libraries_are_supplied,
-            own_run_path_precedes_supplied_libraries,
-            readme_commands_print_what_it_shows
-        ]
-    );
-}
+use quorate_testkit::{CProgram, Library, Shell, source_root};
 
 /// A directory with `./wrap`, which connects once, and `vendor LOG`, which prints whose library it has used.
 fn shell() -> Shell {
@@ -78,6 +33,7 @@ fn without_corosync(shell: &Shell, script: &str) -> String {
     printed(&shell.run("unshare -rm bash -e hidden.sh"))
 }
 
+#[quorate_testkit::test("dropin cc corosync/votequorum.h")]
 fn option_and_key_replace_installed_libraries() {
     let shell = shell();
     shell.write("ours.toml", "libraries = 'quorate'\ncluster.nodes = 3\n");
@@ -123,6 +79,7 @@ fn option_and_key_replace_installed_libraries() {
     }
 }
 
+#[quorate_testkit::test("dropin cc corosync/votequorum.h")]
 fn find_keeps_libraries() {
     let script =
         "quorate search --libraries quorate -o found.toml -- sh -c './wrap; false' >&2 && exit 1
@@ -131,6 +88,7 @@ fn find_keeps_libraries() {
     assert_eq!(printed(&shell().run(script)), "quorate\n");
 }
 
+#[quorate_testkit::test("dropin cc corosync/votequorum.h")]
 fn originals_beside_command_are_not_taken_for_ours() {
     let shell = shell();
     fs::create_dir_all(shell.path("usr/bin")).expect("the directory is writable");
@@ -142,6 +100,7 @@ fn originals_beside_command_are_not_taken_for_ours() {
     assert_eq!(printed(&shell.run(script)), "quorate\n");
 }
 
+#[quorate_testkit::test("dropin cc corosync/votequorum.h")]
 fn program_that_escapes_to_originals_gets_warning() {
     let shell = shell();
     let exec = "quorate serve --detach --owner $$ --name escape-$$; quorate exec --name escape-$$";
@@ -161,6 +120,7 @@ fn program_that_escapes_to_originals_gets_warning() {
     }
 }
 
+#[quorate_testkit::test("cluster user-namespaces")]
 fn program_on_real_node_gets_warning() {
     let shell = Shell::new("libraries");
     shell.write(
@@ -176,6 +136,7 @@ fn program_on_real_node_gets_warning() {
     );
 }
 
+#[quorate_testkit::test("cc patch")]
 fn demo_prints_expected_output() {
     let shell = Shell::new("demo");
     let build = shell.path("demo").display().to_string();
@@ -187,6 +148,7 @@ fn demo_prints_expected_output() {
     assert_eq!(output, include_str!("demo.txt"));
 }
 
+#[quorate_testkit::test("user-namespaces dropin cc corosync/votequorum.h")]
 fn missing_libraries_are_supplied() {
     let script = "./wrap && exit 1
         quorate run --log log -- ./wrap; ./vendor log
@@ -198,6 +160,7 @@ fn missing_libraries_are_supplied() {
 }
 
 /// As the programs of a corosync in /opt have it.
+#[quorate_testkit::test("user-namespaces dropin cc corosync/votequorum.h")]
 fn own_run_path_precedes_supplied_libraries() {
     let shell = shell();
     let (lib, root) = (
@@ -220,6 +183,7 @@ fn own_run_path_precedes_supplied_libraries() {
 
 /// Runs the blocks of README.md as printed, in a directory with the layout of a built source tree.
 /// Its first two commands have tests of their own: the demo's is above, and CI runs `cargo test`.
+#[quorate_testkit::test("user-namespaces dropin cc corosync/votequorum.h")]
 fn readme_commands_print_what_it_shows() {
     let text = fs::read_to_string(source_root().join("README.md")).expect("README.md is text");
     let blocks = |language: &str| {
@@ -261,6 +225,7 @@ fn readme_commands_print_what_it_shows() {
     shell.expect(&broken_daemon, 123, &["grep stopped state"]);
 }
 
+#[quorate_testkit::test("pkg-config script")]
 fn export_warns_if_pkg_config_garbles_its_path() {
     let shell = Shell::new("export");
     for name in ["a-b_c.d+e=f@g^h~(i)", "é", "a b", "a&b", "50%", "[a]", "a!"] {
@@ -277,6 +242,7 @@ fn export_warns_if_pkg_config_garbles_its_path() {
     }
 }
 
+#[quorate_testkit::test("pkg-config script")]
 fn export_on_terminal_prints_next_line() {
     let script = r#"eval "$(script -qec 'quorate export sdk' /dev/null | tail -n 1 | tr -d '\r')"
         pkg-config --variable=preload quorate; command -v quorate"#;
@@ -287,6 +253,7 @@ fn export_on_terminal_prints_next_line() {
     );
 }
 
+#[quorate_testkit::test("user-namespaces dropin cc corosync/votequorum.h")]
 fn finalize_ends_dispatch_while_time_stands_still() {
     let program =
         CProgram::new("joins_dispatcher").source("tests/simulator/virtual_time/joins_dispatcher.c");

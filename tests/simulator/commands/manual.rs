@@ -5,18 +5,7 @@ use std::fs;
 
 use quorate_scenario::Scenario;
 use quorate_testkit::command::{printed, quorate, quorate_command};
-use quorate_testkit::{Scratch, Suite, add_tests, source_root};
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    add_tests!(
-        suite,
-        [
-            lists_every_command_and_option,
-            lists_every_scenario_key,
-            example_scenario_passes
-        ]
-    );
-}
+use quorate_testkit::{Scratch, source_root};
 
 fn page(name: &str) -> String {
     let text = fs::read_to_string(source_root().join("man").join(name));
@@ -64,6 +53,7 @@ fn commands(help: &str) -> Vec<&str> {
         .collect()
 }
 
+#[quorate_testkit::test]
 fn lists_every_command_and_option() {
     let page = page("quorate.1");
     let all = help(&[]);
@@ -115,6 +105,7 @@ fn offered(table: &str) -> Vec<String> {
         .collect()
 }
 
+#[quorate_testkit::test]
 fn lists_every_scenario_key() {
     let page = page("quorate-scenario.5");
     let sections = parts(&page, ".SH ");
@@ -149,6 +140,7 @@ fn lists_every_scenario_key() {
     }
 }
 
+#[quorate_testkit::test]
 fn example_scenario_passes() {
     let page = page("quorate-scenario.5");
     let (_, example) = page.split_once(".EX\n").expect("it has an example");

@@ -1,38 +1,6 @@
 //! A correct program does not fail for what the machine lacks, or for what Quorate does.
 
-use quorate_testkit::{CProgram, Library, Requirements, Shell, Suite, add_tests};
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    let programs = Requirements::none()
-        .programs(&["bash", "cc"])
-        .header("corosync/cpg.h")
-        .ours();
-    add_tests!(
-        suite,
-        &programs,
-        [
-            lack_of_descriptors_is_named,
-            cpg_connection_without_group_has_no_unread_events,
-            sigterm_skips_zombie,
-            log_has_size_of_binary_message,
-            slow_history_runs_again_alone
-        ]
-    );
-    add_tests!(
-        suite,
-        &programs.clone().program("strace"),
-        [program_that_exits_right_after_handshake_has_connected]
-    );
-    add_tests!(
-        suite,
-        &programs.clone().user_namespaces(),
-        [
-            full_file_system_is_named,
-            connections_take_little_shared_memory,
-            rings_stay_sparse_after_mlockall
-        ]
-    );
-}
+use quorate_testkit::{CProgram, Library, Shell};
 
 /// A directory with `./client` of client.c, and `s.toml`.
 fn shell() -> Shell {
@@ -57,6 +25,7 @@ fn with_small(directory: &str, size: &str, arguments: &str) -> String {
     )
 }
 
+#[quorate_testkit::test("user-namespaces dropin cc corosync/cpg.h")]
 fn full_file_system_is_named() {
     let shell = shell();
     shell.write("fills", "./client 1 exit && head -c 2M /dev/zero > $1/file");
@@ -82,6 +51,7 @@ fn full_file_system_is_named() {
 }
 
 /// Corosync's rings would take 3 MiB each.
+#[quorate_testkit::test("user-namespaces dropin cc corosync/cpg.h")]
 fn connections_take_little_shared_memory() {
     let shell = shell();
     for library in Library::BOTH {
@@ -91,11 +61,13 @@ fn connections_take_little_shared_memory() {
     }
 }
 
+#[quorate_testkit::test("user-namespaces dropin cc corosync/cpg.h")]
 fn rings_stay_sparse_after_mlockall() {
     let arguments = "run -q --libraries quorate -- ./client 1 locked";
     shell().expect(&with_small("/dev/shm", "2m", arguments), 0, &[]);
 }
 
+#[quorate_testkit::test("dropin cc corosync/cpg.h")]
 fn lack_of_descriptors_is_named() {
     let shell = shell();
     for arguments in [
@@ -112,6 +84,7 @@ fn lack_of_descriptors_is_named() {
     }
 }
 
+#[quorate_testkit::test("dropin cc corosync/cpg.h")]
 fn cpg_connection_without_group_has_no_unread_events() {
     let (shell, run) = (
         shell(),
@@ -125,10 +98,12 @@ fn cpg_connection_without_group_has_no_unread_events() {
     );
 }
 
+#[quorate_testkit::test("dropin cc corosync/cpg.h")]
 fn sigterm_skips_zombie() {
     shell().expect("quorate run -q --node 1,2 -- ./client 1 zombie", 0, &[]);
 }
 
+#[quorate_testkit::test("dropin cc corosync/cpg.h")]
 fn log_has_size_of_binary_message() {
     for node in ["1", "1,1"] {
         let run = format!(
@@ -138,6 +113,7 @@ fn log_has_size_of_binary_message() {
     }
 }
 
+#[quorate_testkit::test("dropin cc corosync/cpg.h")]
 fn slow_history_runs_again_alone() {
     let shell = shell();
     // The second run computes, as if the machine were busy.
@@ -157,6 +133,7 @@ fn slow_history_runs_again_alone() {
 }
 
 /// strace holds the simulator after it has answered a handshake, as a busy machine can.
+#[quorate_testkit::test("dropin cc strace corosync/cpg.h")]
 fn program_that_exits_right_after_handshake_has_connected() {
     let shell = shell();
     let strace = "strace -o trace -e trace=sendto -e inject=sendto:delay_exit=300000";

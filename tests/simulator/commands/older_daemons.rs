@@ -9,26 +9,9 @@ use quorate_client::{Cfg, Cmap, CsError, Error, Options, Quorum, TrackFlags, Vot
 use quorate_ipc::Service;
 use quorate_testkit::command::{executable, printed};
 use quorate_testkit::daemon::{OlderDaemon, Release};
-use quorate_testkit::{
-    CProgram, Library, Load, Process, Requirements, Scratch, Signal, Suite, add_tests, wait_until,
-};
+use quorate_testkit::{CProgram, Library, Load, Process, Scratch, Signal, wait_until};
 
 const RELEASES: [Release; 3] = [Release::V2_4_6, Release::V3_0_4, Release::V3_1_0];
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    add_tests!(
-        suite,
-        [
-            unchecked_request_ends_daemon,
-            rust_quorum_session_reports_quorum,
-            rust_request_that_daemon_lacks_returns_not_supported,
-            status_and_watch_show_quorum,
-            record_writes_notifications
-        ]
-    );
-    let needs = Requirements::none().ours().program("cc");
-    add_tests!(suite, &needs, [ncs_register_succeeds]);
-}
 
 /// Runs a test with each release, which must survive it.
 fn with_each(test: impl Fn(Release, &OlderDaemon)) {
@@ -54,6 +37,7 @@ fn quorate(older: &OlderDaemon, arguments: &[&str]) -> Command {
 }
 
 /// A session that is made from a connection sends every request, as the C libraries do.
+#[quorate_testkit::test]
 fn unchecked_request_ends_daemon() {
     let older = OlderDaemon::start(Release::V3_0_4);
     let mut connecting = Quorum::start(&options(&older)).unwrap();
@@ -65,6 +49,7 @@ fn unchecked_request_ends_daemon() {
     assert_eq!(older.crash(), Some((Service::Quorum, 4)));
 }
 
+#[quorate_testkit::test]
 fn rust_quorum_session_reports_quorum() {
     with_each(|release, older| {
         let quorum = Quorum::connect(&options(older)).unwrap();
@@ -77,6 +62,7 @@ fn rust_quorum_session_reports_quorum() {
     });
 }
 
+#[quorate_testkit::test]
 fn rust_request_that_daemon_lacks_returns_not_supported() {
     let is_refused = |result: Result<(), Error>| {
         result.is_err_and(|error| error.code() == CsError::CS_ERR_NOT_SUPPORTED)
@@ -98,6 +84,7 @@ fn rust_request_that_daemon_lacks_returns_not_supported() {
     });
 }
 
+#[quorate_testkit::test]
 fn status_and_watch_show_quorum() {
     with_each(|_, older| {
         for arguments in [&["status"][..], &["watch", "--corosync", "--once"]] {
@@ -108,6 +95,7 @@ fn status_and_watch_show_quorum() {
     });
 }
 
+#[quorate_testkit::test]
 fn record_writes_notifications() {
     with_each(|_, older| {
         let scratch = Scratch::new("older-record");
@@ -122,6 +110,7 @@ fn record_writes_notifications() {
     });
 }
 
+#[quorate_testkit::test("dropin cc")]
 fn ncs_register_succeeds() {
     let member = CProgram::new("older-member").source("tests/dropin/ncssdk/ncs_member.c");
     let member = member.ours().link("ncssdk").build();

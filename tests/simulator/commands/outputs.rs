@@ -1,23 +1,9 @@
 //! No output replaces an input or a file of the user, and no result is lost.
 
+use quorate_testkit::Shell;
 use quorate_testkit::command::config;
-use quorate_testkit::{Requirements, Shell, Suite, add_tests};
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let bash = Requirements::none().program("bash");
-    add_tests!(
-        suite,
-        &bash,
-        [
-            output_that_is_an_input_is_refused,
-            search_examines_outputs_first,
-            find_is_printed_if_writing_fails
-        ]
-    );
-    let real = bash.clone().programs(&["corosync", "ip"]).user_namespaces();
-    add_tests!(suite, &real, [keep_leaves_files_of_user]);
-}
-
+#[quorate_testkit::test]
 fn output_that_is_an_input_is_refused() {
     let shell = Shell::new("outputs");
     config(&shell.0, 3);
@@ -81,6 +67,7 @@ fn output_that_is_an_input_is_refused() {
     );
 }
 
+#[quorate_testkit::test]
 fn search_examines_outputs_first() {
     let shell = Shell::new("outputs");
     shell.write("old.toml", "an earlier find");
@@ -108,6 +95,7 @@ fn search_examines_outputs_first() {
     );
 }
 
+#[quorate_testkit::test]
 fn find_is_printed_if_writing_fails() {
     let shell = Shell::new("outputs");
     let search = "mkdir gone; quorate search -o gone/found.toml -- sh -c 'rmdir gone; exit 3' > printed.toml";
@@ -133,6 +121,7 @@ fn find_is_printed_if_writing_fails() {
     );
 }
 
+#[quorate_testkit::test("user-namespaces corosync ip")]
 fn keep_leaves_files_of_user() {
     let shell = Shell::new("outputs");
     let scenario =

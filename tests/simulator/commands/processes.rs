@@ -8,27 +8,9 @@ use nix::unistd::Pid;
 use quorate_testkit::command::{
     errors, executable, finish, printed, quorate, quorate_command, spawn, start,
 };
-use quorate_testkit::{Requirements, Scratch, Signal, Suite, add_tests, wait_until};
+use quorate_testkit::{Scratch, Signal, wait_until};
 
 use crate::commands::serve::ServedCluster;
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::none().program("sh").program("setsid");
-    add_tests!(
-        suite,
-        &needs,
-        [
-            daemon_ends_with_program,
-            daemon_ends_with_killed_quorate,
-            daemon_ignoring_sigterm_is_killed
-        ]
-    );
-    suite.test_with(
-        "sigterm_goes_to_program_not_wrapper_or_helper",
-        &needs.program("corosync-quorumtool"),
-        sigterm_goes_to_program_not_wrapper_or_helper,
-    );
-}
 
 /// A daemon that has forked away: its parent has ended, and it has a session of its own.
 struct Daemon(Scratch);
@@ -69,6 +51,7 @@ impl Daemon {
 
 const WRITES_FILE: &str = "touch terminated; exit";
 
+#[quorate_testkit::test("setsid")]
 fn daemon_ends_with_program() {
     let daemon = Daemon::new("forked");
     printed(&quorate(&[
@@ -97,6 +80,7 @@ fn daemon_ends_with_program() {
     assert!(daemon.received_sigterm() && !daemon.runs());
 }
 
+#[quorate_testkit::test("setsid")]
 fn daemon_ends_with_killed_quorate() {
     let cluster = ServedCluster::start("processes", &[]);
     let exec = |script: &str| {
@@ -133,12 +117,14 @@ fn daemon_ends_with_killed_quorate() {
     }
 }
 
+#[quorate_testkit::test("setsid")]
 fn daemon_ignoring_sigterm_is_killed() {
     let daemon = Daemon::new("stubborn");
     printed(&quorate(&["--quiet", "--", "sh", "-c", &daemon.script("")]));
     assert!(!daemon.runs());
 }
 
+#[quorate_testkit::test("setsid corosync-quorumtool")]
 fn sigterm_goes_to_program_not_wrapper_or_helper() {
     let scratch = Scratch::new("order");
     let scenario = scratch.path().join("scenario.toml");

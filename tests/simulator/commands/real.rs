@@ -7,32 +7,9 @@ use std::process::{Child, Output};
 
 use quorate_testkit::check_files::{DEVICE, File, LMS};
 use quorate_testkit::command::{as_nobody, config, errors, executable, finish, printed, spawn};
-use quorate_testkit::{Process, Requirements, Scratch, Signal, Suite, add_tests, wait_until};
+use quorate_testkit::{Process, Scratch, Signal, wait_until};
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::none()
-        .user_namespaces()
-        .programs(&["corosync", "ip", "python3"]);
-    add_tests!(
-        suite,
-        &needs,
-        [
-            simulated_parts_are_refused_by_name,
-            programs_live_on_their_nodes,
-            failure_keeps_logs_of_daemons,
-            served_cluster_leaves_nothing_after_sigkill,
-            node_without_power_runs_nothing,
-            detached_server_returns,
-            addresses_and_keys_decide_the_ring
-        ]
-    );
-    if quorate_testkit::random::is_long() {
-        // It replays its find ten times, in real time.
-        add_tests!(suite, &needs, [search_finds_failure]);
-    }
-    let needs = needs.programs(&["corosync-qdevice", "corosync-qnetd"]);
-    add_tests!(suite, &needs, [five_nodes_start_with_udpu_and_device]);
-}
+const NEEDS: &str = "user-namespaces corosync ip python3";
 
 /// A directory with `test.toml`, which has two nodes.
 struct Test(Scratch);
@@ -60,6 +37,7 @@ impl Test {
 
 const RUN: &str = "run --real --scenario test.toml";
 
+#[quorate_testkit::test(NEEDS)]
 fn simulated_parts_are_refused_by_name() {
     for (rest, words, message) in [
         (
@@ -91,6 +69,7 @@ fn simulated_parts_are_refused_by_name() {
 }
 
 /// The program is not restarted, so after the power cut it has to start when corosync answers.
+#[quorate_testkit::test(NEEDS)]
 fn programs_live_on_their_nodes() {
     let connect = "python3 -c 'import socket; socket.create_connection((\"node2\", 8000), 2)'";
     let test = Test::new(&format!(
@@ -104,6 +83,7 @@ fn programs_live_on_their_nodes() {
     assert_eq!(text.matches("totem.version (u32) = 2").count(), 3, "{text}");
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn failure_keeps_logs_of_daemons() {
     let test = Test::new("[[step]]\nexpect = [{ node = 1, votes = 3 }]");
     let output = test.run(RUN);
@@ -117,6 +97,7 @@ fn failure_keeps_logs_of_daemons() {
     assert!(log.expect("it is there").contains("Members[2]: 1 2"));
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn detached_server_returns() {
     let (test, own) = (Test::new(""), std::process::id());
     let serve =
@@ -126,6 +107,7 @@ fn detached_server_returns() {
 }
 
 /// If their devices start with them, a node usually aborts. With `debug`, the devices block unless their syslog is read.
+#[quorate_testkit::test(NEEDS, "corosync-qdevice corosync-qnetd")]
 fn five_nodes_start_with_udpu_and_device() {
     let test = Test::new(
         "other_machine = true\n[[step]]\nexpect = { members = [1, 2, 3, 4, 5], votes = 9 }",
@@ -139,6 +121,7 @@ fn five_nodes_start_with_udpu_and_device() {
 }
 
 /// Node 2 has an address that ends in 255, and later another key.
+#[quorate_testkit::test(NEEDS)]
 fn addresses_and_keys_decide_the_ring() {
     let test = Test::new(
         "other_machine = true\n[[step]]\nexpect = { members = [1, 2] }\n[[step]]\nown_config = { node = 2, file = 'other.conf' }\n\
@@ -159,6 +142,7 @@ fn addresses_and_keys_decide_the_ring() {
     );
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn served_cluster_leaves_nothing_after_sigkill() {
     let (test, name) = (Test::new(""), format!("--name real-{}", std::process::id()));
     let server =
@@ -200,6 +184,7 @@ fn served_cluster_leaves_nothing_after_sigkill() {
     });
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn node_without_power_runs_nothing() {
     let (test, name) = (
         Test::new("start = false"),
@@ -220,6 +205,8 @@ fn node_without_power_runs_nothing() {
 }
 
 /// Whichever node is killed, its program fails.
+/// It replays its find ten times, in real time.
+#[quorate_testkit::test(NEEDS, "long")]
 fn search_finds_failure() {
     let test = Test::new("[[program]]\ncommand = ['corosync-quorumtool', '-m']");
     let output = test

@@ -5,31 +5,14 @@ use std::path::Path;
 use std::process::Command;
 
 use quorate_testkit::command::{errors, executable, printed, quorate, spawn};
-use quorate_testkit::{
-    Process, Requirements, Scratch, Signal, Suite, add_tests, source_root, wait_until,
-};
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    add_tests!(
-        suite,
-        [
-            simulated_node_is_recorded,
-            existing_log_is_not_overwritten,
-            signal_ends_wait_for_corosync
-        ]
-    );
-    suite.test_with(
-        "paused_daemon_is_not_disconnected",
-        &Requirements::none().program("sh"),
-        paused_daemon_is_recorded,
-    );
-}
+use quorate_testkit::{Process, Scratch, Signal, source_root, wait_until};
 
 fn read(file: &Path) -> String {
     fs::read_to_string(file).expect("it was written")
 }
 
 /// All events of the node are recorded in order, until its daemon ends.
+#[quorate_testkit::test]
 fn simulated_node_is_recorded() {
     let scratch = Scratch::new("record");
     let log = scratch.path().join("log.jsonl");
@@ -72,6 +55,7 @@ fn simulated_node_is_recorded() {
     assert_eq!(rest, "", "the end of a daemon is reported once");
 }
 
+#[quorate_testkit::test]
 fn existing_log_is_not_overwritten() {
     let scratch = Scratch::new("record");
     let log = scratch.path().join("log.jsonl");
@@ -91,6 +75,7 @@ fn existing_log_is_not_overwritten() {
     assert_eq!(read(&log), "an incident");
 }
 
+#[quorate_testkit::test]
 fn signal_ends_wait_for_corosync() {
     for signal in [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP] {
         let scratch = Scratch::new("record");
@@ -121,7 +106,8 @@ fn signal_ends_wait_for_corosync() {
     }
 }
 
-fn paused_daemon_is_recorded() {
+#[quorate_testkit::test]
+fn paused_daemon_is_not_disconnected() {
     let scratch = Scratch::new("record");
     let [log, scenario] = ["log.jsonl", "scenario.toml"].map(|name| scratch.path().join(name));
     let steps = "[cluster]\nnodes = 1\n[[step]]\nat = \"1s\"\npause = 1\n\

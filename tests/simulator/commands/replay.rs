@@ -7,30 +7,8 @@ use quorate_testkit::command::{errors, executable, printed, quorate};
 use quorate_testkit::compare::assert_same;
 use quorate_testkit::wait::LIMIT;
 use quorate_testkit::{
-    CProgram, Cluster, Library, Load, Node, Process, Requirements, Scratch, Signal, Suite,
-    add_tests, source_root, wait_until,
+    CProgram, Cluster, Library, Load, Node, Process, Scratch, Signal, source_root, wait_until,
 };
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::cluster().program("corosync-quorumtool");
-    let quorumtool = Requirements::none().program("corosync-quorumtool");
-    add_tests!(
-        suite,
-        &quorumtool,
-        [
-            restarts_and_growth_are_reproduced,
-            clocks_show_recorded_date
-        ]
-    );
-    add_tests!(suite, &needs, [recorded_node_causes_same_callbacks]);
-    add_tests!(
-        suite,
-        [
-            deviation_from_recording_is_reported,
-            invalid_recording_is_rejected
-        ]
-    );
-}
 
 /// The recorder, and a program of `tests/dropin/votequorum` that prints every callback, on one real node.
 struct Observers {
@@ -88,6 +66,7 @@ impl Observers {
 }
 
 /// Partition, kill, restart, clean stop and changed votes.
+#[quorate_testkit::test("cluster corosync-quorumtool")]
 fn recorded_node_causes_same_callbacks() {
     let program = CProgram::new("watch-replay")
         .source("tests/dropin/votequorum/watch.c")
@@ -160,6 +139,7 @@ fn recording(scratch: &Scratch, lines: &[&str]) -> PathBuf {
 }
 
 /// A node with one vote of one is quorate; any other recording deviates.
+#[quorate_testkit::test]
 fn deviation_from_recording_is_reported() {
     let scratch = Scratch::new("replay");
     let view = |votes: u32| {
@@ -215,6 +195,7 @@ fn deviation_from_recording_is_reported() {
     }
 }
 
+#[quorate_testkit::test("corosync-quorumtool")]
 fn clocks_show_recorded_date() {
     let file = source_root().join("tests/simulator/commands/recordings/restart.jsonl");
     let file = file.to_str().expect("text");
@@ -223,6 +204,7 @@ fn clocks_show_recorded_date() {
     assert_eq!(printed(&output), "2026-12-17T16:14:14\n");
 }
 
+#[quorate_testkit::test]
 fn invalid_recording_is_rejected() {
     let scratch = Scratch::new("replay");
     let file = recording(&scratch, &["{\"time_us\":0,\"event\":\"healed\"}"]);
@@ -246,6 +228,7 @@ fn invalid_recording_is_rejected() {
 /// Corosync restarted, restarted with another configuration, a third node was added to two, a peer
 /// restarted within the token timeout, and votes changed before the recorder had queried a new ring.
 /// A deviation from the recording is a failure, and so is a program that does not connect again.
+#[quorate_testkit::test("corosync-quorumtool")]
 fn restarts_and_growth_are_reproduced() {
     let recordings = source_root().join("tests/simulator/commands/recordings");
     for (name, expected) in [

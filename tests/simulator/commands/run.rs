@@ -8,42 +8,9 @@ use quorate_schedule::process::with_descendants;
 use quorate_testkit::command::{
     errors, executable, finish, printed, quorate, spawn, start, unprivileged,
 };
-use quorate_testkit::{Process, Requirements, Scratch, Signal, Suite, add_tests, wait_until};
+use quorate_testkit::{Process, Scratch, Signal, wait_until};
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let sh = Requirements::none().program("sh").program("setpriv");
-    add_tests!(
-        suite,
-        &sh,
-        [
-            exit_status_is_that_of_program,
-            failed_program_is_reported,
-            reports_have_output_of_failed_program,
-            expected_exit_is_not_reported,
-            early_exit_is_a_failure,
-            failed_other_program_sets_exit_status,
-            other_programs_receive_sigterm,
-            invalid_arguments_are_rejected,
-            signals_are_forwarded
-        ]
-    );
-    add_tests!(suite, [status_without_corosync_fails]);
-    add_tests!(
-        suite,
-        &sh,
-        [
-            status_on_node_2_shows_node_2,
-            run_directory_is_removed,
-            killed_run_is_cleaned_up
-        ]
-    );
-    suite.test_with(
-        "killed_client_leaves_node_usable",
-        &sh.program("corosync-quorumtool"),
-        killed_client_does_not_affect_others,
-    );
-}
-
+#[quorate_testkit::test("setpriv")]
 fn exit_status_is_that_of_program() {
     for (program, expected) in [
         (&["true"][..], 0),
@@ -93,6 +60,7 @@ const STEPS: &str = "[cluster]\nnodes = 3\n[[step]]\nat = \"600s\"\nkill = 3\n\
 
 const QUIET: &str = "[cluster]\nnodes = 3\n[expect]\nallow = [\"no-connection\"]\n";
 
+#[quorate_testkit::test("setpriv")]
 fn failed_program_is_reported() {
     let fixture = Fixture::new("named", QUIET);
     for (script, code, with) in [
@@ -119,6 +87,7 @@ fn failed_program_is_reported() {
 }
 
 /// It is forwarded as well.
+#[quorate_testkit::test("setpriv")]
 fn reports_have_output_of_failed_program() {
     let scratch = Scratch::new("output");
     let [tap, junit] = ["tap", "junit"].map(|name| scratch.path().join(name));
@@ -144,6 +113,7 @@ fn reports_have_output_of_failed_program() {
     assert!(junit.len() < 60_000, "{}", junit.len());
 }
 
+#[quorate_testkit::test("setpriv")]
 fn expected_exit_is_not_reported() {
     let expects = format!("{QUIET}exit_code = 4\n");
     let sleeps = "exec sleep 1000";
@@ -171,6 +141,7 @@ fn expected_exit_is_not_reported() {
 }
 
 /// The program should have run until the end of the scenario.
+#[quorate_testkit::test("setpriv")]
 fn early_exit_is_a_failure() {
     // A step that runs in two parts counts once.
     let received = STEPS.replace("true", "true, received_exactly = []");
@@ -204,6 +175,7 @@ fn early_exit_is_a_failure() {
 /// Exits once the process whose id is in the file has ended.
 const UNTIL_THE_OTHER_ENDS: &str = "until test -s $0; do sleep 0.01; done; while kill -0 $(cat $0) 2>/dev/null; do sleep 0.01; done; exit $1";
 
+#[quorate_testkit::test("setpriv")]
 fn failed_other_program_sets_exit_status() {
     let scratch = Scratch::new("others");
     let path = |name: &str| scratch.path().join(name).to_str().expect("text").to_owned();
@@ -249,6 +221,7 @@ fn failed_other_program_sets_exit_status() {
 
 /// With --stop-at-end they may end by SIGTERM, but not with an error; a program on a powered-off
 /// node has not failed.
+#[quorate_testkit::test("setpriv")]
 fn other_programs_receive_sigterm() {
     let scratch = Scratch::new("asked");
     let file = scratch.path().join("off.toml");
@@ -268,6 +241,7 @@ fn other_programs_receive_sigterm() {
     }
 }
 
+#[quorate_testkit::test("setpriv")]
 fn invalid_arguments_are_rejected() {
     for (arguments, word) in [
         (&["--nodes", "0", "--", "true"][..], "--nodes"),
@@ -307,6 +281,7 @@ fn invalid_arguments_are_rejected() {
     }
 }
 
+#[quorate_testkit::test]
 fn status_without_corosync_fails() {
     for words in [&["status"][..], &["watch", "--once", "--corosync"]] {
         let mut command = std::process::Command::new(executable());
@@ -318,6 +293,7 @@ fn status_without_corosync_fails() {
     }
 }
 
+#[quorate_testkit::test("setpriv")]
 fn signals_are_forwarded() {
     let script = "trap 'exit 9' TERM; echo ready; while :; do sleep 0.01; done";
     let mut child = start(&["--quiet", "--", "sh", "-c", script]);
@@ -334,6 +310,7 @@ fn first_line(child: &mut std::process::Child) -> String {
     line.trim().to_owned()
 }
 
+#[quorate_testkit::test("setpriv")]
 fn status_on_node_2_shows_node_2() {
     let output = unprivileged(&["--quiet", "--on", "2", "--", executable(), "status"]);
     let text = printed(&output);
@@ -354,6 +331,7 @@ fn home(run_dir: &str) -> &Path {
         .expect("it is in the cluster's directory")
 }
 
+#[quorate_testkit::test("setpriv")]
 fn run_directory_is_removed() {
     let script = "echo $QUORATE_RUN_DIR; ls $QUORATE_RUN_DIR";
     let text = printed(&quorate(&["--quiet", "--", "sh", "-c", script]));
@@ -366,6 +344,7 @@ fn run_directory_is_removed() {
     assert!(!home(run_dir).exists(), "{run_dir}");
 }
 
+#[quorate_testkit::test("setpriv")]
 fn killed_run_is_cleaned_up() {
     let script = "echo $QUORATE_RUN_DIR; exec sleep 600";
     let mut child = start(&[
@@ -396,7 +375,8 @@ fn killed_run_is_cleaned_up() {
     assert!(!home(&run_dir).exists(), "{run_dir}");
 }
 
-fn killed_client_does_not_affect_others() {
+#[quorate_testkit::test("setpriv corosync-quorumtool")]
+fn killed_client_leaves_node_usable() {
     let script = format!(
         "corosync-quorumtool -m >/dev/null & sleep 0.1; kill -9 $!; wait; exec {quorate} status",
         quorate = executable()

@@ -8,40 +8,7 @@ use nix::sys::signal::Signal;
 use quorate_scenario::{Operation, Scenario};
 use quorate_testkit::command::{config, errors, executable, quorate, quorate_command, spawn};
 use quorate_testkit::random::rounds;
-use quorate_testkit::{
-    CProgram, Library, Process, Requirements, Scratch, Suite, add_tests, wait_until,
-};
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    let sh = Requirements::none().program("sh");
-    let guard = Requirements::none()
-        .program("cc")
-        .header("corosync/votequorum.h")
-        .ours();
-    add_tests!(
-        suite,
-        &guard,
-        [
-            faulty_example_shrinks_to_one_step,
-            corrected_example_passes,
-            parallel_runs_find_same_failure
-        ]
-    );
-    add_tests!(
-        suite,
-        &sh,
-        [
-            hanging_program_fails,
-            program_failing_without_steps_is_reported,
-            scenario_steps_run_first,
-            programs_and_properties_are_in_find,
-            history_ends_with_all_programs_up,
-            flaky_failure_is_called_so,
-            interrupt_writes_summary_and_report
-        ]
-    );
-    add_tests!(suite, [invalid_arguments_are_rejected]);
-}
+use quorate_testkit::{CProgram, Library, Process, Scratch, wait_until};
 
 fn search(more: &[&str]) -> Output {
     quorate_command("search", more)
@@ -88,6 +55,7 @@ fn replay(found: &Path, words: &[String]) -> Output {
 
 /// The history shrinks to one step that makes node 1 lose quorum, and the program fails again in
 /// it.
+#[quorate_testkit::test("dropin cc corosync/votequorum.h")]
 fn faulty_example_shrinks_to_one_step() {
     for library in Library::BOTH {
         let scratch = Scratch::new("search");
@@ -128,6 +96,7 @@ fn faulty_example_shrinks_to_one_step() {
     }
 }
 
+#[quorate_testkit::test("dropin cc corosync/votequorum.h")]
 fn corrected_example_passes() {
     for library in Library::BOTH {
         let words = guard(library, &["-DCORRECTED"]);
@@ -140,6 +109,7 @@ fn corrected_example_passes() {
 }
 
 /// The seed determines the result, independent of the number of parallel runs.
+#[quorate_testkit::test("dropin cc corosync/votequorum.h")]
 fn parallel_runs_find_same_failure() {
     let words = guard(Library::Ours, &[]);
     let printed = |jobs| {
@@ -151,6 +121,7 @@ fn parallel_runs_find_same_failure() {
 }
 
 /// A program that ignores SIGTERM.
+#[quorate_testkit::test]
 fn hanging_program_fails() {
     let script = "trap '' TERM; while :; do sleep 1000; done";
     let options = ["--seed", "1", "--timeout", "2", "--runs", "1"];
@@ -162,6 +133,7 @@ fn hanging_program_fails() {
     assert!(shown.contains(why), "{shown}");
 }
 
+#[quorate_testkit::test]
 fn program_failing_without_steps_is_reported() {
     let words = ["sh", "-c", "echo said; exit 3"].map(str::to_owned);
     let output = search(&with(&["--nodes", "2"], &words));
@@ -183,6 +155,7 @@ fn program_failing_without_steps_is_reported() {
 }
 
 /// Files are relative to the scenario.
+#[quorate_testkit::test]
 fn scenario_steps_run_first() {
     let scratch = Scratch::new("search");
     config(&scratch, 2);
@@ -224,6 +197,7 @@ fn without_corosync(scratch: &Scratch) -> String {
     format!("--scenario={}", file.display())
 }
 
+#[quorate_testkit::test]
 fn programs_and_properties_are_in_find() {
     let scratch = Scratch::new("search");
     let [found, kept] =
@@ -279,6 +253,7 @@ fn programs_and_properties_are_in_find() {
 }
 
 /// No step waits in vain for an event of these programs, which use no corosync.
+#[quorate_testkit::test]
 fn history_ends_with_all_programs_up() {
     let scratch = Scratch::new("search");
     let all_run = "for n in 1 2 3; do grep -q 'State:.[SR]' /proc/$(cat $QUORATE_SHARED_DIR/$n)/status || exit; done; \
@@ -298,6 +273,7 @@ fn history_ends_with_all_programs_up() {
     assert!(output.status.success(), "{output:?}");
 }
 
+#[quorate_testkit::test]
 fn flaky_failure_is_called_so() {
     let scratch = Scratch::new("search");
     let script = "rm \"$0\" 2>/dev/null || ! touch \"$0\"";
@@ -308,6 +284,7 @@ fn flaky_failure_is_called_so() {
 }
 
 /// The run that the signal ends is no failure.
+#[quorate_testkit::test]
 fn interrupt_writes_summary_and_report() {
     let scratch = Scratch::new("search");
     let [lines, report] = ["lines", "report.xml"].map(|name| scratch.path().join(name));
@@ -342,6 +319,7 @@ fn interrupt_writes_summary_and_report() {
     );
 }
 
+#[quorate_testkit::test]
 fn invalid_arguments_are_rejected() {
     for (arguments, word) in [
         (

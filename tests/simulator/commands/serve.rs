@@ -11,32 +11,8 @@ use quorate_client::raw::{Event, EventBuffer};
 use quorate_client::{Endpoint, Options, VoteQuorum};
 use quorate_remote::ClusterName;
 use quorate_testkit::command::{errors, executable, finish, printed, spawn};
-use quorate_testkit::{
-    Outcome, Process, Requirements, Scratch, Signal, Suite, add_tests, wait_until,
-};
+use quorate_testkit::{Outcome, Process, Scratch, Signal, wait_until};
 use serde_json::Value;
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    let none = Requirements::none();
-    let sh = none.clone().program("sh");
-    let tool = sh.clone().program("corosync-quorumtool");
-    add_tests!(suite, &tool, [programs_see_their_own_node]);
-    add_tests!(suite, &none, [clusters_have_unique_names]);
-    let setpriv = none.clone().program("setpriv");
-    add_tests!(suite, &setpriv, [other_users_cannot_control_cluster]);
-    add_tests!(
-        suite,
-        &none,
-        [
-            time_advances_at_given_pace,
-            scenario_failures_set_exit_status,
-            wait_returns_after_notifications,
-            signal_stops_server,
-            name_of_killed_server_is_reusable
-        ]
-    );
-    add_tests!(suite, &sh, [server_stops_with_owner]);
-}
 
 /// A cluster served in the background, until this is dropped or the test ends.
 pub(crate) struct ServedCluster {
@@ -107,6 +83,7 @@ pub(crate) fn quorate(arguments: &[&str]) -> Output {
     finish(spawn(command.args(arguments).env_remove("QUORATE_RUN_DIR")))
 }
 
+#[quorate_testkit::test("corosync-quorumtool")]
 fn programs_see_their_own_node() {
     let cluster = ServedCluster::start("programs", &["--pace", "manual"]);
     let name = &cluster.name;
@@ -133,6 +110,7 @@ fn programs_see_their_own_node() {
 }
 
 /// Users who may connect to the nodes cannot control the cluster.
+#[quorate_testkit::test("setpriv")]
 fn other_users_cannot_control_cluster() -> Outcome {
     if !is_root() {
         return Outcome::Skipped("only root can let others in".to_owned());
@@ -165,6 +143,7 @@ fn is_root() -> bool {
     fs::metadata("/proc/self").is_ok_and(|own| own.uid() == 0)
 }
 
+#[quorate_testkit::test]
 fn clusters_have_unique_names() {
     let [one, other] =
         ["one", "other"].map(|name| ServedCluster::start(name, &["--pace", "manual"]));
@@ -184,6 +163,7 @@ fn clusters_have_unique_names() {
     }
 }
 
+#[quorate_testkit::test]
 fn time_advances_at_given_pace() {
     let fast = ServedCluster::start("fast", &["--speed", "1000"]);
     fast.run_ctl("kill 3");
@@ -203,6 +183,7 @@ fn time_advances_at_given_pace() {
     assert_eq!(manual.ctl(&["step"]).status.code(), Some(1));
 }
 
+#[quorate_testkit::test]
 fn scenario_failures_set_exit_status() {
     let scratch = Scratch::new("scenario");
     let file = scratch.path().join("s.toml");
@@ -276,6 +257,7 @@ fn ready(server: &mut Process) {
     assert!(lines.any(|line| last(&line)), "it says so");
 }
 
+#[quorate_testkit::test]
 fn wait_returns_after_notifications() {
     let cluster = ServedCluster::start("waits", &["--pace", "manual"]);
     let options = Options {
@@ -300,6 +282,7 @@ fn wait_returns_after_notifications() {
     }
 }
 
+#[quorate_testkit::test]
 fn signal_stops_server() {
     for signal in [Signal::SIGTERM, Signal::SIGINT, Signal::SIGHUP] {
         let name = format!("signals-{}", std::process::id());
@@ -314,6 +297,7 @@ fn signal_stops_server() {
     }
 }
 
+#[quorate_testkit::test]
 fn name_of_killed_server_is_reusable() {
     let cluster = ServedCluster::start("killed", &[]);
     kill(cluster.pid(), Signal::SIGKILL).expect("it runs");
@@ -337,6 +321,7 @@ fn name_of_killed_server_is_reusable() {
     cluster.run_ctl("stop");
 }
 
+#[quorate_testkit::test]
 fn server_stops_with_owner() {
     let name = format!("owner-{}", std::process::id());
     let serve = format!(

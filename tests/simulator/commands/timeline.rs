@@ -4,11 +4,7 @@ use std::fs;
 use std::process::Command;
 
 use quorate_testkit::command::{errors, executable, printed, quorate};
-use quorate_testkit::{Scratch, Suite, add_tests, source_root};
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    add_tests!(suite, [run_log_is_drawn, invalid_log_is_rejected]);
-}
+use quorate_testkit::{Scratch, source_root};
 
 fn timeline(arguments: &[&str]) -> std::process::Output {
     let mut command = Command::new(executable());
@@ -21,6 +17,7 @@ fn timeline(arguments: &[&str]) -> std::process::Output {
 }
 
 /// The log of a run is drawn as text, without colors if it is redirected, and as SVG.
+#[quorate_testkit::test]
 fn run_log_is_drawn() {
     let scratch = Scratch::new("timeline");
     let path = |name: &str| scratch.path().join(name).to_str().expect("text").to_owned();
@@ -48,6 +45,7 @@ fn run_log_is_drawn() {
 }
 
 /// The error names file and line, and no file is written.
+#[quorate_testkit::test]
 fn invalid_log_is_rejected() {
     let scratch = Scratch::new("timeline");
     let log = scratch.path().join("bad.jsonl");

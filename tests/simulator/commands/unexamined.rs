@@ -1,25 +1,6 @@
 //! A run that has not examined something fails or warns, and never looks like one that has.
 
-use quorate_testkit::{Requirements, Shell, Suite, add_tests};
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    add_tests!(
-        suite,
-        &Requirements::none().programs(&["bash", "prove"]),
-        [
-            missing_program_fails_in_spite_of_restart,
-            signal_before_expectations_fails,
-            signal_after_expectations_leaves_status_to_program,
-            empty_check_is_refused,
-            missing_directory_of_finds_is_refused,
-            failure_of_second_run_counts,
-            unexamined_parts_warn_and_are_skipped,
-            complete_runs_do_not_warn,
-            served_steps_that_are_not_reached_warn,
-            search_warns_of_histories_without_program
-        ]
-    );
-}
+use quorate_testkit::Shell;
 
 fn with_scenario(text: &str) -> Shell {
     let shell = Shell::new("unexamined");
@@ -27,6 +8,7 @@ fn with_scenario(text: &str) -> Shell {
     shell
 }
 
+#[quorate_testkit::test("prove")]
 fn missing_program_fails_in_spite_of_restart() {
     for (command, status) in [
         ("'./missing'", 127),
@@ -54,6 +36,7 @@ fn missing_program_fails_in_spite_of_restart() {
 const INTERRUPTS: &str = r#"sh -c 'sleep 1000 & trap "exit 0" TERM; quorate status; sleep 1
     kill $(cut -d " " -f 4 /proc/$PPID/stat); wait'"#;
 
+#[quorate_testkit::test("prove")]
 fn signal_before_expectations_fails() {
     for (scenario, options, reason) in [
         (
@@ -81,6 +64,7 @@ fn signal_before_expectations_fails() {
     }
 }
 
+#[quorate_testkit::test("prove")]
 fn signal_after_expectations_leaves_status_to_program() {
     let shell = with_scenario("step = [{ at = '0s', expect.quorate = true }]");
     for options in ["", "--scenario s.toml"] {
@@ -93,6 +77,7 @@ fn signal_after_expectations_leaves_status_to_program() {
     }
 }
 
+#[quorate_testkit::test("prove")]
 fn empty_check_is_refused() {
     for check in ["''", "' '", "\"\"\"\n# later\n\"\"\""] {
         let shell = with_scenario(&format!("[[step]]\ncheck = {check}"));
@@ -105,6 +90,7 @@ fn empty_check_is_refused() {
     }
 }
 
+#[quorate_testkit::test("prove")]
 fn unexamined_parts_warn_and_are_skipped() {
     let daemon = "quorate status; mkdir $QUORATE_SHARED_DIR/pid || exit 0; exec sleep 1000";
     let run = "run -q --scenario s.toml";
@@ -167,6 +153,7 @@ fn unexamined_parts_warn_and_are_skipped() {
     }
 }
 
+#[quorate_testkit::test("prove")]
 fn complete_runs_do_not_warn() {
     let shell = with_scenario(
         "step = [{ kill = 3 }]\nexpect = { exit_code = 0, allow = ['no-connection'] }",
@@ -182,6 +169,7 @@ fn complete_runs_do_not_warn() {
     }
 }
 
+#[quorate_testkit::test("prove")]
 fn served_steps_that_are_not_reached_warn() {
     let shell = with_scenario("step = [{ after = '1m', kill = 3 },\n{ expect.quorate = false }]");
     let script = "mkfifo ready
@@ -194,6 +182,7 @@ fn served_steps_that_are_not_reached_warn() {
     shell.expect(script, 0, &warnings);
 }
 
+#[quorate_testkit::test("prove")]
 fn search_warns_of_histories_without_program() {
     let shell = with_scenario("step = [{ kill = 3 }]");
     // With the seeded schedule of `--node all`, some steps run during the program's calls.
@@ -210,6 +199,7 @@ fn search_warns_of_histories_without_program() {
     }
 }
 
+#[quorate_testkit::test("prove")]
 fn missing_directory_of_finds_is_refused() {
     let shell = Shell::new("unexamined");
     let search = "quorate search --finds typo --runs 0";
@@ -217,6 +207,7 @@ fn missing_directory_of_finds_is_refused() {
     shell.expect(&format!("mkdir typo; {search}"), 0, &["warning"]);
 }
 
+#[quorate_testkit::test("prove")]
 fn failure_of_second_run_counts() {
     let shell = with_scenario("expect.allow = ['no-connection']");
     for (failure, status) in [("kill -SEGV $$", 139), ("exit 3", 3)] {

@@ -5,27 +5,9 @@ use std::path::Path;
 use std::process::{Command, ExitStatus};
 
 use quorate_testkit::command::{errors, executable, printed};
-use quorate_testkit::{Cluster, Requirements, Suite, add_tests, wait_until};
+use quorate_testkit::{Cluster, wait_until};
 
 use crate::commands::serve::{ServedCluster, directory, quorate};
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    let none = Requirements::none();
-    add_tests!(suite, &none, [redirected_output_is_printed_once]);
-    let tmux = none.program("tmux");
-    add_tests!(
-        suite,
-        &tmux,
-        [
-            terminal_shows_cluster_changes,
-            closed_terminal_ends_watch,
-            many_nodes_are_scrolled,
-            simulated_node_reconnects
-        ]
-    );
-    let real = Requirements::cluster().program("tmux");
-    add_tests!(suite, &real, [real_node_reconnects]);
-}
 
 /// A terminal that runs a program, until this is dropped.
 pub(crate) struct Terminal {
@@ -113,6 +95,7 @@ fn watch(arguments: &[&str]) -> Command {
     command
 }
 
+#[quorate_testkit::test]
 fn redirected_output_is_printed_once() {
     let cluster = ServedCluster::start("paper", &["--pace", "manual"]);
     cluster.run_ctl("partition 1 2,3");
@@ -146,6 +129,7 @@ fn redirected_output_is_printed_once() {
     );
 }
 
+#[quorate_testkit::test("tmux")]
 fn terminal_shows_cluster_changes() {
     let cluster = ServedCluster::start("terminal", &["--speed", "100"]);
     let screen = Terminal::start("terminal", (80, 24), &watch(&["--name", &cluster.name]));
@@ -165,6 +149,7 @@ fn terminal_shows_cluster_changes() {
     screen.ends();
 }
 
+#[quorate_testkit::test("tmux")]
 fn closed_terminal_ends_watch() {
     let cluster = ServedCluster::start("gone", &["--pace", "manual"]);
     cluster.run_ctl("partition 1 2,3");
@@ -182,6 +167,7 @@ fn closed_terminal_ends_watch() {
     });
 }
 
+#[quorate_testkit::test("tmux")]
 fn many_nodes_are_scrolled() {
     let cluster = ServedCluster::start("many", &["--nodes", "32", "--speed", "100"]);
     let screen = Terminal::start("many", (80, 24), &watch(&["--name", &cluster.name]));
@@ -196,6 +182,7 @@ fn many_nodes_are_scrolled() {
     screen.ends();
 }
 
+#[quorate_testkit::test("tmux")]
 fn simulated_node_reconnects() {
     let cluster = ServedCluster::start("lives", &["--speed", "100"]);
     let mut command = watch(&["--corosync"]);
@@ -220,6 +207,7 @@ fn simulated_node_reconnects() {
     screen.ends();
 }
 
+#[quorate_testkit::test("cluster tmux")]
 fn real_node_reconnects() {
     let cluster = Cluster::on_any_transport().nodes(2).start();
     let node = cluster.node(1);

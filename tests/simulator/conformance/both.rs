@@ -17,12 +17,9 @@ use quorate_search::histories::{BaseScenario, Generator, StepKind};
 use quorate_testkit::command::{as_nobody, config, errors, executable, finish, spawn};
 use quorate_testkit::compare::assert_same;
 use quorate_testkit::random::is_long;
-use quorate_testkit::{
-    CProgram, Library, Requirements, Scratch, Shell, Suite, add_tests, source_root,
-};
+use quorate_testkit::{CProgram, Library, Requirements, Scratch, Shell, Suite, source_root};
 
 use super::votequorum::without_rings;
-use witness::{missed_message_is_detected, passing_states_are_left_out};
 
 /// The programs of the scenarios: name, source below `tests`, libraries.
 const PROGRAMS: [(&str, &str, &[&str]); 5] = [
@@ -51,25 +48,12 @@ const SLOW: [&str; 2] = ["device-hangs", "renumber"];
 /// The libraries of programs on real daemons, as directories. That of corosync's own does not exist.
 const LIBRARIES: &[&str] = &["theirs", "ours"];
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    add_tests!(
-        suite,
-        [missed_message_is_detected, passing_states_are_left_out]
-    );
-    let needs = Requirements::none()
-        .user_namespaces()
-        .programs(&["corosync", "corosync-qdevice", "corosync-qnetd", "ip", "cc"])
-        .header("corosync/cpg.h")
-        .header("corosync/quorum.h")
-        .header("corosync/votequorum.h")
-        .ours();
-    add_tests!(
-        suite,
-        &needs,
-        [
-            resumed_node_may_form_own_ring_first,
-            late_witness_is_awaited
-        ]
+const NEEDS: &str = "user-namespaces dropin corosync corosync-qdevice corosync-qnetd ip cc corosync/cpg.h corosync/quorum.h corosync/votequorum.h";
+
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
+    let needs = Requirements::of(
+        "user-namespaces dropin corosync corosync-qdevice corosync-qnetd ip cc corosync/cpg.h corosync/quorum.h corosync/votequorum.h",
     );
     for file in files().filter(|file| file.extension().is_some_and(|end| end == "toml")) {
         let name = file.file_stem().unwrap_or_default().to_string_lossy();
@@ -159,6 +143,7 @@ fn agrees(directory: &Scratch, scenario: &str, libraries: &[&str]) {
     });
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn late_witness_is_awaited() {
     let directory = directory();
     let witness = directory.path().join("witness");
@@ -174,6 +159,7 @@ fn late_witness_is_awaited() {
 }
 
 /// If it does not, it is still quorate when it returns, and the others adopt its expected votes. Real daemons do either.
+#[quorate_testkit::test(NEEDS)]
 fn resumed_node_may_form_own_ring_first() {
     let shell = Shell::new("resumed");
     let scratch = Scratch::new("resumed");

@@ -6,31 +6,11 @@ use std::path::{Path, PathBuf};
 
 use quorate_testkit::command::{config, printed, simulated};
 use quorate_testkit::compare::assert_same;
-use quorate_testkit::{
-    CProgram, Cluster, Node, Requirements, Scratch, Suite, add_tests, wait_until,
-};
+use quorate_testkit::{CProgram, Cluster, Node, Scratch, wait_until};
 
 use super::start_steady;
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = ["cfg", "cmap"]
-        .iter()
-        .fold(Requirements::cluster(), |needs, name| {
-            needs.header(&format!("corosync/{name}.h"))
-        })
-        .program("corosync-cfgtool")
-        .program("setpriv");
-    add_tests!(
-        suite,
-        &needs,
-        [
-            calls_return_same,
-            rejected_shutdown_returns_same,
-            killed_and_stopped_nodes_return_same,
-            reload_changes_same_keys
-        ]
-    );
-}
+const NEEDS: &str = "cluster corosync-cfgtool setpriv corosync/cfg.h corosync/cmap.h";
 
 fn program() -> PathBuf {
     CProgram::new("cfg")
@@ -87,6 +67,7 @@ impl Clusters {
     }
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn calls_return_same() {
     let clusters = Clusters::beside(start_steady(Cluster::builder().nodes(3)));
     for (script, part) in [
@@ -104,6 +85,7 @@ fn calls_return_same() {
 }
 
 /// Replies that reject the shutdown.
+#[quorate_testkit::test(NEEDS)]
 fn rejected_shutdown_returns_same() {
     let clusters = Clusters::beside(start_steady(Cluster::builder().nodes(3)));
     for votes in ["n", "yn", "ny", "sn", "fn", "en", "an"] {
@@ -119,6 +101,7 @@ fn rejected_shutdown_returns_same() {
 }
 
 /// In a script, `gone N` waits until node 1 has lost node N, and no longer refuses calls because it synchronizes.
+#[quorate_testkit::test(NEEDS)]
 fn killed_and_stopped_nodes_return_same() {
     // The loss of each node takes two token timeouts, so this cluster keeps the short one.
     let clusters = Clusters::beside(Cluster::builder().nodes(3).start());
@@ -169,6 +152,7 @@ fn killed_and_stopped_nodes_return_same() {
 }
 
 /// Reloads changed votes, a read-only key, keys set at runtime, and an invalid file.
+#[quorate_testkit::test(NEEDS)]
 fn reload_changes_same_keys() {
     let cluster = Cluster::builder().nodes(2).start();
     let scratch = Scratch::new("cfg");

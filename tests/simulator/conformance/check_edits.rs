@@ -5,7 +5,7 @@ use std::fs;
 use quorate_testkit::check_files::{DEVICE, File, HEURISTICS, LMS, list, texts};
 use quorate_testkit::command::{errors, printed, quorate};
 use quorate_testkit::random::is_long;
-use quorate_testkit::{Scratch, Suite, add_tests};
+use quorate_testkit::{Scratch, Suite};
 use serde_json::Value;
 
 use crate::commands::check_edit::Files;
@@ -293,15 +293,10 @@ const SHORT: [&str; 5] = [
     "transport",
 ];
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    add_tests!(
-        suite,
-        &qnetd::requirements(),
-        [
-            first_reload_keeps_old_ping_timers,
-            address_of_removed_node_moves_to_new_machine
-        ]
-    );
+const NEEDS: &str = "cluster corosync-qdevice corosync-qnetd corosync-quorumtool setpriv";
+
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
     for edit in edits()
         .into_iter()
         .filter(|edit| is_long() || SHORT.contains(&edit.name))
@@ -322,6 +317,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
 const OLD_CLUSTER: &str = "[cluster]\nconfig = 'old.conf'\n";
 
 /// The same scenario passes on real and on simulated nodes.
+#[quorate_testkit::test(NEEDS)]
 fn first_reload_keeps_old_ping_timers() {
     let files = Files::new(&File::of(2), &File::of(2).with("totem.token=1200"));
     let mut text = OLD_CLUSTER.to_owned();
@@ -340,6 +336,7 @@ fn first_reload_keeps_old_ping_timers() {
 }
 
 /// If the old machine kept the address, it would answer each packet by an ICMP error, at which knet takes the link down.
+#[quorate_testkit::test(NEEDS)]
 fn address_of_removed_node_moves_to_new_machine() {
     let old = File::of(3).with(ONE_LINK);
     let files = Files::new(&old, &old.clone().with("nodelist.node.2.nodeid=9"));

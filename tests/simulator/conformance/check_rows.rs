@@ -11,7 +11,8 @@ use crate::programs::qnetd;
 
 const GENERATED: usize = 10;
 
-pub(crate) fn run_all(suite: &mut Suite) {
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
     let mut files = incidents();
     if is_long() {
         let mut random = Random::new(3);

@@ -5,37 +5,31 @@ use std::time::Duration;
 
 use quorate_testkit::any_cluster::RunningProgram;
 use quorate_testkit::command::{printed, quorate_command};
-use quorate_testkit::{Cluster, Node, Requirements, Signal, Suite, add_tests};
+use quorate_testkit::{Cluster, Node, Signal};
 use serde_json::{Value, json};
 
 use crate::commands::check_advice::REFUSED;
-use crate::programs::qnetd::{self, QnetdCluster, VOTES, VOTES_NOT};
+use crate::programs::qnetd::{QnetdCluster, VOTES, VOTES_NOT};
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::cluster();
-    suite.test_with("statements_hold_on_real_clusters", &needs, || {
-        try_all(&PLAIN)
+const NEEDS: &str = "cluster corosync-qdevice corosync-qnetd corosync-quorumtool setpriv";
+
+#[quorate_testkit::test("cluster")]
+fn statements_hold_on_real_clusters() {
+    try_all(&PLAIN);
+}
+
+#[quorate_testkit::test("cluster")]
+fn advice_on_parts_holds() {
+    std::thread::scope(|scope| {
+        scope.spawn(low_expected_votes_let_two_parts_start);
+        scope.spawn(two_node_without_wait_for_all_starts_alone);
+        scope.spawn(last_man_standing_without_wait_for_all_has_two_parts);
     });
-    suite.test_with("advice_on_parts_holds", &needs, || {
-        std::thread::scope(|scope| {
-            scope.spawn(low_expected_votes_let_two_parts_start);
-            scope.spawn(two_node_without_wait_for_all_starts_alone);
-            scope.spawn(last_man_standing_without_wait_for_all_has_two_parts);
-        });
-    });
-    let needs = qnetd::requirements();
-    suite.test_with("statements_hold_with_real_qnetd", &needs, || {
-        try_all(&WITH_QNETD)
-    });
-    add_tests!(
-        suite,
-        &needs,
-        [
-            wait_for_all_prolongs_loss_of_device,
-            short_sync_timeout_stops_survivor,
-            device_refuses_what_check_says
-        ]
-    );
+}
+
+#[quorate_testkit::test(NEEDS)]
+fn statements_hold_with_real_qnetd() {
+    try_all(&WITH_QNETD);
 }
 
 /// A configuration, and failures to try.
@@ -147,6 +141,7 @@ fn last_man_standing_without_wait_for_all_has_two_parts() {
 }
 
 /// The reason for the advice against `quorum.wait_for_all` with a quorum device.
+#[quorate_testkit::test(NEEDS)]
 fn wait_for_all_prolongs_loss_of_device() {
     let builder = Cluster::builder().nodes(2).quorum("wait_for_all: 1");
     let mut test = QnetdCluster::real(builder, "ffsplit");
@@ -165,6 +160,7 @@ fn wait_for_all_prolongs_loss_of_device() {
 }
 
 /// The reason for the advice against a short `quorum.device.sync_timeout`.
+#[quorate_testkit::test(NEEDS)]
 fn short_sync_timeout_stops_survivor() {
     let builder = Cluster::builder().nodes(2);
     let timeouts = "timeout: 9000\nsync_timeout: 1000";
@@ -187,6 +183,7 @@ const ACCEPTED: [&str; 4] = [
     "quorum.device.heuristics.interval=3600000",
 ];
 
+#[quorate_testkit::test(NEEDS)]
 fn device_refuses_what_check_says() {
     // A later line cannot remove a key.
     for change in REFUSED

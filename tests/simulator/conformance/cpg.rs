@@ -9,29 +9,11 @@ use std::path::PathBuf;
 
 use quorate_testkit::command::{config, printed, simulated};
 use quorate_testkit::compare::assert_same;
-use quorate_testkit::{CProgram, Cluster, Requirements, Scratch, Suite, add_tests};
+use quorate_testkit::{CProgram, Cluster, Scratch};
 
 use super::start_steady;
-use stream::{
-    different_order_is_detected, messages_during_partition_agree, messages_have_total_order,
-};
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::cluster()
-        .program("setpriv")
-        .user_namespaces()
-        .header("corosync/cpg.h");
-    add_tests!(
-        suite,
-        &needs,
-        [
-            calls_return_same,
-            messages_have_total_order,
-            messages_during_partition_agree
-        ]
-    );
-    add_tests!(suite, [different_order_is_detected]);
-}
+const NEEDS: &str = "cluster user-namespaces corosync/cpg.h";
 
 fn program(name: &str) -> PathBuf {
     CProgram::new(&format!("cpg-{name}"))
@@ -48,6 +30,7 @@ fn shared_scratch() -> Scratch {
 }
 
 /// Every function, with success and errors.
+#[quorate_testkit::test(NEEDS)]
 fn calls_return_same() {
     let program = program("calls");
     let scratch = Scratch::new("groups");

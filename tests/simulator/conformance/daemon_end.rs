@@ -11,8 +11,9 @@ use quorate_testkit::{
     CProgram, Cluster, Library, Load, Node, Process, Requirements, Scratch, Suite, wait_until,
 };
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::cluster().program("timeout").ours();
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
+    let needs = Requirements::of("cluster dropin timeout");
     for (name, calls, steps) in [
         (
             "killed_during_call_returns_same",

@@ -6,25 +6,11 @@ use std::path::PathBuf;
 use quorate_testkit::any_cluster::{AnyCluster, without_date_and_ring};
 use quorate_testkit::command::{config_of, errors, printed, quorate};
 use quorate_testkit::compare::assert_same;
-use quorate_testkit::{Cluster, Requirements, Scratch, Suite, add_tests};
+use quorate_testkit::{Cluster, Scratch};
 
 use crate::commands::serve::ServedCluster;
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let none = Requirements::none();
-    add_tests!(suite, &none, [ctl_starts_only_listed_nodes]);
-    let tool = none.program("corosync-quorumtool");
-    add_tests!(suite, &tool, [program_waits_on_node_that_is_added]);
-    let needs = Requirements::cluster()
-        .program("corosync-quorumtool")
-        .program("corosync-cfgtool")
-        .program("corosync-cmapctl");
-    add_tests!(
-        suite,
-        &needs,
-        [reload_has_same_effect, refused_reload_has_same_effect]
-    );
-}
+const NEEDS: &str = "cluster corosync-quorumtool corosync-cfgtool corosync-cmapctl";
 
 /// What the node's tools print, without the counters of this node's own history.
 fn state(cluster: &AnyCluster, node: u32) -> String {
@@ -58,6 +44,7 @@ fn play(cluster: &AnyCluster, write: &dyn Fn(&str)) -> String {
     text + &grown + &removed
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn reload_has_same_effect() {
     let ids = |nodes: &str| -> Vec<u32> {
         let ids = nodes.split(' ').map(str::parse);
@@ -101,6 +88,7 @@ const CHANGES: [(&str, &str); 7] = [
     ),
 ];
 
+#[quorate_testkit::test(NEEDS)]
 fn refused_reload_has_same_effect() {
     let play = |cluster: &AnyCluster, files: &[PathBuf]| {
         let texts = files
@@ -141,6 +129,7 @@ fn refused_reload_has_same_effect() {
     assert_same("refused reloads", &expected, &play(&simulated, &[file]));
 }
 
+#[quorate_testkit::test]
 fn ctl_starts_only_listed_nodes() {
     let scratch = Scratch::new("growth");
     let write = |nodes: &[u32]| config_of(&scratch, nodes, "");
@@ -175,6 +164,7 @@ fn ctl_starts_only_listed_nodes() {
 }
 
 /// The program starts before its node is in the configuration.
+#[quorate_testkit::test("corosync-quorumtool")]
 fn program_waits_on_node_that_is_added() {
     let scratch = Scratch::new("added");
     let second = config_of(&scratch, &[1, 2], "");

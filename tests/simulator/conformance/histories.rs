@@ -17,7 +17,7 @@ use std::path::PathBuf;
 
 use quorate_scenario::Operation;
 use quorate_testkit::random::rounds;
-use quorate_testkit::{Requirements, Suite, add_tests, source_root};
+use quorate_testkit::{Requirements, Suite, source_root};
 
 mod configurations;
 mod device;
@@ -31,7 +31,6 @@ mod simulated;
 use configurations::{CONFIGURATIONS, Configuration};
 use play::{Step, differences, recording};
 use real::Real;
-use rings::votes_of_broken_ring_are_recognized;
 use simulated::Simulated;
 
 const RECORD: &str = "QUORATE_RECORD";
@@ -39,11 +38,11 @@ const RECORD: &str = "QUORATE_RECORD";
 const LIVE: usize = 10;
 const ATTEMPTS: usize = 5;
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    add_tests!(suite, [votes_of_broken_ring_are_recognized]);
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
     for configuration in live_configurations() {
         let name = format!("live/{}", configuration.name);
-        suite.test_with(&name, &Requirements::cluster(), move || {
+        suite.test_with(&name, &Requirements::of("cluster"), move || {
             live(&configuration)
         });
     }
@@ -52,7 +51,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
         suite.test(&name, || recorded(configuration));
     }
     if let Some(histories) = random::histories() {
-        suite.test_with("random", &Requirements::cluster(), move || {
+        suite.test_with("random", &Requirements::of("cluster"), move || {
             random::play(histories)
         });
     }

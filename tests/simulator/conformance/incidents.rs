@@ -5,16 +5,7 @@ use std::time::Duration;
 use quorate_testkit::any_cluster::AnyCluster;
 use quorate_testkit::command::{config, printed};
 use quorate_testkit::compare::assert_same;
-use quorate_testkit::{Cluster, Requirements, Scratch, Suite, add_tests, wait_until};
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::cluster().program("corosync-cmapctl");
-    add_tests!(
-        suite,
-        &needs,
-        [keys_have_the_same_effect, counters_show_the_same]
-    );
-}
+use quorate_testkit::{Cluster, Scratch, wait_until};
 
 /// Runs a history on two real and two simulated nodes, with a token timeout of 1 s.
 fn compare(history: fn(&AnyCluster) -> String) -> String {
@@ -41,6 +32,7 @@ fn counted(cluster: &AnyCluster, node: u32) -> String {
     shell(cluster, node, script)
 }
 
+#[quorate_testkit::test("cluster corosync-cmapctl")]
 fn keys_have_the_same_effect() {
     let text = compare(|cluster| {
         cluster.wait_members(&[1, 2], true);
@@ -68,6 +60,7 @@ fn keys_have_the_same_effect() {
     assert!(text.contains("consensus (u32) = 18000"), "{text}");
 }
 
+#[quorate_testkit::test("cluster corosync-cmapctl")]
 fn counters_show_the_same() {
     let text = compare(|cluster| {
         cluster.wait_members(&[1, 2], true);

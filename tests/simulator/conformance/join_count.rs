@@ -5,16 +5,9 @@
 
 use std::os::unix::fs::symlink;
 
-use quorate_testkit::{CProgram, Requirements, Shell, Suite, add_tests};
+use quorate_testkit::{CProgram, Shell};
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::none()
-        .programs(&["cc", "corosync-cmapctl"])
-        .header("corosync/cpg.h")
-        .header("corosync/quorum.h");
-    add_tests!(suite, &needs, [unreported_ring_shows_only_in_cmap]);
-}
-
+#[quorate_testkit::test("cc corosync-cmapctl corosync/cpg.h corosync/quorum.h")]
 fn unreported_ring_shows_only_in_cmap() {
     let shell = Shell::new("join-count");
     let program =

@@ -8,12 +8,7 @@ use std::sync::Arc;
 
 use quorate_testkit::command::{executable, finish, printed, spawn};
 use quorate_testkit::conf_files::{ADDRESSES, HOSTS, valid, write_files};
-use quorate_testkit::{NodeSpace, Random, Requirements, Scratch, Suite, add_tests};
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::cluster().root().program("corosync-cmapctl");
-    add_tests!(suite, &needs, [valid_files_set_the_same]);
-}
+use quorate_testkit::{NodeSpace, Random, Scratch};
 
 /// Starts corosync, prints its keys, and ends it.
 const START: &str = "mkdir -p /run/corosync; hostname $2
@@ -24,6 +19,7 @@ const START: &str = "mkdir -p /run/corosync; hostname $2
     done
     kill $daemon; wait";
 
+#[quorate_testkit::test("cluster corosync-cmapctl")]
 fn valid_files_set_the_same() {
     let number = |name: &str| std::env::var(name).map(|text| text.parse().expect("a number"));
     let mut random = Random::new(number("QUORATE_SIMULATION_SEED").unwrap_or(1));

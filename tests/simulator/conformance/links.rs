@@ -5,23 +5,9 @@ use std::fs;
 use quorate_testkit::any_cluster::AnyCluster;
 use quorate_testkit::command::{config, printed, simulated};
 use quorate_testkit::compare::assert_same;
-use quorate_testkit::{
-    CProgram, Cluster, Requirements, Scratch, Signal, Suite, add_tests, wait_until,
-};
+use quorate_testkit::{CProgram, Cluster, Scratch, Signal, wait_until};
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::cluster()
-        .program("corosync-cfgtool")
-        .program("corosync-cmapctl")
-        .program("corosync-notifyd")
-        .program("setpriv")
-        .program("stdbuf");
-    add_tests!(
-        suite,
-        &needs,
-        [cut_links_are_shown_the_same, statistics_return_same]
-    );
-}
+const NEEDS: &str = "cluster corosync-cfgtool corosync-cmapctl corosync-notifyd setpriv stdbuf";
 
 /// Node 2 loses one link, then the other one, and gets them back. Returns the output of the tools, and the events
 /// of corosync-notifyd.
@@ -85,6 +71,7 @@ fn play(cluster: &AnyCluster) -> (String, Vec<String>) {
     (text + &keys + &counters, links.collect())
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn cut_links_are_shown_the_same() {
     let scratch = Scratch::new("links");
     let file = config(&scratch, 3);
@@ -114,6 +101,7 @@ fn cut_links_are_shown_the_same() {
     );
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn statistics_return_same() {
     let program = CProgram::new("statistics").source("tests/simulator/conformance/links.c");
     let program = program.link("cmap").build();

@@ -25,31 +25,6 @@ mod vqsim;
 
 use quorate_testkit::{Builder, Cluster};
 
-pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
-    both::run_all(suite);
-    cfg::run_all(suite);
-    check_edits::run_all(suite);
-    generated_edits::run_all(suite);
-    check_rows::run_all(suite);
-    check_statements::run_all(suite);
-    cpg::run_all(suite);
-    daemon_end::run_all(suite);
-    growth::run_all(suite);
-    histories::run_all(suite);
-    incidents::run_all(suite);
-    join_count::run_all(suite);
-    keys::run_all(suite);
-    links::run_all(suite);
-    ncssdk::run_all(suite);
-    qdevice_extra_info::run_all(suite);
-    synchronization::run_all(suite);
-    timed::run_all(suite);
-    tools::run_all(suite);
-    users::run_all(suite);
-    votequorum::run_all(suite);
-    vqsim::run_all(suite);
-}
-
 /// Starts a real cluster with a token timeout that a busy machine does not reach. Otherwise the daemons could form a new ring
 /// in the middle of a test, and refuse calls while they do so.
 fn start_steady(cluster: Builder) -> Cluster {

@@ -13,11 +13,9 @@ use quorate_testkit::{
 
 use crate::commands::serve::ServedCluster;
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::cluster()
-        .program("setpriv")
-        .program("mkfifo")
-        .ours();
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
+    let needs = Requirements::of("cluster dropin setpriv mkfifo");
     for (name, history) in [
         ("killed_node_causes_same_callbacks", NODE_KILLED),
         ("stopped_node_causes_same_callbacks", NODE_STOPPED),
@@ -32,16 +30,6 @@ pub(crate) fn run_all(suite: &mut Suite) {
     ] {
         suite.test_with(name, &needs, move || history.compare());
     }
-    suite.test_with(
-        "calls_without_events_time_out",
-        &Requirements::none().ours(),
-        calls_without_events_time_out,
-    );
-    suite.test_with(
-        "full_queue_delays_no_callback",
-        &Requirements::none().ours(),
-        full_queue_delays_no_callback,
-    );
 }
 
 /// A step in a simulated cluster, the same in a real one, and the expected callbacks.
@@ -216,6 +204,7 @@ fn with_epoch_order(callbacks: Vec<String>) -> Vec<(bool, String)> {
 }
 
 /// Without events of the group, calls fail after `QUORATE_TIMEOUT_MS`, and have no effect later.
+#[quorate_testkit::test("dropin")]
 fn calls_without_events_time_out() {
     let scratch = Scratch::new("ncs-timeouts");
     let scenario = scratch.path().join("scenario.toml");
@@ -266,6 +255,7 @@ fn calls_without_events_time_out() {
     }
 }
 
+#[quorate_testkit::test("dropin")]
 fn full_queue_delays_no_callback() {
     let scenario = source_root().join("tests/simulator/conformance/ncssdk/full-queue.toml");
     let mut command = Command::new(executable());

@@ -11,20 +11,14 @@ use quorate_testkit::any_cluster::AnyCluster;
 use quorate_testkit::command::config_with;
 use quorate_testkit::compare::assert_same;
 use quorate_testkit::wait::LIMIT;
-use quorate_testkit::{
-    CProgram, Cluster, Library, Requirements, Scratch, Suite, add_tests, source_root,
-};
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::cluster().program("setpriv").ours();
-    add_tests!(suite, &needs, [extra_info_is_delivered_the_same]);
-}
+use quorate_testkit::{CProgram, Cluster, Library, Scratch, source_root};
 
 const DEVICE: &str = "device {\nmodel: net\nvotes: 1\n}";
 
 /// The defects of corosync 3.1 that upstream's daemon still has.
 const COMPAT: [&str; 3] = ["uint8-quorum", "lost-tracking", "wrapping-votes"];
 
+#[quorate_testkit::test("cluster dropin setpriv")]
 fn extra_info_is_delivered_the_same() {
     let program = CProgram::new("extra")
         .source("tests/simulator/conformance/qdevice_extra_info.c")

@@ -4,19 +4,14 @@ use quorate_testkit::any_cluster::AnyCluster;
 use quorate_testkit::command::config_with;
 use quorate_testkit::compare::assert_same;
 use quorate_testkit::wait::LIMIT;
-use quorate_testkit::{CProgram, Cluster, Requirements, Scratch, Suite, add_tests};
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    let headers = ["cfg", "cmap", "cpg", "quorum", "votequorum"].iter();
-    let needs = headers.fold(Requirements::cluster().program("setpriv"), |needs, name| {
-        needs.header(&format!("corosync/{name}.h"))
-    });
-    add_tests!(suite, &needs, [requests_on_open_connections_wait]);
-}
+use quorate_testkit::{CProgram, Cluster, Scratch};
 
 /// The daemon waits for the vote as long as the calls take on a busy machine.
 const DEVICE: &str = "device {\nmodel: net\nvotes: 1\ntimeout: 60000\nsync_timeout: 60000\n}";
 
+#[quorate_testkit::test(
+    "cluster setpriv corosync/cfg.h corosync/cmap.h corosync/cpg.h corosync/quorum.h"
+)]
 fn requests_on_open_connections_wait() {
     let mut program =
         CProgram::new("synchronization").source("tests/simulator/conformance/synchronization.c");

@@ -22,12 +22,10 @@ use std::time::Duration;
 
 use quorate_testkit::command::{errors, executable, finish, spawn};
 use quorate_testkit::random::is_long;
-use quorate_testkit::{CProgram, Requirements, Scratch, Suite, add_tests, source_root};
+use quorate_testkit::{CProgram, Requirements, Scratch, Suite, source_root};
 
 use history::History;
-use seen::{
-    Seen, brief_states_are_optional_and_order_is_not, only_short_loss_of_quorum_is_brief_split,
-};
+use seen::Seen;
 
 /// The seeds among which a real run is looked for, and those that must all have its outcome.
 const SOME_SEEDS: u64 = 24;
@@ -52,21 +50,15 @@ const START: Duration = Duration::from_secs(10);
 /// daemons differ from the model only in some runs of 26, and its recording is one of those.
 const BEYOND_THE_MODEL: [u64; 4] = [26, 34, 60, 68];
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    add_tests!(
-        suite,
-        [
-            brief_states_are_optional_and_order_is_not,
-            only_short_loss_of_quorum_is_brief_split
-        ]
-    );
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
     let headers = [
         "corosync/cpg.h",
         "corosync/quorum.h",
         "corosync/votequorum.h",
     ];
-    let needs = Requirements::none().programs(&["cc"]);
-    let needs = headers.into_iter().fold(needs, Requirements::header);
+    let needs = Requirements::of("cc");
+    let needs = headers.into_iter().fold(needs, Requirements::and);
     for file in fs::read_dir(recorded()).expect("it is there").flatten() {
         let name = format!(
             "recorded_{}",
@@ -90,7 +82,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
         });
     }
     let daemons = ["corosync", "corosync-qdevice", "corosync-qnetd", "ip", "cc"];
-    let needs = needs.user_namespaces().programs(&daemons);
+    let needs = needs.and("user-namespaces").programs(&daemons);
     let seeds = (0..).filter(|seed| is_recording() || !BEYOND_THE_MODEL.contains(seed));
     for seed in seeds.take(if is_long() { 100 } else { 0 }) {
         suite.test_with(&format!("random_{seed:02}"), &needs, move || {

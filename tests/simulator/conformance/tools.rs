@@ -4,23 +4,13 @@ use std::ffi::OsStr;
 
 use quorate_testkit::command::{config, printed, simulated};
 use quorate_testkit::compare::assert_same;
-use quorate_testkit::{CProgram, Cluster, Library, Requirements, Scratch, Suite, add_tests};
+use quorate_testkit::{CProgram, Cluster, Library, Scratch};
 
 use super::start_steady;
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::cluster()
-        .program("setpriv")
-        .ours()
-        .header("corosync/cmap.h")
-        .header("corosync/quorum.h");
-    add_tests!(
-        suite,
-        &needs,
-        [libcmap_calls_return_same, libquorum_calls_return_same]
-    );
-}
+const NEEDS: &str = "cluster dropin setpriv corosync/cmap.h corosync/quorum.h";
 
+#[quorate_testkit::test(NEEDS)]
 fn libcmap_calls_return_same() {
     compare_calls(
         "cmap",
@@ -29,6 +19,7 @@ fn libcmap_calls_return_same() {
     );
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn libquorum_calls_return_same() {
     compare_calls("quorum", "tests/dropin/quorum/calls.c", "event nodelist");
 }

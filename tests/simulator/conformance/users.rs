@@ -5,27 +5,12 @@ use std::path::{Path, PathBuf};
 
 use quorate_testkit::command::{config, errors, printed, quorate, unprivileged};
 use quorate_testkit::compare::assert_same;
-use quorate_testkit::{CProgram, Cluster, Requirements, Scratch, Suite, add_tests};
+use quorate_testkit::{CProgram, Cluster, Scratch};
 
 /// Ids that no user of this machine has.
 const UIDGID: &str = "uidgid {\nuid: 4242\n}\nuidgid {\ngid: 4343\n}";
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::cluster()
-        .header("corosync/cmap.h")
-        .program("corosync-quorumtool")
-        .program("corosync-cmapctl")
-        .program("setpriv");
-    add_tests!(
-        suite,
-        &needs,
-        [
-            uidgid_admits_same_users,
-            ipc_files_are_private,
-            other_users_are_refused_by_default
-        ]
-    );
-}
+const NEEDS: &str = "cluster corosync-quorumtool corosync-cmapctl setpriv corosync/cmap.h";
 
 /// The configuration of one node with these entries.
 fn with_users(scratch: &Scratch) -> PathBuf {
@@ -36,6 +21,7 @@ fn with_users(scratch: &Scratch) -> PathBuf {
 }
 
 /// The real ids decide: the kernel reports them for a connection.
+#[quorate_testkit::test(NEEDS)]
 fn uidgid_admits_same_users() {
     let program = CProgram::new("users")
         .source("tests/simulator/conformance/users.c")
@@ -99,6 +85,7 @@ fn opened(config: &Path, script: &str) -> std::process::Output {
 }
 
 /// Other users can neither list nor read the files of a connection.
+#[quorate_testkit::test(NEEDS)]
 fn ipc_files_are_private() {
     let script = "
         umask 077
@@ -127,6 +114,7 @@ fn ipc_files_are_private() {
 }
 
 /// Other users are refused by default, even if root runs the cluster; the option requires root.
+#[quorate_testkit::test(NEEDS)]
 fn other_users_are_refused_by_default() {
     let scratch = Scratch::new("users");
     let file = with_users(&scratch);

@@ -8,19 +8,20 @@ use std::process::Output;
 
 use quorate_testkit::command::{config, printed, simulated, unprivileged};
 use quorate_testkit::compare::assert_same;
-use quorate_testkit::{CProgram, Cluster, Library, Load, Requirements, Scratch, Suite, add_tests};
+use quorate_testkit::{CProgram, Cluster, Library, Load, Scratch};
 
 use super::start_steady;
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::cluster()
-        .program("corosync-quorumtool")
-        .program("setpriv")
-        .ours();
-    add_tests!(suite, [different_output_is_detected]);
-    suite.test_with("calls_on_one_node_return_same", &needs, || calls(1));
-    suite.test_with("calls_on_three_nodes_return_same", &needs, || calls(3));
-    add_tests!(suite, &needs, [dispatch_fails_for_more_than_512_nodes]);
+const NEEDS: &str = "cluster dropin corosync-quorumtool setpriv";
+
+#[quorate_testkit::test(NEEDS)]
+fn calls_on_one_node_return_same() {
+    calls(1);
+}
+
+#[quorate_testkit::test(NEEDS)]
+fn calls_on_three_nodes_return_same() {
+    calls(3);
 }
 
 /// The output of a program in all four combinations.
@@ -56,6 +57,7 @@ impl Matrix {
 }
 
 /// A difference in any line of any output is detected, except ring numbers between clusters.
+#[quorate_testkit::test]
 fn different_output_is_detected() {
     let text = |ring: &str| format!("getinfo = CS_OK\n  event nodes ring=1.{ring} nodes=1\nend\n");
     let same = Matrix {
@@ -168,6 +170,7 @@ fn watch_simulated(
 }
 
 /// The original has no limit.
+#[quorate_testkit::test(NEEDS)]
 fn dispatch_fails_for_more_than_512_nodes() {
     let program = program("votequorum", "watch");
     // Corosync 3.1 truncates the required 257 votes to 1, so every node starts quorate.

@@ -2,36 +2,13 @@
 
 use std::process::Command;
 
+use quorate_testkit::Shell;
 use quorate_testkit::command::executable;
-use quorate_testkit::{Requirements, Shell, Suite, add_tests};
 
 use super::with_workers;
 use crate::commands::watch::Terminal;
 
-pub(super) fn run_all(suite: &mut Suite, needs: &Requirements) {
-    add_tests!(suite, needs, [time_waits_until_debugger_sees_exit]);
-    let gdb = needs.clone().program("gdb").ours();
-    add_tests!(
-        suite,
-        &gdb,
-        [
-            run_is_the_same_as_without_debugger,
-            unseeded_program_waits_at_breakpoint,
-            wrong_arguments_are_named
-        ]
-    );
-    add_tests!(
-        suite,
-        &gdb.clone().user_namespaces(),
-        [private_node_is_debugged]
-    );
-    add_tests!(
-        suite,
-        &gdb.clone().program("strace"),
-        [other_debugger_gets_process_id]
-    );
-    add_tests!(suite, &gdb.program("tmux"), [terminal_belongs_to_debugger]);
-}
+const NEEDS: &str = "dropin cc gdb corosync/cpg.h corosync/quorum.h";
 
 const RUN: &str = "quorate run -q --scenario s.toml";
 
@@ -69,6 +46,7 @@ fn compare(keys: &str, targets: &[(&str, usize)]) {
     }
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn run_is_the_same_as_without_debugger() {
     compare(
         "",
@@ -81,11 +59,13 @@ fn run_is_the_same_as_without_debugger() {
     );
 }
 
+#[quorate_testkit::test(NEEDS, "user-namespaces")]
 fn private_node_is_debugged() {
     compare("private = ['/run']", &[("1", 6), ("1@30m", 2)]);
 }
 
 /// The kernel tells the parent of an exit only after the debugger.
+#[quorate_testkit::test("cc corosync/cpg.h corosync/quorum.h")]
 fn time_waits_until_debugger_sees_exit() {
     let shell = Shell::new("slow-debugger");
     shell.write("slow.c", include_str!("slow_debugger.c"));
@@ -100,6 +80,7 @@ fn time_waits_until_debugger_sees_exit() {
     shell.expect(&script, 0, &["node 1: sleep waits at", "slept"]);
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn unseeded_program_waits_at_breakpoint() {
     let gdb = "gdb -nx -batch -ex start -ex 'shell sleep 4' -ex continue";
     let script = format!(
@@ -112,11 +93,13 @@ fn unseeded_program_waits_at_breakpoint() {
     );
 }
 
+#[quorate_testkit::test(NEEDS, "strace")]
 fn other_debugger_gets_process_id() {
     let script = format!("{RUN} --debug 2 --debugger 'strace --attach={{}} -e connect'");
     prepared("").expect(&script, 0, &["connect(", "node2/cpg"]);
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn wrong_arguments_are_named() {
     let shell = prepared("nodes = 1");
     for (words, status, message) in [
@@ -139,6 +122,7 @@ fn wrong_arguments_are_named() {
 }
 
 /// Ctrl-C finds a program in an endless loop, and leaves the other one and the run alone.
+#[quorate_testkit::test(NEEDS, "tmux")]
 fn terminal_belongs_to_debugger() {
     let shell = Shell::new("terminal");
     shell.write(

@@ -1,25 +1,18 @@
 //! The commands of the tutorial and of the guide "Debug a find", and the output that they show.
 
-use quorate_testkit::{Requirements, Shell, Suite, add_tests, source_root};
+use quorate_testkit::{Shell, source_root};
 
 const GUIDE: &str = include_str!("../../../docs/guide/debug-a-find.md");
 const TUTORIAL: &str = include_str!("../../../docs/guide/tutorial.md");
 
-pub(super) fn run_all(suite: &mut Suite, needs: &Requirements) {
-    add_tests!(
-        suite,
-        &needs.clone().programs(&["gdb", "gcov", "make", "patch"]),
-        [
-            commands_print_what_guide_shows,
-            commands_print_what_tutorial_shows
-        ]
-    );
-}
+const NEEDS: &str = "cc gdb gcov make patch corosync/cpg.h corosync/quorum.h";
 
+#[quorate_testkit::test(NEEDS)]
 fn commands_print_what_guide_shows() {
     follow(GUIDE, "examples/replicated");
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn commands_print_what_tutorial_shows() {
     follow(TUTORIAL, "examples/quorumd");
 }

@@ -5,18 +5,7 @@ mod guide;
 mod reports;
 mod sanitizers;
 
-use quorate_testkit::{Requirements, Shell, Suite, source_root};
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::none()
-        .program("cc")
-        .header("corosync/cpg.h")
-        .header("corosync/quorum.h");
-    debugger::run_all(suite, &needs);
-    guide::run_all(suite, &needs);
-    reports::run_all(suite, &needs);
-    sanitizers::run_all(suite, &needs);
-}
+use quorate_testkit::{Shell, source_root};
 
 /// A directory with `./workers`, which this command has compiled.
 fn with_workers(compiler: &str) -> Shell {

@@ -3,25 +3,7 @@
 use std::fs;
 
 use quorate_scenario::Scenario;
-use quorate_testkit::{Outcome, Requirements, Shell, Suite, add_tests, source_root};
-
-pub(super) fn run_all(suite: &mut Suite, needs: &Requirements) {
-    add_tests!(
-        suite,
-        [
-            find_names_program_node_and_replay,
-            failing_program_is_started_three_times,
-            summary_fits_and_leaves_out_checks,
-            short_help_has_options_of_guides,
-            examples_have_no_key_with_its_default
-        ]
-    );
-    add_tests!(
-        suite,
-        &needs.clone().program("gdb"),
-        [crash_names_core_file]
-    );
-}
+use quorate_testkit::{Outcome, Shell, source_root};
 
 fn with_program(keys: &str, command: &str) -> Shell {
     let shell = Shell::new("reports");
@@ -33,6 +15,7 @@ fn with_program(keys: &str, command: &str) -> Shell {
 }
 
 /// The property fails too, but later.
+#[quorate_testkit::test]
 fn find_names_program_node_and_replay() {
     let command = "while sleep 4; do quorate status > /dev/null || test $QUORATE_NODE != 2 || \
                    { touch $QUORATE_SHARED_DIR/lost; echo last words; kill -SEGV $$; }; done";
@@ -57,6 +40,7 @@ fn find_names_program_node_and_replay() {
     }
 }
 
+#[quorate_testkit::test]
 fn failing_program_is_started_three_times() {
     let shell = with_program(
         "step = [{ after = '100s', heal = true }]",
@@ -71,6 +55,7 @@ fn failing_program_is_started_three_times() {
     assert!(!text.contains('\x1b'), "{text}");
 }
 
+#[quorate_testkit::test]
 fn summary_fits_and_leaves_out_checks() {
     let search =
         "COLUMNS=50 quorate search --scenario s.toml --seed 1 --runs 1 --operations partition";
@@ -91,6 +76,7 @@ fn summary_fits_and_leaves_out_checks() {
     );
 }
 
+#[quorate_testkit::test("cc gdb corosync/cpg.h corosync/quorum.h")]
 fn crash_names_core_file() -> Outcome {
     let shell = Shell::new("core");
     shell.write(
@@ -121,6 +107,7 @@ fn crash_names_core_file() -> Outcome {
     Outcome::Passed
 }
 
+#[quorate_testkit::test]
 fn short_help_has_options_of_guides() {
     let shell = Shell::new("help");
     let guides = shell.expect(&format!("cat {:?}/docs/guide/*.md", source_root()), 0, &[]);
@@ -147,6 +134,7 @@ fn short_help_has_options_of_guides() {
     }
 }
 
+#[quorate_testkit::test]
 fn examples_have_no_key_with_its_default() {
     let script = format!(
         "find {:?}/examples -name '*.toml' ! -path '*/rust/*'",

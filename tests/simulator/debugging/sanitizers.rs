@@ -1,12 +1,13 @@
 //! Sanitizers in virtual time, with their runtimes before and after the preload library.
 
 use quorate_testkit::random::is_long;
-use quorate_testkit::{Requirements, Shell, Suite, add_tests};
+use quorate_testkit::{Requirements, Shell, Suite};
 
 use super::with_workers;
 
-pub(super) fn run_all(suite: &mut Suite, needs: &Requirements) {
-    let needs = needs.clone().programs(&["gcc", "clang"]).ours();
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
+    let needs = Requirements::of("dropin cc gcc clang corosync/cpg.h corosync/quorum.h");
     for (name, compiler) in [
         ("gcc", "gcc"),
         ("gcc_static", "gcc -static-libtsan"),
@@ -20,7 +21,6 @@ pub(super) fn run_all(suite: &mut Suite, needs: &Requirements) {
             },
         );
     }
-    add_tests!(suite, &needs, [report_fails_run_whatever_ends_the_program]);
 }
 
 fn thread_sanitizer_reports_only_the_race(compiler: &str) {
@@ -69,6 +69,7 @@ fn thread_sanitizer_reports_only_the_race(compiler: &str) {
 }
 
 /// The status is that of a shell, of SIGTERM, or excused, and the report is not in the output.
+#[quorate_testkit::test("dropin cc gcc clang corosync/cpg.h corosync/quorum.h")]
 fn report_fails_run_whatever_ends_the_program() {
     let shell = Shell::new("sanitizers");
     shell.write(

@@ -7,7 +7,7 @@ use std::process::Command;
 
 use quorate_testkit::{CProgram, Library, Scratch, source_root};
 
-use crate::run_with;
+use super::run_with;
 
 /// Writes the examples of the pages with these prefixes to `examples.h`.
 fn written(beginnings: &[&str], scratch: &Scratch) {
@@ -46,7 +46,8 @@ fn printed(command: &mut Command) -> String {
     format!("{}{errors}", String::from_utf8_lossy(&output.stdout))
 }
 
-pub(crate) fn examples() {
+#[quorate_testkit::test("build cc corosync/votequorum.h")]
+fn examples_work() {
     let scratch = Scratch::new("manual");
     let pages = [
         "votequorum_",
@@ -82,7 +83,8 @@ pub(crate) fn examples() {
     assert!(!text.contains("already finalized"), "{text}");
 }
 
-pub(crate) fn ncs_examples() {
+#[quorate_testkit::test("build cc corosync/votequorum.h")]
+fn ncs_examples_work() {
     let scratch = Scratch::new("manual");
     written(&["NCS_", "ncs_"], &scratch);
     let path = program("manual_ncs", &scratch)

@@ -1,24 +1,9 @@
 //! A program cannot set the machine's clock or reset the machine. These tests have no privilege on
 //! the machine, see only stand-ins for its devices, and pass invalid arguments.
 
-use quorate_testkit::{Requirements, Suite, add_tests};
-
 use super::{inputs, isolated};
 
-pub(super) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::none()
-        .programs(&["cc", "ip"])
-        .user_namespaces();
-    add_tests!(
-        suite,
-        &needs,
-        [
-            calls_on_machine_are_refused_and_reported,
-            only_private_node_has_capabilities
-        ]
-    );
-}
-
+#[quorate_testkit::test("user-namespaces cc ip")]
 fn calls_on_machine_are_refused_and_reported() {
     let shell = inputs("cc fence.c -o fence");
     let run = |call| {
@@ -57,6 +42,7 @@ fn calls_on_machine_are_refused_and_reported() {
     }
 }
 
+#[quorate_testkit::test("user-namespaces cc ip")]
 fn only_private_node_has_capabilities() {
     const SYS_BOOT_AND_SYS_TIME: u64 = (1 << 22) | (1 << 25);
     let shell = inputs("echo 'grep -E ^Cap[PEB] /proc/self/status > caps' > caps.sh");

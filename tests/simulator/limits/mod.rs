@@ -5,16 +5,9 @@ mod network;
 mod ordinary;
 mod workers;
 
-use quorate_testkit::{Shell, Suite};
+use quorate_testkit::Shell;
 
 const SEEDED: &str = r#"schedule = "seeded""#;
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    machine::run_all(suite);
-    network::run_all(suite);
-    ordinary::run_all(suite);
-    workers::run_all(suite);
-}
 
 /// A directory with the files of `inputs`, after this script has run in it.
 fn inputs(script: &str) -> Shell {

@@ -1,6 +1,6 @@
 //! The programs' own TCP and UDP.
 
-use quorate_testkit::{Requirements, Shell, Suite, add_tests, source_root};
+use quorate_testkit::{Shell, source_root};
 
 use super::{inputs, isolated};
 
@@ -9,26 +9,6 @@ const NO_ADDRESS: &str = "simulated nodes have no addresses";
 
 const PARTITION: &str = "partition = [[1], [2, 3]]";
 const RUN: &str = "quorate run -q --scenario s.toml --node all";
-
-pub(super) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::none()
-        .programs(&["cc", "ip"])
-        .user_namespaces();
-    add_tests!(
-        suite,
-        &needs,
-        [
-            only_traffic_across_fault_causes_one_warning,
-            outside_server_causes_warning_in_virtual_time,
-            connection_of_static_program_causes_warning,
-            warning_reaches_reports_search_and_detached_server,
-            private_node_that_calls_its_peer_causes_warning,
-            port_of_other_node_or_job_is_explained,
-            live_node_gets_no_byte,
-            address_of_node_works_where_program_listens
-        ]
-    );
-}
 
 fn peers(step: &str) -> Shell {
     let header = source_root().join("tests/support/include/filters.h");
@@ -44,6 +24,7 @@ fn write_scenario(shell: &Shell, step: &str) {
     shell.write("s.toml", scenario);
 }
 
+#[quorate_testkit::test("user-namespaces cc ip")]
 fn only_traffic_across_fault_causes_one_warning() {
     let shell = peers(PARTITION);
     for (step, arguments, warnings) in [
@@ -85,6 +66,7 @@ const SERVER_OF_TEST: &str = "for protocol in tcp udp; do
         until grep -q :1B61 /proc/net/$protocol; do sleep 0.01; done
     done\n";
 
+#[quorate_testkit::test("user-namespaces cc ip")]
 fn outside_server_causes_warning_in_virtual_time() {
     let shell = peers(PARTITION);
     for (pace, protocol, warnings) in [("idle", "tcp", 1), ("idle", "udp", 1), ("real", "tcp", 0)] {
@@ -97,6 +79,7 @@ fn outside_server_causes_warning_in_virtual_time() {
     }
 }
 
+#[quorate_testkit::test("user-namespaces cc ip")]
 fn connection_of_static_program_causes_warning() {
     let shell = peers(&format!("{PARTITION} }}, {{ after = '1ms', heal = true"));
     let script = format!(
@@ -110,6 +93,7 @@ fn connection_of_static_program_causes_warning() {
     );
 }
 
+#[quorate_testkit::test("user-namespaces cc ip")]
 fn warning_reaches_reports_search_and_detached_server() {
     let shell = peers(PARTITION);
     shell.write(
@@ -140,6 +124,7 @@ fn warning_reaches_reports_search_and_detached_server() {
     }
 }
 
+#[quorate_testkit::test("user-namespaces cc ip")]
 fn private_node_that_calls_its_peer_causes_warning() {
     let shell = peers(PARTITION);
     let scenario = shell.read("s.toml");
@@ -159,6 +144,7 @@ const LIVE_NETWORK: &str = "for host in 1 2 22 99; do ip address add 192.0.2.$ho
     echo '192.0.2.22 beta' > hosts; mount --bind hosts /etc/hosts
     sed -i \"s/^cluster.*/cluster.config = 'live.conf'/\" s.toml\n";
 
+#[quorate_testkit::test("user-namespaces cc ip")]
 fn live_node_gets_no_byte() {
     let shell = peers("heal = true");
     let run = |arguments| {
@@ -188,6 +174,7 @@ fn live_node_gets_no_byte() {
     );
 }
 
+#[quorate_testkit::test("user-namespaces cc ip")]
 fn address_of_node_works_where_program_listens() {
     let shell = peers("heal = true");
     for protocol in ["tcp", "udp"] {
@@ -200,6 +187,7 @@ fn address_of_node_works_where_program_listens() {
     isolated(&shell, &script, 0, &[NO_ADDRESS]);
 }
 
+#[quorate_testkit::test("user-namespaces cc ip")]
 fn port_of_other_node_or_job_is_explained() {
     let shell = peers(PARTITION);
     let explained = ["found port 7009 in use", "share this machine's ports"];

@@ -1,29 +1,12 @@
 //! Ordinary correct programs pass, and the log has the calls that were refused to them.
 
-use quorate_testkit::{Requirements, Suite, add_tests};
-
 use super::{SEEDED, inputs};
 
 const COMPILE: &str = "cc client.c -lcpg -lquorum -o client";
 
-pub(super) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::none()
-        .programs(&["cc", "corosync-quorumtool"])
-        .header("corosync/cpg.h");
-    add_tests!(
-        suite,
-        &needs,
-        [
-            daemon_that_exits_without_corosync_survives_slow_start,
-            loop_without_pause_lets_time_pass_and_repeats,
-            cut_is_refused_only_while_node_between_runs,
-            slow_run_is_not_called_endless,
-            refused_calls_are_logged_and_folded,
-            counter_that_is_not_simulated_causes_warning
-        ]
-    );
-}
+const NEEDS: &str = "cc corosync-quorumtool corosync/cpg.h";
 
+#[quorate_testkit::test(NEEDS)]
 fn daemon_that_exits_without_corosync_survives_slow_start() {
     let shell = inputs(COMPILE);
     let scenario = "stalls = true\ncluster.nodes = 3\nstep = [{ restart = 1 }]
@@ -39,6 +22,7 @@ fn daemon_that_exits_without_corosync_survives_slow_start() {
     shell.expect("quorate run -q --scenario s.toml", 1, &["ended with 1"]);
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn loop_without_pause_lets_time_pass_and_repeats() {
     let shell = inputs(&format!(
         "{COMPILE}; quorate export sdk; cc sdk_poll.c -Isdk/include -Lsdk/lib -lncssdk -o sdk_poll"
@@ -71,6 +55,7 @@ fn loop_without_pause_lets_time_pass_and_repeats() {
     }
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn cut_is_refused_only_while_node_between_runs() {
     let shell = inputs("");
     let cut = "{ leave = [4, 5] }, { cut = { from = 3, to = [1, 2] }, expect.quorate = false }";
@@ -101,6 +86,7 @@ fn cut_is_refused_only_while_node_between_runs() {
 }
 
 /// The program outlasts the scenario by more than the 5 s after which a run is examined.
+#[quorate_testkit::test(NEEDS)]
 fn slow_run_is_not_called_endless() {
     let shell = inputs("");
     shell.write("s.toml", "settle = '1ms'\ncluster.nodes = 1\nexpect.allow = ['no-connection']\nstep = [{ heal = true }]");
@@ -115,6 +101,7 @@ fn slow_run_is_not_called_endless() {
 }
 
 /// The program's own count is the judge.
+#[quorate_testkit::test(NEEDS)]
 fn refused_calls_are_logged_and_folded() {
     let shell = inputs(COMPILE);
     shell.write(
@@ -154,6 +141,7 @@ fn refused_calls_are_logged_and_folded() {
     }
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn counter_that_is_not_simulated_causes_warning() {
     let shell = inputs("");
     let run = |keys| {

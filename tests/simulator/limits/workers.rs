@@ -1,29 +1,12 @@
 //! A worker that crashes while its parent continues.
 
-use quorate_testkit::{Requirements, Suite, add_tests};
-
 use super::{SEEDED, inputs};
 
 const COMPILE: &str = "cc worker.c -o worker";
 const RUN: &str = "ulimit -c 0; quorate run -q --scenario s.toml";
 const SCENARIO: &str = "cluster.nodes = 1\nexpect.allow = ['no-connection']\n";
 
-pub(super) fn run_all(suite: &mut Suite) {
-    add_tests!(
-        suite,
-        &Requirements::none().program("cc"),
-        [
-            only_crash_of_worker_causes_warning,
-            expected_crash_causes_no_warning
-        ]
-    );
-    add_tests!(
-        suite,
-        &Requirements::cluster().user_namespaces(),
-        [crash_on_real_node_causes_warning]
-    );
-}
-
+#[quorate_testkit::test("cc")]
 fn only_crash_of_worker_causes_warning() {
     let shell = inputs(COMPILE);
     shell.expect(
@@ -51,6 +34,7 @@ fn only_crash_of_worker_causes_warning() {
     }
 }
 
+#[quorate_testkit::test("cc")]
 fn expected_crash_causes_no_warning() {
     let shell = inputs(COMPILE);
     shell.write("s.toml", SCENARIO.replace(']', ", 'worker-crash']"));
@@ -68,6 +52,7 @@ fn expected_crash_causes_no_warning() {
     }
 }
 
+#[quorate_testkit::test("cluster user-namespaces")]
 fn crash_on_real_node_causes_warning() {
     let shell = inputs(COMPILE);
     shell.write("s.toml", SCENARIO);

@@ -3,15 +3,7 @@
 mod results;
 mod same_verdict;
 
-use quorate_testkit::{Requirements, Shell, Suite};
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::none()
-        .program("cc")
-        .header("corosync/votequorum.h");
-    results::run_all(suite, &needs);
-    same_verdict::run_all(suite, &needs);
-}
+use quorate_testkit::Shell;
 
 /// A directory with `./service` on corosync's libvotequorum, and `./member` on libncssdk.
 fn inputs() -> Shell {

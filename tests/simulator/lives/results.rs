@@ -1,27 +1,8 @@
 //! What a result says first, and what it warns of.
 
-use quorate_testkit::{Requirements, Suite, add_tests};
-
 use super::inputs;
 
 const RUN: &str = "ulimit -c 0; quorate run -q --timeout 300 --scenario";
-
-pub(super) fn run_all(suite: &mut Suite, needs: &Requirements) {
-    add_tests!(
-        suite,
-        needs,
-        [
-            crash_precedes_missing_callbacks,
-            missing_program_fails_no_check,
-            daemon_that_fails_at_start_has_its_status,
-            helpers_neither_fail_program_nor_keep_it_alive,
-            main_program_is_judged_through_power_cuts,
-            daemon_that_is_not_followed_causes_warning,
-            search_of_ended_program_fails_without_property_or_fault,
-            evicted_program_causes_warning_once_node_has_quorum
-        ]
-    );
-}
 
 /// The lines of the result, without the program's syslog.
 fn result(output: &str) -> Vec<&str> {
@@ -31,6 +12,7 @@ fn result(output: &str) -> Vec<&str> {
         .collect()
 }
 
+#[quorate_testkit::test("cc corosync/votequorum.h")]
 fn crash_precedes_missing_callbacks() {
     let shell = inputs();
     for (program, event) in [("service", "nodelist"), ("member", "epoch")] {
@@ -52,6 +34,7 @@ fn crash_precedes_missing_callbacks() {
     }
 }
 
+#[quorate_testkit::test("cc corosync/votequorum.h")]
 fn missing_program_fails_no_check() {
     let shell = inputs();
     for way in ["after_dashes", "all_nodes", "on", "main", "program"] {
@@ -65,6 +48,7 @@ fn missing_program_fails_no_check() {
     }
 }
 
+#[quorate_testkit::test("cc corosync/votequorum.h")]
 fn daemon_that_fails_at_start_has_its_status() {
     let shell = inputs();
     for options in ["--stop-at-end", "--node all"] {
@@ -73,6 +57,7 @@ fn daemon_that_fails_at_start_has_its_status() {
     }
 }
 
+#[quorate_testkit::test("cc corosync/votequorum.h")]
 fn helpers_neither_fail_program_nor_keep_it_alive() {
     let shell = inputs();
     for (script, status, text) in [
@@ -119,6 +104,7 @@ fn helpers_neither_fail_program_nor_keep_it_alive() {
     );
 }
 
+#[quorate_testkit::test("cc corosync/votequorum.h")]
 fn main_program_is_judged_through_power_cuts() {
     let shell = inputs();
     let run = format!("{RUN} loss.toml --stop-at-end -- ./service detaches");
@@ -132,6 +118,7 @@ fn main_program_is_judged_through_power_cuts() {
     }
 }
 
+#[quorate_testkit::test("cc corosync/votequorum.h")]
 fn daemon_that_is_not_followed_causes_warning() {
     let shell = inputs();
     for keys in ["", "expect.exit_code = 0\n"] {
@@ -152,6 +139,7 @@ fn daemon_that_is_not_followed_causes_warning() {
     }
 }
 
+#[quorate_testkit::test("cc corosync/votequorum.h")]
 fn search_of_ended_program_fails_without_property_or_fault() {
     let shell = inputs();
     shell.write(
@@ -172,6 +160,7 @@ fn search_of_ended_program_fails_without_property_or_fault() {
     }
 }
 
+#[quorate_testkit::test("cc corosync/votequorum.h")]
 fn evicted_program_causes_warning_once_node_has_quorum() {
     let shell = inputs();
     let heal = shell.read("heal.toml");

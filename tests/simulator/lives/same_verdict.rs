@@ -29,13 +29,15 @@ const SHAPES: [(&str, &str); 6] = [
     ("start_script", "./script.sh"),
 ];
 
-pub(super) fn run_all(suite: &mut Suite, needs: &Requirements) {
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
+    let needs = Requirements::of("cc corosync/votequorum.h");
     let rust_test =
         Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("debug/examples/lose_node");
     for (way, at_loss, at_stop) in WAYS {
         let mut needs = needs.clone();
         if way.contains("real") {
-            needs = needs.user_namespaces().programs(&["corosync", "ip"]);
+            needs = needs.and("user-namespaces corosync ip");
         }
         if way.contains("pytest") {
             needs = needs.file(source_root().join("build/venv/bin/pytest"));

@@ -2,8 +2,8 @@
 
 use std::process::Command;
 
+use quorate_testkit::CProgram;
 use quorate_testkit::command::{finish, printed, spawn};
-use quorate_testkit::{CProgram, Requirements, Suite, add_tests};
 
 use super::{Test, program, step};
 use crate::virtual_time::build;
@@ -13,26 +13,11 @@ const BY_DATE: &str = "clock_nanosleep_until timerfd_until sem_timedwait pthread
     pthread_mutex_timedlock pthread_rwlock_timedrdlock pthread_rwlock_timedwrlock pthread_timedjoin_np mq_timedsend \
     mq_timedreceive timer_create_until busy_clock busy_poll futex_waitv";
 
-pub(super) fn run_all(suite: &mut Suite) {
-    add_tests!(
-        suite,
-        &Requirements::none(),
-        [step_concerns_one_node_and_lasts]
-    );
-    add_tests!(
-        suite,
-        &Requirements::none().program("cc"),
-        [
-            only_waits_for_dates_follow_step,
-            timers_overrun_and_are_cancelled
-        ]
-    );
-}
-
 fn clock_step(by: &str) -> String {
     format!("clock_step = {{ node = 1, by = '{by}' }}")
 }
 
+#[quorate_testkit::test]
 fn step_concerns_one_node_and_lasts() {
     let script = "echo $(date -u +%H:%M) $(cut -c1-3 /proc/uptime); sleep 100";
     let scenario = [
@@ -56,6 +41,7 @@ fn step_concerns_one_node_and_lasts() {
 }
 
 /// Each way waits for 3 s. After half a second, the date steps by a second.
+#[quorate_testkit::test("cc")]
 fn only_waits_for_dates_follow_step() {
     for source in ["waits", "timers", "rare_waits"] {
         let program = build(source, &format!("{source}_by_date"), &[]);
@@ -81,6 +67,7 @@ fn only_waits_for_dates_follow_step() {
     }
 }
 
+#[quorate_testkit::test("cc")]
 fn timers_overrun_and_are_cancelled() {
     let program = CProgram::new("dates")
         .source("tests/simulator/machines/dates.c")

@@ -10,7 +10,7 @@ use std::sync::LazyLock;
 use quorate_random::Rng;
 use quorate_testkit::command::{as_nobody, errors, executable, finish, printed, spawn};
 use quorate_testkit::random::is_long;
-use quorate_testkit::{CProgram, Requirements, Suite, add_tests, source_root};
+use quorate_testkit::{CProgram, Requirements, Suite, source_root};
 
 use super::{Test, program, step};
 use crate::commands::serve::ServedCluster;
@@ -22,48 +22,9 @@ static FILES: LazyLock<PathBuf> = LazyLock::new(|| {
     program.build()
 });
 
-pub(super) fn run_all(suite: &mut Suite) {
-    let none = Requirements::none();
-    add_tests!(
-        suite,
-        &none.clone().program("cc"),
-        [
-            power_cut_loses_only_what_was_not_synced,
-            only_listed_files_of_power_cuts_suffer,
-            unseen_syncs_last,
-            failing_disk_refuses_writes_and_syncs,
-            static_program_is_refused
-        ]
-    );
-    add_tests!(
-        suite,
-        &none,
-        [
-            sync_lasts_only_after_its_end,
-            old_writes_last_among_many_files,
-            sparse_file_stays_sparse,
-            faults_that_hit_nothing_are_reported,
-            files_elsewhere_are_reported,
-            invalid_keys_are_refused,
-            served_cluster_has_all_three
-        ]
-    );
-    add_tests!(suite, &none.clone().program("go"), [go_program_is_refused]);
-    add_tests!(
-        suite,
-        &none.clone().file("/usr/bin/python3"),
-        [
-            random_operations_obey_manual,
-            ten_thousand_files_work_under_usual_limit
-        ]
-    );
-    let namespaces = none.clone().user_namespaces().program("setpriv");
-    add_tests!(suite, &namespaces, [private_paths_lose_writes_without_root]);
-    add_tests!(
-        suite,
-        &namespaces.root(),
-        [restoring_stays_inside_directory]
-    );
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
+    let none = Requirements::of("");
     for (journal, synchronous) in [
         ("DELETE", "EXTRA"),
         ("WAL", "EXTRA"),
@@ -72,7 +33,7 @@ pub(super) fn run_all(suite: &mut Suite) {
     ] {
         let name = format!("sqlite_keeps_its_promise/{journal}_{synchronous}");
         let test = move || sqlite_keeps_its_promise(journal, synchronous);
-        suite.test_with(&name, &none.clone().program("sqlite3"), test);
+        suite.test_with(&name, &none.clone().and("sqlite3"), test);
     }
 }
 
@@ -113,6 +74,7 @@ fn outcomes<'a>(
     all
 }
 
+#[quorate_testkit::test("cc")]
 fn power_cut_loses_only_what_was_not_synced() {
     let synced = "aged aged-mapping fsync fdatasync syscall o_sync o_dsync rwf_dsync msync stdio \
                   new/deep/file dir/tmpfile";
@@ -170,6 +132,7 @@ fn power_cut_loses_only_what_was_not_synced() {
     }
 }
 
+#[quorate_testkit::test("cc")]
 fn only_listed_files_of_power_cuts_suffer() {
     for (head, operation, suffering) in [
         ("", "power_off = 1", None),
@@ -193,6 +156,7 @@ fn only_listed_files_of_power_cuts_suffer() {
     }
 }
 
+#[quorate_testkit::test]
 fn sync_lasts_only_after_its_end() {
     for command in ["sync", "sync -f .", "sync file"] {
         let script = format!(
@@ -215,6 +179,7 @@ fn sync_lasts_only_after_its_end() {
     }
 }
 
+#[quorate_testkit::test("user-namespaces")]
 fn private_paths_lose_writes_without_root() {
     let script = "cd /var/lib/x; for n in 1 2 3 4 5 6; do printf n >$n; done; mkdir d; printf n >d/kept; sync d/kept; \
                   printf n >/run/volatile; printf n >d/lost; chmod 0 1 d/lost; chmod 500 d; sleep 100";
@@ -232,6 +197,7 @@ fn private_paths_lose_writes_without_root() {
 }
 
 /// Symbolic links, hard links and a mount lead to files outside, also where a directory was.
+#[quorate_testkit::test("root user-namespaces")]
 fn restoring_stays_inside_directory() {
     let script = "out=$PWD/outside; cd \"$QUORATE_NODE_DIR\"; mkdir dir mounted; printf o >dir/file; ln $out/file hard; sync; \
                   rm -r dir; ln -s $out dir; ln -s $out/file soft; mount --bind $out mounted; \
@@ -290,6 +256,7 @@ fn cut_power_under_sqlite(journal: &str, synchronous: &str, cuts: usize, mut rng
     }
 }
 
+#[quorate_testkit::test("cc")]
 fn failing_disk_refuses_writes_and_syncs() {
     let calls = "write writev pwrite pwritev sendfile copy_file_range fallocate fsync fdatasync syncfs fflush fclose";
     let mut firsts = BTreeSet::new();
@@ -328,6 +295,7 @@ fn assert_refused(output: &Output, status: i32, text: &str) {
     assert!(errors(output).contains(text), "{text}: {}", errors(output));
 }
 
+#[quorate_testkit::test("cc")]
 fn static_program_is_refused() {
     let built = CProgram::new("static_files").source("tests/simulator/machines/files.c");
     let built = built.flag("-static").build();
@@ -344,6 +312,7 @@ fn static_program_is_refused() {
     }
 }
 
+#[quorate_testkit::test("go")]
 fn go_program_is_refused() {
     let test = Test::new(LOSING, &program("exec ./go"));
     let mut go = Command::new("go");
@@ -359,6 +328,7 @@ fn go_program_is_refused() {
     );
 }
 
+#[quorate_testkit::test("cc")]
 fn unseen_syncs_last() {
     let test = Test::new(LOSING, &(files("unseen") + &step("5s", "power_off = 1")));
     let names = [
@@ -374,6 +344,7 @@ fn unseen_syncs_last() {
     }
 }
 
+#[quorate_testkit::test("/usr/bin/python3")]
 fn random_operations_obey_manual() {
     let script = source_root().join("tests/simulator/machines/random_files.py");
     let runs = if is_long() { 500 } else { 20 };
@@ -396,6 +367,7 @@ fn random_operations_obey_manual() {
     assert!(losses.sum::<u32>() > runs / 2);
 }
 
+#[quorate_testkit::test]
 fn old_writes_last_among_many_files() {
     // The worst case: the write just misses a writeback, and time does not skip to the next one.
     let script = "cd \"$QUORATE_NODE_DIR\"; seq 300 | split -l 1; sync; sleep 20.1; printf n > file; \
@@ -408,6 +380,7 @@ fn old_writes_last_among_many_files() {
     }
 }
 
+#[quorate_testkit::test("/usr/bin/python3")]
 fn ten_thousand_files_work_under_usual_limit() {
     let script = "cd \"$QUORATE_NODE_DIR\"; seq 10000 | split -l 1 -a 3; sync x*; sleep 1000";
     let test = Test::new(LOSING, &(program(script) + &step("200s", "power_off = 1")));
@@ -420,6 +393,7 @@ fn ten_thousand_files_work_under_usual_limit() {
     );
 }
 
+#[quorate_testkit::test]
 fn sparse_file_stays_sparse() {
     let script =
         "cd \"$QUORATE_NODE_DIR\"; truncate -s 1T big; sync big; env printf n >>big; sleep 100";
@@ -433,6 +407,7 @@ fn sparse_file_stays_sparse() {
     assert_eq!(lengths.min(), Some(1 << 40));
 }
 
+#[quorate_testkit::test]
 fn faults_that_hit_nothing_are_reported() {
     let steps = step("1s", "disk_error = { node = 1, error = 'EIO', for = '1s' }")
         + &step("5s", "power_off = 1");
@@ -450,6 +425,7 @@ fn faults_that_hit_nothing_are_reported() {
     assert!(warnings("other", "0.3").contains("'node1/other' matched no file"));
 }
 
+#[quorate_testkit::test]
 fn files_elsewhere_are_reported() {
     let test = Test::new(
         LOSING,
@@ -462,6 +438,7 @@ fn files_elsewhere_are_reported() {
     );
 }
 
+#[quorate_testkit::test]
 fn invalid_keys_are_refused() {
     let date = "clock_step = { node = 1, by = '-30s' }";
     let disk = "disk_error = { node = 1, error = 'EIO', for = '1s' }";
@@ -533,6 +510,7 @@ fn invalid_keys_are_refused() {
     }
 }
 
+#[quorate_testkit::test]
 fn served_cluster_has_all_three() {
     let cluster = ServedCluster::start("machines", &["--pace", "manual", "--seed", "1"]);
     let shell = |node: &str, script: &str| {

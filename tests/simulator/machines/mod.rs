@@ -11,11 +11,6 @@ use std::process::{Command, Output};
 use quorate_testkit::Scratch;
 use quorate_testkit::command::{executable, finish, spawn};
 
-pub(crate) fn run_all(suite: &mut quorate_testkit::Suite) {
-    dates::run_all(suite);
-    disks::run_all(suite);
-}
-
 /// A directory with the scenario `s.toml`, which has two nodes.
 struct Test(Scratch);
 

@@ -1,16 +1,10 @@
 //! `dlm_controld` behaves the same with corosync's libraries and ours, on real and on simulated nodes.
 
+use quorate_testkit::Library;
 use quorate_testkit::any_cluster::RunningProgram;
 use quorate_testkit::setting::{Setting, compare};
-use quorate_testkit::{Library, Requirements, Suite, add_tests};
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::cluster()
-        .programs(&["dlm_controld", "setpriv", "unshare"])
-        .ours();
-    add_tests!(suite, &needs, [group_changes_are_the_same]);
-}
-
+#[quorate_testkit::test("cluster dropin dlm_controld setpriv")]
 fn group_changes_are_the_same() {
     compare(3, history);
 }

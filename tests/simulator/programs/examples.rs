@@ -8,52 +8,23 @@ use std::process::Command;
 use quorate_testkit::any_cluster::{AnyCluster, RunningProgram};
 use quorate_testkit::command::{config, config_with, executable, printed, quorate};
 use quorate_testkit::compile::{make, rust_program};
-use quorate_testkit::{Outcome, Requirements, Scratch, Signal, Suite, add_tests, source_root};
+use quorate_testkit::{Outcome, Scratch, Signal, source_root};
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::none()
-        .ours()
-        .program("cc")
-        .program("pkg-config")
-        .program("setpriv");
-    let glib = needs.clone().file("/usr/include/glib-2.0/glib.h");
-    add_tests!(suite, [sources_are_short]);
-    suite.test_with("watcher_prints_quorum_changes", &needs, || {
-        watches("watcher")
-    });
-    suite.test_with("glib_watcher_prints_quorum_changes", &glib, || {
-        watches("glib_watcher")
-    });
-    add_tests!(
-        suite,
-        [
-            rust_watcher_prints_quorum_changes,
-            rust_programs_print_cluster_state,
-            rust_programs_fail_when_corosync_is_killed
-        ]
-    );
-    let tool = needs.clone().program("corosync-quorumtool");
-    add_tests!(suite, &tool, [qdevice_keeps_node_quorate]);
-    add_tests!(
-        suite,
-        &needs,
-        [
-            ncs_worker_fails_over,
-            daemons_connect_again_when_corosync_is_killed
-        ]
-    );
-    let corosync = Requirements::none()
-        .program("cc")
-        .file("/usr/include/corosync/votequorum.h");
-    add_tests!(suite, &corosync, [quorumd_makefile_tests_and_searches]);
-    let needs = quorate_testkit::Requirements::none().program("cc").ours();
-    add_tests!(suite, &needs, [novell_guide_fails_over_only_with_majority]);
+#[quorate_testkit::test("build cc pkg-config setpriv")]
+fn watcher_prints_quorum_changes() {
+    watches("watcher");
+}
+
+#[quorate_testkit::test("build cc pkg-config setpriv glib-2.0/glib.h")]
+fn glib_watcher_prints_quorum_changes() {
+    watches("glib_watcher");
 }
 
 fn examples() -> PathBuf {
     source_root().join("examples")
 }
 
+#[quorate_testkit::test]
 fn sources_are_short() {
     let sources = |directory: PathBuf, kind: &'static str| {
         let entries = fs::read_dir(directory).expect("it is there");
@@ -163,6 +134,7 @@ fn watches(name: &str) {
     watches_with(&Built::new(name).words(&[]));
 }
 
+#[quorate_testkit::test]
 fn rust_watcher_prints_quorum_changes() -> Outcome {
     match rust_program("examples/rust", "watcher") {
         Err(why) => Outcome::Skipped(why),
@@ -174,6 +146,7 @@ fn rust_watcher_prints_quorum_changes() -> Outcome {
 }
 
 /// The examples of `quorate-client`, on node 1 of three.
+#[quorate_testkit::test]
 fn rust_programs_print_cluster_state() -> Outcome {
     let run = |program: &Path, arguments: &[&str]| {
         let program = program.to_str().expect("text");
@@ -239,6 +212,7 @@ fn rust_programs_print_cluster_state() -> Outcome {
 }
 
 /// Those without a loop that connects again; `watcher` and `tokio` have one.
+#[quorate_testkit::test]
 fn rust_programs_fail_when_corosync_is_killed() -> Outcome {
     for (name, function, last_line) in [
         ("quorum", "quorum_trackstart", "quorate: true\n"),
@@ -276,6 +250,7 @@ fn rust_programs_fail_when_corosync_is_killed() -> Outcome {
 }
 
 /// The watchers and quorumd have tests of their own; `tests/simulator/libquorate` runs the examples that are tests themselves.
+#[quorate_testkit::test("build cc pkg-config setpriv")]
 fn daemons_connect_again_when_corosync_is_killed() {
     let scratch = Scratch::new("examples");
     let device = "expected_votes: 3\ndevice {\nmodel: net\nvotes: 1\n}";
@@ -315,6 +290,7 @@ fn start(cluster: &AnyCluster, node: u32, words: &[String]) -> RunningProgram {
 }
 
 /// One of two nodes stays quorate while its device votes; on SIGTERM the device unregisters.
+#[quorate_testkit::test("build cc pkg-config setpriv corosync-quorumtool")]
 fn qdevice_keeps_node_quorate() {
     let built = Built::new("qdevice");
     let scratch = Scratch::new("examples");
@@ -360,6 +336,7 @@ fn qdevice_keeps_node_quorate() {
 }
 
 /// One of three members has the job; another one takes over when its node fails or loses quorum.
+#[quorate_testkit::test("build cc pkg-config setpriv")]
 fn ncs_worker_fails_over() {
     let built = Built::new("ncs_worker");
     let scratch = Scratch::new("examples");
@@ -392,6 +369,7 @@ fn ncs_worker_fails_over() {
     wait_holder(&others);
 }
 
+#[quorate_testkit::test("build cc")]
 fn novell_guide_fails_over_only_with_majority() {
     let text = fs::read_to_string(source_root().join("docs/guide/novell-sdk.md")).expect("text");
     let between = |start: &str, end: &str| {
@@ -426,6 +404,7 @@ fn novell_guide_fails_over_only_with_majority() {
 }
 
 /// `make check` passes, `make search` finds the bug.
+#[quorate_testkit::test("cc corosync/votequorum.h")]
 fn quorumd_makefile_tests_and_searches() {
     let make = |arguments: &[&str]| {
         let scratch = Scratch::new("quorumd");

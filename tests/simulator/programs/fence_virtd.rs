@@ -1,15 +1,9 @@
 //! `fence_virtd` with its module `cpg` behaves the same with corosync's libraries and ours, on real and on simulated nodes.
 
+use quorate_testkit::Library;
 use quorate_testkit::setting::{Setting, compare};
-use quorate_testkit::{Library, Requirements, Suite, add_tests};
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::cluster()
-        .programs(&["fence_virtd", "fence_virt", "ip", "setpriv", "unshare"])
-        .ours();
-    add_tests!(suite, &needs, [virtual_machine_on_another_node_is_fenced]);
-}
-
+#[quorate_testkit::test("cluster dropin fence_virtd fence_virt setpriv")]
 fn virtual_machine_on_another_node_is_fenced() {
     compare(2, history);
 }

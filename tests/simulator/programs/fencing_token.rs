@@ -3,28 +3,18 @@
 use std::fs;
 use std::os::unix::fs::symlink;
 
-use quorate_testkit::{CProgram, Requirements, Shell, Suite, add_tests, source_root};
+use quorate_testkit::{CProgram, Shell, source_root};
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::none().program("cc").ours();
-    add_tests!(
-        suite,
-        &needs,
-        [
-            tokens_are_compared_across_the_wrap,
-            guide_scenario_prints_what_the_guide_shows,
-            steps_of_guide_recover_from_epoch_that_went_back
-        ]
-    );
-    suite.test_with("late_write_is_rejected", &needs, || {
-        for seed in 0..5 {
-            late_write_is_rejected(&format!("--seed {seed}"));
-        }
-    });
-    let real = needs.user_namespaces().programs(&["corosync", "ip"]);
-    suite.test_with("late_write_on_real_daemons_is_rejected", &real, || {
-        late_write_is_rejected("--real");
-    });
+#[quorate_testkit::test("dropin cc")]
+fn late_write_is_rejected() {
+    for seed in 0..5 {
+        assert_late_write_rejected(&format!("--seed {seed}"));
+    }
+}
+
+#[quorate_testkit::test("user-namespaces dropin cc corosync ip")]
+fn late_write_on_real_daemons_is_rejected() {
+    assert_late_write_rejected("--real");
 }
 
 fn with_worker() -> Shell {
@@ -42,7 +32,7 @@ fn counts(output: &str) -> Vec<u32> {
     counts.collect()
 }
 
-fn late_write_is_rejected(option: &str) {
+fn assert_late_write_rejected(option: &str) {
     let shell = with_worker();
     shell.write("s.toml", include_str!("fencing_token/frozen-holder.toml"));
     shell.expect(&format!("quorate run {option} --scenario s.toml"), 0, &[]);
@@ -58,6 +48,7 @@ fn late_write_is_rejected(option: &str) {
 }
 
 /// The epoch of a new cluster is small, which makes it later than the epochs just before the wrap.
+#[quorate_testkit::test("dropin cc")]
 fn tokens_are_compared_across_the_wrap() {
     let shell = with_worker();
     let scenario = "[cluster]\nnodes = 1\n[[step]]\nat = '5s'\nconnected = 1";
@@ -78,6 +69,7 @@ fn tokens_are_compared_across_the_wrap() {
     }
 }
 
+#[quorate_testkit::test("dropin cc")]
 fn guide_scenario_prints_what_the_guide_shows() {
     let guide = fs::read_to_string(source_root().join("docs/guide/novell-sdk.md")).expect("text");
     let (_, section) = guide.split_once("`frozen.toml`").expect("the section");
@@ -94,6 +86,7 @@ fn guide_scenario_prints_what_the_guide_shows() {
     assert_eq!(shell.expect(script, 0, &[]), block("```text\n"));
 }
 
+#[quorate_testkit::test("dropin cc")]
 fn steps_of_guide_recover_from_epoch_that_went_back() {
     let shell = with_worker();
     shell.write("s.toml", include_str!("fencing_token/recovery.toml"));

@@ -28,8 +28,9 @@ const HERE: [&str; 20] = [
     "initialize_without_address_space_returns_no_memory",
 ];
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::none().program("cc").ours();
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
+    let needs = Requirements::of("dropin cc");
     for name in HERE {
         suite.test_with(name, &needs, move || run(name));
     }

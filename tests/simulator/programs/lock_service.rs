@@ -3,12 +3,10 @@
 
 use quorate_testkit::{Requirements, Shell, Suite};
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let simulated = Requirements::none().programs(&["cc", "python3"]);
-    let real = simulated
-        .clone()
-        .user_namespaces()
-        .programs(&["corosync", "ip"]);
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
+    let simulated = Requirements::of("cc python3");
+    let real = Requirements::of("user-namespaces cc python3 corosync ip");
     for name in [
         "failover",
         "look_during_failover",
@@ -20,17 +18,18 @@ pub(crate) fn run_all(suite: &mut Suite) {
             passes(name, "--real")
         });
     }
-    suite.test_with("observers_evict_nobody", &simulated, || {
-        for seed in 0..4 {
-            passes("observed_split", &format!("--seed {seed}"));
-        }
-    });
-    let pacemaker = real.program("pacemakerd");
-    suite.test_with(
-        "resource_of_pacemaker_waits_for_fencing",
-        &pacemaker,
-        || passes("pacemaker", ""),
-    );
+}
+
+#[quorate_testkit::test("cc python3")]
+fn observers_evict_nobody() {
+    for seed in 0..4 {
+        passes("observed_split", &format!("--seed {seed}"));
+    }
+}
+
+#[quorate_testkit::test("user-namespaces cc python3 corosync ip pacemakerd")]
+fn resource_of_pacemaker_waits_for_fencing() {
+    passes("pacemaker", "");
 }
 
 fn passes(scenario: &str, options: &str) {

@@ -6,7 +6,7 @@
 use std::process::Command;
 
 use quorate_testkit::command::executable;
-use quorate_testkit::{Library, Requirements, Suite, add_tests, source_root};
+use quorate_testkit::{Library, source_root};
 
 /// A stored log, its cluster, and a rule that the log violates.
 const DEFECTS: [(&str, &str, &str); 9] = [
@@ -33,17 +33,6 @@ const DEFECTS: [(&str, &str, &str); 9] = [
     ("ring-during-register", "three-knet", "nothing-examined"),
 ];
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let python = Requirements::none().program("python3");
-    add_tests!(suite, &python, [checker_rejects_logs_of_known_defects]);
-    let needs = python.programs(&["cc", "make"]).ours();
-    add_tests!(
-        suite,
-        &needs,
-        [library_passes_regressions, library_passes_random_histories]
-    );
-}
-
 fn script(name: &str) -> Command {
     let mut command = Command::new("python3");
     command.current_dir(source_root().join("examples/ncs_locks"));
@@ -65,14 +54,17 @@ fn assert_campaign_passes(arguments: &[&str]) {
     );
 }
 
+#[quorate_testkit::test("dropin python3 cc make")]
 fn library_passes_regressions() {
     assert_campaign_passes(&["--regressions", "--runs=44"]);
 }
 
+#[quorate_testkit::test("dropin python3 cc make")]
 fn library_passes_random_histories() {
     assert_campaign_passes(&["--runs=44"]);
 }
 
+#[quorate_testkit::test("python3")]
 fn checker_rejects_logs_of_known_defects() {
     for (name, cluster, rule) in DEFECTS {
         let log = source_root().join(format!("tests/simulator/programs/ncs_locks/{name}.jsonl"));

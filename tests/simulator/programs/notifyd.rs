@@ -1,20 +1,13 @@
 //! `corosync-notifyd` prints the same in a real and a simulated cluster, with both libraries.
 
+use quorate_testkit::Signal;
 use quorate_testkit::any_cluster::RunningProgram;
 use quorate_testkit::setting::{Setting, compare};
 use quorate_testkit::wait::LIMIT;
-use quorate_testkit::{Requirements, Signal, Suite};
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::cluster()
-        .program("corosync-quorumtool")
-        .program("setpriv")
-        .program("stdbuf")
-        .program("corosync-notifyd")
-        .ours();
-    suite.test_with("notifyd_prints_same_events", &needs, || {
-        compare(3, notifyd_history)
-    });
+#[quorate_testkit::test("cluster dropin corosync-quorumtool setpriv stdbuf corosync-notifyd")]
+fn notifyd_prints_same_events() {
+    compare(3, notifyd_history);
 }
 
 /// `corosync-notifyd` on node 1. Its messages about members and about quorum come from two

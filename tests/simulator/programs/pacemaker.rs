@@ -13,41 +13,9 @@ use quorate_testkit::any_cluster::AnyCluster;
 use quorate_testkit::command::{as_nobody, config, errors, executable, printed};
 use quorate_testkit::compare::assert_same;
 use quorate_testkit::random::is_long;
-use quorate_testkit::{
-    Cluster, Library, Node, Requirements, Scratch, Suite, add_tests, source_root, wait_until,
-};
+use quorate_testkit::{Cluster, Library, Node, Scratch, source_root, wait_until};
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = |base: Requirements| base.programs(&["pacemakerd", "crm_mon"]).user_namespaces();
-    add_tests!(
-        suite,
-        &needs(Requirements::cluster().ours()),
-        [
-            one_node_behaves_the_same,
-            three_nodes_behave_the_same,
-            killed_node_is_fenced_and_its_resource_moves
-        ]
-    );
-    add_tests!(
-        suite,
-        &needs(Requirements::none()),
-        [
-            fenced_node_reboots_and_takes_resource_back,
-            runs_with_one_seed_have_one_log,
-            resource_is_active_twice_without_fencing
-        ]
-    );
-    if is_long() {
-        add_tests!(
-            suite,
-            &needs(Requirements::none()),
-            [
-                search_with_fencing_finds_nothing,
-                search_without_fencing_finds_resource_active_twice
-            ]
-        );
-    }
-}
+const NEEDS: &str = "user-namespaces pacemakerd crm_mon";
 
 /// Options of the CIB in place of the example's.
 const FENCING: &str = r#"name="stonith-enabled" value="true""#;
@@ -106,6 +74,7 @@ impl Example {
     }
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn fenced_node_reboots_and_takes_resource_back() {
     let example = Example::new(FENCING);
     // Pacemaker's defect "pending node" in docs/reference/finds.md: node 3 has joined, but is expected to be down.
@@ -130,6 +99,7 @@ fn fenced_node_reboots_and_takes_resource_back() {
     );
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn runs_with_one_seed_have_one_log() {
     let example = Example::new(FENCING);
     let steps =
@@ -146,6 +116,7 @@ fn runs_with_one_seed_have_one_log() {
     }
 }
 
+#[quorate_testkit::test(NEEDS, "long")]
 fn search_without_fencing_finds_resource_active_twice() {
     let example = Example::new(NO_FENCING);
     let words = "search --seed 1 --runs 50 --output found.toml";
@@ -157,6 +128,7 @@ fn search_without_fencing_finds_resource_active_twice() {
 }
 
 /// The history that this search finds.
+#[quorate_testkit::test(NEEDS)]
 fn resource_is_active_twice_without_fencing() {
     let example = Example::new(NO_FENCING);
     let found = format!(
@@ -172,6 +144,7 @@ fn assert_active_twice(example: &Example, found: &str) {
     assert_eq!((1..=3).filter(is_active).count(), 2, "{found}\n{replay}");
 }
 
+#[quorate_testkit::test(NEEDS, "long")]
 fn search_with_fencing_finds_nothing() {
     let example = Example::new(FENCING);
     printed(&example.quorate(
@@ -382,6 +355,7 @@ fn compare(nodes: usize, option: &str, steps: &[Step]) {
     }
 }
 
+#[quorate_testkit::test(NEEDS, "cluster dropin")]
 fn one_node_behaves_the_same() {
     compare(
         1,
@@ -390,6 +364,7 @@ fn one_node_behaves_the_same() {
     );
 }
 
+#[quorate_testkit::test(NEEDS, "cluster dropin")]
 fn three_nodes_behave_the_same() {
     let steps = [
         online(&[1, 2, 3], "with"),
@@ -404,6 +379,7 @@ fn three_nodes_behave_the_same() {
     compare(3, NO_FENCING, &Vec::from_iter(steps.into_iter().flatten()));
 }
 
+#[quorate_testkit::test(NEEDS, "cluster dropin")]
 fn killed_node_is_fenced_and_its_resource_moves() {
     let runs_on = |node: u32| format!("(ocf:pacemaker:Dummy):\t Started node{node}");
     let power = "for n in 1 2 3; do fence_quorate -o status -n node$n; done | xargs";

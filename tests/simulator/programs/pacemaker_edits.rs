@@ -37,10 +37,9 @@ users = ["hacluster"]
 stop_timeout = "2m"
 "#;
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::none()
-        .programs(&["bash", "corosync", "pacemakerd", "crm_mon"])
-        .user_namespaces();
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
+    let needs = Requirements::of("user-namespaces corosync pacemakerd crm_mon");
     let count = if is_long() { EDITS.len() } else { 1 };
     for (name, old, new, options, procedure) in EDITS.into_iter().take(count) {
         suite.test_with(

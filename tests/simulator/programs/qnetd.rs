@@ -15,39 +15,42 @@ use quorate_testkit::command::{as_nobody, config_with, printed, simulated};
 use quorate_testkit::compare::assert_same;
 use quorate_testkit::wait::LIMIT;
 use quorate_testkit::{
-    Builder, Cluster, Library, Node, Process, Random, Requirements, Scratch, Signal, Suite,
+    Builder, Cluster, Library, Node, Process, Random, Requirements, Scratch, Signal,
 };
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let tool = Requirements::none().program("corosync-quorumtool");
-    suite.test_with("cluster_with_device_has_its_vote", &tool, || {
-        cluster_with_device_has_its_vote();
-    });
-    let needs = requirements();
-    suite.test_with("ffsplit_votes_the_same", &needs.clone().ours(), || {
-        both(2, "ffsplit", &Library::BOTH, ffsplit)
-    });
-    suite.test_with("lms_votes_the_same", &needs, || {
-        both(3, "lms", &[Library::Original], lms)
-    });
-    suite.test_with("heuristics_decide_the_same", &needs, || {
-        ["ffsplit", "lms"].into_iter().for_each(failed_heuristics);
-    });
-    suite.test_with("simulated_qnetd_decides_the_same", &needs, || {
-        std::thread::scope(|scope| {
-            let histories: Vec<_> = (seed()..)
-                .zip(["ffsplit", "lms", "ffsplit", "lms"])
-                .map(|(seed, algorithm)| scope.spawn(move || random_history(seed, algorithm)))
-                .collect();
-            // The scope's own panic would not tell the reason.
-            for history in histories {
-                history.join().unwrap_or_else(|panic| resume_unwind(panic));
-            }
-        });
+const NEEDS: &str = "cluster corosync-qdevice corosync-qnetd corosync-quorumtool setpriv";
+
+#[quorate_testkit::test(NEEDS, "dropin")]
+fn ffsplit_votes_the_same() {
+    both(2, "ffsplit", &Library::BOTH, ffsplit);
+}
+
+#[quorate_testkit::test(NEEDS)]
+fn lms_votes_the_same() {
+    both(3, "lms", &[Library::Original], lms);
+}
+
+#[quorate_testkit::test(NEEDS)]
+fn heuristics_decide_the_same() {
+    ["ffsplit", "lms"].into_iter().for_each(failed_heuristics);
+}
+
+#[quorate_testkit::test(NEEDS)]
+fn simulated_qnetd_decides_the_same() {
+    std::thread::scope(|scope| {
+        let histories: Vec<_> = (seed()..)
+            .zip(["ffsplit", "lms", "ffsplit", "lms"])
+            .map(|(seed, algorithm)| scope.spawn(move || random_history(seed, algorithm)))
+            .collect();
+        // The scope's own panic would not tell the reason.
+        for history in histories {
+            history.join().unwrap_or_else(|panic| resume_unwind(panic));
+        }
     });
 }
 
 /// `quorate run` with a configuration that has a quorum device, and no program that replaces it.
+#[quorate_testkit::test("corosync-quorumtool")]
 fn cluster_with_device_has_its_vote() {
     let scratch = Scratch::new("qnetd");
     let config = config_with(&scratch, 2, &Address::local().device("ffsplit"));
@@ -58,11 +61,7 @@ fn cluster_with_device_has_its_vote() {
 }
 
 pub(crate) fn requirements() -> Requirements {
-    Requirements::cluster()
-        .program("corosync-qdevice")
-        .program("corosync-qnetd")
-        .program("corosync-quorumtool")
-        .program("setpriv")
+    Requirements::of("cluster corosync-qdevice corosync-qnetd corosync-quorumtool setpriv")
 }
 
 /// `QUORATE_SIMULATION_SEED`, or 1.

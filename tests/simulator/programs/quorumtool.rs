@@ -9,7 +9,7 @@ use quorate_testkit::command::printed;
 use quorate_testkit::compare::{fails, run_tool_with_both, run_tool_with_mixtures};
 use quorate_testkit::setting::{Setting, compare};
 use quorate_testkit::wait::LIMIT;
-use quorate_testkit::{Cluster, Requirements, Signal, Suite, add_tests};
+use quorate_testkit::{Cluster, Signal};
 
 const TOOL: &str = "corosync-quorumtool";
 const LIBRARIES: [&str; 4] = [
@@ -19,24 +19,11 @@ const LIBRARIES: [&str; 4] = [
     "libvotequorum.so.8",
 ];
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::cluster()
-        .program(TOOL)
-        .program("setpriv")
-        .program("stdbuf")
-        .ours();
-    suite.test_with("quorumtool_monitor_prints_same_output", &needs, || {
-        compare(3, monitor)
-    });
-    add_tests!(
-        suite,
-        &needs,
-        [
-            output_of_each_option_is_identical,
-            output_with_mixed_libraries_is_identical,
-            only_new_ring_excuses_difference
-        ]
-    );
+const NEEDS: &str = "cluster dropin corosync-quorumtool setpriv stdbuf";
+
+#[quorate_testkit::test(NEEDS)]
+fn quorumtool_monitor_prints_same_output() {
+    compare(3, monitor);
 }
 
 /// Replaces the date, which differs between runs.
@@ -48,6 +35,7 @@ fn without_date(text: &str) -> String {
     text.lines().map(date).collect()
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn output_of_each_option_is_identical() {
     let cluster = Cluster::builder().nodes(3).start();
     let node = cluster.node(1);
@@ -88,12 +76,14 @@ fn output_of_each_option_is_identical() {
 }
 
 /// As long as only some of the libraries are replaced.
+#[quorate_testkit::test(NEEDS)]
 fn output_with_mixed_libraries_is_identical() {
     let cluster = Cluster::builder().start();
     let arguments = ["-s", "-i"];
     run_tool_with_mixtures(cluster.node(1), TOOL, &arguments, &LIBRARIES, without_date);
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn only_new_ring_excuses_difference() {
     let cluster = Cluster::on_any_transport().nodes(2).start();
     let compare_with_change = |change: &dyn Fn()| {

@@ -11,7 +11,7 @@ use std::{env, fs};
 use quorate_scenario::{Losses, Operation, Scenario};
 use quorate_testkit::command::{errors, executable};
 use quorate_testkit::random::is_long;
-use quorate_testkit::{Requirements, Scratch, Suite, add_tests, source_root};
+use quorate_testkit::{Requirements, Scratch, Suite, source_root};
 
 const EXAMPLE: &str = "examples/replicated";
 const BUGS: &str = "tests/simulator/programs/replicated";
@@ -21,20 +21,11 @@ const ALWAYS_SEARCHED: [&str; 2] = ["lost-voter", "acknowledged-before-sync"];
 
 const FAILED: Option<i32> = Some(123);
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let programs = ["cc", "make", "patch", "awk"].into_iter();
-    let needs = programs.fold(Requirements::none(), Requirements::program);
-    let needs = needs.header("corosync/cpg.h").header("corosync/quorum.h");
-    add_tests!(
-        suite,
-        &needs,
-        [
-            correct_service_passes_all_finds,
-            search_repeats_with_any_number_of_jobs,
-            calls_count_since_change,
-            service_terminated_while_stopped_is_started_again
-        ]
-    );
+const NEEDS: &str = "cc make patch awk corosync/cpg.h corosync/quorum.h";
+
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
+    let needs = Requirements::of("cc make patch awk corosync/cpg.h corosync/quorum.h");
     for (operations, covered) in [
         (
             "default",
@@ -171,6 +162,7 @@ fn correct_service_passes_random_histories(operations: &str, covered: &str) {
 }
 
 /// The summary has the count of every call and event of every run.
+#[quorate_testkit::test(NEEDS)]
 fn search_repeats_with_any_number_of_jobs() {
     let service = Service::build(None);
     let summary = |jobs: &str| {
@@ -195,6 +187,7 @@ fn search_repeats_with_any_number_of_jobs() {
 }
 
 /// The leader's periodic messages come before the change, and count only without the key.
+#[quorate_testkit::test(NEEDS)]
 fn calls_count_since_change() {
     let service = Service::build(None);
     let file = service.0.path().join("since.toml");
@@ -230,6 +223,7 @@ fn calls_count_since_change() {
     }
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn correct_service_passes_all_finds() {
     let service = Service::build(None);
     for bug in bugs() {
@@ -238,6 +232,7 @@ fn correct_service_passes_all_finds() {
 }
 
 /// It ends only when the run lets it continue, after the last step.
+#[quorate_testkit::test(NEEDS)]
 fn service_terminated_while_stopped_is_started_again() {
     let service = Service::build(None);
     let scenario = service.0.path().join("replicated.toml");

@@ -9,18 +9,11 @@ use quorate_testkit::command::{config, printed, simulated};
 use quorate_testkit::compare::assert_same;
 use quorate_testkit::compile::bindings_program;
 use quorate_testkit::library::LoaderTrace;
-use quorate_testkit::{Cluster, Library, Load, Outcome, Requirements, Scratch, Suite, add_tests};
+use quorate_testkit::{Cluster, Library, Load, Outcome, Scratch};
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = ["cfg", "cmap", "cpg", "quorum", "votequorum"]
-        .iter()
-        .fold(Requirements::cluster().program("setpriv"), |needs, name| {
-            needs.header(&format!("corosync/{name}.h"))
-        })
-        .ours();
-    add_tests!(suite, &needs, [rust_corosync_prints_same_output]);
-}
-
+#[quorate_testkit::test(
+    "cluster dropin setpriv corosync/cfg.h corosync/cmap.h corosync/cpg.h corosync/quorum.h"
+)]
 fn rust_corosync_prints_same_output() -> Outcome {
     let program = match bindings_program() {
         Ok(program) => program,

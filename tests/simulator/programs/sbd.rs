@@ -6,17 +6,9 @@ use std::os::unix::fs::PermissionsExt as _;
 use quorate_testkit::library::LoaderTrace;
 use quorate_testkit::setting::{Setting, compare_with};
 use quorate_testkit::wait::LIMIT;
-use quorate_testkit::{CProgram, Requirements, Signal, Suite, add_tests};
+use quorate_testkit::{CProgram, Signal};
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::cluster()
-        .program("corosync-quorumtool")
-        .program("setpriv")
-        .program("sbd")
-        .ours();
-    add_tests!(suite, &needs, [sbd_receives_same_replies]);
-}
-
+#[quorate_testkit::test("cluster dropin corosync-quorumtool setpriv sbd")]
 fn sbd_receives_same_replies() {
     compare_with(2, "wait_for_all: 0", history);
 }

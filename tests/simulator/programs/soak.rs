@@ -1,16 +1,12 @@
 //! Many threads with many handles on one simulated node receive correct replies and leak nothing.
 
 use quorate_testkit::command::{as_nobody, config, executable};
-use quorate_testkit::{CProgram, Library, Requirements, Scratch, Suite, add_tests};
+use quorate_testkit::{CProgram, Library, Scratch};
 
 /// The duration in seconds; `make check-long` sets a longer one.
 const SECONDS: &str = "QUORATE_SOAK_SECONDS";
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::none().program("cc").ours();
-    add_tests!(suite, &needs, [soak]);
-}
-
+#[quorate_testkit::test("dropin cc")]
 fn soak() {
     let program = CProgram::new("soak-simulated")
         .source("tests/dropin/host_programs/programs/soak.c")

@@ -20,23 +20,15 @@ const RACE_WITH_STEP: &str = "STALE_HANDLE";
 
 const FAILED: Option<i32> = Some(123);
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = |program| {
-        Requirements::none()
-            .program(program)
-            .header("corosync/cpg.h")
-    };
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
+    let needs = |program| Requirements::of(program).and("corosync/cpg.h");
     for (language, program) in [("c", "cc"), ("py", "python3"), ("rs", "rustc")] {
         let name = format!("correct_service_passes_and_repeats/{language}");
         suite.test_with(&name, &needs(program), move || {
             correct_service_passes_and_repeats(language)
         });
     }
-    suite.test_with(
-        "retry_aims_step_at_stall",
-        &needs("cc"),
-        retry_aims_step_at_stall,
-    );
     let source = fs::read_to_string(source_root().join(DIRECTORY).join("service.c"))
         .expect("service.c is readable");
     let macros = source.lines().filter(|line| line.starts_with("#if"));
@@ -164,6 +156,7 @@ fn seeds() -> &'static [u64] {
     }
 }
 
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn retry_aims_step_at_stall() {
     let service = Service::in_c(RACE_WITH_STEP);
     // The service is idle at this time.

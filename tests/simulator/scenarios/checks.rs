@@ -4,35 +4,7 @@ use std::fs;
 use std::process::{Command, Output};
 
 use quorate_testkit::command::{errors, executable, finish, printed, quorate, spawn};
-use quorate_testkit::{CProgram, Requirements, Scratch, Suite, add_tests};
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::none()
-        .program("sh")
-        .program("corosync-quorumtool");
-    add_tests!(
-        suite,
-        &needs,
-        [
-            command_is_retried_in_virtual_time,
-            failed_command_is_repeated_after_activity,
-            failed_command_is_reported,
-            connected_waits_for_program,
-            unused_corosync_is_a_failure
-        ]
-    );
-    let library = needs.clone().program("cc").header("corosync/cpg.h");
-    add_tests!(suite, &library, [mistakes_of_daemons_are_failures]);
-    add_tests!(
-        suite,
-        &needs,
-        [
-            program_that_outlives_main_program_is_not_judged,
-            first_step_runs_on_formed_cluster,
-            search_finds_history_that_fails_check
-        ]
-    );
-}
+use quorate_testkit::{CProgram, Scratch};
 
 /// Runs a shell script in a scenario, in a directory with the reports.
 fn run(scenario: &str, script: &str) -> (Output, Scratch) {
@@ -53,6 +25,7 @@ fn run(scenario: &str, script: &str) -> (Output, Scratch) {
 
 const MONITORS: &str = "corosync-quorumtool -m >/dev/null";
 
+#[quorate_testkit::test("corosync-quorumtool")]
 fn command_is_retried_in_virtual_time() {
     let scenario = "[cluster]\nnodes = 2\n[[step]]\nafter = \"0s\"\ncheck = \"cat file\"\nwithin = \"1m\"\n\
         [[step]]\nnode = 2\ncheck = \"corosync-quorumtool -s | grep 'Node ID: *2'\"\n";
@@ -71,6 +44,7 @@ fn command_is_retried_in_virtual_time() {
     );
 }
 
+#[quorate_testkit::test("corosync-quorumtool")]
 fn failed_command_is_reported() {
     let scenario =
         "[cluster]\nnodes = 2\n[[step]]\ncheck = \"echo seen; exit 3\"\nwithin = \"2s\"\n";
@@ -87,6 +61,7 @@ fn failed_command_is_reported() {
 }
 
 /// At first, after half a second, and at the end; in between only if a program may have changed something.
+#[quorate_testkit::test("corosync-quorumtool")]
 fn failed_command_is_repeated_after_activity() {
     let scenario =
         "[cluster]\nnodes = 2\n[[step]]\ncheck = \"echo >>attempts; false\"\nwithin = \"10s\"\n";
@@ -98,6 +73,7 @@ fn failed_command_is_repeated_after_activity() {
     }
 }
 
+#[quorate_testkit::test("corosync-quorumtool")]
 fn connected_waits_for_program() {
     let scenario = |within: &str| {
         format!(
@@ -113,6 +89,7 @@ fn connected_waits_for_program() {
     assert!(shown.contains(why), "{shown}");
 }
 
+#[quorate_testkit::test("corosync-quorumtool")]
 fn unused_corosync_is_a_failure() {
     let restarts = "[cluster]\nnodes = 2\n[[step]]\nrestart = 1\n";
     let connects_again = format!("while :; do {MONITORS}; sleep 1; done");
@@ -141,6 +118,7 @@ fn unused_corosync_is_a_failure() {
 }
 
 /// Linked with corosync's own libraries.
+#[quorate_testkit::test("corosync-quorumtool cc corosync/cpg.h")]
 fn mistakes_of_daemons_are_failures() {
     let program = CProgram::new("mistakes")
         .source("tests/simulator/scenarios/mistakes.c")
@@ -184,6 +162,7 @@ fn mistakes_of_daemons_are_failures() {
 }
 
 /// The main program ends before the other one has connected.
+#[quorate_testkit::test("corosync-quorumtool")]
 fn program_that_outlives_main_program_is_not_judged() {
     let scratch = Scratch::new("outlives");
     let scenario = scratch.path().join("scenario.toml");
@@ -204,6 +183,7 @@ fn program_that_outlives_main_program_is_not_judged() {
     ));
 }
 
+#[quorate_testkit::test("corosync-quorumtool")]
 fn first_step_runs_on_formed_cluster() {
     let scenario =
         "[cluster]\nnodes = 3\n[[step]]\nat = \"0s\"\nexpect = { members = [1, 2, 3] }\n";
@@ -211,6 +191,7 @@ fn first_step_runs_on_formed_cluster() {
 }
 
 /// The check is part of the scenario that is printed.
+#[quorate_testkit::test("corosync-quorumtool")]
 fn search_finds_history_that_fails_check() {
     let script = format!("while :; do {MONITORS}; sleep 1; done");
     for (check, runs, expected) in [("true", "2", 0), ("corosync-quorumtool -s", "30", 123)] {

@@ -7,24 +7,9 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::process::Stdio;
 
 use quorate_testkit::command::{as_nobody, config_with, errors, executable, printed};
-use quorate_testkit::{CProgram, Library, Requirements, Scratch, Suite, add_tests};
+use quorate_testkit::{CProgram, Library, Scratch};
 
 use crate::virtual_time::waits::keep_processors_busy;
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = |programs: &[&str]| {
-        let programs = programs.iter().chain(&["setpriv"]);
-        programs.fold(Requirements::none().ours(), |needs, name| {
-            needs.program(name)
-        })
-    };
-    let notifyd = needs(&["corosync-notifyd"]);
-    add_tests!(suite, &notifyd, [notifyd_reports_events]);
-    let sbd = needs(&["sbd", "unshare", "cc"]).header("corosync/votequorum.h");
-    add_tests!(suite, &sbd, [sbd_polls_every_second]);
-    let qdevice = needs(&["corosync-qdevice", "corosync-qnetd", "corosync-quorumtool"]);
-    add_tests!(suite, &qdevice, [qdevice_keeps_node_quorate]);
-}
 
 /// Runs programs with one of the libraries through a scenario, in a directory that they can write to. Returns `result`
 /// of the directory and the standard error.
@@ -65,6 +50,7 @@ fn play_twice(
     first
 }
 
+#[quorate_testkit::test("dropin setpriv corosync-notifyd")]
 fn notifyd_reports_events() {
     let steps = "[cluster]\nconfig = \"corosync.conf\"\n\
         [[step]]\nconnected = 1\n[[step]]\nkill = 2\n[[step]]\nup = 2\n\
@@ -85,6 +71,7 @@ fn notifyd_reports_events() {
 }
 
 /// It asks for the quorum state every second, and connects again to a restarted corosync.
+#[quorate_testkit::test("dropin setpriv sbd unshare cc corosync/votequorum.h")]
 fn sbd_polls_every_second() {
     let logger = CProgram::new("log_calls.so")
         .source("tests/simulator/programs/log_calls.c")
@@ -117,6 +104,7 @@ fn sbd_polls_every_second() {
 }
 
 /// Two nodes are partitioned, and `corosync-qnetd` decides for the first.
+#[quorate_testkit::test("dropin setpriv corosync-qdevice corosync-qnetd corosync-quorumtool")]
 fn qdevice_keeps_node_quorate() {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port is free");
     let port = listener

@@ -4,29 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use quorate_testkit::command::{errors, printed, quorate};
-use quorate_testkit::{CProgram, Requirements, Scratch, Suite, add_tests, source_root};
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    let tools = Requirements::none()
-        .program("corosync-quorumtool")
-        .program("timeout");
-    let compiled = tools.clone().program("cc").header("corosync/votequorum.h");
-    add_tests!(suite, &tools, [failed_expectation_sets_exit_status]);
-    add_tests!(
-        suite,
-        [examples_are_deterministic, error_shows_line_and_column]
-    );
-    add_tests!(suite, &tools, [program_run_is_deterministic]);
-    add_tests!(suite, &compiled, [lost_node_closes_connection]);
-    add_tests!(
-        suite,
-        &tools,
-        [
-            unread_events_do_not_block_steps,
-            paused_node_replies_after_resume
-        ]
-    );
-}
+use quorate_testkit::{CProgram, Scratch, source_root};
 
 fn scenario(scratch: &Scratch, text: &str) -> PathBuf {
     let file = scratch.path().join("scenario.toml");
@@ -40,6 +18,7 @@ fn arguments<'a>(file: &'a Path, more: &[&'a str]) -> Vec<&'a str> {
 }
 
 /// The exit status, TAP and JUnit report the failure.
+#[quorate_testkit::test("corosync-quorumtool timeout")]
 fn failed_expectation_sets_exit_status() {
     let scratch = Scratch::new("scenario");
     let reports = ["tap", "xml"].map(|name| scratch.path().join(name));
@@ -63,6 +42,7 @@ fn failed_expectation_sets_exit_status() {
     }
 }
 
+#[quorate_testkit::test]
 fn examples_are_deterministic() {
     for name in ["split-brain", "triple-split-brain"] {
         let file = source_root().join(format!("examples/{name}.toml"));
@@ -70,6 +50,7 @@ fn examples_are_deterministic() {
     }
 }
 
+#[quorate_testkit::test]
 fn error_shows_line_and_column() {
     let scratch = Scratch::new("scenario");
     let file = scenario(
@@ -86,6 +67,7 @@ fn error_shows_line_and_column() {
     assert!(shown.contains("5 | kill = 4\n  |        ^"), "{shown}");
 }
 
+#[quorate_testkit::test("corosync-quorumtool timeout")]
 fn program_run_is_deterministic() {
     let file = source_root().join("examples/split-brain.toml");
     let more = [
@@ -99,6 +81,7 @@ fn program_run_is_deterministic() {
 }
 
 /// The connection is closed and the next one refused, after SIGKILL and after SIGTERM.
+#[quorate_testkit::test("corosync-quorumtool timeout cc corosync/votequorum.h")]
 fn lost_node_closes_connection() {
     let watch = CProgram::new("watch-sim")
         .source("tests/dropin/votequorum/watch.c")
@@ -121,6 +104,7 @@ fn lost_node_closes_connection() {
     }
 }
 
+#[quorate_testkit::test("corosync-quorumtool timeout")]
 fn unread_events_do_not_block_steps() {
     let scratch = Scratch::new("scenario");
     let text = "[cluster]\nnodes = 2\n[[step]]\npace = \"idle\"\nkill = 2\n";
@@ -138,6 +122,7 @@ fn unread_events_do_not_block_steps() {
     assert!(text.contains("Quorate:          No"), "{text}");
 }
 
+#[quorate_testkit::test("corosync-quorumtool timeout")]
 fn paused_node_replies_after_resume() {
     let scratch = Scratch::new("scenario");
     let text = "[cluster]\nnodes = 1\n[[step]]\nat = \"1s\"\npause = 1\n\

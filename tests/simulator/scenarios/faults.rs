@@ -6,36 +6,10 @@ use std::process::Output;
 
 use quorate_testkit::command::{errors, printed, quorate};
 use quorate_testkit::compare::assert_same;
-use quorate_testkit::{CProgram, Library, Requirements, Scratch, Suite, add_tests};
+use quorate_testkit::{CProgram, Library, Scratch};
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::none()
-        .program("cc")
-        .header("corosync/votequorum.h")
-        .header("corosync/cpg.h")
-        .program("corosync-cmapctl")
-        .program("corosync-quorumtool")
-        .ours();
-    add_tests!(
-        suite,
-        &needs,
-        [
-            nth_call_returns_error,
-            delay_uses_virtual_time,
-            drop_closes_connection,
-            stalled_reply_arrives_after_fault,
-            repeated_try_again_is_retried,
-            burst_repeats_last_events,
-            held_events_arrive_in_order,
-            cmap_and_quorum_calls_return_errors,
-            cpg_calls_return_errors,
-            power_off_kills_programs,
-            on_call_step_runs_before_call,
-            missing_on_call_is_reported,
-            seed_determines_probability
-        ]
-    );
-}
+const NEEDS: &str =
+    "dropin cc corosync-cmapctl corosync-quorumtool corosync/votequorum.h corosync/cpg.h";
 
 struct Fixture {
     scratch: Scratch,
@@ -115,6 +89,7 @@ const INIT: &str = "initialize 0";
 const DISPATCH_ALL: &str = "dispatch 2";
 const TRACK: &str = "trackstart 2";
 
+#[quorate_testkit::test(NEEDS)]
 fn nth_call_returns_error() {
     let fixture = Fixture::new();
     let fault = "[[fault]]\nfunction = \"votequorum_getinfo\"\nnode = 1\n";
@@ -154,6 +129,7 @@ fn nth_call_returns_error() {
 }
 
 /// The other node is killed during the delay: the reply has the later state.
+#[quorate_testkit::test(NEEDS)]
 fn delay_uses_virtual_time() {
     let fixture = Fixture::new();
     let scenario = "[[fault]]\nfunction = \"votequorum_getinfo\"\nnth = 2\ndelay = \"2m\"\n\
@@ -173,6 +149,7 @@ fn delay_uses_virtual_time() {
 }
 
 /// The last call shows whether the request was executed.
+#[quorate_testkit::test(NEEDS)]
 fn drop_closes_connection() {
     let fixture = Fixture::new();
     let commands = [INIT, "setexpected 3", "finalize 0", INIT, GETINFO];
@@ -193,6 +170,7 @@ fn drop_closes_connection() {
 }
 
 /// The request is executed at once.
+#[quorate_testkit::test(NEEDS)]
 fn stalled_reply_arrives_after_fault() {
     let fixture = Fixture::new();
     let scenario = "[[fault]]\nname = \"deaf\"\nfunction = \"votequorum_getinfo\"\nstall = true\n\
@@ -208,6 +186,7 @@ fn stalled_reply_arrives_after_fault() {
 }
 
 /// All calls return it, including connect.
+#[quorate_testkit::test(NEEDS)]
 fn repeated_try_again_is_retried() {
     let fixture = Fixture::new();
     let fault = "[[fault]]\nnth = \"2-6\"\nerror = \"CS_ERR_TRY_AGAIN\"\n";
@@ -229,6 +208,7 @@ fn repeated_try_again_is_retried() {
     );
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn burst_repeats_last_events() {
     let fixture = Fixture::new();
     let fault = "[[fault]]\nfunction = \"votequorum_getinfo\"\nburst = 3\n";
@@ -244,6 +224,7 @@ fn burst_repeats_last_events() {
     }
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn held_events_arrive_in_order() {
     let fixture = Fixture::new();
     let scenario = "[[fault]]\nname = \"late\"\nservice = \"votequorum\"\nhold_events = true\n\
@@ -259,6 +240,7 @@ fn held_events_arrive_in_order() {
     assert_eq!(quorum.count(), 3, "{results:?}");
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn cmap_and_quorum_calls_return_errors() {
     let fixture = Fixture::new();
     let scenario = "[cluster]\nnodes = 2\n\
@@ -276,6 +258,7 @@ fn cmap_and_quorum_calls_return_errors() {
 
 /// The first join is retried, one message is delayed with its successors, another is lost with its
 /// connection.
+#[quorate_testkit::test(NEEDS)]
 fn cpg_calls_return_errors() {
     let fixture = Fixture::new();
     let program = CProgram::new("cpg_script-faults")
@@ -326,6 +309,7 @@ fn cpg_calls_return_errors() {
     );
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn power_off_kills_programs() {
     let fixture = Fixture::new();
     let scenario = "[cluster]\nnodes = 2\n[[step]]\npace = \"idle\"\npower_off = 1\n\
@@ -335,6 +319,7 @@ fn power_off_kills_programs() {
 }
 
 /// The step runs before the call, so that its reply has the new state.
+#[quorate_testkit::test(NEEDS)]
 fn on_call_step_runs_before_call() {
     let fixture = Fixture::new();
     let scenario = "[[step]]\non_call = { function = \"votequorum_getinfo\", nth = 2, node = 1 }\n\
@@ -350,6 +335,7 @@ fn on_call_step_runs_before_call() {
     assert_eq!(text.matches("expected=3 ").count(), 1, "{text}");
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn missing_on_call_is_reported() {
     let fixture = Fixture::new();
     let scenario = "[[step]]\non_call = { function = \"votequorum_getinfo\", nth = 3 }\nkill = 1\n";
@@ -361,6 +347,7 @@ fn missing_on_call_is_reported() {
 }
 
 /// The same calls fail in every run, also in the log.
+#[quorate_testkit::test(NEEDS)]
 fn seed_determines_probability() {
     let fixture = Fixture::new();
     let fault = "[[fault]]\nprobability = 0.4\nfunction = \"votequorum_getinfo\"\n\

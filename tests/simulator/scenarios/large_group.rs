@@ -1,14 +1,10 @@
 //! A run warns of a CPG group that would crash a real corosync.
 
-use quorate_testkit::{CProgram, Requirements, Shell, Suite, add_tests};
+use quorate_testkit::{CProgram, Shell};
 
 const WARNING: &str = r#"more than 128 members in the CPG group "crowd""#;
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::none().header("corosync/cpg.h");
-    add_tests!(suite, &needs, [only_group_above_128_members_causes_warning]);
-}
-
+#[quorate_testkit::test("corosync/cpg.h")]
 fn only_group_above_128_members_causes_warning() {
     let program = CProgram::new("large_group").source("tests/simulator/scenarios/large_group.c");
     let program = program.link("cpg").build();

@@ -6,37 +6,7 @@ use std::path::Path;
 use std::process::{Command, Output};
 
 use quorate_testkit::command::{as_nobody, errors, executable, finish, printed, spawn};
-use quorate_testkit::{
-    CProgram, Cluster, Process, Requirements, Scratch, Signal, Suite, add_tests, wait_until,
-};
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    add_tests!(
-        suite,
-        &Requirements::none().program("setpriv"),
-        [invalid_keys_are_refused]
-    );
-    let needs = Requirements::none().user_namespaces();
-    add_tests!(
-        suite,
-        &needs,
-        [
-            each_node_has_its_own_paths_and_namespaces,
-            power_cut_keeps_only_disk,
-            check_is_repeated_after_power_cut,
-            run_directories_stay_visible_below_private_paths,
-            killed_run_leaves_nothing,
-            refusal_names_setting,
-            exec_enters_namespaces,
-            node_has_names_configuration_and_terminals,
-            syslog_appears_in_output,
-            node_that_fences_itself_comes_back
-        ]
-    );
-    add_tests!(suite, &needs.program("cc"), [reboot_restarts_only_its_node]);
-    let machine = Requirements::cluster().user_namespaces();
-    add_tests!(suite, &machine, [corosync_of_machine_is_out_of_reach]);
-}
+use quorate_testkit::{CProgram, Cluster, Process, Scratch, Signal, wait_until};
 
 /// A directory with `test.toml`, which has two nodes.
 struct Test(Scratch);
@@ -79,6 +49,7 @@ fn check(node: u32, command: &str) -> String {
     format!("[[step]]\nnode = {node}\nwithin = '0s'\ncheck = '''set -e; {command}'''\n")
 }
 
+#[quorate_testkit::test("setpriv")]
 fn invalid_keys_are_refused() {
     for (keys, message) in [
         ("private = ['run']", "test.toml:8:11: "),
@@ -100,6 +71,7 @@ fn invalid_keys_are_refused() {
     }
 }
 
+#[quorate_testkit::test("user-namespaces")]
 fn each_node_has_its_own_paths_and_namespaces() {
     let paths = ["/var/run", "/var/lib/quorate-test/data", "/quorate-test"];
     let script = format!(
@@ -148,6 +120,7 @@ fn each_node_has_its_own_paths_and_namespaces() {
     }
 }
 
+#[quorate_testkit::test("user-namespaces")]
 fn power_cut_keeps_only_disk() {
     // Each process of a chain would notice the end of the one before it.
     let script = "for path in /var/lib /run /dev/shm; do echo boot >> $path/boots; done
@@ -173,6 +146,7 @@ fn power_cut_keeps_only_disk() {
     assert_eq!(test.read("result"), "/run: boots /var/lib: boots 13\n");
 }
 
+#[quorate_testkit::test("user-namespaces")]
 fn check_is_repeated_after_power_cut() {
     let script = "if [ $QUORATE_NODE = 1 ]; then sleep 21; fence_quorate -o reboot -n node2; fi";
     let step = "[[step]]\nat = '20s'\nnode = 2\ncheck = 'echo began >> result; sleep 2; echo ended >> result'\n";
@@ -184,6 +158,7 @@ fn check_is_repeated_after_power_cut() {
     assert!(matches!(once_more, Some("" | "began\n")), "{result}");
 }
 
+#[quorate_testkit::test("user-namespaces")]
 fn run_directories_stay_visible_below_private_paths() {
     let paths = [std::env::temp_dir(), "/var/tmp".into(), "/dev/shm".into()];
     let command = "test -e test.toml; test -d $QUORATE_SHARED_DIR; quorate status; sleep 0.1; fence_quorate -o list > result";
@@ -195,6 +170,7 @@ fn run_directories_stay_visible_below_private_paths() {
     assert_eq!(test.read("result"), "node1\nnode2\n");
 }
 
+#[quorate_testkit::test("user-namespaces")]
 fn killed_run_leaves_nothing() {
     let script = "mkdir -p /run/locked/below; chmod 0 /run/locked; trap '' TERM; setsid sleep infinity &
         echo $(readlink /proc/self/ns/pid) $QUORATE_RUN_DIR > new$QUORATE_NODE; mv new$QUORATE_NODE node$QUORATE_NODE";
@@ -242,6 +218,7 @@ fn killed_run_leaves_nothing() {
 }
 
 /// The limits are those of a user namespace around the command.
+#[quorate_testkit::test("user-namespaces")]
 fn refusal_names_setting() {
     for kind in ["user", "net"] {
         let run = |keys| {
@@ -261,6 +238,7 @@ fn refusal_names_setting() {
     }
 }
 
+#[quorate_testkit::test("user-namespaces")]
 fn exec_enters_namespaces() {
     let test = Test::new("echo $QUORATE_NODE > /run/own", "private = ['/run']");
     let name = format!("private-exec-{}", std::process::id());
@@ -301,6 +279,7 @@ fn exec_enters_namespaces() {
     printed(&quorate("ctl", &["stop"]));
 }
 
+#[quorate_testkit::test("user-namespaces cc")]
 fn reboot_restarts_only_its_node() {
     let reboot = CProgram::new("reboot")
         .source("tests/simulator/scenarios/private/reboot.c")
@@ -319,6 +298,7 @@ fn reboot_restarts_only_its_node() {
 }
 
 /// The machine is a real node, so the command confines itself before it creates the namespaces.
+#[quorate_testkit::test("cluster user-namespaces")]
 fn corosync_of_machine_is_out_of_reach() {
     let machine = Cluster::builder().nodes(1).start();
     let command = "corosync-quorumtool -s | grep 'Total votes: *2'; if grep @cmap /proc/net/unix; then exit 1; fi";
@@ -340,6 +320,7 @@ fn corosync_of_machine_is_out_of_reach() {
 }
 
 /// With `/etc` among the private paths it stays writable, and the machine's files stay as they are.
+#[quorate_testkit::test("user-namespaces")]
 fn node_has_names_configuration_and_terminals() {
     let files = || ["/etc/hosts", "/etc/corosync/corosync.conf"].map(|file| fs::read(file).ok());
     let before = files();
@@ -363,6 +344,7 @@ fn node_has_names_configuration_and_terminals() {
     assert_eq!(files(), before);
 }
 
+#[quorate_testkit::test("user-namespaces")]
 fn syslog_appears_in_output() {
     let test = Test::new("logger -t marker of $QUORATE_NODE", "private = []");
     let output = test.run();
@@ -375,6 +357,7 @@ fn syslog_appears_in_output() {
     }
 }
 
+#[quorate_testkit::test("user-namespaces")]
 fn node_that_fences_itself_comes_back() {
     let script = "echo boot >> boots$QUORATE_NODE
         if test $QUORATE_NODE$(wc -l < boots$QUORATE_NODE) = 11; then fence_quorate -o reboot -n node1; fi";

@@ -3,20 +3,8 @@
 use std::collections::BTreeSet;
 use std::fs;
 
+use quorate_testkit::CProgram;
 use quorate_testkit::command::{printed, quorate};
-use quorate_testkit::{CProgram, Requirements, Suite, add_tests};
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    add_tests!(
-        suite,
-        &Requirements::none().program("cc"),
-        [
-            hostname_follows_variable_also_in_cleared_environment,
-            seed_gives_each_process_its_own_repeatable_numbers,
-            execl_passes_list_of_any_length
-        ]
-    );
-}
 
 /// Builds `process.c`. The function returns what it prints if `env` starts it with some words before its name.
 fn program(name: &str) -> impl Fn(&[&str], &[&str]) -> String {
@@ -31,6 +19,7 @@ fn program(name: &str) -> impl Fn(&[&str], &[&str]) -> String {
     }
 }
 
+#[quorate_testkit::test("cc")]
 fn hostname_follows_variable_also_in_cleared_environment() {
     let output = program("process_hostname");
     for before in [
@@ -44,6 +33,7 @@ fn hostname_follows_variable_also_in_cleared_environment() {
     assert_eq!(output(&[], &["hostname"]), expected);
 }
 
+#[quorate_testkit::test("cc")]
 fn seed_gives_each_process_its_own_repeatable_numbers() {
     let output = program("process_random");
     let family = |variable| output(&[variable], &["family"]);
@@ -62,6 +52,7 @@ fn seed_gives_each_process_its_own_repeatable_numbers() {
     assert_eq!(BTreeSet::from_iter(all.lines()).len(), 4 * 12 * sources);
 }
 
+#[quorate_testkit::test("cc")]
 fn execl_passes_list_of_any_length() {
     let output = program("process_execl");
     for (function, mark) in [

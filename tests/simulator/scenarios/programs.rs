@@ -4,41 +4,12 @@ use std::collections::BTreeSet;
 use std::process::Output;
 
 use quorate_testkit::command::printed;
-use quorate_testkit::{Suite, add_tests};
 
-use super::service::{Directory, SERVICE, THREE, assert_fails, requirements, script, steps};
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    add_tests!(
-        suite,
-        &requirements(),
-        [
-            each_node_has_variables_host_name_and_labels,
-            single_node_keeps_output_and_host_name,
-            power_off_is_not_seen_by_programs,
-            power_on_starts_programs_and_up_does_not,
-            signals_end_stop_and_continue_programs,
-            restart_follows_kill_but_not_term_or_power_off,
-            exit_without_corosync_fails_unless_restarted,
-            failure_is_not_excused_by_restart,
-            failure_is_not_hidden_by_step_or_starter,
-            error_after_sigterm_is_not_restarted,
-            helper_of_terminated_program_may_die_of_sigpipe,
-            sigterm_excuses_no_other_death,
-            daemon_of_daemon_is_no_helper,
-            main_program_returns_with_its_node,
-            call_that_cannot_come_fails_step,
-            call_that_meets_pause_is_answered_after_it,
-            limit_of_queued_events_is_named,
-            seed_repeats_log_output_and_random_numbers,
-            errors_name_line_and_cause,
-            ctl_acts_on_served_programs
-        ]
-    );
-}
+use super::service::{Directory, SERVICE, THREE, assert_fails, script, steps};
 
 const NO_CONNECTION: &str = "[expect]\nallow = ['no-connection']\n";
 
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn each_node_has_variables_host_name_and_labels() {
     let directory = Directory::new(&[]);
     let script = "sleep 2; echo $QUORATE_NODE >> $QUORATE_SHARED_DIR/all; uname -n > $QUORATE_NODE_DIR/name; printf done >&2";
@@ -76,6 +47,7 @@ fn each_node_has_variables_host_name_and_labels() {
     assert_fails(&directory.quorate(&some), 1, "node 3: sh: ended with 1");
 }
 
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn single_node_keeps_output_and_host_name() {
     let run = [
         "run",
@@ -91,6 +63,7 @@ fn single_node_keeps_output_and_host_name() {
     assert_eq!(printed(&Directory::new(&[]).quorate(&run)), machine + "2\n");
 }
 
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn power_off_is_not_seen_by_programs() {
     let on_call = "on_call = { function = 'cpg_join', node = 2 }\npower_off = 2";
     for step in ["power_off = 2", on_call] {
@@ -112,6 +85,7 @@ fn power_off_is_not_seen_by_programs() {
     }
 }
 
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn power_on_starts_programs_and_up_does_not() {
     let history = ["power_off = [2, 3]", "power_on = 2", "up = 3"];
     let directory = Directory::new(&[SERVICE, &steps(&history)]);
@@ -122,6 +96,7 @@ fn power_on_starts_programs_and_up_does_not() {
     );
 }
 
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn signals_end_stop_and_continue_programs() {
     let sees = |node, count| {
         format!(
@@ -150,6 +125,7 @@ fn signals_end_stop_and_continue_programs() {
     );
 }
 
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn restart_follows_kill_but_not_term_or_power_off() {
     let history = [
         "at = '10s'\nsignal = { node = 1, signal = 'KILL' }",
@@ -170,6 +146,7 @@ fn restart_follows_kill_but_not_term_or_power_off() {
     );
 }
 
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn exit_without_corosync_fails_unless_restarted() {
     let history = steps(&["kill = 2", "after = '2500ms'\nup = 2"]);
     assert_fails(
@@ -182,6 +159,7 @@ fn exit_without_corosync_fails_unless_restarted() {
     assert_eq!(directory.life(2), "start lost start lost start lost start");
 }
 
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn failure_is_not_excused_by_restart() {
     let run = |mode: &str, step, expect| {
         let program = format!("[[program]]\ncommand = './service {mode}'\nrestart_after = '1s'\n");
@@ -231,6 +209,7 @@ fn run_in_bash(script: &str, history: &[&str]) -> Output {
     Directory::new(&[THREE, expect, &program, &steps(history)]).run(&[])
 }
 
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn helper_of_terminated_program_may_die_of_sigpipe() {
     for history in [TERMINATED_BY_STEP, TERMINATED_AT_END] {
         for output in run_with_helper("exit 0", "echo late", history) {
@@ -243,6 +222,7 @@ fn helper_of_terminated_program_may_die_of_sigpipe() {
     }
 }
 
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn sigterm_excuses_no_other_death() {
     for history in [TERMINATED_BY_STEP, TERMINATED_AT_END] {
         for output in run_with_helper("kill -PIPE $BASHPID", "exit 0", history) {
@@ -255,6 +235,7 @@ fn sigterm_excuses_no_other_death() {
 }
 
 /// The first daemon starts the second when no process of the launcher ends.
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn daemon_of_daemon_is_no_helper() {
     let serve = "for _ in {1..100}; do sleep 0.5; done";
     let second = format!("trap 'kill -PIPE $BASHPID' TERM; {serve}");
@@ -268,12 +249,14 @@ fn daemon_of_daemon_is_no_helper() {
     }
 }
 
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn main_program_returns_with_its_node() {
     let directory = Directory::new(&[THREE, &steps(&["power_off = 1", "power_on = 1"])]);
     printed(&directory.run(&["--stop-at-end", "--", "./service"]));
     assert_eq!(directory.life(1), "start start");
 }
 
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn failure_is_not_hidden_by_step_or_starter() {
     let helper = "(trap 'sleep 3; exit' TERM; while :; do sleep 1; done) & sleep 2;";
     let power_off = steps(&["at = '3s'\npower_off = 1"]);
@@ -300,6 +283,7 @@ fn failure_is_not_hidden_by_step_or_starter() {
     }
 }
 
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn error_after_sigterm_is_not_restarted() {
     let program = script("echo start; trap 'exit 1' TERM; while :; do sleep 1; done");
     let history = [
@@ -310,6 +294,7 @@ fn error_after_sigterm_is_not_restarted() {
     assert_eq!(printed(&directory.run(&[])).lines().count(), 1);
 }
 
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn call_that_meets_pause_is_answered_after_it() {
     let pause = "on_call = { function = 'cpg_join', node = 3 }\npause = 3";
     let delay = "[[fault]]\nnode = 3\nfunction = 'cpg_join'\ndelay = '2s'\n";
@@ -324,6 +309,7 @@ fn call_that_meets_pause_is_answered_after_it() {
     }
 }
 
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn call_that_cannot_come_fails_step() {
     let step = steps(&["on_call = { function = 'cpg_join' }\nkill = 1"]);
     let directory = Directory::new(&[
@@ -337,6 +323,7 @@ fn call_that_cannot_come_fails_step() {
     assert_fails(&unconnected.run(&[]), 123, "connects to corosync");
 }
 
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn limit_of_queued_events_is_named() {
     let program = "[[program]]\ncommand = ['./service', 'flood']\n";
     let history = [
@@ -348,6 +335,7 @@ fn limit_of_queued_events_is_named() {
     assert_fails(&directory.run(&[]), 1, limit);
 }
 
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn seed_repeats_log_output_and_random_numbers() {
     let head =
         "date = 2030-01-31T12:00:00Z\nrandom = 'seeded'\ninvariant = 'true'\neventually = 'true'\n";
@@ -383,6 +371,7 @@ fn seed_repeats_log_output_and_random_numbers() {
     assert_ne!(run("2"), first);
 }
 
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn errors_name_line_and_cause() {
     for (more, message) in [
         (
@@ -426,6 +415,7 @@ fn errors_name_line_and_cause() {
     assert_fails(&missing.run(&[]), 127, "missing: ended with 127");
 }
 
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn ctl_acts_on_served_programs() {
     let directory = Directory::new(&[SERVICE]);
     let (name, owner) = (

@@ -1,38 +1,10 @@
 //! `invariant` and `eventually`.
 
 use quorate_testkit::command::{errors, printed};
-use quorate_testkit::{Suite, add_tests};
 
-use super::service::{Directory, SERVICE, THREE, assert_fails, requirements, script, steps};
+use super::service::{Directory, SERVICE, THREE, assert_fails, script, steps};
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    add_tests!(
-        suite,
-        &requirements(),
-        [
-            invariant_runs_after_each_step_and_between,
-            invariant_is_not_retried_and_ends_run,
-            invariant_that_hangs_fails,
-            simple_command_runs_as_with_shell,
-            properties_share_launcher_but_no_variables_or_output,
-            invariant_of_one_slow_process_sees_one_moment,
-            invariant_applies_to_main_program_and_to_none,
-            eventually_follows_repair_of_everything,
-            eventually_fails_after_within,
-            eventually_is_tried_and_ends_run_when_programs_have_settled,
-            eventually_gets_programs_that_end_late_or_never_had_power,
-            progress_holds_on_quorate_nodes_before_healing,
-            progress_fails_where_healing_would_hide_it,
-            progress_without_quorate_node_is_not_examined,
-            property_runs_on_all_nodes_with_power,
-            phase_file_has_name_and_date,
-            shared_log_equals_event_log,
-            client_need_not_connect,
-            arguments_are_validated
-        ]
-    );
-}
-
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn invariant_runs_after_each_step_and_between() {
     let history = steps(&["at = '20s'\npartition = [[1]]", "at = '50s'\nheal = true"]);
     let directory = Directory::new(&["date = '1970-01-01'\n", SERVICE, &history]);
@@ -58,6 +30,7 @@ fn invariant_runs_after_each_step_and_between() {
     assert_ne!(moments("2"), first);
 }
 
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn invariant_is_not_retried_and_ends_run() {
     let invariant = "invariant = ['true', 'cd $QUORATE_SHARED_DIR; test -e once || { touch once; echo why; false; }']\n";
     let directory = Directory::new(&[
@@ -73,6 +46,7 @@ fn invariant_is_not_retried_and_ends_run() {
     assert_eq!(directory.life(1), "start");
 }
 
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn shared_log_equals_event_log() {
     let directory = Directory::new(&["share_log = true\n", SERVICE, &steps(&["pause = 2"])]);
     let property = r#"grep -q '"event":"resumed"' $QUORATE_SHARED_DIR/log.jsonl"#;
@@ -81,6 +55,7 @@ fn shared_log_equals_event_log() {
     assert_eq!(shared, directory.read("log"));
 }
 
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn invariant_that_hangs_fails() {
     let directory = Directory::new(&[SERVICE]);
     printed(&directory.run(&["--invariant", "sleep 1"]));
@@ -91,6 +66,7 @@ fn invariant_that_hangs_fails() {
     );
 }
 
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn properties_share_launcher_but_no_variables_or_output() {
     let directory = Directory::new(&[SERVICE]);
     let record = "echo $PPID $QUORATE_NODE $(hostname) | tee -a $QUORATE_SHARED_DIR/runs";
@@ -103,6 +79,7 @@ fn properties_share_launcher_but_no_variables_or_output() {
 }
 
 /// The command computes for longer than the scheduler awaits its exit without examining it.
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn invariant_of_one_slow_process_sees_one_moment() {
     let counter = script("i=0; while sleep 1; do i=$((i + 1)); echo $i > count; done");
     let directory = Directory::new(&[&counter, &steps(&["at = '5s'\nheal = true"])]);
@@ -118,6 +95,7 @@ fn invariant_of_one_slow_process_sees_one_moment() {
 }
 
 /// With a semicolon, a command needs the shell.
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn simple_command_runs_as_with_shell() {
     let directory = Directory::new(&[SERVICE]);
     let output_of = |command: &str| {
@@ -138,6 +116,7 @@ fn simple_command_runs_as_with_shell() {
     assert!(output_of("sh -c 'kill -SEGV $$'").starts_with(" 139 (SIGSEGV)"));
 }
 
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn invariant_applies_to_main_program_and_to_none() {
     let directory = Directory::new(&[]);
     let absent = "! test -e $QUORATE_SHARED_DIR/bad";
@@ -158,6 +137,7 @@ fn invariant_applies_to_main_program_and_to_none() {
     );
 }
 
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn eventually_follows_repair_of_everything() {
     let history = [
         "fault_on = 'busy'",
@@ -179,6 +159,7 @@ fn eventually_follows_repair_of_everything() {
     );
 }
 
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn progress_holds_on_quorate_nodes_before_healing() {
     let history = [
         "fault_on = 'busy'",
@@ -203,6 +184,7 @@ fn progress_holds_on_quorate_nodes_before_healing() {
     assert_eq!(directory.read("kept/shared/held"), "1\n2\n3\n4\n");
 }
 
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn progress_fails_where_healing_would_hide_it() {
     let directory = Directory::new(&[SERVICE, &steps(&["power_off = 1"])]);
     let all = "tail -n 1 $QUORATE_NODE_DIR/life | grep 'members 3'";
@@ -212,6 +194,7 @@ fn progress_fails_where_healing_would_hide_it() {
     assert_fails(&output, 123, "20s after the faults had ended");
 }
 
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn progress_without_quorate_node_is_not_examined() {
     // Node 3 is then quorate, in a ring with node 1, which is not.
     let disagreement = [
@@ -229,6 +212,7 @@ fn progress_without_quorate_node_is_not_examined() {
     }
 }
 
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn property_runs_on_all_nodes_with_power() {
     let command = "echo $QUORATE_NODE >> $QUORATE_SHARED_DIR/seen";
     for (nodes, expected) in [("'all'", "13"), ("[2, 3]", "3")] {
@@ -245,6 +229,7 @@ fn property_runs_on_all_nodes_with_power() {
     assert_fails(&directory.run(&[]), 64, "s.toml:1:12");
 }
 
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn phase_file_has_name_and_date() {
     let copy = "cat $QUORATE_PHASE_FILE >> $QUORATE_SHARED_DIR/phases";
     let program = script(&format!("{copy}; exec sleep 999"));
@@ -277,6 +262,7 @@ fn phase_file_has_name_and_date() {
     );
 }
 
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn client_need_not_connect() {
     let program = "[[program]]\ncommand = 'sleep 999'\n";
     assert_fails(
@@ -291,6 +277,7 @@ fn client_need_not_connect() {
     );
 }
 
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn eventually_fails_after_within() {
     let late = "[[program]]\nnodes = 1\ncommand = 'sleep 40; touch $QUORATE_SHARED_DIR/done'\n";
     let directory = Directory::new(&[
@@ -307,6 +294,7 @@ fn eventually_fails_after_within() {
     );
 }
 
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn eventually_is_tried_and_ends_run_when_programs_have_settled() {
     let program = script("touch up; sleep 30; rm up; sleep 1000; exit 3");
     for history in [&[][..], &["kill = 2"]] {
@@ -315,6 +303,7 @@ fn eventually_is_tried_and_ends_run_when_programs_have_settled() {
     }
 }
 
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn eventually_gets_programs_that_end_late_or_never_had_power() {
     let slow = "trap 'rm up; for i in $(seq 12); do sleep 1; done; exit' TERM; touch up; while :; do sleep 1; done";
     for (program, history) in [
@@ -329,6 +318,7 @@ fn eventually_gets_programs_that_end_late_or_never_had_power() {
     }
 }
 
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn arguments_are_validated() {
     let directory = Directory::new(&[SERVICE]);
     assert_fails(

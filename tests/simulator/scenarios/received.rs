@@ -5,29 +5,9 @@ use std::path::PathBuf;
 use std::process::Output;
 
 use quorate_testkit::command::{errors, printed, quorate};
-use quorate_testkit::{CProgram, Library, Requirements, Scratch, Suite, add_tests};
+use quorate_testkit::{CProgram, Library, Scratch};
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::none()
-        .program("cc")
-        .header("corosync/votequorum.h")
-        .program("corosync-quorumtool")
-        .program("corosync-cmapctl")
-        .ours();
-    add_tests!(
-        suite,
-        &needs,
-        [
-            events_match_in_order,
-            idle_step_waits_in_real_time,
-            missing_program_is_reported,
-            missing_event_is_reported,
-            unread_events_do_not_match,
-            quorum_service_events_match,
-            requests_of_all_services_are_logged
-        ]
-    );
-}
+const NEEDS: &str = "dropin cc corosync-quorumtool corosync-cmapctl corosync/votequorum.h";
 
 struct Fixture(Scratch);
 
@@ -102,6 +82,7 @@ const HISTORY: &str = r#"
     received = [{ event = "quorum", quorate = false }, { event = "quorum", quorate = true }]
 "#;
 
+#[quorate_testkit::test(NEEDS)]
 fn events_match_in_order() {
     for library in Library::BOTH {
         let fixture = Fixture::new();
@@ -129,6 +110,7 @@ fn events_match_in_order() {
 
 /// An idle step also waits with `--pace real` until programs have read the events of the previous
 /// step.
+#[quorate_testkit::test(NEEDS)]
 fn idle_step_waits_in_real_time() {
     let fixture = Fixture::new();
     let [env, directory, watch] = program("watch", Library::Ours);
@@ -146,6 +128,7 @@ fn idle_step_waits_in_real_time() {
 }
 
 /// The program connects to node 1 alone.
+#[quorate_testkit::test(NEEDS)]
 fn missing_program_is_reported() {
     let fixture = Fixture::new();
     let [env, directory, watch] = program("watch", Library::Ours);
@@ -163,6 +146,7 @@ fn missing_program_is_reported() {
     assert!(shown.contains(nothing), "{shown}");
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn missing_event_is_reported() {
     let fixture = Fixture::new();
     let [env, directory, watch] = program("watch", Library::Ours);
@@ -202,6 +186,7 @@ fn missing_event_is_reported() {
 }
 
 /// The program starts tracking and never dispatches.
+#[quorate_testkit::test(NEEDS)]
 fn unread_events_do_not_match() {
     for library in Library::BOTH {
         let fixture = Fixture::new();
@@ -229,6 +214,7 @@ fn unread_events_do_not_match() {
     }
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn quorum_service_events_match() {
     let fixture = Fixture::new();
     let scenario = "[cluster]\nnodes = 2\n[[step]]\npace = \"idle\"\nkill = 2\n\
@@ -239,6 +225,7 @@ fn quorum_service_events_match() {
     printed(&fixture.run(scenario, &words));
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn requests_of_all_services_are_logged() {
     let fixture = Fixture::new();
     let scenario = "[cluster]\nnodes = 2\n";

@@ -7,14 +7,10 @@ use std::process::{Command, Output};
 use std::sync::LazyLock;
 
 use quorate_testkit::command::{errors, executable, finish, spawn};
-use quorate_testkit::{CProgram, Requirements, Scratch};
+use quorate_testkit::{CProgram, Scratch};
 
 pub(super) const THREE: &str = "[cluster]\nnodes = 3\n";
 pub(super) const SERVICE: &str = "[cluster]\nnodes = 3\n[[program]]\ncommand = ['./service']\n";
-
-pub(super) fn requirements() -> Requirements {
-    Requirements::none().program("cc").header("corosync/cpg.h")
-}
 
 /// Steps without a time, one for each line.
 pub(super) fn steps(lines: &[&str]) -> String {

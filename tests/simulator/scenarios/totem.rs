@@ -4,24 +4,7 @@ use std::fs;
 
 use quorate_testkit::command::{errors, printed, quorate};
 use quorate_testkit::compare::assert_same;
-use quorate_testkit::{CProgram, Library, Requirements, Scratch, Suite, add_tests};
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::none()
-        .program("cc")
-        .header("corosync/cpg.h")
-        .ours();
-    add_tests!(
-        suite,
-        &needs,
-        [
-            flow_control_refuses_multicasts_for_its_time,
-            flow_control_ends_while_program_spins,
-            flow_control_of_other_node_refuses_nothing,
-            ring_numbers_pass_32_bits
-        ]
-    );
-}
+use quorate_testkit::{CProgram, Library, Scratch};
 
 /// The output of `multicaster.c` on node 1 of three.
 fn output(steps: &str, argument: &str) -> String {
@@ -67,6 +50,7 @@ fn flow_control(node: u32) -> String {
     format!("[[step]]\nat = \"2900ms\"\nflow_control = {{ node = {node}, for = \"10s\" }}\n")
 }
 
+#[quorate_testkit::test("dropin cc corosync/cpg.h")]
 fn flow_control_refuses_multicasts_for_its_time() {
     for schedule in ["", "schedule = \"seeded\"\n"] {
         let output = output(&(schedule.to_owned() + &flow_control(1)), "sleep");
@@ -77,6 +61,7 @@ fn flow_control_refuses_multicasts_for_its_time() {
     }
 }
 
+#[quorate_testkit::test("dropin cc corosync/cpg.h")]
 fn flow_control_ends_while_program_spins() {
     assert_eq!(
         output(&flow_control(1), "spin"),
@@ -84,10 +69,12 @@ fn flow_control_ends_while_program_spins() {
     );
 }
 
+#[quorate_testkit::test("dropin cc corosync/cpg.h")]
 fn flow_control_of_other_node_refuses_nothing() {
     assert_eq!(output(&flow_control(2), "sleep"), "delivered 20\n");
 }
 
+#[quorate_testkit::test("dropin cc corosync/cpg.h")]
 fn ring_numbers_pass_32_bits() {
     let steps = "[[step]]\nat = \"1s\"\nring_seq = { node = 2, seq = 4294967288 }\n\
         [[step]]\nat = \"2500ms\"\nleave = 3\n[[step]]\nat = \"4500ms\"\nup = 3\n\

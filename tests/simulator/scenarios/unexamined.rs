@@ -1,22 +1,8 @@
 //! A green run says what it has not examined, such as the overlaps of a quorum device.
 
-use quorate_testkit::{Requirements, Shell, Suite, add_tests, source_root};
+use quorate_testkit::{Shell, source_root};
 
 const OVERLAP: &str = "not examined: only one side acts: two partitions were quorate at once";
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    add_tests!(suite, [search_reaches_overlaps, phase_has_date_of_node]);
-    add_tests!(
-        suite,
-        &Requirements::none().program("corosync-cmapctl"),
-        [client_alone_is_reported]
-    );
-    add_tests!(
-        suite,
-        &crate::programs::qnetd::requirements(),
-        [real_daemons_report_overlap_and_rules]
-    );
-}
 
 fn shell() -> Shell {
     let shell = Shell::new("unexamined");
@@ -25,6 +11,7 @@ fn shell() -> Shell {
     shell
 }
 
+#[quorate_testkit::test]
 fn search_reaches_overlaps() {
     let shell = shell();
     shell.write(
@@ -34,6 +21,7 @@ fn search_reaches_overlaps() {
     shell.expect("quorate search --scenario s.toml --seed 1 --runs 100 --operations partition,qdevice -- sleep 1d", 0, &[OVERLAP]);
 }
 
+#[quorate_testkit::test("cluster corosync-qdevice corosync-qnetd corosync-quorumtool setpriv")]
 fn real_daemons_report_overlap_and_rules() {
     let rules = [
         OVERLAP,
@@ -48,6 +36,7 @@ fn real_daemons_report_overlap_and_rules() {
     );
 }
 
+#[quorate_testkit::test("corosync-cmapctl")]
 fn client_alone_is_reported() {
     let shell = shell();
     shell.write("s.toml", "cluster.nodes = 1\nprogram = [{ command = 'sleep 1d' }, { command = 'corosync-cmapctl >/dev/null', client = true }]");
@@ -58,6 +47,7 @@ fn client_alone_is_reported() {
     );
 }
 
+#[quorate_testkit::test]
 fn phase_has_date_of_node() {
     let shell = shell();
     let scenario = r#"invariant = { command = 'sh recent.sh', nodes = [1, 2] }

@@ -5,7 +5,7 @@ use std::process::{Command, Output};
 use std::sync::LazyLock;
 
 use quorate_testkit::command::{errors, executable, finish, printed, spawn};
-use quorate_testkit::{Requirements, Scratch, Suite, add_tests};
+use quorate_testkit::{Requirements, Scratch, Suite};
 
 use super::ways::build;
 
@@ -13,23 +13,13 @@ const SEEDED: &str = "schedule = 'seeded'";
 
 static PROGRAM: LazyLock<String> = LazyLock::new(|| build("as_on_linux", "as_on_linux", &[]));
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::none()
-        .programs(&["cc", "flock"])
-        .file("/usr/bin/python3");
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
+    let needs = Requirements::of("cc flock /usr/bin/python3");
     let lines = include_str!("as_on_linux.c").lines();
     for case in lines.filter_map(|line| line.strip_prefix("\tCASE(")?.strip_suffix(");")) {
         suite.test_with(case, &needs, move || compare(&[&PROGRAM, case]));
     }
-    add_tests!(
-        suite,
-        &needs,
-        [
-            bash_locks_any_descriptor,
-            wait_inside_c_library_is_reported,
-            slow_start_keeps_turns_and_spinning_is_reported
-        ]
-    );
 }
 
 /// Runs a program under the usual limit of open files; in a cluster if there are keys for a scenario.
@@ -71,6 +61,7 @@ fn compare(program: &[&str]) {
     }
 }
 
+#[quorate_testkit::test("cc flock /usr/bin/python3")]
 fn bash_locks_any_descriptor() {
     let script = r#"read -t 0.01 <> <(:)
         for fd in 200 960 961; do
@@ -79,6 +70,7 @@ fn bash_locks_any_descriptor() {
     compare(&["bash", "-c", script]);
 }
 
+#[quorate_testkit::test("cc flock /usr/bin/python3")]
 fn wait_inside_c_library_is_reported() {
     let output = run(Some(SEEDED), &[&PROGRAM, "fscanf"]);
     assert!(
@@ -87,6 +79,7 @@ fn wait_inside_c_library_is_reported() {
     );
 }
 
+#[quorate_testkit::test("cc flock /usr/bin/python3")]
 fn slow_start_keeps_turns_and_spinning_is_reported() {
     // CPU time in /proc is the real one.
     let script = "import _thread, sys\n\

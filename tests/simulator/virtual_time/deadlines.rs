@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::LazyLock;
 
 use quorate_testkit::command::{errors, printed, quorate};
-use quorate_testkit::{CProgram, Requirements, Scratch, Suite, add_tests};
+use quorate_testkit::{CProgram, Scratch};
 
 /// The cluster changes while programs wait; the first step lasts until it is idle again.
 const STEPS: &str = r#"
@@ -21,28 +21,7 @@ at = "50000s"
 up = 3
 "#;
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let compiler = Requirements::none().program("cc");
-    add_tests!(
-        suite,
-        &compiler,
-        [
-            random_waits_end_at_their_deadlines,
-            random_waits_in_lockstep_end_at_their_deadlines
-        ]
-    );
-    add_tests!(
-        suite,
-        &compiler.clone().header("corosync/cpg.h"),
-        [time_waits_for_events_behind_full_ring]
-    );
-    add_tests!(
-        suite,
-        &compiler.program("unshare").root(),
-        [random_waits_in_pid_namespace_end_at_their_deadlines]
-    );
-}
-
+#[quorate_testkit::test("cc corosync/cpg.h")]
 fn time_waits_for_events_behind_full_ring() {
     let program = CProgram::new("full_ring").source("tests/simulator/virtual_time/full_ring.c");
     let program = program.link("cpg").build();
@@ -83,15 +62,18 @@ fn assert_exact(header: &str, wrapper: &[&str], seeds: u32, lateness_ns: &str) {
     }
 }
 
+#[quorate_testkit::test("cc")]
 fn random_waits_end_at_their_deadlines() {
     assert_exact("", &[], 12, "999");
 }
 
+#[quorate_testkit::test("cc")]
 fn random_waits_in_lockstep_end_at_their_deadlines() {
     assert_exact("schedule = \"seeded\"", &[], 4, "200000");
 }
 
 /// A thread has another id there than in the simulation's `/proc`.
+#[quorate_testkit::test("root cc unshare")]
 fn random_waits_in_pid_namespace_end_at_their_deadlines() {
     assert_exact("", &["unshare", "--pid", "--fork"], 4, "999");
 }

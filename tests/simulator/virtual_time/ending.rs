@@ -3,9 +3,9 @@
 use std::io::{BufRead as _, BufReader, Read as _};
 
 use quorate_testkit::command::{errors, printed, spawn};
-use quorate_testkit::{CProgram, Process, Suite, add_tests};
+use quorate_testkit::{CProgram, Process};
 
-use super::member::{self, Run, program};
+use super::member::{Run, program};
 
 const TO_THE_END: [&str; 3] = ["--stop-at-end", "--timeout", "60"];
 
@@ -28,26 +28,7 @@ kill = 3
 
 const SCHEDULES: [&str; 2] = ["", "schedule = \"seeded\"\n"];
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    add_tests!(
-        suite,
-        &member::requirements(),
-        [
-            heartbeats_end_after_settle_time,
-            endless_echoes_let_scenario_end,
-            retries_without_pause_let_time_pass,
-            bursts_without_pause_are_delivered,
-            wrapper_that_restarts_its_daemon_is_terminated,
-            timeout_names_waiting_step,
-            time_waits_for_reader_of_output,
-            polling_of_corosync_is_no_wait_in_real_time,
-            endless_run_is_reported,
-            awaited_property_is_no_endless_run,
-            program_that_ignores_sigterm_is_no_endless_run,
-            program_has_virtual_time_to_follow_sigterm
-        ]
-    );
-}
+const NEEDS: &str = "cc corosync/cpg.h corosync/quorum.h";
 
 /// The time in microseconds of the last line that contains a text.
 fn last(printed: &str, text: &str) -> u64 {
@@ -64,6 +45,7 @@ fn last(printed: &str, text: &str) -> u64 {
     time.unwrap_or_else(|| panic!("no '{text}' in {printed}"))
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn heartbeats_end_after_settle_time() {
     for schedule in SCHEDULES {
         let run = Run::new(&format!("{schedule}{STEPS}"));
@@ -75,6 +57,7 @@ fn heartbeats_end_after_settle_time() {
 }
 
 /// A message is in flight whenever the programs are blocked.
+#[quorate_testkit::test(NEEDS)]
 fn endless_echoes_let_scenario_end() {
     for schedule in SCHEDULES {
         let steps = STEPS.replace("at = \"1s\"\n", "");
@@ -84,6 +67,7 @@ fn endless_echoes_let_scenario_end() {
     }
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn retries_without_pause_let_time_pass() {
     for schedule in SCHEDULES {
         let run = Run::new(&format!("{schedule}{STEPS}"));
@@ -108,6 +92,7 @@ fn retries_without_pause_let_time_pass() {
     }
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn bursts_without_pause_are_delivered() {
     for schedule in SCHEDULES {
         let run = Run::new(&format!("{schedule}[cluster]\nnodes = 1\n"));
@@ -116,12 +101,14 @@ fn bursts_without_pause_are_delivered() {
     }
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn wrapper_that_restarts_its_daemon_is_terminated() {
     let script = format!("while :; do {} silent; sleep 1; done", program());
     let run = Run::new(&format!("{}{STEPS}", SCHEDULES[1]));
     printed(&run.output(&TO_THE_END, 1, &["sh", "-c", &script]));
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn timeout_names_waiting_step() {
     let settles_for_a_day = format!("settle = \"86400s\"\n{STEPS}");
     let cases = [
@@ -147,6 +134,7 @@ fn timeout_names_waiting_step() {
     }
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn time_waits_for_reader_of_output() {
     let run = Run::new(
         "[cluster]\nnodes = 1\n[[step]]\nat = '1000s'\nkill = 1\n[expect]\nallow = ['no-connection']",
@@ -158,6 +146,7 @@ fn time_waits_for_reader_of_output() {
 }
 
 /// The program repeats `votequorum_getinfo` without a pause until a change has arrived.
+#[quorate_testkit::test(NEEDS)]
 fn polling_of_corosync_is_no_wait_in_real_time() {
     let program = CProgram::new("votequorum-calls").source("tests/dropin/votequorum/calls.c");
     let program = program.link("votequorum").build();
@@ -170,6 +159,7 @@ fn polling_of_corosync_is_no_wait_in_real_time() {
     );
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn endless_run_is_reported() {
     let cases = [(NEVER_DUE, "call 1 of cpg_leave"), (STEPS, "--stop-at-end")];
     let started = cases.map(|(scenario, expected)| {
@@ -192,6 +182,7 @@ fn endless_run_is_reported() {
 }
 
 /// The attempts take longer than the 5 s of real time after which a run is reported.
+#[quorate_testkit::test(NEEDS)]
 fn awaited_property_is_no_endless_run() {
     let options = ["--pace=real", "--eventually=false", "--within=7s"];
     let output = Run::new(STEPS).output(&options, 1, &[program(), "silent"]);
@@ -199,6 +190,7 @@ fn awaited_property_is_no_endless_run() {
     assert!(!errors(&output).contains("may never end"), "{output:?}");
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn program_that_ignores_sigterm_is_no_endless_run() {
     let words = ["sh", "-c", "trap '' TERM; exec sleep infinity"];
     let output = Run::new(STEPS).output(&TO_THE_END, 1, &words);
@@ -207,6 +199,7 @@ fn program_that_ignores_sigterm_is_no_endless_run() {
 }
 
 /// The program needs 3 s of virtual time to end, and the reader of its output stretches them to 12 s of real time.
+#[quorate_testkit::test(NEEDS)]
 fn program_has_virtual_time_to_follow_sigterm() {
     const CHUNK: usize = 1_000_000;
     let script = format!(

@@ -6,14 +6,7 @@ use std::process::{Command, Output};
 use std::sync::LazyLock;
 
 use quorate_testkit::command::{executable, finish, spawn};
-use quorate_testkit::{CProgram, Library, Requirements, Scratch};
-
-pub(super) fn requirements() -> Requirements {
-    let compiler = Requirements::none().program("cc");
-    compiler
-        .header("corosync/cpg.h")
-        .header("corosync/quorum.h")
-}
+use quorate_testkit::{CProgram, Library, Scratch};
 
 pub(super) fn program() -> &'static str {
     static PROGRAM: LazyLock<PathBuf> = LazyLock::new(|| {

@@ -9,26 +9,13 @@ use std::process::Command;
 use quorate_testkit::command::{errors, finish, printed, spawn};
 use quorate_testkit::compile::rust_program;
 use quorate_testkit::random::is_long;
-use quorate_testkit::{Outcome, Requirements, Scratch, Suite, add_tests, source_root};
+use quorate_testkit::{Outcome, Scratch, source_root};
 
 use super::ways::{assert_reported, run, run_timed};
 
 const DIRECTORY: &str = "tests/simulator/virtual_time/runtimes";
 
 const EXPECTED: &str = "fast 1.0\nfast 2.0\nslow 2.3\nfast 3.0\nfast 4.0\nslow 4.6\nfast 5.0\nfast 6.0\nslow 6.9\nfast 7.0\n";
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = |program| Requirements::none().program(program);
-    add_tests!(
-        suite,
-        &needs("python3"),
-        [python_threads_keep_time, python_asyncio_keeps_time]
-    );
-    add_tests!(suite, &needs("javac"), [java_keeps_time]);
-    add_tests!(suite, &needs("node"), [node_keeps_time]);
-    add_tests!(suite, &Requirements::none(), [tokio_keeps_time]);
-    add_tests!(suite, &needs("go"), [go_is_reported]);
-}
 
 fn source(name: &str) -> PathBuf {
     source_root().join(DIRECTORY).join(name)
@@ -53,14 +40,17 @@ fn python(function: &str) {
     ]);
 }
 
+#[quorate_testkit::test("python3")]
 fn python_threads_keep_time() {
     python("threads");
 }
 
+#[quorate_testkit::test("python3")]
 fn python_asyncio_keeps_time() {
     python("asyncio");
 }
 
+#[quorate_testkit::test("javac")]
 fn java_keeps_time() {
     let classes = Scratch::new("java-timers");
     let mut javac = Command::new("javac");
@@ -78,10 +68,12 @@ fn java_keeps_time() {
     ]);
 }
 
+#[quorate_testkit::test("node")]
 fn node_keeps_time() {
     assert_keeps_time(&["node".as_ref(), source("timers.js").as_ref()]);
 }
 
+#[quorate_testkit::test]
 fn tokio_keeps_time() -> Outcome {
     match rust_program(&format!("{DIRECTORY}/tokio"), "tokio-timers") {
         Ok(program) => assert_keeps_time(&[program.as_ref()]),
@@ -90,6 +82,7 @@ fn tokio_keeps_time() -> Outcome {
     Outcome::Passed
 }
 
+#[quorate_testkit::test("go")]
 fn go_is_reported() {
     let scratch = Scratch::new("go-timers");
     let program = scratch.path().join("timers");

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use quorate_testkit::Library;
 use quorate_testkit::command::printed;
-use quorate_testkit::{Library, Suite, add_tests};
 
-use super::member::{self, Run, program};
+use super::member::{Run, program};
 use super::waits::keep_processors_busy;
 
 /// Every way to wake a program: handshakes, replies that wait for a paused node, events, closed connections, timeouts.
@@ -38,24 +38,7 @@ nodes = 3
 kill = 3
 "#;
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = member::requirements();
-    add_tests!(
-        suite,
-        &needs,
-        [same_seed_repeats_run, seeds_choose_orders_and_batches]
-    );
-    add_tests!(
-        suite,
-        &needs.clone().ours(),
-        [same_seed_repeats_run_with_our_libraries]
-    );
-    add_tests!(
-        suite,
-        &needs.program("corosync-quorumtool"),
-        [same_seed_repeats_script_with_parallel_children]
-    );
-}
+const NEEDS: &str = "cc corosync/cpg.h corosync/quorum.h";
 
 fn output(run: &Run, seed: u32, nodes: u32, program: &[&str]) -> String {
     let options = [
@@ -85,22 +68,26 @@ fn assert_repeats(run: &Run, program: &[&str]) {
     }
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn same_seed_repeats_run() {
     assert_repeats(&Run::new(HISTORY), &[program(), "heartbeat"]);
 }
 
+#[quorate_testkit::test(NEEDS, "dropin")]
 fn same_seed_repeats_run_with_our_libraries() {
     let mut run = Run::new(HISTORY);
     run.library = Library::Ours;
     assert_repeats(&run, &[program(), "heartbeat"]);
 }
 
+#[quorate_testkit::test(NEEDS, "corosync-quorumtool")]
 fn same_seed_repeats_script_with_parallel_children() {
     let script = "q() { corosync-quorumtool -s 2>&1 | grep -c Yes; }; while :; do q & q; wait; sleep 3; done";
     let steps = KILL.replace("kill = 3", "at = \"4s\"\npartition = [[1], [2, 3]]");
     assert_repeats(&Run::new(&steps), &["sh", "-c", script]);
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn seeds_choose_orders_and_batches() {
     let run = Run::new(KILL);
     let mut seen = BTreeSet::new();

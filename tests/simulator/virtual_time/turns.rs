@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 
 use quorate_testkit::command::{errors, executable, finish, printed, spawn};
 use quorate_testkit::random::is_long;
-use quorate_testkit::{CProgram, Process, Requirements, Scratch, Suite, add_tests};
+use quorate_testkit::{CProgram, Process, Scratch};
 
 use super::waits::keep_processors_busy;
 use super::ways::build;
@@ -16,29 +16,6 @@ const SEEDED: &str = "schedule = \"seeded\"\n";
 const STALLS: &str = "stalls = true\n";
 
 static PROGRAM: LazyLock<String> = LazyLock::new(|| build("turns", "turns", &["-g"]));
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    let compiler = Requirements::none().program("cc").file("/usr/bin/python3");
-    add_tests!(
-        suite,
-        &compiler,
-        [
-            calls_behave_as_on_the_kernel,
-            loop_of_yields_ends_on_busy_processor,
-            seed_alone_decides_order,
-            timed_waits_are_right_in_turns,
-            stalls_take_a_tenth_at_most,
-            checks_take_no_time,
-            start_precedes_steps_and_invariants,
-            timeout_names_threads,
-            determinism_check_names_wake_up,
-            time_is_right_if_kernel_hides_files
-        ]
-    );
-    let fuse = compiler.clone().root().file("/dev/fuse");
-    add_tests!(suite, &fuse, [client_of_fuse_counts_as_blocked]);
-    add_tests!(suite, &compiler.program("gdb"), [breakpoint_holds_time]);
-}
 
 /// A run of a scenario that begins with `head`.
 struct Run(Command, Scratch);
@@ -76,6 +53,7 @@ fn ways_of(program: &str) -> Vec<String> {
     list.lines().map(str::to_owned).collect()
 }
 
+#[quorate_testkit::test("cc /usr/bin/python3")]
 fn calls_behave_as_on_the_kernel() {
     for way in ways_of(&PROGRAM) {
         printed(&finish(spawn(Command::new(&*PROGRAM).arg(&way))));
@@ -91,6 +69,7 @@ fn calls_behave_as_on_the_kernel() {
     }
 }
 
+#[quorate_testkit::test("cc /usr/bin/python3")]
 fn loop_of_yields_ends_on_busy_processor() {
     let stat = fs::read_to_string("/proc/self/stat").expect("/proc is mounted");
     let processor = stat.split(' ').nth(38).expect("field 39 is the processor");
@@ -101,6 +80,7 @@ fn loop_of_yields_ends_on_busy_processor() {
     printed(&Run::new("", &[], &program).output());
 }
 
+#[quorate_testkit::test("cc /usr/bin/python3")]
 fn seed_alone_decides_order() {
     let _busy = keep_processors_busy();
     for way in ways_of(&PROGRAM)
@@ -124,6 +104,7 @@ fn seed_alone_decides_order() {
     }
 }
 
+#[quorate_testkit::test("cc /usr/bin/python3")]
 fn timed_waits_are_right_in_turns() {
     let mut wrong = Vec::new();
     for source in ["waits", "timers", "sockets", "rare_waits", "pools"] {
@@ -145,6 +126,7 @@ fn timed_waits_are_right_in_turns() {
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
+#[quorate_testkit::test("cc /usr/bin/python3")]
 fn stalls_take_a_tenth_at_most() {
     let most = |head| last_line(&Run::new(head, &[], &[&PROGRAM, "time_of_locks"]).output());
     assert_eq!(most(SEEDED), "0");
@@ -152,6 +134,7 @@ fn stalls_take_a_tenth_at_most() {
     assert!((50..=102).contains(&milliseconds), "{milliseconds}");
 }
 
+#[quorate_testkit::test("cc /usr/bin/python3")]
 fn checks_take_no_time() {
     let check =
         "'a=$(date +%s%N); for i in $(seq 30); do echo | cat; done; test $a = $(date +%s%N)'";
@@ -161,6 +144,7 @@ fn checks_take_no_time() {
     printed(&Run::new(&head, &["--stop-at-end"], &["sleep", "1000"]).output());
 }
 
+#[quorate_testkit::test("cc /usr/bin/python3")]
 fn start_precedes_steps_and_invariants() {
     let yields = "import os\nfor _ in range(3000): os.sched_yield()";
     let steps = "[[step]]\nat = '0s'\nheal = true\n[[step]]\nat = '1ms'\nheal = true";
@@ -181,6 +165,7 @@ fn start_precedes_steps_and_invariants() {
     assert_eq!(last_line(&output), "caught");
 }
 
+#[quorate_testkit::test("cc /usr/bin/python3")]
 fn timeout_names_threads() {
     let report =
         |program: &[&str]| errors(&Run::new(SEEDED, &["--timeout", "3"], program).output());
@@ -194,6 +179,7 @@ fn timeout_names_threads() {
     assert!(text.contains("(sh), is running"), "{text}");
 }
 
+#[quorate_testkit::test("cc /usr/bin/python3")]
 fn determinism_check_names_wake_up() {
     let script = "if test -e seen; then sleep 1; else : > seen; sleep 2; fi; echo done";
     let output = Run::new(SEEDED, &["--check-determinism"], &["sh", "-c", script]).output();
@@ -206,6 +192,7 @@ fn determinism_check_names_wake_up() {
 }
 
 /// As Linux before 5.16 does, Yama, and both.
+#[quorate_testkit::test("cc /usr/bin/python3")]
 fn time_is_right_if_kernel_hides_files() {
     let source = CProgram::new("hide.so").source("tests/simulator/virtual_time/hide.c");
     let library = source.flag("-shared").flag("-fPIC").build();
@@ -231,6 +218,7 @@ fn time_is_right_if_kernel_hides_files() {
     }
 }
 
+#[quorate_testkit::test("root cc /usr/bin/python3 /dev/fuse")]
 fn client_of_fuse_counts_as_blocked() {
     for head in ["", SEEDED] {
         let text = printed(&Run::new(head, &[], &[&PROGRAM, "daemon_of_fuse_sleeps"]).output());
@@ -242,6 +230,7 @@ fn client_of_fuse_counts_as_blocked() {
     }
 }
 
+#[quorate_testkit::test("cc gdb /usr/bin/python3")]
 fn breakpoint_holds_time() {
     for head in ["", SEEDED] {
         let head = format!("{head}[[step]]\nat = \"1000s\"\nheal = true");

@@ -10,44 +10,12 @@ use quorate_testkit::command::{
     errors, executable, finish, printed, quorate, quorate_command, spawn, unprivileged,
 };
 use quorate_testkit::random::is_long;
-use quorate_testkit::{CProgram, Process, Requirements, Scratch, Suite, add_tests, wait_until};
+use quorate_testkit::{CProgram, Process, Scratch, wait_until};
 
 use crate::commands::serve::ServedCluster;
 
 /// Runs of which each must be equal to the first.
 const RUNS: usize = 5;
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    let compiler = Requirements::none().program("cc");
-    let corosync = compiler.clone().header("corosync/votequorum.h");
-    let tools = Requirements::none().program("corosync-quorumtool");
-    add_tests!(suite, &compiler, [every_wait_takes_three_virtual_seconds]);
-    add_tests!(suite, &corosync, [daemon_reconnects_after_restart]);
-    add_tests!(
-        suite,
-        &tools,
-        [polling_script_is_deterministic_on_busy_machine]
-    );
-    add_tests!(suite, &compiler, [advance_ends_waits_of_served_program]);
-    let compiler = compiler.program("corosync-quorumtool");
-    add_tests!(
-        suite,
-        &compiler,
-        [
-            static_program_slows_time_down,
-            served_static_program_is_reported,
-            determinism_check_names_program_in_real_time,
-            busy_program_slows_time_down,
-            polling_program_slows_time_down,
-            busy_program_does_not_delay_idle_steps
-        ]
-    );
-    suite.test_with(
-        "set_user_id_program_slows_time_down",
-        &compiler.program("setpriv").root(),
-        set_user_id_program_slows_time_down,
-    );
-}
 
 fn scenario(scratch: &Scratch, steps: &str) -> PathBuf {
     let file = scratch.path().join("scenario.toml");
@@ -63,6 +31,7 @@ fn arguments<'a>(file: &'a Path, program: &[&'a str]) -> Vec<&'a str> {
     [&["--quiet", "--scenario", file, "--"], program].concat()
 }
 
+#[quorate_testkit::test("cc")]
 fn every_wait_takes_three_virtual_seconds() {
     let program = waits("waits", &[]);
     let program = program.to_str().expect("text");
@@ -85,6 +54,7 @@ fn every_wait_takes_three_virtual_seconds() {
     assert!(!list.is_empty() && wrong.is_empty(), "{wrong:#?}");
 }
 
+#[quorate_testkit::test("cc corosync/votequorum.h")]
 fn daemon_reconnects_after_restart() {
     let program = CProgram::new("reconnects")
         .source("tests/simulator/virtual_time/reconnects.c")
@@ -114,6 +84,7 @@ pub(crate) fn keep_processors_busy() -> Vec<Process> {
 const POLLING_SCRIPT: &str =
     "for i in 1 2 3 4 5 6 7 8 9 10; do corosync-quorumtool -s | grep Quorate:; sleep 1; done";
 
+#[quorate_testkit::test("corosync-quorumtool")]
 fn polling_script_is_deterministic_on_busy_machine() {
     let scratch = Scratch::new("polling");
     let steps = "[[step]]\nat = \"2s\"\nkill = [2, 3]\n";
@@ -135,6 +106,7 @@ fn polling_script_is_deterministic_on_busy_machine() {
 }
 
 /// `quorate serve --pace manual`, as libquorate starts it.
+#[quorate_testkit::test("cc")]
 fn advance_ends_waits_of_served_program() {
     let program = waits("served_waits", &[]);
     let name = format!("virtual-time-{}", std::process::id());
@@ -178,6 +150,7 @@ fn assert_slows_time_down(command: &str, reason: &str) {
     assert_eq!(errors.matches(reason).count(), 1, "{errors}");
 }
 
+#[quorate_testkit::test("cc corosync-quorumtool")]
 fn static_program_slows_time_down() {
     let program = waits("static_waits", &["-static"]);
     let reason = "waits in real time, by clock_nanosleep: it is statically linked";
@@ -186,6 +159,7 @@ fn static_program_slows_time_down() {
     assert_slows_time_down(&command, reason);
 }
 
+#[quorate_testkit::test("cc corosync-quorumtool")]
 fn served_static_program_is_reported() {
     let program = waits("served", &["-static"]);
     let scratch = Scratch::new("served");
@@ -214,6 +188,7 @@ fn served_static_program_is_reported() {
     );
 }
 
+#[quorate_testkit::test("cc corosync-quorumtool")]
 fn determinism_check_names_program_in_real_time() {
     let program = waits("real_time", &["-static"]);
     let scratch = Scratch::new("determinism");
@@ -228,6 +203,7 @@ fn determinism_check_names_program_in_real_time() {
     assert!(errors.contains(cause), "{errors}");
 }
 
+#[quorate_testkit::test("cc corosync-quorumtool")]
 fn busy_program_slows_time_down() {
     let script = "trap end=1 USR1; (sleep 3; kill -USR1 $$) & while test -z \"$end\"; do :; done";
     assert_slows_time_down(
@@ -237,12 +213,14 @@ fn busy_program_slows_time_down() {
 }
 
 /// Here the preload library lets time pass.
+#[quorate_testkit::test("cc corosync-quorumtool")]
 fn polling_program_slows_time_down() {
     let program = waits("polling", &[]);
     let reason = "has used the processor for a second without a pause";
     assert_slows_time_down(&format!("{} busy_clock", program.display()), reason);
 }
 
+#[quorate_testkit::test("cc corosync-quorumtool")]
 fn busy_program_does_not_delay_idle_steps() {
     let scratch = Scratch::new("idle-steps");
     let steps = "[[step]]\npace = \"idle\"\nleave = 3\n[[step]]\npace = \"idle\"\nexpect = { quorate = true }\n";
@@ -255,6 +233,7 @@ fn busy_program_does_not_delay_idle_steps() {
     printed(&unprivileged(&words));
 }
 
+#[quorate_testkit::test("root cc corosync-quorumtool setpriv")]
 fn set_user_id_program_slows_time_down() {
     let scratch = Scratch::new("set-user-id");
     let program = scratch.path().join("waits");

@@ -5,43 +5,10 @@ use std::fs;
 use std::process::{Command, Output};
 
 use quorate_testkit::command::{errors, finish, printed, quorate, spawn};
-use quorate_testkit::{CProgram, Outcome, Requirements, Scratch, Suite, add_tests};
+use quorate_testkit::{CProgram, Outcome, Scratch};
 
 /// A program that takes this long, although it waits for seconds, has been passed by virtual time.
 const SCENARIO_SECONDS: f64 = 600.0;
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    let compiler = Requirements::none().program("cc");
-    add_tests!(
-        suite,
-        &compiler,
-        [
-            timers_report_as_the_kernels_do,
-            socket_timeouts_are_virtual,
-            rare_clocks_and_waits_are_virtual,
-            waits_of_thread_pools_are_virtual,
-            unseen_socket_timeouts_are_reported,
-            raw_timers_are_reported,
-            terminal_timeout_is_reported,
-            io_uring_is_reported,
-            alarm_of_static_program_is_reported,
-            static_program_without_timer_lets_time_skip
-        ]
-    );
-    add_tests!(
-        suite,
-        &compiler.clone().root(),
-        [
-            waits_after_setuid_and_chroot_are_virtual,
-            waits_without_access_to_cluster_are_reported
-        ]
-    );
-    add_tests!(
-        suite,
-        &Requirements::none().program("flock"),
-        [flock_gives_up_after_its_timeout]
-    );
-}
 
 /// Builds a source of this directory under a name of its own.
 pub(crate) fn build(source: &str, name: &str, flags: &[&str]) -> String {
@@ -106,26 +73,32 @@ pub(super) fn assert_reported(output: &Output, notice: &str) {
     assert!(errors.contains(notice), "{errors}");
 }
 
+#[quorate_testkit::test("cc")]
 fn timers_report_as_the_kernels_do() {
     assert_virtual("timers");
 }
 
+#[quorate_testkit::test("cc")]
 fn socket_timeouts_are_virtual() {
     assert_virtual("sockets");
 }
 
+#[quorate_testkit::test("cc")]
 fn rare_clocks_and_waits_are_virtual() {
     assert_virtual("rare_waits");
 }
 
+#[quorate_testkit::test("cc")]
 fn waits_of_thread_pools_are_virtual() {
     assert_virtual("pools");
 }
 
+#[quorate_testkit::test("root cc")]
 fn waits_after_setuid_and_chroot_are_virtual() {
     assert_virtual("daemon_waits");
 }
 
+#[quorate_testkit::test("root cc")]
 fn waits_without_access_to_cluster_are_reported() {
     let program = build("daemon_waits", "cut_off_waits", &[]);
     for way in ["real_sleep", "real_alarm"] {
@@ -133,6 +106,7 @@ fn waits_without_access_to_cluster_are_reported() {
     }
 }
 
+#[quorate_testkit::test("cc")]
 fn unseen_socket_timeouts_are_reported() {
     let program = build("sockets", "unseen_sockets", &[]);
     assert_reported(
@@ -145,17 +119,20 @@ fn unseen_socket_timeouts_are_reported() {
     );
 }
 
+#[quorate_testkit::test("cc")]
 fn raw_timers_are_reported() {
     let program = build("rare_waits", "raw_timers", &[]);
     assert_reported(&run(&[program.as_str(), "real_timerfd"]), "by a timerfd:");
     assert_reported(&run(&[program.as_str(), "real_timer"]), "by a timer:");
 }
 
+#[quorate_testkit::test("cc")]
 fn terminal_timeout_is_reported() {
     let program = build("rare_waits", "terminal_timeout", &[]);
     assert_reported(&run(&[program.as_str(), "real_terminal"]), "by read:");
 }
 
+#[quorate_testkit::test("cc")]
 fn io_uring_is_reported() -> Outcome {
     let program = build("rare_waits", "io_uring", &[]);
     let output = run(&[program.as_str(), "real_io_uring"]);
@@ -170,6 +147,7 @@ fn io_uring_is_reported() -> Outcome {
     Outcome::Passed
 }
 
+#[quorate_testkit::test("cc")]
 fn alarm_of_static_program_is_reported() {
     let program = build("waits", "static_alarm", &["-static"]);
     let notice = "by an alarm that it may have set: it is statically linked";
@@ -184,6 +162,7 @@ fn alarm_of_static_program_is_reported() {
     }
 }
 
+#[quorate_testkit::test("cc")]
 fn static_program_without_timer_lets_time_skip() {
     let program = build("static_waits", "static_reader", &["-static"]);
     let output = run_timed(&["sh", "-c", &format!("sleep 300 | {program}")]);
@@ -191,6 +170,7 @@ fn static_program_without_timer_lets_time_skip() {
     assert!(!errors(&output).contains("real time"), "{output:?}");
 }
 
+#[quorate_testkit::test("flock")]
 fn flock_gives_up_after_its_timeout() {
     let scratch = Scratch::new("flock");
     let script = "exec 3>\"$0\"; flock 3; start=$(date +%s); flock -w 30 \"$0\" true; echo $? $(($(date +%s) - start))";

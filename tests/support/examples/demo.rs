@@ -9,7 +9,7 @@ use std::thread;
 use quorate_testkit::{CProgram, Cluster, Library, Load, Requirements, wait};
 
 fn main() -> ExitCode {
-    if let Err(why) = Requirements::cluster().ours().program("cc").check() {
+    if let Err(why) = Requirements::of("cluster dropin cc").check() {
         eprintln!("demo: cannot start a private corosync here: {why}");
         eprintln!(
             "demo: requires root and Debian's packages corosync, libvotequorum-dev, iproute2"

@@ -3,7 +3,7 @@
  *
  *	TEST(name) { ... }			prints "ok WHAT" or "not ok WHAT" for each check()
  *
- * In tests/dropin/host_programs and tests/dropin/ncssdk a test may declare its whole output instead:
+ * A test may declare its whole output instead:
  *
  *	TEST(name, .both = "CS_OK\n")		with the original library and with ours
  *	TEST(name, .original = CRASHES, .ours = "CS_ERR_INVALID_PARAM\n")
@@ -43,6 +43,9 @@ __attribute__((weak)) struct test *tests;
 		tests = &test;                                                                     \
 	}                                                                                          \
 	static void function(void)
+
+/* As TEST, but only a test in Rust starts it, because it needs more than a running cluster. */
+#define TEST_PART TEST
 
 static inline void check(bool holds, const char *what)
 {

@@ -135,7 +135,7 @@ impl Builder {
     /// As for [`Self::prepare`].
     #[must_use]
     pub fn prepare_with(self, mounts: impl Fn(u32) -> Vec<Mount>) -> Cluster {
-        if let Err(why) = Requirements::cluster().check() {
+        if let Err(why) = Requirements::of("cluster").check() {
             panic!("no private cluster on this machine: {why}");
         }
         let scratch = Scratch::new("cluster");

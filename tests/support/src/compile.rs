@@ -1,12 +1,13 @@
 //! Compiles test programs outside the workspace.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher as _};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::{Arc, OnceLock};
 use std::{env, fs};
 
+use nix::fcntl::{Flock, FlockArg};
 use parking_lot::Mutex;
 
 use crate::command::printed;
@@ -49,6 +50,11 @@ impl CProgram {
         self
     }
 
+    /// Adds a function `main` that runs a `TEST`, unless the sources have their own.
+    pub fn with_test_main(self) -> Self {
+        self.source("tests/support/c/test_main.c")
+    }
+
     /// Adds an include directory.
     pub fn include(mut self, path: &Path) -> Self {
         self.includes.push(path.to_path_buf());
@@ -68,7 +74,7 @@ impl CProgram {
 
     /// Uses the headers of the source tree and the libraries that `make` has built.
     pub fn ours(self) -> Self {
-        let libraries = source_root().join("build/lib");
+        let libraries = Library::Ours.find().unwrap_or_else(|why| panic!("{why}"));
         self.include(&source_root().join("include"))
             .flag(&format!("-L{}", libraries.display()))
     }
@@ -153,7 +159,7 @@ pub fn c_files(directory: &str) -> BTreeMap<String, String> {
 /// The names in `TEST(name, ...)` of a C program that uses `tests/support/include/test.h`.
 pub fn tests_in(source: &str) -> impl Iterator<Item = &str> {
     let lines = source.lines();
-    lines.filter_map(|line| line.strip_prefix("TEST(")?.split([',', ')']).next())
+    lines.filter_map(|line| line.trim().strip_prefix("TEST(")?.split([',', ')']).next())
 }
 
 /// The output that a `TEST` of a built program declares for this library.
@@ -224,6 +230,23 @@ pub fn rust_program(directory: &str, binary: &str) -> Result<PathBuf, String> {
         String::from_utf8_lossy(&built.stderr)
     );
     Ok(program)
+}
+
+/// Brings a target of `make` up to date, once in a process. Cargo does not link the C libraries, so
+/// a test would otherwise run on those of an earlier build.
+///
+/// Nothing is built if `QUORATE_LIB_DIR` names the libraries to test.
+pub fn update(target: &'static str) {
+    static UPDATED: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
+    let mut updated = UPDATED.lock();
+    if updated.contains(target) || env::var_os("QUORATE_LIB_DIR").is_some() {
+        return;
+    }
+    // Several suites may run at once.
+    let makefile = fs::File::open(source_root().join("Makefile")).expect("the tree has a Makefile");
+    let _lock = Flock::lock(makefile, FlockArg::LockExclusive).expect("a file can be locked");
+    make(target, &[]);
+    updated.insert(target);
 }
 
 /// Runs `make` in the source tree.

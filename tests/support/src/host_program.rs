@@ -100,10 +100,14 @@ impl ProgramOutcome {
     /// Whether all checks of a program with `tests/support/include/test.h` hold.
     #[must_use]
     pub fn is_good(&self) -> bool {
-        self.ended == Ended::Normally
-            && !self.printed.is_empty()
-            && self.printed.lines().all(|line| line.starts_with("ok "))
+        self.ended == Ended::Normally && checks_hold(&self.printed)
     }
+}
+
+/// Whether a program has printed at least one check, and nothing but checks that hold.
+#[must_use]
+pub fn checks_hold(printed: &str) -> bool {
+    !printed.is_empty() && printed.lines().all(|line| line.starts_with("ok "))
 }
 
 impl fmt::Display for ProgramOutcome {

@@ -166,7 +166,13 @@ pub fn for_service(service: &str, name: &str) -> CProgram {
     }
 }
 
-fn assert_output(cluster: &Cluster, library: Library, mut command: NodeCommand, declared: &str) {
+/// Runs a `TEST`, which must print and end as it declares for this library.
+pub fn assert_output(
+    cluster: &Cluster,
+    library: Library,
+    mut command: NodeCommand,
+    declared: &str,
+) {
     let (end, text) = match (
         declared.strip_suffix("(crashes)"),
         declared.strip_suffix("(hangs)"),

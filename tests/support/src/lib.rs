@@ -52,6 +52,7 @@ pub use nix::sys::signal::Signal;
 pub use node::Node;
 pub use probe::State;
 pub use process::Process;
+pub use quorate_testkit_macros::{test, test_table};
 pub use random::Random;
 pub use requirements::Requirements;
 pub use scratch::Scratch;

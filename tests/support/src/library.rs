@@ -46,7 +46,7 @@ impl Library {
     /// Both, the original first.
     pub const BOTH: [Self; 2] = [Self::Original, Self::Ours];
 
-    /// The directory that holds the library.
+    /// The directory that holds the library. Ours is built first, if its sources have changed.
     ///
     /// # Errors
     ///
@@ -68,8 +68,11 @@ impl Library {
                 .find(|directory| directory.join(SONAME).exists())
                 .ok_or_else(|| format!("the original {SONAME} is not installed"))?
             }
-            Self::Ours => env::var_os("QUORATE_LIB_DIR")
-                .map_or_else(|| source_root().join("build/lib"), PathBuf::from),
+            Self::Ours => {
+                crate::compile::update("dropin");
+                env::var_os("QUORATE_LIB_DIR")
+                    .map_or_else(|| source_root().join("build/lib"), PathBuf::from)
+            }
         };
         let file = directory.join(SONAME);
         if file.exists() {

@@ -5,8 +5,9 @@ use std::env;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
-use crate::library::Library;
+use crate::compile::update;
 use crate::namespace::NodeSpace;
+use crate::source_root;
 
 /// Programs, files and privileges that a test requires.
 #[derive(Clone, Debug, Default)]
@@ -17,7 +18,9 @@ pub struct Requirements {
     namespaces: bool,
     user_namespaces: bool,
     root: bool,
-    ours: bool,
+    /// What `make` brings up to date before the test.
+    targets: BTreeSet<&'static str>,
+    pub(crate) is_long: bool,
 }
 
 impl Requirements {
@@ -26,14 +29,44 @@ impl Requirements {
         Self::default()
     }
 
-    /// The requirements of a [`Cluster`](crate::Cluster).
-    pub fn cluster() -> Self {
-        let mut needs = Self::none()
-            .program("corosync")
-            .program("ip")
-            .program("unshare");
-        needs.namespaces = true;
-        needs.header("corosync/votequorum.h").program("cc")
+    /// Reads requirements from words that spaces separate.
+    ///
+    /// | word | requires |
+    /// |---|---|
+    /// | `cluster` | root, corosync and a compiler, for a [`Cluster`](crate::Cluster) |
+    /// | `root` | root |
+    /// | `user-namespaces` | that an ordinary user may create namespaces |
+    /// | `dropin` | our client libraries, which are built again if their sources have changed |
+    /// | `build` | likewise libquorate and the optimized command |
+    /// | `long` | the long form; the short form leaves the test out |
+    /// | `NAME.h` | a header in `/usr/include` |
+    /// | a path with a slash | a file; a relative path starts at the top of the source tree |
+    /// | any other word | a program |
+    pub fn of(words: &str) -> Self {
+        Self::none().and(words)
+    }
+
+    /// Adds more words of [`Self::of`].
+    pub fn and(self, words: &str) -> Self {
+        words.split_whitespace().fold(self, Self::with_word)
+    }
+
+    fn with_word(mut self, word: &str) -> Self {
+        match word {
+            "cluster" => {
+                self.namespaces = true;
+                return self.and("corosync ip unshare cc corosync/votequorum.h");
+            }
+            "root" => self.root = true,
+            "user-namespaces" => return self.user_namespaces(),
+            "dropin" => _ = self.targets.insert("dropin"),
+            "build" => return self.ours(),
+            "long" => self.is_long = true,
+            _ if word.ends_with(".h") => return self.file(Path::new("/usr/include").join(word)),
+            _ if word.contains('/') => return self.file(source_root().join(word)),
+            _ => return self.programs(&[word]),
+        }
+        self
     }
 
     /// Requires that an ordinary user may create namespaces.
@@ -42,15 +75,10 @@ impl Requirements {
         self.programs(&["setpriv", "unshare"])
     }
 
-    /// Requires a program.
-    pub fn program(mut self, name: &str) -> Self {
-        self.programs.insert(name.into());
+    /// Requires programs.
+    pub fn programs(mut self, names: &[&str]) -> Self {
+        self.programs.extend(names.iter().map(|&name| name.into()));
         self
-    }
-
-    /// Requires several programs.
-    pub fn programs(self, names: &[&str]) -> Self {
-        names.iter().copied().fold(self, Self::program)
     }
 
     /// Requires a file.
@@ -59,24 +87,13 @@ impl Requirements {
         self
     }
 
-    /// Requires a system header.
-    pub fn header(self, name: &str) -> Self {
-        self.file(Path::new("/usr/include").join(name))
-    }
-
-    /// Requires root.
-    pub fn root(mut self) -> Self {
-        self.root = true;
-        self
-    }
-
     /// Requires the libraries that `make` builds.
     pub fn ours(mut self) -> Self {
-        self.ours = true;
+        self.targets.insert("libraries");
         self
     }
 
-    /// Checks all requirements.
+    /// Checks all requirements, and builds the required libraries.
     ///
     /// # Errors
     ///
@@ -102,10 +119,8 @@ impl Requirements {
         if self.root && !nix::unistd::Uid::effective().is_root() {
             missing.push("not root".into());
         }
-        if self.ours {
-            missing.extend(Library::Ours.find().err());
-        }
         if missing.is_empty() {
+            self.targets.iter().copied().for_each(update);
             Ok(())
         } else {
             Err(missing.join("; "))

@@ -1,14 +1,25 @@
 //! Test suites on `libtest-mimic`, for tests that may be skipped: they need real daemons, a
 //! compiler or other programs.
 //!
+//! A test is declared where it stands, with the words of [`Requirements::of`]:
+//!
+//! ```text
+//! #[quorate_testkit::test("cc corosync/cpg.h")]
+//! fn subject_condition_result() { … }
+//! ```
+//!
+//! A test with a parameter `&Cluster` gets one real node, which other tests of its directory may
+//! have used. A function with `#[quorate_testkit::test_table]` gets the [`Suite`], and adds tests
+//! whose names it computes.
+//!
 //! The name of a test starts with the file that adds it, relative to the suite's `main.rs`:
 //! `programs/pacemaker/one_node_behaves_the_same` is in `programs/pacemaker.rs`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::env;
 use std::fs;
 use std::panic::Location;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 use std::thread;
 
@@ -16,6 +27,7 @@ use libtest_mimic::{Arguments, Completion, Failed, Trial};
 use parking_lot::Mutex;
 
 use crate::cluster::{Cluster, SharedClusters};
+use crate::random::is_long;
 use crate::requirements::Requirements;
 use crate::source_root;
 
@@ -61,6 +73,8 @@ pub struct Suite {
     tests: Vec<Trial>,
     /// Whether each test has a process of its own.
     separate: bool,
+    /// The clusters of [`Self::test_on`], by the directory of their tests.
+    clusters: BTreeMap<&'static Path, SharedClusters>,
 }
 
 impl Suite {
@@ -78,11 +92,42 @@ impl Suite {
             directory: caller().parent().expect("a file has a directory"),
             tests: Vec::new(),
             separate: false,
+            clusters: BTreeMap::new(),
         }
     }
 
-    /// An empty suite whose tests run in a process each, because they count what the whole process
-    /// holds: descriptors, threads, memory.
+    /// The suite of all tests that this program declares.
+    #[must_use]
+    #[track_caller]
+    pub fn declared() -> Self {
+        Self::from_arguments().with_declared_tests()
+    }
+
+    #[track_caller]
+    fn with_declared_tests(mut self) -> Self {
+        let mut declarations = Vec::from_iter(inventory::iter::<Declaration>);
+        declarations.sort_by_key(|it| (it.file, it.line));
+        let main = source_root().join(caller());
+        let mut files = vec![main.clone()];
+        if main.ends_with("main.rs") {
+            files = sources(&source_root().join(self.directory));
+        }
+        let compiled = declarations.iter().map(|it| source_root().join(it.file));
+        let compiled = BTreeSet::from_iter(compiled);
+        for file in files {
+            let text = fs::read_to_string(&file).expect("a source file is text");
+            if let Some(remedy) = overlooked_test(&text, compiled.contains(&file)) {
+                panic!("{}: a test would never run; {remedy}", file.display());
+            }
+        }
+        for declaration in declarations {
+            (declaration.add)(&mut self);
+        }
+        self
+    }
+
+    /// As [`Self::declared`], but each test runs in its own process, because it counts what the
+    /// whole process holds: descriptors, threads, memory.
     #[must_use]
     #[track_caller]
     pub fn with_processes() -> Self {
@@ -90,6 +135,7 @@ impl Suite {
             separate: env::var_os(IS_ALONE).is_none(),
             ..Self::from_arguments()
         }
+        .with_declared_tests()
     }
 
     /// Adds a test.
@@ -110,12 +156,9 @@ impl Suite {
         needs: &Requirements,
         body: impl FnOnce() -> O + Send + 'static,
     ) {
-        let source = fs::read_to_string(source_root().join(caller())).unwrap_or_default();
-        let has_attribute = source.lines().any(|line| line.trim() == "#[test]");
-        assert!(
-            !has_attribute,
-            "a suite does not run the #[test] in this file: use add_tests!"
-        );
+        if needs.is_long && !is_long() {
+            return;
+        }
         let file = caller().strip_prefix(self.directory);
         let name = full_name(file.expect("the test is in the suite's directory"), name);
         let is_new = self.tests.iter().all(|test| test.name() != name);
@@ -144,22 +187,25 @@ impl Suite {
             }));
     }
 
-    /// Adds a test that runs on a cluster which other tests of the suite may have used.
+    /// Adds a test that runs on one real node, which other tests of its directory may have used.
     #[track_caller]
     pub fn test_on<O: Into<Outcome>>(
         &mut self,
-        cluster: &SharedClusters,
         name: &str,
         needs: &Requirements,
         body: impl FnOnce(&Cluster) -> O + Send + 'static,
     ) {
-        let cluster = cluster.clone();
+        let directory = caller().parent().expect("a file has a directory");
+        let new = || SharedClusters::new(Cluster::on_any_transport());
+        let cluster = self.clusters.entry(directory).or_insert_with(new).clone();
         self.test_with(name, needs, move || cluster.with(body));
     }
 
     /// Runs the tests that the arguments select, and names those that were skipped.
     #[must_use]
     pub fn run(self) -> ExitCode {
+        // A cluster then ends with the last test that uses it.
+        drop(self.clusters);
         let conclusion = libtest_mimic::run(&self.arguments, self.tests);
         for (reason, names) in &mut *SKIPPED.lock() {
             names.sort();
@@ -169,16 +215,60 @@ impl Suite {
     }
 }
 
-/// Adds functions to a [`Suite`] as tests of the same name. Requirements are optional:
-/// `add_tests!(suite, &needs, [one, two])`.
+/// What an attribute of a test expands to.
+#[derive(Debug)]
+#[doc(hidden)]
+pub struct Declaration {
+    pub file: &'static str,
+    pub line: u32,
+    pub add: fn(&mut Suite),
+}
+
+inventory::collect!(Declaration);
+
+#[doc(hidden)]
+pub use inventory::submit;
+
+#[doc(hidden)]
 #[macro_export]
-macro_rules! add_tests {
-    ($suite:expr, [$($test:ident),+ $(,)?]) => {
-        $($suite.test(stringify!($test), $test);)+
+macro_rules! declare {
+    ($method:ident, $test:ident, [$($needs:expr),* $(,)?]) => {
+        $crate::declare!(|suite| {
+            let needs = $crate::Requirements::none()$(.and($needs))*;
+            suite.$method(stringify!($test), &needs, $test);
+        });
     };
-    ($suite:expr, $needs:expr, [$($test:ident),+ $(,)?]) => {
-        $($suite.test_with(stringify!($test), $needs, $test);)+
+    ($add:expr) => {
+        $crate::suite::submit! {
+            $crate::suite::Declaration { file: file!(), line: line!(), add: $add }
+        }
     };
+}
+
+/// Lists the Rust files below a directory, except those of other suites and crates.
+fn sources(directory: &Path) -> Vec<PathBuf> {
+    let mut files = Vec::new();
+    for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
+        let path = entry.path();
+        if path.extension().is_some_and(|it| it == "rs") {
+            files.push(path);
+        } else if !path.join("main.rs").exists() && !path.join("Cargo.toml").exists() {
+            files.extend(sources(&path));
+        }
+    }
+    files
+}
+
+/// Says what to do if this source of a suite contains a test that the suite does not run.
+fn overlooked_test(source: &str, is_compiled: bool) -> Option<&'static str> {
+    let has = |attribute| source.lines().any(|it| it.trim().starts_with(attribute));
+    if has("#[test]") {
+        Some("write #[quorate_testkit::test] in place of #[test]")
+    } else if has("#[quorate_testkit::test") && !is_compiled {
+        Some("add the file as a module to the mod.rs or main.rs of its directory")
+    } else {
+        None
+    }
 }
 
 #[track_caller]
@@ -255,6 +345,15 @@ mod tests {
         assert_eq!(name("programs/dlm.rs"), "programs/dlm/one");
         assert_eq!(name("original/mod.rs"), "original/one");
         assert_eq!(name("main.rs"), "one");
+    }
+
+    #[test]
+    fn test_that_would_never_run_is_refused() {
+        let declared = "#[quorate_testkit::test]\nfn one() {}";
+        assert_eq!(overlooked_test(declared, true), None);
+        assert_eq!(overlooked_test("fn helper() {}", false), None);
+        assert!(overlooked_test(declared, false).is_some());
+        assert!(overlooked_test("#[test]\nfn one() {}", true).is_some());
     }
 
     #[test]

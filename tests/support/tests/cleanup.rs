@@ -9,10 +9,7 @@ use std::sync::Arc;
 
 use quorate_testkit::compare::fails;
 use quorate_testkit::library::{LoaderTrace, SONAME};
-use quorate_testkit::{
-    CProgram, Cluster, Library, NodeSpace, Requirements, Scratch, Suite, add_tests, scratch,
-    wait_until,
-};
+use quorate_testkit::{CProgram, Cluster, Library, NodeSpace, Scratch, Suite, scratch, wait_until};
 
 /// The argument that makes this program start a cluster, print its processes, and wait to be killed.
 const HOLD: &str = "--hold-a-cluster";
@@ -21,19 +18,7 @@ fn main() -> ExitCode {
     if std::env::args().nth(1).is_some_and(|role| role == HOLD) {
         hold();
     }
-    let mut suite = Suite::from_arguments();
-    let needs = Requirements::cluster();
-    add_tests!(
-        suite,
-        &needs,
-        [
-            dropped_cluster_leaves_nothing,
-            panicking_test_leaves_nothing,
-            killed_test_leaves_no_processes,
-            wrong_library_is_detected
-        ]
-    );
-    suite.run()
+    Suite::declared().run()
 }
 
 /// Processes and files of a cluster, which must not outlive it.
@@ -128,6 +113,7 @@ fn visible() -> Vec<String> {
         .collect()
 }
 
+#[quorate_testkit::test("cluster")]
 fn dropped_cluster_leaves_nothing() {
     let before = visible();
     assert!(!before.is_empty(), "at least /proc is mounted");
@@ -149,6 +135,7 @@ fn dropped_cluster_leaves_nothing() {
     assert_eq!(visible(), before);
 }
 
+#[quorate_testkit::test("cluster")]
 fn panicking_test_leaves_nothing() {
     let mut resources = None;
     let result = catch_unwind(AssertUnwindSafe(|| {
@@ -163,6 +150,7 @@ fn panicking_test_leaves_nothing() {
 }
 
 /// Its directory is removed by the next test run.
+#[quorate_testkit::test("cluster")]
 fn killed_test_leaves_no_processes() {
     let program = std::env::current_exe().expect("a running program has a path");
     let mut child = Command::new(program)
@@ -215,6 +203,7 @@ fn hold() -> ! {
 }
 
 /// Comparisons prove nothing if both programs load the same library.
+#[quorate_testkit::test("cluster")]
 fn wrong_library_is_detected() {
     let space = Arc::new(NodeSpace::new().expect("namespaces can be made"));
     let scratch = Scratch::new("guard");

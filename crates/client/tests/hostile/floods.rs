@@ -7,23 +7,25 @@ use quorate_ipc::Service;
 use quorate_proto::CsError;
 use quorate_proto::HandleReply;
 use quorate_proto::cmap::{Entry, NextReply, reply_id};
-use quorate_testkit::Suite;
 use quorate_testkit::daemon::{FakeDaemon, IpcType, MessageType};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::channel;
 use std::sync::{Arc, Mutex};
 use zerocopy::IntoBytes;
 
-pub(crate) fn run(suite: &mut Suite) {
-    suite.test("endless_key_list_ends_with_error", || {
-        assert_no_leaks(endless_key_list)
-    });
-    suite.test("permanent_flow_control_returns_error", || {
-        assert_no_leaks(flow_control)
-    });
-    suite.test("full_socket_returns_timeout", || {
-        assert_no_leaks(full_socket)
-    });
+#[quorate_testkit::test]
+fn endless_key_list_ends_with_error() {
+    assert_no_leaks(endless_key_list);
+}
+
+#[quorate_testkit::test]
+fn permanent_flow_control_returns_error() {
+    assert_no_leaks(flow_control);
+}
+
+#[quorate_testkit::test]
+fn full_socket_returns_timeout() {
+    assert_no_leaks(full_socket);
 }
 
 /// A list of keys that never ends.

@@ -27,7 +27,8 @@ const RESPONSE_LEN: usize = size_of::<ConnectionResponse>();
 /// Values of the response's errno field.
 const ERRNOS: [i32; 6] = [-1, -11, -13, -24, -28, -38];
 
-pub(crate) fn run(suite: &mut Suite) {
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
     for (ipc_type, name) in IpcType::ALL {
         let mut test = |what: &str, act: fn(IpcType)| {
             suite.test_with(&format!("{what}{name}"), &ipc_type.needs(), move || {
@@ -41,10 +42,16 @@ pub(crate) fn run(suite: &mut Suite) {
             test("damaged_ring_headers_with_", damaged_headers);
         }
     }
-    suite.test("closed_at_every_byte", || {
-        assert_no_leaks(closed_at_every_byte);
-    });
-    suite.test("never_answered", || assert_no_leaks(never_answered));
+}
+
+#[quorate_testkit::test]
+fn closed_at_every_byte_leaks_nothing() {
+    assert_no_leaks(closed_at_every_byte);
+}
+
+#[quorate_testkit::test]
+fn never_answered_leaks_nothing() {
+    assert_no_leaks(never_answered);
 }
 
 /// Passes the response to each client through `spoil`; the counter is the number of the next client.
@@ -246,8 +253,7 @@ fn damaged_files(ipc_type: IpcType) {
     let mut insteads = vec![Missing, Directory, Symlink, Pipe, Long];
     // Only root can give a file away.
     insteads.extend(
-        quorate_testkit::Requirements::none()
-            .root()
+        quorate_testkit::Requirements::of("root")
             .check()
             .map(|()| Foreign),
     );

@@ -20,11 +20,5 @@ use quorate_testkit::Suite;
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    let mut suite = Suite::with_processes();
-    handshake::run(&mut suite);
-    messages::run(&mut suite);
-    rewritten::run(&mut suite);
-    truncated::run(&mut suite);
-    floods::run(&mut suite);
-    suite.run()
+    Suite::with_processes().run()
 }

@@ -19,7 +19,8 @@ pub(crate) const SERVICES: [Service; 4] = [
 /// Conversations with several random faults each.
 const RANDOM_CONVERSATIONS: usize = 1000;
 
-pub(crate) fn run(suite: &mut Suite) {
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
     for (ipc_type, name) in IpcType::ALL {
         let mut test = |what: &str, act: fn(IpcType)| {
             suite.test_with(&format!("{what}{name}"), &ipc_type.needs(), move || {

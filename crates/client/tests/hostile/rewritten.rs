@@ -20,7 +20,8 @@ const STEPS: u32 = 50;
 /// Magic numbers of chunks.
 const MARKS: [u32; 3] = [0xA110_CED0, 0xA1A1_A1A1, 0xD0D0_D0D0];
 
-pub(crate) fn run(suite: &mut Suite) {
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
     for (ipc_type, name) in IpcType::ALL {
         if ipc_type.has_rings() {
             let mut test = |what: &str, act: fn(IpcType)| {

@@ -17,7 +17,8 @@ use std::time::Duration;
 /// Calls while files are truncated.
 const CALLS: usize = 1500;
 
-pub(crate) fn run(suite: &mut Suite) {
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
     for (ipc_type, name) in IpcType::ALL {
         if ipc_type.allows_truncation() {
             suite.test(&format!("{name}/truncated_between_calls"), move || {

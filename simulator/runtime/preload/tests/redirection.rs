@@ -8,22 +8,10 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
 use quorate_testkit::command::{finish, printed, spawn};
-use quorate_testkit::{CProgram, Outcome, Requirements, Suite, add_tests};
+use quorate_testkit::{CProgram, Outcome, Suite};
 
 fn main() -> ExitCode {
-    let mut suite = Suite::from_arguments();
-    add_tests!(
-        suite,
-        &Requirements::none().program("cc"),
-        [
-            only_sockets_of_services_are_redirected,
-            connect_is_unchanged_without_run_dir,
-            connect_fails_if_run_dir_is_missing_or_untrusted,
-            run_dir_longer_than_sun_path_is_supported
-        ]
-    );
-    add_tests!(suite, [library_exports_only_functions_of_the_c_library]);
-    suite.run()
+    Suite::declared().run()
 }
 
 /// A directory with listening sockets.
@@ -77,6 +65,7 @@ fn connect_errors(run_dir: &Path, addresses: &[&str]) -> Vec<i32> {
     errors
 }
 
+#[quorate_testkit::test("cc")]
 fn only_sockets_of_services_are_redirected() {
     let services = ["cmap", "cfg", "cpg", "quorum", "votequorum"];
     let sockets = SocketDir::new("services", &[&services[..], &["other", "quorumx"]].concat());
@@ -100,6 +89,7 @@ fn only_sockets_of_services_are_redirected() {
     assert_eq!(found, [0, libc::ENOENT]);
 }
 
+#[quorate_testkit::test("cc")]
 fn connect_is_unchanged_without_run_dir() {
     let sockets = SocketDir::new("without", &[]);
     // Fails if a real corosync runs, which serves the test as well.
@@ -113,6 +103,7 @@ fn connect_is_unchanged_without_run_dir() {
     );
 }
 
+#[quorate_testkit::test("cc")]
 fn connect_fails_if_run_dir_is_missing_or_untrusted() {
     let sockets = SocketDir::new("trust", &["cmap"]);
     let connect = |dir: &Path| connect_errors(dir, &["@cmap"]);
@@ -126,6 +117,7 @@ fn connect_fails_if_run_dir_is_missing_or_untrusted() {
     }
 }
 
+#[quorate_testkit::test("cc")]
 fn run_dir_longer_than_sun_path_is_supported() {
     let sockets = SocketDir::new("long", &[]);
     let dir = sockets.dir.join("x".repeat(150));
@@ -137,6 +129,7 @@ fn run_dir_longer_than_sun_path_is_supported() {
     drop(socket);
 }
 
+#[quorate_testkit::test]
 fn library_exports_only_functions_of_the_c_library() -> Outcome {
     let symbols = |library: &Path| {
         let mut nm = Command::new("nm");

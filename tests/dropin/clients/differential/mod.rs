@@ -8,26 +8,13 @@ use std::thread;
 
 use quorate_testkit::compile::c_files;
 use quorate_testkit::random::is_long;
-use quorate_testkit::{
-    Builder, CProgram, Cluster, Library, Load, Requirements, Suite, Transport, add_tests,
-};
+use quorate_testkit::{Builder, CProgram, Cluster, Library, Load, Transport};
 
 /// How many lines before a difference or a failure are shown.
 const CONTEXT: usize = 30;
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::cluster().ours().header("corosync/cpg.h");
-    add_tests!(
-        suite,
-        &needs,
-        [
-            random_calls_give_same_transcript,
-            membership_changes_give_same_transcript,
-        ]
-    );
-}
-
 /// Each side has its own cluster, because its calls change the votes.
+#[quorate_testkit::test("cluster dropin corosync/cpg.h")]
 fn random_calls_give_same_transcript() {
     let sequences = if is_long() { 3000 } else { 60 };
     let run = |library| {
@@ -57,6 +44,7 @@ fn random_calls_give_same_transcript() {
 
 /// Two clusters can go through different rings in one change, so both sides share a cluster. They
 /// take turns, so that neither side meets the flow control that the other one causes.
+#[quorate_testkit::test("cluster dropin corosync/cpg.h")]
 fn membership_changes_give_same_transcript() {
     let sequences = if is_long() { 40 } else { 12 };
     let cluster = two_nodes().token(3000).start();

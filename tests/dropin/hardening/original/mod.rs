@@ -36,11 +36,12 @@ fn all() -> impl Iterator<Item = Case> {
     cases.chain(requests::CASES).chain(traced::CASES)
 }
 
-pub(crate) fn run_all(suite: &mut Suite) {
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
     for (name, _, check) in all() {
-        let mut needs = Requirements::cluster();
+        let mut needs = Requirements::of("cluster");
         if traced::CASES.iter().any(|case| case.0 == name) {
-            needs = needs.program("strace");
+            needs = needs.and("strace");
         }
         suite.test_with(name, &needs, move || {
             let cluster = Cluster::on_any_transport().start();
@@ -51,7 +52,7 @@ pub(crate) fn run_all(suite: &mut Suite) {
     }
     suite.test_with(
         requests::DEVICE,
-        &Requirements::cluster(),
+        &Requirements::of("cluster"),
         requests::reply_to_disconnected_qdevice_crashes_daemon,
     );
 }

@@ -39,10 +39,9 @@ const LIFE: [(&str, &str, i32, usize, &str); 14] = [
     ("sed -i 's/votes = 2/votes = 4/; /^config/a votes = 2' service.toml", REGRESSION, 0, FIRST + THOROUGH, "present steps"),
 ];
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::none()
-        .programs(&["bash", "cc"])
-        .header("corosync/quorum.h");
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
+    let needs = Requirements::of("cc corosync/quorum.h");
     for release in [None, Some("539228f"), Some("a4977af")] {
         let name = format!("find_gets_true_verdicts/{}", release.unwrap_or("new"));
         suite.test_with(&name, &needs, move || find_gets_true_verdicts(release));

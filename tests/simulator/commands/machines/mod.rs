@@ -1,25 +1,12 @@
 //! What a cluster manager needs of its machines: an address that moves, and time to stop.
 
-use quorate_testkit::{Requirements, Shell, Suite, add_tests};
+use quorate_testkit::Shell;
 
 const INPUTS: &str = "tests/simulator/commands/machines";
 
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::none()
-        .user_namespaces()
-        .programs(&["bash", "cc", "corosync", "ip", "python3"])
-        .header("corosync/quorum.h");
-    add_tests!(
-        suite,
-        &needs,
-        [
-            added_address_moves_and_obeys_faults,
-            only_manager_gets_sigterm_and_has_its_stop_timeout,
-            manager_whose_name_is_cut_within_a_character_is_recognized
-        ]
-    );
-}
+const NEEDS: &str = "user-namespaces cc corosync ip python3 corosync/quorum.h";
 
+#[quorate_testkit::test(NEEDS)]
 fn added_address_moves_and_obeys_faults() {
     let shell = Shell::with_inputs(INPUTS, "true");
     shell.expect(
@@ -29,6 +16,7 @@ fn added_address_moves_and_obeys_faults() {
     );
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn only_manager_gets_sigterm_and_has_its_stop_timeout() {
     let shell = Shell::with_inputs(INPUTS, "cc -o manager manager.c -lquorum");
     let late = "it had not stopped 2s after SIGTERM; if it needs more time, raise stop_timeout";
@@ -51,6 +39,7 @@ fn only_manager_gets_sigterm_and_has_its_stop_timeout() {
 }
 
 /// The kernel keeps 15 bytes of a process's name, and here the last is the first half of `ä`.
+#[quorate_testkit::test(NEEDS)]
 fn manager_whose_name_is_cut_within_a_character_is_recognized() {
     let shell = Shell::with_inputs(INPUTS, "cc -o datenbestand-wächter manager.c -lquorum");
     shell.write(

@@ -191,7 +191,8 @@ impl Changes {
 }
 
 /// The judge itself: two nodes that stay together, and then the same with a message that one of them misses.
-pub(super) fn missed_message_is_detected() {
+#[quorate_testkit::test]
+fn missed_message_is_detected() {
     let judge = |second: &str| {
         let lines = |node, lines: String| {
             let record = move |text: &str| Record {
@@ -227,7 +228,8 @@ pub(super) fn missed_message_is_detected() {
 }
 
 /// The lines of `passing` are those of a real node 1, while a node 3 with an older file joins and stops.
-pub(super) fn passing_states_are_left_out() {
+#[quorate_testkit::test]
+fn passing_states_are_left_out() {
     let mut changes = Changes::default();
     let mut step = |lines: &str| {
         for line in lines.split(';') {

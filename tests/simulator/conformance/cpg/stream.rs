@@ -49,7 +49,8 @@ fn assert_agreement(logs: &[String]) -> usize {
     compared
 }
 
-pub(super) fn different_order_is_detected() {
+#[quorate_testkit::test]
+fn different_order_is_detected() {
     let log = "view 2,3 messages=5 order=1\nview 1,2,3 messages=7 order=2\nended, 0 faults\n";
     let newcomer = "view 1 messages=3 order=9\nview 1,2,3 messages=7 order=2\nended, 0 faults\n";
     let logs = [log, log, newcomer].map(str::to_owned);
@@ -112,7 +113,8 @@ fn logs(option: &str, steps: &str, arguments: &str) -> [String; 3] {
 }
 
 /// Messages of several sizes without membership changes.
-pub(super) fn messages_have_total_order() {
+#[quorate_testkit::test("cluster user-namespaces corosync/cpg.h")]
+fn messages_have_total_order() {
     for pace in ["--pace=idle", "--pace=real"] {
         for arguments in ["3 1 2000 100 50", "3 1 500 20000 200", "3 1 20 900000 5"] {
             let logs = logs(pace, "", arguments);
@@ -127,7 +129,8 @@ const FEWER_IN_FLIGHT: &str = "3 2 300 500 2";
 const ON_CALL: &str = "on_call = { function = \"cpg_mcast_joined\", nth = 400, node = 2 }";
 
 /// The network is partitioned and healed while all programs send.
-pub(super) fn messages_during_partition_agree() {
+#[quorate_testkit::test("cluster user-namespaces corosync/cpg.h")]
+fn messages_during_partition_agree() {
     let steps = format!(
         "[[step]]\n{ON_CALL}\npartition = [[1], [2, 3]]\n[[step]]\n{ON_CALL}\nheal = true\n"
     );

@@ -28,7 +28,8 @@ use generate::Edit;
 
 const EDITS: u64 = 60;
 
-pub(crate) fn run_all(suite: &mut Suite) {
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
     for seed in 1..=EDITS {
         suite.test(&format!("recorded/{seed:02}"), move || {
             Advised::generate(seed).replay()

@@ -162,7 +162,8 @@ fn rings_of_node(node: u32, log: &str, since: u64) -> Vec<Ring> {
 }
 
 /// The log is that of node 1 on a busy machine. Ring 1.9 broke before either member could send its votes.
-pub(super) fn votes_of_broken_ring_are_recognized() {
+#[quorate_testkit::test]
+fn votes_of_broken_ring_are_recognized() {
     let rings = rings_in([include_str!("late_votes.log")].into_iter(), 0);
     let late = Vec::from_iter(rings.iter().map(|ring| (&*ring.id, ring.has_late_votes)));
     assert_eq!(late, [("1.5", false), ("1.9", false), ("1.d", true)]);

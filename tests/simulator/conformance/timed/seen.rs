@@ -192,7 +192,8 @@ impl fmt::Display for Seen {
     }
 }
 
-pub(super) fn brief_states_are_optional_and_order_is_not() {
+#[quorate_testkit::test]
+fn brief_states_are_optional_and_order_is_not() {
     let real = Seen::parse(
         "1 libquorum: nodelist 12 @2000, quorum + 12 @2100\n1 calls: local_get 900 @2100",
     );
@@ -215,7 +216,8 @@ pub(super) fn brief_states_are_optional_and_order_is_not() {
     assert!(!Seen::parse("nothing").is_like(&real, 500));
 }
 
-pub(super) fn only_short_loss_of_quorum_is_brief_split() {
+#[quorate_testkit::test]
+fn only_short_loss_of_quorum_is_brief_split() {
     let seen = |callbacks: &str| Seen::parse(&format!("2 libquorum: {callbacks}"));
     let brief = seen("quorum - 2 @4954, nodelist 123 @5023, quorum + 123 @5035");
     assert!(brief.has_brief_split());

@@ -13,7 +13,6 @@ use quorate_engine::{Compat, NodeId, QuorumConfig};
 use quorate_random::Rng;
 use quorate_scenario::DaemonState;
 use quorate_testkit::vqsim::{Simulator, State};
-use quorate_testkit::{Requirements, Suite, add_tests};
 
 use super::configuration::{self, GROUPS};
 use super::{Settings, run_scenarios};
@@ -23,10 +22,6 @@ const PARTITIONS: usize = 3;
 
 /// Quorate and members, by node.
 type Views = BTreeMap<u32, (bool, Vec<u32>)>;
-
-pub(crate) fn run_all(suite: &mut Suite, needs: &Requirements) {
-    add_tests!(suite, needs, [cluster_equals_corosync_vqsim]);
-}
 
 /// A list decides by the previous ring. vqsim forms all rings again with every `move`; totem and the
 /// simulated cluster only those that change.
@@ -159,6 +154,7 @@ fn run(seed: u64) -> (usize, Option<String>) {
     (STEPS_PER_SCENARIO, None)
 }
 
+#[quorate_testkit::test("corosync-vqsim")]
 fn cluster_equals_corosync_vqsim() {
     let settings = Settings::from_env(300);
     let differences = Mutex::new(Vec::new());

@@ -4,7 +4,6 @@
 use std::sync::Mutex;
 
 use quorate_testkit::vqsim::Simulator;
-use quorate_testkit::{Requirements, Suite, add_tests};
 
 use super::configuration::{GROUPS, Group};
 use super::scenario::Scenario;
@@ -12,10 +11,6 @@ use super::{Settings, run_scenarios};
 
 const STEPS_PER_SCENARIO: usize = 25;
 const DEFAULT_STEPS: usize = 200;
-
-pub(crate) fn run_all(suite: &mut Suite, needs: &Requirements) {
-    add_tests!(suite, needs, [quorum_equals_corosync_vqsim]);
-}
 
 /// Runs a scenario of `steps` steps, up to the first difference.
 fn run(group: Group, seed: u64, steps: usize) -> Result<(), String> {
@@ -40,6 +35,7 @@ fn run(group: Group, seed: u64, steps: usize) -> Result<(), String> {
     Ok(())
 }
 
+#[quorate_testkit::test("corosync-vqsim")]
 fn quorum_equals_corosync_vqsim() {
     let settings = Settings::from_env(DEFAULT_STEPS);
     let differences = Mutex::new(Vec::new());

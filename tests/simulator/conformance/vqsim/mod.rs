@@ -10,16 +10,8 @@ mod scenario;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::thread;
 
-use quorate_testkit::{Requirements, Suite};
-
 /// vqsim mostly sleeps; this many processes keep about one processor busy.
 const WORKERS: usize = 6;
-
-pub(crate) fn run_all(suite: &mut Suite) {
-    let needs = Requirements::none().program("corosync-vqsim");
-    cluster::run_all(suite, &needs);
-    engine::run_all(suite, &needs);
-}
 
 struct Settings {
     seed: u64,

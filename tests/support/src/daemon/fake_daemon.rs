@@ -49,7 +49,7 @@ impl IpcType {
     /// Requirements of tests with such a daemon.
     pub fn needs(self) -> Requirements {
         match self {
-            Self::SystemRings => Requirements::none().root(),
+            Self::SystemRings => Requirements::of("root"),
             _ => Requirements::none(),
         }
     }

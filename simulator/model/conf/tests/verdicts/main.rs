@@ -13,15 +13,11 @@ use errors::{ERRORS, with_errors};
 use judge::{Judge, simulated_verdict};
 use quorate_conf::ConfigError;
 use quorate_testkit::conf_files::{valid, write_files};
-use quorate_testkit::{Random, Requirements, Scratch, Suite, add_tests, source_root};
+use quorate_testkit::{Random, Scratch, Suite, source_root};
 use recording::Recorded;
 
 fn main() -> ExitCode {
-    let mut suite = Suite::from_arguments();
-    add_tests!(suite, [recorded_files_get_corosyncs_verdict]);
-    let needs = Requirements::cluster().root();
-    add_tests!(suite, &needs, [random_files_get_corosyncs_verdict]);
-    suite.run()
+    Suite::declared().run()
 }
 
 /// The number of files with each error. With 20 or more, at least five files must have
@@ -36,6 +32,7 @@ fn seed() -> u64 {
     env::var("QUORATE_SIMULATION_SEED").map_or(1, |text| text.parse().expect("a number"))
 }
 
+#[quorate_testkit::test("cluster")]
 fn random_files_get_corosyncs_verdict() {
     let (files_each, seed) = (files_each(), seed());
     let mut errors: Vec<Vec<usize>> = Vec::new();
@@ -110,6 +107,7 @@ fn recorded() -> PathBuf {
     source_root().join("simulator/model/conf/tests/verdicts/recorded")
 }
 
+#[quorate_testkit::test]
 fn recorded_files_get_corosyncs_verdict() {
     let files = recording::read(&fs::read(recorded()).expect("it is part of the source"));
     if env::var("QUORATE_RECORD").is_ok_and(|value| value == "1") {

@@ -4,11 +4,9 @@
 //! Each `TEST` in a C file of this directory is a test. The modules here run the programs of `programs/`, which need more
 //! than a node: a faulty daemon, another user, a sandbox.
 
-use std::process::ExitCode;
-
 use quorate_testkit::{
     CProgram, Cluster, Ended, HostTest, Library, Node, NodeCommand, ProgramOutcome, Requirements,
-    SharedClusters, Suite,
+    Suite,
 };
 
 mod cpg_messages;
@@ -22,28 +20,16 @@ mod sandboxes;
 mod shared_files;
 mod soak;
 
-fn main() -> ExitCode {
-    let mut suite = Suite::from_arguments();
-    let needs = Requirements::cluster().ours();
-    let cluster = SharedClusters::new(Cluster::on_any_transport());
+#[quorate_testkit::test_table]
+fn cases(suite: &mut Suite) {
+    let needs = Requirements::of("cluster dropin");
     // services/cfg.h defines only what this test needs.
     let cfg = HostTest::named("failed_allocations_return_no_memory", Some("cfg"));
     for test in HostTest::all().iter().cloned().chain([cfg]) {
         let service = test.service.map(|name| format!("/{name}"));
         let name = format!("{}/{}{}", test.file, test.name, service.unwrap_or_default());
-        suite.test_on(&cluster, &name, &needs, move |cluster| test.run(cluster));
+        suite.test_on(&name, &needs, move |cluster| test.run(cluster));
     }
-    sandboxes::run_all(&mut suite, &needs, &cluster);
-    runtimes::run_all(&mut suite, &needs, &cluster);
-    environment::run_all(&mut suite, &needs, &cluster);
-    descriptor::run_all(&mut suite);
-    hostile::run_all(&mut suite);
-    malformed_replies::run_all(&mut suite);
-    shared_files::run_all(&mut suite);
-    cpg_messages::run_all(&mut suite);
-    plugins::run_all(&mut suite, &needs, &cluster);
-    soak::run_all(&mut suite, &needs, &cluster);
-    suite.run()
 }
 
 /// A program of `programs/`.

@@ -2,34 +2,13 @@
 //! have in common.
 
 use std::path::PathBuf;
-use std::process::ExitCode;
 
 use quorate_testkit::compare::{assert_same, run, run_tool_with_both, run_with_both};
-use quorate_testkit::{
-    CProgram, Cluster, Library, Load, Requirements, Suite, add_tests, wait_until,
-};
+use quorate_testkit::{CProgram, Cluster, Library, Load, wait_until};
 
 const TOOL: &str = "corosync-cfgtool";
 
-fn main() -> ExitCode {
-    let mut suite = Suite::from_arguments();
-    let needs = Requirements::cluster()
-        .ours()
-        .header("corosync/cfg.h")
-        .header("corosync/cmap.h")
-        .program(TOOL);
-    add_tests!(
-        suite,
-        &needs,
-        [
-            calls_return_same_results,
-            shutdown_returns_same_results,
-            cfgtool_prints_same_output
-        ]
-    );
-    add_tests!(suite, &needs.program("ip"), [ipv6_addresses_are_same]);
-    suite.run()
-}
+const NEEDS: &str = "cluster dropin corosync-cfgtool corosync/cfg.h corosync/cmap.h";
 
 fn program() -> PathBuf {
     CProgram::new("cfg-calls")
@@ -48,6 +27,7 @@ fn cluster() -> Cluster {
     cluster
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn calls_return_same_results() {
     let cluster = cluster();
     let (node, program) = (cluster.node(1), program());
@@ -73,6 +53,7 @@ fn calls_return_same_results() {
     }
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn ipv6_addresses_are_same() {
     let cluster = Cluster::builder().prepare();
     let node = cluster.node(1);
@@ -92,6 +73,7 @@ fn ipv6_addresses_are_same() {
 }
 
 /// Accepted attempts, each of which ends the daemon.
+#[quorate_testkit::test(NEEDS)]
 fn shutdown_returns_same_results() {
     let cluster = Cluster::builder().start();
     let (node, program) = (cluster.node(1), program());
@@ -111,6 +93,7 @@ fn shutdown_returns_same_results() {
     }
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn cfgtool_prints_same_output() {
     let cluster = cluster();
     let node = cluster.node(1);

@@ -4,44 +4,16 @@
 mod manual;
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitCode, Output, Stdio};
+use std::process::{Command, Output, Stdio};
 
 use quorate_testkit::compare::assert_same;
-use quorate_testkit::{CProgram, Library, Load, Process, Requirements, Scratch, Suite, add_tests};
+use quorate_testkit::{CProgram, Library, Load, Process, Scratch};
 use quorate_testkit::{command, source_root, wait_until};
 
 const NAMES: [&str; 2] = ["original", "ours"];
 
-fn main() -> ExitCode {
-    let mut suite = Suite::from_arguments();
-    let header = Path::new("/usr/include/corosync/votequorum.h");
-    let ours = Requirements::none().ours().program("cc").file(header);
-    add_tests!(
-        suite,
-        &ours,
-        [
-            control_prints_same_with_both_libraries,
-            invalid_arguments_return_errors,
-            calls_to_suspended_server_time_out,
-            exit_cancel_and_jump_leave_calls,
-            threads_control_their_own_clusters,
-            forked_child_controls_cluster_of_parent,
-            exited_program_leaves_no_cluster,
-            documented_example_succeeds
-        ]
-    );
-    let real = ours.clone().programs(&["corosync", "ip"]).user_namespaces();
-    add_tests!(suite, &real, [use_node_keeps_test_from_machines_corosync]);
-    suite.test_with("examples_of_the_manual", &ours, manual::examples);
-    suite.test_with("ncs_examples_of_the_manual", &ours, manual::ncs_examples);
-    let cmocka = ours.clone().program("pkg-config").header("cmocka.h");
-    add_tests!(suite, &cmocka, [cmocka_example_passes]);
-    let executable = ours.program("pkg-config").program("sh");
-    add_tests!(suite, &executable, [executable_example_finds_bug]);
-    suite.run()
-}
-
 /// The C program of `docs/guide/tests-in-code.md`.
+#[quorate_testkit::test("build cc corosync/votequorum.h")]
 fn documented_example_succeeds() {
     let page = source_root().join("docs/guide/tests-in-code.md");
     let page = std::fs::read_to_string(page).expect("committed");
@@ -65,6 +37,7 @@ fn documented_example_succeeds() {
 }
 
 /// A private daemon with one vote stands for the machine's. Nothing is preloaded.
+#[quorate_testkit::test("user-namespaces build cc corosync ip corosync/votequorum.h")]
 fn use_node_keeps_test_from_machines_corosync() {
     let program = CProgram::new("use_node").source("tests/simulator/libquorate/use_node.c");
     let program = program.ours().link("quorate").build();
@@ -132,6 +105,7 @@ fn printed(library: Library, arguments: &[&str]) -> String {
     text
 }
 
+#[quorate_testkit::test("build cc corosync/votequorum.h")]
 fn control_prints_same_with_both_libraries() {
     let [original, ours] = Library::BOTH.map(|library| printed(library, &["every_function"]));
     assert_same(&NAMES.join(" and "), &original, &ours);
@@ -146,6 +120,7 @@ fn control_prints_same_with_both_libraries() {
     assert!(!ours.contains("same 0"), "{ours}");
 }
 
+#[quorate_testkit::test("build cc corosync/votequorum.h")]
 fn invalid_arguments_return_errors() {
     let text = printed(Library::Ours, &["invalid_arguments"]);
     for line in [
@@ -167,6 +142,7 @@ fn invalid_arguments_return_errors() {
 
 /// The cluster's process is stopped: connected clients get no reply, and finally its socket's backlog is
 /// full.
+#[quorate_testkit::test("build cc corosync/votequorum.h")]
 fn calls_to_suspended_server_time_out() {
     let text = printed(Library::Ours, &["suspended_server"]);
     for line in [
@@ -178,15 +154,18 @@ fn calls_to_suspended_server_time_out() {
     }
 }
 
+#[quorate_testkit::test("build cc corosync/votequorum.h")]
 fn exit_cancel_and_jump_leave_calls() {
     let expected = "lost descriptors 0\nquorate 0\n";
     assert_eq!(printed(Library::Ours, &["leave_calls"]), expected);
 }
 
+#[quorate_testkit::test("build cc corosync/votequorum.h")]
 fn threads_control_their_own_clusters() {
     assert_eq!(printed(Library::Ours, &["threads"]), "done\n");
 }
 
+#[quorate_testkit::test("build cc corosync/votequorum.h")]
 fn forked_child_controls_cluster_of_parent() {
     assert_eq!(
         printed(Library::Ours, &["forks"]),
@@ -195,6 +174,7 @@ fn forked_child_controls_cluster_of_parent() {
 }
 
 /// However the program ends.
+#[quorate_testkit::test("build cc corosync/votequorum.h")]
 fn exited_program_leaves_no_cluster() {
     for way in ["return", "_exit", "abort", "kill", "exec", "ignoring"] {
         let output = output(&mut program(Library::Ours, &[way]));
@@ -258,6 +238,7 @@ fn example(name: &str, packages: &[&str]) -> PathBuf {
     path
 }
 
+#[quorate_testkit::test("build cc pkg-config cmocka.h corosync/votequorum.h")]
 fn cmocka_example_passes() {
     let path = example("cmocka_test", &["quorate", "libvotequorum", "cmocka"]);
     for library in Library::BOTH {
@@ -272,6 +253,7 @@ fn cmocka_example_passes() {
 
 /// `examples/executable_test.c` finds the faults of `examples/guard.c` and none in its corrected version.
 /// It waits for programs that start slowly.
+#[quorate_testkit::test("build cc pkg-config corosync/votequorum.h")]
 fn executable_example_finds_bug() {
     let path = example("executable_test", &["quorate"]);
     let wrong = "\

@@ -2,28 +2,11 @@
 //! libraries have in common, and `sim/programs` corosync-quorumtool and corosync-notifyd.
 
 use std::path::PathBuf;
-use std::process::ExitCode;
 
 use quorate_testkit::compare::{assert_same, run_with_both};
-use quorate_testkit::{
-    CProgram, Cluster, Library, Load, Node, Requirements, Suite, Watcher, add_tests,
-};
+use quorate_testkit::{CProgram, Cluster, Library, Load, Node, Watcher};
 
-fn main() -> ExitCode {
-    let mut suite = Suite::from_arguments();
-    let needs = Requirements::cluster().ours().header("corosync/quorum.h");
-    add_tests!(
-        suite,
-        &needs,
-        [
-            calls_return_same_results,
-            calls_over_socket_ipc_return_same_results,
-            membership_changes_cause_same_callbacks,
-            daemon_exit_ends_dispatch_with_library_error
-        ]
-    );
-    suite.run()
-}
+const NEEDS: &str = "cluster dropin corosync/quorum.h";
 
 /// Compiles a program of `tests/dropin/quorum`.
 fn program(name: &str) -> PathBuf {
@@ -38,6 +21,7 @@ fn compare_calls(node: &Node) -> String {
     run_with_both(node, &program("calls"), &[])
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn calls_return_same_results() {
     let cluster = Cluster::builder().nodes(3).start();
     let text = compare_calls(cluster.node(1));
@@ -48,6 +32,7 @@ fn calls_return_same_results() {
     assert!(text.contains("quorate=0 ring=1.+0 nodes=1\n"), "{text}");
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn calls_over_socket_ipc_return_same_results() {
     let cluster = Cluster::builder().system("qb_ipc_type: socket").start();
     compare_calls(cluster.node(1));
@@ -85,6 +70,7 @@ fn compare(node: &Node, end: impl Fn(&Node), watchers: Vec<[Watcher; 2]>) -> Vec
 }
 
 /// On a node that loses quorum in a partition and on one that keeps it.
+#[quorate_testkit::test(NEEDS)]
 fn membership_changes_cause_same_callbacks() {
     let cluster = Cluster::builder().nodes(3).start();
     let nodes = [cluster.node(1), cluster.node(2)];
@@ -103,6 +89,7 @@ fn membership_changes_cause_same_callbacks() {
     }
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn daemon_exit_ends_dispatch_with_library_error() {
     let cluster = Cluster::builder().start();
     let node = cluster.node(1);

@@ -1,4 +1,5 @@
 #!/bin/bash
+# requires: chromium
 browse() {
     local flags=(--headless --disable-gpu --disable-quic --no-first-run --disable-background-networking --disable-component-update
         --disable-sync '--host-resolver-rules=MAP * ~NOTFOUND' "--user-data-dir=$PWD/browser" '--window-size=1200,600')

@@ -2,29 +2,11 @@
 //! have in common.
 
 use std::path::PathBuf;
-use std::process::ExitCode;
 
 use quorate_testkit::compare::run_with_both;
-use quorate_testkit::{CProgram, Cluster, Requirements, Suite, add_tests};
+use quorate_testkit::{CProgram, Cluster};
 
 mod cmapctl;
-
-fn main() -> ExitCode {
-    let mut suite = Suite::from_arguments();
-    let needs = Requirements::cluster().ours().header("corosync/cmap.h");
-    add_tests!(
-        suite,
-        &needs,
-        [
-            calls_return_same_results,
-            calls_over_socket_ipc_return_same_results
-        ]
-    );
-    let sam = needs.clone().header("corosync/sam.h");
-    add_tests!(suite, &sam, [original_libsam_works_on_our_libraries]);
-    cmapctl::run_all(&mut suite, &needs);
-    suite.run()
-}
 
 /// Compiles a program of `tests/dropin/cmap`.
 fn program(name: &str) -> CProgram {
@@ -37,6 +19,7 @@ fn calls() -> PathBuf {
     program("calls").build()
 }
 
+#[quorate_testkit::test("cluster dropin corosync/cmap.h")]
 fn calls_return_same_results() {
     let cluster = Cluster::builder().nodes(3).start();
     let text = run_with_both(cluster.node(1), &calls(), &[]);
@@ -46,11 +29,13 @@ fn calls_return_same_results() {
     );
 }
 
+#[quorate_testkit::test("cluster dropin corosync/cmap.h")]
 fn calls_over_socket_ipc_return_same_results() {
     let cluster = Cluster::builder().system("qb_ipc_type: socket").start();
     run_with_both(cluster.node(1), &calls(), &[]);
 }
 
+#[quorate_testkit::test("cluster dropin corosync/cmap.h corosync/sam.h")]
 fn original_libsam_works_on_our_libraries() {
     let cluster = Cluster::builder().start();
     let program = program("sam").link("sam").link("quorum").build();

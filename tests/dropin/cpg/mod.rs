@@ -4,38 +4,15 @@
 mod forks;
 
 use std::path::PathBuf;
-use std::process::{Command, ExitCode, Stdio};
+use std::process::{Command, Stdio};
 use std::{env, fs};
 
 use quorate_testkit::compare::{assert_same, run, run_tool_with_both, run_with_both};
-use quorate_testkit::{
-    CProgram, Cluster, Library, Load, Requirements, Suite, Transport, add_tests, wait,
-};
+use quorate_testkit::{CProgram, Cluster, Library, Load, Transport, wait};
 
 const TOOL: &str = "corosync-cpgtool";
 
-fn main() -> ExitCode {
-    let mut suite = Suite::from_arguments();
-    let needs = Requirements::cluster()
-        .ours()
-        .header("corosync/cpg.h")
-        .program("mkfifo");
-    add_tests!(
-        suite,
-        &needs,
-        [
-            calls_return_same_results,
-            members_with_either_library_receive_same_events,
-            large_message_with_full_queue_returns_try_again,
-            send_after_shutdown_in_flow_control_returns_library,
-            threads_on_one_handle_lose_no_message
-        ]
-    );
-    forks::run_all(&mut suite, &needs);
-    let needs = needs.program(TOOL);
-    add_tests!(suite, &needs, [cpgtool_prints_same_output]);
-    suite.run()
-}
+const NEEDS: &str = "cluster dropin mkfifo corosync/cpg.h";
 
 fn program(name: &str) -> PathBuf {
     CProgram::new(&format!("cpg-{name}"))
@@ -45,6 +22,7 @@ fn program(name: &str) -> PathBuf {
         .build()
 }
 
+#[quorate_testkit::test(NEEDS)]
 fn calls_return_same_results() {
     let program = program("calls");
     for nodes in [1, 3] {
@@ -76,6 +54,7 @@ const SCRIPTS: [&str; 3] = [
 ];
 
 /// Alone and mixed in one group, since the messages between nodes must be the same.
+#[quorate_testkit::test(NEEDS)]
 fn members_with_either_library_receive_same_events() {
     use Library::{Original, Ours};
     // With a timeout of one second, a busy machine can lose the token during the large message, which adds a ring.
@@ -133,6 +112,7 @@ fn members_with_either_library_receive_same_events() {
 }
 
 /// Node 2 is frozen until the call returns. A call that blocks until corosync drops the node returns another result.
+#[quorate_testkit::test(NEEDS)]
 fn large_message_with_full_queue_returns_try_again() {
     let cluster = Cluster::builder()
         .transport(Transport::Udpu)
@@ -168,6 +148,7 @@ fn large_message_with_full_queue_returns_try_again() {
 }
 
 /// Corosync leaves its flag of flow control set when it ends.
+#[quorate_testkit::test(NEEDS)]
 fn send_after_shutdown_in_flow_control_returns_library() {
     for library in Library::BOTH {
         let builder = Cluster::builder().transport(Transport::Udpu);
@@ -195,6 +176,7 @@ fn send_after_shutdown_in_flow_control_returns_library() {
 const MESSAGES: &str = "QUORATE_CPG_MESSAGES";
 
 /// Two, four and eight threads send, one requests and one dispatches. The original is not run, since its race shows by chance.
+#[quorate_testkit::test(NEEDS)]
 fn threads_on_one_handle_lose_no_message() {
     let cluster = Cluster::builder().start();
     let program = program("threads");
@@ -216,6 +198,7 @@ fn threads_on_one_handle_lose_no_message() {
     }
 }
 
+#[quorate_testkit::test(NEEDS, "corosync-cpgtool")]
 fn cpgtool_prints_same_output() {
     let cluster = Cluster::builder().nodes(3).start();
     for arguments in [&[][..], &["-e"], &["-n"], &["-d", ":"], &["-h"]] {
