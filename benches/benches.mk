@@ -18,7 +18,7 @@ WITH_EARLIER = QUORATE_EARLIER=$(abspath $(or $(EARLIER),$(warning without git's
 	repeats this build; set EARLIER to another quorate)$(QUORATE)))
 
 # A thousand clients exceed the default limit of file descriptors.
-# Compare the simulated cluster with corosync-vqsim, real daemons and the last release.
+# Compare the simulated cluster with real daemons and the last release.
 bench-sim: libraries command $(EARLIER)
 	@ulimit -n $$(ulimit -H -n) && $(WITH_EARLIER) $(CARGO) bench --quiet --package quorate --bench simulation
 

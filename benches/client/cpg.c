@@ -57,19 +57,6 @@ static void join(void)
 	}
 }
 
-void send_and_receive(void)
-{
-	struct iovec part = { "x", 1 };
-	long before;
-
-	join();
-	before = delivered;
-	must("cpg_mcast_joined", cpg_mcast_joined(handle, CPG_TYPE_AGREED, &part, 1));
-	while (delivered == before) {
-		must("cpg_dispatch", cpg_dispatch(handle, CS_DISPATCH_ONE));
-	}
-}
-
 static void send_times(long count, const struct iovec *parts, unsigned part_count)
 {
 	for (long i = 0; i < count; i++) {
@@ -149,56 +136,6 @@ void measure_parts(long bytes, long count)
 	sample("parts", (double)(now() - start) / (double)count);
 	wants_context = 0;
 	free(data);
-}
-
-/* Sends all messages, then receives them. */
-void measure_messages(long bytes, long count)
-{
-	struct iovec part = { calloc(1, (size_t)bytes), (size_t)bytes };
-	uint64_t start;
-
-	join();
-	delivered = 0;
-	start = now();
-	send_times(count, &part, 1);
-	sample("cpg-send", (double)(now() - start) / (double)count);
-	/* Until they have probably arrived. */
-	usleep(20000);
-	start = now();
-	while (delivered < count) {
-		must("cpg_dispatch", cpg_dispatch(handle, CS_DISPATCH_ALL));
-	}
-	sample("cpg-receive", (double)(now() - start) / (double)count);
-	free(part.iov_base);
-}
-
-/* One thread dispatches after each message, and waits while 256 are in flight or corosync accepts none. */
-void measure_window(long bytes, long milliseconds)
-{
-	struct iovec part = { calloc(1, (size_t)bytes), (size_t)bytes };
-	uint64_t start, end;
-	long sent = 0;
-
-	join();
-	delivered = 0;
-	start = now();
-	end = start + (uint64_t)milliseconds * 1000000;
-	for (int sends = 1; sends || delivered < sent; sends = sent == 0 || now() < end) {
-		cs_error_t result = CS_ERR_TRY_AGAIN;
-
-		if (sends && sent - delivered < 256) {
-			result = cpg_mcast_joined(handle, CPG_TYPE_AGREED, &part, 1);
-		}
-		if (result == CS_ERR_TRY_AGAIN) {
-			poll(&event, 1, 1);
-		} else {
-			must("cpg_mcast_joined", result);
-			sent++;
-		}
-		must("cpg_dispatch", cpg_dispatch(handle, CS_DISPATCH_ALL));
-	}
-	sample("cpg-window", (double)(now() - start) / (double)sent);
-	free(part.iov_base);
 }
 
 struct sender {

@@ -10,7 +10,6 @@
 #include "driver.h"
 
 static unsigned long events;
-static uint64_t event_time;
 
 uint64_t now(void)
 {
@@ -35,7 +34,6 @@ void must(const char *what, cs_error_t result)
 
 static void happened(void)
 {
-	event_time = now();
 	__atomic_add_fetch(&events, 1, __ATOMIC_RELEASE);
 }
 
@@ -70,11 +68,6 @@ unsigned long events_seen(void)
 	return __atomic_load_n(&events, __ATOMIC_ACQUIRE);
 }
 
-uint64_t last_event(void)
-{
-	return event_time;
-}
-
 votequorum_handle_t open_handle(void)
 {
 	votequorum_handle_t handle;
@@ -98,36 +91,14 @@ static int execute(const char *line)
 	}
 	if (strcmp(word, "getinfo") == 0) {
 		measure_getinfo(number[0]);
-	} else if (strcmp(word, "rare") == 0) {
-		measure_rare(number[0]);
-	} else if (strcmp(word, "plain") == 0) {
-		only_getinfo(number[0]);
 	} else if (strcmp(word, "cycles") == 0) {
 		measure_cycles(number[0]);
-	} else if (strcmp(word, "queued") == 0) {
-		measure_queued(number[0]);
-	} else if (strcmp(word, "empty") == 0) {
-		measure_empty(number[0]);
-	} else if (strcmp(word, "trackstart") == 0) {
-		measure_trackstart(number[0]);
-	} else if (strcmp(word, "event") == 0) {
-		measure_event(number[0]);
-	} else if (strcmp(word, "guard") == 0) {
-		measure_guard(number[0]);
-	} else if (strcmp(word, "window") == 0) {
-		measure_window(number[0], number[1]);
-	} else if (strcmp(word, "memory") == 0) {
-		measure_memory(number[0]);
 	} else if (strcmp(word, "release") == 0) {
 		await_release();
-	} else if (strcmp(word, "stack") == 0) {
-		measure_stack();
 	} else if (strcmp(word, "scale") == 0) {
 		measure_scale(number[0], number[1]);
 	} else if (strcmp(word, "threads") == 0) {
 		measure_threads(number[0], number[1], number[2], number[3]);
-	} else if (strcmp(word, "messages") == 0) {
-		measure_messages(number[0], number[1]);
 	} else if (strcmp(word, "delivery") == 0) {
 		measure_delivery(number[0], number[1]);
 	} else if (strcmp(word, "backlog-all") == 0) {
@@ -138,8 +109,9 @@ static int execute(const char *line)
 		measure_parts(number[0], number[1]);
 	} else if (strcmp(word, "stream") == 0) {
 		measure_stream(number[0], number[1], number[2], number[3]);
-	} else if (!measure_connections(word, number[0]) && !measure_call(word, number[0]) &&
-		   !measure_burst(word, number[0])) {
+	} else if (strcmp(word, "burst-votequorum") == 0) {
+		measure_burst(number[0]);
+	} else if (!measure_connections(word, number[0])) {
 		fprintf(stderr, "no such command: %s", line);
 		return 0;
 	}

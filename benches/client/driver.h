@@ -16,17 +16,9 @@ void must(const char *what, cs_error_t result);
 /* A connection whose callbacks count in events_seen(). */
 votequorum_handle_t open_handle(void);
 unsigned long events_seen(void);
-uint64_t last_event(void);
 
 void measure_getinfo(long rounds);
-void measure_rare(long rounds);
-void only_getinfo(long rounds);
 void measure_cycles(long rounds);
-void measure_queued(long events);
-void measure_empty(long rounds);
-void measure_trackstart(long rounds);
-void measure_event(long rounds);
-void measure_guard(long rounds);
 
 /* In KiB: usage of /dev/shm, and the process's proportional memory (PSS). */
 double tmpfs(void);
@@ -35,24 +27,18 @@ double own_memory(void);
 /* Waits until corosync has freed the rings of closed connections, which would count against the next ones. */
 void await_release(void);
 
-void measure_memory(long connections);
-void measure_stack(void);
 
 void measure_scale(long connections, long calls);
 void measure_threads(long threads, long handles, long locked, long calls);
 
-/* They return 0 if there is no such service or call. */
+/* Returns 0 if there is no such service. */
 int measure_connections(const char *service, long rounds);
-int measure_call(const char *name, long rounds);
-int measure_burst(const char *name, long events);
 
-/* Multicasts a message and waits until it is delivered to this process. */
-void send_and_receive(void);
-void measure_messages(long bytes, long count);
+void measure_burst(long events);
+
 void measure_delivery(long bytes, long count);
 void measure_backlog(long bytes, long count, cs_dispatch_flags_t mode);
 void measure_parts(long bytes, long count);
-void measure_window(long bytes, long milliseconds);
 void measure_stream(long threads, long locked, long bytes, long count);
 
 #endif

@@ -61,15 +61,6 @@ pub(crate) fn pin(node: &Node, processors: &str) {
     assert!(status.is_ok_and(|status| status.success()), "taskset");
 }
 
-/// Processor time of all threads of a process, in nanoseconds.
-pub(crate) fn processor_time(pid: i32) -> f64 {
-    let threads = std::fs::read_dir(format!("/proc/{pid}/task")).expect("it runs");
-    threads
-        .filter_map(|thread| std::fs::read_to_string(thread.ok()?.path().join("schedstat")).ok())
-        .filter_map(|text| text.split(' ').next()?.parse::<f64>().ok())
-        .sum()
-}
-
 /// A measurement: kind and number.
 pub(crate) type Sample = (String, f64);
 
@@ -135,10 +126,6 @@ impl Driver {
                 Err(maps)
             }
         });
-    }
-
-    pub(crate) fn pid(&self) -> i32 {
-        self.process.pid().as_raw()
     }
 
     /// Runs a measurement.

@@ -1,4 +1,4 @@
-/* Measures calls and connections of the other libraries. */
+/* Measures connections of the other libraries. */
 #include <stdio.h>
 #include <string.h>
 #include <corosync/cfg.h>
@@ -68,81 +68,4 @@ int measure_connections(const char *service, long rounds)
 		must(service, services[at].close(handles[i]));
 	}
 	return 1;
-}
-
-static cmap_handle_t cmap;
-static quorum_handle_t quorum;
-
-static void read_key(void)
-{
-	uint32_t value;
-
-	must("cmap_get_uint32", cmap_get_uint32(cmap, "bench.key.0", &value));
-}
-
-static void read_all_keys(void)
-{
-	char name[CMAP_KEYNAME_MAXLEN + 1];
-	cmap_iter_handle_t iteration;
-	size_t length;
-	cmap_value_types_t type;
-	int count = 0;
-
-	must("cmap_iter_init", cmap_iter_init(cmap, "bench.key.", &iteration));
-	while (cmap_iter_next(cmap, iteration, name, &length, &type) == CS_OK) {
-		count++;
-	}
-	must("cmap_iter_finalize", cmap_iter_finalize(cmap, iteration));
-	must("all keys", count == KEYS ? CS_OK : CS_ERR_LIBRARY);
-}
-
-static void ask_quorum(void)
-{
-	int quorate;
-
-	must("quorum_getquorate", quorum_getquorate(quorum, &quorate));
-}
-
-static const struct {
-	const char *name;
-	void (*call)(void);
-} calls[] = {
-	{ "cmap-get", read_key },
-	{ "cmap-iterate", read_all_keys },
-	{ "getquorate", ask_quorum },
-	{ "cpg-round-trip", send_and_receive },
-};
-
-static void prepare(void)
-{
-	if (cmap != 0) {
-		return;
-	}
-	must("quorum_initialize", open_quorum(&quorum));
-	must("cmap_initialize", cmap_initialize(&cmap));
-	for (uint32_t i = 0; i < KEYS; i++) {
-		char name[CMAP_KEYNAME_MAXLEN + 1];
-
-		snprintf(name, sizeof(name), "bench.key.%u", i);
-		must("cmap_set_uint32", cmap_set_uint32(cmap, name, i));
-	}
-}
-
-/* Prints the duration of each call. Returns 0 if there is no call of this name. */
-int measure_call(const char *name, long rounds)
-{
-	for (size_t at = 0; at < sizeof(calls) / sizeof(calls[0]); at++) {
-		if (strcmp(calls[at].name, name) == 0) {
-			prepare();
-			calls[at].call();
-			for (long i = 0; i < rounds; i++) {
-				uint64_t start = now();
-
-				calls[at].call();
-				sample(name, (double)(now() - start));
-			}
-			return 1;
-		}
-	}
-	return 0;
 }

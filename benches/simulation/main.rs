@@ -1,16 +1,12 @@
-//! `make bench-sim`: compares the simulated cluster with `corosync-vqsim` and with real daemons.
+//! `make bench-sim`: compares the simulated cluster with real daemons.
 //! Writes its section of the page on performance, and the full tables to `build/bench`.
 //!
 //! The tables measure the following:
 //!
-//! * **Steps:** the time from a node's crash or return until all nodes report it. corosync-vqsim
-//!   fails with 384 nodes or more.
 //! * **Growth:** the time of a membership change. Every member sends its table of members to all
 //!   others, so the work grows with the square of the cluster's size.
 //! * **Programs:** calls on three real daemons and under `quorate run`. Corosync has real-time
 //!   priority; Quorate has it only in the rows that say so.
-//! * **Virtual time:** the real time that programs need for one virtual minute.
-//! * **Histories:** the rate of `quorate search` on two CPUs.
 //! * **Turns:** the CPU time of seeded runs with all their processes, with and without
 //!   `lose_writes`, and with ten times as many nodes, programs or synced records.
 //! * **CPG messages:** the rate at which a program can multicast through corosync's own libcpg.
@@ -21,7 +17,7 @@
 //! For each call, a simulated node also reads the FIFO for libncssdk's reports, so that a report is
 //! logged before the request that follows it.
 //!
-//! If corosync-vqsim fails or 32 real daemons do not stay together, the benchmark prints a panic
+//! If 32 real daemons do not stay together, the benchmark prints a panic
 //! message, notes the failure in its tables, and continues.
 
 mod check;
@@ -30,11 +26,8 @@ mod cpg;
 mod files;
 mod finds;
 mod growth;
-mod search;
 mod startup;
 mod turns;
-mod virtual_time;
-mod vqsim;
 
 use std::env;
 
@@ -52,16 +45,10 @@ fn main() {
         }
         _ => {}
     }
-    let needs = Requirements::of("cluster corosync-vqsim cc pacemakerd corosync/cpg.h");
+    let needs = Requirements::of("cluster cc pacemakerd corosync/cpg.h");
     // A single measurement is printed, not written to the document.
     if arguments.iter().any(|argument| argument == "cpg") {
         return println!("{}", cpg::measure().0);
-    }
-    if arguments
-        .iter()
-        .any(|argument| argument == virtual_time::MODE)
-    {
-        return println!("{}", virtual_time::measure());
     }
     if arguments.iter().any(|argument| argument == clients::MODE) {
         return println!("{}", table(&clients::measure()));
@@ -71,9 +58,6 @@ fn main() {
     }
     if arguments.iter().any(|argument| argument == files::MODE) {
         return println!("{}", files::measure());
-    }
-    if arguments.iter().any(|argument| argument == search::MODE) {
-        return println!("{}", search::measure());
     }
     if arguments.iter().any(|argument| argument == finds::MODE) {
         return finds::run();
@@ -93,12 +77,9 @@ fn main() {
     };
     // First, because it measures the process's peak memory.
     section("Growth with the number of nodes", &growth::measure());
-    section("Steps per second", &vqsim::measure());
     let mut rows = startup::measure();
     rows.extend(clients::measure());
     section("Programs", &table(&rows));
-    section("A minute of virtual time", &virtual_time::measure());
-    section("Histories of a search", &search::measure());
     section("CPU time of turns", &turns::measure());
     let (cpg_table, cpg_rows) = cpg::measure();
     section("CPG messages", &cpg_table);

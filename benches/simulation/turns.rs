@@ -9,7 +9,6 @@ use quorate_testkit::{CProgram, Scratch, source_root};
 
 use crate::figures::median;
 use crate::files::children_time;
-use crate::search::prepare_replicated;
 use crate::startup::quorate;
 
 /// The argument that selects this measurement.
@@ -174,4 +173,22 @@ fn alternate(directory: &Path, mut commands: [Command; 2]) -> [f64; 2] {
         }
     }
     times.map(|times| median(&times))
+}
+
+fn prepare_replicated(directory: &Path) {
+    let program = CProgram::new("replicated")
+        .source("examples/replicated/replicated.c")
+        .source("examples/replicated/log.c")
+        .flag("-Wno-unused-parameter")
+        .link("cpg")
+        .link("quorum");
+    fs::copy(program.build(), directory.join("replicated")).expect("the program can be copied");
+    for name in ["replicated.toml", "safety.awk", "progress.awk"] {
+        let file = source_root().join("examples/replicated").join(name);
+        fs::copy(file, directory.join(name)).expect("the example has this file");
+    }
+    let scenario = fs::read_to_string(directory.join("replicated.toml")).expect("it was copied");
+    let plain = scenario.replace("\ninvariant =", "\n# invariant =");
+    assert_ne!(plain, scenario, "the example has an invariant");
+    fs::write(directory.join("plain.toml"), plain).expect("the scenario can be written");
 }
